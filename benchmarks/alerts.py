@@ -21,47 +21,49 @@ import numpy as np
 import yaml
 
 from benchmarks.table import ROOT, STOCK_RULES
-from gxsim.analysis.core.runner import Loss
-from gxsim.analysis.scenario.monitored import monitored_run
-from gxsim.loader.case import case_of
-from gxsim.model.prometheus.labels import labels_text
+from gxsim.analysis.core.runner import RunSpec
+from gxsim.analysis.scenario.monitored import simulate_for_monitoring
+from gxsim.loader.case import load_case
+from gxsim.model.prometheus.labels import format_series
 from gxsim.model.prometheus.prometheus import Prometheus
-from gxsim.monitoring.base.run import Run
+from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
-from gxsim.monitoring.promql.engine import Engine
-from gxsim.monitoring.promql.store import Store
-from gxsim.monitoring.promql.syntax import parse, selectors
+from gxsim.monitoring.promql.engine import PromQLEngine
+from gxsim.monitoring.promql.store import SeriesStore
+from gxsim.monitoring.promql.syntax import find_selectors, parse
 from gxsim.monitoring.rules.manager import evaluate_run
-from gxsim.monitoring.scrape.scraped import Scraped
-from gxsim.monitoring.scraper import scraped
+from gxsim.monitoring.scrape.scraped import ScrapedReplica
+from gxsim.monitoring.scraper import scrape_run
 
 INTERVAL_S, PEER_S = 30, 1200
 
 
-def node_loss(horizon_s: float) -> tuple[Run, Prometheus]:
+def node_loss(horizon_s: float) -> tuple[MonitoredRun, Prometheus]:
     """Simulate gx/node-loss up to *horizon_s*. Return the run and a Prometheus with the stock rules that never fails.
 
     In a run too short for the scenario's fault, the node fails after one minute.
     """
-    case = case_of([ROOT / "scenarios/node-loss.yaml", *sorted(STOCK_RULES.glob("*.yaml"))])
+    case = load_case([ROOT / "scenarios/node-loss.yaml", *sorted(STOCK_RULES.glob("*.yaml"))])
     faults = tuple(fault if fault.at_s < horizon_s else replace(fault, at_s=60.0) for fault in case.scenario.faults)
     (prometheus,) = monitoring_setup(case).prometheuses
     groups = tuple(group for group in prometheus.groups if "prometheusRule.yaml" in group.source)
     prometheus = replace(prometheus, groups=groups, evaluation_interval_s=INTERVAL_S, workload=None)
-    return monitored_run(case, Loss(faults=faults, horizon_s=horizon_s)), prometheus
+    return simulate_for_monitoring(case, RunSpec(faults=faults, horizon_s=horizon_s)), prometheus
 
 
-def promtool_s(run: Run, replica: Scraped) -> float:
+def promtool_s(run: MonitoredRun, replica: ScrapedReplica) -> float:
     """Return the CPU seconds of promtool for the ``PEER_S`` around the failure, on the series that rules read."""
-    groups, store = replica.prometheus.groups, Store()
-    used_selectors = {selector for group in groups for rule in group.rules for selector in selectors(parse(rule.expr))}
+    groups, store = replica.prometheus.groups, SeriesStore()
+    used_selectors = {
+        selector for group in groups for rule in group.rules for selector in find_selectors(parse(rule.expr))
+    }
     store.add(
         series for name in {selector.name for selector in used_selectors} for series in replica.store.ingested(name)
     )
     times_ms = run.unix_ms(run.case.scenario.faults[0].at_s - 600) + np.arange(0, PEER_S + 1, INTERVAL_S) * 1000
-    results = [Engine(store).evaluate(selector, times_ms) for selector in used_selectors]
+    results = [PromQLEngine(store).evaluate(selector, times_ms) for selector in used_selectors]
     series_values = {
-        labels_text(labels): " ".join(np.where(present, values.astype(str), "stale"))
+        format_series(labels): " ".join(np.where(present, values.astype(str), "stale"))
         for result in results
         for labels, values, present in zip(result.labels, result.values, result.present, strict=True)
         if present.any()
@@ -83,14 +85,14 @@ def promtool_s(run: Run, replica: Scraped) -> float:
     return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before_s
 
 
-def figures(hours: str, which: str = "") -> dict[str, float]:
+def measure(hours: str, which: str = "") -> dict[str, float]:
     """Return ``cpu_s`` for *hours* of monitoring.
 
     If *which* is ``all`` and promtool is installed, add the simulated seconds and promtool's rate in those.
     """
     run, prometheus = node_loss(float(hours) * 3600)
     began_s = time.process_time()
-    (replica,) = scraped(run, prometheus)
+    (replica,) = scrape_run(run, prometheus)
     evaluate_run(run, replica, every_rule=which == "all")
     measured = {"cpu_s": time.process_time() - began_s}
     if which == "all" and shutil.which("promtool"):
@@ -100,4 +102,4 @@ def figures(hours: str, which: str = "") -> dict[str, float]:
 
 if __name__ == "__main__":
     gc.set_threshold(100_000, 20, 20)  # as the command line does
-    print(json.dumps(figures(*sys.argv[1:])))
+    print(json.dumps(measure(*sys.argv[1:])))

@@ -6,7 +6,7 @@ import subprocess
 from collections.abc import Callable
 from pathlib import Path
 
-from gxsim.loader.scenario.kinds import bundled
+from gxsim.loader.scenario.kinds import bundled_folder
 from gxsim.model.k8s.volume_drivers import ZONE
 
 CHANGES: dict[str, Callable[[str], str]] = {
@@ -37,11 +37,11 @@ def write_changes(folder: Path) -> None:
     _commit_and_change(folder, WITH_ZONES, "app.yaml", "rest.yaml")
 
 
-def write_documented(folder: Path) -> None:
+def write_gx_changes(folder: Path) -> None:
     """Copy the bundled gx cluster to one folder per change, and apply the change to its API gateway."""
     for name in CHANGES:
-        shutil.copytree(bundled() / "gx", folder / name / "gx")
-        shutil.copy(bundled() / "gx.yaml", folder / name)
+        shutil.copytree(bundled_folder() / "gx", folder / name / "gx")
+        shutil.copy(bundled_folder() / "gx.yaml", folder / name)
     _commit_and_change(folder, CHANGES, "gx/backend/api-gateway.yaml")
 
 

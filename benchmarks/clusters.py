@@ -41,7 +41,7 @@ def templates(*, constrained: bool, sizes: Sequence[tuple[int, int]] = SIZES) ->
     return [_template(cpu, memory, constrained=constrained) for cpu, memory in sizes]
 
 
-def in_runs(shapes: Sequence[PodTemplate], pods: int) -> list[PodTemplate]:
+def repeat_in_runs(shapes: Sequence[PodTemplate], pods: int) -> list[PodTemplate]:
     """Return a template for each of *pods* pods, using each of *shapes* for an equal number of consecutive pods."""
     return [shapes[number * len(shapes) // pods] for number in range(pods)]
 

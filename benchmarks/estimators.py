@@ -12,41 +12,45 @@ from collections.abc import Callable, Iterator
 import simpy
 
 from gxsim.analysis.availability.fault_tree.histories import YEAR_S
-from gxsim.analysis.availability.fault_tree.sampled import Estimate, estimate
-from gxsim.analysis.availability.fault_tree.system import Effect, Formula, Part, System
+from gxsim.analysis.availability.fault_tree.sampled import AvailabilityEstimate, estimate
+from gxsim.analysis.availability.fault_tree.system import FailureEffect, FaultTree, Formula, RepairablePart
 
 HOUR_S = 3600.0
 VOTERS = (2, 2, 1)
 SIMPY_YEARS = 10_000
 
 
-def quorum(mtbf_h: float, repair_h: float) -> System:
+def quorum_system(mtbf_h: float, repair_h: float) -> FaultTree:
     """Build a system of five orderers on three nodes that needs a majority. Both arguments are means in hours."""
     formula = Formula()
-    parts = [Part(f"node-{node}", "node", mtbf_h * HOUR_S, (0.0, 2 * repair_h * HOUR_S), True) for node in range(3)]
+    parts = [
+        RepairablePart(f"node-{node}", "node", mtbf_h * HOUR_S, (0.0, 2 * repair_h * HOUR_S), True) for node in range(3)
+    ]
     voters = [formula.event(node) for node, count in enumerate(VOTERS) for _ in range(count)]
-    return System(parts, [Effect(node) for node in range(3)], formula, {"quorum": formula.at_least(3, voters)})
+    return FaultTree(
+        parts, [FailureEffect(node) for node in range(3)], formula, {"quorum": formula.at_least(3, voters)}
+    )
 
 
-def services(nodes: int = 500, count: int = 499) -> System:
+def services_system(nodes: int = 500, count: int = 499) -> FaultTree:
     """Build *count* Services with three pods each, and a product that needs all of them.
 
     Half of the Services go down with two pods, and the others with all three.
     """
     formula, rng = Formula(), random.Random(1)
-    parts = [Part(f"node-{node}", "node", 2000 * HOUR_S, (HOUR_S, 15 * HOUR_S)) for node in range(nodes)]
-    effects = [Effect(node, until_s=360) for node in range(nodes)]
-    effects += [Effect(node, after_repair_s=40) for node in range(nodes)]
+    parts = [RepairablePart(f"node-{node}", "node", 2000 * HOUR_S, (HOUR_S, 15 * HOUR_S)) for node in range(nodes)]
+    effects = [FailureEffect(node, until_s=360) for node in range(nodes)]
+    effects += [FailureEffect(node, after_repair_s=40) for node in range(nodes)]
     subjects = {}
     for service in range(count):
         pods = []
         for node in rng.sample(range(nodes), 3):
-            parts.append(Part(f"pod-{service}-{node}", "pod", 1000 * HOUR_S, (10, 60)))
-            effects.append(Effect(len(parts) - 1))
+            parts.append(RepairablePart(f"pod-{service}-{node}", "pod", 1000 * HOUR_S, (10, 60)))
+            effects.append(FailureEffect(len(parts) - 1))
             on_node = formula.event(node + nodes * (service % 4 == 0))  # every fourth Service waits for its volume
             pods.append(formula.any_of([on_node, formula.event(len(effects) - 1)]))
         subjects[f"service-{service}"] = formula.at_least(2 + service % 2, pods)
-    return System(parts, effects, formula, {**subjects, "product": formula.any_of(subjects.values())})
+    return FaultTree(parts, effects, formula, {**subjects, "product": formula.any_of(subjects.values())})
 
 
 def simpy_quorum(years: float) -> float:
@@ -68,7 +72,7 @@ def simpy_quorum(years: float) -> float:
     return down_s / (years * YEAR_S)
 
 
-def shown(results: dict[str, Estimate]) -> str:
+def format_estimates(results: dict[str, AvailabilityEstimate]) -> str:
     """Format a single estimate with its relative error, or summarise the errors of several."""
     half_widths = [
         (result.high - result.low) / 2 / result.unavailability for result in results.values() if result.unavailability
@@ -80,7 +84,7 @@ def shown(results: dict[str, Estimate]) -> str:
     return f"{len(half_widths)} with a value, median ± {median:.0%}, widest ± {widest:.0%}"
 
 
-def row(work: str, run: Callable[[], str], rounds: int = 5) -> None:
+def print_row(work: str, run: Callable[[], str], rounds: int = 5) -> None:
     """Print a table row with the median CPU seconds of *rounds* calls of *run*, and its last result."""
     times_s = []
     for _ in range(rounds):
@@ -92,8 +96,12 @@ def row(work: str, run: Callable[[], str], rounds: int = 5) -> None:
 
 if __name__ == "__main__":
     sys.stdout.write("| work | CPU s | unavailability |\n|---|--:|---|\n")
-    row("quorum, 10 000 years in SimPy", lambda: f"{simpy_quorum(SIMPY_YEARS):.3g}", rounds=3)
-    row("quorum, 1 000 000 years", lambda: shown(estimate(quorum(2000, 8), seed=1, years=1e6)))
-    row("quorum at nine nines", lambda: shown(estimate(quorum(55_000, 1), seed=1)))
-    large = services()
-    row(f"{len(large.parts)} parts, {len(large.subjects)} subjects", lambda: shown(estimate(large, seed=1)), rounds=1)
+    print_row("quorum, 10 000 years in SimPy", lambda: f"{simpy_quorum(SIMPY_YEARS):.3g}", rounds=3)
+    print_row("quorum, 1 000 000 years", lambda: format_estimates(estimate(quorum_system(2000, 8), seed=1, years=1e6)))
+    print_row("quorum at nine nines", lambda: format_estimates(estimate(quorum_system(55_000, 1), seed=1)))
+    large = services_system()
+    print_row(
+        f"{len(large.parts)} parts, {len(large.subjects)} subjects",
+        lambda: format_estimates(estimate(large, seed=1)),
+        rounds=1,
+    )

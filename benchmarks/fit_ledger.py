@@ -15,12 +15,19 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.conformance.components.fabric_performance import check_row, row_of
+from gxsim.analysis.conformance.components.fabric_performance import check_row, parse_measurement
 from gxsim.analysis.conformance.components.fabric_performance_relations import RELATIONS
-from gxsim.analysis.conformance.components.fabric_performance_rows import ALL, QUERY, Row, Setup, trial_of, why_left_out
-from gxsim.analysis.conformance.components.fabric_performance_trials import capacity_of
+from gxsim.analysis.conformance.components.fabric_performance_rows import (
+    ALL,
+    QUERY,
+    BenchmarkOverheads,
+    PublishedMeasurement,
+    build_trial,
+    exclusion_reason,
+)
+from gxsim.analysis.conformance.components.fabric_performance_trials import trial_capacity
 from gxsim.errors import GxsimError
-from gxsim.fabric.fitted import Fitted
+from gxsim.fabric.peer_costs import FittedCosts
 from gxsim.loader.files.csv_tables import read_table
 
 # Assumed orders of magnitude. The fit starts from them, and they act as a prior where the data says little.
@@ -49,12 +56,12 @@ GUESS = {
     "uncached_s": 1e-3,
     "unbulked_s_per_key": 1e-2,
 }
-OF_SETUP = [field.name for field in fields(Setup)]
-OF_PEERS = [name for name in GUESS if name not in OF_SETUP]
+SETUP_CONSTANTS = [field.name for field in fields(BenchmarkOverheads)]
+PEER_CONSTANTS = [name for name in GUESS if name not in SETUP_CONSTANTS]
 GUESS_WEIGHT = 0.002  # of a constant's squared log ratio to its guess; each source has weight 1
 LATENCY_WEIGHT = 0.25  # of a row's latency, relative to its rate
 ROBUST_FROM = 0.2  # the log ratio above which the loss is linear rather than quadratic
-STEP, MOST_STEPS, LEAST_GAIN = 0.02, 30, 1e-3
+STEP, MAX_STEPS, MIN_IMPROVEMENT = 0.02, 30, 1e-3
 QUANTILE = 0.95  # of the capacity errors that a spread covers
 
 Constants = Mapping[str, float]
@@ -66,14 +73,14 @@ class Measurement:
 
     number: int
     source: str
-    is_kept_away: bool
-    row: Row
+    is_held_out: bool
+    row: PublishedMeasurement
 
 
 def read_measurements(path: Path) -> list[Measurement]:
     """Read all rows of the table. A hash, which must not change, selects the quarter that is held out."""
     return [
-        Measurement(number, cells.get("source", ""), _digest(cells)[0] % 4 == 0, row_of(cells))
+        Measurement(number, cells.get("source", ""), _digest(cells)[0] % 4 == 0, parse_measurement(cells))
         for number, cells in enumerate(read_table(path).dicts(), 1)
     ]
 
@@ -82,29 +89,33 @@ def _digest(cells: Mapping[str, str]) -> bytes:
     return hashlib.sha256(",".join(cells.values()).encode()).digest()
 
 
-def _typed(constants: Constants, near_spread: float = 1.0, far_spread: float = 1.0) -> tuple[Fitted, Setup]:
-    fitted = Fitted(**{name: constants[name] for name in OF_PEERS}, near_spread=near_spread, far_spread=far_spread)
-    return fitted, Setup(**{name: constants[name] for name in OF_SETUP})
+def _to_dataclasses(
+    constants: Constants, near_spread: float = 1.0, far_spread: float = 1.0
+) -> tuple[FittedCosts, BenchmarkOverheads]:
+    fitted = FittedCosts(
+        **{name: constants[name] for name in PEER_CONSTANTS}, near_spread=near_spread, far_spread=far_spread
+    )
+    return fitted, BenchmarkOverheads(**{name: constants[name] for name in SETUP_CONSTANTS})
 
 
-def log_ratios(rows: Sequence[Row], constants: Constants) -> NDArray:
+def log_ratios(rows: Sequence[PublishedMeasurement], constants: Constants) -> NDArray:
     """Return the (rows, 2) log ratios of predicted to measured rate and latency.
 
     Latency follows from Little's law for closed loops at capacity, and its ratio is 0 for other rows. A row that was
     not driven to capacity is only a lower bound on the rate.
     """
-    fitted, setup = _typed(constants)
+    fitted, setup = _to_dataclasses(constants)
     ratios = np.zeros((len(rows), 2))
     for number, row in enumerate(rows):
-        trial = trial_of(row, fitted, setup)
-        rate = capacity_of(trial) if row.is_at_capacity else min(capacity_of(trial), row.achieved_tps)
+        trial = build_trial(row, fitted, setup)
+        rate = trial_capacity(trial) if row.is_at_capacity else min(trial_capacity(trial), row.achieved_tps)
         ratios[number, 0] = math.log(rate / row.achieved_tps)
         if trial.open and row.latency_s and row.is_at_capacity:
             ratios[number, 1] = math.log(trial.open / rate / row.latency_s)
     return ratios
 
 
-def weights_of(measurements: Sequence[Measurement]) -> NDArray:
+def source_weights(measurements: Sequence[Measurement]) -> NDArray:
     """Return a weight per row such that each source has a total weight of 1."""
     counts = Counter(measurement.source for measurement in measurements)
     return np.array([1 / counts[measurement.source] for measurement in measurements])
@@ -121,11 +132,11 @@ def fit(measurements: Sequence[Measurement]) -> Constants:
     def constants(logs: NDArray) -> Constants:
         return shares | {name: GUESS[name] * math.exp(log) for name, log in zip(GUESS, logs, strict=True)}
 
-    weights = np.outer(weights_of(measurements), (1, LATENCY_WEIGHT)).ravel()
+    weights = np.outer(source_weights(measurements), (1, LATENCY_WEIGHT)).ravel()
     return constants(_minimise(lambda logs: log_ratios(rows, constants(logs)).ravel(), weights, len(GUESS)))
 
 
-def _open_share(rows: Sequence[Row]) -> float:
+def _open_share(rows: Sequence[PublishedMeasurement]) -> float:
     """Estimate the share of clients with a request in flight by Little's law, as a median; 1 without data.
 
     Gradient steps cannot fit this, because the number of clients is an integer.
@@ -143,14 +154,14 @@ def _minimise(residuals_at: Callable[[NDArray], NDArray], weights: NDArray, coun
 
     point, unit = np.zeros(count), np.eye(count)
     residuals = residuals_at(point)
-    for _ in range(MOST_STEPS):
+    for _ in range(MAX_STEPS):
         slopes = np.array([residuals_at(point + STEP * axis) - residuals for axis in unit]) / STEP
         weighted = slopes * weights * ROBUST_FROM / np.hypot(ROBUST_FROM, residuals)
         step = np.linalg.solve(weighted @ slopes.T + GUESS_WEIGHT * unit, weighted @ residuals + GUESS_WEIGHT * point)
         for halvings in range(6):
             trial = point - step / 2**halvings
             trial_residuals = residuals_at(trial)
-            if loss(trial, trial_residuals) < (1 - LEAST_GAIN) * loss(point, residuals):
+            if loss(trial, trial_residuals) < (1 - MIN_IMPROVEMENT) * loss(point, residuals):
                 point, residuals = trial, trial_residuals
                 break
         else:
@@ -163,11 +174,11 @@ def usable(measurements: Sequence[Measurement]) -> list[Measurement]:
     return [
         measurement
         for measurement in measurements
-        if measurement.row.achieved_tps and not (measurement.is_kept_away or why_left_out(measurement.row))
+        if measurement.row.achieved_tps and not (measurement.is_held_out or exclusion_reason(measurement.row))
     ]
 
 
-def fit_all(measurements: Sequence[Measurement]) -> tuple[Fitted, Setup]:
+def fit_all(measurements: Sequence[Measurement]) -> tuple[FittedCosts, BenchmarkOverheads]:
     """Fit the constants to three digits on the training rows. Raise ValueError if there are too few sources.
 
     ``near_spread`` is a quantile of the capacity errors. ``far_spread`` is that quantile for a source that is left out
@@ -190,16 +201,16 @@ def fit_all(measurements: Sequence[Measurement]) -> tuple[Fitted, Setup]:
         for source in sources
     )
     spreads = {"near_spread": round(near, 1), "far_spread": round(max(near, far), 1)}
-    return _typed({name: float(f"{value:.3g}") for name, value in constants.items()}, **spreads)
+    return _to_dataclasses({name: float(f"{value:.3g}") for name, value in constants.items()}, **spreads)
 
 
 def _spread(measurements: Sequence[Measurement], constants: Constants) -> float:
     """Return the ``QUANTILE`` of the factors by which *constants* mispredict the rates of *measurements*."""
     errors = abs(log_ratios([measurement.row for measurement in measurements], constants)[:, 0])
-    return math.exp(np.quantile(errors, QUANTILE, weights=weights_of(measurements), method="inverted_cdf"))
+    return math.exp(np.quantile(errors, QUANTILE, weights=source_weights(measurements), method="inverted_cdf"))
 
 
-def constant_lines(name: str, constants: Fitted | Setup) -> Iterator[str]:
+def constant_lines(name: str, constants: FittedCosts | BenchmarkOverheads) -> Iterator[str]:
     """Yield the lines of Python source that assign *constants* to *name*."""
     yield f"{name} = {type(constants).__name__}("
     yield from (f"    {field}={value!r}," for field, value in asdict(constants).items())
@@ -208,14 +219,14 @@ def constant_lines(name: str, constants: Fitted | Setup) -> Iterator[str]:
 
 def agreement_lines(measurements: Sequence[Measurement]) -> Iterator[str]:
     """Yield a report on how gxsim's current constants agree with *measurements* and with the published relations."""
-    reasons = Counter(why_left_out(measurement.row) for measurement in measurements)
+    reasons = Counter(exclusion_reason(measurement.row) for measurement in measurements)
     yield from (f"left out, {reason}: {count}" for reason, count in reasons.items() if reason)
     agreed: dict[str, list[bool]] = {"all": [], "held out": []}
     for measurement in measurements:
-        if why_left_out(measurement.row):
+        if exclusion_reason(measurement.row):
             continue
         check = check_row(f"row {measurement.number}", measurement.row)
-        groups = [measurement.source, "held out"] if measurement.is_kept_away else [measurement.source]
+        groups = [measurement.source, "held out"] if measurement.is_held_out else [measurement.source]
         for group in ("all", *groups):
             agreed.setdefault(group, []).append(check.agreed)
         if not check.agreed:
@@ -237,7 +248,7 @@ def main() -> None:
             lines = list(agreement_lines(measurements))
         else:
             fitted, setup = fit_all(measurements)
-            lines = ["# gxsim/fabric/fitted.py", *constant_lines("FITTED", fitted)]
+            lines = ["# gxsim/fabric/peer_costs.py", *constant_lines("FITTED", fitted)]
             lines += [
                 "# gxsim/analysis/conformance/components/fabric_performance_rows.py",
                 *constant_lines("SETUP", setup),

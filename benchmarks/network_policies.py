@@ -16,14 +16,14 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from gxsim.kube.netpol.connections import policies_of
-from gxsim.kube.netpol.peers import end_of_input_pod
-from gxsim.loader.case import case_of
+from gxsim.kube.netpol.connections import get_network_policies
+from gxsim.kube.netpol.peers import input_pod_peer
+from gxsim.loader.case import load_case
 from tests.reference.network_policies import allowed
 
 Object = dict[str, Any]
 
-NAMESPACES, PODS_PER_NODE, OF_THE_CLUSTER, PORT, SAMPLE = 50, 100, 20, 8080, 1_000
+NAMESPACES, PODS_PER_NODE, CLUSTER_POLICIES, PORT, SAMPLE = 50, 100, 20, 8080, 1_000
 
 
 def _object(version: str, kind: str, name: str, namespace: str = "", labels: Any = None, **fields: Any) -> Object:
@@ -66,15 +66,15 @@ def _pods(workloads: int, pods: int) -> Iterator[Object]:
 def random_policies(workloads: int, policies: int) -> Iterator[Object]:
     """Yield *policies* reproducibly random policies that select the ``app`` and ``tier`` labels of *workloads*."""
     rng = random.Random(0)
-    for number in range(policies - OF_THE_CLUSTER):
-        spec = _spec(number, workloads, rng)
+    for number in range(policies - CLUSTER_POLICIES):
+        spec = _network_policy_spec(number, workloads, rng)
         yield _object("networking.k8s.io/v1", "NetworkPolicy", f"np-{number}", f"ns-{number % NAMESPACES}", spec=spec)
-    for number in range(OF_THE_CLUSTER):
-        spec = _tier_spec(number, rng)
+    for number in range(CLUSTER_POLICIES):
+        spec = _cluster_policy_spec(number, rng)
         yield _object("policy.networking.k8s.io/v1alpha2", "ClusterNetworkPolicy", f"cnp-{number}", spec=spec)
 
 
-def _spec(number: int, workloads: int, rng: random.Random) -> Object:
+def _network_policy_spec(number: int, workloads: int, rng: random.Random) -> Object:
     """Build a NetworkPolicy spec. The first in each namespace selects all its pods, and later ones one workload."""
     team = {"namespaceSelector": {"matchLabels": {"team": f"team-{rng.randrange(10)}"}}}
     block = {"ipBlock": {"cidr": "10.0.0.0/16", "except": [f"10.0.{rng.randrange(256)}.0/24"]}}
@@ -100,7 +100,7 @@ def _spec(number: int, workloads: int, rng: random.Random) -> Object:
     }
 
 
-def _tier_spec(number: int, rng: random.Random) -> Object:
+def _cluster_policy_spec(number: int, rng: random.Random) -> Object:
     """Build a ClusterNetworkPolicy spec with a Pass, a Deny and an Accept rule."""
 
     def pods() -> Object:
@@ -116,17 +116,17 @@ def _tier_spec(number: int, rng: random.Random) -> Object:
     }
 
 
-def figures(workloads: int, pods: int = 25_000, policies: int = 500) -> dict[str, float]:
+def measure(workloads: int, pods: int = 25_000, policies: int = 500) -> dict[str, float]:
     """Return the total and loading CPU seconds, the number of pod pairs, and the reference's pairs per second."""
     objects = [*namespaces_and_nodes(pods), *_pods(workloads, pods), *random_policies(workloads, policies)]
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "cluster.json")
         path.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
         began_s = time.process_time()
-        cluster = case_of(path).cluster
+        cluster = load_case(path).cluster
     loaded_s = time.process_time()
-    ends = [end_of_input_pod(pod) for pod in cluster.pods]
-    matrix = policies_of(cluster).matrix(ends, ends, PORT)
+    ends = [input_pod_peer(pod) for pod in cluster.pods]
+    matrix = get_network_policies(cluster).matrix(ends, ends, PORT)
     ended_s = time.process_time()
     by_name = {obj["metadata"]["name"]: obj for obj in objects if obj["kind"] == "Pod"}
     others, rng = [obj for obj in objects if obj["kind"] not in ("Pod", "Node")], random.Random(1)
@@ -140,4 +140,4 @@ def figures(workloads: int, pods: int = 25_000, policies: int = 500) -> dict[str
 
 if __name__ == "__main__":
     gc.set_threshold(100_000, 20, 20)  # as the command line does
-    print(json.dumps(figures(*map(int, sys.argv[1:]))))
+    print(json.dumps(measure(*map(int, sys.argv[1:]))))

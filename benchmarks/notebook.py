@@ -17,7 +17,7 @@ def show(value: object) -> None:
     value._repr_html_()
 
 
-def lines(file: str) -> Iterator[str]:
+def run_steps(file: str) -> Iterator[str]:
     """Run the session on the cluster in *file*, yielding the name of each step when it is done."""
     import gxsim
 
@@ -50,10 +50,10 @@ def lines(file: str) -> Iterator[str]:
     yield "explore-overfill"
 
 
-def cpu_s(file: str, step: str) -> float:
+def time_step_s(file: str, step: str) -> float:
     """Return the CPU seconds of the named *step*. Raise KeyError if there is no such step."""
     began_s = time.process_time()
-    for name in lines(file):
+    for name in run_steps(file):
         if name == step:
             return time.process_time() - began_s
         began_s = time.process_time()
@@ -61,4 +61,4 @@ def cpu_s(file: str, step: str) -> float:
 
 
 if __name__ == "__main__":
-    json.dump({"cpu_s": cpu_s(*sys.argv[1:])}, sys.stdout)
+    json.dump({"cpu_s": time_step_s(*sys.argv[1:])}, sys.stdout)

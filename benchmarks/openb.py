@@ -16,10 +16,13 @@ from numpy.typing import NDArray
 TRACE = Path(__file__).parents[2] / "shared" / "traces" / "alibaba-openb-gpu-v2023"
 WORKLOADS = ("default", "cpu050", "cpu200", "gpushare40", "gpuspec33", "multigpu20")
 SEEDS = tuple(range(42, 52))
-ARRIVALS = 1.3  # total GPU requests, as a multiple of the cluster's GPUs
-WHOLE = 1000
-MOST_GPUS = 8
-_CPU_SCALE_MILLI, _GPU_SCALE_MILLI = 128_000, MOST_GPUS * WHOLE  # the largest node, as in the published BestFit
+ARRIVAL_LOAD = 1.3  # total GPU requests, as a multiple of the cluster's GPUs
+WHOLE_GPU_MILLI = 1000
+MAX_GPUS = 8
+_CPU_SCALE_MILLI, _GPU_SCALE_MILLI = (
+    128_000,
+    MAX_GPUS * WHOLE_GPU_MILLI,
+)  # the largest node, as in the published BestFit
 
 Policy = Literal["Random", "BestFit"]
 
@@ -36,7 +39,7 @@ class Machines:
 
     @property
     def gpu_milli(self) -> int:
-        return int(self.gpus.sum()) * WHOLE
+        return int(self.gpus.sum()) * WHOLE_GPU_MILLI
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,10 +91,10 @@ def published_allocation(workload: str, policy: Policy) -> float:
     return float(np.mean([float(row["130"]) for row in matching]))
 
 
-def arrivals(tasks: Tasks, capacity_milli: int, rng: np.random.Generator) -> NDArray[np.int64]:
+def draw_arrivals(tasks: Tasks, capacity_milli: int, rng: np.random.Generator) -> NDArray[np.int64]:
     """Return pod indices in arrival order: all pods shuffled, then resampled, until GPU requests reach the target."""
     order = rng.permutation(len(tasks.gpus))
-    target = ARRIVALS * capacity_milli
+    target = ARRIVAL_LOAD * capacity_milli
     requested = tasks.gpu_milli
     missing = target - requested.sum()
     if missing > 0:
@@ -101,33 +104,37 @@ def arrivals(tasks: Tasks, capacity_milli: int, rng: np.random.Generator) -> NDA
     return order[: int(np.searchsorted(total, target)) + 1]
 
 
-def allocation(machines: Machines, tasks: Tasks, policy: Policy, seeds: Sequence[int] = SEEDS) -> NDArray[np.float64]:
+def simulate_allocation(
+    machines: Machines, tasks: Tasks, policy: Policy, seeds: Sequence[int] = SEEDS
+) -> NDArray[np.float64]:
     """Place all arrivals with *policy*, and return the allocated percentage of GPU capacity for each seed."""
     streams = [np.random.default_rng(seed) for seed in seeds]
-    orders = [arrivals(tasks, machines.gpu_milli, rng) for rng in streams]
+    orders = [draw_arrivals(tasks, machines.gpu_milli, rng) for rng in streams]
     longest = max(map(len, orders))
     queue = np.full((longest, len(seeds)), -1)
     for row, order in enumerate(orders):
         queue[: len(order), row] = order
-    cluster = _Cluster(machines, len(seeds), streams[0])
+    cluster = _GpuCluster(machines, len(seeds), streams[0])
     for pods in queue:
         live = np.flatnonzero(pods >= 0)
         cluster.place(live, pods[live], tasks, policy)
     return 100 * cluster.allocated / machines.gpu_milli
 
 
-class _Cluster:
+class _GpuCluster:
     """The free resources for all seeds at once: (seeds, nodes) arrays, and (seeds, nodes, devices) for GPUs."""
 
     def __init__(self, machines: Machines, seeds: int, rng: np.random.Generator):
         nodes = len(machines.gpus)
         self._cpu = np.tile(machines.cpu_milli.astype(np.float64), (seeds, 1))
         self._memory = np.tile(machines.memory_mib.astype(np.float64), (seeds, 1))
-        has_device = np.arange(MOST_GPUS) < machines.gpus[:, None]
-        self._devices = np.tile(np.where(has_device, WHOLE, -1), (seeds, 1, 1))  # −1: no such device
-        self._gpu = np.tile(machines.gpus * float(WHOLE), (seeds, 1))
+        has_device = np.arange(MAX_GPUS) < machines.gpus[:, None]
+        self._devices = np.tile(np.where(has_device, WHOLE_GPU_MILLI, -1), (seeds, 1, 1))  # −1: no such device
+        self._gpu = np.tile(machines.gpus * float(WHOLE_GPU_MILLI), (seeds, 1))
         self._largest = np.maximum(self._devices.max(axis=2), 0.0)  # the largest free share of any one device
-        self._idle = np.tile(machines.gpus * float(WHOLE), (seeds, 1))  # the total of completely unused devices
+        self._idle = np.tile(
+            machines.gpus * float(WHOLE_GPU_MILLI), (seeds, 1)
+        )  # the total of completely unused devices
         self.allocated = np.zeros(seeds)
         self._rng = rng
         # Ties are broken by a random slice of this pool. Fresh draws for each pod would take half of the run time.
@@ -137,18 +144,18 @@ class _Cluster:
         """Place one pod for each of *seeds* on the feasible node that *policy* prefers, or skip it if there is none."""
         cpu, memory = tasks.cpu_milli[pods], tasks.memory_mib[pods]
         gpu, share = tasks.gpu_milli[pods], tasks.share_milli[pods]
-        shared = share < WHOLE
+        shared = share < WHOLE_GPU_MILLI
         free = np.where(shared[:, None], self._largest[seeds], self._idle[seeds])
         feasible = (self._cpu[seeds] >= cpu[:, None]) & (self._memory[seeds] >= memory[:, None])
         feasible &= (free >= gpu[:, None]) & tasks.choices[tasks.allowed[pods]]
-        rank = self._ties(feasible.shape)
+        rank = self._tie_breakers(feasible.shape)
         if policy == "BestFit":
             left = (self._cpu[seeds] - cpu[:, None]) * (0.5 / _CPU_SCALE_MILLI)
             left += (self._gpu[seeds] - gpu[:, None]) * (0.5 / _GPU_SCALE_MILLI)
             rank = rank + np.floor((1 - left) * 100)
         node = np.where(feasible, rank, -1.0).argmax(axis=1)
         fits = feasible[np.arange(len(seeds)), node]
-        self._take(
+        self._allocate(
             seeds[fits],
             node[fits],
             cpu=cpu[fits],
@@ -158,7 +165,7 @@ class _Cluster:
             policy=policy,
         )
 
-    def _take(
+    def _allocate(
         self,
         seeds: NDArray[np.int64],
         node: NDArray[np.int64],
@@ -179,14 +186,14 @@ class _Cluster:
         device = np.where(devices >= gpu[:, None], order, np.inf).argmin(axis=1)
         part = np.zeros_like(devices)
         part[np.arange(len(seeds)), device] = gpu
-        idle = devices == WHOLE
-        whole = (idle & (idle.cumsum(axis=1) <= gpu[:, None] // WHOLE)) * WHOLE
+        idle = devices == WHOLE_GPU_MILLI
+        whole = (idle & (idle.cumsum(axis=1) <= gpu[:, None] // WHOLE_GPU_MILLI)) * WHOLE_GPU_MILLI
         devices = devices - np.where(shared[:, None], part, whole)
         self._devices[seeds, node] = devices
         self._largest[seeds, node] = devices.max(axis=1)
-        self._idle[seeds, node] = (devices == WHOLE).sum(axis=1) * WHOLE
+        self._idle[seeds, node] = (devices == WHOLE_GPU_MILLI).sum(axis=1) * WHOLE_GPU_MILLI
 
-    def _ties(self, shape: tuple[int, ...]) -> NDArray[np.float32]:
+    def _tie_breakers(self, shape: tuple[int, ...]) -> NDArray[np.float32]:
         """Return uniform random numbers in [0, 1) of this *shape* from the pool."""
         size = shape[0] * shape[1]
         start = int(self._rng.integers(len(self._pool) - size))

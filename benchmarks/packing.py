@@ -18,11 +18,11 @@ from typing import Any
 import numpy as np
 
 import gxsim
-from benchmarks.realistic import CPUS, MEMORIES, SHAPE, Object, without_nodes
-from gxsim.analysis.binpacking.groups import waiting_in
-from gxsim.analysis.binpacking.kinds import Kinds, Survive
+from benchmarks.realistic import CPUS, MEMORIES, SHAPE, Object, manifests_without_nodes
+from gxsim.analysis.binpacking.groups import build_packing_problem
+from gxsim.analysis.binpacking.kinds import FailureTolerance, MixChecker
 from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.size.repacking import unbound
+from gxsim.analysis.size.repacking import unbind_movable_pods
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.util.gc_tuning import collector_paused
@@ -46,8 +46,8 @@ def plain_pods() -> list[Object]:
 
 
 INPUTS: dict[str, tuple[Callable[[], list[Object]], str, int]] = {  # objects, node shape, number of nodes
-    "700 realistic pods": (lambda: without_nodes(100), SHAPE, 66),
-    "7 000 realistic pods": (lambda: without_nodes(1_000), SHAPE, 570),
+    "700 realistic pods": (lambda: manifests_without_nodes(100), SHAPE, 66),
+    "7 000 realistic pods": (lambda: manifests_without_nodes(1_000), SHAPE, 570),
     "10 800 plain pods of 20 sizes": (plain_pods, "cpu=2500m,memory=4400Mi", 1_000),
 }
 
@@ -59,17 +59,17 @@ def timed(work: Callable[..., Any], *arguments: object) -> tuple[Any, str]:
         return work(*arguments), f"{time.process_time() - began_s:.1f}"
 
 
-def packing_of(case: Case) -> ClusterState | bool:
+def pack(case: Case) -> ClusterState | bool:
     """Pack the pods of *case* onto its identical nodes. Return the resulting state, or a bool if none is found."""
-    waiting = waiting_in(unbound(case), case.profile)
-    return Kinds(waiting, [0], Survive()).packing(waiting, np.zeros(len(waiting.free), np.int64))
+    waiting = build_packing_problem(unbind_movable_pods(case), case.profile)
+    return MixChecker(waiting, [0], FailureTolerance()).find_packing(waiting, np.zeros(len(waiting.free), np.int64))
 
 
-def cells(file: Path, shape: str, nodes: int) -> list[object]:
+def measure_row(file: Path, shape: str, nodes: int) -> list[object]:
     """Place the pods in *file* on *nodes* nodes in both ways, then find the fewest nodes of *shape* for each way."""
     cases = [gxsim.load(file, f"{shape},count={nodes}") for _ in range(2)]  # two loads, so that they share no cache
     placed, placed_s = timed(place_case, cases[0])
-    packing, packing_s = timed(packing_of, cases[1])
+    packing, packing_s = timed(pack, cases[1])
     answer, size_s = timed(gxsim.size, gxsim.load(file), shape)
     fewest = {row["plan"]: row["nodes"] for row in answer.mixes.rows()}
     greedy, best = fewest["scheduler"], fewest.get("packing", fewest["scheduler"])
@@ -85,7 +85,7 @@ def main(only: str = "") -> None:
         for name, (objects, shape, nodes) in INPUTS.items():
             if only in name:
                 (file := Path(folder, "apps.json")).write_text(json.dumps(objects()))
-                print(f"| {' | '.join(map(str, [name, *cells(file, shape, nodes)]))} |", flush=True)
+                print(f"| {' | '.join(map(str, [name, *measure_row(file, shape, nodes)]))} |", flush=True)
 
 
 if __name__ == "__main__":

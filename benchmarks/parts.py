@@ -19,7 +19,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 LOAD, REQUESTS, SIMPY_VISITS, ROUNDS = 0.8, 800_000, 20_000, 3
-Figures = dict[str, float]
+Metrics = dict[str, float]
 
 
 def _cpu_s(work: Callable[[], object], rounds: int = ROUNDS) -> float:
@@ -32,7 +32,7 @@ def _cpu_s(work: Callable[[], object], rounds: int = ROUNDS) -> float:
     return min(times_s)
 
 
-def inputs(folder: str, nodes: str) -> Figures:
+def inputs(folder: str, nodes: str) -> Metrics:
     """Write the realistic cluster with *nodes* nodes to *folder*: its manifests, its snapshot, and only its pods."""
     from benchmarks.realistic import write_cluster
     from benchmarks.snapshots import write_snapshot
@@ -43,59 +43,59 @@ def inputs(folder: str, nodes: str) -> Figures:
     return {}
 
 
-def apps(file: str, nodes: str) -> Figures:
+def apps(file: str, nodes: str) -> Metrics:
     """Write the manifests of the realistic cluster with *nodes* nodes to *file*, without the Node objects."""
-    from benchmarks.realistic import without_nodes
+    from benchmarks.realistic import manifests_without_nodes
 
-    Path(file).write_text(json.dumps(without_nodes(int(nodes))))
+    Path(file).write_text(json.dumps(manifests_without_nodes(int(nodes))))
     return {}
 
 
-def changes(folder: str, cluster: str = "") -> Figures:
+def changes(folder: str, cluster: str = "") -> Metrics:
     """Write the pull requests for the cluster in *folder*, or for the bundled gx cluster if *cluster* is not empty."""
-    from benchmarks.changes import write_changes, write_documented
+    from benchmarks.changes import write_changes, write_gx_changes
 
-    write = write_documented if cluster else write_changes
+    write = write_gx_changes if cluster else write_changes
     write(Path(folder))
     return {}
 
 
-def load(file: str) -> Figures:
+def load(file: str) -> Metrics:
     """Time reading the objects in *file* into a Cluster."""
-    from gxsim.loader.apply.manifests import cluster_of
-    from gxsim.loader.files.documents import read
+    from gxsim.loader.apply.manifests import build_cluster
+    from gxsim.loader.files.documents import read_documents
     from gxsim.util.gc_tuning import collector_paused
 
     with collector_paused():  # as when a Case is loaded
-        return {"cpu_s": _cpu_s(lambda: cluster_of(read([file])), 1)}
+        return {"cpu_s": _cpu_s(lambda: build_cluster(read_documents([file])), 1)}
 
 
-def load_and_start(file: str) -> Figures:
+def load_and_start(file: str) -> Metrics:
     """Time reading *file* and building the initial state."""
-    from gxsim.analysis.core.case import case_of
-    from gxsim.analysis.core.start import started
+    from gxsim.analysis.core.case import resolve_case
+    from gxsim.analysis.core.initial_state import build_initial_state
 
-    return {"cpu_s": _cpu_s(lambda: started(case_of(file), None), 1)}
+    return {"cpu_s": _cpu_s(lambda: build_initial_state(resolve_case(file), None), 1)}
 
 
-def placing(file: str) -> Figures:
+def placing(file: str) -> Metrics:
     """Time only the scheduling and binding of the pods for the manifests in *file*."""
-    from gxsim.analysis.core.case import case_of
-    from gxsim.analysis.core.start import started
-    from gxsim.simulation.bootstrap.initial_state import Start
+    from gxsim.analysis.core.case import resolve_case
+    from gxsim.analysis.core.initial_state import build_initial_state
+    from gxsim.simulation.bootstrap.initial_state import InitialStateBuilder
 
-    schedule, times_s = Start._schedule, []
+    schedule, times_s = InitialStateBuilder._schedule, []
 
-    def timed_schedule(start: Start) -> None:
+    def timed_schedule(start: InitialStateBuilder) -> None:
         times_s.append(_cpu_s(lambda: schedule(start), 1))
 
-    with mock.patch.object(Start, schedule.__name__, timed_schedule):
-        state, _ = started(case_of(file), None)
+    with mock.patch.object(InitialStateBuilder, schedule.__name__, timed_schedule):
+        state, _ = build_initial_state(resolve_case(file), None)
     assert (state.pod_node >= 0).mean() > 0.95
     return {"cpu_s": sum(times_s), "count": len(state.pod_names)}
 
 
-def templates(nodes: str, pods: str, run: str, spread: str = "") -> Figures:
+def templates(nodes: str, pods: str, run: str, spread: str = "") -> Metrics:
     """Time scheduling *pods* pods of 35 templates on empty nodes, with *run* identical pods in a row.
 
     If *spread* is not empty, the pods have a topology spread constraint and preferred anti-affinity.
@@ -126,7 +126,7 @@ def _simpy_per_s(hops: int, servers: int) -> float:
     return len(gaps) / _cpu_s(lambda: stations.tandem(gaps, services, servers))
 
 
-def kernel(hops: str, servers: str) -> Figures:
+def kernel(hops: str, servers: str) -> Metrics:
     """Time the compiled FIFO kernel and SimPy on *hops* stations in series. Drawing random numbers is not timed."""
     from gxsim.traffic.vectorized.compiled_queue import compiled_loop
     from gxsim.util.kernels.queueing import fifo_any_order, idle_servers
@@ -147,15 +147,15 @@ def kernel(hops: str, servers: str) -> Figures:
     return {"cpu_s": cpu_s, "count": REQUESTS, "peer_per_s": _simpy_per_s(int(hops), int(servers))}
 
 
-def path(servers: str, engine: str) -> Figures:
+def path(servers: str, engine: str) -> Metrics:
     """Time requests through five stations as in ``gxsim paths``, including draws, network, endpoints and histograms.
 
     *engine* is ``loop`` for the event loop, and anything else for the vectorized engine.
     """
-    from benchmarks.test_requests import five_stations, player
+    from benchmarks.test_requests import five_stations, traffic_runner
 
     with tempfile.TemporaryDirectory() as folder:
-        simulate = player(five_stations(Path(folder), int(servers), feeds_back=engine == "loop"))
+        simulate = traffic_runner(five_stations(Path(folder), int(servers), feeds_back=engine == "loop"))
     requests = int(simulate().tally.sent.sum())
     return {"cpu_s": _cpu_s(simulate), "count": requests, "peer_per_s": _simpy_per_s(5, int(servers))}
 

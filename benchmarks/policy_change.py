@@ -42,7 +42,7 @@ def _workloads(count: int) -> Iterator[Object]:
         yield {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": service}
 
 
-def write_sides(folder: Path, workloads: int) -> tuple[Path, Path]:
+def write_old_and_new(folder: Path, workloads: int) -> tuple[Path, Path]:
     """Write the cluster before and after the change, which makes one namespace-wide policy deny all ingress."""
     first, *others = random_policies(workloads, workloads // WORKLOADS_PER_POLICY)
     for policy in (first, *others):
@@ -56,10 +56,10 @@ def write_sides(folder: Path, workloads: int) -> tuple[Path, Path]:
     return old, new
 
 
-def figures(workloads: int) -> dict[str, float]:
+def measure(workloads: int) -> dict[str, float]:
     """Return the CPU seconds from reading the files to the findings, and the number of findings."""
     with tempfile.TemporaryDirectory() as folder:
-        old, new = write_sides(Path(folder), workloads)
+        old, new = write_old_and_new(Path(folder), workloads)
         began_s = time.process_time()
         findings = len(gxsim.diff(old, new).findings)
     return {"cpu_s": time.process_time() - began_s, "findings": findings}
@@ -67,4 +67,4 @@ def figures(workloads: int) -> dict[str, float]:
 
 if __name__ == "__main__":
     gc.set_threshold(100_000, 20, 20)  # as the command line does
-    print(json.dumps(figures(int(sys.argv[1]))))
+    print(json.dumps(measure(int(sys.argv[1]))))

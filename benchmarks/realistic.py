@@ -18,15 +18,15 @@ import yaml
 
 Object = dict[str, Any]
 HOSTNAME, ZONE, REGION = "kubernetes.io/hostname", "topology.kubernetes.io/zone", "topology.kubernetes.io/region"
-ZONES, SERVERS, CONTROL_PLANE = "abc", 3, "node-role.kubernetes.io/control-plane"
+ZONES, CONTROL_PLANE_NODES, CONTROL_PLANE = "abc", 3, "node-role.kubernetes.io/control-plane"
 NODE_SIZE = {"cpu": "3077m", "memory": "6108Mi", "pods": "110", "ephemeral-storage": "100Gi"}
 SHAPE = f"cpu={NODE_SIZE['cpu']},memory={NODE_SIZE['memory']}"
 PODS_PER_NODE, DAEMON_SETS, WORKLOADS_PER_NAMESPACE = 10, ("agent", "logs", "proxy"), 12
 CPUS, MEMORIES = ("50m", "100m", "100m", "250m", "500m"), ("64Mi", "128Mi", "256Mi", "512Mi", "1024Mi")
 PERCENT_BY_REPLICAS = {1: 25, 2: 30, 3: 25, 5: 12, 10: 7, 30: 1}  # of Deployments
-SPREAD, NEEDS_OWN_NODES, PREFERS_OWN_NODES = 0.4, 0.05, 0.3  # shares of Deployments
-STATEFUL_EVERY, WITHOUT_BUDGET_EVERY = 8, 3
-LOST_NODE = "node-00005"
+SPREAD, REQUIRED_ANTI_AFFINITY, PREFERRED_ANTI_AFFINITY = 0.4, 0.05, 0.3  # shares of Deployments
+STATEFUL_EVERY, WITHOUT_PDB_EVERY = 8, 3
+FAILED_NODE = "node-00005"
 
 
 def write_cluster(folder: Path, nodes: int) -> None:
@@ -36,14 +36,14 @@ def write_cluster(folder: Path, nodes: int) -> None:
     dumper = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
     (folder / "cluster.yaml").write_text(yaml.dump_all(objects, Dumper=dumper, sort_keys=False))
     namespaces = [obj["metadata"]["name"] for obj in objects if obj["kind"] == "Namespace"]
-    fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": [LOST_NODE]}, "at": "10m"}
+    fault = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": [FAILED_NODE]}, "at": "10m"}
     scenario = {"manifests": ["cluster.yaml"], "model": "model.yaml", "horizon": "3h"}
     scenario["faults"] = [fault | {"duration": "1h"}]
     for file, kind, spec in (("model.yaml", "Model", _model(namespaces)), ("run.yaml", "Scenario", scenario)):
         (folder / file).write_text(json.dumps(_object(f"gxsim/v1alpha1/{kind}", "realistic", spec=spec), indent=1))
 
 
-def without_nodes(nodes: int) -> list[Object]:
+def manifests_without_nodes(nodes: int) -> list[Object]:
     """Return all objects of the generated cluster with *nodes* nodes, except the Node objects."""
     return [obj for obj in _objects(nodes) if obj["kind"] != "Node"]
 
@@ -75,7 +75,7 @@ def _objects(nodes: int) -> Iterator[Object]:
         yield workload
         ports = [{"port": 80, "targetPort": 8080}]
         yield _object("v1/Service", name, namespace, spec={"selector": {"app": name}, "ports": ports})
-        if workload["spec"]["replicas"] > 1 and number % WITHOUT_BUDGET_EVERY:
+        if workload["spec"]["replicas"] > 1 and number % WITHOUT_PDB_EVERY:
             pdb = {"maxUnavailable": 1, "selector": workload["spec"]["selector"]}
             yield _object("policy/v1/PodDisruptionBudget", name, namespace, spec=pdb)
         missing_pods -= workload["spec"]["replicas"]
@@ -84,7 +84,7 @@ def _objects(nodes: int) -> Iterator[Object]:
 def _node(number: int) -> Object:
     name, zone = f"node-{number:05}", ZONES[number % len(ZONES)]
     node = _object("v1/Node", name, status={"capacity": NODE_SIZE, "allocatable": NODE_SIZE})
-    roles = {CONTROL_PLANE: "true", "node-role.kubernetes.io/etcd": "true"} if number < SERVERS else {}
+    roles = {CONTROL_PLANE: "true", "node-role.kubernetes.io/etcd": "true"} if number < CONTROL_PLANE_NODES else {}
     node["metadata"]["labels"] = {HOSTNAME: name, ZONE: zone, REGION: f"region-{zone}"} | roles
     return node
 
@@ -109,9 +109,9 @@ def _deployment(name: str, namespace: str, rng: random.Random) -> Object:
         over_zones = {"maxSkew": 1, "topologyKey": ZONE, "whenUnsatisfiable": "ScheduleAnyway"}
         pod["topologySpreadConstraints"] = [over_zones | own_pods]
     draw, term = rng.random(), {"topologyKey": HOSTNAME} | own_pods
-    if draw < NEEDS_OWN_NODES:
+    if draw < REQUIRED_ANTI_AFFINITY:
         pod["affinity"] = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
-    elif draw < NEEDS_OWN_NODES + PREFERS_OWN_NODES:
+    elif draw < REQUIRED_ANTI_AFFINITY + PREFERRED_ANTI_AFFINITY:
         weighted = {"weight": 100, "podAffinityTerm": term}
         pod["affinity"] = {"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [weighted]}}
     return _object("apps/v1/Deployment", name, namespace, spec=spec)
@@ -134,11 +134,15 @@ def _model(namespaces: list[str]) -> Object:
         {"name": "database", "namespace": "team-0000", "podSelector": {"app": "app-00000"}},
     ]
     growth = [{"name": "rows", "namespace": name, "workload": "*", "perDay": ["1M", "20M"]} for name in namespaces]
-    network = {"sameNodeDelay": "100us", "sameRegionDelay": "500us", "regions": _chosen(*regions)}
-    return {"network": _chosen(network)[0], "consensusGroups": _chosen(*groups), "growth": _chosen(*growth)}
+    network = {"sameNodeDelay": "100us", "sameRegionDelay": "500us", "regions": _with_source(*regions)}
+    return {
+        "network": _with_source(network)[0],
+        "consensusGroups": _with_source(*groups),
+        "growth": _with_source(*growth),
+    }
 
 
-def _chosen(*entries: Object) -> list[Object]:
+def _with_source(*entries: Object) -> list[Object]:
     """Add the ``source`` field that Model entries require."""
     return [entry | {"source": "chosen"} for entry in entries]
 

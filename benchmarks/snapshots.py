@@ -22,14 +22,14 @@ from typing import Any
 import msgspec
 
 from gxsim.kube.apiserver.admission_context import AdmissionContext
-from gxsim.kube.apiserver.defaulting import default, default_fields
-from gxsim.kube.controllers.common.names import HASH_LABEL, REVISION_LABEL, suffix
-from gxsim.loader.files.documents import read
-from gxsim.util.units import cpu_milli, whole
+from gxsim.kube.apiserver.defaulting import default_and_mutate, default_fields
+from gxsim.kube.controllers.common.names import HASH_LABEL, REVISION_LABEL, pod_name_suffix
+from gxsim.loader.files.documents import read_documents
+from gxsim.util.units import cpu_milli, parse_whole_quantity
 
 Object = dict[str, Any]
 CREATED, STARTED, TAKEN = "2026-01-01T08:00:00Z", "2026-01-01T08:00:05Z", "2026-01-01T12:00:00Z"
-PODS_COME_WITHIN_S = 3 * 3600
+POD_CREATION_WINDOW_S = 3 * 3600
 ZONE, VERSION = "topology.kubernetes.io/zone", "v1.33.1"
 NODE_NETWORK, POD_NETWORK, SERVICE_NETWORK = map(IPv4Address, ("172.16.0.1", "10.0.0.0", "100.64.0.1"))
 POD_CONDITIONS = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")
@@ -57,7 +57,7 @@ DAEMON_TOLERATIONS = [
 
 def write_snapshot(manifests: Path, target: Path, kind: str = "") -> None:
     """Write a deterministic snapshot of the cluster in *manifests* to *target*, optionally of only one *kind*."""
-    objects = running([default_fields(document.value) for document in read([manifests])])
+    objects = running_objects([default_fields(document.value) for document in read_documents([manifests])])
     with target.open("w") as file:
         file.write('{\n    "apiVersion": "v1",\n    "items": [\n')
         for number, obj in enumerate(obj for obj in objects if kind in ("", obj["kind"])):
@@ -67,7 +67,7 @@ def write_snapshot(manifests: Path, target: Path, kind: str = "") -> None:
         file.write(f"\n    ],{end[1:]}\n")
 
 
-def running(manifests: list[Object]) -> Iterator[Object]:
+def running_objects(manifests: list[Object]) -> Iterator[Object]:
     """Yield all objects of the cluster that runs *manifests*, kind by kind and sorted as kubectl lists them."""
     cluster = RunningCluster([obj for obj in manifests if obj["kind"] == "Node"])
     order = {"DaemonSet": 0, "Deployment": 1, "StatefulSet": 1, "Service": 2, "PodDisruptionBudget": 2}
@@ -98,8 +98,8 @@ class RunningCluster:
             "Deployment": self._run_deployment,
             "StatefulSet": self._run_stateful_set,
             "Service": self._run_service,
-            "PodDisruptionBudget": self._count_budget,
-            "ResourceQuota": self._count_quota,
+            "PodDisruptionBudget": self._set_pdb_status,
+            "ResourceQuota": self._set_quota_status,
             "Namespace": lambda namespace: namespace.update(status={"phase": "Active"}),
         }
         self._store(obj)
@@ -138,7 +138,7 @@ class RunningCluster:
         for row, node in enumerate(self.nodes):
             term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node["metadata"]["name"]]}]}
             affinity = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}
-            pod = self._run_pod(daemon_set, template, f"{name}-{suffix(name, row)}", row)
+            pod = self._run_pod(daemon_set, template, f"{name}-{pod_name_suffix(name, row)}", row)
             pod["spec"] |= {"affinity": {"nodeAffinity": affinity}, "tolerations": DAEMON_TOLERATIONS}
         counts = ("currentNumberScheduled", "desiredNumberScheduled", "numberAvailable", "numberReady")
         daemon_set["status"] = {**dict.fromkeys(counts, count), "observedGeneration": 1}
@@ -165,7 +165,7 @@ class RunningCluster:
         deployment["status"] = {**status, "conditions": conditions, "updatedReplicas": spec["replicas"]}
         template = _admitted(deployment, label)
         for number, row in enumerate(self._nodes_for(spec["replicas"])):
-            self._run_pod(replica_set, template, f"{name}-{suffix(name, number)}", row)
+            self._run_pod(replica_set, template, f"{name}-{pod_name_suffix(name, number)}", row)
 
     def _run_stateful_set(self, stateful_set: Object) -> None:
         spec, revision = stateful_set["spec"], f"{stateful_set['metadata']['name']}-{_hash(stateful_set)}"
@@ -201,15 +201,18 @@ class RunningCluster:
     def _requested_share(self, row: int) -> float:
         """Return the requested share of the node's CPU or memory, whichever is larger."""
         allocatable, requested = self.nodes[row]["status"]["allocatable"], self.requested[row]
-        return max(requested["cpu"] / cpu_milli(allocatable["cpu"]), requested["memory"] / whole(allocatable["memory"]))
+        return max(
+            requested["cpu"] / cpu_milli(allocatable["cpu"]),
+            requested["memory"] / parse_whole_quantity(allocatable["memory"]),
+        )
 
     def _run_pod(self, owner: Object, template: Object, name: str, row: int) -> Object:
         """Create a Ready pod of *owner* from the admitted *template* on the node with index *row*, and return it."""
-        token = f"kube-api-access-{suffix(name, 0)}"
+        token = f"kube-api-access-{pod_name_suffix(name, 0)}"
         mount, spec = {**TOKEN_MOUNT, "name": token}, template["spec"]
         volume = {"name": token, "projected": {"defaultMode": 420, "sources": TOKEN_SOURCES}}
         self.requested[row] += Counter(pods=1) + _requests(template)
-        created = datetime.fromisoformat(STARTED) + timedelta(seconds=int(_digest(name), 16) % PODS_COME_WITHIN_S)
+        created = datetime.fromisoformat(STARTED) + timedelta(seconds=int(_digest(name), 16) % POD_CREATION_WINDOW_S)
         began, started = (f"{time:%Y-%m-%dT%H:%M:%SZ}" for time in (created, created + timedelta(seconds=5)))
         pod = self._create(
             "v1",
@@ -283,18 +286,21 @@ class RunningCluster:
         self._create(
             "discovery.k8s.io/v1",
             "EndpointSlice",
-            {**_owned_by(service, f"{name}-{suffix(name, 0)}"), "labels": {"kubernetes.io/service-name": name}},
+            {
+                **_owned_by(service, f"{name}-{pod_name_suffix(name, 0)}"),
+                "labels": {"kubernetes.io/service-name": name},
+            },
             addressType="IPv4",
             endpoints=endpoints,
             ports=[{"name": "", "port": port["targetPort"], "protocol": port["protocol"]} for port in spec["ports"]],
         )
 
-    def _count_budget(self, pdb: Object) -> None:
+    def _set_pdb_status(self, pdb: Object) -> None:
         pods, allowed = len(self._selected(pdb, pdb["spec"]["selector"]["matchLabels"])), 1
         counts = {"currentHealthy": pods, "desiredHealthy": pods - allowed, "expectedPods": pods}
         pdb["status"] = {**counts, "disruptionsAllowed": allowed, "observedGeneration": 1}
 
-    def _count_quota(self, quota: Object) -> None:
+    def _set_quota_status(self, quota: Object) -> None:
         pods = self.pods[quota["metadata"]["namespace"]]
         used = {"pods": str(len(pods)), "requests.cpu": f"{sum(_requests(pod)['cpu'] for pod in pods)}m"}
         quota["status"] = {"hard": quota["spec"]["hard"], "used": used}
@@ -305,12 +311,14 @@ def _admitted(workload: Object, labels: Object) -> Object:
     template = workload["spec"]["template"]
     metadata = {"labels": template["metadata"]["labels"] | labels, "namespace": workload["metadata"]["namespace"]}
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": template["spec"]}
-    return default(pod, AdmissionContext())
+    return default_and_mutate(pod, AdmissionContext())
 
 
 def _requests(pod: Object) -> Counter[str]:
     requests = [container["resources"]["requests"] for container in pod["spec"]["containers"]]
-    return Counter(cpu=sum(cpu_milli(r["cpu"]) for r in requests), memory=sum(whole(r["memory"]) for r in requests))
+    return Counter(
+        cpu=sum(cpu_milli(r["cpu"]) for r in requests), memory=sum(parse_whole_quantity(r["memory"]) for r in requests)
+    )
 
 
 def _container_status(pod_name: str, container: Object, started: str) -> Object:
@@ -344,7 +352,7 @@ def _reference(obj: Object) -> Object:
 
 
 def _hash(workload: Object) -> str:
-    return suffix(workload["metadata"]["name"], -1) + suffix(workload["metadata"]["name"], -2)
+    return pod_name_suffix(workload["metadata"]["name"], -1) + pod_name_suffix(workload["metadata"]["name"], -2)
 
 
 def _digest(*texts: str) -> str:

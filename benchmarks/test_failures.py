@@ -9,13 +9,13 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.analysis.core.case import load
-from gxsim.analysis.core.start import started
+from gxsim.analysis.core.initial_state import build_initial_state
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import ClusterState
-from gxsim.loader.objects.objects import cluster
+from gxsim.loader.objects.objects import assemble_cluster
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.spec.fault import Fault, FaultSelector
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
@@ -36,7 +36,7 @@ LOCAL = {
 CLAIM = {"metadata": {"name": "data"}, "spec": {"storageClassName": "local-path", "accessModes": ["ReadWriteOnce"]}}
 
 
-def every_component(nodes: tuple[str, ...]) -> list[Fault]:
+def random_faults(nodes: tuple[str, ...]) -> list[Fault]:
     """Return random faults for *nodes*, their kubelets and network, pods, containers and control-plane components."""
     at_nodes = {"selector": FaultSelector(nodes=nodes)}
     return [
@@ -78,7 +78,7 @@ def large_cluster(nodes: int) -> Cluster:
     stateful = [
         workload("StatefulSet", f"db{i}", replicas=10, volumeClaimTemplates=[CLAIM]) for i in range(nodes // 10)
     ]
-    return cluster([*machines, LOCAL, *stateless, *stateful, workload("DaemonSet", "agent")])
+    return assemble_cluster([*machines, LOCAL, *stateless, *stateful, workload("DaemonSet", "agent")])
 
 
 def workload(kind: str, name: str, **spec: object) -> dict[str, Any]:
@@ -94,10 +94,10 @@ def workload(kind: str, name: str, **spec: object) -> dict[str, Any]:
     }
 
 
-def test_a_year_of_the_documented_cluster(benchmark: Any) -> None:
+def test_a_year_of_the_gx_cluster(benchmark: Any) -> None:
     def prepare() -> tuple[tuple[Simulation], dict]:
         case, streams = load(SCENARIO), Streams(1)
-        state, framework = started(case, case.placement, streams.take("scheduler/ties"))
+        state, framework = build_initial_state(case, case.placement, streams.take("scheduler/ties"))
         names = tuple(node.name for node in state.nodes)
         return (simulation(state, framework, streams, names[:3]),), {}
 
@@ -108,7 +108,7 @@ def test_a_month_of_500_nodes_and_5000_pods(benchmark: Any) -> None:
     def prepare() -> tuple[tuple[Simulation], dict]:
         state = ClusterState(large_cluster(500))
         framework = Framework(state)
-        start(state, framework)
+        initialize_state(state, framework)
         return (simulation(state, framework, Streams(1), ("n000", "n001", "n002")),), {}
 
     measure(benchmark, prepare, 30 * DAY_S, rounds=1)
@@ -122,7 +122,7 @@ def simulation(
         state,
         framework=framework,
         streams=streams,
-        faults=every_component(names),
+        faults=random_faults(names),
         setup=Setup(etcd_members=etcd_members),
     )
 

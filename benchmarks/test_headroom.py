@@ -9,9 +9,9 @@ import pytest
 from pytest_benchmark.fixture import BenchmarkFixture
 
 from benchmarks.clusters import cluster, templates
-from gxsim.analysis.headroom.headroom import headroom_of
+from gxsim.analysis.headroom.headroom import compute_headroom
 from gxsim.analysis.headroom.requested_increment import median_pod
-from gxsim.analysis.placement.increments import OnePod
+from gxsim.analysis.placement.increments import PodIncrement
 from gxsim.kube.scheduler import place
 from gxsim.kube.state import ClusterState, Owner
 from gxsim.model.k8s.cluster import Workload
@@ -20,7 +20,7 @@ from gxsim.model.spec.model import Model
 ROOT = Path(__file__).parent.parent
 
 
-def test_documented(benchmark: BenchmarkFixture) -> None:
+def test_gx_cluster(benchmark: BenchmarkFixture) -> None:
     command = [sys.executable, "-m", "gxsim", "headroom", "-f", "scenarios/node-loss.yaml"]
     environment = {**os.environ, "COLUMNS": "100"}
     benchmark.pedantic(
@@ -30,7 +30,7 @@ def test_documented(benchmark: BenchmarkFixture) -> None:
     )
 
 
-def filled(nodes: int, pods: int) -> ClusterState:
+def filled_cluster(nodes: int, pods: int) -> ClusterState:
     """Schedule *pods* pods, in ReplicaSets of 50, on *nodes* nodes and return the state."""
     state = ClusterState(cluster(nodes))
     sizes = templates(constrained=False)
@@ -38,7 +38,7 @@ def filled(nodes: int, pods: int) -> ClusterState:
         template = sizes[number % len(sizes)]
         name = f"app-{number}"
         workload = Workload(kind="ReplicaSet", namespace="default", name=name, template=template, replicas=50)
-        owner = state.own(Owner.of(workload))
+        owner = state.add_owner(Owner.from_workload(workload))
         for replica in range(50):
             state.create(f"{name}-{replica}", template, owner=owner)
     place(state)
@@ -47,7 +47,7 @@ def filled(nodes: int, pods: int) -> ClusterState:
 
 @pytest.mark.parametrize(("nodes", "pods"), [(500, 5_000), (5_000, 50_000)])
 def test_filled(benchmark: BenchmarkFixture, nodes: int, pods: int) -> None:
-    state = filled(nodes, pods)
-    typical: OnePod = median_pod(state)
-    answer = benchmark.pedantic(lambda: headroom_of(state, typical, Model()), rounds=1)
+    state = filled_cluster(nodes, pods)
+    typical: PodIncrement = median_pod(state)
+    answer = benchmark.pedantic(lambda: compute_headroom(state, typical, Model()), rounds=1)
     assert next(iter(answer.fits.rows()))["fits"] > 0

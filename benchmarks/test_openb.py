@@ -9,10 +9,10 @@ from benchmarks.openb import (
     TRACE,
     WORKLOADS,
     Policy,
-    allocation,
     published_allocation,
     read_machines,
     read_tasks,
+    simulate_allocation,
 )
 from gxsim.kube.scheduler import place
 from gxsim.kube.state import ClusterState
@@ -30,7 +30,7 @@ TOLERANCE = 0.7  # percentage points; a mean of ten seeds has a standard error o
 def test_gpu_allocation_is_the_published_one(benchmark: Any, workload: str, policy: Policy) -> None:
     machines = read_machines()
     tasks = read_tasks(workload, machines)
-    allocated = benchmark.pedantic(allocation, args=(machines, tasks, policy), rounds=1)
+    allocated = benchmark.pedantic(simulate_allocation, args=(machines, tasks, policy), rounds=1)
     published = published_allocation(workload, policy)
     benchmark.extra_info["allocation"] = round(float(allocated.mean()), 2)
     benchmark.extra_info["published"] = round(published, 2)

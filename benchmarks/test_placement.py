@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from benchmarks.clusters import cluster, different_sizes, in_runs, templates
+from benchmarks.clusters import cluster, different_sizes, repeat_in_runs, templates
 from gxsim.kube.scheduler import place
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.pod import PodTemplate
@@ -39,7 +39,7 @@ def test_every_pod_a_different_size(benchmark: Any, nodes: int, pods: int, const
 @pytest.mark.parametrize(("nodes", "pods"), [*SIZES[1:], (5_000, 20_000), LIMIT], ids=lambda n: str(n))
 def test_runs_of_equal_pods(benchmark: Any, nodes: int, pods: int, constrained: bool) -> None:
     """Schedule the 35 sizes with all pods of one size in a row, as Deployments create them."""
-    shapes = in_runs(templates(constrained=constrained), pods)
+    shapes = repeat_in_runs(templates(constrained=constrained), pods)
     measure(benchmark, nodes, pods, shapes, rounds=1 if (nodes, pods) == LIMIT else ROUNDS)
 
 
@@ -53,7 +53,7 @@ def measure(benchmark: Any, nodes: int, pods: int, shapes: list[PodTemplate], *,
             state.create(f"pod-{number}", shapes[number % len(shapes)])
         return (state,), {}
 
-    forget_peak()
+    reset_peak_memory()
     decisions = benchmark.pedantic(place, setup=fresh, rounds=rounds)
     assert all(decision.scheduled for decision in decisions)
     pods_per_s = pods / benchmark.stats.stats.min
@@ -61,7 +61,7 @@ def measure(benchmark: Any, nodes: int, pods: int, shapes: list[PodTemplate], *,
     benchmark.extra_info["peak_mib"] = peak_mib()
 
 
-def forget_peak() -> None:
+def reset_peak_memory() -> None:
     """Reset the kernel's record of this process's peak resident memory (Linux only)."""
     clear = Path("/proc/self/clear_refs")
     if clear.exists():

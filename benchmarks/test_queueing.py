@@ -16,7 +16,7 @@ import pytest
 from pytest_benchmark.fixture import BenchmarkFixture
 
 from gxsim.util.kernels.queueing import fifo, idle_servers
-from gxsim.util.kernels.ratelimit import RateLimit, Zone, limit_requests
+from gxsim.util.kernels.ratelimit import LimitZone, RateLimit, limit_requests
 from tests.reference import stations
 
 ROOT = Path(__file__).parent.parent
@@ -64,7 +64,7 @@ def test_rate_limit(benchmark: BenchmarkFixture, burst: int) -> None:
     clock_ms = np.sort(rng.integers(0, 5_000_000, MILLION))
     keys = rng.integers(0, 4000, MILLION)
     limit = RateLimit(rate_milli=10_000, burst=burst)
-    measure(benchmark, lambda: limit_requests(limit, clock_ms, keys, Zone.empty(4000)), MILLION)
+    measure(benchmark, lambda: limit_requests(limit, clock_ms, keys, LimitZone.empty(4000)), MILLION)
 
 
 # ---- a whole run and its memory -------------------------------------------------------------------------------------
@@ -89,7 +89,7 @@ def peak_mib(code: str) -> float:
     return float(completed.stdout) / 1024
 
 
-def test_a_day_of_the_documented_cluster_with_a_node_loss(benchmark: BenchmarkFixture) -> None:
+def test_a_day_of_the_gx_cluster_with_a_node_failure(benchmark: BenchmarkFixture) -> None:
     """Record the CPU time and peak memory of 17 million requests on the gx paths, in a new interpreter."""
 
     def run() -> None:

@@ -20,7 +20,7 @@ from tests.support.cases.web_app import saved
 from tests.support.small_world import EAST, path, small_world
 
 pytestmark = pytest.mark.benchmark(timer=time.process_time)
-CHOSEN = {"source": "chosen"}
+SOURCE = {"source": "chosen"}
 
 
 def best_s(*runs: Callable[[], object]) -> list[float]:
@@ -33,7 +33,7 @@ def best_s(*runs: Callable[[], object]) -> list[float]:
     return times_s.min(axis=0).tolist()
 
 
-def player(case: Any) -> Callable[[], Traffic]:
+def traffic_runner(case: Any) -> Callable[[], Traffic]:
     """Simulate the cluster of *case* once, and return a function that simulates only its traffic."""
     result = simulate(case)
     return lambda: run_traffic(result.case.model, result.timeline, Streams(1))
@@ -44,17 +44,17 @@ def five_stations(folder: Path, servers: int, *, feeds_back: bool) -> Any:
 
     If *feeds_back* is set, users have a retry policy, which selects the event loop.
     """
-    hops, retries = list("abcde"), {"retries": {"attempts": 1, **CHOSEN}} if feeds_back else {}
+    hops, retries = list("abcde"), {"retries": {"attempts": 1, **SOURCE}} if feeds_back else {}
     return small_world(
         folder,
-        edges=[{"name": name, "nodes": ["one"], **CHOSEN} for name in hops],
+        edges=[{"name": name, "nodes": ["one"], **SOURCE} for name in hops],
         paths=[path("row", hops)],
-        stations=[{"step": "*", "serviceTime": f"{400 * servers}us", "servers": servers, **CHOSEN}],
-        populations=[{"name": "all", **EAST, "edge": "one", "rate": 2000, **retries, **CHOSEN}],
+        stations=[{"step": "*", "serviceTime": f"{400 * servers}us", "servers": servers, **SOURCE}],
+        populations=[{"name": "all", **EAST, "edge": "one", "rate": 2000, **retries, **SOURCE}],
     )
 
 
-def hour(folder: Path, *, with_faults: bool) -> list[Path]:
+def write_hour(folder: Path, *, with_faults: bool) -> list[Path]:
     """Write an hour of 1,000 requests per second to three web pods, a cache and a database that can serve 400.
 
     If *with_faults* is set, the web pods roll out, the cache restarts and users retry. Return the input files.
@@ -63,20 +63,20 @@ def hour(folder: Path, *, with_faults: bool) -> list[Path]:
     web = application("web", "a")
     web[0]["spec"]["replicas"] = 3
     cluster = saved(folder, "c.json", *map(node, "abc"), *web, *application("cache", "b"), *application("db", "c"))
-    retries = {"retries": {"attempts": 3, "jitter": 0.5, **CHOSEN}} if with_faults else {}
+    retries = {"retries": {"attempts": 3, "jitter": 0.5, **SOURCE}} if with_faults else {}
     steps = ["door", "shop/web", "shop/cache", "shop/db"]
     model = own(
         folder,
         "Model",
         "model.json",
-        edges=[{"name": "door", "nodes": ["a"], **CHOSEN}],
-        populations=[{"name": "all", **EAST, "edge": "a", "rate": 1000, **retries, **CHOSEN}],
+        edges=[{"name": "door", "nodes": ["a"], **SOURCE}],
+        populations=[{"name": "all", **EAST, "edge": "a", "rate": 1000, **retries, **SOURCE}],
         paths=[path("page", steps, callers={"shop/db": "shop/web"}, patience="2s")],
         stations=[
-            {"step": "door", "serviceTime": "200us", "servers": 8, **CHOSEN},
-            {"step": "shop/web", "serviceTime": "5ms", "servers": 16, **CHOSEN},
-            {"step": "shop/db", "serviceTime": "20ms", "servers": 8, "places": 400, **CHOSEN},
-            {"step": "*", "serviceTime": "200us", "hitRatio": 0.9, "passedOver": True, "pages": 10_000, **CHOSEN},
+            {"step": "door", "serviceTime": "200us", "servers": 8, **SOURCE},
+            {"step": "shop/web", "serviceTime": "5ms", "servers": 16, **SOURCE},
+            {"step": "shop/db", "serviceTime": "20ms", "servers": 8, "places": 400, **SOURCE},
+            {"step": "*", "serviceTime": "200us", "hitRatio": 0.9, "passedOver": True, "pages": 10_000, **SOURCE},
         ],
     )
     faults = [
@@ -87,8 +87,8 @@ def hour(folder: Path, *, with_faults: bool) -> list[Path]:
 
 
 def test_an_hour_with_a_rollout_a_cold_cache_and_retries(benchmark: BenchmarkFixture, tmp_path: Path) -> None:
-    baseline = player(hour(tmp_path / "baseline", with_faults=False))
-    faulty = player(hour(tmp_path / "faults", with_faults=True))
+    baseline = traffic_runner(write_hour(tmp_path / "baseline", with_faults=False))
+    faulty = traffic_runner(write_hour(tmp_path / "faults", with_faults=True))
     tally = benchmark.pedantic(faulty, rounds=1, warmup_rounds=1).tally
     assert tally.attempts.sum() > tally.sent.sum() + 10_000
     baseline_s, faulty_s = best_s(baseline, faulty)

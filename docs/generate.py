@@ -15,15 +15,15 @@ from typing import Any
 import typer.main
 
 import gxsim
-from gxsim.analysis.audit.assertions import usage_of
-from gxsim.analysis.audit.registry import SUBJECTS
+from gxsim.analysis.audit.assertions import format_usage
+from gxsim.analysis.audit.registry import MEASURES_BY_TOPIC
 from gxsim.analysis.review.findings import CATALOGUE
 from gxsim.analysis.review.suite.suite import BenchSuite
 from gxsim.cli import app
 from gxsim.cli.help import GROUPS
-from gxsim.loader.control_plane.defaults import written
-from gxsim.loader.control_plane.versions import FIRST, NEVER, RULES, Rule
-from gxsim.model.base.fields import file_name, unit_of
+from gxsim.loader.control_plane.defaults import format_model_values
+from gxsim.loader.control_plane.versions import FIRST, NEVER, RULES, VersionRule
+from gxsim.model.base.fields import unit_of, yaml_name
 from gxsim.model.base.table import TableSchema
 from gxsim.model.k8s.export_command import EXPORT, EXPORTED_KINDS
 from gxsim.model.k8s.release import DISTRIBUTIONS
@@ -32,7 +32,7 @@ from gxsim.model.spec.model import Model
 from gxsim.model.spec.placement import Placement
 from gxsim.model.spec.scenario import Scenario
 from gxsim.model.spec.study import Study
-from gxsim.report.files.json_schema import SPECS, meaning, schema_text
+from gxsim.report.files.json_schema import SPECS, describe_field, schema_text
 from gxsim.report.files.scaffold_files import schema_name
 from gxsim.simulation.faults.kinds import FAULTS
 from gxsim.util.units import duration_argument, listed
@@ -157,9 +157,11 @@ def table_rows(cls: type) -> list[str]:
     """Return one table row per field: name, type, default and meaning."""
     rows, hints = [], typing.get_type_hints(cls)
     for field in dataclasses.fields(cls):
-        name = file_name(field.name, field.metadata.get("name"))
+        name = yaml_name(field.name, field.metadata.get("name"))
         if name != "name" or cls not in (Scenario, Model, Placement):
-            rows.append(f"| `{name}` | {type_text(hints[field.name], field)} | {default(field)} | {meaning(field)} |")
+            rows.append(
+                f"| `{name}` | {type_text(hints[field.name], field)} | {default(field)} | {describe_field(field)} |"
+            )
     return rows
 
 
@@ -293,9 +295,11 @@ def columns_of(schema: TableSchema) -> str:
 def measure_reference() -> str:
     """Return the page on the measures of `audit`."""
     rows = [MEASURES_INTRO]
-    for subject, specs in SUBJECTS.items():
+    for subject, specs in MEASURES_BY_TOPIC.items():
         rows += [f"## {subject}\n", "| Measure | Value | Meaning |", "|---|---|---|"]
-        rows += [f"| `{usage_of(name, spec)}` | {spec.kind.name} | {spec.meaning} |" for name, spec in specs.items()]
+        rows += [
+            f"| `{format_usage(name, spec)}` | {spec.kind.name} | {spec.meaning} |" for name, spec in specs.items()
+        ]
         rows.append("")
     return "\n".join(rows)
 
@@ -306,13 +310,15 @@ def version_reference() -> str:
     for rule in RULES:
         names = [DISTRIBUTIONS[name] for name in rule.distributions]
         distributions = "all" if len(names) == len(DISTRIBUTIONS) else ", ".join(names)
-        value = f"`{rule.setting or next(iter(rule.values))}`: {written(rule.values)}" if rule.values else ""
+        value = (
+            f"`{rule.setting or next(iter(rule.values))}`: {format_model_values(rule.values)}" if rule.values else ""
+        )
         cells = (rule.name, versions(rule), distributions, value, rule.effect, rule.source, rule.status)
         rows.append(f"| {' | '.join(cells)} |\n")
     return VERSIONS_INTRO + "".join(rows)
 
 
-def versions(rule: Rule) -> str:
+def versions(rule: VersionRule) -> str:
     """Describe the versions that *rule* applies to: ``from v1.35, before v1.35.4``."""
     if rule.since == NEVER:
         return "off by default up to v1.37"

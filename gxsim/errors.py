@@ -55,7 +55,7 @@ class ScenarioError(GxsimError):
     def __init__(self, path: str | Argument, *problem: str | Argument):
         super().__init__(path, *problem)
         self.path = str(path)
-        self.problem = with_short_numbers("".join(map(str, problem)))
+        self.problem = abbreviate_long_numbers("".join(map(str, problem)))
 
     def __str__(self) -> str:
         return f"{self.path}: {self.problem}" if self.path else self.problem
@@ -66,10 +66,10 @@ class ExpectationError(ScenarioError):
 
     @property
     def cause(self) -> str:
-        return with_short_numbers(str(self.args[-1]))
+        return abbreviate_long_numbers(str(self.args[-1]))
 
 
-def with_short_numbers(text: str) -> str:
+def abbreviate_long_numbers(text: str) -> str:
     """Abbreviate each number of 40 or more digits in *text*, such as ``999999… (300 digits)``."""
     return _LONG_NUMBER.sub(_short_number, text)
 

@@ -52,7 +52,12 @@ def shared_channel_capacity() -> Iterator[None]:
 def short_losses(monkeypatch: pytest.MonkeyPatch) -> None:
     """Simulate a permanent failure for ten minutes instead of an hour. Pods are evicted after six."""
     # The defining module comes last, so that no other imports the patched value and keeps it.
-    for module in ("advise.outage_gains", "remediation.advice_tables", "outage.loss_reasons", "outage.loss"):
+    for module in (
+        "advise.outage_fixes",
+        "remediation.advice_tables",
+        "outage.outage_reasons",
+        "outage.simulated_failure",
+    ):
         monkeypatch.setattr(f"gxsim.analysis.{module}.LOOK_S", 600.0)
 
 

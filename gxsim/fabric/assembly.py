@@ -11,8 +11,8 @@ from numpy.typing import NDArray
 
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.delivery import Orderer
-from gxsim.fabric.leader_terms import leader_terms_of
-from gxsim.fabric.links import allowed_ways
+from gxsim.fabric.leader_terms import extract_leader_terms
+from gxsim.fabric.links import allowed_routes
 from gxsim.fabric.network_delays import PROJECTOR, SUBMITTER, network_delays, sent_to_old_leader
 from gxsim.fabric.resources import resource_histories
 from gxsim.kube.state.timeline import Timeline
@@ -21,47 +21,47 @@ from gxsim.model.spec.rates import writing_paths
 from gxsim.simulation.dependencies.graph import DISK, ORGANISATION, PATH, Vertex, service_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.raft.history import LeaderHistory
-from gxsim.util.kernels.uptime import ALWAYS, Windows, both, either, windows_of
+from gxsim.util.kernels.uptime import ALWAYS, Windows, intersect_windows, union_windows, windows_from_steps
 
 
-def channel_of(ledger: Ledger, history: LeaderHistory, health: Health, delays_s: NDArray) -> Channel:
+def build_channel(ledger: Ledger, history: LeaderHistory, health: Health, delays_s: NDArray) -> Channel:
     """Build the Channel for *ledger* from the orderers' leader *history* and the *health* of a run.
 
     *delays_s* holds the one-way delays between nodes, with shape (nodes, nodes). A component that the ledger does not
     name is assumed to be outside the cluster and always available.
     """
     timeline = health.timeline
-    pods = {peer: _pods([service_vertex(peer)], health) for peer in ledger.peers}
-    pods[SUBMITTER] = _pods(health.graph.workloads_named(ledger.submitter), health)
-    pods[PROJECTOR] = _pods(health.graph.workloads_named(ledger.projector), health)
+    pods = {peer: _pod_mask([service_vertex(peer)], health) for peer in ledger.peers}
+    pods[SUBMITTER] = _pod_mask(health.graph.workloads_named(ledger.submitter), health)
+    pods[PROJECTOR] = _pod_mask(health.graph.workloads_named(ledger.projector), health)
     inside = {party: mask for party, mask in pods.items() if mask.any()}
     network = network_delays(ledger, history, inside, timeline, delays_s)
-    allowed = allowed_ways(ledger, health)
+    allowed = allowed_routes(ledger, health)
     for name in ledger.endorsers if health.partitions else ():  # the graph knows which peers can reach their chaincode
-        endorses = health.works(Vertex(ORGANISATION, ledger.name, name))
-        allowed[f"endorse/{name}"] = both(allowed.get(f"endorse/{name}", ALWAYS), endorses)
+        endorses = health.up_windows(Vertex(ORGANISATION, ledger.name, name))
+        allowed[f"endorse/{name}"] = intersect_windows(allowed.get(f"endorse/{name}", ALWAYS), endorses)
 
     def if_allowed(route: str, windows: Windows) -> Windows:
-        return both(windows, allowed[route]) if route in allowed else windows
+        return intersect_windows(windows, allowed[route]) if route in allowed else windows
 
-    databases = {peer: _takes_writes(ledger.state_databases.get(peer, ""), health) for peer in ledger.peers}
+    databases = {peer: _writable_windows(ledger.state_databases.get(peer, ""), health) for peer in ledger.peers}
     resources = resource_histories(health.model, timeline, ledger, delays_s)
     has_couchdb = ledger.state_databases or any(
         peer_resources.uses_couchdb for peer_history in resources.values() for _, peer_resources in peer_history
     )
     return Channel(
         ledger=replace(ledger, state_database=ledger.state_database or (COUCHDB if has_couchdb else GOLEVELDB)),
-        leader_terms=leader_terms_of(history),
-        orderers=orderers_of(history, timeline),
-        outbox=_takes_writes(ledger.outbox, health),
-        submitter=_workload_works(ledger.submitter, health),
-        chaincode=health.works(service_vertex(ledger.chaincode)),
+        leader_terms=extract_leader_terms(history),
+        orderers=build_orderers(history, timeline),
+        outbox=_writable_windows(ledger.outbox, health),
+        submitter=_workload_windows(ledger.submitter, health),
+        chaincode=health.up_windows(service_vertex(ledger.chaincode)),
         peers={
-            peer: both(_takes_writes(peer, health), if_allowed(f"state/{peer}", databases[peer]))
+            peer: intersect_windows(_writable_windows(peer, health), if_allowed(f"state/{peer}", databases[peer]))
             for peer in ledger.peers
         },
-        vanished_s={peer: _vanished_s(pods[peer], timeline) for peer in ledger.peers},
-        projector=if_allowed("event", _workload_works(ledger.projector, health)),
+        vanished_s={peer: _node_failure_times_s(pods[peer], timeline) for peer in ledger.peers},
+        projector=if_allowed("event", _workload_windows(ledger.projector, health)),
         delays=network.delays,
         open={route: if_allowed(route, windows) for route, windows in network.open.items()},
         resources=resources,
@@ -69,32 +69,38 @@ def channel_of(ledger: Ledger, history: LeaderHistory, health: Health, delays_s:
     )
 
 
-def paths_of(ledger: Ledger, health: Health) -> list[tuple[float, Windows]]:
+def writing_path_windows(ledger: Ledger, health: Health) -> list[tuple[float, Windows]]:
     """Return the traffic share and availability windows of each request path that writes the commands of *ledger*."""
-    return [(path.share, health.works(Vertex(PATH, "", path.name))) for path in writing_paths(health.model, ledger)]
+    return [
+        (path.share, health.up_windows(Vertex(PATH, "", path.name))) for path in writing_paths(health.model, ledger)
+    ]
 
 
-def _pods(vertices: list[Vertex], health: Health) -> NDArray:
+def _pod_mask(vertices: list[Vertex], health: Health) -> NDArray:
     """Return a mask of all pods that have ever belonged to the Services or workloads in *vertices*."""
-    rows = [pod for vertex in vertices for pod in health.own.pods(vertex)]
+    rows = [pod for vertex in vertices for pod in health.intrinsic.pods(vertex)]
     return np.isin(np.arange(len(health.timeline.state.pod_names)), rows)
 
 
-def _workload_works(name: str, health: Health) -> Windows:
+def _workload_windows(name: str, health: Health) -> Windows:
     """Return the windows in which any workload called *name* is available. An empty name is always available."""
-    return either([health.works(workload) for workload in health.graph.workloads_named(name)]) if name else ALWAYS
+    return (
+        union_windows([health.up_windows(workload) for workload in health.graph.workloads_named(name)])
+        if name
+        else ALWAYS
+    )
 
 
-def _takes_writes(service: str, health: Health) -> Windows:
+def _writable_windows(service: str, health: Health) -> Windows:
     """Return the windows in which *service* is available and the disk of at least one of its nodes is writable."""
     vertex, timeline = service_vertex(service), health.timeline
     placed = timeline.changes("pod_node")
-    nodes = np.unique(placed.values[_pods([vertex], health)[placed.rows] & (placed.values >= 0)])
-    disks = [health.works(Vertex(DISK, "", timeline.node_names[node])) for node in nodes]
-    return both(health.works(vertex), either(disks) if disks else ALWAYS)
+    nodes = np.unique(placed.values[_pod_mask([vertex], health)[placed.rows] & (placed.values >= 0)])
+    disks = [health.up_windows(Vertex(DISK, "", timeline.node_names[node])) for node in nodes]
+    return intersect_windows(health.up_windows(vertex), union_windows(disks) if disks else ALWAYS)
 
 
-def _vanished_s(pods: NDArray, timeline: Timeline) -> NDArray:
+def _node_failure_times_s(pods: NDArray, timeline: Timeline) -> NDArray:
     """Return the times at which a node failed while one of the pods in the mask *pods* was serving on it."""
     down = timeline.changes("node_down")
     times_s = []
@@ -105,12 +111,12 @@ def _vanished_s(pods: NDArray, timeline: Timeline) -> NDArray:
     return np.unique(times_s)
 
 
-def orderers_of(history: LeaderHistory, timeline: Timeline) -> tuple[Orderer, ...]:
+def build_orderers(history: LeaderHistory, timeline: Timeline) -> tuple[Orderer, ...]:
     """Return each orderer's serving windows, and the times at which it stopped because its node failed."""
     members, down = history.members, timeline.changes("node_down")
     orderers = []
     for member in range(len(members.names)):
-        up = windows_of(members.times_s, members.up[:, member])
+        up = windows_from_steps(members.times_s, members.up[:, member])
         ends = up[np.isfinite(up[:, 1]), 1]
         last = np.searchsorted(members.times_s, ends, side="left") - 1  # the change before each end
         nodes = members.node[last, member]

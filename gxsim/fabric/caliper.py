@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.files import STDIN, nearest_file, text_of, texts
+from gxsim.loader.files.files import STDIN, nearest_file, read_text_file, read_texts
 from gxsim.loader.files.yaml_values import YamlError, yaml_documents
 from gxsim.util.csv_table import CsvTable, split_line
 
@@ -30,13 +30,13 @@ _TITLES = {  # match a title's letters only, including variants from hand-copied
     MEAN_LATENCY: r"(avg|average|mean)lat(ency)?(m?s|sec)?",
     THROUGHPUT: r"throughput(tps)?",
 }
-_NO_FIGURE = ("-", "–", "n/a", "nan", "infinity", "-infinity")  # in a round with at most one successful transaction
+_NO_VALUE = ("-", "–", "n/a", "nan", "infinity", "-infinity")  # in a round with at most one successful transaction
 _RATE_UNIT = re.compile(r"(?<=[\dyN])\s*(tps)$", re.IGNORECASE)
 _TIME_UNIT = re.compile(r"(?<=[\dyN])\s*(ms|s)$")
 _COLOUR = re.compile(r"(?:\x1b|\\u001b|\^\[)\[[0-9;]*[A-Za-z]")
 _BORDER = re.compile(r"[-=─]{3}[-+|:┼┬┴┤┐┘\s]*$|^[-|:\s]*-[-|:\s]*$")
 _OTHER_LEDGERS = ("ethereum", "besu", "fisco-bcos", "sawtooth", "iroha", "burrow")  # Caliper's other connectors
-_MOST_VALUE = 1e12
+_MAX_VALUE = 1e12
 _EXPECTED = f"expected Caliper's report.html, or its table with the columns {', '.join(REQUIRED)}"
 
 Row = tuple[int, list[str]]  # line number and cells
@@ -59,7 +59,7 @@ class RoundConfig:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Round:
+class CaliperRound:
     """One row of the results table. A value is None if Caliper reported none. Latencies cover successful transactions.
 
     ``counts_failed`` says whether ``throughput`` includes failed transactions, as it does since Caliper 0.4. It is None
@@ -95,7 +95,7 @@ class CaliperReport:
     """The ``rounds`` of a report, in order. ``config_problem`` says why its benchmark config could not be read."""
 
     file: str
-    rounds: tuple[Round, ...]
+    rounds: tuple[CaliperRound, ...]
     config_problem: str = ""
 
 
@@ -112,38 +112,40 @@ def read_report(path: str | Path) -> CaliperReport:
 
     Raises ScenarioError with file and line if invalid.
     """
-    file, text = _text(path)
-    page = _Page()
+    file, text = _read_text(path)
+    page = _ReportParser()
     if re.search("<table", text, re.IGNORECASE):
         page.read(file, text)
-    tables = [table for table in page.tables if _is_header(table.header)] or list(_text_tables(text))
+    tables = [table for table in page.tables if _is_header(table.header)] or list(_find_text_tables(text))
     if not tables:
-        raise ScenarioError(file, f"{_EXPECTED}; {_what_it_is(text)}")
-    complete = [table for table in tables if set(REQUIRED) <= _columns(table.header).keys()]
+        raise ScenarioError(file, f"{_EXPECTED}; {_diagnose_missing_table(text)}")
+    complete = [table for table in tables if set(REQUIRED) <= _find_columns(table.header).keys()]
     if not complete:
-        missing = next(column for column in REQUIRED if column not in _columns(tables[0].header))
+        missing = next(column for column in REQUIRED if column not in _find_columns(tables[0].header))
         raise ScenarioError(f"{file}:{tables[0].line}", f"there is no column {missing!r}; {_EXPECTED}")
-    metrics = _once([list(_figures(file, table)) for table in complete])
+    metrics = _deduplicate_rounds([list(_parse_rows(file, table)) for table in complete])
     if not metrics:
         raise ScenarioError(f"{file}:{complete[0].line}", "expected a row for each round below the header, got none")
-    config, problem = _config(page)
+    config, problem = _parse_config(page)
     has_units = not any("(" in title for title in complete[0].header) and " tps" in str(complete[0].rows)
-    return CaliperReport(file=file, rounds=tuple(_rounds(metrics, config, is_old=has_units)), config_problem=problem)
+    return CaliperReport(
+        file=file, rounds=tuple(_build_rounds(metrics, config, is_old=has_units)), config_problem=problem
+    )
 
 
-def _text(path: str | Path) -> tuple[str, str]:
+def _read_text(path: str | Path) -> tuple[str, str]:
     """Return the display name of *path* and its text with normalised line endings."""
     if str(path) != STDIN and not Path(path).exists():
         raise ScenarioError(str(path), f"no such file{nearest_file(Path(path))}")
     if str(path) == STDIN:
-        piped = next(texts(STDIN, []))
+        piped = next(read_texts(STDIN, []))
         file, text = piped.name, piped.data.decode()
     else:
-        file, text = str(path), text_of(Path(path), otherwise="latin-1")
+        file, text = str(path), read_text_file(Path(path), otherwise="latin-1")
     return file, re.sub(r"\r+\n?", "\n", text)
 
 
-def _what_it_is(text: str) -> str:
+def _diagnose_missing_table(text: str) -> str:
     """Guess why *text* has no results table, for an error message."""
     if not text.strip():
         return "the file is empty"
@@ -157,7 +159,7 @@ def _what_it_is(text: str) -> str:
 # ---- tables in HTML and in plain text -------------------------------------------------------------------------------
 
 
-class _Page(HTMLParser):
+class _ReportParser(HTMLParser):
     """Extracts the tables and the benchmark config from report.html."""
 
     def __init__(self) -> None:
@@ -206,18 +208,18 @@ class _Page(HTMLParser):
             self.config += data
 
 
-def _text_tables(text: str) -> Iterator[_Table]:
+def _find_text_tables(text: str) -> Iterator[_Table]:
     """Yield the plain-text tables that have Caliper's columns. Other log lines may appear between their rows."""
     table, is_adjacent = None, False
     for number, line in _lines(text):
-        if header := _header(number, line):
+        if header := _parse_header(number, line):
             if table:
                 yield table
             table, is_adjacent = header, True
         elif table and _BORDER.search(line) and not re.search(r"\|\s*\d+\s*\|", line):
             is_adjacent &= not table.rows or "+-" not in line
         elif table:
-            cells = _cells(line, table.separator)
+            cells = _split_cells(line, table.separator)
             is_adjacent &= len(cells) >= (4 if table.separator == "|" else 2) and any(cells)
             if table.separator == "|" and len(cells) > len(table.header):  # a log prefix may contain bars too
                 cells = cells[-len(table.header) :]
@@ -239,27 +241,27 @@ def _lines(text: str) -> Iterator[tuple[int, str]]:
         yield from ((number, part) for part in line.split("\\n"))
 
 
-def _header(number: int, line: str) -> _Table | None:
+def _parse_header(number: int, line: str) -> _Table | None:
     """Return an empty table if *line* is a Caliper header with any known separator, otherwise None."""
     if THROUGHPUT.lower() not in line.lower():
         return None
     for separator in "|,;\t":
-        cells = _cells(line, separator)
+        cells = _split_cells(line, separator)
         if _is_header(cells):
-            columns = _columns(cells)
+            columns = _find_columns(cells)
             first = min(columns.values()) - (NAME not in columns)  # earlier cells may be a log prefix
             return _Table(number, cells[max(first, 0) :] if separator == "|" else cells, separator)
     return None
 
 
-def _cells(line: str, separator: str) -> list[str]:
+def _split_cells(line: str, separator: str) -> list[str]:
     if separator == "|":
         cells = re.split(r"(?<!\\)\|", line.strip().removeprefix("|").removesuffix("|"))
         return [cell.strip().strip("*`").replace("\\_", "_").replace("\\|", "|") for cell in cells]
     return split_line(line, separator)
 
 
-def _columns(header: Sequence[str]) -> dict[str, int]:
+def _find_columns(header: Sequence[str]) -> dict[str, int]:
     """Return the position of each Caliper column in *header*. The last match wins, as a prefix or index comes first."""
     letters = [re.sub("[^a-z%]", "", title.lower()) for title in header]
     positions = (
@@ -269,30 +271,30 @@ def _columns(header: Sequence[str]) -> dict[str, int]:
 
 
 def _is_header(cells: Sequence[str]) -> bool:
-    columns = _columns(cells)
+    columns = _find_columns(cells)
     return THROUGHPUT in columns and len(columns) >= 3
 
 
 def _is_round(cells: Sequence[str], header: Sequence[str]) -> bool:
     """Return True if *cells* match *header* in length and have numbers in the Succ and Fail columns."""
-    counts = [i for column, i in _columns(header).items() if column in (SUCCEEDED, FAILED)]
+    counts = [i for column, i in _find_columns(header).items() if column in (SUCCEEDED, FAILED)]
     return len(cells) == len(header) and all(re.fullmatch(r"\d[\d,.]*", cells[i]) for i in counts)
 
 
 # ---- values ---------------------------------------------------------------------------------------------------------
 
 
-def _figures(file: str, table: _Table) -> Iterator[tuple[int, dict[str, Any]]]:
+def _parse_rows(file: str, table: _Table) -> Iterator[tuple[int, dict[str, Any]]]:
     """Yield the line number of each round in *table*, with its name and values by column. Latencies are in seconds."""
-    columns = _columns(table.header)
+    columns = _find_columns(table.header)
     name = columns.pop(NAME, min(columns.values()) - 1)
-    rows = [(line, cells) for line, cells in table.rows if any(cells) and not _is_sum(cells[: max(name, 0) + 1])]
+    rows = [(line, cells) for line, cells in table.rows if any(cells) and not _is_total_row(cells[: max(name, 0) + 1])]
     for line, cells in rows:
         if len(cells) < len(table.header) or any(cells[len(table.header) :]):
             raise ScenarioError(
                 f"{file}:{line}", f"expected {len(table.header)} cells as in the header, got {len(cells)}"
             )
-    parts = [[_cell(column, table.header[i], cells[i]) for column, i in columns.items()] for _, cells in rows]
+    parts = [[_parse_cell(column, table.header[i], cells[i]) for column, i in columns.items()] for _, cells in rows]
     numbers = CsvTable(
         file=file,
         field="",
@@ -308,17 +310,17 @@ def _figures(file: str, table: _Table) -> Iterator[tuple[int, dict[str, Any]]]:
     for (line, cells), row, row_values in zip(rows, parts, zip(*values, strict=True), strict=True):
         metrics: dict[str, Any] = {NAME: cells[name] if name >= 0 else ""}
         for column, (text, unit), value in zip(columns, row, row_values, strict=True):
-            if value > _MOST_VALUE:
-                raise numbers.error(line, f"column {column!r}: expected at most {_MOST_VALUE:,.0f}, got {text}")
+            if value > _MAX_VALUE:
+                raise numbers.error(line, f"column {column!r}: expected at most {_MAX_VALUE:,.0f}, got {text}")
             metrics[column] = None if unit is None else value * unit
         yield line, metrics
 
 
-def _is_sum(cells: Sequence[str]) -> bool:
+def _is_total_row(cells: Sequence[str]) -> bool:
     return any(cell.casefold() in ("total", "totals", "sum") for cell in cells)
 
 
-def _cell(column: str, title: str, text: str) -> tuple[str, float | None]:
+def _parse_cell(column: str, title: str, text: str) -> tuple[str, float | None]:
     """Split a cell into its number, as text, and the factor for its unit.
 
     The factor is None if the cell has no value.
@@ -327,7 +329,7 @@ def _cell(column: str, title: str, text: str) -> tuple[str, float | None]:
         return text, 1
     unit = (_RATE_UNIT if column in (SEND_RATE, THROUGHPUT) else _TIME_UNIT).search(text)
     number = text[: unit.start()] if unit else text
-    if number.lower() in _NO_FIGURE or (not number and column not in REQUIRED):
+    if number.lower() in _NO_VALUE or (not number and column not in REQUIRED):
         return "0", None
     if column == MIN_LATENCY and re.fullmatch(r"-\d+[.,]\d+", number):  # a worker's clock was set back
         return "0", None
@@ -335,7 +337,7 @@ def _cell(column: str, title: str, text: str) -> tuple[str, float | None]:
     return number, 0.001 if is_milli else 1.0
 
 
-def _once(tables: Sequence[Sequence[tuple[int, dict[str, Any]]]]) -> list[tuple[int, dict[str, Any]]]:
+def _deduplicate_rounds(tables: Sequence[Sequence[tuple[int, dict[str, Any]]]]) -> list[tuple[int, dict[str, Any]]]:
     """Merge the rows of all *tables*, dropping repeats. Caliper prints each round both alone and in the summary."""
     rows: list[tuple[int, dict[str, Any]]] = []
     known = Counter[tuple]()
@@ -350,7 +352,9 @@ def _once(tables: Sequence[Sequence[tuple[int, dict[str, Any]]]]) -> list[tuple[
     return rows
 
 
-def _rounds(rows: Sequence[tuple[int, dict[str, Any]]], config: Sequence[Mapping], *, is_old: bool) -> Iterator[Round]:
+def _build_rounds(
+    rows: Sequence[tuple[int, dict[str, Any]]], config: Sequence[Mapping], *, is_old: bool
+) -> Iterator[CaliperRound]:
     """Yield the rounds of the parsed *rows*, each with its entry in the benchmark *config*.
 
     *is_old* marks a report from before Caliper 0.4. That version replaced ``callback`` with ``workload`` and began to
@@ -369,11 +373,11 @@ def _rounds(rows: Sequence[tuple[int, dict[str, Any]]], config: Sequence[Mapping
             round_config
             for entry in config
             if " ".join(str(entry.get("label")).split()) == name
-            for round_config in _configs(entry)
+            for round_config in _expand_round_config(entry)
         ]
         total, sent, throughput = metrics[SUCCEEDED] + metrics[FAILED], metrics[SEND_RATE], metrics[THROUGHPUT]
         must_count_failed = bool(sent and throughput) and (throughput - RATE_STEP) * total > sent * metrics[SUCCEEDED]
-        yield Round(
+        yield CaliperRound(
             number=number,
             name=name or str(number),
             line=line,
@@ -393,7 +397,7 @@ def _rounds(rows: Sequence[tuple[int, dict[str, Any]]], config: Sequence[Mapping
 # ---- the benchmark config -------------------------------------------------------------------------------------------
 
 
-def _config(page: _Page) -> tuple[list[Mapping], str]:
+def _parse_config(page: _ReportParser) -> tuple[list[Mapping], str]:
     """Return the rounds of the benchmark config (YAML, or JSON before Caliper 0.3), and an error message if it is
     invalid.
     """
@@ -403,17 +407,17 @@ def _config(page: _Page) -> tuple[list[Mapping], str]:
         documents = yaml_documents(page.config.encode())
     except YamlError as error:
         return [], f"line {page.config_line + (error.line or 1) - 1}: {error.problem}"
-    config = _mapping(documents[0].value if documents else None)
-    rounds = _mapping(config.get("test", config)).get("rounds")
+    config = _as_mapping(documents[0].value if documents else None)
+    rounds = _as_mapping(config.get("test", config)).get("rounds")
     if not isinstance(rounds, list):
         return [], f"line {page.config_line}: expected a list under rounds"
-    return [_mapping(entry) for entry in rounds], ""
+    return [_as_mapping(entry) for entry in rounds], ""
 
 
-def _configs(config: Mapping) -> Iterator[RoundConfig]:
+def _expand_round_config(config: Mapping) -> Iterator[RoundConfig]:
     """Yield a RoundConfig for each table row of one configured round. Before Caliper 0.3, a round can have several."""
-    workload, controls = _mapping(config.get("workload")), config.get("rateControl")
-    arguments = _mapping(workload.get("arguments") or config.get("arguments"))
+    workload, controls = _as_mapping(config.get("workload")), config.get("rateControl")
+    arguments = _as_mapping(workload.get("arguments") or config.get("arguments"))
     values = {str(key).lower(): value for key, value in (*config.items(), *arguments.items())}
 
     def strings_at(*keys: str) -> list[str]:
@@ -421,8 +425,8 @@ def _configs(config: Mapping) -> Iterator[RoundConfig]:
 
     module = str(workload.get("module") or config.get("callback") or "")
     is_read_only = values.get("readonly")
-    for control in map(_mapping, controls if isinstance(controls, list) and controls else [controls]):
-        controller, tps = str(control.get("type") or ""), str(_mapping(control.get("opts")).get("tps"))
+    for control in map(_as_mapping, controls if isinstance(controls, list) and controls else [controls]):
+        controller, tps = str(control.get("type") or ""), str(_as_mapping(control.get("opts")).get("tps"))
         yield RoundConfig(
             controller=controller,
             rate=float(tps) if controller == "fixed-rate" and re.fullmatch(r"\d{1,9}(\.\d+)?", tps) else None,
@@ -436,5 +440,5 @@ def _configs(config: Mapping) -> Iterator[RoundConfig]:
         )
 
 
-def _mapping(value: Any) -> Mapping:
+def _as_mapping(value: Any) -> Mapping:
     return value if isinstance(value, Mapping) else {}

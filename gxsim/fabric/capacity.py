@@ -13,7 +13,7 @@ import numpy as np
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.delivery import Orderer
 from gxsim.fabric.leader_terms import LeaderTerms
-from gxsim.fabric.peer_speed import COUCHDB_ROUND_TRIPS, Pace, PeerPace, pace_at
+from gxsim.fabric.peer_speed import COUCHDB_ROUND_TRIPS, ChannelSpeed, PeerSpeed, speed_at
 from gxsim.model.spec.ledger import COUCHDB, GATEWAY, GOLEVELDB
 from gxsim.util.kernels.intervals import at
 from gxsim.util.units import human_duration
@@ -22,11 +22,11 @@ from gxsim.util.units import human_duration
 SUBMITTER, ENDORSEMENT, ORDER, VALIDATION, DATABASE = "submitter", "endorsement", "order", "validation", "database"
 PROJECTOR = "projector"
 SUBMISSION, COMMIT = "submission", "validation and commit"  # names of stages
-LEAST_RATE, MOST_RATE, HALVINGS = 1e-6, 1e9, 40
+MIN_RATE, MAX_RATE, BISECTION_STEPS = 1e-6, 1e9, 40
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Limit:
+class StageLimit:
     """The maximum ``rate`` of one ``stage``, in commands per second. ``kind`` and ``cause`` describe the bottleneck."""
 
     stage: str
@@ -42,38 +42,38 @@ def without_faults(channel: Channel) -> Channel:
         leader_terms=LeaderTerms.unbroken(float(channel.leader_terms.commit_s.max(initial=0.0))),
         orderers=tuple(Orderer.always() for _ in channel.orderers),
         delays={name: (np.zeros(1), np.array([at(*steps, 0.0)])) for name, steps in channel.delays.items()},
-        resources={peer: ((-math.inf, channel.resources_of(peer)),) for peer in channel.resources},
+        resources={peer: ((-math.inf, channel.peer_resources(peer)),) for peer in channel.resources},
         fitted=channel.fitted,
     )
 
 
-def scaled(channel: Channel, scale: float) -> Channel:
+def with_cost_scale(channel: Channel, scale: float) -> Channel:
     """Return *channel* with peer costs that are *scale* times the published ones."""
     costs = replace(channel.ledger.costs, scale=(scale, scale))
     return replace(channel, ledger=replace(channel.ledger, costs=costs))
 
 
-def limits(channel: Channel) -> list[Limit]:
+def stage_limits(channel: Channel) -> list[StageLimit]:
     """Return the limit of every stage of a fault-free *channel*, lowest first."""
-    ledger, costs, pace = channel.ledger, channel.ledger.costs, pace_at(channel, 0.0)
+    ledger, costs, pace = channel.ledger, channel.ledger.costs, speed_at(channel, 0.0)
     polling = f"each outbox poll fetches {costs.outbox_batch:,} commands, one every {human_duration(ledger.poll_s)}"
     ordering = f"the leading orderer takes {human_duration(costs.order_s)} per transaction"
     projecting = f"the projector takes {human_duration(costs.project_s)} per transaction"
     stages = [
-        Limit(stage="outbox", rate=costs.outbox_batch / ledger.poll_s, kind=SUBMITTER, cause=polling),
-        _submission(channel, pace),
+        StageLimit(stage="outbox", rate=costs.outbox_batch / ledger.poll_s, kind=SUBMITTER, cause=polling),
+        _submission_limit(channel, pace),
         commit_limit(channel, pace),
-        _endorsement(channel, pace),
-        Limit(stage="ordering", rate=_rate(1, costs.order_s), kind=ORDER, cause=ordering),
-        _consensus(channel),
-        Limit(stage="projection", rate=_rate(1, costs.project_s), kind=PROJECTOR, cause=projecting),
+        _endorsement_limit(channel, pace),
+        StageLimit(stage="ordering", rate=_rate(1, costs.order_s), kind=ORDER, cause=ordering),
+        _consensus_limit(channel),
+        StageLimit(stage="projection", rate=_rate(1, costs.project_s), kind=PROJECTOR, cause=projecting),
     ]
-    if channel.gateway_fills:
-        stages.append(_gateway(channel, pace))
+    if channel.can_fill_gateway:
+        stages.append(_gateway_limit(channel, pace))
     return sorted(stages, key=lambda limit: limit.rate)
 
 
-def commit_latency_s(channel: Channel, pace: Pace, size: float) -> float:
+def commit_latency_s(channel: Channel, pace: ChannelSpeed, size: float) -> float:
     """Return the time from a proposal to the client's commit notification, for a block of *size* and no queueing."""
     ledger, costs, now_s = channel.ledger, channel.ledger.costs, np.zeros(1)
 
@@ -94,7 +94,7 @@ def commit_latency_s(channel: Channel, pace: Pace, size: float) -> float:
     return endorsing_s + sum(map(delay_s, routes)) + ordering_s + pace.peers[ledger.event_peer].latency_s(size)
 
 
-def _waiting_rate(channel: Channel, pace: Pace, count: int, pause_s: float) -> float:
+def _closed_loop_rate(channel: Channel, pace: ChannelSpeed, count: int, pause_s: float) -> float:
     """Return the throughput of *count* commands in flight, each sent *pause_s* after the previous commit.
 
     If they are too few to fill a block, every block waits for the batch timeout.
@@ -107,32 +107,32 @@ def _waiting_rate(channel: Channel, pace: Pace, count: int, pause_s: float) -> f
     return _rate(count // size * size, pause_s + filling_s + commit_latency_s(channel, pace, size))
 
 
-def longest_open_s(channel: Channel, pace: Pace, rate: float) -> float:
+def max_in_flight_s(channel: Channel, pace: ChannelSpeed, rate: float) -> float:
     """Return how long the first command of a block is in flight, at an even *rate*."""
     timeout_s = channel.ledger.batch_timeout_s
     size = min(max(rate * timeout_s, 1.0), channel.full_block)
     return min(timeout_s, (channel.full_block - 1) / rate) + commit_latency_s(channel, pace, size)
 
 
-def refusing_rate(channel: Channel, pace: Pace) -> float:
+def gateway_rejection_rate(channel: Channel, pace: ChannelSpeed) -> float:
     """Return the even rate above which the gateway rejects requests. It is fullest just before a commit."""
-    return _highest(lambda rate: rate * longest_open_s(channel, pace, rate) <= channel.gateway_limit, MOST_RATE)
+    return _bisect_rate(lambda rate: rate * max_in_flight_s(channel, pace, rate) <= channel.gateway_limit, MAX_RATE)
 
 
-def needed_peers(channel: Channel, pace: Pace) -> list[str]:
+def needed_peers(channel: Channel, pace: ChannelSpeed) -> list[str]:
     """Return the peers that throughput depends on: the event peer and each endorsing organisation's fastest."""
     return [channel.ledger.event_peer, *(pace.best[name] for name, share in pace.asked.items() if share)]
 
 
-def commit_limit(channel: Channel, pace: Pace) -> Limit:
+def commit_limit(channel: Channel, pace: ChannelSpeed) -> StageLimit:
     """Return the validation and commit limit of the slowest peer that throughput depends on."""
-    rates = {name: _committing(channel, pace.peers[name]) for name in needed_peers(channel, pace)}
+    rates = {name: _peer_commit_rate(channel, pace.peers[name]) for name in needed_peers(channel, pace)}
     name = min(rates, key=lambda peer: rates[peer][0])
-    kind, cause = _peer_cause(channel, pace, name, rates[name][1])
-    return Limit(stage=COMMIT, rate=rates[name][0], kind=kind, cause=cause)
+    kind, cause = _explain_peer_limit(channel, pace, name, rates[name][1])
+    return StageLimit(stage=COMMIT, rate=rates[name][0], kind=kind, cause=cause)
 
 
-def _committing(channel: Channel, peer: PeerPace) -> tuple[float, int]:
+def _peer_commit_rate(channel: Channel, peer: PeerSpeed) -> tuple[float, int]:
     """Return the highest rate that *peer* sustains, and the block size at that rate.
 
     The batch timeout may cut blocks before they are full.
@@ -141,22 +141,22 @@ def _committing(channel: Channel, peer: PeerPace) -> tuple[float, int]:
     rate = _rate(1, peer.interval_s(size))
     if channel.ledger.waits_for_commit or 1 + rate * timeout_s >= size:
         return rate, size
-    rate = _highest(lambda rate: rate * peer.in_a_row_s(1 + rate * timeout_s) <= 1 + rate * timeout_s, rate)
+    rate = _bisect_rate(lambda rate: rate * peer.block_time_s(1 + rate * timeout_s) <= 1 + rate * timeout_s, rate)
     return rate, int(1 + rate * timeout_s)
 
 
-def _highest(holds: Callable[[float], Any], high: float) -> float:
+def _bisect_rate(holds: Callable[[float], Any], high: float) -> float:
     """Bisect for the highest rate up to *high* for which *holds* is true. It must be true for all lower rates."""
     if holds(high):
         return high
-    low = LEAST_RATE
-    for _ in range(HALVINGS if low < high else 0):
+    low = MIN_RATE
+    for _ in range(BISECTION_STEPS if low < high else 0):
         middle = math.sqrt(low * high)
         low, high = (middle, high) if holds(middle) else (low, middle)
     return low
 
 
-def _peer_cause(channel: Channel, pace: Pace, name: str, size: int) -> tuple[str, str]:
+def _explain_peer_limit(channel: Channel, pace: ChannelSpeed, name: str, size: int) -> tuple[str, str]:
     """Return the kind and description of the bottleneck of the peer *name* with blocks of *size*.
 
     It is either the peer's CPUs or the longest of its sequential steps.
@@ -164,11 +164,11 @@ def _peer_cause(channel: Channel, pace: Pace, name: str, size: int) -> tuple[str
     ledger, peer = channel.ledger, pace.peers[name]
     resources = peer.resources
     if peer.cpu_s + peer.endorsing_s >= peer.interval_s(size):
-        cpus = cpus_text(resources.cpus) + (" beside other channels" if resources.shares_cpus else "")
+        cpus = format_cpus(resources.cpus) + (" beside other channels" if resources.shares_cpus else "")
         cause = f"{name} has {cpus} and computes for {human_duration(peer.computes_s)} per transaction"
         if host := peer.crowded:
             computes = f"compute {human_duration(pace.computes_s[host.name])} per transaction"
-            cause = f"the peers and databases on {host.name} share {cpus_text(host.cpus)}, and {computes}"
+            cause = f"the peers and databases on {host.name} share {format_cpus(host.cpus)}, and {computes}"
         if peer.endorsing_s > peer.cpu_s:
             return ENDORSEMENT, f"{cause}, more to endorse than to validate and commit"
         return VALIDATION, cause
@@ -186,49 +186,51 @@ def _peer_cause(channel: Channel, pace: Pace, name: str, size: int) -> tuple[str
         return DATABASE, f"{name} takes {human_duration(peer.block_s)} to store each block of {size:,}{why}"
     is_short = ledger.state_database == COUCHDB and resources.database_cpus < channel.fitted.couchdb_cpus
     database = (ledger.state_database or GOLEVELDB) + (
-        f", which has {cpus_text(resources.database_cpus)}" if is_short else ""
+        f", which has {format_cpus(resources.database_cpus)}" if is_short else ""
     )
     return DATABASE, f"{name} takes {human_duration(peer.commit_s)} to commit a transaction to {database}"
 
 
-def _submission(channel: Channel, pace: Pace) -> Limit:
+def _submission_limit(channel: Channel, pace: ChannelSpeed) -> StageLimit:
     """Return the limit of the submitters, which is lower if each waits for its commit."""
     costs = channel.ledger.costs
     rate = _rate(costs.submitters, costs.submit_s)
     cause = f"commands are prepared {costs.submitters:,} at a time, in {human_duration(costs.submit_s)} each"
-    if channel.ledger.waits_for_commit and not channel.gateway_fills:
-        rate = _waiting_rate(channel, pace, costs.submitters, costs.submit_s)
+    if channel.ledger.waits_for_commit and not channel.can_fill_gateway:
+        rate = _closed_loop_rate(channel, pace, costs.submitters, costs.submit_s)
         duration = human_duration(costs.submitters / rate)
         cause = f"commands are submitted {costs.submitters:,} at a time, and each takes {duration} until its commit"
-    return Limit(stage=SUBMISSION, rate=rate, kind=SUBMITTER, cause=cause)
+    return StageLimit(stage=SUBMISSION, rate=rate, kind=SUBMITTER, cause=cause)
 
 
-def _gateway(channel: Channel, pace: Pace) -> Limit:
+def _gateway_limit(channel: Channel, pace: ChannelSpeed) -> StageLimit:
     """Return the limit of the gateway, assuming that clients retry.
 
     A gateway that can hold a whole block then sustains more than the rate at which it first rejects requests.
     """
-    concurrency, rate = channel.gateway_limit, refusing_rate(channel, pace)
+    concurrency, rate = channel.gateway_limit, gateway_rejection_rate(channel, pace)
     if concurrency >= channel.full_block:
-        rate = max(rate, _waiting_rate(channel, pace, concurrency, 0.0))
-    is_shared = channel.ledger.gateway_limit is None and channel.resources_of(channel.ledger.event_peer).shares_gateway
+        rate = max(rate, _closed_loop_rate(channel, pace, concurrency, 0.0))
+    is_shared = (
+        channel.ledger.gateway_limit is None and channel.peer_resources(channel.ledger.event_peer).shares_gateway
+    )
     takes = f"it takes {concurrency:,} requests at a time{' beside those of other channels' if is_shared else ''}"
     cause = f"{takes}, and each waits up to {human_duration(concurrency / rate)} for its commit"
-    return Limit(stage=GATEWAY, rate=rate, kind=GATEWAY, cause=cause)
+    return StageLimit(stage=GATEWAY, rate=rate, kind=GATEWAY, cause=cause)
 
 
-def _endorsement(channel: Channel, pace: Pace) -> Limit:
+def _endorsement_limit(channel: Channel, pace: ChannelSpeed) -> StageLimit:
     """Return the endorsement limit of the slowest organisation."""
     name = max(pace.endorsing_s, key=lambda organisation: pace.endorsing_s[organisation])
     if pace.endorsing_s[name] == pace.asked[name] * (channel.endorsement_s / channel.executions) > 0:
         cause = f"{name} executes {channel.executions:,.0f} at a time, in {human_duration(channel.endorsement_s)} each"
     else:
-        cpus = sum(channel.resources_of(peer).cpus for peer in channel.ledger.endorsers[name])
-        cause = f"the peers of {name} have {cpus_text(cpus)}, and one takes {human_duration(channel.work.endorse_s)}"
-    return Limit(stage="endorsement", rate=_rate(1, pace.endorsing_s[name]), kind=ENDORSEMENT, cause=cause)
+        cpus = sum(channel.peer_resources(peer).cpus for peer in channel.ledger.endorsers[name])
+        cause = f"the peers of {name} have {format_cpus(cpus)}, and one takes {human_duration(channel.work.endorse_s)}"
+    return StageLimit(stage="endorsement", rate=_rate(1, pace.endorsing_s[name]), kind=ENDORSEMENT, cause=cause)
 
 
-def _consensus(channel: Channel) -> Limit:
+def _consensus_limit(channel: Channel) -> StageLimit:
     """Return the limit from the orderers' disk writes and their blocks in flight."""
     size, inflight = channel.full_block, channel.ledger.max_inflight_blocks
     write_s = _write_s(channel, size)
@@ -237,7 +239,7 @@ def _consensus(channel: Channel) -> Limit:
         cause = f"the orderers take {human_duration(write_s)} to write a block of {size:,}"
     else:
         cause = f"the orderers agree on {inflight:,} blocks of {size:,} at a time, in {human_duration(agreed_s)}"
-    return Limit(stage="consensus", rate=_rate(size, max(write_s, agreed_s / inflight)), kind=ORDER, cause=cause)
+    return StageLimit(stage="consensus", rate=_rate(size, max(write_s, agreed_s / inflight)), kind=ORDER, cause=cause)
 
 
 def _write_s(channel: Channel, size: float) -> float:
@@ -246,7 +248,7 @@ def _write_s(channel: Channel, size: float) -> float:
     return costs.write_s + size * costs.transaction_bytes / costs.write_rate_bytes
 
 
-def cpus_text(count: float) -> str:
+def format_cpus(count: float) -> str:
     """Format a CPU count, such as ``2 CPUs``."""
     return f"{count:.3g} CPU{'s' if count > 1 else ''}"
 

@@ -4,15 +4,15 @@ from dataclasses import replace
 
 import numpy as np
 
-from gxsim.fabric.capacity import limits, refusing_rate, without_faults
+from gxsim.fabric.capacity import gateway_rejection_rate, stage_limits, without_faults
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.peer_speed import pace_at
+from gxsim.fabric.peer_speed import speed_at
 from gxsim.fabric.ranges import cost_range
-from gxsim.fabric.saturation import duration_of, measure
+from gxsim.fabric.saturation import load_test_duration_s, run_load_test
 from gxsim.fabric.tables import CHANNEL, GIVEN_BY
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
 
-COMMANDS, MOST_LOOKS = 1000, 1_000_000  # commands for a mean latency, unless that takes more outbox polls
+LATENCY_SAMPLES, MAX_POLLS = 1000, 1_000_000  # commands for a mean latency, unless that takes more outbox polls
 KINDS = "submitter, gateway, endorsement, order, validation, database or projector"
 LOW = Column("low_per_s", float, "Capacity with peers at the slow end of their range", "At least")
 HIGH = Column("high_per_s", float, "Capacity with peers at the fast end of their range", "At most")
@@ -61,7 +61,7 @@ def stage_capacities(channel: Channel) -> Table:
     """Build the ``ledger_capacity`` table with the maximum rate of each stage, lowest first."""
     channel = without_faults(channel)
     costs = cost_range(channel)
-    low, high = ({limit.stage: limit.rate for limit in limits(end)} for end in (costs.slowest, costs.fastest))
+    low, high = ({limit.stage: limit.rate for limit in stage_limits(end)} for end in (costs.slowest, costs.fastest))
     return LEDGER_CAPACITY.table(
         {
             "channel": channel.ledger.name,
@@ -72,7 +72,7 @@ def stage_capacities(channel: Channel) -> Table:
             "limit": limit.kind,
             "cause": limit.cause,
         }
-        for limit in limits(channel)
+        for limit in stage_limits(channel)
     )
 
 
@@ -80,9 +80,9 @@ def limit_table(channel: Channel, rate: float) -> Table:
     """Build the one-row ``ledger_limit`` table for *channel*. Latencies are for *rate* commands per second."""
     channel = without_faults(channel)
     ledger, costs = channel.ledger, cost_range(channel)
-    limit, low, high = (limits(variant)[0] for variant in (channel, costs.slowest, costs.fastest))
+    limit, low, high = (stage_limits(variant)[0] for variant in (channel, costs.slowest, costs.fastest))
     waiting = replace(channel, ledger=replace(ledger, waits_for_commit=True))
-    rejection_rate = refusing_rate(channel, pace_at(channel, 0.0)) if channel.gateway_fills else np.inf
+    rejection_rate = gateway_rejection_rate(channel, speed_at(channel, 0.0)) if channel.can_fill_gateway else np.inf
     row = {
         "channel": ledger.name,
         "per_s": limit.rate,
@@ -93,18 +93,20 @@ def limit_table(channel: Channel, rate: float) -> Table:
         "low_limit": low.kind,
         "low_cause": low.cause,
         "unmeasured": Joined(tuple(costs.unmeasured), "; "),
-        "own_range": costs.is_own,
-        "low_latency_s": _latency_s(costs.fastest, rate) if 0 < rate < high.rate else None,
-        "high_latency_s": _latency_s(costs.slowest, rate) if 0 < rate < low.rate else None,
+        "own_range": costs.is_configured,
+        "low_latency_s": _simulate_latency_s(costs.fastest, rate) if 0 < rate < high.rate else None,
+        "high_latency_s": _simulate_latency_s(costs.slowest, rate) if 0 < rate < low.rate else None,
         "refuses_from_per_s": rejection_rate if rejection_rate < limit.rate else None,
         "submitters": ledger.costs.submitters,
-        "waiting_per_s": None if ledger.waits_for_commit else limits(waiting)[0].rate,
+        "waiting_per_s": None if ledger.waits_for_commit else stage_limits(waiting)[0].rate,
     }
     return LEDGER_LIMIT.table([row])
 
 
-def _latency_s(channel: Channel, rate: float) -> float | None:
+def _simulate_latency_s(channel: Channel, rate: float) -> float | None:
     """Simulate random arrivals at *rate* and return the mean commit latency, or None if nothing commits."""
-    duration_s = max(duration_of(channel, rate), min(COMMANDS / rate, MOST_LOOKS * channel.ledger.poll_s))
-    latency_s = measure(channel, rate, duration_s, rng=np.random.default_rng(0)).latency_s
+    duration_s = max(
+        load_test_duration_s(channel, rate), min(LATENCY_SAMPLES / rate, MAX_POLLS * channel.ledger.poll_s)
+    )
+    latency_s = run_load_test(channel, rate, duration_s, rng=np.random.default_rng(0)).latency_s
     return None if np.isnan(latency_s) else latency_s

@@ -8,16 +8,16 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.fabric.delivery import Orderer
-from gxsim.fabric.fitted import FITTED, Fitted, Work, work_of
 from gxsim.fabric.leader_terms import LeaderTerms
-from gxsim.fabric.resources import UNKNOWN, ResourceHistory, Resources, resources_at
+from gxsim.fabric.peer_costs import FITTED, FittedCosts, PeerWork, compute_peer_work
+from gxsim.fabric.resources import UNKNOWN, PeerResources, ResourceHistory, resources_at
 from gxsim.model.spec.ledger import GATEWAY, Ledger
-from gxsim.util.kernels.batching import Cutting
+from gxsim.util.kernels.batching import BlockCutterRules
 from gxsim.util.kernels.intervals import at
-from gxsim.util.kernels.uptime import ALWAYS, Windows, both, either
+from gxsim.util.kernels.uptime import ALWAYS, Windows, intersect_windows, union_windows
 
 EXECUTIONS = 8  # assumed concurrency of chaincode whose duration the Model configures
-Steps = tuple[NDArray, NDArray]  # a step function: the times of changes, and the value from each on
+StepFunction = tuple[NDArray, NDArray]  # a step function: the times of changes, and the value from each on
 # Each stage of a transaction, with the field that holds its end time. It starts when the previous stage ends.
 STAGES = {
     "outbox": "taken_s",
@@ -63,13 +63,13 @@ class Channel:
     peers: Mapping[str, Windows] = field(default_factory=dict)
     vanished_s: Mapping[str, NDArray] = field(default_factory=dict)
     projector: Windows = field(default_factory=lambda: ALWAYS)
-    delays: Mapping[str, Steps] = field(default_factory=dict)
+    delays: Mapping[str, StepFunction] = field(default_factory=dict)
     open: Mapping[str, Windows] = field(default_factory=dict)
-    sent_to_old_leader: Steps = field(default_factory=lambda: (np.zeros(1), np.zeros(1)))
+    sent_to_old_leader: StepFunction = field(default_factory=lambda: (np.zeros(1), np.zeros(1)))
     resources: Mapping[str, ResourceHistory] = field(default_factory=dict)
-    fitted: Fitted = FITTED
+    fitted: FittedCosts = FITTED
 
-    def resources_of(self, peer: str, time_s: float = 0.0) -> Resources:
+    def peer_resources(self, peer: str, time_s: float = 0.0) -> PeerResources:
         """Return the resources of *peer* at *time_s*, or the defaults if it has no pod."""
         return resources_at(self.resources[peer], time_s) if peer in self.resources else UNKNOWN
 
@@ -79,7 +79,7 @@ class Channel:
             return np.full(len(at_s), self.ledger.costs.hop_s)
         return self.ledger.costs.hop_s + at(*self.delays[name], at_s)
 
-    def reach(self, name: str) -> Windows:
+    def open_windows(self, name: str) -> Windows:
         """Return the windows in which messages get through on the route *name*."""
         return self.open.get(name, ALWAYS)
 
@@ -91,14 +91,17 @@ class Channel:
     @property
     def submitting(self) -> Windows:
         """The windows in which both a submitter and the outbox database are available."""
-        return both(self.submitter, self.outbox)
+        return intersect_windows(self.submitter, self.outbox)
 
     @property
     def endorsing(self) -> list[Windows]:
         """The windows, for each organisation, in which one of its peers and the chaincode are reachable."""
         up = self.up
         return [
-            both(both(either([up[peer] for peer in peers]), self.chaincode), self.reach(f"endorse/{organisation}"))
+            intersect_windows(
+                intersect_windows(union_windows([up[peer] for peer in peers]), self.chaincode),
+                self.open_windows(f"endorse/{organisation}"),
+            )
             for organisation, peers in self.ledger.endorsers.items()
         ]
 
@@ -124,16 +127,16 @@ class Channel:
         ledger = self.ledger
         if ledger.gateway_limit is not None:
             return ledger.gateway_limit
-        return self.resources_of(ledger.event_peer).gateway_limit if ledger.broadcast == GATEWAY else 0
+        return self.peer_resources(ledger.event_peer).gateway_limit if ledger.broadcast == GATEWAY else 0
 
     @property
-    def most_under_way(self) -> int:
+    def max_in_flight(self) -> int:
         """The maximum number of commands between proposal and commit, or 0 for no limit."""
         limits = (self.gateway_limit, self.ledger.costs.submitters if self.ledger.waits_for_commit else 0)
         return min(filter(None, limits), default=0)
 
     @property
-    def gateway_fills(self) -> bool:
+    def can_fill_gateway(self) -> bool:
         """Whether more commands can be in flight than the gateway accepts."""
         is_within = self.ledger.waits_for_commit and self.ledger.costs.submitters <= self.gateway_limit
         return self.gateway_limit > 0 and not is_within
@@ -145,10 +148,10 @@ class Channel:
         return costs.endorse_servers or (math.inf if costs.endorse_s is None else EXECUTIONS)
 
     @property
-    def work(self) -> Work:
+    def work(self) -> PeerWork:
         """A peer's cost per transaction and block, at the geometric mean of ``costs.scale``."""
         low, high = self.ledger.costs.scale or (1.0, 1.0)
-        return work_of(self.ledger, self.fitted, math.sqrt(low * high))
+        return compute_peer_work(self.ledger, self.fitted, math.sqrt(low * high))
 
     @property
     def endorsement_s(self) -> float:
@@ -163,10 +166,10 @@ class Channel:
         return min(ledger.max_message_count, max(1, ledger.preferred_max_bytes // ledger.costs.transaction_bytes))
 
     @property
-    def cutting(self) -> Cutting:
+    def cutting(self) -> BlockCutterRules:
         """The configuration of the orderers' block cutter."""
         ledger = self.ledger
-        return Cutting(
+        return BlockCutterRules(
             batch_timeout_s=ledger.batch_timeout_s,
             max_message_count=ledger.max_message_count,
             preferred_max_bytes=ledger.preferred_max_bytes,
@@ -179,7 +182,7 @@ class Channel:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Passage:
+class TransactionSpan:
     """The transactions that entered blocks in one time span, in block order. Arrays have one entry per transaction.
 
     ``attempts`` counts submissions. ``acknowledged_s`` is an orderer's first response, which does not guarantee
@@ -213,7 +216,9 @@ class Passage:
     left_outbox_s: NDArray
 
 
-def poisson(rate: float, horizon_s: float, rng: np.random.Generator, chunk: int = 250_000) -> Iterator[NDArray]:
+def poisson_arrivals(
+    rate: float, horizon_s: float, rng: np.random.Generator, chunk: int = 250_000
+) -> Iterator[NDArray]:
     """Yield sorted Poisson arrival times at *rate* per second up to *horizon_s*, in chunks of at most *chunk*."""
     now_s = 0.0
     while now_s < horizon_s and rate > 0:

@@ -6,9 +6,9 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.fabric.hung_calls import silent
+from gxsim.fabric.hung_calls import unresponsive_windows
 from gxsim.model.spec.ledger import ELECTED, EVERY, Ledger, LedgerPatience
-from gxsim.util.kernels.uptime import ALWAYS, Windows, both, next_up, within
+from gxsim.util.kernels.uptime import ALWAYS, Windows, intersect_windows, next_up, within
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -24,7 +24,7 @@ class Orderer:
         return cls(up=ALWAYS, vanished_s=np.empty(0))
 
 
-def pulling(ledger: Ledger, up: Mapping[str, Windows]) -> dict[str, Windows]:
+def pull_windows(ledger: Ledger, up: Mapping[str, Windows]) -> dict[str, Windows]:
     """Return, by peer, the windows in which it pulls blocks from the orderers. *up* has each peer's availability."""
     if ledger.leader_peers == EVERY:
         return {peer: up[peer] for peer in ledger.peers}
@@ -32,13 +32,13 @@ def pulling(ledger: Ledger, up: Mapping[str, Windows]) -> dict[str, Windows]:
     for organisation in dict.fromkeys(ledger.peers.values()):
         peers = [peer for peer, peer_organisation in ledger.peers.items() if peer_organisation == organisation]
         if ledger.leader_peers == ELECTED:
-            pulls |= elected(peers, up, ledger.patience)
+            pulls |= elect_leader_peers(peers, up, ledger.patience)
         else:
             pulls[peers[0]] = up[peers[0]]
     return pulls
 
 
-def elected(peers: Sequence[str], up: Mapping[str, Windows], patience: LedgerPatience) -> dict[str, Windows]:
+def elect_leader_peers(peers: Sequence[str], up: Mapping[str, Windows], patience: LedgerPatience) -> dict[str, Windows]:
     """Return the windows in which each of one organisation's *peers* is its elected gossip leader.
 
     After a leader fails, the first peer that is up takes over once the failure is detected and an election has run.
@@ -53,13 +53,13 @@ def elected(peers: Sequence[str], up: Mapping[str, Windows], patience: LedgerPat
             later = [start for start in edges if start > now_s]
             now_s = later[0] + failover_s if later else np.inf
             continue
-        end_s = _end(up[leader], now_s)
+        end_s = _window_end_s(up[leader], now_s)
         leader_terms[leader].append((now_s, end_s))
         now_s = end_s + failover_s
     return {peer: np.array(rows, float).reshape(-1, 2) for peer, rows in leader_terms.items()}
 
 
-def streams(
+def simulate_deliver_streams(
     pulls: Windows,
     orderers: Sequence[Orderer],
     accepting: Windows,
@@ -73,8 +73,8 @@ def streams(
     without a leader (outside *accepting*). A stream breaks when its orderer stops or loses its leader, and hangs while
     the orderer's node is down.
     """
-    serving = [both(orderer.up, accepting) for orderer in orderers]
-    unanswered = [silent(orderer.up, orderer.vanished_s) for orderer in orderers]
+    serving = [intersect_windows(orderer.up, accepting) for orderer in orderers]
+    unanswered = [unresponsive_windows(orderer.up, orderer.vanished_s) for orderer in orderers]
     last_s = max((float(end) for windows in serving for end in windows[:, 1]), default=-np.inf)
     connected: list[tuple[float, float]] = []
     for from_s, to_s in pulls:
@@ -82,9 +82,9 @@ def streams(
         while now_s < min(to_s, last_s):
             chosen = int(rng.integers(len(orderers)))
             if within(np.array([now_s]), serving[chosen])[0]:
-                end_s = min(_end(serving[chosen], now_s), float(to_s))
+                end_s = min(_window_end_s(serving[chosen], now_s), float(to_s))
                 connected.append((now_s, end_s))
-                now_s, failures = _noticed(orderers[chosen], end_s, patience), 0
+                now_s, failures = _detection_time_s(orderers[chosen], end_s, patience), 0
             elif now_s == -np.inf:
                 now_s = 0.0
             elif within(np.array([now_s]), unanswered[chosen])[0]:
@@ -94,7 +94,7 @@ def streams(
     return np.array(connected, float).reshape(-1, 2)
 
 
-def _noticed(orderer: Orderer, end_s: float, patience: LedgerPatience) -> float:
+def _detection_time_s(orderer: Orderer, end_s: float, patience: LedgerPatience) -> float:
     """Return when a peer detects that its stream to *orderer* ended at *end_s*.
 
     That is at once, unless the node failed. Then it takes the keepalive timeout, or until the orderer returns.
@@ -106,12 +106,12 @@ def _noticed(orderer: Orderer, end_s: float, patience: LedgerPatience) -> float:
     return min(end_s + patience.keepalive_s, float(returns_s[0]) if len(returns_s) else np.inf)
 
 
-def _end(windows: Windows, time_s: float) -> float:
+def _window_end_s(windows: Windows, time_s: float) -> float:
     """Return the end of the window that contains *time_s*."""
     return float(windows[np.searchsorted(windows[:, 0], time_s, side="right") - 1, 1])
 
 
-def passed_on(received_s: Sequence[NDArray], up: Sequence[Windows], to: Windows, delay_s: float) -> NDArray:
+def gossip_push_s(received_s: Sequence[NDArray], up: Sequence[Windows], to: Windows, delay_s: float) -> NDArray:
     """Return when gossip first pushes each block to a peer that is up during *to*, or inf if it never does.
 
     *received_s* and *up* give the block arrival times and availability of each source peer.
@@ -124,7 +124,7 @@ def passed_on(received_s: Sequence[NDArray], up: Sequence[Windows], to: Windows,
     return best_s
 
 
-def pulled(received_s: NDArray, source: Windows, to: Windows, ledger: Ledger) -> NDArray:
+def gossip_pull_s(received_s: NDArray, source: Windows, to: Windows, ledger: Ledger) -> NDArray:
     """Return when a peer that is up during *to* pulls each block from another's gossip cache, or inf if it is evicted
     first.
 
@@ -136,18 +136,18 @@ def pulled(received_s: NDArray, source: Windows, to: Windows, ledger: Ledger) ->
     later_s = received_s[-1] + interval_s * np.arange(1, min(patience.recent_blocks, len(received_s)) + 1)
     later_s += interval_s * max(patience.recent_blocks - len(received_s), 0)
     dropped_s = np.concatenate([received_s[patience.recent_blocks :], later_s])
-    fetched_s = fetched([received_s], [source], to, patience.pull_s)
+    fetched_s = poll_blocks_s([received_s], [source], to, patience.pull_s)
     return np.where(fetched_s < dropped_s, fetched_s, np.inf)
 
 
-def fetched(available_s: Sequence[NDArray], sources: Sequence[Windows], to: Windows, period_s: float) -> NDArray:
+def poll_blocks_s(available_s: Sequence[NDArray], sources: Sequence[Windows], to: Windows, period_s: float) -> NDArray:
     """Return when a peer that polls every *period_s* during *to* gets each block from another peer, or inf if never.
 
     *available_s* and *sources* give, for each other peer, when it has each block and when it is up.
     """
     best_s = np.full(len(available_s[0]), np.inf)
     for times_s, windows in zip(available_s, sources, strict=True):
-        together = both(windows, to)
+        together = intersect_windows(windows, to)
         if len(together) == 0:
             continue
         ready_s = next_up(times_s, together)

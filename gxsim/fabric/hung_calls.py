@@ -12,14 +12,14 @@ from numpy.typing import NDArray
 from gxsim.util.kernels.uptime import Windows, next_up, within
 
 
-def silent(up: Windows, vanished_s: NDArray, longest_s: float = np.inf) -> Windows:
+def unresponsive_windows(up: Windows, vanished_s: NDArray, longest_s: float = np.inf) -> Windows:
     """Return the windows from each node failure in *vanished_s* until the server is *up* again, at most *longest_s*
     long.
     """
     return np.column_stack([vanished_s, np.minimum(next_up(vanished_s, up), vanished_s + longest_s)])
 
 
-class Callees:
+class ServerPool:
     """Servers that a caller tries in random order until one answers. A refused connection costs no time.
 
     The peer gateway does this with orderers (internal/pkg/gateway/submit.go, rand.Perm), and with an organisation's
@@ -28,11 +28,11 @@ class Callees:
     modelled. Once *max_concurrent* calls hang, all others wait behind them.
     """
 
-    def __init__(self, servers: Sequence[tuple[Windows, NDArray]], timeout_s: float, at_a_time: float = np.inf):
+    def __init__(self, servers: Sequence[tuple[Windows, NDArray]], timeout_s: float, max_concurrent: float = np.inf):
         """Create the pool from each server's availability windows and node failure times."""
         self.up = [up for up, _ in servers]
-        self.hanging = np.concatenate([silent(up, vanished_s, timeout_s) for up, vanished_s in servers])
-        self.at_a_time = at_a_time
+        self.hanging = np.concatenate([unresponsive_windows(up, vanished_s, timeout_s) for up, vanished_s in servers])
+        self.max_concurrent = max_concurrent
         self.hung: Counter[float] = Counter()  # number of hung calls, by the time at which they end
 
     def may_hang(self, sent_s: NDArray) -> bool:
@@ -53,6 +53,6 @@ class Callees:
         until_s = np.where(meets, self.hanging[:, 1:], sent_s).max(axis=0, initial=-np.inf)
         for end_s in np.unique(until_s[count > 0]).tolist():
             calls = np.flatnonzero((until_s == end_s) & (count > 0))
-            hangs[calls] |= self.hung[end_s] + np.cumsum(hangs[calls]) >= self.at_a_time
+            hangs[calls] |= self.hung[end_s] + np.cumsum(hangs[calls]) >= self.max_concurrent
             self.hung[end_s] += int(hangs[calls].sum())
         return np.where(hangs, until_s, sent_s)

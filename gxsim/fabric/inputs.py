@@ -5,7 +5,7 @@ from dataclasses import fields
 from typing import Any
 
 from gxsim.fabric.tables import CHANNEL, GIVEN_BY
-from gxsim.model.base.fields import file_name
+from gxsim.model.base.fields import yaml_name
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.ledger import Ledger, LedgerCosts
 from gxsim.model.spec.model import Model
@@ -35,8 +35,8 @@ def input_table(model: Model, ledgers: Sequence[Ledger]) -> Table:
         {
             "channel": ledger.name,
             "writes_per_s": write_rate(model, ledger),
-            "source": _source(model, ledger),
-            **_contradiction(model, ledger),
+            "source": _rate_source(model, ledger),
+            **_find_growth_contradiction(model, ledger),
             "default_costs": ", ".join(default_costs(ledger.costs)),
         }
         for ledger in ledgers
@@ -46,17 +46,17 @@ def input_table(model: Model, ledgers: Sequence[Ledger]) -> Table:
 def default_costs(costs: LedgerCosts) -> list[str]:
     """Return the Model field names of the *costs* that are at their defaults."""
     stage_fields = [field for field in fields(costs) if field.name != "scale"]
-    return [file_name(field.name) for field in stage_fields if getattr(costs, field.name) == field.default]
+    return [yaml_name(field.name) for field in stage_fields if getattr(costs, field.name) == field.default]
 
 
-def _source(model: Model, ledger: Ledger) -> str:
+def _rate_source(model: Model, ledger: Ledger) -> str:
     """Return the source that the Model gives for the write rate of *ledger*."""
     if ledger.rate is not None:
         return ledger.source
     return "; ".join(dict.fromkeys(population.source for population in model.populations))
 
 
-def _contradiction(model: Model, ledger: Ledger) -> dict[str, Any]:
+def _find_growth_contradiction(model: Model, ledger: Ledger) -> dict[str, Any]:
     """Return the table cells for the first data growth, in a peer's namespace, that is inconsistent with the write
     rate.
     """

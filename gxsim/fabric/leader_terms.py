@@ -29,10 +29,10 @@ class LeaderTerms:
     @classmethod
     def unbroken(cls, commit_s: float) -> "LeaderTerms":
         """Create a single term that never ends, in which each commit takes *commit_s*."""
-        return cls.of([(-np.inf, np.inf, np.inf)], commit_s)
+        return cls.from_intervals([(-np.inf, np.inf, np.inf)], commit_s)
 
     @classmethod
-    def of(cls, leader_terms: list[tuple[float, float, float]], commit_s: float) -> "LeaderTerms":
+    def from_intervals(cls, leader_terms: list[tuple[float, float, float]], commit_s: float) -> "LeaderTerms":
         """Create terms from (start, end, detection) times, each with a new leader. Every commit takes *commit_s*."""
         from_s, to_s, noticed_s = np.array(leader_terms, float).reshape(-1, 3).T
         return cls(
@@ -56,23 +56,23 @@ class LeaderTerms:
         next_start_s = np.append(self.from_s[1:], np.inf)
         return np.column_stack([self.to_s, np.minimum(self.noticed_s, next_start_s)])
 
-    def following(self, time_s: NDArray) -> NDArray:
+    def next_start_s(self, time_s: NDArray) -> NDArray:
         """Return the start of the next term after each of *time_s*, or inf if there is none."""
         return np.append(self.from_s, np.inf)[np.searchsorted(self.from_s, time_s, side="right")]
 
-    def reached(self, time_s: NDArray) -> NDArray[np.bool_]:
+    def has_leader(self, time_s: NDArray) -> NDArray[np.bool_]:
         """Return a mask of the times in *time_s* at which a leader is ordering."""
         return time_s < at(self.from_s, self.to_s, time_s, -np.inf)
 
 
-def leader_terms_of(history: LeaderHistory) -> LeaderTerms:
+def extract_leader_terms(history: LeaderHistory) -> LeaderTerms:
     """Extract from *history* the periods in which the group accepted writes under one leader and one Raft term."""
     leader = np.where(history.writable, history.leader, -1)
     starts = np.flatnonzero(
         (leader >= 0) & ((np.diff(leader, prepend=-2) != 0) | (np.diff(history.term, prepend=-1) != 0))
     )
     if len(starts) == 0:
-        return LeaderTerms.of([(np.inf, np.inf, np.inf)], 0.0)
+        return LeaderTerms.from_intervals([(np.inf, np.inf, np.inf)], 0.0)
     times_s = np.append(history.times_s, np.inf)
     ends, noticed_s = [], []
     for start in starts:

@@ -8,52 +8,52 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from gxsim.kube.state.selection import selected
+from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.spec.ledger import GATEWAY, Ledger
-from gxsim.simulation.dependencies.channels import COUCHDB_PORT, PEER_PORT, usual_port
+from gxsim.simulation.dependencies.channels import COUCHDB_PORT, PEER_PORT, assume_default_port
 from gxsim.simulation.dependencies.graph import group_vertex, service_vertex
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.dependencies.pod_links import Link, allowed_windows
-from gxsim.simulation.dependencies.refusals import Period, port_of
+from gxsim.simulation.dependencies.pod_connections import PodConnection, allowed_windows
+from gxsim.simulation.dependencies.policy_denials import PolicyPeriod, likely_target_port
 from gxsim.simulation.raft.peer_ports import ORDERER_PORT
-from gxsim.util.kernels.uptime import ALWAYS, Windows, both
+from gxsim.util.kernels.uptime import ALWAYS, Windows, intersect_windows
 
 
-def allowed_ways(ledger: Ledger, health: Health) -> dict[str, Windows]:
+def allowed_routes(ledger: Ledger, health: Health) -> dict[str, Windows]:
     """Return, for each route that NetworkPolicies ever block, the windows in which they allow all of its links."""
     routes = dict[str, Windows]()
-    for route, link in channel_links(ledger, health) if health.refusals else ():
-        if (windows := allowed_windows(health.timeline, health.refusals, link)) is not ALWAYS:
-            routes[route] = both(routes.get(route, ALWAYS), windows)
+    for route, link in channel_links(ledger, health) if health.denials else ():
+        if (windows := allowed_windows(health.timeline, health.denials, link)) is not ALWAYS:
+            routes[route] = intersect_windows(routes.get(route, ALWAYS), windows)
     return routes
 
 
-def channel_links(ledger: Ledger, health: Health) -> Iterator[tuple[str, Link]]:
+def channel_links(ledger: Ledger, health: Health) -> Iterator[tuple[str, PodConnection]]:
     """Yield each link with the route that needs it: one of ``Channel.open``, or ``state/PEER`` for a peer's CouchDB."""
     endorsers = (peer for peers in ledger.endorsers.values() for peer in peers)
     services = {ledger.event_peer, ledger.chaincode, *ledger.peers, *endorsers, *ledger.state_databases.values()}
-    for period in health.refusals.spans(services):
-        for route, link in _links(ledger, health, period):
+    for period in health.denials.merged_periods(services):
+        for route, link in _links_in_period(ledger, health, period):
             yield route, link._replace(from_s=period.from_s, to_s=period.to_s)
 
 
-def _links(ledger: Ledger, health: Health, period: Period) -> Iterator[tuple[str, Link]]:
+def _links_in_period(ledger: Ledger, health: Health, period: PolicyPeriod) -> Iterator[tuple[str, PodConnection]]:
     """Yield each route with its links, using the Service definitions of *period*."""
     state = health.timeline.state
 
     def service_pods(service: str) -> list[int]:
         if service in period.services:
-            return np.flatnonzero(selected(state, period.services[service])).tolist()
-        return health.own.pods(service_vertex(service))
+            return np.flatnonzero(service_pod_mask(state, period.services[service])).tolist()
+        return health.intrinsic.pods(service_vertex(service))
 
     def endpoints(*services: str) -> list[int]:
         return [pod for service in services for pod in service_pods(service)]
 
     def workload_pods(name: str) -> list[int]:
-        return [pod for workload in health.graph.workloads_named(name) for pod in health.own.pods(workload)]
+        return [pod for workload in health.graph.workloads_named(name) for pod in health.intrinsic.pods(workload)]
 
     submitter, gateway = workload_pods(ledger.submitter), endpoints(ledger.event_peer)
-    orderers, chaincode = health.own.pods(group_vertex(ledger.orderers)), endpoints(ledger.chaincode)
+    orderers, chaincode = health.intrinsic.pods(group_vertex(ledger.orderers)), endpoints(ledger.chaincode)
     sender = gateway if ledger.broadcast == GATEWAY else submitter
     wanted = [("submit", submitter, gateway, PEER_PORT)] if ledger.broadcast == GATEWAY else []
     wanted += [
@@ -68,8 +68,8 @@ def _links(ledger: Ledger, health: Health, period: Period) -> Iterator[tuple[str
     for route, callers, targets, default_port in wanted:
         if callers and targets:
             templates = (state.templates[state.pod_template[pod]] for pod in targets)
-            yield route, Link(callers, targets, (usual_port(templates, default_port), "TCP"))
+            yield route, PodConnection(callers, targets, (assume_default_port(templates, default_port), "TCP"))
     for name, peers in ledger.endorsers.items() if chaincode else ():
-        service = period.version_of(health.own.services[ledger.chaincode])
-        port = port_of(service, state.templates[state.pod_template[chaincode[0]]])
-        yield f"endorse/{name}", Link(endpoints(*peers), chaincode, port)
+        service = period.service_version(health.intrinsic.services[ledger.chaincode])
+        port = likely_target_port(service, state.templates[state.pod_template[chaincode[0]]])
+        yield f"endorse/{name}", PodConnection(endpoints(*peers), chaincode, port)

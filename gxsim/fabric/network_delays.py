@@ -6,13 +6,13 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.fabric.channel import Steps
+from gxsim.fabric.channel import StepFunction
 from gxsim.kube.state.degradation import change_times, links_at
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.spec.ledger import GATEWAY, Ledger
 from gxsim.simulation.raft.history import LeaderHistory
 from gxsim.util.kernels.intervals import at
-from gxsim.util.kernels.uptime import Windows, both, windows_of
+from gxsim.util.kernels.uptime import Windows, intersect_windows, windows_from_steps
 
 # names of parties, besides the peers' Services
 ORDERERS, LEADER, SUBMITTER, PROJECTOR = "orderers", "leader", "submitter", "projector"
@@ -25,7 +25,7 @@ class NetworkDelays:
     A component without pods is assumed to be outside the cluster but nearby.
     """
 
-    delays: Mapping[str, Steps]
+    delays: Mapping[str, StepFunction]
     open: Mapping[str, Windows]
 
 
@@ -58,7 +58,7 @@ def network_delays(
     for number, time_s in enumerate(times_s.tolist()):
         node, up = timeline.at("pod_node", time_s), timeline.at("pod_serving", time_s) > 0
         serving_pods = {party: np.flatnonzero(mask & up & (node >= 0)) for party, mask in pods.items()}
-        current = {party: (node[rows], rows) for party, rows in serving_pods.items() if len(rows)} | _orderers(
+        current = {party: (node[rows], rows) for party, rows in serving_pods.items() if len(rows)} | _locate_orderers(
             history, time_s
         )
         last |= current
@@ -66,7 +66,7 @@ def network_delays(
             ends = [last[party] for party in others if party in last]
             if source in last and ends:
                 targets = tuple(np.concatenate(columns) for columns in zip(*ends, strict=True))
-                route_delays_s[route, number] = _between(last[source], targets, time_s, timeline, delays_s)
+                route_delays_s[route, number] = _mean_delay_s(last[source], targets, time_s, timeline, delays_s)
             elif source not in pods or not any(party in pods for party in others):
                 route_delays_s[route, number] = 0.0
     delays = {
@@ -74,14 +74,16 @@ def network_delays(
     }
     relayed = delays.pop("relay")  # an external submitter's messages continue from its gateway
     del delays["gateway"]
-    passes = {name: windows_of(times_s, np.isfinite(row)) for name, row in zip(routes, route_delays_s, strict=True)}
+    passes = {
+        name: windows_from_steps(times_s, np.isfinite(row)) for name, row in zip(routes, route_delays_s, strict=True)
+    }
     if ledger.broadcast == GATEWAY:  # the submitter connects to nothing else
         passes |= {f"endorse/{org}": passes[f"relay/{org}"] for org in ledger.endorsers}
-        passes["submit"] = both(passes["gateway"], passes["relay"])
+        passes["submit"] = intersect_windows(passes["gateway"], passes["relay"])
     return NetworkDelays(delays=delays if SUBMITTER in pods else delays | {"submit": relayed}, open=passes)
 
 
-def _orderers(history: LeaderHistory, time_s: float) -> dict[str, tuple[NDArray, NDArray]]:
+def _locate_orderers(history: LeaderHistory, time_s: float) -> dict[str, tuple[NDArray, NDArray]]:
     """Return the node and pod indices of the orderers that are up at *time_s*, and of their leader, by party name."""
     members = history.members
     change = max(int(np.searchsorted(members.times_s, time_s, side="right")) - 1, 0)
@@ -94,7 +96,7 @@ def _orderers(history: LeaderHistory, time_s: float) -> dict[str, tuple[NDArray,
     return parties
 
 
-def _between(
+def _mean_delay_s(
     sources: tuple[NDArray, ...], targets: tuple[NDArray, ...], time_s: float, timeline: Timeline, delays_s: NDArray
 ) -> float:
     """Return the mean one-way delay from *sources* to *targets*, each given as (nodes, pods).
@@ -109,7 +111,7 @@ def _between(
     return float(delay_s[passes].mean()) if passes.any() else np.inf
 
 
-def sent_to_old_leader(history: LeaderHistory, submitter: NDArray, timeline: Timeline) -> Steps:
+def sent_to_old_leader(history: LeaderHistory, submitter: NDArray, timeline: Timeline) -> StepFunction:
     """Return the fraction of submissions that reach a leader without a quorum, as a step function of time.
 
     A partitioned leader that has not noticed yet acknowledges transactions that it will never order. Each pod in the
@@ -119,12 +121,10 @@ def sent_to_old_leader(history: LeaderHistory, submitter: NDArray, timeline: Tim
     times_s = np.unique(np.concatenate([[0.0], history.times_s, change_times(timeline.degradations)]))
     if not any(degradation.severs for degradation in timeline.degradations):
         return times_s[:1], np.zeros(1)
-    return times_s, np.array(
-        [_share_of_old_leader(history, submitter, timeline, time_s) for time_s in times_s.tolist()]
-    )
+    return times_s, np.array([_stale_leader_share(history, submitter, timeline, time_s) for time_s in times_s.tolist()])
 
 
-def _share_of_old_leader(history: LeaderHistory, submitter: NDArray, timeline: Timeline, time_s: float) -> float:
+def _stale_leader_share(history: LeaderHistory, submitter: NDArray, timeline: Timeline, time_s: float) -> float:
     """Return the fraction of submissions at *time_s* that reach a leader without a quorum."""
     members = history.members
     change = max(int(np.searchsorted(members.times_s, time_s, side="right")) - 1, 0)

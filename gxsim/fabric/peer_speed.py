@@ -8,8 +8,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.fitted import Work
-from gxsim.fabric.resources import Host, Resources
+from gxsim.fabric.peer_costs import PeerWork
+from gxsim.fabric.resources import PeerHost, PeerResources
 from gxsim.model.spec.ledger import COUCHDB
 from gxsim.util.kernels.uptime import next_up, within
 
@@ -21,20 +21,20 @@ COUCHDB_ROUND_TRIPS, COUCHDB_WRITES = 4, 2
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PeerPace:
+class PeerSpeed:
     """The processing times of one peer. It handles blocks one at a time: parallel validation, then a serial commit.
 
     All of its work must also fit within its CPUs. ``endorsing_s`` is how long endorsement occupies all of them, per
     transaction of the channel. ``crowded`` is the peer's or its database's node, if CPU contention there slows it down.
     """
 
-    resources: Resources
+    resources: PeerResources
     validate_s: float
     commit_s: float
     block_s: float
     cpu_s: float  # how long validating and committing one transaction occupies all its CPUs
     endorsing_s: float
-    crowded: Host | None = None
+    crowded: PeerHost | None = None
 
     @property
     def computes_s(self) -> float:
@@ -45,7 +45,7 @@ class PeerPace:
         """Return the time to validate blocks of these *sizes*, without CPU throttling."""
         return np.ceil(sizes / self.resources.validators) * self.validate_s
 
-    def in_a_row_s(self, sizes: NDArray | float) -> NDArray:
+    def block_time_s(self, sizes: NDArray | float) -> NDArray:
         """Return the time to validate and commit blocks of these *sizes*, without CPU throttling."""
         return self.validation_s(sizes) + self.block_s + sizes * self.commit_s
 
@@ -53,22 +53,22 @@ class PeerPace:
         """Return the time for a block of *size* on an idle peer, which is throttled once it has used one CFS period's
         quota.
         """
-        return max(float(self.in_a_row_s(size)), size * self.cpu_s - CFS_PERIOD_S)
+        return max(float(self.block_time_s(size)), size * self.cpu_s - CFS_PERIOD_S)
 
     def interval_s(self, size: int) -> float:
         """Return the minimum sustained time per transaction with blocks of *size*."""
-        return max(float(self.in_a_row_s(size)) / size, self.cpu_s + self.endorsing_s)
+        return max(float(self.block_time_s(size)) / size, self.cpu_s + self.endorsing_s)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Pace:
+class ChannelSpeed:
     """The speed of all ``peers`` of a channel at one time.
 
     By organisation, ``asked`` is the fraction of proposals that it endorses, and ``endorsing_s`` the minimum time
     between two transactions that its endorsement allows.
     """
 
-    peers: Mapping[str, PeerPace]
+    peers: Mapping[str, PeerSpeed]
     asked: Mapping[str, float]
     endorsing_s: Mapping[str, float]
     best: Mapping[str, str]  # by organisation: the peer that commits fastest
@@ -76,36 +76,36 @@ class Pace:
 
 
 @dataclass(frozen=True, slots=True)
-class Paces:
+class SpeedHistory:
     """The channel's speed from each of ``times_s`` on. The first time is -inf."""
 
     times_s: NDArray
-    paces: tuple[Pace, ...]
+    paces: tuple[ChannelSpeed, ...]
 
 
-def paces_of(channel: Channel) -> Paces:
+def build_speed_history(channel: Channel) -> SpeedHistory:
     """Compute the speed of *channel* at every change in its peers' availability or resources."""
     edges_s = [windows.ravel() for windows in (*channel.up.values(), *channel.endorsing)]
     changes_s = [time_s for history in channel.resources.values() for time_s, _ in history]
     times_s = np.unique(np.concatenate([[-np.inf], changes_s, *edges_s]))
     times_s = times_s[times_s < np.inf]
-    return Paces(times_s, tuple(pace_at(channel, time_s) for time_s in times_s.tolist()))
+    return SpeedHistory(times_s, tuple(speed_at(channel, time_s) for time_s in times_s.tolist()))
 
 
-def pace_at(channel: Channel, time_s: float) -> Pace:
+def speed_at(channel: Channel, time_s: float) -> ChannelSpeed:
     """Compute the speed of *channel* at *time_s*.
 
     An organisation's running peers share its endorsements by CPU count.
     """
     ledger, work, now_s = channel.ledger, channel.work, np.array([time_s])
-    resources = {peer: channel.resources_of(peer, time_s) for peer in ledger.peers}
+    resources = {peer: channel.peer_resources(peer, time_s) for peer in ledger.peers}
     up = {peer for peer, windows in channel.up.items() if within(now_s, windows)[0]}
     working = {name: [peer for peer in peers if peer in up] or peers for name, peers in ledger.endorsers.items()}
     cpus = {name: sum(resources[peer].cpus for peer in peers) for name, peers in working.items()}
-    asked = _asked(channel, cpus, now_s)
+    asked = _endorsement_shares(channel, cpus, now_s)
     endorsing_s = {name: asked[name] * work.endorse_s / cpus[name] for name in working}
     paces = {
-        peer: _peer_pace(channel, work, resources[peer], endorsing_s.get(organisation, 0.0))
+        peer: _peer_speed(channel, work, resources[peer], endorsing_s.get(organisation, 0.0))
         for peer, organisation in ledger.peers.items()
     }
     computes_s, database_s = defaultdict[str, float](float), work.database_s * channel.fitted.couchdb_cpus
@@ -113,9 +113,9 @@ def pace_at(channel: Channel, time_s: float) -> Pace:
         for host, each_s in ((peer.resources.host, peer.computes_s), (peer.resources.database_host, database_s)):
             if host is not None:
                 computes_s[host.name] += each_s
-    paces = {name: _on_its_nodes(peer, computes_s) for name, peer in paces.items()}
+    paces = {name: _apply_node_contention(peer, computes_s) for name, peer in paces.items()}
     each_s = channel.endorsement_s / channel.executions
-    return Pace(
+    return ChannelSpeed(
         peers=paces,
         asked=asked,
         computes_s=dict(computes_s),
@@ -127,7 +127,7 @@ def pace_at(channel: Channel, time_s: float) -> Pace:
     )
 
 
-def keeping_up_s(channel: Channel, pace: Pace, organisation: str) -> float:
+def sustained_endorsement_s(channel: Channel, pace: ChannelSpeed, organisation: str) -> float:
     """Return the minimum sustained time between two proposals at *organisation*.
 
     Its fastest peer also needs its CPUs for blocks. If that peer commits more slowly than the event peer, it limits
@@ -138,7 +138,7 @@ def keeping_up_s(channel: Channel, pace: Pace, organisation: str) -> float:
     return best.interval_s(size) if is_weaker else best.cpu_s + best.endorsing_s
 
 
-def _peer_pace(channel: Channel, work: Work, resources: Resources, endorsing_s: float) -> PeerPace:
+def _peer_speed(channel: Channel, work: PeerWork, resources: PeerResources, endorsing_s: float) -> PeerSpeed:
     """Compute the speed of one peer from its *work* and *resources*, ignoring other pods on its node."""
     couchdb_s = (
         COUCHDB_ROUND_TRIPS * resources.database_round_trip_s + COUCHDB_WRITES * resources.database_write_delay_s
@@ -146,10 +146,10 @@ def _peer_pace(channel: Channel, work: Work, resources: Resources, endorsing_s: 
     waiting_s = SYNCHRONOUS_WRITES * resources.write_delay_s
     if channel.ledger.state_database == COUCHDB:
         waiting_s += couchdb_s
-    return PeerPace(
+    return PeerSpeed(
         resources=resources,
         validate_s=work.validate_s,
-        commit_s=work.stated_s
+        commit_s=work.configured_s
         + work.commit_s
         + work.database_s * max(channel.fitted.couchdb_cpus / resources.database_cpus, 1.0),
         block_s=work.block_s + waiting_s,
@@ -158,7 +158,7 @@ def _peer_pace(channel: Channel, work: Work, resources: Resources, endorsing_s: 
     )
 
 
-def _on_its_nodes(peer: PeerPace, computes_s: Mapping[str, float]) -> PeerPace:
+def _apply_node_contention(peer: PeerSpeed, computes_s: Mapping[str, float]) -> PeerSpeed:
     """Slow *peer* down if its node or its database's node is short of CPU. *computes_s* is the demand by node.
 
     Peers and databases on one node all process each transaction, so they share its CPUs in proportion to their work.
@@ -181,7 +181,7 @@ def _on_its_nodes(peer: PeerPace, computes_s: Mapping[str, float]) -> PeerPace:
     )
 
 
-def _asked(channel: Channel, cpus: Mapping[str, float], now_s: NDArray) -> dict[str, float]:
+def _endorsement_shares(channel: Channel, cpus: Mapping[str, float], now_s: NDArray) -> dict[str, float]:
     """Return the fraction of proposals that each organisation endorses at *now_s*, given its *cpus*.
 
     The gateway asks as many as the policy requires, its own first (internal/pkg/gateway/registry.go). Fabric picks the

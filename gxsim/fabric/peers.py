@@ -7,28 +7,28 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.delivery import fetched, passed_on, pulled, pulling, streams
-from gxsim.fabric.peer_speed import CFS_PERIOD_S, PeerPace, paces_of
-from gxsim.fabric.periods import periods_of, through_periods
-from gxsim.traffic.vectorized.servers import Servers
-from gxsim.util.kernels.uptime import Windows, both, next_up, window_end
+from gxsim.fabric.delivery import gossip_pull_s, gossip_push_s, poll_blocks_s, pull_windows, simulate_deliver_streams
+from gxsim.fabric.peer_speed import CFS_PERIOD_S, PeerSpeed, build_speed_history
+from gxsim.fabric.periods import build_periods, process_in_periods
+from gxsim.traffic.vectorized.servers import IntermittentServers
+from gxsim.util.kernels.uptime import Windows, intersect_windows, next_up, window_end
 
 
 class Committer:
     """The commit queue of one peer. A block is done when it has been processed in order and has had enough CPU time."""
 
     def __init__(self, up: Windows):
-        self.row, self.cpus, self.done_s = Servers(up), Servers(up), -np.inf
+        self.serial, self.cpus, self.done_s = IntermittentServers(up), IntermittentServers(up), -np.inf
 
-    def work(self, pace: PeerPace, delivered_s: NDArray, sizes: NDArray) -> NDArray:
+    def work(self, pace: PeerSpeed, delivered_s: NDArray, sizes: NDArray) -> NDArray:
         """Return the commit time of each block, given its delivery time and size.
 
         The CPU time of a block's endorsements is charged to that block, but was spent before it arrived.
         """
         endorsing_s = sizes * pace.endorsing_s
-        computed_s = self.cpus.pass_through(delivered_s, sizes * pace.cpu_s + endorsing_s) - endorsing_s - CFS_PERIOD_S
-        done_s = np.maximum(self.row.pass_through(delivered_s, pace.in_a_row_s(sizes)), computed_s)
-        done_s = np.maximum(np.maximum.accumulate(next_up(done_s, self.row.windows)), self.done_s)
+        computed_s = self.cpus.serve(delivered_s, sizes * pace.cpu_s + endorsing_s) - endorsing_s - CFS_PERIOD_S
+        done_s = np.maximum(self.serial.serve(delivered_s, pace.block_time_s(sizes)), computed_s)
+        done_s = np.maximum(np.maximum.accumulate(next_up(done_s, self.serial.windows)), self.done_s)
         self.done_s = float(done_s[-1])
         return done_s
 
@@ -38,14 +38,18 @@ class Peers:
 
     def __init__(self, channel: Channel, rng: np.random.Generator):
         self.channel, self.ledger, self.up = channel, channel.ledger, channel.up
-        self.paces = paces = paces_of(channel)
+        self.paces = paces = build_speed_history(channel)
         self.gossip_s = channel.ledger.patience.gossip_s + channel.ledger.costs.hop_s
-        leading = pulling(channel.ledger, self.up).items()
-        pulls = {peer: both(windows, channel.reach(f"deliver/{peer}")) for peer, windows in leading}
+        leading = pull_windows(channel.ledger, self.up).items()
+        pulls = {peer: intersect_windows(windows, channel.open_windows(f"deliver/{peer}")) for peer, windows in leading}
         patience, accepting = channel.ledger.patience, channel.leader_terms.accepting
-        self.streams = {peer: streams(pulls[peer], channel.orderers, accepting, patience, rng) for peer in self.up}
+        self.streams = {
+            peer: simulate_deliver_streams(pulls[peer], channel.orderers, accepting, patience, rng) for peer in self.up
+        }
         self.stations = {peer: Committer(windows) for peer, windows in self.up.items()}
-        self.periods = {peer: periods_of(paces.times_s, [pace.peers[peer] for pace in paces.paces]) for peer in self.up}
+        self.periods = {
+            peer: build_periods(paces.times_s, [pace.peers[peer] for pace in paces.paces]) for peer in self.up
+        }
         self.latest_s = dict.fromkeys(self.up, -np.inf)  # arrival of each peer's last block
         position = {peer: i for i, peer in enumerate(self.up)}
         self.endorsing = [[position[peer] for peer in peers] for peers in channel.ledger.endorsers.values()]
@@ -59,27 +63,27 @@ class Peers:
         delay_s = {peer: self.channel.delay_s(f"deliver/{peer}", sent_s) for peer in self.up}
         arrival_s = {peer: next_up(sent_s, windows) + delay_s[peer] for peer, windows in self.streams.items()}
         if self.ledger.gossip and len(sent_s):
-            arrival_s = self._gossiped(arrival_s)
+            arrival_s = self._apply_gossip(arrival_s)
         if self.ledger.state_transfer and len(sent_s):
             prompt_s = sent_s + np.max(list(delay_s.values()), axis=0)
-            arrival_s = self._transferred(arrival_s, prompt_s, sizes)
+            arrival_s = self._apply_state_transfer(arrival_s, prompt_s, sizes)
         delivered_s = np.array([self._in_order(peer, times_s) for peer, times_s in arrival_s.items()])
         for peer, times_s in zip(self.up, delivered_s, strict=True):
             self.latest_s[peer] = float(times_s[-1]) if len(times_s) else self.latest_s[peer]
         return delivered_s, np.array(
             [
-                through_periods(station, self.periods[peer], times_s, sizes)
+                process_in_periods(station, self.periods[peer], times_s, sizes)
                 for (peer, station), times_s in zip(self.stations.items(), delivered_s, strict=True)
             ]
         )
 
-    def heard_s(self, sent_s: NDArray, committed_s: NDArray) -> NDArray:
+    def notified_s(self, sent_s: NDArray, committed_s: NDArray) -> NDArray:
         """Return when clients learn of each block's commit: from the event peer or, if it is down, from any peer."""
         down_s = window_end(sent_s, self.up[self.ledger.event_peer])
         heard_s = np.minimum(committed_s[self.event], np.maximum(committed_s.min(axis=0), down_s))
         return heard_s + self.channel.delay_s(f"endorse/{self.channel.gateway_organisation}", heard_s)
 
-    def known_s(self, committed_s: NDArray) -> NDArray:
+    def visible_s(self, committed_s: NDArray) -> NDArray:
         """Return when enough endorsing organisations have committed each block.
 
         *committed_s* has shape (peers, blocks).
@@ -91,19 +95,21 @@ class Peers:
         """Delay the block arrivals at *peer* so that none comes before an earlier block."""
         return np.maximum(np.maximum.accumulate(arrival_s), self.latest_s[peer])
 
-    def _gossiped(self, streamed_s: dict[str, NDArray]) -> dict[str, NDArray]:
+    def _apply_gossip(self, streamed_s: dict[str, NDArray]) -> dict[str, NDArray]:
         """Return each peer's block arrivals, improved by gossip push and pull within its organisation."""
         organisation, arrival_s = self.ledger.peers, dict(streamed_s)
         for peer, source in permutations(streamed_s, 2):
             if organisation[peer] == organisation[source] and (streamed_s[source] < streamed_s[peer]).any():
-                pushed_s = passed_on([streamed_s[source]], [self.up[source]], self.up[peer], self.gossip_s)
+                pushed_s = gossip_push_s([streamed_s[source]], [self.up[source]], self.up[peer], self.gossip_s)
                 if np.isinf(pushed_s).any():
-                    pulled_s = pulled(streamed_s[source], self.up[source], self.up[peer], self.ledger)
+                    pulled_s = gossip_pull_s(streamed_s[source], self.up[source], self.up[peer], self.ledger)
                     pushed_s = np.where(np.isinf(pushed_s), pulled_s, pushed_s)
                 arrival_s[peer] = np.minimum(arrival_s[peer], pushed_s)
         return arrival_s
 
-    def _transferred(self, arrival_s: dict[str, NDArray], prompt_s: NDArray, sizes: NDArray) -> dict[str, NDArray]:
+    def _apply_state_transfer(
+        self, arrival_s: dict[str, NDArray], prompt_s: NDArray, sizes: NDArray
+    ) -> dict[str, NDArray]:
         """Return each peer's block arrivals, improved by state transfer from any other peer.
 
         Only blocks that the source committed without state transfer are available. Nothing changes if all blocks
@@ -113,7 +119,7 @@ class Peers:
         if all((times_s <= prompt_s + self.gossip_s).all() for times_s in arrival_s.values()):
             return arrival_s
         committed_s = {
-            peer: through_periods(
+            peer: process_in_periods(
                 copy.deepcopy(self.stations[peer]), self.periods[peer], self._in_order(peer, times_s), sizes
             )
             for peer, times_s in arrival_s.items()
@@ -122,7 +128,7 @@ class Peers:
             others = [other for other in committed_s if other != peer]
             if others:
                 sources = [self.up[other] for other in others]
-                fetched_s = fetched(
+                fetched_s = poll_blocks_s(
                     [committed_s[other] for other in others], sources, self.up[peer], patience.state_check_s
                 )
                 arrival_s[peer] = np.minimum(arrival_s[peer], fetched_s)

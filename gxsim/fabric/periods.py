@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 Speed = TypeVar("Speed", contravariant=True)
 
 
-class Station(Protocol[Speed]):
+class FifoServer(Protocol[Speed]):
     """A FIFO server that is busy until ``done_s``."""
 
     done_s: float
@@ -23,13 +23,15 @@ class Station(Protocol[Speed]):
 Periods = tuple[list[float], list[Speed]]  # the end time of each period (inf for the last), and its speed
 
 
-def periods_of(times_s: NDArray, speeds: Sequence[Speed]) -> Periods[Speed]:
+def build_periods(times_s: NDArray, speeds: Sequence[Speed]) -> Periods[Speed]:
     """Convert *speeds*, which hold from each of *times_s* on, into periods. Consecutive equal speeds are merged."""
     changes = [number for number, speed in enumerate(speeds) if number == 0 or speed != speeds[number - 1]]
     return [*times_s[changes[1:]].tolist(), np.inf], [speeds[number] for number in changes]
 
 
-def through_periods(station: Station[Speed], periods: Periods[Speed], arrival_s: NDArray, amounts: NDArray) -> NDArray:
+def process_in_periods(
+    station: FifoServer[Speed], periods: Periods[Speed], arrival_s: NDArray, amounts: NDArray
+) -> NDArray:
     """Return when *station* completes each job, given sorted arrivals and the speed in each of *periods*."""
     (ends_s, speeds), parts = periods, []
     while len(amounts):

@@ -14,39 +14,39 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.fabric.broadcast import PersistentStreams, taken_s
-from gxsim.fabric.channel import Channel, Passage
+from gxsim.fabric.channel import Channel, TransactionSpan
 from gxsim.fabric.endorsement import Endorsers
-from gxsim.fabric.hung_calls import Callees
+from gxsim.fabric.hung_calls import ServerPool
 from gxsim.fabric.peers import Peers
 from gxsim.fabric.slots import Slots
 from gxsim.fabric.submitters import Submitters
-from gxsim.fabric.waiting import NONE, Waiting, joined
+from gxsim.fabric.transactions import NO_TRANSACTIONS, Transactions, concatenate
 from gxsim.model.spec.ledger import ENVELOPE, LOST, PERSISTENT
-from gxsim.traffic.vectorized.servers import Servers
-from gxsim.util.kernels.batching import Blocks, Cutter, cut_blocks
+from gxsim.traffic.vectorized.servers import IntermittentServers
+from gxsim.util.kernels.batching import BlockCutterState, Blocks, cut_blocks
 from gxsim.util.kernels.intervals import at, running_max
-from gxsim.util.kernels.mvcc import unconflicted
+from gxsim.util.kernels.mvcc import validate_transactions
 from gxsim.util.kernels.uptime import ALWAYS, next_up
 
 ROUNDING_S = 1e-6
-MOST_CELLS_BY_BLOCK = 16  # keeps block-by-block spans short, as the slow mode may soon be unnecessary
+MAX_BLOCKWISE_CELLS = 16  # keeps block-by-block spans short, as the slow mode may soon be unnecessary
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Committed:
+class CommittedBlocks:
     """A batch of committed blocks: their transactions (``rows``), ordering times and sizes.
 
     ``delivered_s`` and ``peer_s`` have shape (peers, blocks) and give each peer's delivery and commit times.
     """
 
-    rows: Waiting
+    rows: Transactions
     block_s: NDArray
     sizes: NDArray
     delivered_s: NDArray
     peer_s: NDArray
 
 
-class Stages:
+class Pipeline:
     """The state of a channel's pipeline, which ``advance`` moves forward in time.
 
     ``is_full`` is True while commands wait for a slot. Otherwise they are sent optimistically, without checking slots.
@@ -58,28 +58,28 @@ class Stages:
         self.peers = Peers(channel, rng)
         self.now_s = 0.0
         self.submitters = Submitters(channel)
-        self.slots, self.has_slots, self.is_full = Slots(channel.most_under_way), channel.most_under_way > 0, False
-        self.retries = Servers(ALWAYS)
-        self.gateway_fills, self.gateway_limit = channel.gateway_fills, channel.gateway_limit
+        self.slots, self.has_slots, self.is_full = Slots(channel.max_in_flight), channel.max_in_flight > 0, False
+        self.retries = IntermittentServers(ALWAYS)
+        self.gateway_fills, self.gateway_limit = channel.can_fill_gateway, channel.gateway_limit
         self.endorsers = Endorsers(channel, self.peers.paces, rng)
         streams = PersistentStreams(costs.submitters, channel.leader_terms, ledger.patience)
         self.streams = streams if ledger.broadcast == PERSISTENT else None
         max_concurrent = costs.submitters if self.streams is None else np.inf  # a stream only blocks its own messages
         orderers = [(orderer.up, orderer.vanished_s) for orderer in channel.orderers]
-        self.orderers = Callees(orderers, ledger.patience.call_timeout_s, max_concurrent)
+        self.orderers = ServerPool(orderers, ledger.patience.call_timeout_s, max_concurrent)
         self.stream_draws = np.empty(0)  # per stream: picks the orderer that it is connected to
-        self.travelling = NONE  # sent, not yet at a leader
-        self.orderer = Servers(ALWAYS)
-        self.waiting = NONE  # at a leader, not yet in a block
+        self.in_transit = NO_TRANSACTIONS  # sent, not yet at a leader
+        self.orderer = IntermittentServers(ALWAYS)
+        self.waiting = NO_TRANSACTIONS  # at a leader, not yet in a block
         self.rules = channel.cutting
-        self.term, self.cutter = 0, Cutter()
+        self.term, self.cutter = 0, BlockCutterState()
         self.lost = 0  # in this span: acknowledged, then lost with a leader
         self.held_up = 0  # in this span: commands that had to wait for a slot
         self.left_outbox_s: list[NDArray] = []  # in this span: first acknowledgements
         self.written_s = np.zeros(ledger.keys)  # when each key was last written
-        self.project = Servers(channel.projector)
+        self.project = IntermittentServers(channel.projector)
 
-    def advance(self, until_s: float) -> Passage | None:
+    def advance(self, until_s: float) -> TransactionSpan | None:
         """Simulate up to *until_s* and return the transactions that entered blocks.
 
         Return None if an assumption about free slots was wrong. The state is then invalid and must be discarded.
@@ -88,52 +88,54 @@ class Stages:
         self.submitters.begin_span(self.now_s)
         if self.is_full:
             round_s = self.slots.round_s
-            parts = list(self._block_by_block(until_s)) if round_s is None else self._in_rounds(round_s, until_s)
+            parts = (
+                list(self._simulate_blockwise(until_s)) if round_s is None else self._simulate_rounds(round_s, until_s)
+            )
             self.is_full = bool(self.held_up or len(self.submitters.ready))
         else:
             self.submitters.prepare_all(until_s)
             begun_s = self._send(self.submitters.take(len(self.submitters.ready)))
             parts = [self._commit(until_s)]
-            if self.has_slots and not self.slots.were_enough(begun_s):
+            if self.has_slots and not self.slots.had_capacity_for(begun_s):
                 return None
             self.slots.take(self.slots.free_s[: len(begun_s)])
             self.slots.forget_rounds()
         self.now_s = until_s
-        return self._passage(parts) if parts else None
+        return self._build_span(parts) if parts else None
 
-    def rush_s(self) -> float:
+    def backlog_release_s(self) -> float:
         """Return when the current stall ends, if it leaves more commands in the outbox than there are slots.
 
         Otherwise inf.
         """
-        end_s = float(next_up(np.array([self.now_s]), self.submitters.looking)[0])
+        end_s = float(next_up(np.array([self.now_s]), self.submitters.polling_windows)[0])
         is_long = end_s > self.now_s and 0 < self.slots.count < self.submitters.outbox_s.searchsorted(end_s)
         return end_s if is_long else np.inf
 
     # ---- while all slots are in use ---------------------------------------------------------------------------------
 
-    def _in_rounds(self, round_s: float, end_s: float) -> list[Committed]:
+    def _simulate_rounds(self, round_s: float, end_s: float) -> list[CommittedBlocks]:
         """Simulate up to *end_s*, assuming that each slot is free again every *round_s*.
 
         Return an empty list if that is wrong.
 
         A slot's release depends only on earlier commands, so a prediction that is consistent with its result is exact.
         """
-        submitters, predicted_s = self.submitters, self.slots.foreseen_s(round_s, end_s)
+        submitters, predicted_s = self.submitters, self.slots.predict_free_s(round_s, end_s)
         submitters.prepare(len(predicted_s), end_s)
         ready_s = submitters.ready.proposed_s[: len(predicted_s)]
         free_s = next_up(np.maximum(ready_s, predicted_s[: len(ready_s)]), submitters.servers.windows)
-        begin_s = self._sent_again_s(copy.deepcopy(self.retries), free_s)
+        begin_s = self._throttle_retries(copy.deepcopy(self.retries), free_s)
         sent = int(np.searchsorted(begin_s, end_s))
         begun = self._send_in_slots(begin_s[:sent])
-        self._sent_again_s(self.retries, free_s[:sent])
+        self._throttle_retries(self.retries, free_s[:sent])
         committed = self._commit(end_s)
-        if begun < sent or not submitters.calm or not self.slots.were_free_at(predicted_s, sent):
+        if begun < sent or not submitters.is_steady or not self.slots.matches_prediction(predicted_s, sent):
             return []
         self.slots.take(predicted_s[:sent])
         return [committed]
 
-    def _block_by_block(self, end_s: float) -> Iterator[Committed]:
+    def _simulate_blockwise(self, end_s: float) -> Iterator[CommittedBlocks]:
         """Simulate up to *end_s*, alternating between sending the commands that have a slot and cutting blocks.
 
         If all slots are taken, no command can be sent before the next block is cut, because its commit frees the next
@@ -143,13 +145,13 @@ class Stages:
         while True:
             submitters.prepare(len(self.slots.free_s) + 1, end_s)
             free_s = next_up(self.slots.begin_s(submitters.ready.proposed_s), submitters.servers.windows)
-            begin_s = self._sent_again_s(copy.deepcopy(self.retries), free_s)
-            first_s = begin_s[0] + timeout_s if len(begin_s) and not self._pending else self._timer_s()
+            begin_s = self._throttle_retries(copy.deepcopy(self.retries), free_s)
+            first_s = begin_s[0] + timeout_s if len(begin_s) and not self._pending else self._batch_timer_s()
             until_s = min(max(first_s, ordered_s), end_s)
             sent = int(np.searchsorted(begin_s, until_s))
             begun = self._send_in_slots(begin_s[:sent])
             self.slots.take(self.slots.free_s[:begun])
-            self._sent_again_s(self.retries, free_s[:sent])
+            self._throttle_retries(self.retries, free_s[:sent])
             if not len(self.slots.free_s):
                 until_s = min(self._next_cut_s(), end_s)
             ordered_s = max(ordered_s, until_s)
@@ -160,7 +162,7 @@ class Stages:
                     return
                 ordered_s = min(ordered_s + timeout_s, end_s)
 
-    def _sent_again_s(self, retries: Servers, free_s: NDArray) -> NDArray:
+    def _throttle_retries(self, retries: IntermittentServers, free_s: NDArray) -> NDArray:
         """Return the send times of commands whose slots are free at *free_s*, limited by the submitters' own rate.
 
         Submitters hold no more prepared commands than the gateway accepts, so a backlog cannot leave in one burst.
@@ -169,25 +171,25 @@ class Stages:
         each_s = costs.submit_s / costs.submitters
         if not (each_s and self.gateway_fills):
             return free_s
-        return np.maximum(free_s, retries.pass_through(free_s, each_s) - each_s * (self.gateway_limit + 1))
+        return np.maximum(free_s, retries.serve(free_s, each_s) - each_s * (self.gateway_limit + 1))
 
     @property
     def _pending(self) -> int:
         """The number of transactions that are sent but not yet in a block."""
-        return len(self.waiting) + len(self.travelling)
+        return len(self.waiting) + len(self.in_transit)
 
-    def _timer_s(self) -> float:
+    def _batch_timer_s(self) -> float:
         """Return when the batch timer of the oldest transaction without a block expires, or inf if there is none."""
-        first_s = self.waiting.handled_s[:1] if len(self.waiting) else self.travelling.arrival_s[:1]
+        first_s = self.waiting.handled_s[:1] if len(self.waiting) else self.in_transit.arrival_s[:1]
         duration_s = self.channel.ledger.costs.order_s + self.rules.batch_timeout_s + ROUNDING_S
         return float(first_s[0]) + duration_s if len(first_s) else np.inf
 
     def _next_cut_s(self) -> float:
         """Return the latest time at which the next block is cut, unless the leader is delayed."""
-        if self._pending < self.rules.max_message_count or not len(self.travelling):
-            return self._timer_s()
-        handled_s = self.travelling.arrival_s[-1] + self._pending * self.channel.ledger.costs.order_s
-        return min(self._timer_s(), float(handled_s) + ROUNDING_S)
+        if self._pending < self.rules.max_message_count or not len(self.in_transit):
+            return self._batch_timer_s()
+        handled_s = self.in_transit.arrival_s[-1] + self._pending * self.channel.ledger.costs.order_s
+        return min(self._batch_timer_s(), float(handled_s) + ROUNDING_S)
 
     def _send_in_slots(self, begin_s: NDArray) -> int:
         """Send the first ready commands at the times *begin_s*. Return how many were not already committed."""
@@ -200,7 +202,7 @@ class Stages:
             taken_s = np.maximum(taken_s, begin_s - ledger.costs.submit_s)
         return len(self._send(replace(rows, taken_s=taken_s, proposed_s=begin_s)))
 
-    def _release(self, rows: Waiting, notified_s: NDArray | float = np.inf) -> None:
+    def _release(self, rows: Transactions, notified_s: NDArray | float = np.inf) -> None:
         """Free the slots of *rows* when their clients learn of the commit at *notified_s*, or time out before that."""
         if self.has_slots:
             ledger = self.channel.ledger
@@ -209,27 +211,27 @@ class Stages:
 
     # ---- from the submitters to the orderers ------------------------------------------------------------------------
 
-    def _send(self, rows: Waiting) -> NDArray:
+    def _send(self, rows: Transactions) -> NDArray:
         """Endorse *rows* and send them to the leader.
 
         Return the proposal times of those that were not already committed.
         """
         is_uncommitted = rows.original_s > rows.proposed_s  # a client checks for an earlier commit before it resubmits
         rows = rows if is_uncommitted.all() else rows.pick(is_uncommitted)
-        begun_s, rows = rows.proposed_s, self._endorsed(rows)
+        begun_s, rows = rows.proposed_s, self._endorse(rows)
         delays_s = self.channel.delay_s("submit", rows.endorsed_s) + self.channel.delay_s("forward", rows.endorsed_s)
-        rows, sent_s = self._past_old_leader(rows, running_max(rows.endorsed_s + delays_s))
-        arrival_s = self._taken(sent_s)
+        rows, sent_s = self._drop_stale_leader_writes(rows, running_max(rows.endorsed_s + delays_s))
+        arrival_s = self._broadcast(sent_s)
         acknowledged_s, attempts = self._acknowledge(rows, arrival_s), rows.attempts + 1
         rows = replace(
             rows, acknowledged_s=acknowledged_s, answered_s=arrival_s, arrival_s=arrival_s, attempts=attempts
         )
         if (arrival_s[1:] < arrival_s[:-1]).any():
             rows = rows.pick(np.argsort(arrival_s, kind="stable"))
-        self.travelling = self.travelling.merged(rows)
+        self.in_transit = self.in_transit.merged(rows)
         return begun_s
 
-    def _acknowledge(self, rows: Waiting, answered_s: NDArray) -> NDArray:
+    def _acknowledge(self, rows: Transactions, answered_s: NDArray) -> NDArray:
         """Record first acknowledgements, which remove commands from the outbox, and return that time for each of
         *rows*.
         """
@@ -237,7 +239,7 @@ class Stages:
         self.left_outbox_s.append(answered_s[first])
         return np.where(first, answered_s, rows.acknowledged_s)
 
-    def _endorsed(self, rows: Waiting) -> Waiting:
+    def _endorse(self, rows: Transactions) -> Transactions:
         """Return *rows* with their endorsement and read times. A resubmitted envelope is not endorsed again."""
         needs_endorsement = (rows.attempts == 0) | (self.channel.ledger.resubmission != ENVELOPE)
         if needs_endorsement.all():
@@ -249,7 +251,7 @@ class Stages:
             )
         return replace(rows, endorsed_s=running_max(endorsed_s), read_s=read_s)
 
-    def _past_old_leader(self, rows: Waiting, sent_s: NDArray) -> tuple[Waiting, NDArray]:
+    def _drop_stale_leader_writes(self, rows: Transactions, sent_s: NDArray) -> tuple[Transactions, NDArray]:
         """Drop the transactions that a leader without a quorum acknowledges, and schedule them for resubmission.
 
         Return the other *rows* and their send times.
@@ -273,9 +275,9 @@ class Stages:
             return self.rng.random(count)
         if not len(self.stream_draws):
             self.stream_draws = self.rng.random(len(self.streams.held_s))
-        return self.stream_draws[self.streams.turns(count)]
+        return self.stream_draws[self.streams.next_streams(count)]
 
-    def _taken(self, sent_s: NDArray) -> NDArray:
+    def _broadcast(self, sent_s: NDArray) -> NDArray:
         """Return when a leader accepts each submission, after any hung calls and leader elections."""
         if self.orderers.may_hang(sent_s):
             sent_s = self.orderers.passed_s(sent_s, self._draws(len(sent_s)))
@@ -285,7 +287,7 @@ class Stages:
 
     # ---- ordering -----------------------------------------------------------------------------------------------
 
-    def _ordered(self, until_s: float) -> tuple[Waiting, Blocks]:
+    def _order(self, until_s: float) -> tuple[Transactions, Blocks]:
         """Cut blocks up to *until_s*, across leader changes.
 
         Return the ordered transactions and the blocks, which index them.
@@ -293,21 +295,21 @@ class Stages:
         leader_terms, taken, parts, offset = self.channel.leader_terms, [], [], 0
         while True:
             end_s = min(until_s, float(leader_terms.to_s[self.term]))
-            done, blocks = self._under_one_leader(end_s)
+            done, blocks = self._order_in_term(end_s)
             taken.append(done)
             parts.append(replace(blocks, first=blocks.first + offset, end=blocks.end + offset) if offset else blocks)
             offset += len(done)
             if until_s < leader_terms.to_s[self.term] or self.term + 1 == len(leader_terms.to_s):
                 break
             self.term += 1
-            self.cutter = Cutter(taking_from_s=float(leader_terms.from_s[self.term]))
+            self.cutter = BlockCutterState(taking_from_s=float(leader_terms.from_s[self.term]))
         if len(parts) == 1:
             return taken[0], parts[0]
-        return joined(taken), Blocks(
+        return concatenate(taken), Blocks(
             **{name: np.concatenate([getattr(part, name) for part in parts]) for name in Blocks.__slots__}
         )
 
-    def _under_one_leader(self, end_s: float) -> tuple[Waiting, Blocks]:
+    def _order_in_term(self, end_s: float) -> tuple[Transactions, Blocks]:
         """Cut the current leader's blocks up to *end_s*, and return their transactions and the blocks.
 
         If the leader fails, transactions that it has not replicated are resubmitted after the commit timeout.
@@ -324,58 +326,62 @@ class Stages:
             committed_s = np.where(blocks.committed_s > lost_s, next_term_s, blocks.committed_s)
             kept = {name: getattr(blocks, name)[survives] for name in Blocks.__slots__}
             blocks = Blocks(**(kept | {"committed_s": committed_s[survives]}))
-        done, rest = due.parted(int(blocks.end[-1]) if len(blocks.end) else 0)
+        done, rest = due.split_at(int(blocks.end[-1]) if len(blocks.end) else 0)
         if has_ended:
             self._lose(rest)
-        self.waiting = later if has_ended else joined([rest, later])
+        self.waiting = later if has_ended else concatenate([rest, later])
         return done, blocks
 
-    def _lose(self, rows: Waiting) -> None:
+    def _lose(self, rows: Transactions) -> None:
         """Discard the acknowledged *rows*. Their clients resubmit them after the commit timeout."""
         self.lost += len(rows)
         self._release(rows)
-        self.submitters.put_back(rows)
+        self.submitters.schedule_retry(rows)
 
     # ---- commit and projection --------------------------------------------------------------------------------------
 
-    def _commit(self, until_s: float) -> Committed:
+    def _commit(self, until_s: float) -> CommittedBlocks:
         """Order the transactions that arrive by *until_s*, and commit the resulting blocks on all peers."""
         ledger = self.channel.ledger
-        arrived, self.travelling = self.travelling.split("arrival_s", until_s)
-        handled_s = self.orderer.pass_through(arrived.arrival_s, ledger.costs.order_s)
-        self.waiting = joined([self.waiting, replace(arrived, handled_s=handled_s)])
-        rows, blocks = self._ordered(until_s)
+        arrived, self.in_transit = self.in_transit.split("arrival_s", until_s)
+        handled_s = self.orderer.serve(arrived.arrival_s, ledger.costs.order_s)
+        self.waiting = concatenate([self.waiting, replace(arrived, handled_s=handled_s)])
+        rows, blocks = self._order(until_s)
         sizes, sent_s = blocks.end - blocks.first, np.maximum.accumulate(blocks.committed_s)
         delivered_s, peer_s = self.peers.commit(sent_s, sizes)
-        self._release(rows, np.repeat(self.peers.heard_s(sent_s, peer_s), sizes))
+        self._release(rows, np.repeat(self.peers.notified_s(sent_s, peer_s), sizes))
         if ledger.resubmission != LOST:
             seen_s = np.minimum(rows.original_s, np.repeat(peer_s.min(axis=0), sizes))
             impatient = seen_s > rows.answered_s + ledger.patience.commit_timeout_s
             if impatient.any():
-                self.submitters.put_back(replace(rows, original_s=seen_s).pick(impatient))
-        return Committed(rows=rows, block_s=blocks.committed_s, sizes=sizes, delivered_s=delivered_s, peer_s=peer_s)
+                self.submitters.schedule_retry(replace(rows, original_s=seen_s).pick(impatient))
+        return CommittedBlocks(
+            rows=rows, block_s=blocks.committed_s, sizes=sizes, delivered_s=delivered_s, peer_s=peer_s
+        )
 
-    def _passage(self, parts: list[Committed]) -> Passage:
+    def _build_span(self, parts: list[CommittedBlocks]) -> TransactionSpan:
         """Combine the committed *parts* of a span, validate and project their transactions, and return the result."""
-        ledger, ordered = self.channel.ledger, joined([part.rows for part in parts])
+        ledger, ordered = self.channel.ledger, concatenate([part.rows for part in parts])
         block_s, sizes, delivered_s, peer_s = (
             np.concatenate([getattr(part, name) for part in parts], axis=-1)
             for name in ("block_s", "sizes", "delivered_s", "peer_s")
         )
         committed_s = np.repeat(peer_s[self.peers.event], sizes)
         columns = {
-            field.name: getattr(ordered, field.name) for field in fields(Passage) if field.name in Waiting.__slots__
+            field.name: getattr(ordered, field.name)
+            for field in fields(TransactionSpan)
+            if field.name in Transactions.__slots__
         }
-        return Passage(
+        return TransactionSpan(
             **columns,
             ordered_s=np.repeat(block_s, sizes),
             delivered_s=np.repeat(delivered_s[self.peers.event], sizes),
             committed_s=committed_s,
-            projected_s=self.project.pass_through(
+            projected_s=self.project.serve(
                 running_max(committed_s + self.channel.delay_s("event", committed_s)), ledger.costs.project_s
             ),
             again=ordered.original_s < np.inf,
-            valid=self._valid(ordered, np.repeat(self.peers.known_s(peer_s), sizes)),
+            valid=self._validate(ordered, np.repeat(self.peers.visible_s(peer_s), sizes)),
             block_s=block_s,
             block_transactions=sizes,
             peer_s=peer_s,
@@ -385,7 +391,7 @@ class Stages:
             left_outbox_s=np.concatenate(self.left_outbox_s),
         )
 
-    def _valid(self, ordered: Waiting, visible_s: NDArray) -> NDArray[np.bool_]:
+    def _validate(self, ordered: Transactions, visible_s: NDArray) -> NDArray[np.bool_]:
         """Return a mask of the *ordered* transactions that are neither duplicates nor MVCC read conflicts.
 
         *visible_s* is when each transaction's writes become visible to endorsers.
@@ -395,13 +401,13 @@ class Stages:
             valid |= ordered.original_s <= ordered.read_s
         if self.channel.ledger.keys:
             key = self.rng.integers(0, self.channel.ledger.keys, len(visible_s))
-            valid &= unconflicted(key, ordered.read_s, visible_s, self.written_s)
+            valid &= validate_transactions(key, ordered.read_s, visible_s, self.written_s)
         return valid
 
 
-def passages(
+def simulate_transactions(
     channel: Channel, created_s: Iterable[NDArray], horizon_s: float, rng: np.random.Generator | None = None
-) -> Iterator[Passage]:
+) -> Iterator[TransactionSpan]:
     """Simulate the commands created at *created_s* (sorted chunks), and yield those that enter blocks, span by span.
 
     Commands still in flight at *horizon_s* are omitted. *rng* picks orderers and keys.
@@ -411,40 +417,42 @@ def passages(
     slot rounds is repeated block by block.
     """
     cell_s = channel.ledger.patience.commit_timeout_s / 2
-    pipeline = Stages(channel, rng or np.random.default_rng(0))
+    pipeline = Pipeline(channel, rng or np.random.default_rng(0))
     cell, step = 0, 1
     for chunk, until_s in _with_ends(created_s, horizon_s):
         pipeline.submitters.write(chunk)
         last = int(np.ceil(until_s / cell_s)) if until_s == horizon_s else int(until_s // cell_s)
         while cell < last:
-            cells = min(step, last - cell, MOST_CELLS_BY_BLOCK if pipeline.is_full else step)
-            release_s = pipeline.rush_s()
+            cells = min(step, last - cell, MAX_BLOCKWISE_CELLS if pipeline.is_full else step)
+            release_s = pipeline.backlog_release_s()
             if reaches_release := release_s <= (cell + cells) * cell_s:  # a long span across it would be rolled back
                 cells = max(1, int(release_s // cell_s) - cell)
-            checkpoint = _copy_of(pipeline) if cells > 1 or not pipeline.is_full or pipeline.slots.round_s else pipeline
+            checkpoint = (
+                _checkpoint(pipeline) if cells > 1 or not pipeline.is_full or pipeline.slots.round_s else pipeline
+            )
             span = pipeline.advance(min((cell + cells) * cell_s, horizon_s))
             if span is None and checkpoint.is_full:
                 pipeline = checkpoint
                 pipeline.slots.forget_rounds()
                 continue
-            if span is None or (cells > 1 and not pipeline.submitters.calm):
+            if span is None or (cells > 1 and not pipeline.submitters.is_steady):
                 pipeline, step = checkpoint, max(1, cells // 8)
                 pipeline.is_full |= cells == 1
                 continue
             yield span
-            cell, step = cell + cells, 2 * cells if pipeline.submitters.calm and not reaches_release else 1
+            cell, step = cell + cells, 2 * cells if pipeline.submitters.is_steady and not reaches_release else 1
 
 
-def _copy_of(pipeline: Stages) -> Stages:
+def _checkpoint(pipeline: Pipeline) -> Pipeline:
     """Return a copy of *pipeline* to roll back to. Large parts that are never modified in place are shared."""
     submitters, peers = pipeline.submitters, pipeline.peers
     rows = (
         submitters.outbox_s,
         submitters.queued,
-        submitters.again,
+        submitters.retries,
         submitters.ready,
         pipeline.waiting,
-        pipeline.travelling,
+        pipeline.in_transit,
     )
     shared = (
         *rows,

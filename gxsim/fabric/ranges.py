@@ -5,19 +5,19 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
-from gxsim.fabric.capacity import cpus_text, needed_peers, scaled
+from gxsim.fabric.capacity import format_cpus, needed_peers, with_cost_scale
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.peer_speed import pace_at
+from gxsim.fabric.peer_speed import speed_at
 from gxsim.fabric.resources import ASSUMED_CPUS
 from gxsim.model.spec.ledger import COUCHDB
 
 # The conditions covered by the benchmarks that the costs are fitted to.
-LEAST_CPUS, MOST_CPUS = 6, 40  # the machines have 8 to 40, and a node may reserve some
+MIN_CPUS, MAX_CPUS = 6, 40  # the machines have 8 to 40, and a node may reserve some
 OLDEST, NEWEST, NEWEST_WITH_COUCHDB = (1, 1), (2, 5), (2, 1)
-MOST_BYTES, MOST_KEYS, MOST_ENDORSEMENTS = 410_000, 50, 3
+MAX_BYTES, MAX_KEYS, MAX_ENDORSEMENTS = 410_000, 50, 3
 # Simulated latencies are too low in 6 of 7 published results for Fabric 2.4 and 2.5 (docs/fabric/calibration.md).
 UNDERESTIMATED_SINCE = (2, 4)
-NEAR_S = 0.01  # assumed; all benchmarks ran in one data centre
+MAX_LOCAL_ROUND_TRIP_S = 0.01  # assumed; all benchmarks ran in one data centre
 DISTANT, DISTANCE_SPREAD = "distant orderers", 1.5  # assumed factor by which their round trips may be off
 
 
@@ -31,40 +31,40 @@ class CostRange:
     slowest: Channel
     fastest: Channel
     unmeasured: tuple[str, ...]
-    is_own: bool
+    is_configured: bool
 
 
 def cost_range(channel: Channel) -> CostRange:
     """Return the slowest and fastest variants of a fault-free *channel*. Unmeasured conditions widen the range."""
     configured = channel.ledger.costs.scale
-    unmeasured = () if configured else tuple(dict.fromkeys(_unmeasured(channel)))
+    unmeasured = () if configured else tuple(dict.fromkeys(_find_unmeasured_conditions(channel)))
     spread = channel.fitted.far_spread if unmeasured else channel.fitted.near_spread
     low, high = configured or (1 / spread, spread)
     distance_factor = DISTANCE_SPREAD if DISTANT in unmeasured else 1.0
     return CostRange(
-        slowest=_with_consensus(scaled(channel, high), distance_factor),
-        fastest=_with_consensus(scaled(channel, low), 1 / distance_factor),
+        slowest=_scale_consensus(with_cost_scale(channel, high), distance_factor),
+        fastest=_scale_consensus(with_cost_scale(channel, low), 1 / distance_factor),
         unmeasured=unmeasured,
-        is_own=configured is not None,
+        is_configured=configured is not None,
     )
 
 
 def may_underestimate_latency(channel: Channel) -> bool:
     """Return True unless every peer is known to run a Fabric version whose latencies match the benchmarks."""
-    versions = (channel.resources_of(peer).version for peer in channel.ledger.peers)
+    versions = (channel.peer_resources(peer).version for peer in channel.ledger.peers)
     return any(version is None or version >= UNDERESTIMATED_SINCE for version in versions)
 
 
-def _with_consensus(channel: Channel, factor: float) -> Channel:
+def _scale_consensus(channel: Channel, factor: float) -> Channel:
     """Return *channel* with orderers that take *factor* times as long to agree on a block."""
     return replace(channel, leader_terms=replace(channel.leader_terms, commit_s=channel.leader_terms.commit_s * factor))
 
 
-def _unmeasured(channel: Channel) -> Iterator[str]:
+def _find_unmeasured_conditions(channel: Channel) -> Iterator[str]:
     """Yield a description of each condition of *channel* that the published benchmarks do not cover."""
-    ledger, pace = channel.ledger, pace_at(channel, 0.0)
+    ledger, pace = channel.ledger, speed_at(channel, 0.0)
     names = needed_peers(channel, pace)
-    peers = [channel.resources_of(name) for name in names]
+    peers = [channel.peer_resources(name) for name in names]
     crowded = [pace.peers[name] for name in names if pace.peers[name].crowded]
     shares = [
         peer.resources.cpus for peer in crowded if peer.crowded == peer.resources.host != peer.resources.database_host
@@ -72,9 +72,9 @@ def _unmeasured(channel: Channel) -> Iterator[str]:
     fewest = min(*shares, *(peer.cpus for peer in peers), np.inf)
     if not all(peer.has_known_cpus for peer in peers):
         yield f"peers whose CPUs are unknown ({ASSUMED_CPUS} are assumed)"
-    if not LEAST_CPUS <= fewest <= MOST_CPUS:
+    if not MIN_CPUS <= fewest <= MAX_CPUS:
         is_share = fewest in shares or any(peer.shares_cpus for peer in peers)
-        yield f"peers with {'a share of ' if is_share else ''}{cpus_text(fewest)}"
+        yield f"peers with {'a share of ' if is_share else ''}{format_cpus(fewest)}"
     for major, minor in (peer.version for peer in peers if peer.version and not OLDEST <= peer.version <= NEWEST):
         yield f"Fabric {major}.{minor}"
     if ledger.state_database == COUCHDB:
@@ -83,13 +83,13 @@ def _unmeasured(channel: Channel) -> Iterator[str]:
         if not all(peer.has_known_database for peer in peers):
             yield "a CouchDB that is not in the input (assumed to be nearby with no CPU limit; see stateDatabases)"
         if (cpus := min(peer.database_cpus for peer in peers)) < channel.fitted.couchdb_cpus:
-            yield f"a CouchDB with {cpus_text(cpus)}"
-        if max(peer.database_round_trip_s for peer in peers) > NEAR_S:
+            yield f"a CouchDB with {format_cpus(cpus)}"
+        if max(peer.database_round_trip_s for peer in peers) > MAX_LOCAL_ROUND_TRIP_S:
             yield "a distant CouchDB"
     delays_s = [float(channel.delay_s(route, np.zeros(1))[0]) for route in ("submit", f"deliver/{ledger.event_peer}")]
-    if max(channel.leader_terms.commit_s.max(initial=0.0), 2 * max(delays_s)) > NEAR_S:
+    if max(channel.leader_terms.commit_s.max(initial=0.0), 2 * max(delays_s)) > MAX_LOCAL_ROUND_TRIP_S:
         yield DISTANT
-    if ledger.costs.transaction_bytes > MOST_BYTES or ledger.keys_written > MOST_KEYS:
+    if ledger.costs.transaction_bytes > MAX_BYTES or ledger.keys_written > MAX_KEYS:
         yield "very large transactions"
-    if ledger.endorsements > MOST_ENDORSEMENTS:
+    if ledger.endorsements > MAX_ENDORSEMENTS:
         yield f"{ledger.endorsements} endorsements"

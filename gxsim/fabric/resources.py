@@ -14,10 +14,10 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.model.k8s.pod import Container, PodTemplate
 from gxsim.model.spec.ledger import COUCHDB, Ledger
 from gxsim.model.spec.model import Model
-from gxsim.simulation.dependencies.references import References
+from gxsim.simulation.dependencies.references import ReferenceFinder
 from gxsim.simulation.dependencies.settings import SettingsReader, objects_in
-from gxsim.traffic.topology.endpoints import Replicas, service_endpoints
-from gxsim.traffic.topology.processors import Cores, CpuDemand, cpu_demand, replica_cores, share_milli
+from gxsim.traffic.topology.cpu_shares import CoreSchedule, CpuDemand, cpu_demand, fair_share_milli, replica_cores
+from gxsim.traffic.topology.endpoints import ReplicaLifetimes, service_endpoints
 from gxsim.util.kernels.intervals import at
 
 ASSUMED_CPUS = 8  # for a peer without a limit on a node of unknown size, as in most benchmarks
@@ -29,7 +29,7 @@ PEER_IMAGE, COUCHDB_IMAGE = r"(.*-)?peer", r"(.*-)?couchdb[0-9]*"
 
 
 @dataclass(frozen=True, slots=True)
-class Host:
+class PeerHost:
     """A node, with the CPUs that its other pods leave for a channel's peers and databases."""
 
     name: str
@@ -37,7 +37,7 @@ class Host:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Resources:
+class PeerResources:
     """The resources of one peer at one time. ``validators`` is the number of transactions validated in parallel.
 
     ``write_delay_s`` is what a slow disk adds to a synchronous write. ``version`` is Fabric's (major, minor) version.
@@ -55,27 +55,29 @@ class Resources:
     gateway_limit: int = GATEWAY_LIMIT
     shares_gateway: bool = False  # whether other channels reduce its gateway limit
     uses_couchdb: bool = False
-    host: Host | None = None
-    database_host: Host | None = None
+    host: PeerHost | None = None
+    database_host: PeerHost | None = None
     version: tuple[int, int] | None = None
 
 
-UNKNOWN = Resources(has_known_cpus=False)
-ResourceHistory = tuple[tuple[float, Resources], ...]  # (start time, resources); the first also holds before its time
+UNKNOWN = PeerResources(has_known_cpus=False)
+ResourceHistory = tuple[
+    tuple[float, PeerResources], ...
+]  # (start time, resources); the first also holds before its time
 
 
-def resources_at(history: ResourceHistory, time_s: float) -> Resources:
+def resources_at(history: ResourceHistory, time_s: float) -> PeerResources:
     """Return the entry of *history* that applies at *time_s*."""
     return next((resources for from_s, resources in reversed(history) if from_s <= time_s), history[0][1])
 
 
 @dataclass(frozen=True, slots=True)
-class _Pods:
+class _ServicePods:
     """The pods that have served one Service over a run, with the CPU cores that each could use over time."""
 
     container_in: Callable[[PodTemplate], Container]
-    replicas: Replicas
-    cores: tuple[Cores, ...]
+    replicas: ReplicaLifetimes
+    cores: tuple[CoreSchedule, ...]
 
     def at(self, time_s: float) -> tuple[int, float]:
         """Return the index and cores of the replica that serves at *time_s*, or else of the next or the last one."""
@@ -86,7 +88,7 @@ class _Pods:
         times_s, cores = np.array(self.cores[replica]).T
         return replica, float(at(times_s, cores, time_s, blank=cores[0]))
 
-    def place(self, time_s: float) -> tuple[int, int]:
+    def locate(self, time_s: float) -> tuple[int, int]:
         """Return the node index and pod index of the replica at *time_s*."""
         replica = self.at(time_s)[0]
         return int(self.replicas.node[replica]), int(self.replicas.pod[replica])
@@ -104,11 +106,14 @@ def resource_histories(
     times_s = {time_s for pods in all_pods for cores in pods.cores for time_s, _ in cores}
     times_s |= {end_s for pods in all_pods for end_s in pods.replicas.end_s.tolist()}  # the next pod takes over
     times_s |= {0.0, *change_times(timeline.degradations).tolist()}
-    demand, histories = cpu_demand(model, timeline.state), {name: list[tuple[float, Resources]]() for name in parties}
+    demand, histories = (
+        cpu_demand(model, timeline.state),
+        {name: list[tuple[float, PeerResources]]() for name in parties},
+    )
     for time_s in sorted(filter(math.isfinite, times_s)):
         hosts = _hosts(demand, timeline, all_pods, time_s)
         for name, (peer, *databases) in parties.items():
-            resources = replace(_resources(timeline, peer, time_s), host=hosts.get(peer.place(time_s)[0]))
+            resources = replace(_peer_resources(timeline, peer, time_s), host=hosts.get(peer.locate(time_s)[0]))
             resources = replace(resources, has_known_database=bool(databases))
             for database in databases:
                 resources = replace(
@@ -116,33 +121,35 @@ def resource_histories(
                     database_cpus=database.at(time_s)[1],
                     database_round_trip_s=_round_trip_s(timeline, parties[name], time_s, delays_s),
                     database_write_delay_s=_write_delay_s(timeline, database, time_s),
-                    database_host=hosts.get(database.place(time_s)[0]),
+                    database_host=hosts.get(database.locate(time_s)[0]),
                 )
             if not histories[name] or resources != histories[name][-1][1]:
                 histories[name].append((time_s if histories[name] else -math.inf, resources))
     return {name: tuple(history) for name, history in histories.items()}
 
 
-def _peer_and_database(model: Model, timeline: Timeline, ledger: Ledger, name: str) -> list[_Pods]:
+def _peer_and_database(model: Model, timeline: Timeline, ledger: Ledger, name: str) -> list[_ServicePods]:
     """Return the pods of the peer *name*, followed by those of its CouchDB if known. Empty if the peer has no pods.
 
     The CouchDB is the one that the Model names, a sidecar, or the one in the peer's configuration, in that order.
     """
-    peer = _pods(model, timeline, name, PEER_IMAGE)
+    peer = _service_pods(model, timeline, name, PEER_IMAGE)
     if peer is None:
         return []
     state = timeline.state
     template = state.templates[state.pod_template[peer.replicas.pod[0]]]
-    references = References(state.cluster.services, state.cluster.configurations).of(template)
+    references = ReferenceFinder(state.cluster.services, state.cluster.configurations).find(template)
     named = [
         f"{reference.namespace}/{reference.name}" for reference in references if reference.setting == COUCHDB_ADDRESS
     ]
-    sidecar = [name] if _of_image(template, COUCHDB_IMAGE) else []
-    database = _pods(model, timeline, ledger.state_databases.get(name) or [*sidecar, *named, ""][0], COUCHDB_IMAGE)
+    sidecar = [name] if _find_container(template, COUCHDB_IMAGE) else []
+    database = _service_pods(
+        model, timeline, ledger.state_databases.get(name) or [*sidecar, *named, ""][0], COUCHDB_IMAGE
+    )
     return [peer] if database is None else [peer, database]
 
 
-def _pods(model: Model, timeline: Timeline, name: str, image: str) -> _Pods | None:
+def _service_pods(model: Model, timeline: Timeline, name: str, image: str) -> _ServicePods | None:
     """Return the pods of the Service *name*, or None if it has none.
 
     The container that counts is the one whose image matches *image*, or else the one with the Service's port.
@@ -152,30 +159,32 @@ def _pods(model: Model, timeline: Timeline, name: str, image: str) -> _Pods | No
         return None
 
     def container_in(template: PodTemplate) -> Container:
-        return _of_image(template, image) or service.container_in(template)
+        return _find_container(template, image) or service.serving_container(template)
 
     replicas = service_endpoints(timeline, service).replicas
     cores = replica_cores(model, timeline, container_in, replicas=replicas, threads=ASSUMED_CPUS)
-    return _Pods(container_in, replicas, cores) if cores and all(cores) else None
+    return _ServicePods(container_in, replicas, cores) if cores and all(cores) else None
 
 
-def _of_image(template: PodTemplate, pattern: str) -> Container | None:
+def _find_container(template: PodTemplate, pattern: str) -> Container | None:
     return next((container for container in template.containers if re.fullmatch(pattern, container.image_name)), None)
 
 
-def _hosts(demand: CpuDemand, timeline: Timeline, all_pods: list[_Pods], time_s: float) -> dict[int, Host]:
+def _hosts(demand: CpuDemand, timeline: Timeline, all_pods: list[_ServicePods], time_s: float) -> dict[int, PeerHost]:
     """Return, by node index, each node of known size that hosts one of *all_pods* at *time_s*, with their CPU share."""
     by_node = defaultdict[int, set[int]](set)
-    for node, pod in (pods.place(time_s) for pods in all_pods):
+    for node, pod in (pods.locate(time_s) for pods in all_pods):
         by_node[node].add(pod)
     return {
-        node: Host(timeline.node_names[node], share_milli(demand, timeline, (node, sorted(pods)), size, time_s) / 1000)
+        node: PeerHost(
+            timeline.node_names[node], fair_share_milli(demand, timeline, (node, sorted(pods)), size, time_s) / 1000
+        )
         for node, pods in by_node.items()
         if (size := float(demand.capacity[node])) < math.inf
     }
 
 
-def _resources(timeline: Timeline, peer: _Pods, time_s: float) -> Resources:
+def _peer_resources(timeline: Timeline, peer: _ServicePods, time_s: float) -> PeerResources:
     """Return the resources of *peer* at *time_s*, without its node and database.
 
     Without ``peer.validatorPoolSize``, there is one validator per CPU of the node (core/peer/config.go).
@@ -185,11 +194,11 @@ def _resources(timeline: Timeline, peer: _Pods, time_s: float) -> Resources:
     node, container = state.nodes[peer.replicas.node[replica]], peer.container_in(template)
     node_cpus = math.ceil(node.capacity.get("cpu", node.allocatable.get("cpu", 0)) / 1000)
     threads = node_cpus or max(ASSUMED_CPUS, math.ceil(cpus))
-    variables, version = _variables(timeline, template, container.name), _version(container.image)
+    variables, version = _environment(timeline, template, container.name), _parse_fabric_version(container.image)
     numbers = {name: int(text) for name, text in variables.items() if re.fullmatch(r"[0-9]{1,9}", text.strip())}
     default_limit = GATEWAY_LIMIT if version is None or version >= GATEWAY_SINCE else 0
     max_procs = numbers.get("GOMAXPROCS") or threads  # threads that Go runs in parallel
-    return Resources(
+    return PeerResources(
         cpus=min(cpus, max_procs),
         validators=min(numbers.get("CORE_PEER_VALIDATORPOOLSIZE") or threads, threads, max_procs),
         has_known_cpus=bool(node_cpus or container.limits.get("cpu")),
@@ -200,27 +209,27 @@ def _resources(timeline: Timeline, peer: _Pods, time_s: float) -> Resources:
     )
 
 
-def _variables(timeline: Timeline, template: PodTemplate, container: str) -> Mapping[str, str]:
+def _environment(timeline: Timeline, template: PodTemplate, container: str) -> Mapping[str, str]:
     """Return the environment variables of the named *container* in *template*."""
     spec, reader = template.manifest.get("spec") or {}, SettingsReader(timeline.state.cluster.configurations)
     written = next((entry for entry in objects_in(spec.get("containers")) if entry.get("name") == container), {})
-    return reader.settings(written, spec, template.namespace).variables
+    return reader.read(written, spec, template.namespace).variables
 
 
-def _version(image: str) -> tuple[int, int] | None:
+def _parse_fabric_version(image: str) -> tuple[int, int] | None:
     """Return Fabric's (major, minor) version from the tag of a fabric-peer *image*, or None for any other image."""
     match = re.search(r"(?:^|/)fabric-peer:(?:[a-z0-9_]+-)?v?([1-9])\.([0-9]+)", image)
     return (int(match[1]), int(match[2])) if match else None
 
 
-def _write_delay_s(timeline: Timeline, pods: _Pods, time_s: float) -> float:
+def _write_delay_s(timeline: Timeline, pods: _ServicePods, time_s: float) -> float:
     """Return the delay that a slow disk adds to each synchronous write of *pods* at *time_s*."""
-    node, pod = np.array([pods.place(time_s)]).T
+    node, pod = np.array([pods.locate(time_s)]).T
     return float(write_delays(timeline.degradations, time_s, node, pod)[0])
 
 
-def _round_trip_s(timeline: Timeline, parties: list[_Pods], time_s: float, delays_s: NDArray) -> float:
+def _round_trip_s(timeline: Timeline, parties: list[_ServicePods], time_s: float, delays_s: NDArray) -> float:
     """Return the round-trip time between the two *parties*, a peer and its database, at *time_s*."""
-    node, pod = np.array([pods.place(time_s) for pods in parties]).T
+    node, pod = np.array([pods.locate(time_s) for pods in parties]).T
     added_s = links_at(timeline.degradations, time_s, node, pod).delay_s
     return float(delays_s[node[0], node[1]] + delays_s[node[1], node[0]] + added_s[0, 1] + added_s[1, 0])

@@ -10,17 +10,17 @@ from itertools import pairwise
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.fabric.capacity import ENDORSEMENT, SUBMITTER, limits, without_faults
+from gxsim.fabric.capacity import ENDORSEMENT, SUBMITTER, stage_limits, without_faults
 from gxsim.fabric.channel import STAGES, Channel
-from gxsim.fabric.pipeline import passages
+from gxsim.fabric.pipeline import simulate_transactions
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.util.kernels.uptime import within
 
 DURATION_S = 240.0  # of one load test; long compared with batches, polls and gossip
-GROWING = 0.02  # seconds of wait gained per second, above which a queue does not keep up
+MAX_WAIT_GROWTH = 0.02  # seconds of wait gained per second, above which a queue does not keep up
 LOADS = (0.25, 0.5, 0.75, 0.95, 1.1, 1.5)  # fractions of the capacity
-BLOCKS = 40  # per load test; also the minimum number of outbox polls
-ROUNDS = 30  # a load test may end early once each in-flight slot could be used this often
+MIN_BLOCKS = 40  # per load test; also the minimum number of outbox polls
+SLOT_ROUNDS = 30  # a load test may end early once each in-flight slot could be used this often
 
 LEDGER_SATURATION = TableSchema(
     "ledger_saturation",
@@ -62,16 +62,19 @@ class LoadPoint:
     growth: float
 
 
-def duration_of(channel: Channel, rate: float) -> float:
+def load_test_duration_s(channel: Channel, rate: float) -> float:
     """Return the length of a load test at *rate*: ``DURATION_S``, adjusted for a reasonable number of blocks."""
-    ledger, slots = channel.ledger, channel.most_under_way
-    enough_s = min(DURATION_S, ROUNDS * slots / rate if slots else np.inf)
+    ledger, slots = channel.ledger, channel.max_in_flight
+    enough_s = min(DURATION_S, SLOT_ROUNDS * slots / rate if slots else np.inf)
     return max(
-        enough_s, BLOCKS * min(ledger.batch_timeout_s, channel.full_block / rate), BLOCKS / rate, BLOCKS * ledger.poll_s
+        enough_s,
+        MIN_BLOCKS * min(ledger.batch_timeout_s, channel.full_block / rate),
+        MIN_BLOCKS / rate,
+        MIN_BLOCKS * ledger.poll_s,
     )
 
 
-def measure(
+def run_load_test(
     channel: Channel, rate: float, duration_s: float = DURATION_S, *, rng: np.random.Generator | None = None
 ) -> LoadPoint:
     """Run a load test on a fault-free *channel* at *rate*, with even arrivals or, given *rng*, random ones.
@@ -81,7 +84,7 @@ def measure(
     """
     even_s = (np.arange(int(rate * duration_s)) + 0.5) / rate
     sent_s = even_s if rng is None else np.sort(rng.uniform(0.0, duration_s, len(even_s)))
-    parts = list(passages(channel, np.array_split(sent_s, max(1, len(sent_s) // 200_000)), duration_s))
+    parts = list(simulate_transactions(channel, np.array_split(sent_s, max(1, len(sent_s) // 200_000)), duration_s))
     times_s = {
         name: np.concatenate([getattr(part, name)[~part.again] for part in parts])
         for name in ("created_s", *STAGES.values())
@@ -89,10 +92,10 @@ def measure(
     committed_s = times_s["committed_s"]
     is_measured = within(committed_s, np.array([[duration_s / 2, duration_s]]))
     in_time = committed_s[is_measured] - times_s["proposed_s"][is_measured] <= channel.ledger.patience.commit_timeout_s
-    committed = _rate_of(committed_s[is_measured], duration_s / 2)
+    committed = _commit_rate(committed_s[is_measured], duration_s / 2)
     confirmed = committed * (float(in_time.mean()) if len(in_time) else 1.0)
-    failed, stages = committed - confirmed, limits(channel)
-    bottleneck, (stage, growth) = stages[0], _most_growing(times_s, duration_s)
+    failed, stages = committed - confirmed, stage_limits(channel)
+    bottleneck, (stage, growth) = stages[0], _fastest_growing_stage(times_s, duration_s)
     sent = min(rate, *(limit.rate for limit in stages if limit.kind == SUBMITTER))
     if failed:  # the wait keeps growing, so uncommitted commands will time out too
         failed = max(sent - confirmed, failed)
@@ -113,7 +116,7 @@ def measure(
     )
 
 
-def _rate_of(committed_s: NDArray, duration_s: float) -> float:
+def _commit_rate(committed_s: NDArray, duration_s: float) -> float:
     """Return the commands per second between the first and the last commit, which avoids bias from whole blocks.
 
     With only one block, average over *duration_s* instead.
@@ -122,13 +125,15 @@ def _rate_of(committed_s: NDArray, duration_s: float) -> float:
     return float(len(after) / (after[-1] - committed_s[0])) if len(after) else len(committed_s) / duration_s
 
 
-def _most_growing(times_s: dict[str, NDArray], duration_s: float) -> tuple[str, float]:
+def _fastest_growing_stage(times_s: dict[str, NDArray], duration_s: float) -> tuple[str, float]:
     """Return the stage whose wait grows fastest and its growth rate, or ("", 0.0) if all stages keep up."""
-    growths = [_growth(before_s, after_s - before_s, duration_s) for before_s, after_s in pairwise(times_s.values())]
-    return (list(STAGES)[int(np.argmax(growths))], max(growths)) if max(growths) > GROWING else ("", 0.0)
+    growths = [
+        _wait_growth(before_s, after_s - before_s, duration_s) for before_s, after_s in pairwise(times_s.values())
+    ]
+    return (list(STAGES)[int(np.argmax(growths))], max(growths)) if max(growths) > MAX_WAIT_GROWTH else ("", 0.0)
 
 
-def _growth(at_s: NDArray, wait_s: NDArray, duration_s: float) -> float:
+def _wait_growth(at_s: NDArray, wait_s: NDArray, duration_s: float) -> float:
     """Return the seconds of wait gained per second, comparing arrivals in the third and fourth quarters of the test."""
     inside = np.isfinite(wait_s) & (at_s < duration_s)
     at_s, wait_s = at_s[inside], wait_s[inside]
@@ -142,7 +147,7 @@ def _growth(at_s: NDArray, wait_s: NDArray, duration_s: float) -> float:
 def saturation_sweep(channel: Channel, rates: Sequence[float] = ()) -> Table:
     """Build the ``ledger_saturation`` table from a load test at each of *rates*, by default six around the capacity."""
     channel = without_faults(channel)
-    rates = sorted(rates) or [float(f"{load * limits(channel)[0].rate:.3g}") for load in LOADS]
+    rates = sorted(rates) or [float(f"{load * stage_limits(channel)[0].rate:.3g}") for load in LOADS]
     return LEDGER_SATURATION.table(
         {
             "channel": channel.ledger.name,
@@ -156,5 +161,5 @@ def saturation_sweep(channel: Channel, rates: Sequence[float] = ()) -> Table:
             "retried_per_s": point.retried_per_s,
             "latency_s": None if point.stage or np.isnan(point.latency_s) else point.latency_s,
         }
-        for point in (measure(channel, rate, duration_of(channel, rate)) for rate in rates)
+        for point in (run_load_test(channel, rate, load_test_duration_s(channel, rate)) for rate in rates)
     )

@@ -6,11 +6,19 @@ from dataclasses import dataclass, field
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.fabric.backlog import Arrears, Backlog, Pause, Pauses, Upcoming, WorstArrears, usual_wait_s
-from gxsim.fabric.channel import Channel, Passage
-from gxsim.fabric.pipeline import passages
+from gxsim.fabric.backlog import (
+    Backlog,
+    Pause,
+    PauseDetector,
+    PeerLag,
+    PeerLagTracker,
+    TimeBuffer,
+    normal_latency_limit_s,
+)
+from gxsim.fabric.channel import Channel, TransactionSpan
+from gxsim.fabric.pipeline import simulate_transactions
 from gxsim.model.spec.ledger import Ledger
-from gxsim.util.kernels.histogram import BINS, bins_of
+from gxsim.util.kernels.histogram import BINS, bin_indices
 from gxsim.util.kernels.uptime import within
 
 # Each latency, with the transaction times at which it starts and ends.
@@ -23,7 +31,7 @@ LATENCIES = {
 }
 # quantiles that are tracked over time
 CURVES = {"submitted_to_committed": (0.5, 0.99), "committed_to_projected": (0.5, 0.99)}
-ENOUGH = 10  # observations beyond a quantile that a point of a curve needs
+MIN_TAIL_SAMPLES = 10  # observations beyond a quantile that a point of a curve needs
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -69,7 +77,7 @@ class LedgerSeries:
     most_uncommitted: NDArray
     most_behind: NDArray  # the lag of the slowest peer, in blocks
     pauses: tuple[Pause, ...]
-    arrears: tuple[Arrears, ...]  # in the order of the ledger's peers
+    arrears: tuple[PeerLag, ...]  # in the order of the ledger's peers
     others_ahead: int
     projector_lag_s: NDArray
     peer_blocks: NDArray  # shape (peers, bins), in the order of the ledger's peers
@@ -87,7 +95,7 @@ class LedgerSeries:
     def longest_pause(self, state: str) -> Pause | None:
         """Return the longest pause in *state*, ``STALLED`` or ``IDLE``, if there is one."""
         pauses = (pause for pause in self.pauses if pause.state == state)
-        return max(pauses, key=lambda pause: pause.lasts_s, default=None)
+        return max(pauses, key=lambda pause: pause.duration_s, default=None)
 
     @property
     def ledger(self) -> Ledger:
@@ -114,7 +122,7 @@ class LedgerSeries:
 
 
 @dataclass(slots=True)
-class _Curve:
+class _QuantileSeries:
     """Computes per-bin quantiles of values that arrive in time order. Only the unfinished last bin is buffered."""
 
     bin_s: float
@@ -123,7 +131,7 @@ class _Curve:
     times_s: NDArray = field(default_factory=lambda: np.empty(0))
     values: NDArray = field(default_factory=lambda: np.empty(0))
 
-    def see(self, times_s: NDArray, values: NDArray) -> None:
+    def record(self, times_s: NDArray, values: NDArray) -> None:
         """Record *values* observed at the sorted *times_s*, and finish all bins before the last one."""
         self.times_s = np.concatenate([self.times_s, times_s])
         self.values = np.concatenate([self.values, values])
@@ -135,7 +143,7 @@ class _Curve:
         edges = np.searchsorted(self.times_s, np.arange(upto + 1) * self.bin_s)
         for number in np.flatnonzero(np.diff(edges)).tolist():
             values = self.values[edges[number] : edges[number + 1]]
-            has_enough = len(values) * (1 - np.array(self.probabilities)) >= ENOUGH
+            has_enough = len(values) * (1 - np.array(self.probabilities)) >= MIN_TAIL_SAMPLES
             self.points[has_enough, number] = np.quantile(values, self.probabilities)[has_enough]
         self.times_s, self.values = self.times_s[edges[-1] :], self.values[edges[-1] :]
 
@@ -147,14 +155,14 @@ class _Backlogs:
         peers, horizon_s = list(channel.ledger.peers), float(ends_s[-1])
         self.event_peer = peers.index(channel.ledger.event_peer)
         self.created, self.acknowledged, self.committed, self.ordered, self.at_any_peer = (
-            Upcoming(horizon_s) for _ in range(5)
+            TimeBuffer(horizon_s) for _ in range(5)
         )
-        self.at_peers = [Upcoming(horizon_s) for _ in peers]
+        self.at_peers = [TimeBuffer(horizon_s) for _ in peers]
         self.outbox, self.uncommitted, self.others_ahead = (Backlog(ends_s) for _ in range(3))
-        self.behind, self.arrears = [Backlog(ends_s) for _ in peers], [WorstArrears() for _ in peers]
-        self.pauses = Pauses(usual_wait_s(channel))
+        self.behind, self.arrears = [Backlog(ends_s) for _ in peers], [PeerLagTracker() for _ in peers]
+        self.pauses = PauseDetector(normal_latency_limit_s(channel))
 
-    def see(self, span: Passage, committed_s: NDArray) -> None:
+    def record(self, span: TransactionSpan, committed_s: NDArray) -> None:
         """Record the times of *span*. *committed_s* holds its commit times without duplicates."""
         self.acknowledged.add(span.left_outbox_s)
         self.committed.add(committed_s)
@@ -167,18 +175,18 @@ class _Backlogs:
     def advance(self, until_s: float) -> None:
         """Process all buffered events before *until_s*."""
         created_s, committed_s = self.created.take(until_s), self.committed.take(until_s)
-        self.outbox.see(created_s, self.acknowledged.take(until_s))
-        self.uncommitted.see(created_s, committed_s)
-        self.pauses.see(created_s, committed_s)
+        self.outbox.record(created_s, self.acknowledged.take(until_s))
+        self.uncommitted.record(created_s, committed_s)
+        self.pauses.record(created_s, committed_s)
         ordered_s, peers_s = self.ordered.take(until_s), [upcoming.take(until_s) for upcoming in self.at_peers]
         for behind, arrears, blocks_s in zip(self.behind, self.arrears, peers_s, strict=True):
-            behind.see(ordered_s, blocks_s)
-            arrears.see(ordered_s, blocks_s)
-        self.others_ahead.see(self.at_any_peer.take(until_s), peers_s[self.event_peer])
+            behind.record(ordered_s, blocks_s)
+            arrears.record(ordered_s, blocks_s)
+        self.others_ahead.record(self.at_any_peer.take(until_s), peers_s[self.event_peer])
 
 
 @dataclass(slots=True)
-class _Tally:
+class _SeriesBuilder:
     """Accumulates a channel's counts and latency histograms, one span at a time."""
 
     channel: Channel
@@ -189,7 +197,7 @@ class _Tally:
     backlogs: _Backlogs = field(init=False)
     projected: NDArray = field(init=False)
     histograms: dict[str, NDArray] = field(init=False)
-    curves: dict[str, _Curve] = field(init=False)
+    curves: dict[str, _QuantileSeries] = field(init=False)
     block_intervals: NDArray = field(default_factory=lambda: np.zeros(BINS, np.int64))
     lag_s: NDArray = field(init=False)
     last_block_s: float = np.nan
@@ -202,7 +210,7 @@ class _Tally:
         self.projected = np.zeros(self.bins, np.int64)
         self.histograms = {name: np.zeros(BINS, np.int64) for name in LATENCIES}
         self.curves = {
-            name: _Curve(self.bin_s, levels, np.full((len(levels), self.bins), np.nan))
+            name: _QuantileSeries(self.bin_s, levels, np.full((len(levels), self.bins), np.nan))
             for name, levels in CURVES.items()
         }
         self.lag_s = np.zeros(self.bins)
@@ -210,13 +218,13 @@ class _Tally:
             ("lost", "refused", "timed_out", "resubmitted", "duplicates", "applied_twice", "void"), 0
         )
 
-    def counting(self, created_s: Iterable[NDArray]) -> Iterator[NDArray]:
+    def record_created(self, created_s: Iterable[NDArray]) -> Iterator[NDArray]:
         """Yield the chunks of *created_s* unchanged, recording their commands as created."""
         for chunk in created_s:
             self.backlogs.created.add(chunk)
             yield chunk
 
-    def see(self, span: Passage) -> None:
+    def record(self, span: TransactionSpan) -> None:
         """Add the transactions and blocks of *span* to all counts and histograms."""
         is_original = ~span.again
         has_no_duplicates = bool(is_original.all())
@@ -224,10 +232,10 @@ class _Tally:
             name: getattr(span, name) if has_no_duplicates else getattr(span, name)[is_original]
             for name in ("created_s", "taken_s", "acknowledged_s", "ordered_s", "committed_s", "projected_s")
         }
-        self.backlogs.see(span, times_s["committed_s"])
+        self.backlogs.record(span, times_s["committed_s"])
         for name, (start, end) in LATENCIES.items():
-            self._time(name, times_s[start], times_s[end])
-        self._project(times_s["ordered_s"], times_s["projected_s"])
+            self._record_latency(name, times_s[start], times_s[end])
+        self._record_projections(times_s["ordered_s"], times_s["projected_s"])
         gaps_s = np.diff(span.block_s, prepend=self.last_block_s)
         self.block_intervals += _histogram(gaps_s[np.isfinite(gaps_s)])
         if len(span.block_s):
@@ -241,7 +249,7 @@ class _Tally:
         self.sums["applied_twice"] += int((span.again & span.valid).sum())
         self.sums["void"] += int((is_original & ~span.valid).sum())
 
-    def _project(self, ordered_s: NDArray, projected_s: NDArray) -> None:
+    def _record_projections(self, ordered_s: NDArray, projected_s: NDArray) -> None:
         """Count the sorted projections per bin, and update the peak lag, which occurs just before one or at a bin's
         end.
         """
@@ -252,7 +260,7 @@ class _Tally:
         oldest = np.searchsorted(projected_s, self.ends_s)
         self.lag_s = np.maximum(self.lag_s, self.ends_s - np.append(ordered_s, np.inf)[oldest])
 
-    def _time(self, name: str, start_s: NDArray, end_s: NDArray) -> None:
+    def _record_latency(self, name: str, start_s: NDArray, end_s: NDArray) -> None:
         """Record the latency *name* for the transactions that finish within the run."""
         finished: NDArray | slice
         if name == "created_to_acknowledged":  # the only end times that are not sorted
@@ -262,9 +270,9 @@ class _Tally:
         latency_s = end_s[finished] - start_s[finished]
         self.histograms[name] += _histogram(latency_s)
         if name in self.curves:
-            self.curves[name].see(end_s[finished], latency_s)
+            self.curves[name].record(end_s[finished], latency_s)
 
-    def series(self) -> LedgerSeries:
+    def build(self) -> LedgerSeries:
         """Finish all bins and return the result."""
         backlogs = self.backlogs
         for curve in self.curves.values():
@@ -272,20 +280,20 @@ class _Tally:
         return LedgerSeries(
             channel=self.channel,
             time_s=self.ends_s,
-            created=backlogs.uncommitted.came,
-            committed=backlogs.uncommitted.left,
+            created=backlogs.uncommitted.arrivals,
+            committed=backlogs.uncommitted.departures,
             projected=self.projected,
-            blocks=backlogs.behind[0].came,
+            blocks=backlogs.behind[0].arrivals,
             outbox=backlogs.outbox.at_ends,
             uncommitted=backlogs.uncommitted.at_ends,
-            most_outbox=backlogs.outbox.most,
-            most_uncommitted=backlogs.uncommitted.most,
-            most_behind=np.max([behind.most for behind in backlogs.behind], axis=0),
+            most_outbox=backlogs.outbox.peaks,
+            most_uncommitted=backlogs.uncommitted.peaks,
+            most_behind=np.max([behind.peaks for behind in backlogs.behind], axis=0),
             pauses=backlogs.pauses.close(self.horizon_s),
             arrears=tuple(arrears.worst for arrears in backlogs.arrears),
-            others_ahead=int(backlogs.others_ahead.most.max()),
+            others_ahead=int(backlogs.others_ahead.peaks.max()),
             projector_lag_s=self.lag_s,
-            peer_blocks=np.array([behind.left for behind in backlogs.behind]),
+            peer_blocks=np.array([behind.departures for behind in backlogs.behind]),
             curves={
                 (name, level): curve.points[i]
                 for name, curve in self.curves.items()
@@ -298,7 +306,7 @@ class _Tally:
 
 
 def _histogram(durations_s: NDArray) -> NDArray:
-    return np.bincount(bins_of(durations_s), minlength=BINS)
+    return np.bincount(bin_indices(durations_s), minlength=BINS)
 
 
 def ledger_series(
@@ -314,7 +322,7 @@ def ledger_series(
     A command that arrives while the outbox database is down is never written and is not counted.
     """
     written_s = (chunk[within(chunk, channel.outbox)] for chunk in created_s)
-    builder = _Tally(channel, bin_s, horizon_s)
-    for span in passages(channel, builder.counting(written_s), horizon_s, rng):
-        builder.see(span)
-    return builder.series()
+    builder = _SeriesBuilder(channel, bin_s, horizon_s)
+    for span in simulate_transactions(channel, builder.record_created(written_s), horizon_s, rng):
+        builder.record(span)
+    return builder.build()

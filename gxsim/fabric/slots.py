@@ -3,7 +3,7 @@
 import numpy as np
 from numpy.typing import NDArray
 
-ROUNDING = 1e-13  # relative error between the same sum in two orders
+TIME_TOLERANCE = 1e-13  # relative error between the same sum in two orders
 
 
 class Slots:
@@ -38,25 +38,25 @@ class Slots:
             return None
         before_s, last_s = self.used_s.reshape(2, -1)
         round_s = float((last_s - before_s).mean())
-        return round_s if round_s > 0 and _same(before_s + round_s, last_s) else None
+        return round_s if round_s > 0 and _are_close(before_s + round_s, last_s) else None
 
-    def foreseen_s(self, round_s: float, until_s: float) -> NDArray:
+    def predict_free_s(self, round_s: float, until_s: float) -> NDArray:
         """Predict the next release times until past *until_s*, assuming that the last round repeats every *round_s*."""
         last_s = self.used_s[self.count :]
         rounds = max(int((until_s - last_s[0]) / round_s), 0) + 2
         return (last_s + round_s * np.arange(1, rounds + 1)[:, None]).ravel()
 
-    def were_free_at(self, predicted_s: NDArray, begun: int) -> bool:
+    def matches_prediction(self, predicted_s: NDArray, begun: int) -> bool:
         """Return True if the slots of the *begun* commands, and the next if known, were freed at *predicted_s*."""
         free_s = self.free_s[: begun + 1]
-        return begun <= len(free_s) and _same(free_s, predicted_s[: len(free_s)])
+        return begun <= len(free_s) and _are_close(free_s, predicted_s[: len(free_s)])
 
     def release(self, times_s: NDArray) -> None:
         """Make one slot available at each of *times_s*."""
         if len(times_s):
             self.free_s = np.sort(np.concatenate([self.free_s, times_s]), kind="stable")  # merges sorted runs
 
-    def were_enough(self, begun_s: NDArray) -> bool:
+    def had_capacity_for(self, begun_s: NDArray) -> bool:
         """Return True if a slot was free for each command that started at *begun_s*.
 
         Call this after releasing their slots.
@@ -64,5 +64,5 @@ class Slots:
         return len(begun_s) <= len(self.free_s) and bool((self.free_s[: len(begun_s)] <= begun_s).all())
 
 
-def _same(times_s: NDArray, others_s: NDArray) -> bool:
-    return bool((np.abs(times_s - others_s) <= ROUNDING * others_s).all())
+def _are_close(times_s: NDArray, others_s: NDArray) -> bool:
+    return bool((np.abs(times_s - others_s) <= TIME_TOLERANCE * others_s).all())

@@ -7,13 +7,13 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.fabric.backlog import LEVEL_BLOCKS, MARGIN_S
+from gxsim.fabric.backlog import MARGIN_S, MAX_NORMAL_LAG_BLOCKS
 from gxsim.fabric.series import CURVES, LedgerSeries
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.util.kernels.histogram import quantile
 
 PROBABILITIES = {"median_s": 0.5, "p90_s": 0.9, "p95_s": 0.95, "p99_s": 0.99, "p999_s": 0.999}
-ENOUGH = 100  # observations beyond a quantile that a meaningful estimate needs
+MIN_TAIL_SAMPLES = 100  # observations beyond a quantile that a meaningful estimate needs
 
 GIVEN_BY = ("gxsim run", "gxsim ledger")
 CHANNEL = Column("channel", str, "Name of the channel", "Channel")
@@ -22,7 +22,7 @@ PEER = Column("peer", str, "Name of the peer", "Peer")
 LEDGER_LATENCY = TableSchema(
     "ledger_latency",
     "Latency quantiles of each channel, accurate to 1%, for commands that finish within the run; empty if fewer than "
-    f"{ENOUGH} observations exceed the quantile",
+    f"{MIN_TAIL_SAMPLES} observations exceed the quantile",
     (
         CHANNEL,
         Column("latency", str, "From which step to which, or block_interval: between two blocks", "Stage"),
@@ -88,7 +88,7 @@ LEDGER_PEER_HEIGHTS = TableSchema(
 LEDGER_PEERS = TableSchema(
     "ledger_peers",
     "Each peer of a channel: its height at the horizon; the most blocks it was behind the orderers (more than "
-    f"{LEVEL_BLOCKS}), from when to when, and the blocks per second it then committed",
+    f"{MAX_NORMAL_LAG_BLOCKS}), from when to when, and the blocks per second it then committed",
     (
         CHANNEL,
         PEER,
@@ -123,7 +123,7 @@ LEDGER_CLIENTS = TableSchema(
 )
 
 
-def ledger_table(series: Sequence[LedgerSeries]) -> Table:
+def latency_table(series: Sequence[LedgerSeries]) -> Table:
     """Build the ``ledger_latency`` table, with the quantiles of each latency of each channel."""
     return LEDGER_LATENCY.table(
         {"channel": channel.name, "latency": name, "count": int(histogram.sum()), **_quantiles(histogram)}
@@ -136,7 +136,8 @@ def _quantiles(histogram: NDArray) -> dict[str, float | None]:
     """Return the quantile cells for a latency *histogram*, with None where there are too few samples."""
     beyond = {name: int(histogram.sum()) * min(p, 1 - p) for name, p in PROBABILITIES.items()}
     return {
-        name: float(quantile(histogram, p)) if beyond[name] >= ENOUGH else None for name, p in PROBABILITIES.items()
+        name: float(quantile(histogram, p)) if beyond[name] >= MIN_TAIL_SAMPLES else None
+        for name, p in PROBABILITIES.items()
     } | {"observed_p99_s": float(quantile(histogram, PROBABILITIES["p99_s"])) if histogram.any() else None}
 
 
@@ -159,7 +160,7 @@ def ledger_history(series: Sequence[LedgerSeries]) -> Table:
             "projector_lag_s": channel.projector_lag_s,
         } | {f"{name}_p{100 * level:.0f}_s": points for (name, level), points in channel.curves.items()}
         for values in zip(*columns.values(), strict=True):
-            rows.append({"channel": channel.name, **dict(zip(columns, map(_plain, values), strict=True))})
+            rows.append({"channel": channel.name, **dict(zip(columns, map(_to_cell, values), strict=True))})
     return LEDGER.table(rows)
 
 
@@ -168,7 +169,7 @@ def _ratio(numerator: NDArray, denominator: NDArray) -> NDArray:
     return np.divide(numerator, denominator, out=np.full(len(denominator), np.nan), where=denominator > 0)
 
 
-def _plain(value: NDArray) -> float | int | None:
+def _to_cell(value: NDArray) -> float | int | None:
     """Convert a numpy scalar to a Python number, or to None if it is NaN."""
     number = value.item()
     return None if number != number else number
@@ -180,7 +181,7 @@ def peer_history(series: Sequence[LedgerSeries]) -> Table:
     for channel in series:
         behind = channel.height - channel.peer_height
         for number, peer in enumerate(channel.ledger.peers):
-            shown = np.flatnonzero((channel.peer_blocks[number] > 0) | (behind[number] > LEVEL_BLOCKS))
+            shown = np.flatnonzero((channel.peer_blocks[number] > 0) | (behind[number] > MAX_NORMAL_LAG_BLOCKS))
             rows += [
                 {
                     "channel": channel.name,
@@ -204,7 +205,7 @@ def peer_table(series: Sequence[LedgerSeries]) -> Table:
             "height": int(blocks.sum()),
             "behind": lag.blocks,
             "behind_from_s": lag.from_s,
-            "level_s": lag.level_s,
+            "level_s": lag.caught_up_s,
             "catch_up_per_s": lag.catch_up_per_s,
         }
         for channel in series

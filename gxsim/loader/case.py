@@ -10,63 +10,70 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.errors import ScenarioError
-from gxsim.kube.apiserver.admission_context import name_of, namespace_of
-from gxsim.loader.apply.applied import new_in_default, notes_on_additions, with_shown_workloads
+from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.loader.apply.existing import existing_objects, find_retained
-from gxsim.loader.apply.feature_gates import without_gated_fields
-from gxsim.loader.apply.manifests import cluster_of
-from gxsim.loader.apply.missing_claims import with_missing_storage
-from gxsim.loader.apply.pod_security import with_pod_security, without_refused_pods
+from gxsim.loader.apply.feature_gates import drop_gated_fields
+from gxsim.loader.apply.inferred_workloads import (
+    infer_live_workloads,
+    notes_on_admission_mutations,
+    notes_on_default_namespace,
+)
+from gxsim.loader.apply.manifests import build_cluster
+from gxsim.loader.apply.missing_pvcs import with_missing_storage
+from gxsim.loader.apply.pod_security import drop_rejected_pods, with_pod_security
 from gxsim.loader.apply.required_objects import with_required_objects
-from gxsim.loader.apply.storage_classes import notes_on_refused_claims
-from gxsim.loader.control_plane.defaults import given_fields, with_assumed
-from gxsim.loader.control_plane.nodes import with_servers
-from gxsim.loader.control_plane.scheduler_configuration import read_scheduler_configuration, scheduler_configuration_of
-from gxsim.loader.control_plane.version_concerns import Question
+from gxsim.loader.apply.storage_classes import notes_on_unprovisionable_pvcs
+from gxsim.loader.control_plane.defaults import configured_field_names, with_cluster_defaults
+from gxsim.loader.control_plane.nodes import with_control_plane_nodes
+from gxsim.loader.control_plane.scheduler_configuration import (
+    parse_scheduler_configuration,
+    read_scheduler_configuration,
+)
+from gxsim.loader.control_plane.version_concerns import RuleContext
 from gxsim.loader.cost_warnings import warn_of_placement, warn_of_requests
 from gxsim.loader.files.documents import Document, dotted_path
-from gxsim.loader.files.fields import items_of
-from gxsim.loader.files.problems import refuse_left_out
+from gxsim.loader.files.fields import as_list
+from gxsim.loader.files.problems import raise_if_any_left_out
 from gxsim.loader.files.size_limits import check_members, check_requests, check_schedules, check_size
-from gxsim.loader.nodes.cloned_nodes import with_twins
+from gxsim.loader.nodes.cloned_nodes import expand_node_clones
 from gxsim.loader.nodes.csi_nodes import notes_on_missing_drivers
-from gxsim.loader.nodes.node_shape import nodes_of_shapes
+from gxsim.loader.nodes.node_shape import build_nodes_from_shapes
 from gxsim.loader.nodes.typed_nodes import notes_on_types
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
 from gxsim.loader.objects.hpa import with_autoscaled_replicas
 from gxsim.loader.objects.ingresses import with_routed_ports
 from gxsim.loader.objects.node_autoscalers import unmodelled_autoscalers
-from gxsim.loader.objects.pod_fields import notes_on_fractional_bytes, unmodelled_disk_limits
-from gxsim.loader.objects.precedence import as_manifest, identity_of, manifests_last
-from gxsim.loader.objects.priorities import notes_on_priorities
-from gxsim.loader.reading import Reading, read_paths, with_named_files
-from gxsim.loader.scenario.inputs import Input, Inputs
-from gxsim.loader.scenario.kinds import located, read_kind, with_needs
-from gxsim.loader.scenario.no_effect import notes_without_effect
-from gxsim.loader.scenario.path_shares import notes_on_waiting_users, without_other_requests
+from gxsim.loader.objects.precedence import as_manifest, identity_of, in_apply_order
+from gxsim.loader.objects.priorities import notes_on_unknown_priorities
+from gxsim.loader.objects.unmodelled_pod_fields import notes_on_fractional_bytes, unmodelled_disk_limits
+from gxsim.loader.reading import ParsedInput, read_paths, with_referenced_files
+from gxsim.loader.scenario.inputs import Input, InputDocuments
+from gxsim.loader.scenario.kinds import locate_errors, read_kind, with_dependencies_from
+from gxsim.loader.scenario.no_effect import notes_on_ignored_fields
+from gxsim.loader.scenario.path_shares import normalize_path_shares, notes_on_closed_loop_users
 from gxsim.loader.scenario.references import (
-    names_in,
-    notes_on_idle_entries,
-    notes_on_repeated_entries,
-    problems_of_run,
-    wrong_names,
+    find_run_problems,
+    find_unknown_references,
+    known_names,
+    notes_on_shadowed_entries,
+    notes_on_unmatched_entries,
 )
-from gxsim.loader.scenario.request_traces import refuse_empty_traces, with_request_traces, with_traces
-from gxsim.loader.snapshot.coverage import notes_on_lacking_pods, partial_kinds
+from gxsim.loader.scenario.traces import reject_empty_traces, with_fault_traces, with_request_traces
+from gxsim.loader.snapshot.coverage import find_partial_kinds, notes_on_edited_replicas
 from gxsim.loader.snapshot.missing_nodes import MissingNodes, resolve_missing_nodes
-from gxsim.loader.snapshot.outdated import without_outdated
-from gxsim.loader.snapshot.same_cluster import files_of_one_cluster
-from gxsim.loader.usage.workload_usage import notes_on_usage
-from gxsim.model.base.notes import Note, unknown_without
-from gxsim.model.k8s.cluster import REPLACING_PODS, Cluster
-from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, Profile
+from gxsim.loader.snapshot.outdated import drop_outdated
+from gxsim.loader.snapshot.same_cluster import check_same_cluster
+from gxsim.loader.usage.workload_usage import notes_on_excessive_usage
+from gxsim.model.base.notes import Note, missing_kind_note
+from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster
+from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, SchedulerProfile
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.placement import Placement
 from gxsim.model.spec.scenario import DEFAULT_SEED, Scenario
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.units import listed
 
-TAKEN_AS_FREE = "the resources they use are counted as free"
+COUNTED_AS_FREE = "the resources they use are counted as free"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -123,7 +130,7 @@ class Case:
     cluster: Cluster
     model: Model
     placement: Placement | None = None
-    profile: Profile = DEFAULT_PROFILE
+    profile: SchedulerProfile = DEFAULT_PROFILE
     digests: dict[str, str] = field(default_factory=dict)
     file_names: Mapping[str, str] = field(default_factory=dict, repr=False)
     notes: tuple[Note, ...] = ()
@@ -162,7 +169,7 @@ class Case:
 
     def located(self) -> AbstractContextManager[None]:
         """Return a context manager that adds file and line to errors about Scenario, Model or Placement fields."""
-        return located(*self.own_documents)
+        return locate_errors(*self.own_documents)
 
     def check_names(self, *data_planes: str) -> None:
         """Raise ScenarioError if a run with *data_planes* needs an object that the Model names but the cluster lacks.
@@ -170,7 +177,7 @@ class Case:
         Also check that consensus groups and request volumes are within the input limits.
         """
         with self.located():
-            for path, problem in problems_of_run(self.model, self.cluster, data_planes):
+            for path, problem in find_run_problems(self.model, self.cluster, data_planes):
                 raise ScenarioError(dotted_path(path), problem)
             check_members(self.model, self.cluster)
             if data_planes:
@@ -184,7 +191,7 @@ class Case:
 
 
 @collector_paused()
-def case_of(
+def load_case(
     inputs: Input | Sequence[Input],
     node_shapes: Sequence[str] = (),
     variables: Mapping[str, str] | None = None,
@@ -223,8 +230,8 @@ def case_of(
     ScenarioError
         If the input is invalid.
     """
-    reading = with_named_files(read_paths(inputs, variables))
-    case = made_of(
+    reading = with_referenced_files(read_paths(inputs, variables))
+    case = build_case(
         reading,
         node_shapes,
         scheduler,
@@ -236,17 +243,19 @@ def case_of(
     return with_file_names(case, reading)
 
 
-def with_file_names(case: Case, reading: Reading) -> Case:
+def with_file_names(case: Case, reading: ParsedInput) -> Case:
     """Return *case* with the file names that stored results use. *reading* is what it was built from."""
     assert reading.files
-    names = reading.files.names([*case.digests, *(file for note in case.notes for file in note.files)], reading.paths)
+    names = reading.files.portable_names(
+        [*case.digests, *(file for note in case.notes for file in note.files)], reading.paths
+    )
     digests = dict(sorted((names.get(file, file), digest) for file, digest in case.digests.items()))
     return replace(case, digests=digests, file_names=names)
 
 
 @collector_paused()
-def made_of(
-    reading: Reading,
+def build_case(
+    reading: ParsedInput,
     node_shapes: Sequence[str] = (),
     scheduler: Input | None = None,
     *,
@@ -261,59 +270,59 @@ def made_of(
     scenario = Scenario(name="manifests", manifests=reading.paths)
     if document:
         scenario, folder = read_kind(document, "Scenario"), Path(document.file).parent
-        refuse_empty_traces(document)
-        inputs.notes += notes_without_effect(document, scenario)
-        with located(document):
+        reject_empty_traces(document)
+        inputs.notes += notes_on_ignored_fields(document, scenario)
+        with locate_errors(document):
             check_schedules(scenario)
-            scenario = replace(scenario, faults=with_traces(scenario.faults, folder, inputs.digests))
+            scenario = replace(scenario, faults=with_fault_traces(scenario.faults, folder, inputs.digests))
         if not inputs.objects:
             raise document.error(
                 ("spec",), "missing field 'manifests'; list the files and folders of Kubernetes manifests"
             )
     overlay_ids = {id(overlay) for overlay in overlays}
-    files = files_of_one_cluster(
+    files = check_same_cluster(
         [document for document in inputs.objects if id(document) not in overlay_ids], inputs.notes
     )
-    partial = partial_kinds(inputs.objects)  # includes files whose pods a newer file supersedes
-    inputs.objects = without_outdated(inputs.objects, inputs.notes, files)
+    partial = find_partial_kinds(inputs.objects)  # includes files whose pods a newer file supersedes
+    inputs.objects = drop_outdated(inputs.objects, inputs.notes, files)
     inputs.objects = [*inputs.objects, *find_retained(inputs.objects, inputs.notes)]
-    inputs.objects, node_shapes = with_twins(inputs.objects, node_shapes)
+    inputs.objects, node_shapes = expand_node_clones(inputs.objects, node_shapes)
     manifests = [manifest for manifest in inputs.objects if id(manifest) not in overlay_ids]
-    cluster = cluster_of(manifests, overlays=overlays, strict=strict, allow_all_rejected=allow_all_rejected)
+    cluster = build_cluster(manifests, overlays=overlays, strict=strict, allow_all_rejected=allow_all_rejected)
     cluster = replace(cluster, partial_kinds=partial)
     if removed_nodes := set(former_nodes if cluster.nodes else ()).difference(node.name for node in cluster.nodes):
         cluster = replace(cluster, pods=tuple(pod for pod in cluster.pods if pod.node_name not in removed_nodes))
     cluster, notes = _with_nodes(cluster, node_shapes, missing_nodes)
-    documents = manifests_last(inputs.objects)
-    notes += notes_on_lacking_pods(cluster, documents)
+    documents = in_apply_order(inputs.objects)
+    notes += notes_on_edited_replicas(cluster, documents)
     cluster, assumptions = _with_assumptions(cluster, inputs.objects)
-    question = Question(cluster=cluster, documents=documents, scenario=scenario if document else None)
-    model, assumed = _model(inputs, model_document, question)
-    cluster = with_routed_ports(without_gated_fields(cluster, model, documents), documents)
+    question = RuleContext(cluster=cluster, documents=documents, scenario=scenario if document else None)
+    model, assumed = _load_model(inputs, model_document, question)
+    cluster = with_routed_ports(drop_gated_fields(cluster, model, documents), documents)
     existing = {f"{namespace}/{name}" for _, kind, namespace, name in existing_objects() if kind == "Pod"}
-    cluster = without_refused_pods(with_pod_security(cluster, model, documents), existing)
+    cluster = drop_rejected_pods(with_pod_security(cluster, model, documents), existing)
     limits = unmodelled_disk_limits(cluster, model, scenario.faults)
     cluster = replace(cluster, unmodelled=(*cluster.unmodelled, *limits))
-    placement = _placement(placement_document, cluster, removed_nodes) if placement_document else None
-    inputs.notes += notes_on_repeated_entries(placement, placement_document) if placement and placement_document else ()
+    placement = _load_placement(placement_document, cluster, removed_nodes) if placement_document else None
+    inputs.notes += notes_on_shadowed_entries(placement, placement_document) if placement and placement_document else ()
     profile = DEFAULT_PROFILE
     if configuration:
-        scheduling = scheduler_configuration_of(configuration)
+        scheduling = parse_scheduler_configuration(configuration)
         profile = scheduling.profile()
         cluster = replace(cluster, unmodelled=(*cluster.unmodelled, *scheduling.unmodelled))
     cluster = replace(cluster, unmodelled=(*unmodelled_autoscalers(cluster), *cluster.unmodelled))
     notes = [*inputs.notes, *cluster.notes, *notes, *assumptions, *assumed]
     if strict:
-        refuse_left_out(notes)
+        raise_if_any_left_out(notes)
     if scheduler is not None:
         profile, cluster = with_scheduler(scheduler, cluster, inputs.digests)
     warn_of_placement(cluster)
     return Case(
-        scenario=starting_at(scenario, cluster.taken_unix_s, document.value["spec"] if document else ()),
+        scenario=with_snapshot_start(scenario, cluster.taken_unix_s, document.value["spec"] if document else ()),
         cluster=cluster,
         model=model,
         placement=placement,
-        profile=profile.of(model.control_plane),
+        profile=profile.with_version_settings(model.control_plane),
         digests=inputs.digests,
         notes=tuple(notes),
         document=document,
@@ -327,18 +336,22 @@ def made_of(
 
 def _with_assumptions(cluster: Cluster, objects: Sequence[Document]) -> tuple[Cluster, list[Note]]:
     """Fill in the replicas, PVCs and StorageClasses that *objects* omit. Return the cluster and the notes."""
-    namespace_notes = new_in_default(cluster, _without_namespace(objects))
-    cluster, storage = with_missing_storage(with_shown_workloads(cluster, _without_replicas(objects)))
+    namespace_notes = notes_on_default_namespace(cluster, _keys_without_namespace(objects))
+    cluster, storage = with_missing_storage(infer_live_workloads(cluster, _keys_without_replicas(objects)))
     cluster, scaled = with_autoscaled_replicas(cluster)
     cluster, required = with_required_objects(cluster)
     check_size(cluster, " after HPA scaling")
-    uncertain = [*notes_on_additions(cluster), *notes_on_priorities(cluster), *_notes_on_capacity(cluster)]
+    uncertain = [
+        *notes_on_admission_mutations(cluster),
+        *notes_on_unknown_priorities(cluster),
+        *_notes_on_storage_capacity(cluster),
+    ]
     uncertain += [*notes_on_fractional_bytes(cluster), *notes_on_missing_drivers(cluster)]
-    uncertain += notes_on_refused_claims(cluster)
+    uncertain += notes_on_unprovisionable_pvcs(cluster)
     return cluster, [*storage, *namespace_notes, *uncertain, *scaled, *required]
 
 
-def admitted_objects(
+def admit_manifests(
     case: Case, documents: Iterable[Document], *, strict: bool = False, merged: bool = False
 ) -> tuple[Cluster, tuple[Note, ...]]:
     """Return the objects that *documents* would add to the cluster of *case*, and the new notes on them.
@@ -347,16 +360,16 @@ def admitted_objects(
     by ``kubectl apply``. Missing namespaces are assumed to be created first. *strict* is as for ``load_case``. Raises
     ScenarioError.
     """
-    manifests = _manifests(documents)
+    manifests = _as_manifests(documents)
     new = {key for manifest in manifests if (key := identity_of(manifest))}
     present = [document for document in case.objects if merged or identity_of(document) not in new]
     described = {name for _, kind, _, name in new if kind == "Namespace"}
     namespaces = {namespace for _, _, namespace, _ in new if namespace} | described
-    created = [_namespace(name) for name in sorted(namespaces - described - case.cluster.namespaces.keys())]
+    created = [_namespace_document(name) for name in sorted(namespaces - described - case.cluster.namespaces.keys())]
     objects = [*present, *created, *manifests]
-    cluster = cluster_of(objects, strict=strict)
+    cluster = build_cluster(objects, strict=strict)
     cluster = replace(cluster, nodes=case.cluster.nodes, partial_kinds=case.cluster.partial_kinds)
-    cluster, assumptions = _with_assumptions(without_gated_fields(cluster, case.model, objects), objects)
+    cluster, assumptions = _with_assumptions(drop_gated_fields(cluster, case.model, objects), objects)
     cluster = with_pod_security(cluster, case.model, objects)
     known_notes = {(note.subject, note.reason) for note in case.notes}
     notes = tuple(note for note in (*cluster.notes, *assumptions) if (note.subject, note.reason) not in known_notes)
@@ -365,7 +378,7 @@ def admitted_objects(
     classes = {storage_class.name for storage_class in case.cluster.storage_classes}
 
     def select_new(kind: str, objects: Iterable[Mapping[str, Any]]) -> tuple[Mapping[str, Any], ...]:
-        return tuple(obj for obj in objects if (kind, namespace_of(obj), name_of(obj)) in keys)
+        return tuple(obj for obj in objects if (kind, object_namespace(obj), object_name(obj)) in keys)
 
     added = Cluster(
         namespaces={name: labels for name, labels in cluster.namespaces.items() if name in namespaces},
@@ -390,13 +403,13 @@ def admitted_objects(
         access_objects=tuple(
             (obj, lines)
             for obj, lines in cluster.access_objects
-            if lines.source in sources or (obj["kind"], namespace_of(obj), name_of(obj)) in keys
+            if lines.source in sources or (obj["kind"], object_namespace(obj), object_name(obj)) in keys
         ),
     )
     return added, notes
 
 
-def _manifests(documents: Iterable[Document]) -> list[Document]:
+def _as_manifests(documents: Iterable[Document]) -> list[Document]:
     """Convert live objects to manifests: strip server-set fields and ``nodeName``, and skip objects owned by others."""
     documents = list(documents)
     names = {key[1:] for document in documents if (key := identity_of(document))}
@@ -405,7 +418,7 @@ def _manifests(documents: Iterable[Document]) -> list[Document]:
         if document.is_live:
             obj = as_manifest(document.value)
             owners = obj["metadata"].get("ownerReferences") or ()
-            if any((owner.get("kind"), namespace_of(obj), owner.get("name")) in names for owner in owners):
+            if any((owner.get("kind"), object_namespace(obj), owner.get("name")) in names for owner in owners):
                 continue
             if obj["kind"] == "Pod":
                 obj["spec"] = {name: value for name, value in (obj.get("spec") or {}).items() if name != "nodeName"}
@@ -414,21 +427,21 @@ def _manifests(documents: Iterable[Document]) -> list[Document]:
     return manifests
 
 
-def _namespace(name: str) -> Document:
+def _namespace_document(name: str) -> Document:
     return Document({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}, "")
 
 
-def _without_replicas(objects: Iterable[Document]) -> set[tuple[str, str, str]]:
+def _keys_without_replicas(objects: Iterable[Document]) -> set[tuple[str, str, str]]:
     """Return the kind, namespace and name of each workload that omits ``replicas``."""
     keys = set()
-    for value in (document.value for document in objects if document.kind in REPLACING_PODS):
+    for value in (document.value for document in objects if document.kind in POD_REPLACING_KINDS):
         spec, metadata = value.get("spec"), value.get("metadata")
         if isinstance(spec, dict) and isinstance(metadata, dict) and spec.get("replicas") is None:
-            keys.add((str(value.get("kind")), namespace_of(value), str(metadata.get("name"))))
+            keys.add((str(value.get("kind")), object_namespace(value), str(metadata.get("name"))))
     return keys
 
 
-def _without_namespace(objects: Iterable[Document]) -> set[tuple[str, str, str]]:
+def _keys_without_namespace(objects: Iterable[Document]) -> set[tuple[str, str, str]]:
     """Return the kind, ``"default"`` and name of each object that omits its namespace."""
     keys = set()
     for value in (document.value for document in objects):
@@ -438,32 +451,37 @@ def _without_namespace(objects: Iterable[Document]) -> set[tuple[str, str, str]]
     return keys
 
 
-def _model(inputs: Inputs, document: Document | None, question: Question) -> tuple[Model, tuple[Note, ...]]:
+def _load_model(
+    inputs: InputDocuments, document: Document | None, question: RuleContext
+) -> tuple[Model, tuple[Note, ...]]:
     """Read the Model from *document*, or use the default, and complete it from the cluster. Return it with notes."""
     cluster = question.cluster
     model, configured_fields, request_notes = Model(), frozenset[str](), tuple[Note, ...]()
     if document:
-        model, configured_fields = read_kind(document, "Model"), given_fields(document.value["spec"])
-    model, assumed = with_assumed(model, question, configured_fields)
+        model, configured_fields = read_kind(document, "Model"), configured_field_names(document.value["spec"])
+    model, assumed = with_cluster_defaults(model, question, configured_fields)
     if document:
-        inputs.notes += notes_without_effect(document, model)
-        with located(document):
+        inputs.notes += notes_on_ignored_fields(document, model)
+        with locate_errors(document):
             model = with_request_traces(model, document, inputs.digests)
-            model, request_notes = without_other_requests(model)
-        inputs.notes += [wrong.note(document) for wrong in wrong_names(model, names_in(cluster, model))]
-        inputs.notes += [*notes_on_idle_entries(model, cluster, document), *notes_on_repeated_entries(model, document)]
-        inputs.notes += notes_on_waiting_users(model)
-        inputs.notes += notes_on_usage(model, cluster.nodes, document)
+            model, request_notes = normalize_path_shares(model)
+        inputs.notes += [wrong.note(document) for wrong in find_unknown_references(model, known_names(cluster, model))]
+        inputs.notes += [
+            *notes_on_unmatched_entries(model, cluster, document),
+            *notes_on_shadowed_entries(model, document),
+        ]
+        inputs.notes += notes_on_closed_loop_users(model)
+        inputs.notes += notes_on_excessive_usage(model, cluster.nodes, document)
     extra_dependencies = [needs for needs in inputs.needs if not (document and needs.source == document.source)]
-    model = with_needs(model, [*filter(None, [document]), *extra_dependencies])
-    model, control_plane_notes = with_servers(model, cluster)
+    model = with_dependencies_from(model, [*filter(None, [document]), *extra_dependencies])
+    model, control_plane_notes = with_control_plane_nodes(model, cluster)
     return model, (*request_notes, *assumed, *control_plane_notes)
 
 
-def _placement(document: Document, cluster: Cluster, removed_nodes: Collection[str]) -> Placement | None:
+def _load_placement(document: Document, cluster: Cluster, removed_nodes: Collection[str]) -> Placement | None:
     """Read the Placement, or return None if it names one of the *removed_nodes*. Other unknown names raise."""
     placement: Placement = read_kind(document, "Placement")
-    missing = [*wrong_names(placement, names_in(cluster, Model()))]
+    missing = [*find_unknown_references(placement, known_names(cluster, Model()))]
     for wrong in (wrong for wrong in missing if wrong.name not in removed_nodes):
         raise document.error(("spec", *wrong.path), wrong.problem)
     return None if missing else placement
@@ -474,7 +492,7 @@ def _placement(document: Document, cluster: Cluster, removed_nodes: Collection[s
 
 def _with_nodes(cluster: Cluster, node_shapes: Sequence[str], policy: MissingNodes) -> tuple[Cluster, list[Note]]:
     """Add the nodes of *node_shapes*, and apply *policy* to pods whose nodes the input lacks."""
-    added = nodes_of_shapes(items_of(node_shapes), {node.name for node in cluster.nodes})
+    added = build_nodes_from_shapes(as_list(node_shapes), {node.name for node in cluster.nodes})
     if added and cluster.nodes and any(pod.uid and not pod.node_name for pod in cluster.pods):
         cluster = replace(cluster, applied_kinds=cluster.applied_kinds | {"Node"})  # so that Pending pods are retried
     cluster = replace(cluster, nodes=(*cluster.nodes, *added))
@@ -484,7 +502,7 @@ def _with_nodes(cluster: Cluster, node_shapes: Sequence[str], policy: MissingNod
     return resolved, [*_notes_on_pods(replace(cluster, nodes=resolved.nodes)), *notes_on_types(added), *notes]
 
 
-def _notes_on_capacity(cluster: Cluster) -> Iterator[Note]:
+def _notes_on_storage_capacity(cluster: Cluster) -> Iterator[Note]:
     """Yield a note for each class whose driver tracks capacity, if the input has no CSIStorageCapacity objects."""
     if cluster.csi_storage_capacities or "CSIStorageCapacity" in cluster.exported_kinds:
         return
@@ -492,10 +510,10 @@ def _notes_on_capacity(cluster: Cluster) -> Iterator[Note]:
     for storage_class in cluster.storage_classes:
         if storage_class.provisioner in tracking:
             assumption = f"storage capacity is assumed sufficient for new volumes of class {storage_class.name}"
-            yield unknown_without("CSIStorageCapacity", "CSIStorageCapacities", assumption)
+            yield missing_kind_note("CSIStorageCapacity", "CSIStorageCapacities", assumption)
 
 
-def only_namespaces(cluster: Cluster) -> list[str]:
+def partial_snapshot_namespaces(cluster: Cluster) -> list[str]:
     """Return the namespaces that the input's pods are evidently limited to, or [] if they may be complete.
 
     Every cluster has pods in kube-system.
@@ -509,21 +527,23 @@ def only_namespaces(cluster: Cluster) -> list[str]:
 
 def _notes_on_pods(cluster: Cluster) -> list[Note]:
     """Return a note if a snapshot with nodes has no pods, or pods of only some namespaces."""
-    namespaces = only_namespaces(cluster)
+    namespaces = partial_snapshot_namespaces(cluster)
     if "Node" in cluster.exported_kinds and "Pod" not in cluster.exported_kinds:
         are_placed = cluster.lacks("Pod")  # the pods of its workloads
-        assumption = "their nodes are unknown, so placement is simulated" if are_placed else TAKEN_AS_FREE
-        return [unknown_without("Pod", "pods", assumption)]
+        assumption = "their nodes are unknown, so placement is simulated" if are_placed else COUNTED_AS_FREE
+        return [missing_kind_note("Pod", "pods", assumption)]
     if cluster.taken_unix_s is None or not cluster.nodes or not namespaces:
         return []
     subject = f"pods outside {listed(namespaces, 3)}"
-    return [unknown_without("Pod", subject, TAKEN_AS_FREE)]
+    return [missing_kind_note("Pod", subject, COUNTED_AS_FREE)]
 
 
 # ---- scenario and scheduler ----------------------------------------------------------------------------------------
 
 
-def starting_at(scenario: Scenario, taken_unix_s: float | None, configured_fields: Collection[str] = ()) -> Scenario:
+def with_snapshot_start(
+    scenario: Scenario, taken_unix_s: float | None, configured_fields: Collection[str] = ()
+) -> Scenario:
     """Return *scenario* starting at the snapshot's date and time, unless *configured_fields* set them.
 
     *taken_unix_s* is None without a snapshot. A configured date without a clock starts at midnight.
@@ -537,7 +557,7 @@ def starting_at(scenario: Scenario, taken_unix_s: float | None, configured_field
 
 def with_scheduler(
     path: str | Path, cluster: Cluster, digests: dict[str, str] | None = None
-) -> tuple[Profile, Cluster]:
+) -> tuple[SchedulerProfile, Cluster]:
     """Read a KubeSchedulerConfiguration file. Return its default profile, and *cluster* with its unmodelled parts."""
     configuration = read_scheduler_configuration(path, digests)
     unmodelled = (*cluster.unmodelled, *configuration.unmodelled)

@@ -7,18 +7,18 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from gxsim.loader.files.documents import Document
-from gxsim.loader.files.fields import items_of
-from gxsim.loader.scenario.bases import layers_of
-from gxsim.loader.scenario.inputs import SCHEDULER, Input, Inputs
+from gxsim.loader.files.fields import as_list
+from gxsim.loader.scenario.bases import load_layers
+from gxsim.loader.scenario.inputs import SCHEDULER, Input, InputDocuments
 from gxsim.loader.scenario.scenario_files import ScenarioFiles
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Reading:
+class ParsedInput:
     """The patched documents that the user's ``paths`` lead to. ``overlays`` is a subset of ``inputs.objects``."""
 
     paths: tuple[str, ...]
-    inputs: Inputs
+    inputs: InputDocuments
     scenario: Document | None
     files: ScenarioFiles | None = None
     overlays: Sequence[Document] = ()
@@ -27,22 +27,22 @@ class Reading:
     scheduler: Document | None = None
 
 
-def read_paths(paths: Input | Sequence[Input], variables: Mapping[str, str] | None = None) -> Reading:
+def read_paths(paths: Input | Sequence[Input], variables: Mapping[str, str] | None = None) -> ParsedInput:
     """Read *paths* without following the file references of a Scenario. Raises ScenarioError."""
-    inputs, paths = Inputs(variables or {}), items_of(paths)
+    inputs, paths = InputDocuments(variables or {}), as_list(paths)
     inputs.add(paths)
-    return Reading(paths=tuple(map(str, paths)), inputs=inputs, scenario=inputs.chosen("Scenario"))
+    return ParsedInput(paths=tuple(map(str, paths)), inputs=inputs, scenario=inputs.choose("Scenario"))
 
 
-def with_named_files(reading: Reading) -> Reading:
+def with_referenced_files(reading: ParsedInput) -> ParsedInput:
     """Read the files that the Scenario references, and choose the Model, Placement and scheduler configuration.
 
     Raises ScenarioError.
     """
     inputs, scenario = reading.inputs.copy(), reading.scenario
-    files = ScenarioFiles(inputs, layers_of(scenario, inputs.digests) if scenario else ())
+    files = ScenarioFiles(inputs, load_layers(scenario, inputs.digests) if scenario else ())
     overlays = files.add_objects()
-    model, placement, scheduler = map(files.chosen, ("Model", "Placement", SCHEDULER))
+    model, placement, scheduler = map(files.choose, ("Model", "Placement", SCHEDULER))
     inputs.digest_rule_files()
     return replace(
         reading, inputs=inputs, files=files, overlays=overlays, model=model, placement=placement, scheduler=scheduler

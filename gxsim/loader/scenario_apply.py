@@ -6,28 +6,28 @@ from functools import partial
 from operator import attrgetter
 from pathlib import Path
 
-from gxsim.loader.apply.immutable_fields import refused_updates
+from gxsim.loader.apply.immutable_fields import find_rejected_updates
 from gxsim.loader.apply.pod_security import SUBJECT as POD_SECURITY
-from gxsim.loader.case import Case, admitted_objects
-from gxsim.loader.files.bundled_files import carried
-from gxsim.loader.files.documents import Document, read
-from gxsim.loader.files.problems import refuse_left_out
+from gxsim.loader.case import Case, admit_manifests
+from gxsim.loader.files.bundled_files import read_bundled
+from gxsim.loader.files.documents import Document, read_documents
+from gxsim.loader.files.problems import raise_if_any_left_out
 from gxsim.loader.objects.precedence import identity_of
-from gxsim.loader.scenario.kinds import named_in
+from gxsim.loader.scenario.kinds import attribute_errors_to
 from gxsim.loader.scenario_apply_checks import check_changes
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, Note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.spec.fault import Fault
 
 APPLY, DELETE_POLICY = ("Operation", "apply"), ("Operation", "delete-policy")
-AT_ONCE = Note(  # up to the plugin: "NetworkPolicy's impact on existing connections" in the Kubernetes docs
+POLICY_CHANGE_NOTE = Note(  # up to the plugin: "NetworkPolicy's impact on existing connections" in the Kubernetes docs
     category=ASSUMED,
     subject="network policy changes",
     reason="apply immediately, including to open connections; some plugins keep those open",
 )
 
 
-def with_later_manifests(case: Case, variables: Mapping[str, str], *, strict: bool = False) -> Case:
+def with_scenario_manifests(case: Case, variables: Mapping[str, str], *, strict: bool = False) -> Case:
     """Return *case* with ``later_manifests`` set: the admitted objects of each file that a fault applies.
 
     Raises ScenarioError for an unreadable file or a change that a run cannot simulate. *strict* is as for
@@ -41,40 +41,42 @@ def with_later_manifests(case: Case, variables: Mapping[str, str], *, strict: bo
         dict(case.digests),
         dict(case.file_names),
     )
-    for name in dict.fromkeys(_files(sorted(case.scenario.faults, key=attrgetter("at_s")))):
+    for name in dict.fromkeys(_applied_files(sorted(case.scenario.faults, key=attrgetter("at_s")))):
         path, file_digests = Path(case.document.file).parent / name, dict[str, str]()
-        with named_in(case.document, "faults"):
-            documents = carried("manifests", path, partial(read, [path], file_digests, variables, notes))
+        with attribute_errors_to(case.document, "faults"):
+            documents = read_bundled("manifests", path, partial(read_documents, [path], file_digests, variables, notes))
         for file, digest in file_digests.items():
             names[file] = f"{name}{file.removeprefix(str(path))}"
             digests[names[file]] = digest
-        accepted[name], rejections = _taken(_with_created(case, accepted.values()), documents, strict=strict)
+        accepted[name], rejections = _drop_rejected_updates(
+            _with_created(case, accepted.values()), documents, strict=strict
+        )
         notes += rejections
-    if any((fault.kind, fault.action) == DELETE_POLICY for fault in _with_steps(case.scenario.faults)):
-        case = replace(case, notes=(*case.notes, AT_ONCE))
+    if any((fault.kind, fault.action) == DELETE_POLICY for fault in _flatten_faults(case.scenario.faults)):
+        case = replace(case, notes=(*case.notes, POLICY_CHANGE_NOTE))
     if not accepted:
         return case
     later = dict[str, Cluster]()
     for name, documents in accepted.items():
-        start = _with_classes(case, documents, accepted.values())
-        later[name], admission = admitted_objects(start, documents, strict=strict, merged=True)
+        start = _with_priority_classes(case, documents, accepted.values())
+        later[name], admission = admit_manifests(start, documents, strict=strict, merged=True)
         later[name] = _without_known_namespaces(later[name], documents, [case.cluster, *list(later.values())[:-1]])
         notes += [note for note in admission if note.category == LEFT_OUT or note.subject.startswith(POD_SECURITY)]
     notes += check_changes(case, {name: (accepted[name], later[name]) for name in accepted})
-    if AT_ONCE not in case.notes and any(objects.network_policies for objects in later.values()):
-        notes.append(AT_ONCE)
+    if POLICY_CHANGE_NOTE not in case.notes and any(objects.network_policies for objects in later.values()):
+        notes.append(POLICY_CHANGE_NOTE)
     cluster = replace(case.cluster, later_manifests=later)
     return replace(case, cluster=cluster, notes=(*case.notes, *notes), digests=digests, file_names=names)
 
 
-def _with_steps(faults: Sequence[Fault]) -> Iterator[Fault]:
+def _flatten_faults(faults: Sequence[Fault]) -> Iterator[Fault]:
     for fault in faults:
-        yield from _with_steps(fault.steps)
+        yield from _flatten_faults(fault.steps)
         yield fault
 
 
-def _files(faults: Sequence[Fault]) -> Iterator[str]:
-    for fault in _with_steps(faults):
+def _applied_files(faults: Sequence[Fault]) -> Iterator[str]:
+    for fault in _flatten_faults(faults):
         if (fault.kind, fault.action) == APPLY and fault.parameters.get("file"):
             yield str(fault.parameters["file"])
 
@@ -94,22 +96,22 @@ def _with_created(case: Case, earlier: Iterable[Sequence[Document]]) -> list[Doc
     return [*case.objects, *(document for file in earlier for document in file if identity_of(document) not in present)]
 
 
-def _taken(
+def _drop_rejected_updates(
     present: Sequence[Document], documents: Sequence[Document], *, strict: bool
 ) -> tuple[list[Document], list[Note]]:
     """Return *documents* without the updates to *present* objects that the API server rejects, and a note for each."""
     objects = [document for document in documents if isinstance(document.value, dict)]
-    rejected = {update.document: update for update in refused_updates(present, [*present, *objects]).values()}
+    rejected = {update.document: update for update in find_rejected_updates(present, [*present, *objects]).values()}
     notes = [
         Note(category=LEFT_OUT, subject=update.subject, reason=update.why, source=document.source, first=True)
         for document, update in rejected.items()
     ]
     if strict:
-        refuse_left_out(notes)
+        raise_if_any_left_out(notes)
     return [document for document in documents if document not in rejected], notes
 
 
-def _with_classes(case: Case, documents: Sequence[Document], files: Iterable[Sequence[Document]]) -> Case:
+def _with_priority_classes(case: Case, documents: Sequence[Document], files: Iterable[Sequence[Document]]) -> Case:
     """Return *case* with the PriorityClasses from other *files* that bare pods in *documents* name.
 
     The run checks whether each class exists by the time its pod is created.

@@ -9,37 +9,45 @@ from contextlib import suppress
 from typing import Any
 
 from gxsim.errors import ScenarioError
-from gxsim.kube.apiserver.admission_context import name_of, namespace_of
-from gxsim.kube.apiserver.apply import applied
-from gxsim.kube.apiserver.decoding import readable
+from gxsim.kube.apiserver.admission_context import object_name, object_namespace
+from gxsim.kube.apiserver.apply import apply_manifest
+from gxsim.kube.apiserver.decoding import drop_unknown_fields
 from gxsim.kube.apiserver.defaulting import default_fields
-from gxsim.kube.apiserver.kinds import KINDS, kind_of
-from gxsim.kube.apiserver.versions import in_current_version
+from gxsim.kube.apiserver.kinds import KINDS, lookup_kind
+from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.loader.case import Case
-from gxsim.loader.files.documents import Document, subject_of
+from gxsim.loader.files.documents import Document, describe_document
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
-from gxsim.loader.objects.objects import NAMED_ONLY, POLICIES, READ_ERRORS, WORKLOADS
+from gxsim.loader.objects.objects import PASSIVE_KINDS, POLICIES, READ_ERRORS, WORKLOADS
 from gxsim.loader.objects.precedence import as_manifest, identity_of, is_live
 from gxsim.model.base.notes import NOT_MODELLED, Note
 from gxsim.model.k8s.cluster import CONFIGURING_KINDS, Cluster, Service
-from gxsim.model.k8s.network_policy import OF_PLUGIN
-from gxsim.model.k8s.pod import UNCONFIGURED
+from gxsim.model.k8s.network_policy import CNI_TIER
+from gxsim.model.k8s.pod import CONFIG_ERROR
 from gxsim.model.k8s.rbac import RBAC_KINDS
 from gxsim.model.k8s.webhook import NAMESPACE_LABEL, WEBHOOK_KINDS
 
 Object = dict[str, Any]
 
 # Kinds that a run can create or update, except for the changes in ``_unsupported_field_changes``.
-FOLLOWED = (
+UPDATABLE_KINDS = (
     *(*WORKLOADS, "Pod", "PersistentVolumeClaim", "Namespace", "Service", "PodDisruptionBudget"),
     *("ResourceQuota", "LimitRange", "PriorityClass", AUTOSCALER),
 )
 # Kinds that affect placement but are read only at the start of a run.
-FIXED = ("Node", "PersistentVolume", "StorageClass", "CSINode", "CSIDriver", "CSIStorageCapacity", "RuntimeClass")
+START_ONLY_KINDS = (
+    "Node",
+    "PersistentVolume",
+    "StorageClass",
+    "CSINode",
+    "CSIDriver",
+    "CSIStorageCapacity",
+    "RuntimeClass",
+)
 ENDPOINTS = ("Endpoints", "EndpointSlice")
-NO_PART = "changes to this kind do not affect a run"
-NOT_JUDGED = "RBAC changes do not affect a run; review them with gxsim diff"
-FIRST_WEBHOOKS = "webhook changes do not take effect during a run"
+IGNORED_KIND_REASON = "changes to this kind do not affect a run"
+IGNORED_RBAC_REASON = "RBAC changes do not affect a run; review them with gxsim diff"
+IGNORED_WEBHOOK_REASON = "webhook changes do not take effect during a run"
 
 
 def check_changes(case: Case, files: Mapping[str, tuple[list[Document], Cluster]]) -> Iterator[Note]:
@@ -50,68 +58,70 @@ def check_changes(case: Case, files: Mapping[str, tuple[list[Document], Cluster]
     present = {identity_of(document): document.value for document in case.objects}
     clusters, peers = [case.cluster], {peer for ledger in case.model.ledgers for peer in ledger.peers}
     for documents, objects in files.values():
-        simulated_policies = {policy.source for policy in objects.network_policies if policy.tier != OF_PLUGIN}
+        simulated_policies = {policy.source for policy in objects.network_policies if policy.tier != CNI_TIER}
         for document in documents:
             key = identity_of(document)
-            if key is None or not key[3] or leaves_as_it_is(document.value, present.get(key)):
+            if key is None or not key[3] or is_no_op(document.value, present.get(key)):
                 continue
             # "" if the kind is in another API group
-            kind = key[1] if key[1] not in KINDS or kind_of(document.value) else ""
-            if what := _unfollowed(document.value, kind, present.get(key), case.cluster):
-                raise _refusal(document.source, subject_of(document), what)
-            is_ignored = kind in RBAC_KINDS or kind not in (*FOLLOWED, *NAMED_ONLY, *POLICIES)
+            kind = key[1] if key[1] not in KINDS or lookup_kind(document.value) else ""
+            if what := _unsupported_change(document.value, kind, present.get(key), case.cluster):
+                raise _unsupported_error(document.source, describe_document(document), what)
+            is_ignored = kind in RBAC_KINDS or kind not in (*UPDATABLE_KINDS, *PASSIVE_KINDS, *POLICIES)
             if is_ignored and document.source not in simulated_policies:
-                subject, source = subject_of(document), document.source
+                subject, source = describe_document(document), document.source
                 if kind in WEBHOOK_KINDS:
-                    reason = FIRST_WEBHOOKS
+                    reason = IGNORED_WEBHOOK_REASON
                 else:
-                    reason = NOT_JUDGED if kind in RBAC_KINDS else NO_PART
+                    reason = IGNORED_RBAC_REASON if kind in RBAC_KINDS else IGNORED_KIND_REASON
                 yield Note(category=NOT_MODELLED, subject=subject, reason=reason, source=source, first=True)
             present.setdefault(key, document.value)
         for before in clusters:
-            for source, subject, what in _unfollowed_fields(before, objects, peers):
-                raise _refusal(source, subject, what)
+            for source, subject, what in _unsupported_field_changes(before, objects, peers):
+                raise _unsupported_error(source, subject, what)
         clusters.append(objects)
     _check_namespaces(clusters, files)
 
 
-def _refusal(source: str, subject: str, what: str) -> ScenarioError:
+def _unsupported_error(source: str, subject: str, what: str) -> ScenarioError:
     remedy = "use gxsim whatif --apply, or list it under the scenario's manifests"
     return ScenarioError(f"{source}: {subject}", f"a run cannot simulate {what}; {remedy}")
 
 
-def _unfollowed(obj: Object, kind: str, present: Object | None, cluster: Cluster) -> str:
+def _unsupported_change(obj: Object, kind: str, present: Object | None, cluster: Cluster) -> str:
     """Describe the change from *present* (None if new) to *obj* if a run cannot simulate it, or return ""."""
-    if kind in FIXED:
+    if kind in START_ONLY_KINDS:
         return f"a {'changed' if present else 'new'} {kind}"
     if kind == "Pod" and present:
         return "a change to an existing Pod"
     if kind == "PriorityClass" and present and present.get("value") != obj.get("value"):
         return "a change to the value of a PriorityClass"
-    if kind in ENDPOINTS and any(_is_of(obj, service) for service in cluster.services):
+    if kind in ENDPOINTS and any(_defines_endpoints_of(obj, service) for service in cluster.services):
         return "a change to the endpoints of a Service without a selector"
     if kind in (*CONFIGURING_KINDS, "ServiceAccount") and _is_awaited(obj, cluster):
         return f"a new {kind} that pods in the snapshot are waiting for"
     return ""
 
 
-def _is_of(endpoints: Object, service: Service) -> bool:
+def _defines_endpoints_of(endpoints: Object, service: Service) -> bool:
     """Return True if the Endpoints or EndpointSlice *endpoints* belongs to the selectorless *service*."""
     labels = endpoints["metadata"].get("labels")
-    name = (isinstance(labels, dict) and labels.get("kubernetes.io/service-name")) or name_of(endpoints)
-    return service.selector is None and service.key == f"{namespace_of(endpoints)}/{name}"
+    name = (isinstance(labels, dict) and labels.get("kubernetes.io/service-name")) or object_name(endpoints)
+    return service.selector is None and service.key == f"{object_namespace(endpoints)}/{name}"
 
 
 def _is_awaited(obj: Object, cluster: Cluster) -> bool:
     """Return True if pods in *cluster* cannot start or are rejected, and their spec or error names *obj*."""
-    namespace, name = namespace_of(obj), name_of(obj)
-    waiting = (pod.template for pod in cluster.pods if pod.waiting == UNCONFIGURED)
+    namespace, name = object_namespace(obj), object_name(obj)
+    waiting = (pod.template for pod in cluster.pods if pod.waiting == CONFIG_ERROR)
     texts = [json.dumps(t.manifest.get("spec"), default=str) for t in waiting if t.namespace == namespace]
     texts += [w.refused.problem for w in cluster.workloads if w.refused and w.namespace == namespace]
     return any(f'"{name}"' in text for text in texts)
 
 
-def _unfollowed_fields(before: Cluster, after: Cluster, peers: Container[str]) -> Iterator[tuple[str, str, str]]:
+def _unsupported_field_changes(
+    before: Cluster, after: Cluster, peers: Container[str]
+) -> Iterator[tuple[str, str, str]]:
     """Yield the source, subject and description of each PVC or Service change that a run cannot simulate.
 
     *peers* are the Services of ledger peers, whose pods are fixed for the whole run.
@@ -125,7 +135,7 @@ def _unfollowed_fields(before: Cluster, after: Cluster, peers: Container[str]) -
         old = services.get(new.key, new)
         changes = {
             "adding or removing a selector": (old.selector is None) != (new.selector is None),
-            "a change to the pods behind a ledger peer": new.key in peers and new.beside(old).live is not None,
+            "a change to the pods behind a ledger peer": new.key in peers and new.as_update_of(old).live is not None,
             "a change to sessionAffinity": old.session_affinity != new.session_affinity,
             "a change to publishNotReadyAddresses": old.publish_not_ready_addresses != new.publish_not_ready_addresses,
             "a change to externalTrafficPolicy": old.external_traffic_policy != new.external_traffic_policy,
@@ -144,12 +154,14 @@ def _check_namespaces(clusters: list[Cluster], files: Mapping[str, tuple[list[Do
             if kind != "Namespace":
                 continue
             labels = objects.namespaces.get(name, {})
-            if _own(known.setdefault(name, labels)) != _own(labels) and any(map(_selects_namespaces, clusters)):
+            if _custom_labels(known.setdefault(name, labels)) != _custom_labels(labels) and any(
+                map(_selects_namespaces, clusters)
+            ):
                 what = "a change to Namespace labels while pods use a namespaceSelector"
-                raise _refusal(document.source, subject_of(document), what)
+                raise _unsupported_error(document.source, describe_document(document), what)
 
 
-def _own(labels: Mapping[str, str]) -> dict[str, str]:
+def _custom_labels(labels: Mapping[str, str]) -> dict[str, str]:
     return {name: value for name, value in labels.items() if name != NAMESPACE_LABEL}
 
 
@@ -160,7 +172,7 @@ def _selects_namespaces(cluster: Cluster) -> bool:
     return any(term.namespace_selector is not None and term.namespace_selector.requirements for term in terms)
 
 
-def leaves_as_it_is(manifest: Object, present: Object | None) -> bool:
+def is_no_op(manifest: Object, present: Object | None) -> bool:
     """Return True if applying *manifest* does not change *present*, as when a folder is applied again.
 
     A live object keeps the fields that a manifest omits. An earlier manifest is replaced entirely.
@@ -173,20 +185,20 @@ def leaves_as_it_is(manifest: Object, present: Object | None) -> bool:
 
 
 def _adds_nothing(manifest: Object, present: Object) -> bool:
-    manifest = as_manifest(in_current_version(manifest))
-    present = in_current_version(present)
-    if _is_part_of(manifest, present):
+    manifest = as_manifest(convert_to_current_version(manifest))
+    present = convert_to_current_version(present)
+    if _is_subset(manifest, present):
         return True
-    if kind_of(present) is None:
+    if lookup_kind(present) is None:
         return False
-    stored = default_fields(readable(present)[0])
-    return applied(stored, readable(manifest)[0]) is stored
+    stored = default_fields(drop_unknown_fields(present)[0])
+    return apply_manifest(stored, drop_unknown_fields(manifest)[0]) is stored
 
 
-def _is_part_of(manifest: object, present: object) -> bool:
+def _is_subset(manifest: object, present: object) -> bool:
     """Return True if every field of *manifest* already has the same value in *present*."""
     if isinstance(manifest, dict) and isinstance(present, dict):
-        return all(_is_part_of(value, present.get(name)) for name, value in manifest.items())
+        return all(_is_subset(value, present.get(name)) for name, value in manifest.items())
     if isinstance(manifest, list) and isinstance(present, list):
-        return len(manifest) == len(present) and all(map(_is_part_of, manifest, present))
+        return len(manifest) == len(present) and all(map(_is_subset, manifest, present))
     return manifest == present

@@ -7,22 +7,28 @@ from functools import cached_property, lru_cache
 from itertools import islice
 from typing import NamedTuple
 
-from gxsim.model.prometheus.labels import NAME, Labels, labels_text
+from gxsim.model.prometheus.labels import NAME, Labels, format_series
 from gxsim.model.prometheus.prometheus import PROMETHEUS, Prometheus, ScrapeConfig
-from gxsim.monitoring.base.exporter import NONE, Endpoint, Exporter
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.base.sidecars import notes_on_sidecars
-from gxsim.monitoring.base.signals import NEVER, Signal, all_of, any_of, within
+from gxsim.monitoring.base.exporter import NONE, Exporter, ScrapeEndpoint
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.sidecars import sidecar_notes
+from gxsim.monitoring.base.signals import NEVER, Signal, all_of, any_of, interval_signal
 from gxsim.monitoring.exporters import registry
 from gxsim.monitoring.promql.series import Series
-from gxsim.monitoring.promql.store import Store
-from gxsim.monitoring.scrape.reachability import Destination, Route
-from gxsim.monitoring.scrape.relabel import name_after, stored_labels
-from gxsim.monitoring.scrape.replicas import Replica, needed_replicas, pods_of
-from gxsim.monitoring.scrape.sampling import Grid, Scrapes, merged, windows_of
-from gxsim.monitoring.scrape.scrape_notes import Doubt, notes_on_doubled, notes_on_scrapes
-from gxsim.monitoring.scrape.scraped import Scraped, Target
-from gxsim.monitoring.scrape.targets import Listing, as_seen_by, destination_of, interval_s, listings
+from gxsim.monitoring.promql.store import SeriesStore
+from gxsim.monitoring.scrape.reachability import Destination, EndpointRoute
+from gxsim.monitoring.scrape.relabel import relabel_metric_name, stored_labels
+from gxsim.monitoring.scrape.replicas import ReplicaLifetimes, replicas_to_simulate, workload_pods
+from gxsim.monitoring.scrape.sampling import ScrapeGrid, TargetScrapes, find_scrape_windows, merge_series
+from gxsim.monitoring.scrape.scrape_notes import TargetAssumption, duplicate_job_notes, scrape_notes
+from gxsim.monitoring.scrape.scraped import ScrapedReplica, ScrapeTarget
+from gxsim.monitoring.scrape.targets import (
+    TargetListing,
+    list_targets,
+    listed_for_pod,
+    resolve_target,
+    scrape_interval_s,
+)
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.rng import object_key
 
@@ -30,92 +36,98 @@ UP = "up"
 
 
 @collector_paused()
-def scraped(run: Run, prometheus: Prometheus) -> list[Scraped]:
+def scrape_run(run: MonitoredRun, prometheus: Prometheus) -> list[ScrapedReplica]:
     """Scrape *run* with each replica of *prometheus*.
 
     Only one replica is returned if it runs throughout and reaches every target.
     """
-    return [_Scraper(run, prometheus, replica).result() for replica in needed_replicas(run, prometheus)]
+    return [_Scraper(run, prometheus, replica).result() for replica in replicas_to_simulate(run, prometheus)]
 
 
-class _Page:
+class _MetricsPage:
     """The metrics page that *target* reads from one endpoint."""
 
-    def __init__(self, target: Target, grid: Grid, route: Route, lives_s: Sequence[tuple[float, float]]):
+    def __init__(
+        self, target: ScrapeTarget, grid: ScrapeGrid, route: EndpointRoute, lives_s: Sequence[tuple[float, float]]
+    ):
         self.target, self.endpoint = target, route.endpoint
         self._grid, self._succeeds, self._lives_s = grid, route.answered, lives_s
 
     @cached_property
-    def scrapes(self) -> Scrapes:
+    def scrapes(self) -> TargetScrapes:
         """The successful scrapes of this page."""
-        return Scrapes(self._grid, windows_of(self._grid, self._succeeds, self.target.listed, self._lives_s))
+        return TargetScrapes(
+            self._grid, find_scrape_windows(self._grid, self._succeeds, self.target.listed, self._lives_s)
+        )
 
     @cached_property
-    def without_markers(self) -> Scrapes:
+    def scrapes_without_staleness(self) -> TargetScrapes:
         """The same scrapes without staleness markers, for samples that carry their own timestamps."""
-        windows = windows_of(self._grid, self._succeeds, self.target.listed, self._lives_s)
-        return Scrapes(self._grid, windows, marks_stale=False)
+        windows = find_scrape_windows(self._grid, self._succeeds, self.target.listed, self._lives_s)
+        return TargetScrapes(self._grid, windows, marks_stale=False)
 
 
-class _Source(NamedTuple):
+class _MetricSource(NamedTuple):
     """The metric *name* of *exporter* on all of its *pages* in one job."""
 
     exporter: Exporter
     name: str
-    pages: list[_Page]
+    pages: list[_MetricsPage]
 
 
 class _Scraper:
     """Discovers the targets of one Prometheus replica and builds the series of each metric on demand."""
 
-    def __init__(self, run: Run, prometheus: Prometheus, replica: Replica):
+    def __init__(self, run: MonitoredRun, prometheus: Prometheus, replica: ReplicaLifetimes):
         self._run, self._prometheus, self._replica = run, prometheus, replica
-        self._own_pods = set(pods_of(run, prometheus.workload))
+        self._prometheus_pods = set(workload_pods(run, prometheus.workload))
         self._lives_s = tuple(life[:2] for life in replica)
         pods = dict.fromkeys(life.pod for life in replica)
-        self._alive = {pod: within(life[:2] for life in replica if life.pod == pod) for pod in pods}
-        self._doubts: list[Doubt] = []
-        self._endpoints: list[Endpoint] = []
-        self._reports: list[_Page] = []
-        self._pages = defaultdict[tuple[ScrapeConfig, Exporter], list[_Page]](list)
-        self._targets = [self._target(job, listing) for job in prometheus.jobs for listing in listings(run, job)]
+        self._alive = {pod: interval_signal(life[:2] for life in replica if life.pod == pod) for pod in pods}
+        self._scrape_problems: list[TargetAssumption] = []
+        self._endpoints: list[ScrapeEndpoint] = []
+        self._up_pages: list[_MetricsPage] = []
+        self._pages = defaultdict[tuple[ScrapeConfig, Exporter], list[_MetricsPage]](list)
+        self._targets = [
+            self._add_target(job, listing) for job in prometheus.jobs for listing in list_targets(run, job)
+        ]
         self._sources = self._sources_by_name()
 
-    def result(self) -> Scraped:
+    def result(self) -> ScrapedReplica:
         """Return the targets, the notes and a lazily filled store."""
         pods = tuple(life.pod for life in self._replica if life.pod != NONE)
-        return Scraped(
+        return ScrapedReplica(
             prometheus=self._prometheus,
             name=self._run.state.pod_names[pods[0]] if pods else self._prometheus.name,
-            store=Store([UP, *self._sources], self._series),
+            store=SeriesStore([UP, *self._sources], self._build_series),
             targets=tuple(self._targets),
-            lives_s=self._lives_s,
+            lifetimes_s=self._lives_s,
             pods=pods,
             notes=(
-                *notes_on_scrapes(self._run, self._prometheus, self._doubts),
-                *notes_on_doubled(self._readers()),
-                *notes_on_sidecars(self._run, self._endpoints),
+                *scrape_notes(self._run, self._prometheus, self._scrape_problems),
+                *duplicate_job_notes(self._jobs_per_endpoint()),
+                *sidecar_notes(self._run, self._endpoints),
             ),
         )
 
-    def _readers(self) -> Iterable[list[ScrapeConfig]]:
+    def _jobs_per_endpoint(self) -> Iterable[list[ScrapeConfig]]:
         """Return, for each endpoint with simulated metrics, the jobs that scrape it."""
-        jobs = defaultdict[Endpoint, list[ScrapeConfig]](list)
+        jobs = defaultdict[ScrapeEndpoint, list[ScrapeConfig]](list)
         for (job, _), pages in self._pages.items():
             for page in pages:
                 jobs[page.endpoint].append(job)
         return jobs.values()
 
-    def _target(self, job: ScrapeConfig, listing: Listing) -> Target:
+    def _add_target(self, job: ScrapeConfig, listing: TargetListing) -> ScrapeTarget:
         """Build the target for *listing* and register its metrics pages."""
         run, request = self._run, listing.request
-        listed_by_pod = {pod: as_seen_by(run, pod, listing) for pod in self._alive}
+        listed_by_pod = {pod: listed_for_pod(run, pod, listing) for pod in self._alive}
         listed = next(iter(listed_by_pod.values()), listing.listed)
         if any(signal is not listed for signal in listed_by_pod.values()):
             listed = any_of(*(all_of(listed_by_pod[pod], alive) for pod, alive in self._alive.items()))
-        destinations = {pod: destination_of(run, listing, pod) for pod in self._alive}
-        routes = list(self._routes(job, listing, listed, destinations))
-        target = Target(
+        destinations = {pod: resolve_target(run, listing, pod) for pod in self._alive}
+        routes = list(self._find_routes(job, listing, listed, destinations))
+        target = ScrapeTarget(
             job=job,
             labels=request.labels,
             listed=listed,
@@ -123,20 +135,20 @@ class _Scraper:
             exporters=tuple(dict.fromkeys(exporter for _, exporters in routes for exporter in exporters)),
             blocks=tuple(block for destination in destinations.values() for block in destination.blocks),
         )
-        interval_ms = max(round(interval_s(job, request) * 1000), 1)
+        interval_ms = max(round(scrape_interval_s(job, request) * 1000), 1)
         zero_ms = run.unix_ms(0.0)
-        grid = Grid(zero_ms, _offset(request.labels) % interval_ms, interval_ms, run.timeline.horizon_s)
-        self._reports.append(_Page(target, grid, Route(Endpoint(), listed), self._lives_s))
+        grid = ScrapeGrid(zero_ms, _scrape_offset(request.labels) % interval_ms, interval_ms, run.timeline.horizon_s)
+        self._up_pages.append(_MetricsPage(target, grid, EndpointRoute(ScrapeEndpoint(), listed), self._lives_s))
         for route, exporters in routes:
             self._endpoints.append(route.endpoint)
-            page = _Page(target, grid, route, self._lives_s)
+            page = _MetricsPage(target, grid, route, self._lives_s)
             for exporter in exporters:
                 self._pages[job, exporter].append(page)
         return target
 
-    def _routes(
-        self, job: ScrapeConfig, listing: Listing, listed: Signal, destinations: Mapping[int, Destination]
-    ) -> Iterator[tuple[Route, list[Exporter]]]:
+    def _find_routes(
+        self, job: ScrapeConfig, listing: TargetListing, listed: Signal, destinations: Mapping[int, Destination]
+    ) -> Iterator[tuple[EndpointRoute, list[Exporter]]]:
         """Yield each endpoint behind *listing* with the times at which scrapes succeed, and the exporters that serve
         it.
 
@@ -145,21 +157,21 @@ class _Scraper:
         run = self._run
         for pod, alive in self._alive.items():
             destination = destinations[pod]
-            if destination.doubt:
-                self._doubts.append(Doubt(job, listing.request.address, destination.doubt))
+            if destination.assumption:
+                self._scrape_problems.append(TargetAssumption(job, listing.request.address, destination.assumption))
             for endpoint, answered in destination.routes:
-                if endpoint.process == PROMETHEUS and (endpoint.pod == NONE or endpoint.pod in self._own_pods):
+                if endpoint.process == PROMETHEUS and (endpoint.pod == NONE or endpoint.pod in self._prometheus_pods):
                     endpoint = endpoint._replace(prometheus=self._prometheus)
                 exporters = [exporter for exporter in registry.EXPORTERS if exporter.serves(run, endpoint)]
                 answers = [exporter.answers(run, endpoint) for exporter in exporters if exporter.answers]
-                if job.sample_limit and self._exceeds_limit(job, listing, endpoint, exporters):
+                if job.sample_limit and self._exceeds_sample_limit(job, listing, endpoint, exporters):
                     reason = f"it exceeds its sample limit of {job.sample_limit}, so every scrape fails"
-                    self._doubts.append(Doubt(job, listing.request.address, reason))
+                    self._scrape_problems.append(TargetAssumption(job, listing.request.address, reason))
                     answers.append(NEVER)
-                yield Route(endpoint, all_of(answered, alive, listed, *answers)), exporters
+                yield EndpointRoute(endpoint, all_of(answered, alive, listed, *answers)), exporters
 
-    def _exceeds_limit(
-        self, job: ScrapeConfig, listing: Listing, endpoint: Endpoint, exporters: Iterable[Exporter]
+    def _exceeds_sample_limit(
+        self, job: ScrapeConfig, listing: TargetListing, endpoint: ScrapeEndpoint, exporters: Iterable[Exporter]
     ) -> bool:
         """Return True if more than ``sample_limit`` simulated samples remain after relabeling.
 
@@ -175,34 +187,38 @@ class _Scraper:
         )
         return any(islice(filter(None, samples), job.sample_limit, None))
 
-    def _sources_by_name(self) -> dict[str, list[_Source]]:
+    def _sources_by_name(self) -> dict[str, list[_MetricSource]]:
         """Index the metric sources by the name under which they are stored after relabeling.
 
         A source whose stored name depends on its labels has to be read right away.
         """
-        sources = defaultdict[str, list[_Source]](list)
+        sources = defaultdict[str, list[_MetricSource]](list)
         for (job, exporter), pages in self._pages.items():
             for name, stored in _stored_names(job, exporter):
-                source = _Source(exporter, name, pages)
-                names = [stored] if stored is not None else [dict(series.labels)[NAME] for series in self._read(source)]
+                source = _MetricSource(exporter, name, pages)
+                names = (
+                    [stored]
+                    if stored is not None
+                    else [dict(series.labels)[NAME] for series in self._read_source(source)]
+                )
                 for stored_name in dict.fromkeys(filter(None, names)):
                     sources[stored_name].append(source)
         return sources
 
     @collector_paused()
-    def _series(self, name: str) -> Iterable[Series]:
+    def _build_series(self, name: str) -> Iterable[Series]:
         """Build all series that are stored under the metric *name*."""
         parts = defaultdict[Labels, list[Series]](list)
-        for page in self._reports if name == UP else ():
-            if series := page.scrapes.series(tuple(sorted(((NAME, UP), *page.target.labels))), page.target.up):
+        for page in self._up_pages if name == UP else ():
+            if series := page.scrapes.sample(tuple(sorted(((NAME, UP), *page.target.labels))), page.target.up):
                 parts[series.labels].append(series)
         for source in self._sources.get(name, ()):
-            for series in self._read(source):
+            for series in self._read_source(source):
                 if (NAME, name) in series.labels:
                     parts[series.labels].append(series)
-        return [merged(same_labels) for same_labels in parts.values()]
+        return [merge_series(same_labels) for same_labels in parts.values()]
 
-    def _read(self, source: _Source) -> Iterator[Series]:
+    def _read_source(self, source: _MetricSource) -> Iterator[Series]:
         """Yield the relabeled series of *source* from each of its pages."""
         exporter, name, pages = source
         job, metric, version = pages[0].target.job, exporter.metrics[name], self._prometheus.version
@@ -210,18 +226,18 @@ class _Scraper:
         for page in pages:
             for exposed, signal in metric(self._run, page.endpoint):
                 labels = stored_labels(job, page.target.labels, name, tuple(exposed.items()), version)
-                scrapes = page.without_markers if lacks_markers else page.scrapes
-                if labels and (series := scrapes.series(labels, signal)):
+                scrapes = page.scrapes_without_staleness if lacks_markers else page.scrapes
+                if labels and (series := scrapes.sample(labels, signal)):
                     yield series
 
 
 @lru_cache(maxsize=1024)
 def _stored_names(job: ScrapeConfig, exporter: Exporter) -> list[tuple[str, str | None]]:
     """Pair each metric of *exporter* with its name after relabeling: "" if dropped, None if it depends on labels."""
-    return [(name, name_after(name, job.metric_relabelings)) for name in exporter.metrics]
+    return [(name, relabel_metric_name(name, job.metric_relabelings)) for name in exporter.metrics]
 
 
 @lru_cache(maxsize=2**16)
-def _offset(labels: Labels) -> int:
+def _scrape_offset(labels: Labels) -> int:
     """Hash target labels to spread scrapes over their interval, like Target.offset in prometheus scrape/target.go."""
-    return object_key("", labels_text(labels))
+    return object_key("", format_series(labels))

@@ -9,12 +9,12 @@ from datetime import date
 from os import PathLike
 from typing import TYPE_CHECKING, Any
 
-from gxsim.analysis.edits.edits import edits
+from gxsim.analysis.edits.edits import parse_edits
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.placement import inventory
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
-from gxsim.loader.files.fields import items_of
+from gxsim.loader.files.fields import as_list
 from gxsim.notebook.names import attribute_error, check_options
 from gxsim.notebook.reply import Reply, frames_html, notes_frame
 from gxsim.notebook.source import LiveCluster, Prometheus, Source, Step
@@ -90,7 +90,7 @@ def cluster(
     4
     >>> prod = gxsim.cluster("model.yaml", context="prod")  # doctest: +SKIP
     """
-    sources = [item for part in inputs for item in ([part] if isinstance(part, Case | PathLike) else items_of(part))]
+    sources = [item for part in inputs for item in ([part] if isinstance(part, Case | PathLike) else as_list(part))]
     cases = [source for source in sources if isinstance(source, Case)]
     is_live = bool(live or context or kubeconfig) or not (inputs or node_shapes)
     reads_usage = bool(prometheus or since or prometheus_selector)
@@ -108,7 +108,7 @@ def cluster(
         prometheus=Prometheus(prometheus, since, prometheus_selector) if reads_usage else None,
         inputs=cases[0] if cases else tuple(map(str, sources)),
         live=LiveCluster(context, str(kubeconfig or ""), namespace) if is_live else None,
-        node_shapes=tuple(items_of(node_shapes)),
+        node_shapes=tuple(as_list(node_shapes)),
         scheduler=str(scheduler or ""),
         variables=dict(variables or {}),
         strict=strict,
@@ -505,12 +505,14 @@ class Cluster:
         >>> gxsim.cluster("gx").whatif(scale={"backend-mainnet/api-gateway": 4}).moves.pods.tolist()
         [1]
         """
-        from gxsim.analysis.whatif.whatif import compared_revisions
+        from gxsim.analysis.whatif.whatif import compare_revisions
 
         if isinstance(scale := changes.get("scale"), Mapping):
             changes["scale"] = [f"{name}={replicas}" for name, replicas in scale.items()]
         before = self._revision if changes else self._revision.origin
-        return Reply(compared_revisions(before, self._revision.edited(edits(changes, self._source.variables))))
+        return Reply(
+            compare_revisions(before, self._revision.apply_edits(parse_edits(changes, self._source.variables)))
+        )
 
     def survive(self, **options: Any) -> Reply:
         """Find the nodes, pairs of nodes and zones whose failure causes an outage.
@@ -592,11 +594,11 @@ class Cluster:
         >>> c.diff(c.scale("backend-mainnet/api-gateway", 4)).fails
         False
         """
-        from gxsim.analysis.review.diff import diff_of_revisions
+        from gxsim.analysis.review.diff import diff_revisions
 
         if not isinstance(other, Cluster):
             raise ScenarioError("diff", f"expected another cluster, such as c.scale(…), got {type(other).__name__}")
-        return Reply(diff_of_revisions(self._revision, other._revision), sides=(self._placed, other._placed))
+        return Reply(diff_revisions(self._revision, other._revision), sides=(self._placed, other._placed))
 
     def size(self, *shapes: Names, **options: Any) -> Reply:
         """Find the cheapest nodes to add, or the nodes that can be removed.
@@ -833,20 +835,20 @@ class Cluster:
     def _repr_html_(self) -> str | None:
         from gxsim.notebook.pictures import cluster_image
         from gxsim.notebook.totals import totals_grid
-        from gxsim.report.common.view import Answer
+        from gxsim.report.common.answer import Answer
         from gxsim.report.html import answer_html
 
         if not self._revision.has_nodes:
             return None
         placed = self._placed
-        beginning = placed.beginning.in_documents()
+        beginning = placed.beginning.with_portable_paths()
         summary = Answer(headline=repr(self), table=totals_grid(placed), document=dict, beginning=beginning)
         footer = frames_html(["nodes", "workloads", "pods", "services", "volumes"])
         return answer_html(summary, figure=cluster_image(placed), footer=footer)
 
 
 def _flatten(names: Sequence[Names]) -> list[str]:
-    return [str(name) for part in names for name in items_of(part)]
+    return [str(name) for part in names for name in as_list(part)]
 
 
 def _set_argument(value: Any) -> str:

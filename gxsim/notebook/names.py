@@ -4,13 +4,13 @@ import inspect
 from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
-from gxsim.loader.files.fields import unknown_name
+from gxsim.loader.files.fields import suggest_name
 
 
 def attribute_error(owner: str, name: str, attributes: Iterable[str]) -> AttributeError:
     """Return the error for the attribute *name*, which *owner* lacks."""
     public = [attribute for attribute in attributes if not attribute.startswith("_")]
-    hint = "" if name.startswith("_") else f"; {unknown_name(name, public)}"
+    hint = "" if name.startswith("_") else f"; {suggest_name(name, public)}"
     return AttributeError(f"{owner} has no attribute {name!r}{hint}")
 
 
@@ -20,5 +20,5 @@ def check_options(function: Callable[..., Any], options: Iterable[str], extra: C
     keywords = [parameter.name for parameter in parameters if parameter.kind is parameter.KEYWORD_ONLY]
     for name in options:
         if name not in keywords:
-            hint = unknown_name(name, [*extra, *keywords])
+            hint = suggest_name(name, [*extra, *keywords])
             raise TypeError(f"{function.__name__}() has no argument {name!r}; {hint}")

@@ -6,17 +6,17 @@ from base64 import b64encode
 from html import escape
 from typing import TYPE_CHECKING
 
-from gxsim.analysis.core.result import Answer as Result
+from gxsim.analysis.core.result import CommandResult as Result
 from gxsim.analysis.core.result import Size
 from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.placement.place import Placed
 from gxsim.errors import Argument, ScenarioError
-from gxsim.loader.files.fields import unknown_name
+from gxsim.loader.files.fields import suggest_name
 from gxsim.notebook.totals import totals_line
-from gxsim.report.capacity.node_blocks import FEW_NODES, MOST_NODES, nodes_picture
-from gxsim.report.capacity.node_contents import Contents, contents_after, contents_of, contents_of_change
+from gxsim.report.capacity.node_blocks import FEW_NODES, MAX_DRAWN_NODES, nodes_picture
+from gxsim.report.capacity.node_contents import Contents, collect_contents, contents_after, contents_before_and_after
 from gxsim.report.charts.shapes import Picture
-from gxsim.report.charts.sheet import PAPERS, Paper, title_of
+from gxsim.report.charts.sheet import PAPERS, Paper, fit_title
 from gxsim.report.charts.svg_picture import svg_file
 from gxsim.report.text.printable import printable_line
 from gxsim.util.units import counted, listed
@@ -52,9 +52,9 @@ def draw_figure(
     from gxsim.report.traffic import paths_plot
 
     if not isinstance(size, str) or size not in PAPERS:
-        raise ScenarioError(Argument("size", str(size)), f"unknown size; {unknown_name(size, PAPERS)}")
+        raise ScenarioError(Argument("size", str(size)), f"unknown size; {suggest_name(size, PAPERS)}")
     paper = PAPERS[size]
-    title = title_of([title], paper)
+    title = fit_title([title], paper)
     if isinstance(result, StorageForecast):
         return forecast_plot.answer_figure(result.levels, paper, title, first_day)
     if isinstance(result, RunResult) and not paper.is_fixed:
@@ -62,7 +62,7 @@ def draw_figure(
     if isinstance(result, PathsAnswer):
         return paths_plot.figure(result.traffic, result.tables)
     if isinstance(result, GraphAnswer):
-        return graph_plot.figure(graph_plot.drawing_of(result))
+        return graph_plot.figure(graph_plot.build_drawing(result))
     return sheet_figure(draw_picture(result, paper, title, sides), paper)
 
 
@@ -71,7 +71,7 @@ def draw_picture(result: Result, paper: Paper, title: str = "", sides: tuple[Pla
     from gxsim.analysis.drain.drain import DrainPlan
     from gxsim.analysis.drain.upgrade import UpgradePlan
     from gxsim.analysis.headroom.headroom import Headroom
-    from gxsim.analysis.review.diff import Review
+    from gxsim.analysis.review.diff import DiffResult
     from gxsim.analysis.scenario.result import Result as RunResult
     from gxsim.analysis.size.size import Sizing
     from gxsim.analysis.survive.survive import Survival
@@ -81,11 +81,13 @@ def draw_picture(result: Result, paper: Paper, title: str = "", sides: tuple[Pla
     from gxsim.report.files.answer_bars import drains_picture, headroom_picture, survival_picture
 
     def draw_change(before: Placed, after: Placed) -> Picture:
-        return nodes_picture(contents_of_change(before.state, after.state), paper, title, arrived="new on the node")
+        return nodes_picture(
+            contents_before_and_after(before.state, after.state), paper, title, arrived="new on the node"
+        )
 
     match result:
         case Placed():
-            return nodes_picture([contents_of(result.state)], paper, totals_line(result))
+            return nodes_picture([collect_contents(result.state)], paper, totals_line(result))
         case Headroom():
             return headroom_picture(result, paper, title)
         case LossAnswer():
@@ -100,7 +102,7 @@ def draw_picture(result: Result, paper: Paper, title: str = "", sides: tuple[Pla
             return resilience_picture(result, paper)
         case WhatIf():
             return draw_change(result.before, result.after)
-        case Review() if sides:
+        case DiffResult() if sides:
             return draw_change(*sides)
     return _draw_sweep(result, paper)
 
@@ -117,7 +119,7 @@ def _draw_sweep(result: Result, paper: Paper) -> Picture:
 
 def cluster_image(placed: Placed) -> str:
     """Return an HTML image of the nodes and their pods."""
-    return _image(contents_of(placed.state))
+    return _image(collect_contents(placed.state))
 
 
 def failure_image(result: LossAnswer) -> str:
@@ -127,7 +129,7 @@ def failure_image(result: LossAnswer) -> str:
 
 def _image(contents: Contents) -> str:
     """Embed the SVG as a data URL, so that it needs no script or style sheet and names stay text."""
-    has_columns = FEW_NODES < len(contents.nodes) <= MOST_NODES
+    has_columns = FEW_NODES < len(contents.nodes) <= MAX_DRAWN_NODES
     picture = nodes_picture([contents], PAPERS["notebook"] if has_columns else NARROW)
     blocks = [block for node in contents.nodes for block in node.blocks]
     facts = [f"{counted(len(contents.nodes), 'node')} with {counted(len(blocks), 'pod')}"]

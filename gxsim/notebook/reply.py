@@ -6,7 +6,7 @@ from dataclasses import fields, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from gxsim.analysis.core.result import Answer as Result
+from gxsim.analysis.core.result import CommandResult as Result
 from gxsim.model.base.table import Table
 from gxsim.notebook.names import attribute_error
 from gxsim.report.render import render
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from gxsim.analysis.core.result import Size
     from gxsim.analysis.placement.place import Placed
     from gxsim.report.charts.notebook import ShownFigure
-    from gxsim.report.common.view import Answer
+    from gxsim.report.common.answer import Answer
 
 # Attributes of results that decide the exit code of their command.
 VERDICT_ATTRIBUTES = ("verdict", "passed", "fails", "is_outage", "is_safe", "allowed")
@@ -64,7 +64,7 @@ class Reply:
     def _report(self) -> Answer:
         report = render(self.answer, **self._render_options)
         # Notebooks are shared, so notes name files without the folders of this machine.
-        return replace(report, beginning=report.beginning and report.beginning.in_documents())
+        return replace(report, beginning=report.beginning and report.beginning.with_portable_paths())
 
     @cached_property
     def _table_names(self) -> dict[str, str]:

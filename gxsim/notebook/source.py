@@ -7,11 +7,11 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from gxsim.analysis.core.case import load
-from gxsim.analysis.edits.edits import Changes, edits
+from gxsim.analysis.edits.edits import Changes, parse_edits
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
-from gxsim.loader.files.cache import equal_parts_read_once
+from gxsim.loader.files.cache import shared_load_cache
 from gxsim.util.memory_files import mounted
 from gxsim.util.shell_command import command_words
 
@@ -41,14 +41,14 @@ class Prometheus:
     """The usage of the last period *since*, queried once from the server at *address*."""
 
     def __init__(self, address: str, since: str | float, selector: str):
-        from gxsim.loader.usage.prometheus_client import queried_usage, without_credentials  # start-up time
+        from gxsim.loader.usage.prometheus_client import query_usage, without_credentials  # start-up time
 
         self.arguments = {
             "prometheus": without_credentials(str(address)),
             "since": since,
             "prometheus_selector": selector,
         }
-        self.input = queried_usage(address, since, selector)
+        self.input = query_usage(address, since, selector)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -76,7 +76,7 @@ class Source:
         else:
             paths = [*(file.name for file in snapshots), *self.inputs, *more_files, *usage]
         parsed, scheduler = dict[Hashable, Any](), self.scheduler or None
-        with mounted(*snapshots), equal_parts_read_once(parsed):
+        with mounted(*snapshots), shared_load_cache(parsed):
             case = load(paths, self.node_shapes, scheduler=scheduler, variables=self.variables, strict=self.strict)
         revision = replace(Revision.first(case, strict=self.strict), read=parsed)
         for step in self.steps:
@@ -85,7 +85,7 @@ class Source:
 
     def apply(self, revision: Revision, step: Step) -> Revision:
         """Return *revision* after *step*. Raises ScenarioError."""
-        return revision.edited(edits({step.change: step.texts}, self.variables))
+        return revision.apply_edits(parse_edits({step.change: step.texts}, self.variables))
 
     def with_step(self, step: Step) -> "Source":
         """Return this source with one more *step*."""

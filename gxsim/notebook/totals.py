@@ -1,9 +1,9 @@
 """Summarise a cluster in one line and one small table."""
 
-from gxsim.analysis.placement.cost import cost_of
+from gxsim.analysis.placement.cost import summarise_cost
 from gxsim.analysis.placement.place import Placed
 from gxsim.kube.state import PODS
-from gxsim.loader.nodes.prices import money
+from gxsim.loader.nodes.prices import format_money
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.units import counted, human_bytes, human_cpu
 
@@ -12,7 +12,7 @@ RESOURCES = {"CPU": ("cpu_milli", human_cpu), "Memory": ("memory_bytes", human_b
 
 def totals_line(placed: Placed) -> str:
     """Count the nodes and pods, and state the requested share and the cost, if that is known."""
-    columns, cost = placed.nodes().columns, cost_of(placed.state.nodes)
+    columns, cost = placed.nodes().columns, summarise_cost(placed.state.nodes)
     cpu, memory = (
         _percent(sum(columns[f"requests_{name}"]), sum(columns[f"allocatable_{name}"]))
         for name, _ in RESOURCES.values()
@@ -24,7 +24,7 @@ def totals_line(placed: Placed) -> str:
         pods += f" ({placed.waiting} more Pending or rejected)"
     line = f"{nodes}, {pods}. Requested: {cpu} of CPU, {memory} of memory."
     if cost["cost_per_month"] is not None:
-        line += f" Cost: {money(cost['cost_per_month'], cost['currency'])} per month."
+        line += f" Cost: {format_money(cost['cost_per_month'], cost['currency'])} per month."
     return line
 
 
@@ -40,7 +40,7 @@ def totals_grid(placed: Placed) -> Grid:
         free = Cell(to_text(allocatable - requested), "bad" if requested > allocatable else "")
         rows.append(row(title, to_text(allocatable), to_text(requested), _percent(requested, allocatable), free))
     titles = ("Allocatable", "Requested", "Share", "Free")
-    columns = (Heading("Resource"), *(Heading(title, numeric=True, stays=True) for title in titles))
+    columns = (Heading("Resource"), *(Heading(title, numeric=True, keep_if_constant=True) for title in titles))
     return Grid(name="totals", title="All nodes", columns=columns, rows=tuple(rows))
 
 

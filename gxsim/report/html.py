@@ -8,10 +8,10 @@ from collections.abc import Iterable, Sequence
 from html import escape
 
 from gxsim.report.charts.palette import LIGHT
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.caveats import detail_grids, ranked_caveats
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.terminal import MAX_FIXES
-from gxsim.report.text.grid import Cell, Grid, Heading, telling
+from gxsim.report.text.grid import Cell, Grid, Heading, drop_constant_columns
 from gxsim.report.text.printable import printable
 
 MAX_ROWS = 30  # in a notebook, where the DataFrame has all
@@ -94,7 +94,7 @@ def fixes_html(fixes: Sequence[Fix]) -> str:
 def details_html(answer: Answer, max_rows: int | None = None) -> str:
     """Return each table of ``-v`` collapsed under its title."""
     sections = []
-    for grid in map(telling, detail_grids(answer)):
+    for grid in map(drop_constant_columns, detail_grids(answer)):
         content = paragraph(grid.paragraphs, small=True) + table_html(grid, max_rows)
         sections.append(collapsed(f"{grid.title} ({len(grid.rows)})", content))
     return "".join(sections)

@@ -3,11 +3,11 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.caveats import detail_grids, ranked_caveats
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.terminal import next_command
 from gxsim.report.text.grid import Grid
-from gxsim.report.text.markdown import SIGNS, escaped, table_markdown
+from gxsim.report.text.markdown import SIGNS, escape_markdown, table_markdown
 from gxsim.report.text.printable import printable_line
 
 # GitHub drops the summary of a step above 1 MiB: docs.github.com/actions/reference/workflow-commands-for-github-actions
@@ -19,21 +19,25 @@ def answer_markdown(
 ) -> str:
     """Return *answer* as Markdown. The longest tables lose rows until the text is below ``MAX_BYTES``."""
     if answer.beginning is not None:
-        answer = replace(answer, beginning=answer.beginning.in_documents())
+        answer = replace(answer, beginning=answer.beginning.with_portable_paths())
     status = f"{SIGNS.get(answer.tone, '')}**{answer.status_word}** " if answer.status_word else ""
     main = [answer.table] if answer.table is not None and answer.table.rows else []
     details = detail_grids(answer) if verbose else []
     closing = [
-        *map(escaped, answer.facts),
+        *map(escape_markdown, answer.facts),
         *(block for fix in answer.fixes for block in _fix_blocks(fix)),
         *(["**Next:**", _code([next_command(answer, input_options)])] if answer.next_command else []),
-        *(f"> {escaped(caveat)}" for caveat in ranked_caveats(answer, namespace)),
+        *(f"> {escape_markdown(caveat)}" for caveat in ranked_caveats(answer, namespace)),
     ]
     max_rows = max((len(grid.rows) for grid in (*main, *details)), default=0)
     while True:
-        blocks = [status + escaped(answer.headline), *(_table(grid, max_rows) for grid in main), *closing]
+        blocks = [status + escape_markdown(answer.headline), *(_table(grid, max_rows) for grid in main), *closing]
         for grid in details:
-            blocks += [f"### {escaped(grid.title)}", *map(escaped, grid.paragraphs), _table(grid, max_rows)]
+            blocks += [
+                f"### {escape_markdown(grid.title)}",
+                *map(escape_markdown, grid.paragraphs),
+                _table(grid, max_rows),
+            ]
         text = "\n\n".join(blocks)
         size_bytes = len(text.encode())
         if size_bytes < MAX_BYTES or not max_rows:
@@ -49,7 +53,7 @@ def _table(grid: Grid, max_rows: int) -> str:
 
 
 def _fix_blocks(fix: Fix) -> Iterator[str]:
-    yield f"**Fix:** {escaped(fix.text)}"
+    yield f"**Fix:** {escape_markdown(fix.text)}"
     if fix.commands:
         yield _code([*fix.safeguard, *(["# Destructive:"] if fix.is_destructive else []), *fix.commands])
 

@@ -3,19 +3,19 @@
 from pkgutil import resolve_name
 from typing import Any
 
-from gxsim.report.common.view import Answer
+from gxsim.report.common.answer import Answer
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.util.units import counted
 
 # Keyed by class name, so that a command imports only its own analysis and report.
 REPORTERS = {
-    "Access": "commands.can_i:can_i_answer",
+    "CanIResult": "commands.can_i:can_i_answer",
     "Agreement": "commands.validate:agreement_answer",
     "Alerting": "commands.alerts:alerts_answer",
     "Audit": "commands.audit:audit_answer",
     "Availability": "commands.availability:availability_answer",
-    "BenchAnswer": "commands.bench:bench_answer",
-    "Checked": "commands.check:check_answer",
+    "BenchResult": "commands.bench:bench_answer",
+    "CheckResult": "commands.check:check_answer",
     "Comparison": "commands.validate:comparison_answer",
     "DrainPlan": "commands.drain:drain_answer",
     "Explained": "commands.explain:explain_answer",
@@ -32,9 +32,9 @@ REPORTERS = {
     "PathsAnswer": "commands.paths:paths_answer",
     "Placed": "commands.place:place_answer",
     "QuorumAnswer": "commands.quorum:quorum_answer",
-    "Reach": "commands.reach:reach_answer",
+    "ReachResult": "commands.reach:reach_answer",
     "Result": "commands.run:run_answer",
-    "Review": "commands.diff:diff_answer",
+    "DiffResult": "commands.diff:diff_answer",
     "RuleTests": "commands.rule_tests:rule_tests_answer",
     "Sizing": "commands.size:size_answer",
     "StorageForecast": "commands.forecast:forecast_answer",

@@ -5,13 +5,13 @@ import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.caveats import detail_grids, ranked_caveats
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.text.formatting import counted
-from gxsim.report.text.grid import Grid, Tone, telling
+from gxsim.report.text.grid import Grid, Tone, drop_constant_columns
 from gxsim.report.text.printable import printable_line
 from gxsim.report.text.terminal_table import Line, Span, lay_out, line_text
-from gxsim.report.text.wrapping import width_of, wrapped
+from gxsim.report.text.wrapping import display_width, wrap_text
 
 SCREEN_LINES = 24
 DEFAULT_WIDTH = 100  # when the output is not a terminal
@@ -78,8 +78,8 @@ def _table(grid: Grid, screen: Screen, max_lines: int | None) -> list[Line]:
 
 
 def _titled_table(grid: Grid, screen: Screen) -> list[Line]:
-    grid = grid if screen.wide else telling(grid)
-    lines = [[Span(text, is_bold=True)] for text in wrapped(printable_line(grid.title), screen.width)]
+    grid = grid if screen.wide else drop_constant_columns(grid)
+    lines = [[Span(text, is_bold=True)] for text in wrap_text(printable_line(grid.title), screen.width)]
     for paragraph in grid.paragraphs:
         lines += _paragraph(paragraph, screen.width, "quiet")
     return lines + _table(grid, screen, None)
@@ -127,11 +127,11 @@ def _pack(caveats: Sequence[str], width: int, *, has_details: bool, has_hidden_f
             sentences.append(f"{counted(hidden, 'other caveat')}: -v" if hidden else DETAILS_POINTER)
         lines: list[str] = []
         for sentence in sentences:
-            if lines and width_of(f"{lines[-1]} {sentence}") <= width:
+            if lines and display_width(f"{lines[-1]} {sentence}") <= width:
                 lines[-1] += f" {sentence}"
             else:
-                lines += wrapped(sentence, width)
-        has_space = bool(lines) and width_of(f"{lines[-1]} {DETAILS_POINTER}") <= width
+                lines += wrap_text(sentence, width)
+        has_space = bool(lines) and display_width(f"{lines[-1]} {DETAILS_POINTER}") <= width
         if has_details and has_space and not (hidden or has_hidden_fixes):
             lines[-1] += f" {DETAILS_POINTER}"
         if len(lines) <= MAX_CAVEAT_LINES or count == 1:  # the most important caveat is never dropped
@@ -140,12 +140,12 @@ def _pack(caveats: Sequence[str], width: int, *, has_details: bool, has_hidden_f
 
 
 def _paragraph(text: str, width: int, tone: Tone = "") -> list[Line]:
-    return [[Span(line, tone)] for line in wrapped(printable_line(text), width)]
+    return [[Span(line, tone)] for line in wrap_text(printable_line(text), width)]
 
 
 def _labelled(label: str, text: str, width: int, tone: Tone = "") -> list[Line]:
     """Wrap *text* with a hanging indent after *label*."""
-    first, *others = wrapped(printable_line(text), max(width - len(label), 20))
+    first, *others = wrap_text(printable_line(text), max(width - len(label), 20))
     return [[Span(label, tone, is_bold=True), Span(first)], *([Span(" " * len(label) + line)] for line in others)]
 
 
@@ -158,11 +158,11 @@ def fold_command(command: str, width: int) -> list[str]:
             parts[-1] += f" {word}"
         else:
             parts.append(word)
-    if width_of(" ".join(parts)) <= width:
+    if display_width(" ".join(parts)) <= width:
         return [" ".join(parts)]
     lines = [parts[0]]
     for part in parts[1:]:
-        if width_of(f"{lines[-1]} {part} \\") <= width:
+        if display_width(f"{lines[-1]} {part} \\") <= width:
             lines[-1] += f" {part}"
         else:
             lines[-1:] = [f"{lines[-1]} \\", f"  {part}"]

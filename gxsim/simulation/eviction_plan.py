@@ -7,15 +7,15 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from gxsim.kube.controllers.disruption.eviction import TOO_MANY_REQUESTS
-from gxsim.kube.state import PENDING, root_of
+from gxsim.kube.state import PENDING, pod_top_owner
 from gxsim.simulation.simulator import Simulation
 
-LOOK_S = 1.0  # the polling interval of waitForDelete in kubectl pkg/drain/drain.go
+POLL_INTERVAL_S = 1.0  # the polling interval of waitForDelete in kubectl pkg/drain/drain.go
 TIMEOUT_S = 900.0  # assumed for each wait, on top of the pod's grace period
 Process = Generator[Any, Any, Any]
 
 
-class Order(NamedTuple):
+class PlannedMove(NamedTuple):
     """An instruction to move the pod that starts in row *pod*, or its replacement, to the node row *target*."""
 
     pod: int
@@ -23,7 +23,7 @@ class Order(NamedTuple):
 
 
 @dataclass(slots=True)
-class Turn:
+class MoveOutcome:
     """The outcome of one move: when the pod was evicted, when its replacement was Ready, or why the move failed."""
 
     evicted_s: float | None = None
@@ -32,42 +32,42 @@ class Turn:
 
 
 @dataclass(slots=True, kw_only=True)
-class Moves:
+class EvictionPlan:
     """Cordons the *closed* nodes and executes the *orders* until one fails. ``outcomes`` records the results.
 
     If *steers* is set, all nodes but the target are cordoned from each eviction until the replacement is scheduled.
     """
 
     run: Simulation
-    orders: Sequence[Order]
+    orders: Sequence[PlannedMove]
     closed: Sequence[int]
     steers: bool
-    turns: list[Turn] = field(default_factory=list)
+    outcomes: list[MoveOutcome] = field(default_factory=list)
     over_s: float | None = None
-    _successors: dict[int, int] = field(default_factory=dict)
+    _replacements: dict[int, int] = field(default_factory=dict)
 
     def begin(self, at_s: float) -> None:
         """Schedule the first move for time *at_s*."""
-        self.run.env.process(self._all(at_s))
+        self.run.env.process(self._execute(at_s))
 
     @property
     def _now(self) -> float:
         return float(self.run.env.now)
 
-    def _all(self, at_s: float) -> Process:
+    def _execute(self, at_s: float) -> Process:
         yield self.run.env.timeout(at_s)
         self._cordon(self.closed)
         for move in self.orders:
-            self.turns.append(outcome := Turn())
-            outcome.failure = yield from self._turn(move, outcome)
+            self.outcomes.append(outcome := MoveOutcome())
+            outcome.failure = yield from self._execute_move(move, outcome)
             if outcome.failure:
                 break
         self.over_s = self._now
 
-    def _turn(self, move: Order, outcome: Turn) -> Process:
+    def _execute_move(self, move: PlannedMove, outcome: MoveOutcome) -> Process:
         """Execute one *move* and fill in *outcome*. Return why it failed, or "" (SimPy process)."""
         run, state = self.run, self.run.state
-        pod = self._successors.get(move.pod, move.pod)
+        pod = self._replacements.get(move.pod, move.pod)
         if not (run.components.api_up and state.pod_active[pod]):
             return "it terminates before it can be evicted" if run.components.api_up else "the API server is down"
         others = np.flatnonzero(state.node_exists & ~state.unschedulable).tolist() if self.steers else []
@@ -76,11 +76,11 @@ class Moves:
         failure = yield from self._evict(pod)
         first, outcome.evicted_s = len(state.pod_names), None if failure else self._now
         run.settle()
-        owner, grace_s = root_of(state, pod), state.templates[state.pod_template[pod]].termination_grace_period_s
+        owner, grace_s = pod_top_owner(state, pod), state.templates[state.pod_template[pod]].termination_grace_period_s
 
         def placed() -> list[int]:
             rows = range(first, len(state.pod_names))
-            return [row for row in rows if root_of(state, row) == owner and state.pod_node[row] != PENDING]
+            return [row for row in rows if pod_top_owner(state, row) == owner and state.pod_node[row] != PENDING]
 
         if not failure and not (yield from self._wait(lambda: bool(placed()), grace_s)):
             failure = "its replacement is rejected or stays Pending"
@@ -89,7 +89,7 @@ class Moves:
         run.settle()
         if failure:
             return failure
-        self._successors[move.pod] = replacement = placed()[0]
+        self._replacements[move.pod] = replacement = placed()[0]
         if (node := int(state.pod_node[replacement])) != move.target:
             return f"its replacement is scheduled on {state.nodes[node].name}"
         if was_ready and not (yield from self._wait(lambda: bool(state.pod_ready[replacement]))):
@@ -117,5 +117,5 @@ class Moves:
         while not condition():
             if self._now >= until_s:
                 return False
-            yield self.run.env.timeout(LOOK_S)
+            yield self.run.env.timeout(POLL_INTERVAL_S)
         return True

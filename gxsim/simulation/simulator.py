@@ -8,28 +8,28 @@ import numpy as np
 import simpy
 
 from gxsim.errors import InvariantError
-from gxsim.kube.controllers.common.sync_offsets import Phases, draw_phases
+from gxsim.kube.controllers.common.sync_offsets import SyncOffsets, draw_sync_offsets
 from gxsim.kube.controllers.node.lease import Leases
 from gxsim.kube.scheduler.queue import Framework
 from gxsim.kube.state import ClusterState, Owner
-from gxsim.kube.state.cluster_state import Checker
-from gxsim.kube.state.records import TOLERANCE_S, NodeLog
+from gxsim.kube.state.cluster_state import InvariantChecker
+from gxsim.kube.state.records import TOLERANCE_S, NodeLogCursor
 from gxsim.kube.state.timeline import LevelKey, Timeline
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.spec.fault import Fault
 from gxsim.simulation.engine.components import Components
-from gxsim.simulation.engine.fast_forward import Stillness
-from gxsim.simulation.engine.rejections import LATE_ROUND, Rejections, refuse_endless_preemption
+from gxsim.simulation.engine.fast_forward import FastForward
+from gxsim.simulation.engine.rejections import LATE_ROUND, RejectionLoopGuard, check_preemption_loop
 from gxsim.simulation.engine.setup import Setup
-from gxsim.simulation.faults.kind import FaultContext, FaultKind
-from gxsim.simulation.faults.kinds import kind_of
+from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
+from gxsim.simulation.faults.kinds import find_fault_kind
 from gxsim.simulation.faults.parameters import read_parameters
-from gxsim.simulation.faults.runner import Faults
+from gxsim.simulation.faults.runner import FaultRunner
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
 
-LOOK_S = 60.0  # how often a run checks whether it can end early
-MOST_ROUNDS = 10_000  # limits both the reconcile rounds in one settle and the settles at one instant
+END_CHECK_INTERVAL_S = 60.0  # how often a run checks whether it can end early
+MAX_ROUNDS = 10_000  # limits both the reconcile rounds in one settle and the settles at one instant
 
 
 class Simulation:
@@ -47,20 +47,20 @@ class Simulation:
         streams: Streams,
         setup: Setup | None = None,
         faults: Sequence[Fault] = (),
-        phases: Phases | None = None,
+        phases: SyncOffsets | None = None,
         start_s: float = 0.0,
     ):
         self.state, self.streams = state, streams
         setup = setup or Setup()
         self.control_plane, self.kubelet = setup.control_plane, setup.kubelet
-        phases = phases or draw_phases(streams, state, self.control_plane, self.kubelet)
+        phases = phases or draw_sync_offsets(streams, state, self.control_plane, self.kubelet)
         self.env = simpy.Environment(start_s)
         self.timeline = Timeline(state)
-        self.leases = state.records.take(Leases, lambda: Leases(phases.leases_s, self.kubelet.lease_renew_s))
+        self.leases = state.records.get_or_create(Leases, lambda: Leases(phases.leases_s, self.kubelet.lease_renew_s))
         self.components = Components(
             state, setup, framework=framework, streams=streams, leases=self.leases, phases=phases
         )
-        self.faults = Faults(
+        self.faults = FaultRunner(
             faults,
             env=self.env,
             components=self.components,
@@ -69,11 +69,11 @@ class Simulation:
             settle=self.settle,
             domains=setup.model.failure_domains,
         )
-        self._checker = Checker(state)
-        self._stillness = Stillness(self.components)
-        self._rejections = Rejections(state, faults, start_s, self.kubelet)
+        self._checker = InvariantChecker(state)
+        self._fast_forward = FastForward(self.components)
+        self._rejections = RejectionLoopGuard(state, faults, start_s, self.kubelet)
         self._wake = self.env.event()
-        self._nodes = NodeLog()
+        self._nodes = NodeLogCursor()
 
     # ---- actions of an operator or a test -----------------------------------------------------------------------
 
@@ -95,13 +95,13 @@ class Simulation:
                 kind.end(context, group)
 
     def _context(self, fault: Fault) -> tuple[FaultKind, FaultContext]:
-        kind = kind_of(fault, "fault")
+        kind = find_fault_kind(fault, "fault")
         parameters = read_parameters(kind, fault, "fault")
         return kind, FaultContext(fault, parameters, self.components, float(self.env.now))
 
     def create(self, workload: Workload) -> int:
         """Create *workload* and return its owner row. Its controller creates the pods."""
-        return self.state.own(Owner.of(workload, created_s=float(self.env.now)))
+        return self.state.add_owner(Owner.from_workload(workload, created_s=float(self.env.now)))
 
     def _once(self, time_s: float, act: Callable[["Simulation"], None]) -> Generator[Any, Any, None]:
         """Wait until *time_s*, call *act* and settle (SimPy process)."""
@@ -125,20 +125,20 @@ class Simulation:
         """
         self.settle()
         self.components.storage.look_ahead(until_s)
-        self.env.process(self._heart(until_s))
+        self.env.process(self._main_loop(until_s))
         self.faults.start()
         if progress:
-            self.env.process(self._report(until_s, progress))
+            self.env.process(self._report_progress(until_s, progress))
         with step(SIMULATE, "cluster", lambda: self.env.now / until_s if until_s else 1.0):
-            self.env.run(until=until_s if is_over is None else self.env.process(self._watch(until_s, is_over)))
+            self.env.run(until=until_s if is_over is None else self.env.process(self._wait_for_end(until_s, is_over)))
         self._checker.check()
         self.timeline.close(float(self.env.now))
         return self.timeline
 
-    def _watch(self, until_s: float, is_over: Callable[[float], bool]) -> Generator[Any, Any, None]:
+    def _wait_for_end(self, until_s: float, is_over: Callable[[float], bool]) -> Generator[Any, Any, None]:
         """Wait until *until_s*, or until *is_over* returns True (SimPy process)."""
         while self.env.now < until_s and not is_over(float(self.env.now)):
-            yield self.env.timeout(min(LOOK_S, until_s - self.env.now))
+            yield self.env.timeout(min(END_CHECK_INTERVAL_S, until_s - self.env.now))
 
     def settle(self, *, is_disturbed: bool = True) -> None:
         """Reconcile all active controllers until nothing changes, check invariants and record the state.
@@ -146,18 +146,18 @@ class Simulation:
         Pass ``is_disturbed=False`` if nothing but the controllers has acted since the last call.
         """
         now = float(self.env.now)
-        self.components.follow(now)
-        for rounds in range(MOST_ROUNDS):
+        self.components.update(now)
+        for rounds in range(MAX_ROUNDS):
             earlier = len(self.state.events)
-            changes = [controller.reconcile(self.state, now) for controller in self.components.live(now)]
+            changes = [controller.reconcile(self.state, now) for controller in self.components.active_controllers(now)]
             if not any(changes):
                 break
             if rounds >= LATE_ROUND:
-                refuse_endless_preemption(self.state, self.state.events[earlier:])
+                check_preemption_loop(self.state, self.state.events[earlier:])
         else:
             raise InvariantError(f"the controllers did not converge at {now} s")
         self._checker.step()
-        self._stillness.note(now, is_disturbed=is_disturbed)
+        self._fast_forward.record_step(now, is_disturbed=is_disturbed)
         self.timeline.record(now)
         for key, value in {**self.components.levels(now), **self._taint_levels()}.items():
             self.timeline.level(key, now, value)
@@ -167,7 +167,7 @@ class Simulation:
     def _taint_levels(self) -> dict[LevelKey, float]:
         """Return the ``("taint", node, key, effect)`` levels of the changed nodes: 1 while a taint is set."""
         state, taints, levels = self.state, self.timeline.taints, dict[LevelKey, float]()
-        for node in self._nodes.news(state.revised_nodes, len(state.nodes)):
+        for node in self._nodes.read_new(state.revised_nodes, len(state.nodes)):
             if state.taints[node] or node in taints:
                 ever = taints[node] = {*taints.get(node, ()), *state.taints[node]}
                 for taint in sorted(ever):
@@ -175,14 +175,17 @@ class Simulation:
                     levels[key] = float(taint in state.taints[node])
         return levels
 
-    def _heart(self, until_s: float) -> Generator[Any, Any, None]:
+    def _main_loop(self, until_s: float) -> Generator[Any, Any, None]:
         """Sleep until the next controller is due, then settle or skip its idle retries (SimPy process)."""
         instant, rounds = -1.0, 0
         while True:
             now = float(self.env.now)
             component_due_s = self.components.due(now)
             due_s = min(
-                [component_due_s, *[controller.due(self.state, now) for controller in self.components.live(now)]]
+                [
+                    component_due_s,
+                    *[controller.due(self.state, now) for controller in self.components.active_controllers(now)],
+                ]
             )
             self._wake = self.env.event()
             if math.isinf(due_s):
@@ -194,13 +197,13 @@ class Simulation:
                 continue
             rounds = rounds + 1 if self.env.now == instant else 0
             instant = float(self.env.now)
-            if rounds > MOST_ROUNDS:
+            if rounds > MAX_ROUNDS:
                 raise InvariantError(f"a controller is repeatedly due at {instant} s")
-            if rounds or not self._stillness.leap(instant, self.env.peek()):
+            if rounds or not self._fast_forward.skip_idle_retries(instant, self.env.peek()):
                 self.settle(is_disturbed=component_due_s <= instant + TOLERANCE_S)
-                self._rejections.look(instant, until_s)
+                self._rejections.check(instant, until_s)
 
-    def _report(self, until_s: float, progress: Callable[[float], None]) -> Generator[Any, Any, None]:
+    def _report_progress(self, until_s: float, progress: Callable[[float], None]) -> Generator[Any, Any, None]:
         """Call *progress* at each percent of the run (SimPy process)."""
         for time_s in np.linspace(float(self.env.now), until_s, 101)[1:-1]:
             yield self.env.timeout(time_s - self.env.now)

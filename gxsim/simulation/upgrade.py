@@ -9,21 +9,21 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from gxsim.kube.controllers.common.deletion import delete_pod
-from gxsim.kube.controllers.disruption.eviction import Drain
+from gxsim.kube.controllers.disruption.eviction import NodeDrain
 from gxsim.kube.state import READY
 from gxsim.kube.state.timeline import FaultEvent
 from gxsim.model.spec.fault import Fault
 from gxsim.simulation.faults.kinds import FAULTS
 from gxsim.simulation.simulator import Simulation
 
-LOOK_S = 1.0  # the polling interval of waitForDelete in kubectl pkg/drain/drain.go
+POLL_INTERVAL_S = 1.0  # the polling interval of waitForDelete in kubectl pkg/drain/drain.go
 TIMEOUT_S = 1800.0  # default wait for the drain of one node
 REBOOTED, REPLACED, REMOVED, NOT_BACK, NO_API = "rebooted", "replaced", "removed", "not back", "no API server"
 Process = Generator[Any, Any, Any]
 
 
 @dataclass(slots=True)
-class Turn:
+class NodeUpgrade:
     """The progress of one node through the upgrade. A time is None if that step was not reached."""
 
     node: int
@@ -36,7 +36,7 @@ class Turn:
     ends_s: float | None = None
 
 
-def blocked_s(turns: Sequence[Turn], from_s: float, to_s: float) -> float:
+def blocked_s(turns: Sequence[NodeUpgrade], from_s: float, to_s: float) -> float:
     """Return how much of the time from *from_s* to *to_s* was spent on drains that timed out within it."""
     waits = dict[float, float]()  # the drains of a batch start together
     for turn in turns:
@@ -46,7 +46,7 @@ def blocked_s(turns: Sequence[Turn], from_s: float, to_s: float) -> float:
 
 
 @dataclass(slots=True, kw_only=True)
-class Upgrade:
+class RollingUpgrade:
     """Upgrades *batches* of node rows in order, and the nodes of one batch in parallel. ``turns`` records the results.
 
     By default a node is drained, stays down for *away_s*, and is uncordoned once Ready unless it was cordoned before.
@@ -71,59 +71,61 @@ class Upgrade:
     away_s: float = 0.0
     timeout_s: float = TIMEOUT_S
     removes: bool = False
-    on_blocked: Callable[[Drain, Sequence[int]], None] = lambda drain, batch: None
-    turns: list[Turn] = field(default_factory=list)
+    on_blocked: Callable[[NodeDrain, Sequence[int]], None] = lambda drain, batch: None
+    turns: list[NodeUpgrade] = field(default_factory=list)
     over_s: float | None = None
 
     def begin(self, at_s: float) -> None:
         """Schedule the first batch for time *at_s*."""
-        self.run.env.process(self._all(at_s))
+        self.run.env.process(self._execute(at_s))
 
     @property
     def _now(self) -> float:
         return float(self.run.env.now)
 
-    def _all(self, at_s: float) -> Process:
+    def _execute(self, at_s: float) -> Process:
         env = self.run.env
         yield env.timeout(at_s)
         for batch in self.batches:
-            turns = [Turn(node, self._now) for node in batch]
+            turns = [NodeUpgrade(node, self._now) for node in batch]
             self.turns += turns
             if joining := [self.replacements[node] for node in batch if node in self.replacements]:
                 yield env.timeout(self.away_s)
-                self._act("node-delete", joining, begins=False)
-                yield env.timeout(LOOK_S)
+                self._apply_node_fault("node-delete", joining, begins=False)
+                yield env.timeout(POLL_INTERVAL_S)
             if (yield from self._wait(lambda: self.run.components.api_up)):
-                yield from self._batch(turns)
-            yield env.timeout(LOOK_S)
+                yield from self._upgrade_batch(turns)
+            yield env.timeout(POLL_INTERVAL_S)
         self.over_s = self._now
 
-    def _batch(self, turns: Sequence[Turn]) -> Process:
+    def _upgrade_batch(self, turns: Sequence[NodeUpgrade]) -> Process:
         """Upgrade one batch. All its nodes are cordoned first, so that no evicted pod moves to one of them."""
         env, batch = self.run.env, [turn.node for turn in turns]
         schedulable = [node for node in batch if not self.run.state.unschedulable[node]]
-        self._act("node-cordon", schedulable)
-        yield env.all_of([env.process(self._turn(turn, batch, uncordons=turn.node in schedulable)) for turn in turns])
+        self._apply_node_fault("node-cordon", schedulable)
+        yield env.all_of(
+            [env.process(self._upgrade_node(turn, batch, uncordons=turn.node in schedulable)) for turn in turns]
+        )
 
-    def _turn(self, turn: Turn, batch: Sequence[int], *, uncordons: bool) -> Process:
+    def _upgrade_node(self, turn: NodeUpgrade, batch: Sequence[int], *, uncordons: bool) -> Process:
         node, turn.cordoned_s = turn.node, self._now
         yield from self._drain(turn, batch)
         turn.drained_s = self._now
         yield from self._wait(lambda: self._is_detached(node))
         if self.removes:
             turn.outcome, uncordons = REMOVED, False
-            self._act("node-delete", [node])
+            self._apply_node_fault("node-delete", [node])
         elif node in self.replacements:
             turn.outcome, uncordons = REPLACED, False
-            self._act("node-terminate", [node])
-            self._act("node-delete", [node])
+            self._apply_node_fault("node-terminate", [node])
+            self._apply_node_fault("node-delete", [node])
         else:
             turn.outcome = REBOOTED if (yield from self._reboot(node)) else NOT_BACK
         if uncordons and self.run.components.api_up:
-            self._act("node-cordon", [node], begins=False)
+            self._apply_node_fault("node-cordon", [node], begins=False)
         turn.ends_s = self._now
 
-    def _drain(self, turn: Turn, batch: Sequence[int]) -> Process:
+    def _drain(self, turn: NodeUpgrade, batch: Sequence[int]) -> Process:
         """Drain the node of *turn*, and delete the pods that still block it after the timeout (SimPy process)."""
         run, node = self.run, turn.node
         state, evictions = run.state, run.components.evictions
@@ -131,7 +133,7 @@ class Upgrade:
         drain = evictions.drains[node]
         turn.pods = tuple(pod for pod in drain.next_try_s if state.pod_active[pod])
         run.settle()
-        yield run.env.timeout(LOOK_S)
+        yield run.env.timeout(POLL_INTERVAL_S)
         yield from self._wait(lambda: node not in evictions.drains)
         if not (drain.next_try_s or drain.evicted or drain.failed):
             return
@@ -150,18 +152,22 @@ class Upgrade:
         Once the node is down, detaching them takes a forced detach and several minutes.
         """
         state, attachments = self.run.state, self.run.components.attachments
-        self.run.components.informer.follow(state)
+        self.run.components.informer.sync(state)
         template_rows = state.pod_template[self.run.components.informer.pods_on(node)].tolist()
-        used = {volume for index in template_rows for volume in attachments.volumes_of(state, state.templates[index])}
+        used = {
+            volume
+            for index in template_rows
+            for volume in attachments.attachable_volumes(state, state.templates[index])
+        }
         return attachments.on_node[node] <= used
 
     def _reboot(self, node: int) -> Process:
         """Reboot *node*. Return True if the API server reports it Ready within the timeout (SimPy process)."""
         run = self.run
-        self._act("node-reboot", [node])
+        self._apply_node_fault("node-reboot", [node])
         yield run.env.timeout(self.away_s)
-        self._act("node-reboot", [node], begins=False)
-        yield run.env.timeout(LOOK_S)
+        self._apply_node_fault("node-reboot", [node], begins=False)
+        yield run.env.timeout(POLL_INTERVAL_S)
         return (yield from self._wait(lambda: run.components.api_up and run.state.node_ready[node] == READY))
 
     def _wait(self, condition: Callable[[], bool]) -> Process:
@@ -170,10 +176,10 @@ class Upgrade:
         while not condition():
             if self._now >= until_s:
                 return False
-            yield self.run.env.timeout(LOOK_S)
+            yield self.run.env.timeout(POLL_INTERVAL_S)
         return True
 
-    def _act(self, action: str, nodes: Sequence[int], *, begins: bool = True) -> None:
+    def _apply_node_fault(self, action: str, nodes: Sequence[int], *, begins: bool = True) -> None:
         """Start or end the NodeChaos *action* on *nodes*, and record it in the Timeline."""
         run, kind = self.run, FAULTS["NodeChaos", action]
         for node in nodes:

@@ -12,21 +12,21 @@ from functools import cache, partial
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.traffic.topology.dns import first_entries
-from gxsim.traffic.topology.endpoints import Endpoints
-from gxsim.traffic.topology.link_faults import Ends, outside
-from gxsim.traffic.topology.load_balancers import Spread, spreads_of
-from gxsim.traffic.topology.routes import USER, Plan, Route, Stop, found_from, is_external
+from gxsim.traffic.topology.dns import initial_entry_nodes
+from gxsim.traffic.topology.endpoints import EndpointHistory
+from gxsim.traffic.topology.link_faults import ProcessLocations, outside_rows
+from gxsim.traffic.topology.load_balancers import NodeSpread, route_spreads
+from gxsim.traffic.topology.routes import USER, RequestRoute, RouteStop, TrafficPlan, endpoints_seen_from, is_external
 from gxsim.util.kernels.upstream import IP_HASH
 
 NO_NODE = -1
 ROUNDING = 1e-9  # relative difference below which rates are equal
-KEPT_S = 60.0  # assumed: extra pods that exist for less time are a rollout's surge, not a scale-up
+MIN_SCALE_UP_S = 60.0  # assumed: extra pods that exist for less time are a rollout's surge, not a scale-up
 SERVERS, CPU, POOL, MAX_CONNECTIONS = LIMITS = ("servers", "CPU", "pool", "max connections")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Measured:
+class MeasuredLoad:
     """Inputs to the capacity calculation that only a simulation provides.
 
     ``rates`` (populations,) are requests per second. ``wait_s`` is the mean queueing time by stop, during which callers
@@ -41,7 +41,7 @@ class Measured:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Shortage:
+class PoolShortage:
     """At ``time_s``, ``replica`` gets only ``connections`` of its pool. They saturate at the request ``rate``."""
 
     time_s: float
@@ -51,7 +51,7 @@ class Shortage:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Capacity:
+class TrafficCapacity:
     """The capacity of each stop at the start of the run. Arrays are (stops,), and rates are total requests per second.
 
     Attributes
@@ -82,9 +82,9 @@ class Capacity:
     replica_servers: NDArray
     taken_s: NDArray
     worst_node: NDArray
-    without_it: NDArray
+    n_minus_1_rate: NDArray
     without_caches: NDArray
-    shortages: Mapping[int, Shortage]
+    shortages: Mapping[int, PoolShortage]
     scaled_up: Mapping[int, tuple[int, float]]
 
     @property
@@ -94,62 +94,72 @@ class Capacity:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Situation:
+class _Conditions:
     """The inputs of one calculation: the cluster at ``time_s`` without ``failed_node``, with or without caches."""
 
-    plan: Plan
-    measured: Measured
-    spreads: tuple[Spread, ...]  # by route; empty if all users have an edge
+    plan: TrafficPlan
+    measured: MeasuredLoad
+    spreads: tuple[NodeSpread, ...]  # by route; empty if all users have an edge
     shares: tuple[float, ...]  # by route, the share of all requests that takes it and is admitted
     entries: NDArray  # (populations,) entry nodes
     time_s: float = 0.0
-    lost: int = NO_NODE
+    failed_node: int = NO_NODE
     caches: bool = True
     # cache for `CallTree._endpoint_shares`
     endpoints: dict[tuple[int, int, int], NDArray] = field(default_factory=dict)
 
 
-def capacity(plan: Plan, measured: Measured | None = None) -> Capacity:
+def compute_capacity(plan: TrafficPlan, measured: MeasuredLoad | None = None) -> TrafficCapacity:
     """Compute the capacity of each stop at the start of the run. Without *measured*, use only the Model."""
-    measured = measured or Measured(rates=np.array([population.rate for population in plan.model.populations]))
-    start = _situation(plan, measured)
+    measured = measured or MeasuredLoad(rates=np.array([population.rate for population in plan.model.populations]))
+    start = _build_conditions(plan, measured)
     servers = [_servers_at_start(stop) for stop in plan.stops]
     visits, work_s = _demand(start)
     rates = _saturation_rates(servers, work_s)
-    busiest = [int(np.argmin(_rates(*pair))) if len(pair[0]) else -1 for pair in zip(servers, work_s, strict=True)]
+    busiest = [
+        int(np.argmin(_replica_rates(*pair))) if len(pair[0]) else -1 for pair in zip(servers, work_s, strict=True)
+    ]
 
     def at_busiest(values: list[NDArray]) -> NDArray:
         return np.array([array[replica] if len(array) else 0.0 for array, replica in zip(values, busiest, strict=True)])
 
-    worst_node, n_minus_1_rate = _worst_losses(start, servers, work_s)
-    return Capacity(
+    worst_node, n_minus_1_rate = _worst_node_failures(start, servers, work_s)
+    return TrafficCapacity(
         rate=float(measured.rates.sum()),
         visits=np.array([stop_visits.sum() for stop_visits in visits]),
         servers=np.array(
-            [stop_servers[_listed(stop)].sum() for stop_servers, stop in zip(servers, plan.stops, strict=True)]
+            [
+                stop_servers[_serving_replicas(stop)].sum()
+                for stop_servers, stop in zip(servers, plan.stops, strict=True)
+            ]
         ),
         saturation_rate=rates,
         replica=np.array(busiest),
         replica_servers=at_busiest(servers),
         taken_s=at_busiest(work_s) / np.maximum(at_busiest(visits), np.finfo(float).tiny),
         worst_node=worst_node,
-        without_it=n_minus_1_rate,
+        n_minus_1_rate=n_minus_1_rate,
         without_caches=_saturation_rates(servers, _demand(replace(start, caches=False))[1]),
-        shortages=_shortages(start),
-        scaled_up=dict(_scaled_up(start, servers)),
+        shortages=_find_shortages(start),
+        scaled_up=dict(_scaled_up_stops(start, servers)),
     )
 
 
-def _situation(plan: Plan, measured: Measured, time_s: float = 0.0) -> _Situation:
-    spreads = () if all(users.edge for users in plan.model.populations) else spreads_of(plan)
+def _build_conditions(plan: TrafficPlan, measured: MeasuredLoad, time_s: float = 0.0) -> _Conditions:
+    spreads = () if all(users.edge for users in plan.model.populations) else route_spreads(plan)
     total = sum(route.path.share for route in plan.routes)
     shares = (route.path.share / total * measured.admitted.get(index, 1.0) for index, route in enumerate(plan.routes))
-    return _Situation(
-        plan=plan, measured=measured, spreads=spreads, shares=tuple(shares), entries=first_entries(plan), time_s=time_s
+    return _Conditions(
+        plan=plan,
+        measured=measured,
+        spreads=spreads,
+        shares=tuple(shares),
+        entries=initial_entry_nodes(plan),
+        time_s=time_s,
     )
 
 
-def is_sticky(stop: Stop) -> bool:
+def is_sticky(stop: RouteStop) -> bool:
     """Return True if persistent connections or hashes choose the pods of *stop*.
 
     Only a simulation gives their shares.
@@ -158,29 +168,33 @@ def is_sticky(stop: Stop) -> bool:
     return bool(stop.station.connections) or (upstream is not None and upstream.policy == IP_HASH)
 
 
-def _scaled_up(start: _Situation, servers: list[NDArray]) -> Iterator[tuple[int, tuple[int, float]]]:
+def _scaled_up_stops(start: _Conditions, servers: list[NDArray]) -> Iterator[tuple[int, tuple[int, float]]]:
     """Yield (stop index, (peak pods, saturation rate then)) for each stop that is scaled up during the run."""
     for stop_index, stop in enumerate(start.plan.stops):
         endpoints = stop.endpoints
         pods = (endpoints.target >= 0).sum(axis=1)
-        sustained = np.where(np.diff(endpoints.times_s, append=np.inf) >= KEPT_S, pods, 0)
+        sustained = np.where(np.diff(endpoints.times_s, append=np.inf) >= MIN_SCALE_UP_S, pods, 0)
         if sustained.max() > pods[0] and stop.pool_sizes is None:
             later = replace(start, time_s=float(endpoints.times_s[np.argmax(sustained)]), endpoints={})
             yield (
                 stop_index,
-                (int(sustained.max()), float(_rates(servers[stop_index], _demand(later)[1][stop_index]).min())),
+                (int(sustained.max()), float(_replica_rates(servers[stop_index], _demand(later)[1][stop_index]).min())),
             )
 
 
-def _servers_at_start(stop: Stop) -> NDArray:
+def _servers_at_start(stop: RouteStop) -> NDArray:
     """Return the servers, cores or pooled connections of each replica of *stop* at the start."""
     sizes = stop.pool_sizes
-    return sizes.connections[0].astype(float) if sizes is not None and sizes.accepted.stated else stop.capacities
+    return (
+        sizes.connections[0].astype(float)
+        if sizes is not None and sizes.accepted.is_configured
+        else stop.initial_servers
+    )
 
 
-def _shortages(start: _Situation) -> dict[int, Shortage]:
+def _find_shortages(start: _Conditions) -> dict[int, PoolShortage]:
     """Find, for each pool stop, the moment and pod at which a lack of connections gives the lowest saturation rate."""
-    shortages: dict[int, Shortage] = {}
+    shortages: dict[int, PoolShortage] = {}
     work_at = cache(lambda time_s: _demand(replace(start, time_s=time_s, endpoints={}))[1])
     for stop_index, stop in enumerate(start.plan.stops):
         sizes = stop.pool_sizes
@@ -189,93 +203,95 @@ def _shortages(start: _Situation) -> dict[int, Shortage]:
         # A pod opens its connections when it starts serving, but gets requests only once it is an endpoint.
         for time_s in np.union1d(sizes.times_s, stop.endpoints.times_s).tolist():
             connections = sizes.at(time_s)
-            if (connections[_listed(stop, time_s)] == sizes.wanted).all():
+            if (connections[_serving_replicas(stop, time_s)] == sizes.wanted).all():
                 continue
-            rates = np.where(connections < sizes.wanted, _rates(connections, work_at(time_s)[stop_index]), np.inf)
+            rates = np.where(
+                connections < sizes.wanted, _replica_rates(connections, work_at(time_s)[stop_index]), np.inf
+            )
             replica = int(np.argmin(rates))
             if rates[replica] < (shortages[stop_index].rate if stop_index in shortages else np.inf):
-                shortages[stop_index] = Shortage(
+                shortages[stop_index] = PoolShortage(
                     time_s=time_s, replica=replica, connections=int(connections[replica]), rate=float(rates[replica])
                 )
     return shortages
 
 
-def limit_of(stop: Stop, replica: int, time_s: float = 0.0) -> str:
+def limiting_resource(stop: RouteStop, replica: int, time_s: float = 0.0) -> str:
     """Return which of ``LIMITS`` bounds the throughput of *replica* at *time_s*."""
-    if not stop.within:
+    if not stop.is_pool:
         if stop.cores is not None:
             return CPU
         is_bounded = not stop.station.pool and stop.station.servers == stop.station.max_connections
         return MAX_CONNECTIONS if is_bounded else SERVERS
     sizes = stop.pool_sizes
-    if sizes is None or not sizes.accepted.stated:
+    if sizes is None or not sizes.accepted.is_configured:
         return POOL
     return MAX_CONNECTIONS if sizes.at(time_s)[replica] < sizes.wanted else POOL
 
 
-def _epoch(endpoints: Endpoints, time_s: float) -> int:
+def _epoch_at(endpoints: EndpointHistory, time_s: float) -> int:
     return max(0, int(np.searchsorted(endpoints.times_s, time_s, side="right")) - 1)
 
 
-def _listed(stop: Stop, time_s: float = 0.0) -> NDArray:
+def _serving_replicas(stop: RouteStop, time_s: float = 0.0) -> NDArray:
     """Return the indices of the replicas that are endpoints and respond at *time_s*."""
-    target = stop.endpoints.target[_epoch(stop.endpoints, time_s)]
+    target = stop.endpoints.target[_epoch_at(stop.endpoints, time_s)]
     return target[target >= 0]
 
 
-def _rates(servers: NDArray, work_s: NDArray) -> NDArray:
+def _replica_rates(servers: NDArray, work_s: NDArray) -> NDArray:
     """Return the request rate that saturates each replica, given its work per request; inf if it has no work."""
     return np.divide(servers, work_s, out=np.full(len(servers), np.inf), where=work_s > 0)
 
 
 def _saturation_rates(servers: list[NDArray], work_s: list[NDArray]) -> NDArray:
     """Return the request rate at which the first replica of each stop saturates."""
-    return np.array([_rates(*pair).min(initial=np.inf) for pair in zip(servers, work_s, strict=True)])
+    return np.array([_replica_rates(*pair).min(initial=np.inf) for pair in zip(servers, work_s, strict=True)])
 
 
-def _worst_losses(start: _Situation, servers: list[NDArray], work_s: list[NDArray]) -> tuple[NDArray, NDArray]:
+def _worst_node_failures(start: _Conditions, servers: list[NDArray], work_s: list[NDArray]) -> tuple[NDArray, NDArray]:
     """Return, for each stop, the first node whose failure lowers its saturation rate most, and that rate.
 
     Rates are capped at those of the intact cluster, because failed requests must not count as relief. Each failure
     recomputes only the routes that use the node.
     """
     plan = start.plan
-    work_by_route = [_work_s(start, route) for route in range(len(plan.routes))]
+    work_by_route = [_route_work_s(start, route) for route in range(len(plan.routes))]
     routes_by_node: dict[int, list[int]] = {}
     for route in range(len(plan.routes)):
-        for node in CallTree(start, route).nodes().tolist():
+        for node in CallTree(start, route).involved_nodes().tolist():
             routes_by_node.setdefault(node, []).append(route)
-    hosts = {node for stop in plan.stops for node in stop.endpoints.replicas.node[_listed(stop)].tolist()}
+    hosts = {node for stop in plan.stops for node in stop.endpoints.replicas.node[_serving_replicas(stop)].tolist()}
     intact = _saturation_rates(servers, work_s)
     worst, lowest = np.zeros(len(intact), np.int64), intact.copy()
     for node in sorted(hosts):
-        conditions, changed_s = replace(start, lost=node), dict[int, NDArray]()
+        conditions, changed_s = replace(start, failed_node=node), dict[int, NDArray]()
         for route in routes_by_node[node]:
-            steps = zip(plan.routes[route].stops, _work_s(conditions, route), work_by_route[route], strict=True)
+            steps = zip(plan.routes[route].stops, _route_work_s(conditions, route), work_by_route[route], strict=True)
             for stop, now_s, before_s in steps:
                 changed_s[stop] = changed_s.get(stop, work_s[stop]) + (now_s - before_s)
         rates = {
-            stop: _rates(servers[stop], stop_work_s).min(initial=intact[stop])
+            stop: _replica_rates(servers[stop], stop_work_s).min(initial=intact[stop])
             for stop, stop_work_s in changed_s.items()
         }
-        for stop, rate in _with_lost_stops(conditions, routes_by_node[node], rates).items():
+        for stop, rate in _apply_outages(conditions, routes_by_node[node], rates).items():
             if rate < lowest[stop] * (1 - ROUNDING):
                 worst[stop], lowest[stop] = node, rate
     return worst, lowest
 
 
-def _with_lost_stops(conditions: _Situation, routes: list[int], rates: dict[int, float]) -> dict[int, float]:
+def _apply_outages(conditions: _Conditions, routes: list[int], rates: dict[int, float]) -> dict[int, float]:
     """Return *rates* (by stop) with 0 for the stops that have all their pods on the failed node.
 
     If such a stop is a bypassed cache on one of *routes*, it gets the lowest rate of the stops after it instead.
     """
     plan = conditions.plan
-    hosts = {index: plan.stops[index].endpoints.replicas.node[_listed(plan.stops[index])] for index in rates}
-    down = {index for index, nodes in hosts.items() if (nodes == conditions.lost).all()}
+    hosts = {index: plan.stops[index].endpoints.replicas.node[_serving_replicas(plan.stops[index])] for index in rates}
+    down = {index for index, nodes in hosts.items() if (nodes == conditions.failed_node).all()}
     downstream: dict[int, set[int]] = {}
     for route in (plan.routes[index] for index in routes):
         for step, index in enumerate(route.stops):
-            if index in down and _is_passed_over(plan, route, step):
+            if index in down and _is_bypassed_on_failure(plan, route, step):
                 downstream.setdefault(index, set()).update(route.stops[step + 1 :])
     rates = rates | dict.fromkeys(down, 0.0)
     return rates | {
@@ -284,7 +300,7 @@ def _with_lost_stops(conditions: _Situation, routes: list[int], rates: dict[int,
     }
 
 
-def _is_passed_over(plan: Plan, route: Route, step: int) -> bool:
+def _is_bypassed_on_failure(plan: TrafficPlan, route: RequestRoute, step: int) -> bool:
     """Return True if a failed call to *step* counts as a cache miss, so that the request continues."""
     return plan.stops[route.stops[step]].station.passed_over and step + 1 < len(route.stops)
 
@@ -292,7 +308,7 @@ def _is_passed_over(plan: Plan, route: Route, step: int) -> bool:
 # ---- visits and work of each replica ---------------------------------------------------------------------------------
 
 
-def _demand(conditions: _Situation) -> tuple[list[NDArray], list[NDArray]]:
+def _demand(conditions: _Conditions) -> tuple[list[NDArray], list[NDArray]]:
     """Return two lists by stop: the visits to each replica and the server-seconds they take, both per request sent."""
     plan = conditions.plan
     visits = [np.zeros(len(stop.endpoints.replicas.node)) for stop in plan.stops]
@@ -303,26 +319,28 @@ def _demand(conditions: _Situation) -> tuple[list[NDArray], list[NDArray]]:
     return visits, work_s
 
 
-def _work_s(conditions: _Situation, route: int) -> list[NDArray]:
+def _route_work_s(conditions: _Conditions, route: int) -> list[NDArray]:
     """Return, for each step of *route*, the server-seconds at each replica per request sent on any route."""
     return [conditions.shares[route] * work_s for _, work_s in CallTree(conditions, route).demand()]
 
 
-def demand_by_route(plan: Plan, measured: Measured, time_s: float) -> Iterator[tuple[int, int, NDArray, NDArray]]:
+def demand_by_route(
+    plan: TrafficPlan, measured: MeasuredLoad, time_s: float
+) -> Iterator[tuple[int, int, NDArray, NDArray]]:
     """Yield (route, stop, visits, server-seconds) for each step at *time_s*, by replica and per routed request."""
-    return _demand_by_route(_situation(plan, measured, time_s))
+    return _demand_by_route(_build_conditions(plan, measured, time_s))
 
 
-def _demand_by_route(conditions: _Situation) -> Iterator[tuple[int, int, NDArray, NDArray]]:
+def _demand_by_route(conditions: _Conditions) -> Iterator[tuple[int, int, NDArray, NDArray]]:
     for route_index, route in enumerate(conditions.plan.routes):
         for stop, (visits, work_s) in zip(route.stops, CallTree(conditions, route_index).demand(), strict=True):
             yield route_index, stop, visits, work_s
 
 
-def call_trees(plan: Plan, time_s: float) -> Callable[[int], "CallTree"]:
+def call_tree_factory(plan: TrafficPlan, time_s: float) -> Callable[[int], "CallTree"]:
     """Return a function that builds the ``CallTree`` of a route index at *time_s*, using only the Model."""
     rates = np.array([population.rate for population in plan.model.populations])
-    return partial(CallTree, _situation(plan, Measured(rates=rates), time_s))
+    return partial(CallTree, _build_conditions(plan, MeasuredLoad(rates=rates), time_s))
 
 
 class CallTree:
@@ -333,19 +351,19 @@ class CallTree:
     with the (calling replicas, replicas) visits that one of its visits causes.
     """
 
-    def __init__(self, conditions: _Situation, route_index: int):
-        self.situation, self.number = conditions, route_index
+    def __init__(self, conditions: _Conditions, route_index: int):
+        self.conditions, self.route_index = conditions, route_index
         self.plan, self.route = conditions.plan, conditions.plan.routes[route_index]
         self.stops = [self.plan.stops[stop] for stop in self.route.stops]
         self.busy_s: dict[int, NDArray] = {}
-        self.goes_on: dict[int, NDArray] = {}
+        self.continuing: dict[int, NDArray] = {}
         self.calls: list[list[tuple[int, NDArray]]] = [[] for _ in self.stops]
         parallel = {step for group in self.route.groups.values() for step in range(group.first, group.past)}
         for step, stop in reversed(list(enumerate(self.stops))):
             can_hit = conditions.caches and step not in parallel and step + 1 < len(self.stops)
             hit_ratio = stop.station.hit_ratio if can_hit else 0.0
             misses = np.full(len(stop.endpoints.replicas.node), 1.0 - hit_ratio)
-            self.goes_on[step], calling_s = self._call_steps(step, step, misses)
+            self.continuing[step], calling_s = self._call_steps(step, step, misses)
             self.busy_s[step] = stop.station.service_time_s + calling_s
 
     def demand(self) -> Iterator[tuple[NDArray, NDArray]]:
@@ -354,17 +372,17 @@ class CallTree:
             station = self.stops[step].station
             yield visits, visits * (self.busy_s[step] if station.holds else station.service_time_s)
 
-    def nodes(self) -> NDArray:
+    def involved_nodes(self) -> NDArray:
         """Return the row indices of the nodes whose failure would affect requests on this route."""
-        entries = [] if self._is_alike_everywhere(0) else [np.flatnonzero(self._arrivals().any(axis=0))]
+        entries = [] if self._is_node_independent(0) else [np.flatnonzero(self._entry_shares().any(axis=0))]
         return np.unique(np.concatenate([*entries, *(stop.endpoints.replicas.node for stop in self.stops)]))
 
     def visits(self) -> list[NDArray]:
         """Return, for each step, the visits to each replica per request on this route."""
         nodes, shares = self.entry_nodes()
-        visits = [shares @ self._passing(0, (nodes, outside(nodes)))]
+        visits = [shares @ self._allowed_shares(0, (nodes, outside_rows(nodes)))]
         for stop, calls in zip(self.stops[1:], self.calls[1:], strict=True):
-            visits.append(sum((visits[caller] @ made for caller, made in calls), np.zeros(len(stop.capacities))))
+            visits.append(sum((visits[caller] @ made for caller, made in calls), np.zeros(len(stop.initial_servers))))
         return visits
 
     def entry_nodes(self) -> tuple[NDArray, NDArray]:
@@ -372,29 +390,29 @@ class CallTree:
 
         If the node is irrelevant, node 0 stands for all.
         """
-        rates = self.situation.measured.rates
+        rates = self.conditions.measured.rates
         senders = rates / rates.sum() if rates.any() else np.full(len(rates), 1 / len(rates))
-        is_alike = self._is_alike_everywhere(0) and 0 not in self.route.denials
-        by_node = np.ones(1) if is_alike else senders @ self._arrivals()
+        is_alike = self._is_node_independent(0) and 0 not in self.route.denials
+        by_node = np.ones(1) if is_alike else senders @ self._entry_shares()
         return np.flatnonzero(by_node), by_node[by_node > 0]
 
-    def _arrivals(self) -> NDArray:
+    def _entry_shares(self) -> NDArray:
         """Return the (populations, nodes) share of requests at each entry node. Users without an edge are spread."""
-        plan, conditions = self.plan, self.situation
-        shares = (self._entries()[:, None] == np.arange(len(plan.node_names))).astype(float)
+        plan, conditions = self.plan, self.conditions
+        shares = (self._population_entries()[:, None] == np.arange(len(plan.node_names))).astype(float)
         if without_edge := [index for index, users in enumerate(plan.model.populations) if not users.edge]:
-            spread = conditions.spreads[self.number]
+            spread = conditions.spreads[self.route_index]
             epoch = max(0, int(np.searchsorted(spread.times_s, conditions.time_s, side="right")) - 1)
             nodes = spread.nodes[epoch, : spread.count[epoch]]
-            nodes = nodes[nodes != conditions.lost] if len(nodes) > 1 else nodes
+            nodes = nodes[nodes != conditions.failed_node] if len(nodes) > 1 else nodes
             shares[without_edge] = np.bincount(nodes, minlength=len(plan.node_names)) / len(nodes)
         return shares
 
-    def _entries(self) -> NDArray:
+    def _population_entries(self) -> NDArray:
         """Return the entry node of each population, replacing the failed node with the nearest other host."""
-        plan, failed_node, edge = self.plan, self.situation.lost, self.stops[0].edge
-        hosts = np.arange(len(plan.node_names)) if edge is None else np.flatnonzero(self.stops[0].column >= 0)
-        hosts, entry = hosts[hosts != failed_node], self.situation.entries
+        plan, failed_node, edge = self.plan, self.conditions.failed_node, self.stops[0].edge
+        hosts = np.arange(len(plan.node_names)) if edge is None else np.flatnonzero(self.stops[0].host_column >= 0)
+        hosts, entry = hosts[hosts != failed_node], self.conditions.entries
         if len(hosts) == 0:
             return entry
         return np.where(entry == failed_node, hosts[np.argmin(plan.user_s[:, hosts], axis=1)], entry)
@@ -410,7 +428,7 @@ class CallTree:
             if called_by != parent or called_by == USER or step < past:
                 continue
             group = self.route.groups.get(step)
-            past, required = (step + 1, 1) if group is None else (group.past, group.enough)
+            past, required = (step + 1, 1) if group is None else (group.past, group.required)
             calls = [self._call(caller, member, calling) for member in range(step, past)]
             calling = np.sort([continuing for continuing, _ in calls], axis=0)[-required]
             spent_s += np.sort([call_s for _, call_s in calls], axis=0)[required - 1]
@@ -422,46 +440,46 @@ class CallTree:
         Return the share that continues, and the time.
         """
         stop, nodes = self.stops[step], self.stops[caller].endpoints.replicas.node
-        response_s = self.busy_s[step] + self.situation.measured.wait_s.get(self.route.stops[step], 0.0)
-        if stop.within and caller == self.route.callers[step]:
+        response_s = self.busy_s[step] + self.conditions.measured.wait_s.get(self.route.stops[step], 0.0)
+        if stop.is_pool and caller == self.route.callers[step]:
             visits = np.diag(calling)
         else:
-            visits = calling[:, None] * self._passing(step, (nodes, self.stops[caller].endpoints.replicas.pod))
+            visits = calling[:, None] * self._allowed_shares(step, (nodes, self.stops[caller].endpoints.replicas.pod))
             response_s = response_s + 2 * self.plan.node_s[np.ix_(nodes, stop.endpoints.replicas.node)]
         self.calls[step].append((caller, visits))
-        continuing, spent_s = visits @ self.goes_on[step], (visits * response_s).sum(axis=1)
-        if _is_passed_over(self.plan, self.route, step):
+        continuing, spent_s = visits @ self.continuing[step], (visits * response_s).sum(axis=1)
+        if _is_bypassed_on_failure(self.plan, self.route, step):
             missed, further_s = self._call_steps(caller, step, (calling - visits.sum(axis=1)).clip(min=0.0))
             return continuing + missed, spent_s + further_s
         return continuing, spent_s
 
-    def _passing(self, step: int, callers: Ends) -> NDArray:
+    def _allowed_shares(self, step: int, callers: ProcessLocations) -> NDArray:
         """Return the (callers, replicas) share of calls that goes to each replica and that NetworkPolicies allow."""
         shares, denials = self.shares(step, callers[0]), self.route.denials.get(step)
         if denials is None:
             return shares
-        calls, lookups = denials.at(callers, self.situation.time_s)
+        calls, lookups = denials.at(callers, self.conditions.time_s)
         return shares * ~(calls | lookups[:, None])
 
     def shares(self, step: int, nodes: NDArray) -> NDArray:
         """Return the (callers, replicas) share of calls from each of *nodes* to each replica of *step*."""
-        if self._is_alike_everywhere(step):
+        if self._is_node_independent(step):
             return np.tile(self._shares_from(step, 0), (len(nodes), 1))
         if self.stops[step].edge is None:  # the first node of each view represents all its nodes
             first = np.arange(len(self.plan.node_names))
-            for side, _ in reversed(self._found(step).views):
+            for side, _ in reversed(self._step_endpoints(step).views):
                 first[side.nodes] = side.nodes[0]
             nodes = first[nodes]
         distinct, caller_position = np.unique(nodes, return_inverse=True)
         shares = [self._shares_from(step, node) for node in distinct.tolist()]
         return np.array(shares).reshape(len(distinct), len(self.stops[step].endpoints.replicas.node))[caller_position]
 
-    def _found(self, step: int) -> Endpoints:
+    def _step_endpoints(self, step: int) -> EndpointHistory:
         return self.stops[step].endpoints.for_callers(external=is_external(self.plan, self.route, step))
 
-    def _is_alike_everywhere(self, step: int) -> bool:
+    def _is_node_independent(self, step: int) -> bool:
         """Return True if callers on all nodes see the same endpoints for *step*."""
-        return self.stops[step].edge is None and not self._found(step).views
+        return self.stops[step].edge is None and not self._step_endpoints(step).views
 
     def _shares_from(self, step: int, node: int) -> NDArray:
         """Return the share of calls from *node* to each replica of *step*, with the failed node's share redistributed.
@@ -469,27 +487,27 @@ class CallTree:
         The shares sum to less than 1 if endpoints are dead or missing.
         """
         stop = self.stops[step]
-        survives = stop.endpoints.replicas.node != self.situation.lost
-        shares = self._endpoints(step, node)
+        survives = stop.endpoints.replicas.node != self.conditions.failed_node
+        shares = self._endpoint_shares(step, node)
         if survives[shares > 0].all():
             return shares
         if stop.edge is not None:
             return shares * survives
         others = (shares > 0) & survives
         if not others.any():  # kube-proxy falls back from nearby endpoints to all
-            others = np.isin(np.arange(len(survives)), _listed(stop)) & survives
+            others = np.isin(np.arange(len(survives)), _serving_replicas(stop)) & survives
         return shares * survives + others * shares[~survives].sum() / max(1, others.sum())
 
-    def _endpoints(self, step: int, node: int) -> NDArray:
+    def _endpoint_shares(self, step: int, node: int) -> NDArray:
         """Return the share of calls from *node* to each replica of *step*, ignoring the failed node."""
-        key, cached = (self.number, step, node), self.situation.endpoints
+        key, cached = (self.route_index, step, node), self.conditions.endpoints
         if key not in cached:
             stop = self.stops[step]
-            endpoints = found_from(self.plan, self.route, step, node)
-            epoch = _epoch(endpoints, self.situation.time_s)
+            endpoints = endpoints_seen_from(self.plan, self.route, step, node)
+            epoch = _epoch_at(endpoints, self.conditions.time_s)
             targets = endpoints.target[epoch, : endpoints.count[epoch]]
-            if stop.edge is not None and stop.column[node] >= 0:
-                targets = endpoints.target[epoch, stop.column[[node]]]
+            if stop.edge is not None and stop.host_column[node] >= 0:
+                targets = endpoints.target[epoch, stop.host_column[[node]]]
             serving, weights = targets[targets >= 0], np.zeros(len(stop.endpoints.replicas.node))
             weights[serving] = self._weights(step, serving)
             cached[key] = weights / weights.sum() * len(serving) / len(targets) if weights.any() else weights
@@ -498,7 +516,7 @@ class CallTree:
     def _weights(self, step: int, replicas: NDArray) -> NDArray:
         """Return the balancing weights of *replicas*: measured visits, else the upstream's node weights, else 1."""
         stop = self.stops[step]
-        visits, upstream = self.situation.measured.visits.get(self.route.stops[step]), stop.station.upstream
+        visits, upstream = self.conditions.measured.visits.get(self.route.stops[step]), stop.station.upstream
         if visits is not None and visits[replicas].any():
             return visits[replicas]
         by_node = upstream.weights if upstream is not None else {}

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.traffic.capacity import Measured, demand_by_route
-from gxsim.traffic.topology.routes import Plan, Stop
+from gxsim.traffic.capacity import MeasuredLoad, demand_by_route
+from gxsim.traffic.topology.routes import RouteStop, TrafficPlan
 from gxsim.util.kernels.intervals import at
 
 
@@ -29,7 +29,9 @@ class OfferedLoad:
         return np.divide(self.work, self.servers, out=np.zeros(self.work.shape), where=self.servers > 0)
 
 
-def offered_loads(plan: Plan, times_s: NDArray, rates: NDArray, visits: Mapping[int, NDArray]) -> list[OfferedLoad]:
+def offered_loads(
+    plan: TrafficPlan, times_s: NDArray, rates: NDArray, visits: Mapping[int, NDArray]
+) -> list[OfferedLoad]:
     """Return the load on each stop at *times_s*, given the request *rates* (times, routes, populations).
 
     Endpoints must not change between *times_s*. *visits* is as in ``MeasuredLoad``. Threads and connections are assumed
@@ -40,7 +42,7 @@ def offered_loads(plan: Plan, times_s: NDArray, rates: NDArray, visits: Mapping[
     work: list[dict[int, NDArray]] = [{} for _ in shapes]  # by stop and route
     edges = np.array([users.edge for users in plan.model.populations])
     for same_edge in (edges == edge for edge in np.unique(edges)):
-        demands = demand_by_route(plan, Measured(rates=same_edge.astype(float), visits=visits), float(times_s[0]))
+        demands = demand_by_route(plan, MeasuredLoad(rates=same_edge.astype(float), visits=visits), float(times_s[0]))
         for route, stop_index, per_request, per_request_s in demands:
             rate = rates[:, route, same_edge].sum(axis=1, keepdims=True)
             sent[stop_index] += rate * per_request
@@ -65,12 +67,12 @@ def _share(part: NDArray, total: NDArray) -> NDArray:
     return np.divide(part, total, out=np.ones(total.shape), where=total > 0)
 
 
-def _servers(stop: Stop, times_s: NDArray) -> NDArray:
+def _servers(stop: RouteStop, times_s: NDArray) -> NDArray:
     """Return the (times, replicas) servers, cores or connections of *stop*; inf if station ``changes`` set them."""
-    servers = np.tile(stop.capacities, (len(times_s), 1))
+    servers = np.tile(stop.initial_servers, (len(times_s), 1))
     if any(change.servers is not None for change in stop.station.changes):
         return np.full(servers.shape, np.inf)
-    for replica, schedule in enumerate(stop.over_time or ()):
+    for replica, schedule in enumerate(stop.server_schedules or ()):
         when_s, counts = np.array(schedule, float).reshape(-1, 2).T
         servers[:, replica] = at(when_s, counts, times_s)
     return servers

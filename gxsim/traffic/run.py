@@ -18,20 +18,20 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.health import Health
-from gxsim.traffic.loop.run import Loop
-from gxsim.traffic.topology.phases import Slots, slots, with_cold_caches, with_load_changes
-from gxsim.traffic.topology.routes import Plan, plan_traffic
-from gxsim.traffic.topology.stated_load import StatedLoad, stated_load
-from gxsim.traffic.vectorized.arrivals import Source
-from gxsim.traffic.vectorized.flow import Flow
-from gxsim.traffic.vectorized.tally import Tally
+from gxsim.traffic.loop.run import EventLoopEngine
+from gxsim.traffic.topology.configured_load import ConfiguredLoad, configured_load
+from gxsim.traffic.topology.phases import TimeSlots, divide_into_slots, mark_cold_caches, split_at_load_changes
+from gxsim.traffic.topology.routes import TrafficPlan, plan_traffic
+from gxsim.traffic.vectorized.arrivals import RequestSource
+from gxsim.traffic.vectorized.flow import VectorizedEngine
+from gxsim.traffic.vectorized.tally import RequestCounts
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
 
-REQUESTS_AT_ONCE = 800_000  # with fewer, numpy's call overhead dominates; with more, arrays leave the CPU cache
-FEW_VISITS = 10_000  # Python simulates this many in the time that it takes to load the compiled loop
-MANY_VISITS = 5_000_000  # above this, compiled queues save more time than loading them takes
-PIECES_OF_WAITING_USERS = 50  # for progress reports; the number of closed-loop requests is not known in advance
+REQUESTS_PER_CHUNK = 800_000  # with fewer, numpy's call overhead dominates; with more, arrays leave the CPU cache
+COMPILED_LOOP_MIN_VISITS = 10_000  # Python simulates this many in the time that it takes to load the compiled loop
+COMPILED_QUEUE_MIN_VISITS = 5_000_000  # above this, compiled queues save more time than loading them takes
+CLOSED_LOOP_CHUNKS = 50  # for progress reports; the number of closed-loop requests is not known in advance
 
 ASSUMPTIONS = (
     "Each step serves a request before it calls the next. A waiting thread is held only if the Model says so.",
@@ -70,15 +70,15 @@ class Traffic:
     unless ``keep_writes`` was set.
     """
 
-    plan: Plan
-    load: StatedLoad
-    slots: Slots
-    tally: Tally
+    plan: TrafficPlan
+    load: ConfiguredLoad
+    slots: TimeSlots
+    tally: RequestCounts
     horizon_s: float
     writes_s: Mapping[str, NDArray]
     has_all_routes: bool = True
 
-    def of_routes(self, route_indices: Sequence[int]) -> "Traffic":
+    def select_routes(self, route_indices: Sequence[int]) -> "Traffic":
         """Return a copy restricted to some routes. Counts by stop or by population still cover all routes."""
         tally, plan = (
             copy(self.tally),
@@ -113,24 +113,31 @@ def run_traffic(
         raise ScenarioError("model", "no requests are configured; add populations, and paths with a share")
     end_s = timeline.horizon_s if until_s is None else until_s
     plan = plan_traffic(model, timeline, health)
-    load = stated_load(model.populations, clock_s, end_s)
-    time_slots = with_load_changes(slots(plan, end_s), load)
-    sources = [Source(plan, timeline, index, clock_s, streams) for index in range(len(model.populations))]
+    load = configured_load(model.populations, clock_s, end_s)
+    time_slots = split_at_load_changes(divide_into_slots(plan, end_s), load)
+    sources = [RequestSource(plan, timeline, index, clock_s, streams) for index in range(len(model.populations))]
     rate = sum(
         users.rate * max((change.factor for change in users.profile), default=1.0) for users in model.populations
     )
     is_closed_loop = any(population.users for population in model.populations)
-    chunks = max(PIECES_OF_WAITING_USERS if is_closed_loop else 1, int(np.ceil(rate * end_s / REQUESTS_AT_ONCE)))
+    chunks = max(CLOSED_LOOP_CHUNKS if is_closed_loop else 1, int(np.ceil(rate * end_s / REQUESTS_PER_CHUNK)))
     visits = rate * end_s * max(len(route.stops) for route in plan.routes)
     with ExitStack() as stack, step(SIMULATE, "requests") as requests:
-        engine: Flow | Loop
-        if plan.feeds_back:
-            is_large = is_closed_loop or visits > FEW_VISITS
-            loop = Loop(plan, sources, streams, time_slots.edges_s, keep_writes=keep_writes, compiled=is_large)
+        engine: VectorizedEngine | EventLoopEngine
+        if plan.has_feedback:
+            is_large = is_closed_loop or visits > COMPILED_LOOP_MIN_VISITS
+            loop = EventLoopEngine(
+                plan, sources, streams, time_slots.edges_s, keep_writes=keep_writes, compiled=is_large
+            )
             engine = stack.enter_context(loop)
         else:
-            engine = Flow(
-                plan, sources, streams, time_slots.edges_s, keep_writes=keep_writes, compiled=visits > MANY_VISITS
+            engine = VectorizedEngine(
+                plan,
+                sources,
+                streams,
+                time_slots.edges_s,
+                keep_writes=keep_writes,
+                compiled=visits > COMPILED_QUEUE_MIN_VISITS,
             )
         for chunk_end_s in np.linspace(0.0, end_s, chunks + 1)[1:].tolist():
             engine.advance(chunk_end_s)
@@ -138,7 +145,7 @@ def run_traffic(
             if progress is not None:
                 progress(chunk_end_s)
         tally = engine.finish()
-    time_slots = with_cold_caches(time_slots, plan, tally.warm_s)
+    time_slots = mark_cold_caches(time_slots, plan, tally.warm_s)
     writes_s = {name: np.sort(np.concatenate(times)) for name, times in (engine.written_s or {}).items()}
     return Traffic(plan=plan, load=load, slots=time_slots, tally=tally, horizon_s=end_s, writes_s=writes_s)
 
@@ -148,7 +155,7 @@ REQUESTS_PER_LEVEL = 200_000
 
 
 def load_curve(
-    model: Model, timeline: Timeline, seed: int, *, rate: float, saturation_rate: float, calm_s: float
+    model: Model, timeline: Timeline, seed: int, *, rate: float, saturation_rate: float, baseline_s: float
 ) -> list[tuple[float, Traffic]]:
     """Simulate *model* at each of ``LEVELS`` and return (request rate, traffic) pairs.
 
@@ -170,7 +177,7 @@ def load_curve(
             )
             for users in model.populations
         )
-        until_s = min(calm_s, REQUESTS_PER_LEVEL / (level * saturation_rate))
+        until_s = min(baseline_s, REQUESTS_PER_LEVEL / (level * saturation_rate))
         scaled = dataclasses.replace(model, populations=populations)
         traffic = run_traffic(scaled, timeline, Streams(seed), health=health, until_s=until_s)
         is_closed_loop = any(

@@ -70,16 +70,16 @@ def write_files(contents: Mapping[Path, Iterable[bytes]], gone: Iterable[Path] =
     changed = [*contents, *(path for path in gone if path.exists())]
     with ExitStack() as leftovers:
         for path in changed:
-            for other in (_new(path), _old(path)):
+            for other in (_temporary_path(path), _backup_path(path)):
                 leftovers.callback(other.unlink, missing_ok=True)
         for path, content in contents.items():
-            with open(_new(path), "wb", opener=_opened_private if private else None) as file:
+            with open(_temporary_path(path), "wb", opener=_open_private if private else None) as file:
                 if path.exists() and not private:
-                    shutil.copymode(path, _new(path))
+                    shutil.copymode(path, _temporary_path(path))
                 file.writelines(content)
                 file.flush()
                 os.fsync(file.fileno())
-        _put_in_place(changed)
+        _commit(changed)
 
 
 def _resolved(path: Path) -> Path:
@@ -93,33 +93,33 @@ def _resolved(path: Path) -> Path:
     return real
 
 
-def _opened_private(path: str, flags: int) -> int:
+def _open_private(path: str, flags: int) -> int:
     return os.open(path, flags, 0o600)
 
 
-def _put_in_place(paths: Iterable[Path]) -> None:
+def _commit(paths: Iterable[Path]) -> None:
     """Replace each of *paths* with its temporary file, or delete it if there is none. Roll back on any failure."""
     begun = []
     try:
         for path in paths:
-            _old(path).unlink(missing_ok=True)
+            _backup_path(path).unlink(missing_ok=True)
             if path.exists():
-                _keep(path, _old(path))
+                _back_up(path, _backup_path(path))
             begun.append(path)
-            if _new(path).exists():
-                _new(path).replace(path)
+            if _temporary_path(path).exists():
+                _temporary_path(path).replace(path)
             else:
                 path.unlink()
     except BaseException:
         for path in begun:
-            if _old(path).exists():
-                _old(path).replace(path)
+            if _backup_path(path).exists():
+                _backup_path(path).replace(path)
             else:
                 path.unlink(missing_ok=True)
         raise
 
 
-def _keep(path: Path, backup: Path) -> None:
+def _back_up(path: Path, backup: Path) -> None:
     """Back up *path* as *backup*: as a hard link, or as a copy if the file system has none."""
     try:
         backup.hardlink_to(path)
@@ -134,9 +134,9 @@ def _is_written_in_place(path: Path) -> bool:
 
 
 # Temporary names start with a dot, so that a leftover file is not read as input.
-def _new(path: Path) -> Path:
+def _temporary_path(path: Path) -> Path:
     return path.with_name(f".{path.name}.{os.getpid()}")
 
 
-def _old(path: Path) -> Path:
+def _backup_path(path: Path) -> Path:
     return path.with_name(f".{path.name}.{os.getpid()}.old")

@@ -63,7 +63,7 @@ class CsvTable:
 
     def texts(self, column: str, *, optional: bool = False) -> list[str]:
         """Return the stripped cells of *column*. If an *optional* column is missing, they are all empty."""
-        if optional and not _places(self.header, column):
+        if optional and not _find_column(self.header, column):
             return [""] * len(self.rows)
         index = self._index(column)
         return [cells[index] for _, cells in self.rows]
@@ -145,12 +145,12 @@ class CsvTable:
 
     def _in_seconds(self, column: str) -> list[float]:
         index = self._index(column)
-        unit_s = unit_in(self.header[index]) or 1.0
+        unit_s = column_unit_s(self.header[index]) or 1.0
         times = [self._number(cells[index], column, line, unit_s) for line, cells in self.rows]
         return times if unit_s == 1 else [round(time * unit_s, 9) for time in times]
 
     def _index(self, column: str) -> int:
-        indices = _places(self.header, column)
+        indices = _find_column(self.header, column)
         if len(indices) == 1:
             return indices[0]
         if indices:
@@ -170,7 +170,9 @@ class CsvTable:
             value = _time_s(cell, dates=not column.startswith("duration")) / unit_s if unit_s else math.nan
         if not 0 <= value < math.inf:
             got = repr(cell) if cell else "an empty cell"
-            problem = f"expected a non-negative number, got {got}{_form(cell, column, is_time=unit_s is not None)}"
+            problem = (
+                f"expected a non-negative number, got {got}{_format_hint(cell, column, is_time=unit_s is not None)}"
+            )
             raise self.error(line, f"column {column!r}{_unit(column)}: {problem}")
         return value
 
@@ -196,7 +198,7 @@ class CsvTable:
 
         A spreadsheet localises plain numbers but leaves ``1.5Gi`` alone, so neither kind tells about the other.
         """
-        indices = [index for name in self.asked for index in _places(self.header, name)]
+        indices = [index for name in self.asked for index in _find_column(self.header, name)]
         signs: dict[bool, set[str]] = {False: set(), True: set()}
         for cell in {cells[index] for _, cells in self.rows for index in indices}:
             number, unit = _split_unit(cell)
@@ -221,7 +223,7 @@ def parse_table(
     """
 
     def count_columns(cells: Sequence[str]) -> int:
-        return sum(bool(_places(cells, column)) for column in columns)
+        return sum(bool(_find_column(cells, column)) for column in columns)
 
     try:
         header = _find_header(text, is_header or count_columns)
@@ -257,7 +259,7 @@ def _find_header(text: str, score: Callable[[Sequence[str]], int]) -> _Header:
     candidates = []
     for separator in SEPARATORS:
         lines = islice(_lines(text, separator, strict=False), MAX_TITLE_LINES + 1)
-        headers = (_Header(score(cells), line, _without_end(cells), separator) for line, cells in lines)
+        headers = (_Header(score(cells), line, _strip_trailing(cells), separator) for line, cells in lines)
         candidates.append(max(headers, key=lambda header: header.score, default=_Header(0, 1, [], separator)))
     return max(candidates, key=lambda header: (header.score, len(header.names)))
 
@@ -271,7 +273,7 @@ def _rows_under(table: CsvTable, text: str, *, pads_rows: bool) -> Iterator[tupl
                 continue
             if len(cells) > width and any(cells[width:]):
                 problem = (
-                    f"found {len(_without_end(cells))} cells for {width} columns; quote numbers that contain a comma"
+                    f"found {len(_strip_trailing(cells))} cells for {width} columns; quote numbers that contain a comma"
                 )
                 raise table.error(line, problem)
             if len(cells) < width and not pads_rows:
@@ -293,12 +295,12 @@ def _lines(text: str, separator: str, *, strict: bool, skip: int = 0) -> Iterato
         line = skip + reader.line_num + 1
 
 
-def _without_end(cells: list[str]) -> list[str]:
+def _strip_trailing(cells: list[str]) -> list[str]:
     """Drop the trailing empty *cells*, which spreadsheets add."""
     return cells[: max((i for i, cell in enumerate(cells, 1) if cell), default=0)]
 
 
-def _places(header: Sequence[str], column: str) -> list[int]:
+def _find_column(header: Sequence[str], column: str) -> list[int]:
     """Return the indices of *column* in *header*: exact matches, or else matches that ignore case and punctuation.
 
     A column in seconds, such as ``begin_s``, also matches the same name in another unit, such as ``begin_min``.
@@ -308,10 +310,12 @@ def _places(header: Sequence[str], column: str) -> list[int]:
     if alike or not column.endswith("_s"):
         return alike
     time = column.removesuffix("_s")
-    return [i for i, name in enumerate(header) if unit_in(name) and normalise_name(name).rpartition("_")[0] == time]
+    return [
+        i for i, name in enumerate(header) if column_unit_s(name) and normalise_name(name).rpartition("_")[0] == time
+    ]
 
 
-def unit_in(column: str) -> float | None:
+def column_unit_s(column: str) -> float | None:
     """Return the seconds per unit for a time column named like ``time_min``; None if its name has no unit."""
     words = normalise_name(column).split("_")
     if "of" in words[1:]:  # as in hour_of_day
@@ -339,7 +343,7 @@ def _time_s(cell: str, *, dates: bool) -> float:
     return (date if date.tzinfo else date.replace(tzinfo=UTC)).timestamp()
 
 
-def _form(cell: str, column: str, *, is_time: bool) -> str:
+def _format_hint(cell: str, column: str, *, is_time: bool) -> str:
     """Return a hint on how to write *cell*, to append to an error message; empty if there is none."""
     if column.startswith("duration") and _CLOCK_OR_DATE.search(cell):
         return "; use a duration such as 300 or 5m"

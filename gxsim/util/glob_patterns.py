@@ -6,7 +6,7 @@ from fnmatch import fnmatchcase
 WILDCARDS = frozenset("*?[")
 
 
-class Patterns:
+class GlobPatterns:
     """An ordered list of glob patterns, indexed so that a lookup tests only those that can match its namespace."""
 
     def __init__(self, patterns: Iterable[str]):

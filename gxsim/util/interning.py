@@ -8,12 +8,12 @@ from typing import Any, TypeVar, cast
 from msgspec.json import encode
 
 Reader = TypeVar("Reader", bound=Callable[..., Any])
-MOST_KNOWN = 1 << 12  # cached results per function; a few suffice, as the objects of one workload are adjacent
+MAX_CACHED = 1 << 12  # cached results per function; a few suffice, as the objects of one workload are adjacent
 # Fields with few distinct values in a whole cluster, which are shared between any objects.
 RECURRING = frozenset({"projected", "resources", "tolerations", "readinessProbe", "livenessProbe", "securityContext"})
 
 
-def once_for_equal(read: Reader) -> Reader:
+def cache_by_content(read: Reader) -> Reader:
     """Wrap *read* so that arguments with equal content return the identical result.
 
     Arguments need not be hashable, but must be encodable by msgspec.
@@ -25,7 +25,7 @@ def once_for_equal(read: Reader) -> Reader:
         content = encode(parts)
         result = known.get(content)
         if result is None:
-            if len(known) >= MOST_KNOWN:
+            if len(known) >= MAX_CACHED:
                 known.clear()
             result = known[content] = read(*parts)
         return result
@@ -33,7 +33,7 @@ def once_for_equal(read: Reader) -> Reader:
     return cast(Reader, cached)
 
 
-class SharedParts:
+class Interner:
     """Replaces parts of objects with the equal parts of earlier objects, so that they are stored once."""
 
     def __init__(self) -> None:

@@ -20,7 +20,7 @@ Item = TypeVar("Item")
 Result = TypeVar("Result")
 
 
-def in_workers(
+def map_in_workers(
     function: Callable[[Item], Result], items: Sequence[Item], workers: int
 ) -> Generator[Result, None, None]:
     """Start *workers* processes and yield ``function(item)`` for each item in order.
@@ -51,7 +51,7 @@ def without_ctrl_c() -> Iterator[None]:
 
 
 def _call(parent: int, packed: bytes, item: object) -> Any:
-    end_with(parent)
+    exit_with_parent(parent)
     return _unpack(packed)(item)
 
 
@@ -64,7 +64,7 @@ def _unpack(packed: bytes) -> Any:
 
 
 @functools.cache
-def end_with(parent: int) -> None:
+def exit_with_parent(parent: int) -> None:
     """Exit this worker when the process *parent* is gone, for example after an OOM kill. joblib would wait minutes."""
 
     def watch() -> None:

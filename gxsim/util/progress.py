@@ -9,7 +9,7 @@ LOAD, PLACE, SIMULATE, REPORT = "load", "place", "simulate", "report"
 
 
 @dataclass
-class Step:
+class ProgressStep:
     """A step and its *subject*. *share* returns the completed fraction, and may be called from another thread."""
 
     name: str
@@ -21,32 +21,32 @@ class Step:
         self.share = lambda: done / total if total else 1.0
 
 
-_open_steps: ContextVar[list[Step] | None] = ContextVar("open_steps", default=None)
+_open_steps: ContextVar[list[ProgressStep] | None] = ContextVar("open_steps", default=None)
 
 
 @contextmanager
-def step(name: str, subject: str = "", share: Callable[[], float] | None = None) -> Iterator[Step]:
+def step(name: str, subject: str = "", share: Callable[[], float] | None = None) -> Iterator[ProgressStep]:
     """Mark the enclosed work as a step. Steps nest, and the function also works as a decorator."""
     steps = _open_steps.get() or []  # discarded if nobody is watching
-    steps.append(Step(name, subject, share))
+    steps.append(ProgressStep(name, subject, share))
     try:
         yield steps[-1]
     finally:
         steps.pop()
         if len(steps) == 1:
-            steps[0] = Step(REPORT)
+            steps[0] = ProgressStep(REPORT)
 
 
 @contextmanager
-def watched() -> Iterator[Callable[[], Step]]:
+def watch_steps() -> Iterator[Callable[[], ProgressStep]]:
     """Yield a function, callable from any thread, that returns the step to display.
 
     That is the outermost step with a known share, because the steps inside it repeat, or else the innermost one. Before
     the first step the command is loading, and after it reporting.
     """
-    steps = [Step(LOAD)]
+    steps = [ProgressStep(LOAD)]
 
-    def current() -> Step:
+    def current() -> ProgressStep:
         nested = list(steps)
         return next((candidate for candidate in nested if candidate.share), nested[-1])
 

@@ -24,7 +24,7 @@ _BINARY_SUFFIX = {power: suffix for suffix, power in _BINARY.items()}
 _QUANTITY = re.compile(r"([+-]?)(\d+\.?\d*|\.\d+)(?:(Ki|Mi|Gi|Ti|Pi|Ei)|[eE]([+-]?\d{1,3})|([numkMGTPE]?))", re.ASCII)
 _NANO = 10**9
 # resource.Quantity saturates binary amounts here.
-_MOST = 2**63 - 1
+_MAX_BINARY = 2**63 - 1
 
 _DURATION_UNITS_S = {
     "ns": Fraction(1, 10**9),
@@ -64,7 +64,7 @@ _RATE_PREFIXES = {"": 1.0, "k": 1e3, "m": 1e6, "g": 1e9, "t": 1e12}
 _RATE_UNITS = {"bit": 1 / 8, "bps": 1.0}  # tc's words: bps are bytes per second
 
 
-class TwoMeanings(ValueError):
+class AmbiguousValueError(ValueError):
     """The text has two possible meanings, both of which the message names."""
 
 
@@ -116,7 +116,7 @@ def _read_quantity(text: str) -> Quantity:
     if value.denominator > 1:
         value = Fraction(math.ceil(value * _NANO), _NANO)
     if family == "binary":
-        value = min(value, Fraction(_MOST))
+        value = min(value, Fraction(_MAX_BINARY))
         family = "decimal" if 0 < value < 1 else "binary"
     return Quantity(-value if sign == "-" else value, family)
 
@@ -131,7 +131,7 @@ def cpu_milli(text: object) -> int:
     return math.ceil(read_quantity(text).value * 1000)
 
 
-def whole(text: object) -> int:
+def parse_whole_quantity(text: object) -> int:
     """Parse a quantity into whole units (bytes, pods, devices), rounded up."""
     return math.ceil(read_quantity(text).value)
 
@@ -161,7 +161,7 @@ def _strip_factors(number: int, base: int, *, max_power: int) -> tuple[int, int]
     return number, power
 
 
-MOST_S = 10**6 * 366 * 86_400  # a million years; keeps durations within the range of a float
+MAX_DURATION_S = 10**6 * 366 * 86_400  # a million years; keeps durations within the range of a float
 
 
 def duration_s(text: object) -> float:
@@ -175,31 +175,31 @@ def duration_s(text: object) -> float:
     parts = list(_DURATION_PART.finditer(unsigned))
     units_s = [duration_unit_s(part.group(2)) for part in parts]
     if not parts or "".join(part.group() for part in parts) != unsigned or None in units_s:
-        refuse_comma(text)
-        _refuse_two_durations(unsigned)
+        reject_comma(text)
+        _reject_ambiguous_duration(unsigned)
         raise ValueError(f"expected a duration such as 250ms, 5m or 2h, got {text!r}")
     total = sum(Fraction(part.group(1)) * (unit_s or 0) for part, unit_s in zip(parts, units_s, strict=True))
-    if total > MOST_S:
+    if total > MAX_DURATION_S:
         raise ValueError(f"expected at most a million years, got {text!r}")
     return float(-total if str(text).lstrip().startswith("-") else total)
 
 
-def _refuse_two_durations(text: str) -> None:
+def _reject_ambiguous_duration(text: str) -> None:
     """Raise AmbiguousValueError for ``1:30`` (hours or minutes first) and ``1M`` (minutes or months)."""
     if match := _COLON.fullmatch(text):
         first, second = map(int, match.groups())
-        raise TwoMeanings(f"{text!r} is ambiguous; use {first}h{second}m or {first}m{second}s")
+        raise AmbiguousValueError(f"{text!r} is ambiguous; use {first}h{second}m or {first}m{second}s")
     if match := _MONTHS.fullmatch(text):
-        raise TwoMeanings(f"{text!r} is ambiguous; use {match[1]}m (minutes) or {30 * int(match[1])}d (months)")
+        raise AmbiguousValueError(f"{text!r} is ambiguous; use {match[1]}m (minutes) or {30 * int(match[1])}d (months)")
 
 
-def refuse_comma(text: object) -> None:
+def reject_comma(text: object) -> None:
     """Raise AmbiguousValueError for a number with a comma, which may be a decimal sign or a separator."""
     match = _COMMA.fullmatch(text.strip()) if isinstance(text, str) else None
     if match:
         whole_part, rest, unit = match.groups()
         thousands = f" or {whole_part}{rest}{unit}" if len(rest) == 3 and whole_part.strip("-0") else ""
-        raise TwoMeanings(f"the comma in {text!r} is ambiguous; use {whole_part}.{rest}{unit}{thousands}")
+        raise AmbiguousValueError(f"the comma in {text!r} is ambiguous; use {whole_part}.{rest}{unit}{thousands}")
 
 
 def duration_unit_s(unit: str) -> Fraction | None:
@@ -213,7 +213,7 @@ def duration_unit_s(unit: str) -> Fraction | None:
     return _DURATION_UNITS_S.get(_DURATION_WORDS.get(unit, unit))
 
 
-def clock_s(text: str) -> int:
+def parse_time_of_day_s(text: str) -> int:
     """Parse a time of day such as ``22:10``, ``09:30:15`` or ``2:30 pm`` into seconds since midnight."""
     match = _CLOCK.fullmatch(text.strip())
     hours, minutes, seconds = (int(part or 0) for part in match.groups()[:3]) if match else (24, 0, 0)
@@ -230,17 +230,17 @@ def clock_s(text: str) -> int:
 def since_midnight_s(text: object) -> float:
     """Parse a time of day such as ``14:30``, or a duration such as ``14h30m``, into seconds since midnight."""
     if isinstance(text, str) and _CLOCK.fullmatch(text.strip()) and text != "0":
-        return clock_s(text)
+        return parse_time_of_day_s(text)
     return duration_s(text)
 
 
-def day(text: str) -> date:
+def parse_date(text: str) -> date:
     """Parse a date such as ``2026-01-31`` or ``2026/01/31``. The ambiguous form ``01/02/2026`` is rejected."""
     parts = _SLASHED.fullmatch(text.strip())
     if parts:
         first, second, year = parts.groups()
         days = [f"{year}-{month:0>2}-{day:0>2}" for month, day in ((first, second), (second, first))]
-        raise TwoMeanings(f"{text!r} is ambiguous; use {days[0]} or {days[1]}")
+        raise AmbiguousValueError(f"{text!r} is ambiguous; use {days[0]} or {days[1]}")
     try:
         parts = _YEAR_FIRST.fullmatch(text.strip())
         return date(*map(int, parts.group(1, 3, 4))) if parts else date.fromisoformat(text)
@@ -248,47 +248,53 @@ def day(text: str) -> date:
         raise ValueError(f"expected a date such as 2026-01-31, got {text!r}") from None
 
 
-def own_bytes(text: object) -> int:
+def parse_bytes(text: object) -> int:
     """Parse a number of bytes in gxsim's own files and options, where ``64 GiB`` means ``64Gi``.
 
     Manifests are parsed by ``parse_whole_quantity`` instead, as the API server parses them.
     """
-    refuse_comma(text)
+    reject_comma(text)
     small = _MILLIBYTES.fullmatch(str(text).strip())
     if small and 0 < float(small[1]) < 1_000_000:  # tools write larger ones, such as 536870912000m
-        raise TwoMeanings(f"{text!r} is in thousandths of a byte; did you mean {small[1]}Mi or {small[1]}Gi?")
+        raise AmbiguousValueError(f"{text!r} is in thousandths of a byte; did you mean {small[1]}Mi or {small[1]}Gi?")
     match = _BYTES.fullmatch(str(text).strip())
     if match is None or str(text)[-1:] not in "bB":
-        return whole(str(text).replace(" ", "") if isinstance(text, str) else text)
+        return parse_whole_quantity(str(text).replace(" ", "") if isinstance(text, str) else text)
     number, prefix, binary = match.groups()
     prefix = prefix.upper()
     if not binary:
         decimal = f"{number}{'k' if prefix == 'K' else prefix}"
-        raise TwoMeanings(
+        raise AmbiguousValueError(
             f"{text!r} is ambiguous; use {decimal} (powers of 1000) or {number}{prefix}i (powers of 1024)"
         )
-    return whole(f"{number}{prefix}i")
+    return parse_whole_quantity(f"{number}{prefix}i")
 
 
-def refuse_missing_unit(value: object) -> None:
+def reject_missing_unit(value: object) -> None:
     """Raise AmbiguousValueError for a small number of bytes without a unit, such as ``64`` for ``64Gi``."""
     text = str(value).strip()
     number = float(text) if _PLAIN_NUMBER.fullmatch(text) else 0.0
     if 0 < number < 2**20:
         other = f"{text}Gi" if number < 1000 else f"{number / 1000:g}k"
-        raise TwoMeanings(f"{text} without a unit is in bytes; did you mean {text}Mi or {other}?")
+        raise AmbiguousValueError(f"{text} without a unit is in bytes; did you mean {text}Mi or {other}?")
 
 
 def bytes_per_s(text: object) -> float:
     """Parse a rate into bytes per second: tc's ``10mbit`` and ``1mbps`` (bytes), or a quantity such as ``2Mi``."""
     plain = str(text).strip()
     if _PLAIN_NUMBER.fullmatch(plain) and 0 < float(plain) < 1000:
-        raise TwoMeanings(f"{plain} without a unit is in bytes per second; did you mean {plain}mbit or {plain}Mi?")
+        raise AmbiguousValueError(
+            f"{plain} without a unit is in bytes per second; did you mean {plain}mbit or {plain}Mi?"
+        )
     match = _RATE.fullmatch(str(text))
-    return float(match[1]) * _RATE_PREFIXES[match[2]] * _RATE_UNITS[match[3]] if match else float(whole(text))
+    return (
+        float(match[1]) * _RATE_PREFIXES[match[2]] * _RATE_UNITS[match[3]]
+        if match
+        else float(parse_whole_quantity(text))
+    )
 
 
-def fraction(text: object) -> float:
+def parse_percentage(text: object) -> float:
     """Parse a percentage into a fraction: 0.05 for ``5`` or ``5%``. Raises ValueError outside 0 to 100%."""
     share = float(str(text).removesuffix("%")) / 100
     if not 0 <= share <= 1:

@@ -12,7 +12,7 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.cli import COMMANDS as FUNCTIONS
 from gxsim.cli import app
-from gxsim.report.common.document import plain
+from gxsim.report.common.document import to_json_types
 from tests.released.offers import RECORDING, world
 from tests.support.studies import Serial
 
@@ -34,13 +34,13 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(autouse=True)
 def same_speed(monkeypatch: pytest.MonkeyPatch) -> None:
     """What ``bench`` measures differs from run to run."""
-    monkeypatch.setattr("gxsim.analysis.review.bench.ratio", lambda *_: 1.0)
+    monkeypatch.setattr("gxsim.analysis.review.bench.relative_duration", lambda *_: 1.0)
 
 
 @pytest.fixture(autouse=True)
 def serial_sweep(monkeypatch: pytest.MonkeyPatch) -> None:
     """Run a study in this process. test_sweep_engines.py covers the workers."""
-    monkeypatch.setattr("gxsim.analysis.sweep.sweep.Processes", Serial)
+    monkeypatch.setattr("gxsim.analysis.sweep.sweep.LocalEngine", Serial)
 
 
 def arguments(name: str, folder: Path) -> dict[str, str]:
@@ -68,9 +68,9 @@ def test_a_command_prints_the_tables_that_its_function_returns(name: str, folder
     assert printed.exit_code in (0, 1), printed.output
     document = json.loads(printed.stdout)
     columns = {table: printed["columns"] for table, printed in document["tables"].items()}
-    assert columns == {table: plain(dict(returned.columns)) for table, returned in answer.tables.items()}
+    assert columns == {table: to_json_types(dict(returned.columns)) for table, returned in answer.tables.items()}
     for table, printed in columns.items():
         assert list(answer.table(table).columns) == list(printed)
     notes = [note for part in (document, *document.get("cases", {}).values()) for note in part.get("notes", ())]
     keys = ("category", "subject", "reason", "value", "source", "about", "missing")
-    assert notes == plain([{key: getattr(note, key) for key in keys} for note in answer.notes])
+    assert notes == to_json_types([{key: getattr(note, key) for key in keys} for note in answer.notes])

@@ -9,12 +9,12 @@ import pytest
 from typer.testing import CliRunner
 
 from gxsim import cli
-from gxsim.analysis.review.bench import Finding
+from gxsim.analysis.review.bench import MetricComparison
 from gxsim.cli import app
 from gxsim.cli.common.output import echo
 from gxsim.report.ci.bench import junit
-from gxsim.report.text.markdown import escaped
-from gxsim.report.text.printable import OBEYED, printable_line
+from gxsim.report.text.markdown import escape_markdown
+from gxsim.report.text.printable import CONTROL_CHARACTERS, printable_line
 from tests.support.small_world import path, small_world
 
 ESCAPE = "\x1b]0;title\x07"  # sets the title of a terminal
@@ -39,14 +39,14 @@ def test_a_page_and_its_pictures_show_names_as_they_are_written(scenario: str, t
     page = (tmp_path / "out" / "report.html").read_text()
     assert NAMES[0] in page
     assert ("<b>東京" in page, "&lt;b&gt;東京" in page) == (False, True)
-    assert not OBEYED.search(page)
+    assert not CONTROL_CHARACTERS.search(page)
 
 
 @pytest.mark.parametrize("output", ["table", "markdown", "json"])
 def test_a_terminal_obeys_no_name(scenario: str, tmp_path: Path, output: str) -> None:
     done = CliRunner().invoke(app, ["run", scenario, "--out", str(tmp_path / "out"), "--no-report", "-vo", output])
     assert done.exit_code == 0, done.output
-    assert not OBEYED.search(done.output)
+    assert not CONTROL_CHARACTERS.search(done.output)
     assert "<b>東京</b>" in done.output.replace("\\<", "<")
     if output == "json":
         assert set(NAMES) <= {*json.loads(done.output)["tables"]["quorum"]["columns"]["group"]}
@@ -64,7 +64,7 @@ def test_a_terminal_obeys_no_name(scenario: str, tmp_path: Path, output: str) ->
     ],
 )
 def test_markdown_shows_names_as_they_are_written(text: str, written: str) -> None:
-    assert escaped(text) == written
+    assert escape_markdown(text) == written
 
 
 def test_a_spreadsheet_runs_no_name(scenario: str, tmp_path: Path) -> None:
@@ -87,7 +87,7 @@ def test_a_plot_shows_names_as_they_are_written(scenario: str, tmp_path: Path, k
 
 
 def test_a_junit_file_can_be_read_whatever_the_names() -> None:
-    cases = [Finding(case=name, figure="pods", before=1, now=2, allowed=0, verdict="worse") for name in NAMES]
+    cases = [MetricComparison(case=name, figure="pods", before=1, now=2, allowed=0, verdict="worse") for name in NAMES]
     assert len(ET.fromstring(junit(NAMES[2], cases))) == len(NAMES)
 
 

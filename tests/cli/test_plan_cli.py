@@ -14,7 +14,7 @@ from typer.testing import CliRunner
 from gxsim.cli import app
 from gxsim.cli.common.answers import show_answer
 from gxsim.cli.common.view import Format, View
-from gxsim.report.common.view import Answer
+from gxsim.report.common.answer import Answer
 from tests.support.paths import ROOT
 
 GX = "gx/node-loss"

@@ -36,7 +36,7 @@ def test_members_lists_every_combination_of_failed_members():
 def test_json_has_every_table_and_the_same_bytes_each_time() -> None:
     command = ["quorum", "gx/node-loss", "-o", "json"]
     one = CliRunner().invoke(app, command).output
-    quorum_tables._figures.cache_clear()  # the elections are played again
+    quorum_tables._simulate_failovers.cache_clear()  # the elections are played again
     assert CliRunner().invoke(app, command).output == one
     tables = json.loads(one)["tables"]
     assert set(tables) == {

@@ -8,11 +8,11 @@ import pytest
 import gxsim
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.simulate import simulate
-from gxsim.fabric.assembly import channel_of
+from gxsim.fabric.assembly import build_channel
 from gxsim.fabric.channel import Channel
 from gxsim.simulation.dependencies.delays import node_delays
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.engine.raft_groups import leader_histories
+from gxsim.simulation.engine.raft_groups import simulate_elections
 from gxsim.util.rng import Streams
 from tests.support.paths import ROOT
 
@@ -31,8 +31,8 @@ def channel(result: Result) -> Channel:
     delays_s = node_delays(model.network, state.nodes)
     (ledger,) = model.ledgers
     groups = [group for group in model.consensus_groups if group.name == ledger.orderers]
-    (history,) = leader_histories(timeline, groups, delays_s, Streams(result.seed))
-    return channel_of(ledger, history, Health(timeline, model), delays_s)
+    (history,) = simulate_elections(timeline, groups, delays_s, Streams(result.seed))
+    return build_channel(ledger, history, Health(timeline, model), delays_s)
 
 
 @pytest.mark.slow

@@ -9,15 +9,15 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.scenario.expectations import MEASURERS
 from gxsim.fabric.backlog import IDLE, STALLED
-from gxsim.fabric.channel import Channel, poisson
+from gxsim.fabric.channel import Channel, poisson_arrivals
 from gxsim.fabric.leader_terms import LeaderTerms
-from gxsim.fabric.pipeline import passages
+from gxsim.fabric.pipeline import simulate_transactions
 from gxsim.fabric.series import LedgerSeries, ledger_series
 from gxsim.fabric.tables import client_table, ledger_history, pause_table
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.ledger import Ledger, LedgerCosts
 from gxsim.simulation.results.nodes import node_load
-from gxsim.util.kernels.uptime import windows_of
+from gxsim.util.kernels.uptime import windows_from_steps
 from tests.support.loading import scenario_result
 
 LEDGER = Ledger(
@@ -35,22 +35,22 @@ SHIFTS_S = [0.0, 13.0, 36.0, 44.0, 59.5]
 
 def away(*times_s: float) -> NDArray:
     """Windows of a part that goes and comes back at *times_s*."""
-    return windows_of(np.array([0.0, *times_s]), np.arange(len(times_s) + 1) % 2 == 0)
+    return windows_from_steps(np.array([0.0, *times_s]), np.arange(len(times_s) + 1) % 2 == 0)
 
 
 def watched(*, rate: float = RATE, horizon_s: float = HORIZON_S, bin_s: float = 60.0, **parts: Any) -> LedgerSeries:
-    commands = poisson(rate, horizon_s, np.random.default_rng(3), chunk=3000)
+    commands = poisson_arrivals(rate, horizon_s, np.random.default_rng(3), chunk=3000)
     return ledger_series(Channel(**{"ledger": LEDGER} | parts), commands, horizon_s, bin_s=bin_s)
 
 
 def stall_s(series):
     stall = series.longest_pause(STALLED)
-    return stall.lasts_s if stall else 0.0
+    return stall.duration_s if stall else 0.0
 
 
 def idle_s(series):
     idle = series.longest_pause(IDLE)
-    return idle.lasts_s if idle else 0.0
+    return idle.duration_s if idle else 0.0
 
 
 def drained(series):
@@ -84,7 +84,7 @@ def test_a_backlog_drains_at_the_capacity_less_the_rate(shift_s: float) -> None:
 
 @pytest.mark.parametrize("shift_s", SHIFTS_S)
 def test_a_ledger_without_commands_is_idle_and_does_not_stall(shift_s: float) -> None:
-    commands = np.concatenate(list(poisson(RATE, HORIZON_S, np.random.default_rng(3))))
+    commands = np.concatenate(list(poisson_arrivals(RATE, HORIZON_S, np.random.default_rng(3))))
     commands = commands[(commands < 600 + shift_s) | (commands > 600 + shift_s + STALL_S)]
     series = ledger_series(Channel(ledger=LEDGER), [commands], HORIZON_S)
     assert [pause.state for pause in series.pauses] == [IDLE]
@@ -114,7 +114,7 @@ def test_the_lag_of_a_projector_that_stays_away_is_its_age_at_the_horizon() -> N
 
 
 TROUBLE = {
-    "leader_terms": LeaderTerms.of([(-np.inf, 200.0, 205.0), (212.0, np.inf, np.inf)], 0.004),
+    "leader_terms": LeaderTerms.from_intervals([(-np.inf, 200.0, 205.0), (212.0, np.inf, np.inf)], 0.004),
     "peers": {"far": away(250, 470), "near": away(610, 650)},
     "projector": away(20, 45),
 }
@@ -131,8 +131,8 @@ def test_the_width_of_a_bin_changes_no_peak_and_no_pause() -> None:
 @pytest.mark.slow
 def test_peaks_are_those_of_counting_over_all_times_at_once() -> None:
     series = watched(**TROUBLE)
-    chunks = list(poisson(RATE, HORIZON_S, np.random.default_rng(3), chunk=3000))
-    parts = list(passages(series.channel, chunks, HORIZON_S))
+    chunks = list(poisson_arrivals(RATE, HORIZON_S, np.random.default_rng(3), chunk=3000))
+    parts = list(simulate_transactions(series.channel, chunks, HORIZON_S))
 
     def most(came_s: list[NDArray], left_s: list[NDArray]) -> int:
         steps = [(t, step) for step, times_s in ((1, came_s), (-1, left_s)) for t in np.concatenate(times_s).tolist()]
@@ -149,4 +149,4 @@ def test_the_most_that_a_node_had_requested_is_the_highest_of_all_moments() -> N
     timeline = result.timeline
     times_s = np.unique(np.concatenate([timeline.changes(q).times_s for q in ("pod_node", "pod_exists", "pod_phase")]))
     load = node_load(timeline, result.case.model, times_s)
-    np.testing.assert_array_equal(load.most_requests(), np.maximum.accumulate(load.loads["requests"][..., :2]))
+    np.testing.assert_array_equal(load.peak_requests(), np.maximum.accumulate(load.loads["requests"][..., :2]))

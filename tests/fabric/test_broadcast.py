@@ -11,11 +11,11 @@ import gxsim
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.errors import ScenarioError
 from gxsim.fabric.broadcast import PersistentStreams
-from gxsim.fabric.channel import Channel, Passage, poisson
+from gxsim.fabric.channel import Channel, TransactionSpan, poisson_arrivals
 from gxsim.fabric.leader_terms import LeaderTerms
-from gxsim.fabric.pipeline import passages
+from gxsim.fabric.pipeline import simulate_transactions
 from gxsim.fabric.series import LedgerSeries, ledger_series
-from gxsim.fabric.tables import client_table, ledger_table
+from gxsim.fabric.tables import client_table, latency_table
 from gxsim.loader.case import Case
 from gxsim.model.spec.ledger import Ledger, LedgerCosts, LedgerPatience
 from gxsim.util.kernels.histogram import BINS
@@ -23,7 +23,7 @@ from tests.reference import ledger as reference
 from tests.support.paths import ROOT
 
 LOST_S, NOTICED_S, BACK_S = 300.85, 305.6, 306.1
-ELECTION = LeaderTerms.of([(-np.inf, LOST_S, NOTICED_S), (BACK_S, np.inf, np.inf)], 0.004)
+ELECTION = LeaderTerms.from_intervals([(-np.inf, LOST_S, NOTICED_S), (BACK_S, np.inf, np.inf)], 0.004)
 LEDGER = Ledger(
     name="mainnet",
     endorsers={"org1": ("peer",), "org2": ("other",)},
@@ -37,19 +37,19 @@ AWAY = np.array([[-np.inf, 300.0], [420.0, np.inf]])
 CUT = {"deliver/peer": AWAY, "deliver/other": AWAY}  # peers endorse, but get no blocks for two minutes
 
 
-def passed(channel: Channel, rate: float, horizon_s: float, chunk: int = 250_000) -> list[Passage]:
-    created = poisson(rate, horizon_s, np.random.default_rng(7), chunk)
-    return list(passages(channel, created, horizon_s))
+def passed(channel: Channel, rate: float, horizon_s: float, chunk: int = 250_000) -> list[TransactionSpan]:
+    created = poisson_arrivals(rate, horizon_s, np.random.default_rng(7), chunk)
+    return list(simulate_transactions(channel, created, horizon_s))
 
 
-def column(parts: list[Passage], name: str) -> np.ndarray:
+def column(parts: list[TransactionSpan], name: str) -> np.ndarray:
     return np.concatenate([getattr(part, name) for part in parts])
 
 
 def watched(ledger: Ledger, rate: float = 40.0, horizon_s: float = 900.0) -> LedgerSeries:
     """A channel whose peers are cut off from the orderers for two minutes."""
     return ledger_series(
-        Channel(ledger=ledger, open=CUT), poisson(rate, horizon_s, np.random.default_rng(3)), horizon_s
+        Channel(ledger=ledger, open=CUT), poisson_arrivals(rate, horizon_s, np.random.default_rng(3)), horizon_s
     )
 
 
@@ -62,7 +62,7 @@ def test_a_persistent_stream_is_served_as_a_loop_would(
     gap_s: list, lost_s: float, hidden_s: float, more_s: float
 ) -> None:
     sent_s, noticed_s = np.cumsum(gap_s), lost_s + hidden_s
-    leader_terms = LeaderTerms.of([(-np.inf, lost_s, noticed_s), (noticed_s + more_s, np.inf, np.inf)], 0.0)
+    leader_terms = LeaderTerms.from_intervals([(-np.inf, lost_s, noticed_s), (noticed_s + more_s, np.inf, np.inf)], 0.0)
     whole = PersistentStreams(1, leader_terms, LedgerPatience())
     expected = reference.persistent(sent_s.tolist(), lost_s, noticed_s, noticed_s + more_s)
     np.testing.assert_allclose(whole.taken_s(sent_s), expected)
@@ -85,7 +85,7 @@ def test_a_persistent_stream_is_held_up_although_somebody_leads() -> None:
 @pytest.mark.parametrize("broadcast", ["gateway", "persistent"])
 def test_nothing_is_lost_for_good_at_a_leader_change(broadcast: str) -> None:
     parts = passed(Channel(ledger=replace(LEDGER, broadcast=broadcast), leader_terms=ELECTION), 40, 700)
-    created_s = np.concatenate(list(poisson(40, 700, np.random.default_rng(7))))
+    created_s = np.concatenate(list(poisson_arrivals(40, 700, np.random.default_rng(7))))
     through_s = column(parts, "created_s")
     assert len(np.unique(through_s)) == len(through_s)
     assert len(created_s) - len(through_s) < 120
@@ -146,7 +146,7 @@ def test_impatient_clients_keep_a_channel_from_recovering() -> None:
 
 def test_a_quantile_needs_a_hundred_beyond_it() -> None:
     series = watched(LEDGER)
-    latencies = {row["latency"]: row for row in ledger_table([series]).rows()}
+    latencies = {row["latency"]: row for row in latency_table([series]).rows()}
     assert latencies["block_interval"]["count"] < 1000
     assert latencies["block_interval"]["p90_s"] is None
     assert latencies["block_interval"]["median_s"] == pytest.approx(1.0, abs=0.1)

@@ -12,12 +12,12 @@ from typer.testing import CliRunner
 
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
-from gxsim.fabric.caliper import CaliperReport, Round, RoundConfig, read_report
-from gxsim.fabric.caliper_fit import CAPACITY, LOWER_BOUND, NOTHING, QUERY, Fit, fit_report
-from gxsim.fabric.capacity import COMMIT, limits, scaled
+from gxsim.fabric.caliper import CaliperReport, CaliperRound, RoundConfig, read_report
+from gxsim.fabric.caliper_fit import CAPACITY, LOWER_BOUND, NOTHING, QUERY, CaliperFit, fit_report
+from gxsim.fabric.capacity import COMMIT, stage_limits, with_cost_scale
 from gxsim.fabric.channel import Channel
 from gxsim.fabric.ranges import cost_range
-from gxsim.fabric.sharing import sharing_peers
+from gxsim.fabric.sharing import share_peer_resources
 from gxsim.model.spec.model import Model
 from tests.support.cases.ledger import cpus, mainnet_channel
 from tests.support.paths import ROOT
@@ -151,25 +151,25 @@ def test_errors_name_file_line_and_field(tmp_path: Path, text: str, error: str) 
 SMALL_BLOCKS = mainnet_channel(cpus(4), max_message_count=50)  # with a batch timeout of 1 s, and no gateway
 
 
-def measured(rate: float, sent: float = 0.0, *, name: str = "load", lasts_s: float = 60.0, **fields) -> Round:
+def measured(rate: float, sent: float = 0.0, *, name: str = "load", lasts_s: float = 60.0, **fields) -> CaliperRound:
     """A round that is sent for *lasts_s* to a channel that commits *rate*."""
     sent = sent or rate
     latency_s = 0.6 + (sent / rate - 1) * lasts_s / 2
     usual = {"succeeded": round(sent * lasts_s), "failed": 0, "mean_latency_s": latency_s, "throughput": rate}
-    return Round(number=1, name=name, line=1, send_rate=sent, **usual | fields)
+    return CaliperRound(number=1, name=name, line=1, send_rate=sent, **usual | fields)
 
 
-def fit(*rounds: Round, channels: tuple[Channel, ...] = (SMALL_BLOCKS,), **chosen: str) -> Fit:
+def fit(*rounds: CaliperRound, channels: tuple[Channel, ...] = (SMALL_BLOCKS,), **chosen: str) -> CaliperFit:
     report = CaliperReport(file="report", rounds=tuple(replace(one, number=n) for n, one in enumerate(rounds, 1)))
     return fit_report(report, channels, Model(ledgers=tuple(one.ledger for one in channels)), **chosen)
 
 
-def fitted(one: Channel, result: Fit) -> Channel:
+def fitted(one: Channel, result: CaliperFit) -> Channel:
     return replace(one, ledger=replace(one.ledger, costs=replace(one.ledger.costs, scale=result.costs.scale)))
 
 
 def rate_of(one: Channel, stage: str = COMMIT) -> float:
-    return next(limit.rate for limit in limits(one) if limit.stage == stage)
+    return next(limit.rate for limit in stage_limits(one) if limit.stage == stage)
 
 
 FIXED_RATE, FIXED_LOAD = RoundConfig(controller="fixed-rate"), RoundConfig(controller="fixed-load")
@@ -207,7 +207,7 @@ FIXED_RATE, FIXED_LOAD = RoundConfig(controller="fixed-rate"), RoundConfig(contr
         (measured(200, 300, min_latency_s=0.0), QUERY),
     ],
 )
-def test_what_a_round_shows(one: Round, shows: str) -> None:
+def test_what_a_round_shows(one: CaliperRound, shows: str) -> None:
     assert fit(one, measured(250, 400, name="other")).readings[0].shows == shows
 
 
@@ -303,7 +303,7 @@ def test_submitters_that_wait_do_not_change_the_fit() -> None:
 
 
 def test_a_rate_that_no_peer_commits_is_refused() -> None:
-    rate = 2 * rate_of(scaled(SMALL_BLOCKS, 0.01))
+    rate = 2 * rate_of(with_cost_scale(SMALL_BLOCKS, 0.01))
     with pytest.raises(ScenarioError, match="report:1: Throughput: expected at most"):
         fit(measured(rate, 2 * rate))
 
@@ -317,7 +317,9 @@ def test_one_of_several_channels_is_named_by_the_user_or_the_report() -> None:
     assert fit(measured(rate, 2 * rate, config=RoundConfig(channel="b")), channels=channels).channel == "b"
     result = fit(measured(rate, 2 * rate), channels=channels, channel_name="b")
     rates = [one.ledger.rate for one in channels]
-    assert rate_of(sharing_peers([channels[0], fitted(channels[1], result)], rates)[1]) == pytest.approx(rate, rel=2e-4)
+    assert rate_of(share_peer_resources([channels[0], fitted(channels[1], result)], rates)[1]) == pytest.approx(
+        rate, rel=2e-4
+    )
 
 
 # ---- the command ----------------------------------------------------------------------------------------------------

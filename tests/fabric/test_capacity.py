@@ -6,16 +6,16 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from gxsim.fabric.capacity import COMMIT, limits, without_faults
+from gxsim.fabric.capacity import COMMIT, stage_limits, without_faults
 from gxsim.fabric.capacity_tables import limit_table, stage_capacities
-from gxsim.fabric.channel import Channel, Passage, poisson
+from gxsim.fabric.channel import Channel, TransactionSpan, poisson_arrivals
 from gxsim.fabric.leader_terms import LeaderTerms
-from gxsim.fabric.peer_speed import CFS_PERIOD_S, pace_at
+from gxsim.fabric.peer_speed import CFS_PERIOD_S, speed_at
 from gxsim.fabric.peers import Peers
-from gxsim.fabric.pipeline import Stages, passages
+from gxsim.fabric.pipeline import Pipeline, simulate_transactions
 from gxsim.fabric.ranges import cost_range
-from gxsim.fabric.resources import Resources
-from gxsim.fabric.saturation import measure, saturation_sweep
+from gxsim.fabric.resources import PeerResources
+from gxsim.fabric.saturation import run_load_test, saturation_sweep
 from gxsim.fabric.slots import Slots
 from tests.reference import ledger as reference
 from tests.support.cases.ledger import MAINNET, cpus, mainnet_channel
@@ -24,7 +24,7 @@ THREE = {**MAINNET.endorsers, "org3": ("third",)}
 
 
 def carried(one: Channel) -> float:
-    return limits(one)[0].rate
+    return stage_limits(one)[0].rate
 
 
 BOUND = [
@@ -45,14 +45,14 @@ BOUND = [
     ("consensus", "order", mainnet_channel(costs={"write_s": 0.5}, max_message_count=20)),
     ("consensus", "order", replace(mainnet_channel(max_message_count=20), leader_terms=LeaderTerms.unbroken(0.5))),
     (COMMIT, "validation", mainnet_channel(costs={"commit_s": 0.01}, max_message_count=50)),
-    (COMMIT, "validation", mainnet_channel(Resources(validators=1), max_message_count=50)),
+    (COMMIT, "validation", mainnet_channel(PeerResources(validators=1), max_message_count=50)),
     (
         COMMIT,
         "validation",
         mainnet_channel(cpus(0.5), endorsers=THREE, endorsement="ANY", event_peer="watcher", max_message_count=50),
     ),
     (COMMIT, "database", mainnet_channel(state_database="CouchDB", keys_written=20, max_message_count=50)),
-    (COMMIT, "database", mainnet_channel(Resources(write_delay_s=0.05), max_message_count=50)),
+    (COMMIT, "database", mainnet_channel(PeerResources(write_delay_s=0.05), max_message_count=50)),
     (COMMIT, "validation", mainnet_channel(costs={"block_s": 0.45, "commit_s": 0.005})),  # blocks that the timeout cuts
     ("projection", "projector", mainnet_channel(costs={"project_s": 0.01})),
 ]
@@ -61,8 +61,8 @@ BOUND = [
 @pytest.mark.slow
 @pytest.mark.parametrize(("stage", "kind", "one"), BOUND)
 def test_the_pipeline_keeps_up_just_below_the_closed_form_and_not_above(stage: str, kind: str, one: Channel) -> None:
-    least = limits(one)[0]
-    below, above = (measure(one, load * least.rate, 60.0) for load in (0.93, 1.1))
+    least = stage_limits(one)[0]
+    below, above = (run_load_test(one, load * least.rate, 60.0) for load in (0.93, 1.1))
     assert (least.stage, least.kind) == (stage, kind)
     assert below.stage == ""
     assert below.confirmed_per_s == pytest.approx(below.rate, rel=0.03)
@@ -97,10 +97,10 @@ def test_keys_and_bytes_cost(database: str, more: dict) -> None:
 
 
 def test_a_couchdb_with_a_tenth_of_a_cpu_or_far_away_is_named() -> None:
-    short = limits(mainnet_channel(Resources(database_cpus=0.1), state_database="CouchDB"))[0]
-    far = limits(mainnet_channel(Resources(database_round_trip_s=0.2), state_database="CouchDB", max_message_count=50))[
-        0
-    ]
+    short = stage_limits(mainnet_channel(PeerResources(database_cpus=0.1), state_database="CouchDB"))[0]
+    far = stage_limits(
+        mainnet_channel(PeerResources(database_round_trip_s=0.2), state_database="CouchDB", max_message_count=50)
+    )[0]
     assert (short.kind, far.kind) == ("database", "database")
     assert "which has 0.1 CPU" in short.cause
     assert "its CouchDB is 0.2s away" in far.cause
@@ -130,8 +130,8 @@ def test_a_peer_catches_up_with_the_cpus_that_it_has_then() -> None:
 @pytest.mark.parametrize(("policy", "decides"), [("ALL", True), ("MAJORITY", False), ("ANY", False)])
 def test_a_weak_peer_decides_where_the_policy_needs_it(policy: str, decides: bool) -> None:
     one = mainnet_channel({"third": cpus(0.1)}, endorsers=THREE, endorsement=policy, max_message_count=20)
-    point = measure(one, 200.0, 60.0)
-    assert ("third" in limits(one)[0].cause) == decides
+    point = run_load_test(one, 200.0, 60.0)
+    assert ("third" in stage_limits(one)[0].cause) == decides
     assert point.committed_per_s == pytest.approx(carried(one) if decides else 200.0, rel=0.05)
 
 
@@ -144,12 +144,12 @@ def test_a_weak_peer_does_not_decide_beside_a_strong_one_of_its_organisation() -
 
 @pytest.mark.parametrize(("policy", "asked"), [("ANY", [1, 0, 0]), ("MAJORITY", [1, 0.5, 0.5]), ("ALL", [1, 1, 1])])
 def test_only_as_many_organisations_are_asked_as_the_policy_needs(policy: str, asked: list[float]) -> None:
-    assert list(pace_at(mainnet_channel(endorsers=THREE, endorsement=policy), 0.0).asked.values()) == asked
+    assert list(speed_at(mainnet_channel(endorsers=THREE, endorsement=policy), 0.0).asked.values()) == asked
 
 
 def test_another_organisation_is_asked_while_the_gateways_own_is_away() -> None:
     one = replace(mainnet_channel(endorsement="ANY"), peers={"peer": np.array([[-np.inf, 100.0], [200.0, np.inf]])})
-    parts = list(passages(one, poisson(50, 300, np.random.default_rng(1)), 300))
+    parts = list(simulate_transactions(one, poisson_arrivals(50, 300, np.random.default_rng(1)), 300))
     assert max((part.endorsed_s - part.proposed_s).max() for part in parts) < 0.05
 
 
@@ -167,7 +167,7 @@ def test_an_organisation_that_is_no_longer_asked_answers_nothing() -> None:
 
 
 def columns(one: Channel, created_s: np.ndarray, horizon_s: float, *names: str) -> list[np.ndarray]:
-    parts = list(passages(one, [created_s], horizon_s))
+    parts = list(simulate_transactions(one, [created_s], horizon_s))
     return [np.concatenate([getattr(part, name) for part in parts]) for name in names]
 
 
@@ -180,7 +180,7 @@ def test_commands_with_a_limit_are_committed_as_a_loop_would(most: int, size: in
         cpus(1e12), {**costs, "commit_s": 0.002}, gateway_limit=most, max_message_count=size, batch_timeout_s=0.983
     )
     one = replace(one, leader_terms=LeaderTerms.unbroken(0.0))
-    created_s = np.concatenate(list(poisson(rate, 100, np.random.default_rng(most))))
+    created_s = np.concatenate(list(poisson_arrivals(rate, 100, np.random.default_rng(most))))
     (committed_s,) = columns(one, created_s, 100, "committed_s")
     taken_s = (np.ceil(created_s / 0.01) * 0.01).tolist()
     expected_s = reference.committed_with_a_limit(taken_s, most, size, 0.983, lambda count: 0.1 + 0.002 * count)
@@ -188,8 +188,8 @@ def test_commands_with_a_limit_are_committed_as_a_loop_would(most: int, size: in
     np.testing.assert_allclose(committed_s[committed_s < 95], [one for one in expected_s if one < 95], atol=1e-6)
 
 
-STALL = LeaderTerms.of([(-np.inf, 20.0, 20.0), (200.0, np.inf, np.inf)], 0.004)
-LOST_AGAIN = LeaderTerms.of([(-np.inf, 20.0, 20.0), (200.0, 310.0, 311.0), (320.0, np.inf, np.inf)], 0.004)
+STALL = LeaderTerms.from_intervals([(-np.inf, 20.0, 20.0), (200.0, np.inf, np.inf)], 0.004)
+LOST_AGAIN = LeaderTerms.from_intervals([(-np.inf, 20.0, 20.0), (200.0, 310.0, 311.0), (320.0, np.inf, np.inf)], 0.004)
 SLOW = {"gateway_limit": 50, "max_message_count": 50, "batch_timeout_s": 0.9837}
 SLOWER = dict.fromkeys(MAINNET.peers, ((-math.inf, cpus(0.3)), (370.0, cpus(0.2))))
 BACKLOGS = {
@@ -208,9 +208,9 @@ BACKLOGS = {
 @pytest.mark.parametrize("one", BACKLOGS.values(), ids=BACKLOGS)
 def test_foreseen_rounds_give_the_times_of_block_by_block(one: Channel, monkeypatch: pytest.MonkeyPatch) -> None:
     names = ("created_s", "taken_s", "proposed_s", "ordered_s", "committed_s", "attempts")
-    created_s = np.concatenate(list(poisson(30, 700, np.random.default_rng(1))))
-    checks, were_free_at = [], Slots.were_free_at
-    monkeypatch.setattr(Slots, "were_free_at", lambda *given: checks.append(were_free_at(*given)) or checks[-1])
+    created_s = np.concatenate(list(poisson_arrivals(30, 700, np.random.default_rng(1))))
+    checks, were_free_at = [], Slots.matches_prediction
+    monkeypatch.setattr(Slots, "matches_prediction", lambda *given: checks.append(were_free_at(*given)) or checks[-1])
     foreseen = columns(one, created_s, 700, *names)
     assert set(checks) == {True, False}
     monkeypatch.setattr(Slots, "round_s", None)
@@ -219,25 +219,25 @@ def test_foreseen_rounds_give_the_times_of_block_by_block(one: Channel, monkeypa
 
 @pytest.mark.slow
 def test_no_long_span_is_played_in_vain_at_the_end_of_a_stall(monkeypatch: pytest.MonkeyPatch) -> None:
-    void_s, advance = [], Stages.advance
+    void_s, advance = [], Pipeline.advance
 
-    def noting(stages: Stages, until_s: float) -> Passage | None:
+    def noting(stages: Pipeline, until_s: float) -> TransactionSpan | None:
         from_s, was_full, passage = stages.now_s, stages.is_full, advance(stages, until_s)
         if passage is None and not was_full:
             void_s.append(until_s - from_s)
         return passage
 
-    monkeypatch.setattr(Stages, "advance", noting)
-    one = replace(mainnet_channel(**SLOW), leader_terms=LeaderTerms.of([(500.0, np.inf, np.inf)], 0.004))
+    monkeypatch.setattr(Pipeline, "advance", noting)
+    one = replace(mainnet_channel(**SLOW), leader_terms=LeaderTerms.from_intervals([(500.0, np.inf, np.inf)], 0.004))
     columns(one, np.arange(0.0, 900.0, 0.2), 900)
     assert void_s == [one.ledger.patience.commit_timeout_s / 2]
 
 
 @pytest.mark.slow
 def test_no_more_are_under_way_than_the_gateway_takes_also_after_an_outage() -> None:
-    terms = LeaderTerms.of([(-np.inf, 100.0, 100.0), (110.0, np.inf, np.inf)], 0.004)
+    terms = LeaderTerms.from_intervals([(-np.inf, 100.0, 100.0), (110.0, np.inf, np.inf)], 0.004)
     one = replace(mainnet_channel(gateway_limit=100), leader_terms=terms)
-    created_s = np.concatenate(list(poisson(50, 300, np.random.default_rng(1))))
+    created_s = np.concatenate(list(poisson_arrivals(50, 300, np.random.default_rng(1))))
     proposed_s, committed_s, through_s = columns(one, created_s, 320, "proposed_s", "committed_s", "created_s")
     under_way = np.arange(1, len(proposed_s) + 1) - np.searchsorted(committed_s, np.sort(proposed_s), side="right")
     assert under_way.max() == 100
@@ -247,13 +247,15 @@ def test_no_more_are_under_way_than_the_gateway_takes_also_after_an_outage() -> 
 def test_a_gateway_that_holds_a_block_refuses_long_before_it_is_saturated() -> None:
     one = mainnet_channel(gateway_limit=500, batch_timeout_s=2.0)
     (row,) = limit_table(one, 0.0).rows()
-    below, above = (measure(one, load * row["refuses_from_per_s"], 60.0) for load in (0.95, 1.5))
+    below, above = (run_load_test(one, load * row["refuses_from_per_s"], 60.0) for load in (0.95, 1.5))
     assert below.retried_per_s == 0 < above.retried_per_s
     assert (above.stage, above.failed_per_s) == ("", 0)
 
 
 def test_submitters_that_wait_and_are_no_more_than_the_gateway_takes_are_never_refused() -> None:
-    point = measure(mainnet_channel(costs={"submitters": 500}, waits_for_commit=True, gateway_limit=500), 5000.0, 10.0)
+    point = run_load_test(
+        mainnet_channel(costs={"submitters": 500}, waits_for_commit=True, gateway_limit=500), 5000.0, 10.0
+    )
     assert (point.stage, point.failed_per_s) == ("submission", 0)
 
 
@@ -270,14 +272,14 @@ def test_a_submitter_that_waits_counts_the_batch_timeout_once() -> None:
 
 def test_above_capacity_requests_fail_and_fewer_are_confirmed() -> None:
     one = mainnet_channel(cpus(0.5), gateway_limit=500, max_message_count=50)
-    points = [measure(one, load * carried(one), 120.0) for load in (0.9, 1.2, 2.0)]
+    points = [run_load_test(one, load * carried(one), 120.0) for load in (0.9, 1.2, 2.0)]
     assert points[0].failed_per_s == 0 < points[1].failed_per_s < points[2].failed_per_s
     assert points[0].confirmed_per_s > points[1].confirmed_per_s > points[2].confirmed_per_s
 
 
 def test_without_a_gateway_limit_commands_fail_by_their_timeout() -> None:
     one = mainnet_channel(cpus(0.5), max_message_count=50)
-    assert measure(one, 2 * carried(one), 240.0).confirmed_per_s == 0
+    assert run_load_test(one, 2 * carried(one), 240.0).confirmed_per_s == 0
 
 
 # ---- ranges ---------------------------------------------------------------------------------------------------------
@@ -291,8 +293,8 @@ FAR = replace(mainnet_channel(), leader_terms=LeaderTerms.unbroken(0.1))
         (mainnet_channel(), ()),
         (mainnet_channel(cpus(1)), ("peers with 1 CPU",)),
         (mainnet_channel(state_database="CouchDB"), ("CouchDB on Fabric 2.5",)),
-        (mainnet_channel(Resources(version=(2, 1)), state_database="CouchDB"), ()),
-        (mainnet_channel(Resources(version=(3, 0))), ("Fabric 3.0",)),
+        (mainnet_channel(PeerResources(version=(2, 1)), state_database="CouchDB"), ()),
+        (mainnet_channel(PeerResources(version=(3, 0))), ("Fabric 3.0",)),
         (FAR, ("distant orderers",)),
         (Channel(ledger=MAINNET), ("peers whose CPUs are unknown (8 are assumed)",)),
     ],

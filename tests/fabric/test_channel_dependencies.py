@@ -9,13 +9,13 @@ import pytest
 import gxsim
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.simulate import simulate
-from gxsim.fabric.channel import Channel, poisson
-from gxsim.fabric.submitters import through_paths
-from gxsim.fabric.delivery import Orderer, pulled, streams
-from gxsim.fabric.hung_calls import Callees
+from gxsim.fabric.channel import Channel, poisson_arrivals
+from gxsim.fabric.delivery import Orderer, gossip_pull_s, simulate_deliver_streams
+from gxsim.fabric.hung_calls import ServerPool
 from gxsim.fabric.inputs import input_table
-from gxsim.fabric.pipeline import passages
+from gxsim.fabric.pipeline import simulate_transactions
 from gxsim.fabric.series import LedgerSeries, ledger_series
+from gxsim.fabric.submitters import filter_by_path_health
 from gxsim.model.spec.ledger import Ledger, LedgerCosts, LedgerPatience
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import Growth
@@ -37,12 +37,12 @@ KILLED = Orderer(up=AWAY, vanished_s=np.empty(0))
 
 
 def watched(channel: Channel) -> LedgerSeries:
-    return ledger_series(channel, poisson(40.0, 400.0, np.random.default_rng(3)), 400.0, bin_s=10.0)
+    return ledger_series(channel, poisson_arrivals(40.0, 400.0, np.random.default_rng(3)), 400.0, bin_s=10.0)
 
 
 def waits(channel: Channel, seed: int = 0) -> tuple[np.ndarray, np.ndarray]:
     """When each command was written, and how long it waited for an orderer's answer."""
-    parts = list(passages(channel, [np.arange(0.01, 300.0, 0.025)], 400.0, np.random.default_rng(seed)))
+    parts = list(simulate_transactions(channel, [np.arange(0.01, 300.0, 0.025)], 400.0, np.random.default_rng(seed)))
     created_s = np.concatenate([part.created_s for part in parts])
     return created_s, np.concatenate([part.acknowledged_s for part in parts]) - created_s
 
@@ -63,7 +63,7 @@ def test_what_waits_in_the_outbox_is_not_submitted_without_its_database() -> Non
 
 def test_commands_of_a_path_that_fails_do_not_come() -> None:
     sent_s = np.arange(0.0, 300.0, 0.01)
-    (came_s,) = through_paths([sent_s], [(0.15, AWAY), (0.05, ALWAYS)], np.random.default_rng(0))
+    (came_s,) = filter_by_path_health([sent_s], [(0.15, AWAY), (0.05, ALWAYS)], np.random.default_rng(0))
     assert np.histogram(came_s, [0, 100, 200, 300])[0] == pytest.approx([10_000, 2_500, 10_000], abs=150)
 
 
@@ -75,7 +75,7 @@ def test_two_vanished_orderers_of_five_hold_two_submissions_of_five_for_twenty_s
 
 
 def test_submitters_that_all_hang_hold_up_the_others() -> None:
-    callees = Callees([(AWAY, np.array([100.0])), (ALWAYS, np.empty(0))], 20.0, at_a_time=2)
+    callees = ServerPool([(AWAY, np.array([100.0])), (ALWAYS, np.empty(0))], 20.0, max_concurrent=2)
     assert callees.passed_s(np.array([99.0, 101.0, 102.0]), np.array([0.1, 0.1, 0.9])).tolist() == [99, 120, 102]
     assert callees.passed_s(np.array([103.0, 104.0, 121.0]), np.array([0.1, 0.9, 0.1])).tolist() == [120, 120, 121]
 
@@ -104,7 +104,10 @@ def test_orderers_and_peers_that_end_on_a_live_node_hold_up_nothing() -> None:
 @pytest.mark.parametrize(("orderer", "least_s", "most_s"), [(KILLED, 0.1, 1.0), (VANISHED, 3.1, 30.0)])
 def test_only_a_vanished_orderer_lets_a_peer_wait_for_its_dial(orderer: Orderer, least_s: float, most_s: float) -> None:
     pulls, orderers = np.array([[110.0, np.inf]]), [orderer, Orderer.always()]
-    found = [streams(pulls, orderers, ALWAYS, LedgerPatience(), np.random.default_rng(seed)) for seed in range(12)]
+    found = [
+        simulate_deliver_streams(pulls, orderers, ALWAYS, LedgerPatience(), np.random.default_rng(seed))
+        for seed in range(12)
+    ]
     assert least_s <= max(windows[0, 0] for windows in found) - 110.0 <= most_s
 
 
@@ -127,7 +130,7 @@ def test_a_peer_that_missed_a_few_blocks_gets_them_from_the_memory_of_another() 
 @pytest.mark.parametrize("first_s", [150.0, 185.0, 195.0])
 def test_only_the_last_ten_blocks_are_in_memory(first_s: float) -> None:
     received_s = np.arange(first_s + 0.5, 200.0)
-    assert np.isfinite(pulled(received_s, ALWAYS, AWAY, LEDGER)).tolist() == (received_s > 190.0).tolist()
+    assert np.isfinite(gossip_pull_s(received_s, ALWAYS, AWAY, LEDGER)).tolist() == (received_s > 190.0).tolist()
 
 
 def played(tmp_path: Path, fault: str, planes: str = "ledger") -> Result:

@@ -7,8 +7,15 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gxsim.fabric.channel import Channel, poisson
-from gxsim.fabric.delivery import Orderer, elected, fetched, passed_on, pulling, streams
+from gxsim.fabric.channel import Channel, poisson_arrivals
+from gxsim.fabric.delivery import (
+    Orderer,
+    elect_leader_peers,
+    gossip_push_s,
+    poll_blocks_s,
+    pull_windows,
+    simulate_deliver_streams,
+)
 from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.fabric.peers import Peers
 from gxsim.fabric.series import LedgerSeries, ledger_series
@@ -38,7 +45,7 @@ times = st.lists(st.integers(0, 1760).map(lambda eighths: eighths / 8), max_size
 
 
 def watched(channel: Channel, rate: float = 40.0, horizon_s: float = 1800.0) -> LedgerSeries:
-    return ledger_series(channel, poisson(rate, horizon_s, np.random.default_rng(3)), horizon_s, bin_s=10.0)
+    return ledger_series(channel, poisson_arrivals(rate, horizon_s, np.random.default_rng(3)), horizon_s, bin_s=10.0)
 
 
 @pytest.mark.slow
@@ -51,7 +58,7 @@ def test_the_next_moment_in_a_window_is_found(at: list[float], up: list[referenc
 @pytest.mark.slow
 @given(times, windows, windows)
 def test_blocks_are_passed_on_as_a_loop_would(at: list[float], source: list, to: list) -> None:
-    found = passed_on([np.array(at)], [np.array(source)], np.array(to), 0.5)
+    found = gossip_push_s([np.array(at)], [np.array(source)], np.array(to), 0.5)
     assert found.tolist() == reference.passed_on(at, source, to, 0.5)
 
 
@@ -63,25 +70,25 @@ def test_missing_blocks_are_fetched_as_a_loop_would(kept: list[float], source: l
     merged = [one for one, after in zip(grid, [*grid[1:], (np.inf, 0.0)], strict=True) if one[1] < after[0]]
     if len(merged) < len(grid):
         return
-    found = fetched([np.array(kept)], [np.array([[0.0, 500.0]])], np.array(grid), 10.0)
+    found = poll_blocks_s([np.array(kept)], [np.array([[0.0, 500.0]])], np.array(grid), 10.0)
     assert found.tolist() == reference.fetched(kept, [(0.0, 500.0)], grid, 10.0, 500.0)
 
 
 def test_the_first_of_an_organisation_leads_where_leaders_are_static() -> None:
     ledger = replace(GOSSIPING, leader_peers="static")
     up = {peer: AWAY if peer == "peer0-org2" else ALWAYS for peer in ledger.peers}
-    pulls = pulling(ledger, up)
+    pulls = pull_windows(ledger, up)
     assert [len(pulls[peer]) for peer in ledger.peers] == [1, 0, 2, 0]
 
 
 def test_a_lost_leader_is_missed_for_ten_seconds_and_replaced_in_five() -> None:
-    led = elected(["a", "b"], {"a": AWAY, "b": ALWAYS}, PATIENCE)
+    led = elect_leader_peers(["a", "b"], {"a": AWAY, "b": ALWAYS}, PATIENCE)
     assert led["a"].tolist() == [[-np.inf, 600.0]]
     assert led["b"].tolist() == [[615.0, np.inf]]
 
 
 def test_an_organisation_that_was_away_elects_when_it_is_back() -> None:
-    led = elected(["a", "b"], {"a": AWAY, "b": AWAY}, PATIENCE)
+    led = elect_leader_peers(["a", "b"], {"a": AWAY, "b": AWAY}, PATIENCE)
     assert led["a"].tolist() == [[-np.inf, 600.0], [915.0, np.inf]]
     assert len(led["b"]) == 0
 
@@ -91,7 +98,9 @@ def test_a_stream_is_moved_to_another_orderer() -> None:
     for vanished, gap_s in (([], PATIENCE.reconnect_s), ([600.0], PATIENCE.keepalive_s + PATIENCE.reconnect_s)):
         lost = Orderer(up=np.array([[-np.inf, 600.0]]), vanished_s=np.array(vanished))
         for seed in range(8):
-            found = streams(ALWAYS, [lost, Orderer.always()], ALWAYS, PATIENCE, np.random.default_rng(seed))
+            found = simulate_deliver_streams(
+                ALWAYS, [lost, Orderer.always()], ALWAYS, PATIENCE, np.random.default_rng(seed)
+            )
             assert found[-1, 1] == np.inf
             if len(found) > 1:
                 break
@@ -104,7 +113,7 @@ def test_a_stream_is_moved_to_another_orderer() -> None:
 
 def test_a_vanished_orderer_that_returns_closes_its_streams() -> None:
     orderer = Orderer(up=np.array([[-np.inf, 600.0], [620.0, np.inf]]), vanished_s=np.array([600.0]))
-    found = streams(ALWAYS, [orderer], ALWAYS, PATIENCE, np.random.default_rng(1))
+    found = simulate_deliver_streams(ALWAYS, [orderer], ALWAYS, PATIENCE, np.random.default_rng(1))
     np.testing.assert_allclose(found, [[-np.inf, 600.0], [620.1, np.inf]])
 
 

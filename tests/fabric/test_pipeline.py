@@ -5,12 +5,12 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from gxsim.fabric.channel import Channel, Passage, poisson
+from gxsim.fabric.channel import Channel, TransactionSpan, poisson_arrivals
 from gxsim.fabric.leader_terms import LeaderTerms
 from gxsim.fabric.peers import Peers
-from gxsim.fabric.pipeline import passages
+from gxsim.fabric.pipeline import simulate_transactions
 from gxsim.fabric.series import LATENCIES, ledger_series
-from gxsim.fabric.tables import ledger_history, ledger_table
+from gxsim.fabric.tables import latency_table, ledger_history
 from gxsim.model.spec.ledger import Ledger, LedgerPatience
 
 LEDGER = Ledger(
@@ -28,20 +28,20 @@ LEDGER = Ledger(
     source="test",
 )
 LOST_S, NOTICED_S, BACK_S = 300.85, 305.6, 306.1
-ELECTION = LeaderTerms.of([(-np.inf, LOST_S, NOTICED_S), (BACK_S, np.inf, np.inf)], 0.004)
+ELECTION = LeaderTerms.from_intervals([(-np.inf, LOST_S, NOTICED_S), (BACK_S, np.inf, np.inf)], 0.004)
 
 
-def run(channel: Channel, rate: float, horizon_s: float, chunk: int = 500_000) -> Passage:
+def run(channel: Channel, rate: float, horizon_s: float, chunk: int = 500_000) -> TransactionSpan:
     """Everything that passed, in one piece."""
-    created = poisson(rate, horizon_s, np.random.default_rng(7), chunk)
-    parts = list(passages(channel, created, horizon_s))
-    names = set(Passage.__slots__) - {"lost", "refused", "until_s"}
+    created = poisson_arrivals(rate, horizon_s, np.random.default_rng(7), chunk)
+    parts = list(simulate_transactions(channel, created, horizon_s))
+    names = set(TransactionSpan.__slots__) - {"lost", "refused", "until_s"}
     arrays = {n: np.concatenate([getattr(p, n) for p in parts], axis=-1) for n in names}
-    return Passage(**arrays, lost=sum(p.lost for p in parts), refused=0, until_s=parts[-1].until_s)
+    return TransactionSpan(**arrays, lost=sum(p.lost for p in parts), refused=0, until_s=parts[-1].until_s)
 
 
 def created(rate: float, horizon_s: float) -> np.ndarray:
-    return np.concatenate(list(poisson(rate, horizon_s, np.random.default_rng(7))))
+    return np.concatenate(list(poisson_arrivals(rate, horizon_s, np.random.default_rng(7))))
 
 
 def test_what_is_created_is_committed_once_and_in_order() -> None:
@@ -101,10 +101,10 @@ def test_a_submission_in_the_hole_waits_for_the_forwarding_timeout() -> None:
 
 def test_lost_quorum_fills_the_outbox_and_its_return_empties_it() -> None:
     """Peers ask for blocks again within seconds here, so that only the outbox is told of."""
-    leader_terms = LeaderTerms.of([(-np.inf, 600.0, 602.0), (1800.0, np.inf, np.inf)], 0.004)
+    leader_terms = LeaderTerms.from_intervals([(-np.inf, 600.0, 602.0), (1800.0, np.inf, np.inf)], 0.004)
     ledger = replace(LEDGER, patience=LedgerPatience(reconnect_cap_s=5.0))
     series = ledger_series(
-        Channel(ledger=ledger, leader_terms=leader_terms), poisson(40, 3600, np.random.default_rng(1)), 3600
+        Channel(ledger=ledger, leader_terms=leader_terms), poisson_arrivals(40, 3600, np.random.default_rng(1)), 3600
     )
     minute = {int(t): i for i, t in enumerate(series.time_s)}
     assert series.outbox[minute[600]] < 100
@@ -119,7 +119,7 @@ def test_lost_quorum_fills_the_outbox_and_its_return_empties_it() -> None:
 def test_a_peer_that_was_refused_for_long_asks_again_late() -> None:
     """100 ms, then a fifth more each time, at most an hour: refused for six hours, it comes up to an hour too late."""
     lost_s, back_s = 600.0, 600.0 + 6 * 3600
-    leader_terms = LeaderTerms.of([(-np.inf, lost_s, lost_s), (back_s, np.inf, np.inf)], 0.004)
+    leader_terms = LeaderTerms.from_intervals([(-np.inf, lost_s, lost_s), (back_s, np.inf, np.inf)], 0.004)
     channel = Channel(ledger=LEDGER, leader_terms=leader_terms)
     pauses = np.minimum(0.1 * 1.2 ** np.arange(100), 3600.0)
     tries_s = lost_s + np.cumsum(pauses)
@@ -138,7 +138,7 @@ def test_a_peer_that_was_refused_for_long_asks_again_late() -> None:
 def test_a_projector_that_was_away_catches_up_from_its_checkpoint() -> None:
     away = np.array([[-np.inf, 600.0], [1200.0, np.inf]])
     series = ledger_series(
-        Channel(ledger=LEDGER, projector=away), poisson(100, 2400, np.random.default_rng(1)), 2400, bin_s=60
+        Channel(ledger=LEDGER, projector=away), poisson_arrivals(100, 2400, np.random.default_rng(1)), 2400, bin_s=60
     )
     lag_s = series.projector_lag_s
     assert lag_s[5] < 1.0
@@ -162,17 +162,17 @@ def test_commands_on_few_keys_void_each_other() -> None:
     shares = []
     for keys in (10, 1000, 100_000):
         channel = Channel(ledger=replace(LEDGER, keys=keys))
-        series = ledger_series(channel, poisson(50, 600, np.random.default_rng(7)), 600, rng=rng)
+        series = ledger_series(channel, poisson_arrivals(50, 600, np.random.default_rng(7)), 600, rng=rng)
         shares.append(series.void / series.committed.sum())
     assert shares[0] > 0.6
     assert shares[1] == pytest.approx(50 * 0.6 / 1000, rel=0.4)
     assert shares[2] < 0.001
-    assert ledger_series(Channel(ledger=LEDGER), poisson(50, 600, rng), 600).void == 0
+    assert ledger_series(Channel(ledger=LEDGER), poisson_arrivals(50, 600, rng), 600).void == 0
 
 
 def test_tables_name_every_latency_and_every_bin() -> None:
-    series = ledger_series(Channel(ledger=LEDGER), poisson(20, 600, np.random.default_rng(1)), 600)
-    latencies = ledger_table([series])
+    series = ledger_series(Channel(ledger=LEDGER), poisson_arrivals(20, 600, np.random.default_rng(1)), 600)
+    latencies = latency_table([series])
     assert latencies.columns["latency"] == [*LATENCIES, "block_interval"]
     assert latencies.columns["median_s"][1] == pytest.approx(0.7, abs=0.2)
     history = ledger_history([series])
@@ -181,7 +181,7 @@ def test_tables_name_every_latency_and_every_bin() -> None:
 
 
 def test_few_commits_have_an_observed_p99_and_no_estimate() -> None:
-    series = ledger_series(Channel(ledger=LEDGER), poisson(20, 30, np.random.default_rng(1)), 30)
-    row = next(row for row in ledger_table([series]).rows() if row["latency"] == "submitted_to_committed")
+    series = ledger_series(Channel(ledger=LEDGER), poisson_arrivals(20, 30, np.random.default_rng(1)), 30)
+    row = next(row for row in latency_table([series]).rows() if row["latency"] == "submitted_to_committed")
     assert row["p99_s"] is None
     assert row["median_s"] < row["observed_p99_s"] < 2

@@ -78,7 +78,7 @@ def limit(cpu: str) -> dict:
 def test_a_peer_has_the_limit_of_its_own_container_and_the_threads_of_its_node(
     tmp_path: Path, peer: dict, cpus: float
 ) -> None:
-    has = channel(tmp_path, peer).resources_of("default/peer")
+    has = channel(tmp_path, peer).peer_resources("default/peer")
     assert (has.cpus, has.validators, has.version, has.gateway_limit) == (cpus, 16, (2, 5), 500)
 
 
@@ -86,7 +86,7 @@ def test_a_peer_has_the_limit_of_its_own_container_and_the_threads_of_its_node(
 def test_variables_of_a_peer_set_its_validators_and_the_limit_of_its_gateway(tmp_path: Path) -> None:
     variables = {"CORE_PEER_VALIDATORPOOLSIZE": "2", "CORE_PEER_LIMITS_CONCURRENCY_GATEWAYSERVICE": "20000"}
     one = channel(tmp_path, {"env": [{"name": name, "value": value} for name, value in variables.items()]})
-    assert (one.resources_of("default/peer").validators, one.gateway_limit) == (2, 20_000)
+    assert (one.peer_resources("default/peer").validators, one.gateway_limit) == (2, 20_000)
 
 
 @pytest.mark.slow
@@ -121,13 +121,13 @@ def test_a_peer_falls_behind_while_a_fault_takes_its_cpu_or_disk(tmp_path: Path,
 def test_a_channel_has_the_cpus_that_another_leaves(tmp_path: Path) -> None:
     quiet, busy = (series.channel for series in answer(tmp_path, limit("2"), {"rate": 1}, {"rate": 100}).result.ledgers)
     each_s = quiet.work.endorse_s + quiet.work.validate_s + quiet.work.commit_s
-    assert quiet.resources_of("default/peer").cpus == pytest.approx(2 - 100 * each_s)
-    assert busy.resources_of("default/peer").cpus == pytest.approx(2 - each_s)
+    assert quiet.peer_resources("default/peer").cpus == pytest.approx(2 - 100 * each_s)
+    assert busy.peer_resources("default/peer").cpus == pytest.approx(2 - each_s)
 
 
 @pytest.mark.slow
 def test_the_container_of_a_peer_is_known_by_its_image(tmp_path: Path) -> None:
-    assert channel(tmp_path, {**limit("2"), "ports": []}).resources_of("default/peer").cpus == 2
+    assert channel(tmp_path, {**limit("2"), "ports": []}).peer_resources("default/peer").cpus == 2
 
 
 @pytest.mark.slow
@@ -186,7 +186,7 @@ def test_a_peer_has_the_cpus_of_its_new_pod_after_a_rolling_update(tmp_path: Pat
     (tmp_path / "new.yaml").write_text(yaml.safe_dump(application("peer", "a", **limit("500m"))[0]))
     fault = {"kind": "Operation", "action": "apply", "at": "1m", "parameters": {"file": "new.yaml"}}
     one = channel(tmp_path, limit("4"), faults=(fault,))
-    assert [one.resources_of("default/peer", time_s).cpus for time_s in (30.0, 300.0)] == [4.0, 0.5]
+    assert [one.peer_resources("default/peer", time_s).cpus for time_s in (30.0, 300.0)] == [4.0, 0.5]
 
 
 @pytest.mark.slow

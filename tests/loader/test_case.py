@@ -5,12 +5,12 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
-from gxsim.loader.nodes.node_shape import nodes_of_shape
-from gxsim.loader.scenario.kinds import bundled
-from gxsim.model.base.notes import PLACED_ANEW
+from gxsim.loader.nodes.node_shape import build_nodes
+from gxsim.loader.scenario.kinds import bundled_folder
+from gxsim.model.base.notes import PLACEMENT_SIMULATED
 from tests.support import builders
 from tests.support.messages import Like
 
@@ -40,7 +40,7 @@ def began(case_began_unix_s: float) -> str:
 
 
 def test_a_snapshot_begins_at_its_newest_time(tmp_path: Path) -> None:
-    case = case_of(written(tmp_path, POD))
+    case = resolve_case(written(tmp_path, POD))
     assert began(case.began_unix_s) == "2026-03-01 08:00:05"
     assert case.scenario.clock == "08:00:05"
 
@@ -48,33 +48,33 @@ def test_a_snapshot_begins_at_its_newest_time(tmp_path: Path) -> None:
 def test_a_scenario_without_date_and_clock_begins_at_the_time_of_its_snapshot(tmp_path: Path) -> None:
     written(tmp_path, POD)
     path = written(tmp_path, SCENARIO, "scenario.yaml")
-    assert began(case_of([path]).began_unix_s) == "2026-03-01 08:00:05"
+    assert began(resolve_case([path]).began_unix_s) == "2026-03-01 08:00:05"
     path.write_text(SCENARIO + "  clock: 22:10\n")
-    assert began(case_of([path]).began_unix_s) == "2026-03-01 22:10:00"
+    assert began(resolve_case([path]).began_unix_s) == "2026-03-01 22:10:00"
     path.write_text(SCENARIO + "  date: 2026-01-05\n")
-    assert began(case_of([path]).began_unix_s) == "2026-01-05 00:00:00"
+    assert began(resolve_case([path]).began_unix_s) == "2026-01-05 00:00:00"
 
 
 def test_manifests_that_were_never_in_a_cluster_begin_on_the_default_day(tmp_path: Path) -> None:
     text = "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}\n"
-    assert began(case_of(written(tmp_path, text)).began_unix_s) == "2026-01-01 00:00:00"
+    assert began(resolve_case(written(tmp_path, text)).began_unix_s) == "2026-01-01 00:00:00"
 
 
 def test_a_case_knows_which_fields_its_scenario_gives(tmp_path: Path) -> None:
     written(tmp_path, POD)
-    case = case_of(written(tmp_path, SCENARIO + "  ties: name\n", "scenario.yaml"))
+    case = resolve_case(written(tmp_path, SCENARIO + "  ties: name\n", "scenario.yaml"))
     assert (case.gives("ties"), case.gives("seed")) == (True, False)
 
 
 def test_ties_are_broken_by_name_unless_the_file_or_a_seed_says_otherwise(tmp_path: Path) -> None:
     written(tmp_path, POD)
-    case = case_of(written(tmp_path, SCENARIO, "scenario.yaml"))
+    case = resolve_case(written(tmp_path, SCENARIO, "scenario.yaml"))
     assert (case.scenario.ties, case.with_seed(None).scenario.ties, case.with_seed(3).scenario.ties) == (
         "name",
         "name",
         "random",
     )
-    stated = case_of(written(tmp_path, SCENARIO + "  ties: name\n", "stated.yaml")).with_seed(3)
+    stated = resolve_case(written(tmp_path, SCENARIO + "  ties: name\n", "stated.yaml")).with_seed(3)
     assert (stated.scenario.ties, stated.scenario.seed) == ("name", 3)
 
 
@@ -103,7 +103,7 @@ def test_documents_of_any_kind_are_told_apart(tmp_path: Path) -> None:
     scheduler = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
     suite = "apiVersion: gxsim/v1alpha1\nkind: BenchSuite\nspec: {}\n"
     both = "---\n".join((POD, model(7), scheduler + "profiles: [{schedulerName: default-scheduler}]\n", suite))
-    case = case_of([written(tmp_path, both).parent, written(tmp_path, SCENARIO + "  seed: 5\n", "scenario.yaml")])
+    case = resolve_case([written(tmp_path, both).parent, written(tmp_path, SCENARIO + "  seed: 5\n", "scenario.yaml")])
     assert (len(case.cluster.nodes), threshold(case), case.scenario.seed) == (1, 7, 5)
     assert any("BenchSuite" in note.reason for note in case.notes)
 
@@ -113,39 +113,39 @@ def test_of_several_models_in_a_folder_the_shortest_name_at_the_top_holds(tmp_pa
     written(tmp_path, POD)
     for name, pods in (("model-b.yaml", 1), ("model.yaml", 2), ("sub/m.yaml", 3)):
         written(tmp_path, model(pods), name)
-    case = case_of(tmp_path)
+    case = resolve_case(tmp_path)
     assert threshold(case) == 2
     assert sum(note.reason.startswith(str(tmp_path / "model.yaml")) for note in case.notes) == 2
-    assert threshold(case_of([tmp_path, tmp_path / "sub" / "m.yaml"])) == 3, "a named one holds"
+    assert threshold(resolve_case([tmp_path, tmp_path / "sub" / "m.yaml"])) == 3, "a named one holds"
 
 
 def test_what_the_user_names_stands_in_place_of_what_the_scenario_names(tmp_path: Path) -> None:
     written(tmp_path, POD)
     written(tmp_path, model(1), "model.yaml")
     scenario = written(tmp_path, SCENARIO + "  model: model.yaml\n", "scenario.yaml")
-    assert threshold(case_of(scenario)) == 1
-    assert threshold(case_of([scenario, written(tmp_path, model(2), "other.yaml")])) == 2
+    assert threshold(resolve_case(scenario)) == 1
+    assert threshold(resolve_case([scenario, written(tmp_path, model(2), "other.yaml")])) == 2
 
 
 def test_a_scenario_without_manifests_plays_on_the_other_inputs(tmp_path: Path) -> None:
     scenario = written(tmp_path, SCENARIO.replace("  manifests: [cluster.yaml]\n", "  seed: 5\n"), "scenario.yaml")
-    assert case_of([scenario, written(tmp_path, POD)]).scenario.seed == 5
+    assert resolve_case([scenario, written(tmp_path, POD)]).scenario.seed == 5
     with pytest.raises(ScenarioError, match=r"spec: .*'manifests'"):
-        case_of(scenario)
+        resolve_case(scenario)
 
 
 def test_a_file_is_read_once_however_it_is_named(tmp_path: Path) -> None:
     path = written(tmp_path, POD)
     scenario = written(tmp_path, SCENARIO, "scenario.yaml")
-    assert len(case_of([path, tmp_path, scenario]).objects) == 2
+    assert len(resolve_case([path, tmp_path, scenario]).objects) == 2
 
 
 @pytest.mark.slow
 def test_the_name_of_the_bundled_cluster_means_its_manifests_model_and_placement() -> None:
-    case = case_of("gx")
+    case = resolve_case("gx")
     assert (len(case.cluster.nodes), case.scenario.faults, case.placement is not None) == (4, (), True)
-    assert case_of(["gx/node-loss"]).scenario.faults
-    whole = case_of(bundled() / "gx")
+    assert resolve_case(["gx/node-loss"]).scenario.faults
+    whole = resolve_case(bundled_folder() / "gx")
     assert whole.placement == case.placement
     assert {one.key for one in whole.cluster.workloads} == {one.key for one in case.cluster.workloads}
     assert any(note.reason == Like("...gx/model.yaml is used...") for note in whole.notes)
@@ -154,26 +154,26 @@ def test_the_name_of_the_bundled_cluster_means_its_manifests_model_and_placement
 def test_a_snapshot_that_lacks_its_nodes_says_how_to_get_them_or_places_its_pods_anew(tmp_path: Path) -> None:
     path = written(tmp_path, POD.partition("---")[0])
     with pytest.raises(ScenarioError, match="kubectl get nodes -o json"):
-        case_of(path)
-    case = case_of(path, ["cpu=4,memory=16Gi"])
+        resolve_case(path)
+    case = resolve_case(path, ["cpu=4,memory=16Gi"])
     assert [pod.node_name for pod in case.cluster.pods] == [""]
-    assert any(note.reason == PLACED_ANEW for note in case.notes)
+    assert any(note.reason == PLACEMENT_SIMULATED for note in case.notes)
 
 
 def test_a_snapshot_with_the_pods_of_one_namespace_says_so(tmp_path: Path) -> None:
-    one = case_of(written(tmp_path, POD))
+    one = resolve_case(written(tmp_path, POD))
     assert any(note.subject == Like("pods ... shop") for note in one.notes)
 
 
 def test_strict_refuses_the_first_object_that_is_left_out(tmp_path: Path) -> None:
     path = written(tmp_path, DEPLOYMENT.replace("replicas: 2", "replicas: -2"))
     with pytest.raises(ScenarioError, match=r"cluster\.yaml:6: Deployment (shop/)?web: spec\.replicas"):
-        case_of(path, strict=True)
+        resolve_case(path, strict=True)
 
 
 def test_memory_in_thousandths_of_a_byte_is_named(tmp_path: Path) -> None:
     pod = POD.replace("image: web:1", "image: web:1, resources: {requests: {memory: 512m}}")
-    notes = [note for note in case_of(written(tmp_path, pod)).notes if "512m" in note.reason]
+    notes = [note for note in resolve_case(written(tmp_path, pod)).notes if "512m" in note.reason]
     assert [note.subject for note in notes] == ["Pod shop/web"]
 
 
@@ -189,9 +189,9 @@ def test_memory_in_thousandths_of_a_byte_is_named(tmp_path: Path) -> None:
 )
 def test_a_node_without_sense_is_refused(shape: str, problem: str) -> None:
     with pytest.raises(ScenarioError, match=problem):
-        nodes_of_shape(shape)
+        build_nodes(shape)
 
 
 def test_a_shape_is_read_as_people_write_it() -> None:
-    (node,) = nodes_of_shape("CPU = 4, Memory = 8 GiB")
+    (node,) = build_nodes("CPU = 4, Memory = 8 GiB")
     assert (node.allocatable["cpu"], node.allocatable["memory"]) == (4000, 8 * 2**30)

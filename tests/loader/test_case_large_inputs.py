@@ -17,7 +17,7 @@ from benchmarks.realistic import write_cluster
 from benchmarks.snapshots import write_snapshot
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver import decoding
-from gxsim.loader.files.documents import read
+from gxsim.loader.files.documents import read_documents
 from gxsim.loader.files.yaml_values import yaml_documents
 from tests.support.fuzz_inputs import places
 
@@ -97,13 +97,15 @@ def test_pods_of_one_workload_hold_what_they_have_in_common_once(folders: dict[i
 @pytest.mark.slow
 def test_objects_that_share_their_parts_are_those_of_the_file(folders: dict[int, Path]) -> None:
     file = folders[SMALL] / "snapshot.json"
-    objects = [one.value for one in read([file], whole=True)]
+    objects = [one.value for one in read_documents([file], whole=True)]
     assert json.dumps(objects) == json.dumps(json.loads(file.read_text())["items"])
 
 
 @pytest.mark.slow
 def test_manifests_keep_no_nodes_of_yaml(folders: dict[int, Path]) -> None:
-    assert not any(isinstance(document._node, yaml.Node) for document in read([folders[SMALL] / "cluster.yaml"]))
+    assert not any(
+        isinstance(document._node, yaml.Node) for document in read_documents([folders[SMALL] / "cluster.yaml"])
+    )
 
 
 @pytest.mark.parametrize(
@@ -121,26 +123,26 @@ def test_manifests_keep_no_nodes_of_yaml(folders: dict[int, Path]) -> None:
 )
 def test_the_line_of_a_field_is_found_when_it_is_asked_for(tmp_path: Path, text: str, line: int) -> None:
     (tmp_path / "a.yaml").write_bytes(text.encode())
-    document = read([tmp_path / "a.yaml"])[1]
+    document = read_documents([tmp_path / "a.yaml"])[1]
     assert (document.at(("b", "c")), document.text_at(("b", "c"))) == (f"{tmp_path / 'a.yaml'}:{line}", "2")
 
 
 def test_a_number_that_no_float_holds_is_refused_with_the_line_of_its_object(tmp_path: Path) -> None:
     (tmp_path / "a.json").write_text('{"kind": "List", "items": [\n{"a": 1},\n{"a": 1e999}]}')
     with pytest.raises(ScenarioError, match=r"a\.json:3: .*Number out of range"):
-        read([tmp_path / "a.json"])
+        read_documents([tmp_path / "a.json"])
 
 
 @pytest.mark.slow
 def test_what_is_plainly_right_has_no_problem(folders: dict[int, Path]) -> None:
-    objects = [document.value for document in read([folders[SMALL] / "cluster.yaml"])]
+    objects = [document.value for document in read_documents([folders[SMALL] / "cluster.yaml"])]
     others: list[Any] = [None, True, 1, 2**31, 1.0, "", "1x", [], [None], ["a"], [{}], {}, {"a": None}, {"a": "1"}]
     draw, passed = random.Random(1), 0
     for _ in range(1000):
         obj = deepcopy(draw.choice(objects))
         kind, (holder, key) = obj["kind"], draw.choice(places(obj))
         holder[key] = draw.choice(others)
-        if decoding._is_plainly_right(obj, kind):
+        if decoding._is_certainly_valid(obj, kind):
             passed += 1
             assert not list(decoding._struct_problems(obj, kind, "", ""))
     assert passed > 100

@@ -72,7 +72,7 @@ def test_headroom_says_that_it_asks_a_wide_quota_for_each_copy(
     pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: p}\nspec: {containers: [{name: a, image: a}]}\n"
     (tmp_path / "pod.yaml").write_text(pod)
     with (
-        patch("gxsim.analysis.headroom.headroom.situations", side_effect=KeyboardInterrupt),
+        patch("gxsim.analysis.headroom.headroom.evaluate_situations", side_effect=KeyboardInterrupt),
         pytest.raises(KeyboardInterrupt),
     ):
         gxsim.headroom(tmp_path / "a.yaml", podspec=tmp_path / "pod.yaml")

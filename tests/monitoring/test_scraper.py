@@ -6,8 +6,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gxsim.analysis.scenario.monitored import monitored_run
-from gxsim.loader.case import case_of
+from gxsim.analysis.scenario.monitored import simulate_for_monitoring
+from gxsim.loader.case import load_case
 from gxsim.model.prometheus.prometheus import (
     Alertmanager,
     Discovery,
@@ -16,12 +16,12 @@ from gxsim.model.prometheus.prometheus import (
     ScrapeConfig,
     WorkloadName,
 )
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.base.signals import ABSENT, ALWAYS, Signal, counter, steps, within
-from gxsim.monitoring.scrape.relabel import relabeled, stored_labels
-from gxsim.monitoring.scrape.sampling import Grid, Scrapes, merged, windows_of
-from gxsim.monitoring.scrape.scraped import Scraped
-from gxsim.monitoring.scraper import scraped
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.signals import ABSENT, ALWAYS, Signal, counter, interval_signal, step_signal
+from gxsim.monitoring.scrape.relabel import apply_relabelings, stored_labels
+from gxsim.monitoring.scrape.sampling import ScrapeGrid, TargetScrapes, find_scrape_windows, merge_series
+from gxsim.monitoring.scrape.scraped import ScrapedReplica
+from gxsim.monitoring.scraper import scrape_run
 
 NODE = """{apiVersion: v1, kind: Node, metadata: {name: NAME, labels: {kubernetes.io/hostname: NAME}},
   status: {allocatable: {cpu: "4", memory: 8Gi, pods: "110"}}}"""
@@ -35,7 +35,7 @@ WORKLOAD = """{apiVersion: apps/v1, kind: %(kind)s, metadata: {name: %(name)s, n
   spec: {selector: {app: %(name)s}, ports: [{name: http, port: %(port)d}]}}"""
 SCENARIO = """{apiVersion: gxsim/v1alpha1, kind: Scenario, metadata: {name: s}, spec: {manifests: [cluster.yaml],
   horizon: 1h, faults: [{name: dead, kind: NodeChaos, action: node-stop, selector: {nodes: [%s]}, at: 10m}]}}"""
-GRID = Grid(zero_ms=10**12, phase_ms=3000, interval_ms=10_000, horizon_s=300.0)
+GRID = ScrapeGrid(zero_ms=10**12, phase_ms=3000, interval_ms=10_000, horizon_s=300.0)
 
 
 @pytest.fixture(scope="module")
@@ -43,7 +43,7 @@ def losing(tmp_path_factory: pytest.TempPathFactory):
     """The run in which a node is lost after 10 minutes: a has Prometheus, b Alertmanager and the cart."""
 
     @cache
-    def run(node: str) -> Run:
+    def run(node: str) -> MonitoredRun:
         folder: Path = tmp_path_factory.mktemp(node)
         workloads = (
             {"kind": "Deployment", "name": "prometheus", "node": "a", "port": 9090},
@@ -53,7 +53,7 @@ def losing(tmp_path_factory: pytest.TempPathFactory):
         objects = [*(NODE.replace("NAME", name) for name in "abc"), *(WORKLOAD % one for one in workloads)]
         (folder / "cluster.yaml").write_text("\n---\n".join(objects))
         (folder / "scenario.yaml").write_text(SCENARIO % node)
-        return monitored_run(case_of(folder / "scenario.yaml"))
+        return simulate_for_monitoring(load_case(folder / "scenario.yaml"))
 
     return run
 
@@ -62,13 +62,13 @@ def job(*targets: str, role: str = "static", **fields) -> ScrapeConfig:
     return ScrapeConfig(job_name="j", interval_s=30, discoveries=(Discovery(role=role, targets=targets),), **fields)
 
 
-def replicas(run: Run, one: ScrapeConfig, **fields) -> list[Scraped]:
-    return scraped(run, Prometheus(workload=WorkloadName("Deployment", "m", "prometheus"), jobs=(one,), **fields))
+def replicas(run: MonitoredRun, one: ScrapeConfig, **fields) -> list[ScrapedReplica]:
+    return scrape_run(run, Prometheus(workload=WorkloadName("Deployment", "m", "prometheus"), jobs=(one,), **fields))
 
 
-def levels(replica: Scraped, name: str) -> list[list[float | str]]:
+def levels(replica: ScrapedReplica, name: str) -> list[list[float | str]]:
     """The value of each run of each series."""
-    columns = (zip(one.value.tolist(), one.is_stale, strict=True) for one in replica.store.named(name))
+    columns = (zip(one.value.tolist(), one.is_stale, strict=True) for one in replica.store.series_named(name))
     return [["stale" if is_stale else value for value, is_stale in runs] for runs in columns]
 
 
@@ -89,7 +89,7 @@ def levels(replica: Scraped, name: str) -> list[list[float | str]]:
 def test_each_action_changes_the_labels_as_documented(rule, expected):
     labels = {"a": "x", "b": "Y"}
     after = None if expected is None else {name: value for name, value in (labels | expected).items() if value}
-    assert relabeled(labels, [rule]) == after
+    assert apply_relabelings(labels, [rule]) == after
 
 
 def test_a_label_of_the_target_moves_that_of_the_sample_aside_and_bounds_become_floats():
@@ -114,21 +114,21 @@ def samples_of(series) -> list[tuple[int, float | None]]:
 
 
 def sampled(signal: Signal, up: Signal, listed: Signal = ALWAYS, lives_s=((-100.0, np.inf),)):
-    return Scrapes(GRID, windows_of(GRID, up, listed, lives_s)).series((), signal)
+    return TargetScrapes(GRID, find_scrape_windows(GRID, up, listed, lives_s)).sample((), signal)
 
 
 @pytest.mark.parametrize("seed", range(20))
 def test_runs_of_samples_equal_scrapes_one_by_one(seed):
     generator = np.random.default_rng(seed)
     up, there, rate = (
-        steps(np.sort(generator.integers(1, 300, 8)), generator.integers(0, 2, 8), 1.0) for _ in range(3)
+        step_signal(np.sort(generator.integers(1, 300, 8)), generator.integers(0, 2, 8), 1.0) for _ in range(3)
     )
     signal = counter(rate, [150.0]).during(there)
     assert samples_of(sampled(signal, up)) == one_by_one(signal, up)
 
 
 def test_the_series_of_a_dropped_target_end_two_intervals_after_its_last_scrape():
-    listed = within([(-np.inf, 20.0)])
+    listed = interval_signal([(-np.inf, 20.0)])
     assert samples_of(sampled(ALWAYS, listed, listed)) == [(3000, 1.0), (13_000, 1.0), (34_000, None)]
 
 
@@ -137,8 +137,8 @@ def test_a_prometheus_that_stops_writes_no_marker():
 
 
 def test_a_series_that_another_endpoint_continues_has_no_marker():
-    parts = [sampled(ALWAYS, within([bounds_s])) for bounds_s in ((-np.inf, 20.0), (20.0, np.inf))]
-    assert samples_of(merged(parts)) == one_by_one(ALWAYS, ALWAYS)
+    parts = [sampled(ALWAYS, interval_signal([bounds_s])) for bounds_s in ((-np.inf, 20.0), (20.0, np.inf))]
+    assert samples_of(merge_series(parts)) == one_by_one(ALWAYS, ALWAYS)
 
 
 def test_a_pod_on_a_lost_node_is_down_until_it_leaves_the_endpoints(losing):
@@ -158,7 +158,7 @@ def test_a_name_that_the_input_lacks_is_down_inside_the_cluster_and_up_outside_w
 
 @pytest.mark.parametrize(("keeps_data", "lives"), [(True, [2]), (False, [1, 1])])
 def test_the_successor_of_a_prometheus_has_its_samples_only_where_it_keeps_its_data(losing, keeps_data, lives):
-    assert [len(one.lives_s) for one in replicas(losing("a"), job("cart:80"), keeps_data=keeps_data)] == lives
+    assert [len(one.lifetimes_s) for one in replicas(losing("a"), job("cart:80"), keeps_data=keeps_data)] == lives
 
 
 def test_a_metric_is_found_under_the_name_that_relabeling_gives_it(losing):
@@ -170,7 +170,7 @@ def test_a_metric_is_found_under_the_name_that_relabeling_gives_it(losing):
 def test_prometheus_counts_errors_of_sending_from_the_loss_of_its_alertmanager_on(losing):
     alertmanager = Alertmanager(routing=None, targets=job("alertmanager:9093"))
     [replica] = replicas(losing("b"), job("localhost:9090"), alertmanagers=(alertmanager,))
-    [errors] = replica.store.named("prometheus_notifications_errors_total")
+    [errors] = replica.store.series_named("prometheus_notifications_errors_total")
     assert errors.increment.tolist() == pytest.approx([0.0, 0.5])
 
 

@@ -11,7 +11,7 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.headroom.shapes import offer
+from gxsim.analysis.headroom.shapes import parse_candidate_node
 from gxsim.analysis.placement.increments import Tenant
 from gxsim.cli import app
 from gxsim.report.common.caveats import ranked_caveats
@@ -280,7 +280,7 @@ def test_a_node_like_one_that_is_down_is_healthy(tmp_path):
     items[2] |= {"spec": {"taints": taints}}
     items[2]["status"] = items[2]["status"] | {"conditions": [{"type": "Ready", "status": "Unknown"}]}
     c = gxsim.cluster(write_items(tmp_path / "c.json", items))
-    for twin in (c.add_nodes("c").case.cluster.nodes[-1], offer(c.place().answer.state, "c")[1]):
+    for twin in (c.add_nodes("c").case.cluster.nodes[-1], parse_candidate_node(c.place().answer.state, "c")[1]):
         assert (twin.ready, [taint.key for taint in twin.taints]) == (True, ["pool"])
 
 

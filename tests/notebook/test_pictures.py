@@ -19,9 +19,9 @@ from gxsim.errors import ScenarioError
 from gxsim.notebook.pictures import cluster_image, draw_picture, failure_image
 from gxsim.report.capacity.node_blocks import nodes_picture
 from gxsim.report.capacity.node_contents import LOST, Block, Contents, NodeContents, contents_after
-from gxsim.report.charts.bar_rows import Bar, Row, count_scale, draw_rows
+from gxsim.report.charts.bar_rows import Bar, BarRow, count_scale, draw_rows
 from gxsim.report.charts.shapes import Picture
-from gxsim.report.charts.sheet import PAPERS, Key, Sheet, text_width, title_of
+from gxsim.report.charts.sheet import PAPERS, Key, Sheet, fit_title, text_width
 from gxsim.util.units import human_duration
 from tests.support import builders
 from tests.support.cases.usage import cluster, history, written
@@ -159,7 +159,7 @@ def test_the_percentile_is_unknown_only_where_it_was_asked_for(shop: Any) -> Non
 
 def test_a_long_text_behind_a_bar_takes_two_lines() -> None:
     sheet, text = Sheet(PAPERS["notebook"]), "a long reason " * 8 + "ends"
-    draw_rows(sheet, [Row("now", [Bar(0, 1, Key("bar", "warn"))], text)], lambda most: count_scale(most, "pods"))
+    draw_rows(sheet, [BarRow("now", [Bar(0, 1, Key("bar", "warn"))], text)], lambda most: count_scale(most, "pods"))
     assert text in " ".join(texts(sheet.picture()))
 
 
@@ -223,7 +223,7 @@ def test_the_texts_of_every_answer_have_room(shop: Any) -> None:
 
 def test_a_title_is_the_answer_and_keeps_its_end() -> None:
     names = ", ".join(f"n{i} (shop/a-long-name, shop/another-long-name and 9 more)" for i in range(9))
-    title = title_of(["What stops?", f"Unsafe to lose: {names}; 9 of 10 nodes."], PAPERS["slide"])
+    title = fit_title(["What stops?", f"Unsafe to lose: {names}; 9 of 10 nodes."], PAPERS["slide"])
     assert title == "Unsafe to lose: n0, n1, n2, n3, n4, n5, n6, n7, n8; 9 of 10 nodes."
 
 

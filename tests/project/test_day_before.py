@@ -12,7 +12,7 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.cli import app as command_line
 from gxsim.errors import ScenarioError
-from gxsim.loader.scenario.kinds import BEFORE, BEFORE_FOLDER, bundled, bundled_files, scenario_names
+from gxsim.loader.scenario.kinds import BEFORE, BEFORE_FOLDER, bundled_files, bundled_folder, scenario_names
 from gxsim.report.render import render
 from tests.support.answers import screen
 from tests.support.builders import dump_yaml
@@ -20,7 +20,7 @@ from tests.support.cases.admission import no_claim, quota_of_pods, recording
 from tests.support.cases.security import SNAPSHOT
 from tests.support.small_runs import Object, app, node, write
 
-QUESTIONS = yaml.safe_load((bundled() / BEFORE_FOLDER / "questions.yaml").read_text())
+QUESTIONS = yaml.safe_load((bundled_folder() / BEFORE_FOLDER / "questions.yaml").read_text())
 GB = 10**9
 
 

@@ -18,11 +18,11 @@ from mypy.options import Options
 from mypy.types import AnyType, Instance, UnionType, get_proper_type
 
 import gxsim
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.kube.decode import structs as kubernetes
-from gxsim.kube.netpol.connections import policies_of
+from gxsim.kube.netpol.connections import get_network_policies
 from gxsim.loader.objects.not_modelled import IN_GRAPH, unmodelled_parts
-from gxsim.loader.objects.objects import cluster
+from gxsim.loader.objects.objects import assemble_cluster
 from gxsim.model.base.notes import ABOUT_SERVICES, NO_EFFECT
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.control_plane import POD_BACKOFF
@@ -114,7 +114,7 @@ spec:
     - {alert: Nonsense, expr: this is (( not PromQL, source: none}
 """
     )
-    notes = [note for note in case_of(model).notes if note.category == NO_EFFECT]
+    notes = [note for note in resolve_case(model).notes if note.category == NO_EFFECT]
     assert [(note.subject, note.reason, note.source.rpartition(":")[2]) for note in notes] == [
         ("controlPlane.podMaxBackoff", POD_BACKOFF, "5"),
     ]
@@ -125,7 +125,7 @@ def test_failure_rates_that_no_answer_reads_are_listed(tmp_path: Path) -> None:
     targets = ("node", "pod", "disk", "region")
     rates = [{"target": target, "mtbf": "30d", "mttr": ["1h", "2h"], "source": "chosen"} for target in targets]
     model.write_text(json.dumps({"apiVersion": "gxsim/v1alpha1", "kind": "Model", "spec": {"failureRates": rates}}))
-    assert [note.subject for note in case_of(model).notes if note.category == NO_EFFECT] == [
+    assert [note.subject for note in resolve_case(model).notes if note.category == NO_EFFECT] == [
         "failureRates[0].mtbf",
         *("failureRates[1].mtbf", "failureRates[1].mttr"),
         *("failureRates[3].mtbf", "failureRates[3].mttr"),
@@ -155,7 +155,7 @@ def test_parameters_of_faults_without_effect_are_listed_wherever_the_scenario_is
     ]
     document = small_world(tmp_path, faults=faults).document
     assert document is not None
-    listed = [note for note in case_of(document.file).notes if note.category == NO_EFFECT]
+    listed = [note for note in resolve_case(document.file).notes if note.category == NO_EFFECT]
     assert [note.subject for note in listed] == [
         "faults[0].parameters.correlation",
         "faults[2].steps[0].parameters.limit",
@@ -178,7 +178,7 @@ def test_how_a_service_chooses_pods_is_listed_where_it_is_not_simulated(
     spec: dict[str, str], named: str | None
 ) -> None:
     service = {"kind": "Service", "metadata": {"name": "web", "namespace": "shop"}, "spec": spec}
-    notes = [(note.subject, note.reason.partition(":")[0], note.about) for note in cluster([service]).notes]
+    notes = [(note.subject, note.reason.partition(":")[0], note.about) for note in assemble_cluster([service]).notes]
     assert notes == ([("Service shop/web", named, ABOUT_SERVICES)] if named else [])
 
 
@@ -214,4 +214,7 @@ def test_how_volumes_are_filled_is_listed(kind: str, spec: dict[str, Any], named
 )
 def test_a_network_policy_counts_if_it_refuses_connections(spec: dict[str, Any], restricts: bool) -> None:
     policy = {"kind": "NetworkPolicy", "metadata": {"name": "nobody", "namespace": "shop"}, "spec": spec}
-    assert (bool(policies_of(cluster([policy]))), cluster([policy]).unmodelled) == (restricts, ())
+    assert (bool(get_network_policies(assemble_cluster([policy]))), assemble_cluster([policy]).unmodelled) == (
+        restricts,
+        (),
+    )

@@ -11,7 +11,7 @@ import yaml
 
 import gxsim
 from gxsim.loader.files.documents import read_one
-from gxsim.loader.scenario.kinds import bundled, find_scenario, incident_names, read_kind
+from gxsim.loader.scenario.kinds import bundled_folder, find_scenario, incident_names, read_kind
 from tests.support.loading import judge_expectations
 from tests.support.paths import ROOT
 
@@ -60,7 +60,7 @@ def without_cause(name, folder):
     causes = spec.pop("faults", [])
     for field in {"patches", "overlays"}.intersection(spec):
         causes += [file for file in spec[field] if file.endswith("-cause.yaml")]
-        spec[field] = [str(bundled() / file) for file in spec[field] if not file.endswith("-cause.yaml")]
+        spec[field] = [str(bundled_folder() / file) for file in spec[field] if not file.endswith("-cause.yaml")]
     assert causes
     copy = folder / "without-cause.yaml"
     copy.write_text(yaml.safe_dump(document))
@@ -81,8 +81,8 @@ def is_public(text):
 
 
 def test_no_file_about_the_incidents_has_an_address_or_the_home_folder_of_a_person():
-    files = [*map(find_scenario, NAMES), *(bundled() / "gx" / "overlays" / "history").rglob("*.yaml")]
-    files += [bundled() / "gx" / "claims.yaml", PAGE.PATH, ROOT / "docs" / "incidents.yaml"]
+    files = [*map(find_scenario, NAMES), *(bundled_folder() / "gx" / "overlays" / "history").rglob("*.yaml")]
+    files += [bundled_folder() / "gx" / "claims.yaml", PAGE.PATH, ROOT / "docs" / "incidents.yaml"]
     for file in files:
         text = Path(file).read_text()
         assert re.findall(r"[\w.+-]+@[\w-]+\.[a-z]{2,}|/(?:home|Users)/\w+", text) == [], file

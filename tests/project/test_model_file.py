@@ -12,21 +12,21 @@ import pytest
 import yaml
 
 from gxsim.analysis.core.case import load
-from gxsim.analysis.core.start import started
+from gxsim.analysis.core.initial_state import build_initial_state
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.usage import pod_usage
 from gxsim.loader.case import Case
-from gxsim.loader.files.documents import read, read_one
+from gxsim.loader.files.documents import read_documents, read_one
 from gxsim.loader.files.fields import read_fields
-from gxsim.loader.scenario.kinds import bundled
+from gxsim.loader.scenario.kinds import bundled_folder
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.members import member_nodes, member_pods
 from tests.support.messages import Like
 
 SERVERS = ("srv1089618", "srv1089624", "srv1092158")
-FILE = bundled() / "gx" / "model.yaml"
+FILE = bundled_folder() / "gx" / "model.yaml"
 
 
 @pytest.fixture(scope="module")
@@ -43,7 +43,7 @@ def case() -> Case:
 
 @pytest.fixture(scope="module")
 def state(case: Case) -> ClusterState:
-    return started(case, case.placement)[0]
+    return build_initial_state(case, case.placement)[0]
 
 
 def entries(value: Any) -> Iterator[Any]:
@@ -71,7 +71,10 @@ def test_every_source_names_a_section_or_says_that_the_value_is_chosen(model: Mo
 
 
 def test_alert_rules_are_those_that_prometheus_is_given(model: Model) -> None:
-    maps = {d.value["metadata"]["name"]: d.value for d in read([FILE.parent / "monitoring" / "prometheus-config.yaml"])}
+    maps = {
+        d.value["metadata"]["name"]: d.value
+        for d in read_documents([FILE.parent / "monitoring" / "prometheus-config.yaml"])
+    }
     groups = yaml.safe_load(maps["prometheus-rules"]["data"]["rules.yml"])["groups"]
     given = [(r["alert"], r["expr"], r["for"], r["labels"]) for group in groups for r in group["rules"]]
     minutes = [(r.alert, r.expr, f"{r.for_s / 60:g}m", dict(r.labels)) for r in model.alerts]

@@ -9,17 +9,17 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.core.runner import Loss, Start, node_stop, play
+from gxsim.analysis.core.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.cli import app
-from gxsim.loader.scenario.kinds import bundled
+from gxsim.loader.scenario.kinds import bundled_folder
 from gxsim.model.base.notes import NO_EFFECT
 from gxsim.report.render import render
-from gxsim.simulation.dependencies.probe_controller import NeedsOfPods
+from gxsim.simulation.dependencies.probe_controller import ProbeController
 from tests.support.answers import grid_rows
 from tests.support.loading import scenario_case, scenario_result
 
 OPERATED = "gx/operated"
-FILES = sorted((bundled() / "gx" / "overlays" / "operated").rglob("*.yaml"))
+FILES = sorted((bundled_folder() / "gx" / "overlays" / "operated").rglob("*.yaml"))
 NODES = ("srv1089618", "srv1089624", "srv1092158", "srv1117946")
 PEERS = ("peer0-org1", "peer1-org1", "peer0-org2", "peer1-org2")
 SOURCE = re.compile(r"\b[BI] [\w*-]+[/.]|chosen")  # a path in one of the two repositories
@@ -218,7 +218,10 @@ def test_survive_finds_that_the_failure_of_any_node_stops_the_channel() -> None:
 def test_telling_only_changed_pods_what_they_lack_equals_telling_all(
     node: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    start, loss = Start(scenario_case(OPERATED)), Loss(faults=(node_stop([node], 1.0, 600.0),), horizon_s=1500.0)
-    events = list(next(play(start, (), [loss])).timeline.events)
-    monkeypatch.setattr(NeedsOfPods, "_with_news", lambda self, state, now, has_cut: state.pod_exists.copy())
-    assert list(next(play(start, (), [loss])).timeline.events) == events
+    start, loss = (
+        SimulationStart(scenario_case(OPERATED)),
+        RunSpec(faults=(node_stop_fault([node], 1.0, 600.0),), horizon_s=1500.0),
+    )
+    events = list(next(simulate_failures(start, (), [loss])).timeline.events)
+    monkeypatch.setattr(ProbeController, "_pods_to_recheck", lambda self, state, now, has_cut: state.pod_exists.copy())
+    assert list(next(simulate_failures(start, (), [loss])).timeline.events) == events

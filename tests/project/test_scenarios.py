@@ -5,10 +5,10 @@ from itertools import combinations
 
 import pytest
 
-from gxsim.analysis.scenario.expectations import Verdict
+from gxsim.analysis.scenario.expectations import ExpectationResult
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.loader.case import Case
-from gxsim.loader.scenario.kinds import bundled, incident_names, scenario_names
+from gxsim.loader.scenario.kinds import bundled_folder, incident_names, scenario_names
 from tests.support.answers import assert_fits_screen, screen
 from tests.support.loading import judge_expectations, scenario_case, scenario_result
 from tests.support.sampling import slow_except
@@ -24,7 +24,7 @@ MEASURED_ON_LEDGERS = {"stood_still", "outbox", "projector_lag", "commit_p99", "
 
 @pytest.mark.parametrize("name", NAMES)
 def test_a_scenario_begins_with_its_question(name: str) -> None:
-    text = (bundled() / f"{name.removeprefix('gx/')}.yaml").read_text(encoding="utf-8")
+    text = (bundled_folder() / f"{name.removeprefix('gx/')}.yaml").read_text(encoding="utf-8")
     first = text.splitlines()[0]
     assert first.endswith("?")
     assert first == f"# {scenario_case(name).scenario.question}"
@@ -48,7 +48,7 @@ def test_every_node_and_every_pair_of_nodes_is_lost_in_some_scenario() -> None:
     assert lost == {(node,) for node in NODES} | set(combinations(NODES, 2)) | {tuple(NODES)}
 
 
-def missed(verdicts: tuple[Verdict, ...]) -> list[str]:
+def missed(verdicts: tuple[ExpectationResult, ...]) -> list[str]:
     return [f"{v.expectation.text}: observed {v.observed_text}" for v in verdicts if not v.holds]
 
 

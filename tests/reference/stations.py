@@ -6,7 +6,7 @@ from typing import Any
 import numpy as np
 import simpy
 
-from gxsim.util.kernels.disruption import FINISHED, LOST, RESUMED, Disruption
+from gxsim.util.kernels.disruption import FINISHED, LOST, RESUMED, StationDisruption
 
 BREAKDOWN, STOPPED, ORDINARY = -1, 0, 1  # priorities: a breakdown comes first, then those it stopped
 
@@ -60,7 +60,7 @@ def tandem(gaps: np.ndarray, services: np.ndarray, servers: int) -> np.ndarray:
 
 
 def fifo_disrupted(
-    gaps: np.ndarray, services: np.ndarray, servers: int, disruptions: Sequence[Disruption]
+    gaps: np.ndarray, services: np.ndarray, servers: int, disruptions: Sequence[StationDisruption]
 ) -> dict[str, np.ndarray]:
     """The same with servers that are taken away, added, and broken, as machines are in SimPy's machine shop."""
     env = simpy.Environment()

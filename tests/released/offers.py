@@ -25,7 +25,7 @@ import gxsim
 from gxsim.analysis.review.suite.suite import BenchSuite
 from gxsim.cli import app
 from gxsim.loader.scenario.kinds import KINDS, scenario_names
-from gxsim.model.base.fields import file_name
+from gxsim.model.base.fields import yaml_name
 from gxsim.model.spec.expectation import MEASURES
 from gxsim.simulation.faults.kinds import ALIASES, FAULTS
 from tests.support.small_world import network, small_world
@@ -107,7 +107,7 @@ def fields(noun: type, above: tuple[type, ...] = ()) -> Names:
         below = {str(choice): {} for choice in field.metadata.get("choices") or ()}
         for one in _nouns(hint):
             below |= fields(one, (*above, noun)) if one not in (*above, noun) else {}
-        found[file_name(field.name, field.metadata.get("name"))] = below
+        found[yaml_name(field.name, field.metadata.get("name"))] = below
     return found
 
 

@@ -14,11 +14,11 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from gxsim.analysis.core.input_summary import beginning
+from gxsim.analysis.core.input_summary import summarise_input
 from gxsim.analysis.core.reschedule import HEADROOM
-from gxsim.analysis.core.tables import NAMES, RunTables
+from gxsim.analysis.core.tables import TABLE_NAMES, RunTables
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.scenario.expectations import judge
+from gxsim.analysis.scenario.expectations import evaluate_expectations
 from gxsim.analysis.scenario.result import Result
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import (
@@ -47,7 +47,7 @@ from gxsim.model.spec.scenario import Scenario
 from gxsim.report.charts.palette import LIGHT
 from gxsim.report.charts.shapes import Area, Picture, Text, rectangle
 from gxsim.report.charts.svg_picture import Frame, svg_element
-from gxsim.report.charts.time_axis import Span, marks, spans, ticks
+from gxsim.report.charts.time_axis import Span, spans, ticks, visible_marks
 from gxsim.report.commands.run import run_answer
 from gxsim.report.common import document
 from gxsim.report.common.document import csv_text
@@ -134,7 +134,7 @@ def lost_node() -> tuple[ClusterState, Timeline]:
     timeline = Timeline(state)
     pods = {}
     for workload in state.cluster.workloads:
-        owner = state.own(Owner.of(workload))
+        owner = state.add_owner(Owner.from_workload(workload))
         for i in range(workload.replicas):
             node = i if workload.kind == "Deployment" else int(workload.name[-1])
             name = f"{workload.name}-{i}"
@@ -223,7 +223,7 @@ def result_of(*expected: str) -> Result:
     )
     case = Case(scenario=scenario, cluster=state.cluster, model=model, digests={"shop/all.yaml": "ab" * 32})
     run = RunTables(case, timeline)
-    named = {name: run[name] for name in NAMES} | {"headroom": headroom}
+    named = {name: run[name] for name in TABLE_NAMES} | {"headroom": headroom}
     return Result(
         case=case,
         seed=7,
@@ -232,10 +232,10 @@ def result_of(*expected: str) -> Result:
         tables=named,
         services=tuple(run.services),
         quorum=tuple(run.quorum),
-        verdicts=judge(scenario.expect, named),
+        verdicts=evaluate_expectations(scenario.expect, named),
         assumptions=("Nobody sleeps.",),
         provenance={"gxsim": "0.1.0", "seed": 7},
-        beginning=beginning(case, state),
+        beginning=summarise_input(case, state),
     )
 
 
@@ -426,8 +426,8 @@ def test_time_is_marked_at_round_times_of_day() -> None:
 
 def test_moments_that_cannot_be_labelled_are_left_out(result: Result) -> None:
     zoom, whole = spans(result)
-    assert [name for _, name in marks(result, zoom)] == ["down", "detected", "evicted"]
-    assert [name for _, name in marks(result, whole)] == ["down", "recovered"]
+    assert [name for _, name in visible_marks(result, zoom)] == ["down", "detected", "evicted"]
+    assert [name for _, name in visible_marks(result, whole)] == ["down", "recovered"]
 
 
 def test_every_chart_is_in_the_figure(result: Result) -> None:
@@ -503,7 +503,7 @@ def test_the_page_is_the_same_twice_and_names_no_day(result: Result) -> None:
 
 
 def test_the_document_is_json_with_everything_to_run_it_again(result: Result) -> None:
-    found = json.loads(document.lines(run_answer(result).document()), parse_constant=pytest.fail)
+    found = json.loads(document.format_json(run_answer(result).document()), parse_constant=pytest.fail)
     assert [found[key] for key in ("apiVersion", "kind", "schemaVersion")] == ["gxsim/v1alpha1", "Result", 1]
     assert found["provenance"] == {"gxsim": "0.1.0", "seed": 7, "digests": {"shop/all.yaml": "ab" * 32}}
     assert found["verdicts"][3] == {"expectation": "moved == 0", "observed": 1.0, "holds": False}
@@ -516,7 +516,7 @@ def test_the_document_is_json_with_everything_to_run_it_again(result: Result) ->
 
 def test_json_has_no_infinity_and_no_nan() -> None:
     odd = [np.float64("inf"), -float("inf"), float("nan"), np.int64(3), np.bool_(True), (1, None)]
-    assert document.plain(odd) == ["inf", "-inf", None, 3, True, [1, None]]
+    assert document.to_json_types(odd) == ["inf", "-inf", None, 3, True, [1, None]]
 
 
 def test_csv_files_read_back_as_the_tables(result: Result) -> None:
@@ -643,7 +643,7 @@ try:
 except SystemExit:
     pass
 heavy = ("networkx", "pandas", "matplotlib", "joblib", "numba", *{unneeded!r})
-assert "gxsim.analysis.scenario.refused_connections" in sys.modules  # the policies are judged
+assert "gxsim.analysis.scenario.denied_connections" in sys.modules  # the policies are judged
 print([name for name in sys.modules if name.startswith(heavy)], file=sys.stderr)
 """
     ended = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any
 
-from gxsim.kube.controllers.admission.observed_mutations import refused_template
+from gxsim.kube.controllers.admission.observed_admission import find_observed_denial
 from gxsim.kube.controllers.common.names import HASH_LABEL
 from gxsim.kube.controllers.workloads.stateful_set import revision_label
 from gxsim.kube.state import (
@@ -58,7 +58,7 @@ class Export:
 
     def __init__(self, state: ClusterState, now: float, unix_s: float):
         self.state, self.now, self.unix_s = state, now, unix_s
-        self.jobs = state.records.take(Jobs)
+        self.jobs = state.records.get_or_create(Jobs)
 
     def items(self) -> list[Object]:
         """Nodes, namespaces, workloads, pods, storage and what else decides about them."""
@@ -155,7 +155,7 @@ class Export:
             status = {"updateRevision": revision_label(owner)}
         elif owner.kind == "Job":
             status = self._job_status(row)
-        elif owner.kind == "ReplicaSet" and (refused := refused_template(self.state, row)) is not None:
+        elif owner.kind == "ReplicaSet" and (refused := find_observed_denial(self.state, row)) is not None:
             condition = {"type": "ReplicaFailure", "status": "True", "reason": "FailedCreate"}
             pods = sum(bool(self.state.pod_active[pod]) for pod in self._pods_of(row))
             status = {"replicas": pods, "conditions": [condition | {"message": str(refused.denial)}]}
@@ -194,7 +194,7 @@ class Export:
     def _pod(self, row: int) -> Object:
         state, owner, node = self.state, int(self.state.pod_owner[row]), int(self.state.pod_node[row])
         template = state.templates[state.pod_template[row]]
-        uid = _uid(state.pod_draw_key[row], state.uid_of_input(row))
+        uid = _uid(state.pod_draw_key[row], state.input_uid(row))
         obj = _object("v1", "Pod", state.pod_names[row], template.namespace, uid=uid)
         metadata, written = obj["metadata"], _template(template)
         metadata |= written["metadata"] | {"creationTimestamp": self._time(float(state.pod_created_s[row]))}

@@ -20,7 +20,7 @@ from urllib.parse import parse_qs, urlsplit
 
 from gxsim.analysis.snapshot import running_cluster
 from gxsim.analysis.snapshot.kubectl import Connection
-from gxsim.model.k8s.snapshot_header import Origin
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from tests.support.builders import Object
 from tests.support.paths import TESTS
 
@@ -248,7 +248,7 @@ def refused(*resources: str) -> dict[str, tuple[int, str]]:
 
 def listed(
     context: str = "", namespace: str = "", progress: Any = lambda *_: None, say: Any = print
-) -> tuple[list[Object], Origin]:
+) -> tuple[list[Object], SnapshotHeader]:
     return running_cluster.list_objects(Connection(context=context), namespace, progress, say)
 
 

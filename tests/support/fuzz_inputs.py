@@ -14,7 +14,7 @@ from typing import Any
 import yaml
 from hypothesis import strategies as st
 
-from gxsim.loader.files.documents import read
+from gxsim.loader.files.documents import read_documents
 from tests.support.paths import TESTS
 
 Value = Any  # of JSON
@@ -35,7 +35,9 @@ NODES = [
 def documents() -> dict[str, Value]:
     """The small files by name: a list of documents, or the text of a table."""
     return {
-        file.name: file.read_text() if file.suffix == ".csv" else [document.value for document in read([file])]
+        file.name: file.read_text()
+        if file.suffix == ".csv"
+        else [document.value for document in read_documents([file])]
         for file in sorted(FILES.iterdir())
     }
 
@@ -85,7 +87,7 @@ def _snapshot() -> list[Value]:
 
 
 def _manifests() -> list[Value]:
-    objects = [document.value for document in read([TESTS.parent / "scenarios" / "gx"])]
+    objects = [document.value for document in read_documents([TESTS.parent / "scenarios" / "gx"])]
     return [value for value in objects if _name(value) and not value["apiVersion"].startswith("gxsim/")]
 
 

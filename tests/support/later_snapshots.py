@@ -10,8 +10,8 @@ from typing import Any
 
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import NO_OWNER, PENDING, READY, ClusterState
-from gxsim.loader.objects.objects import cluster
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.loader.objects.objects import assemble_cluster
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 
 Object = dict[str, Any]
 CHANGED_AT, TAKEN_AT = "2026-12-17T17:30:00Z", "2026-12-17T17:35:00.000000Z"
@@ -160,8 +160,8 @@ def out_of_service(items: list[Object], node: str) -> list[Object]:
 
 
 def started(items: list[Object]) -> ClusterState:
-    state = ClusterState(cluster(items))
-    start(state, Framework(state))
+    state = ClusterState(assemble_cluster(items))
+    initialize_state(state, Framework(state))
     return state
 
 

@@ -7,25 +7,25 @@ from functools import cache
 from pathlib import Path
 
 from gxsim.analysis.core.case import load
-from gxsim.analysis.scenario.expectations import Verdict, judge
+from gxsim.analysis.scenario.expectations import ExpectationResult, evaluate_expectations
 from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.scenario.simulate import LeanRun, simulate
+from gxsim.analysis.scenario.simulate import LazyRun, simulate
 from gxsim.fabric.capacity import without_faults
 from gxsim.fabric.channel import Channel
-from gxsim.loader.apply.manifests import cluster_of
+from gxsim.loader.apply.manifests import build_cluster
 from gxsim.loader.case import Case
-from gxsim.loader.files.documents import read
+from gxsim.loader.files.documents import read_documents
 from gxsim.model.base.notes import Note
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.simulation.results.scope import scope_of
+from gxsim.simulation.results.scope import resolve_scope
 
 
 def load_cluster(
     paths: Sequence[str | Path], variables: Mapping[str, str] | None = None, *, strict: bool = False
 ) -> Cluster:
     notes: list[Note] = []
-    cluster = cluster_of(read(paths, {}, variables, notes), strict=strict)
+    cluster = build_cluster(read_documents(paths, {}, variables, notes), strict=strict)
     return replace(cluster, notes=(*notes, *cluster.notes))
 
 
@@ -39,9 +39,9 @@ def scenario_result(name: str) -> Result:
     return simulate(scenario_case(name))
 
 
-def judge_expectations(case: Case) -> tuple[Verdict, ...]:
+def judge_expectations(case: Case) -> tuple[ExpectationResult, ...]:
     """Simulate *case*, computing only the tables that its expectations read."""
-    return judge(case.scenario.expect, LeanRun(case), scope_of(case, ""))
+    return evaluate_expectations(case.scenario.expect, LazyRun(case), resolve_scope(case, ""))
 
 
 def cache_by_channel(function: Callable[..., Table]) -> Callable[..., Table]:

@@ -18,7 +18,7 @@ from gxsim.model.k8s.pod import (
     TopologySpreadConstraint,
 )
 from gxsim.model.k8s.selectors import LabelSelector, Requirement
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 
 MEBIBYTE = 2**20
 HOSTNAME, ZONE = "kubernetes.io/hostname", "topology.kubernetes.io/zone"
@@ -132,5 +132,5 @@ def clusters(draw: st.DrawFn) -> Cluster:
 def running(cluster: Cluster) -> ClusterState:
     """The cluster with its pods where the scheduler puts them."""
     state = ClusterState(cluster)
-    start(state, Framework(state))
+    initialize_state(state, Framework(state))
     return state

@@ -9,11 +9,11 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.model.prometheus.labels import NAME, Labels
-from gxsim.monitoring.promql.engine import Engine
-from gxsim.monitoring.promql.notation import labels_in, series_of
+from gxsim.monitoring.promql.engine import PromQLEngine
+from gxsim.monitoring.promql.notation import parse_series, parse_series_labels
 from gxsim.monitoring.promql.series import NotSupported, QueryError, Series
-from gxsim.monitoring.promql.store import Store
-from gxsim.monitoring.promql.syntax import Range, String, Subquery, parse, selectors
+from gxsim.monitoring.promql.store import SeriesStore
+from gxsim.monitoring.promql.syntax import RangeSelector, String, Subquery, find_selectors, parse
 
 EVAL = re.compile(
     r"eval(?:_(\w+))?\s+(?:instant\s+(?:at\s+(\S+))?|range\s+from\s+(\S+)\s+to\s+(\S+)\s+step\s+(\S+))\s+(.+)"
@@ -53,19 +53,19 @@ def commands(script: str) -> Iterator[tuple[int, str, list[str]]]:
 def parts_of(labels_text: str, values_text: str, step_ms: int) -> list[Series]:
     """The floats of a series, and the times of its native histograms if it has any."""
     gaps = HISTOGRAM.sub(lambda term: f"_x{int(term[1] or 0) + 1}", values_text)
-    floats = series_of(labels_text, gaps, step_ms=step_ms)
+    floats = parse_series(labels_text, gaps, step_ms=step_ms)
     if gaps == values_text:
         return [floats]
-    both = series_of(labels_text, HISTOGRAM.sub(lambda term: f"0x{term[1] or 0}", values_text), step_ms=step_ms)
+    both = parse_series(labels_text, HISTOGRAM.sub(lambda term: f"0x{term[1] or 0}", values_text), step_ms=step_ms)
     times_ms = np.setdiff1d(both.samples()[0], floats.samples()[0])
-    return [floats, replace(Series.of_samples(floats.labels, times_ms, np.zeros(len(times_ms))), is_histogram=True)]
+    return [floats, replace(Series.from_samples(floats.labels, times_ms, np.zeros(len(times_ms))), is_histogram=True)]
 
 
 class Data:
     """The loaded series; a selector that meets start timestamps, or histograms made of buckets, is refused."""
 
     def __init__(self) -> None:
-        self.store, self.refused = Store(), {}
+        self.store, self.refused = SeriesStore(), {}
         self._select = self.store.select
 
         def refusing(matchers, **options) -> list[Series]:
@@ -80,19 +80,21 @@ class Data:
     def has_histograms_for(self, query: str) -> bool:
         """Whether a selector of *query* matches a series that has native histograms, or start timestamps."""
         try:
-            selected = (series for one in selectors(parse(query)) for series in self._select(one.matchers))
+            selected = (series for one in find_selectors(parse(query)) for series in self._select(one.matchers))
         except QueryError:
             return False
         return any(series.is_histogram or series.labels in self.refused for series in selected)
 
     def refuse(self, labels: Labels, error: NotSupported) -> None:
         self.refused[labels] = error
-        self.store.add([Series.of_samples(labels, [], [])])
+        self.store.add([Series.from_samples(labels, [], [])])
 
     def load(self, command: str, lines: list[str]) -> None:
-        rows = {(labels_in(row[0]), row[1].startswith("@st")): row for row in map(split, lines)}  # the last one counts
+        rows = {
+            (parse_series_labels(row[0]), row[1].startswith("@st")): row for row in map(split, lines)
+        }  # the last one counts
         for labels_text, values_text in rows.values():
-            labels = labels_in(labels_text)
+            labels = parse_series_labels(labels_text)
             try:
                 if values_text.startswith("@st"):
                     raise NotSupported("gxsim does not evaluate start timestamps")
@@ -113,11 +115,11 @@ def points(series: Series) -> tuple[Labels, list[tuple[int, float]]]:
     return series.labels, list(zip(times_ms.tolist(), values.tolist(), strict=True))
 
 
-def range_result(engine: Engine, query: str, start_ms: int, end_ms: int, step_ms: int) -> Result:
+def range_result(engine: PromQLEngine, query: str, start_ms: int, end_ms: int, step_ms: int) -> Result:
     labels, values, present, _ = engine.query_range(query, start_ms=start_ms, end_ms=end_ms, step_ms=step_ms)
     times_ms = np.arange(start_ms, end_ms + 1, step_ms)
     rows = np.flatnonzero(present.any(axis=1))
-    return [points(Series.of_samples(labels[row], times_ms[present[row]], values[row, present[row]])) for row in rows]
+    return [points(Series.from_samples(labels[row], times_ms[present[row]], values[row, present[row]])) for row in rows]
 
 
 def is_equal(actual: Result, expected: Result) -> bool:
@@ -131,15 +133,15 @@ def is_equal(actual: Result, expected: Result) -> bool:
     )
 
 
-def compared(engine: Engine, command: re.Match[str], lines: list[str]) -> tuple[bool, str]:
+def compared(engine: PromQLEngine, command: re.Match[str], lines: list[str]) -> tuple[bool, str]:
     """Whether the result is the one of *lines*, and both as text; raises QueryError."""
     mode, at, start, end, step, query = command.groups()
     expects = " ".join(line for line in lines if line.startswith("expect"))
     tree, start_ms, step_ms = parse(query), ms(at or start), ms(step)
     if isinstance(tree, String):
         return parse(expects.removeprefix("expect string ")) == tree, tree.value
-    if isinstance(tree, Range | Subquery) and not step:
-        actual = list(map(points, engine.samples(tree, start_ms)))
+    if isinstance(tree, RangeSelector | Subquery) and not step:
+        actual = list(map(points, engine.query_matrix(tree, start_ms)))
         if grid := re.search(r"range vector from (\S+) to \S+ step (\S+)", expects):
             start_ms, step_ms = map(ms, grid.groups())
     elif step:
@@ -147,7 +149,7 @@ def compared(engine: Engine, command: re.Match[str], lines: list[str]) -> tuple[
     else:
         actual = [(labels, [(start_ms, value)]) for labels, value in engine.query(query, start_ms)]
     rows = [split(line) for line in lines if not line.startswith("expect")]
-    expected = [points(series_of(*row, step_ms=step_ms, start_ms=start_ms)) for row in rows]
+    expected = [points(parse_series(*row, step_ms=step_ms, start_ms=start_ms)) for row in rows]
     expected = [row for row in expected if row[1]]
     if mode != "ordered" and "expect ordered" not in expects:
         actual, expected = sorted(actual), sorted(expected)
@@ -166,7 +168,7 @@ def outcomes(script: str, **options: object) -> Iterator[Outcome]:
             match = EVAL.fullmatch(command)
             must_fail = match[1] == "fail" or any(line.startswith("expect fail") for line in lines)
             try:
-                agrees, detail = compared(Engine(data.store, **options), match, [] if must_fail else lines)
+                agrees, detail = compared(PromQLEngine(data.store, **options), match, [] if must_fail else lines)
                 verdict = "agrees" if agrees and not must_fail else "differs"
             except NotSupported as error:
                 verdict, detail = "refused", str(error)

@@ -5,7 +5,7 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.loader.objects.objects import cluster
+from gxsim.loader.objects.objects import assemble_cluster
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.metrics import Usage
 from gxsim.model.spec.fault import DIRECTIONS, Fault, FaultSelector
@@ -98,7 +98,7 @@ def random_cluster(rng: np.random.Generator, size: Size = SMALL) -> Cluster:
     if rng.random() < 0.3:
         hard = {"pods": str(rng.integers(5, 40))}
         objects.append({"kind": "ResourceQuota", "metadata": {"name": "q", "namespace": "app"}, "spec": {"hard": hard}})
-    return cluster(objects)
+    return assemble_cluster(objects)
 
 
 def workload(kind: str, name: str, rng: np.random.Generator, **spec: object) -> dict:

@@ -8,7 +8,7 @@ from gxsim.analysis.core.case import load
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
-from gxsim.traffic.results.tables import tables_of
+from gxsim.traffic.results.tables import traffic_tables
 from gxsim.traffic.run import Traffic
 from tests.support.builders import dump_yaml
 
@@ -53,7 +53,7 @@ def small_world(
 
 
 def traffic_table(traffic: Traffic, state: ClusterState, name: str) -> Table:
-    return next(table for table in tables_of(traffic, state) if table.name == name)
+    return next(table for table in traffic_tables(traffic, state) if table.name == name)
 
 
 def path(name: str, steps: list[str], **fields: Any) -> dict[str, Any]:

@@ -2,7 +2,7 @@
 
 import shutil
 
-from gxsim.analysis.sweep.worker import code_digest, play
+from gxsim.analysis.sweep.worker import code_digest, run_task
 from tests.support import builders
 from tests.support.paths import ROOT
 
@@ -39,10 +39,10 @@ class Serial:
     def __init__(self, parcel, *_):
         self.parcel = parcel
 
-    def play(self, tasks, keep):
+    def run_tasks(self, tasks, keep):
         for task in tasks:
             Serial.played += 1
-            keep(task, play(code_digest(), self.parcel, task.point, task.seed, task.start))
+            keep(task, run_task(code_digest(), self.parcel, task.point, task.seed, task.start))
 
     def close(self):
         pass

@@ -10,14 +10,14 @@ import pytest
 import yaml
 
 from gxsim.analysis.core.case import load
-from gxsim.analysis.core.start import started
+from gxsim.analysis.core.initial_state import build_initial_state
 from gxsim.analysis.scenario.paths import PathsAnswer, paths
-from gxsim.analysis.scenario.request_model import refused_among, with_all_paths
+from gxsim.analysis.scenario.request_model import complete_ignoring_policies, find_denied_paths
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.loader.case import Case
 from gxsim.report.render import render
-from gxsim.traffic.loop.run import Loop
-from gxsim.traffic.vectorized.flow import Flow
+from gxsim.traffic.loop.run import EventLoopEngine
+from gxsim.traffic.vectorized.flow import VectorizedEngine
 from gxsim.traffic.vectorized.tally import DENIED
 from tests.support import builders
 from tests.support.cases.engine import player
@@ -70,7 +70,9 @@ NO_DNS = policy({"app": "checkout"}, "egress", [{"to": [pods(app="cart")]}])
 
 
 def refused_paths(case, state=None):
-    return refused_among(with_all_paths(case), state or started(case, case.placement)[0], None)
+    return find_denied_paths(
+        complete_ignoring_policies(case), state or build_initial_state(case, case.placement)[0], None
+    )
 
 
 def shop(
@@ -308,7 +310,7 @@ def test_a_caller_that_stands_for_another_is_not_judged(tmp_path: Path) -> None:
 def test_a_derived_path_may_fail_at_an_inferred_call(tmp_path: Path) -> None:
     calls = {"web": ["checkout"], "checkout": ["cart"]}
     before, after = shop(tmp_path, calls=calls), shop(tmp_path, ONLY_WEB, calls=calls)
-    (only,) = refused_paths(before, started(after, None)[0])
+    (only,) = refused_paths(before, build_initial_state(after, None)[0])
     assert (only.path, only.share, only.hops[0].denial.step, only.hops[0].certain) == (WEB, 1, CART, False)
 
 
@@ -326,7 +328,7 @@ def test_a_derived_path_may_fail_at_an_inferred_call(tmp_path: Path) -> None:
 def test_the_loop_counts_what_the_arrays_do(tmp_path: Path, name: str) -> None:
     cut, fields, _ = PURCHASES[name]
     play = player(shop(tmp_path, faults=for_a_time(tmp_path, cut, "5s", "15s"), **fields), 20.0)
-    arrays, loop = play(Flow), play(Loop, (6.0,), compiled=False)
+    arrays, loop = play(VectorizedEngine), play(EventLoopEngine, (6.0,), compiled=False)
     assert arrays["outcomes"][:, DENIED].sum() > 0
     for figure, wanted in arrays.items():
         np.testing.assert_allclose(loop[figure], wanted, rtol=1e-9, atol=1e-9, err_msg=figure)

@@ -11,32 +11,32 @@ import simpy
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from gxsim.analysis.scenario.data_plane import traffic_tables
+from gxsim.analysis.scenario.data_plane import simulate_traffic
 from gxsim.analysis.scenario.paths import sweep_load
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.errors import InvariantError, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
-from gxsim.model.spec.rates import factors
+from gxsim.model.spec.rates import profile_factors
 from gxsim.model.spec.users import Population, RateChange
 from gxsim.simulation.dependencies.delays import great_circle_km, node_delays, user_delays
 from gxsim.simulation.dependencies.health import Health
-from gxsim.traffic.capacity import capacity
-from gxsim.traffic.results.tables import tables_of
+from gxsim.traffic.capacity import compute_capacity
+from gxsim.traffic.results.tables import traffic_tables
 from gxsim.traffic.run import Traffic, run_traffic
-from gxsim.traffic.topology.link_faults import Hops
+from gxsim.traffic.topology.link_faults import LinkFaults
 from gxsim.traffic.topology.routes import plan_traffic
-from gxsim.traffic.vectorized.arrivals import Source
-from gxsim.traffic.vectorized.batches import Batch
-from gxsim.traffic.vectorized.entry import Entry
-from gxsim.traffic.vectorized.flow import Flow
-from gxsim.traffic.vectorized.network_delays import Ways
-from gxsim.traffic.vectorized.stages import stage_of
-from gxsim.traffic.vectorized.tally import ANSWERED, CAUSES, EDGE_DOWN, FULL, RATE_LIMITED, VISITS, Tally
+from gxsim.traffic.vectorized.arrivals import RequestSource
+from gxsim.traffic.vectorized.batches import RequestBatch
+from gxsim.traffic.vectorized.entry import RequestIntake
+from gxsim.traffic.vectorized.flow import VectorizedEngine
+from gxsim.traffic.vectorized.network_delays import NetworkDelays
+from gxsim.traffic.vectorized.stages import build_stop_state
+from gxsim.traffic.vectorized.tally import ANSWERED, CAUSES, EDGE_DOWN, FULL, RATE_LIMITED, VISITS, RequestCounts
 from gxsim.traffic.vectorized.visits import serve
-from gxsim.util.kernels.histogram import BINS, bins_of, quantile
-from gxsim.util.kernels.keyed import salt_of, uniforms
+from gxsim.util.kernels.histogram import BINS, bin_indices, quantile
+from gxsim.util.kernels.keyed import draw_salt, uniforms
 from gxsim.util.rng import Streams
 from tests.reference import stations
 from tests.support.sampling import examples
@@ -101,10 +101,10 @@ def test_users_begin_with_the_paths_by_their_shares(tmp_path: Path) -> None:
     case = small_world(tmp_path, **TWO_PATHS)
     timeline, streams, edges_s = simulate(case).timeline, Streams(1), np.array([0.0, 120.0])
     plan = plan_traffic(case.model, timeline)
-    tally = Tally(plan, 1, edges_s)
-    ways = Ways(plan, Hops(plan.degradations, salt=1), slots=1)
-    entry = Entry(plan, [Source(plan, timeline, 0, 0.0, streams)], ways, 1, edges_s)
-    (long, long_passes), (short, short_passes) = entry.requests(120.0, tally)
+    tally = RequestCounts(plan, 1, edges_s)
+    ways = NetworkDelays(plan, LinkFaults(plan.degradations, salt=1), slots=1)
+    entry = RequestIntake(plan, [RequestSource(plan, timeline, 0, 0.0, streams)], ways, 1, edges_s)
+    (long, long_passes), (short, short_passes) = entry.batches_before(120.0, tally)
     assert (long.route, short.route) == (0, 1)
     assert long_passes.all()
     assert short_passes.all()
@@ -116,15 +116,15 @@ def test_a_stop_serves_what_arrives_in_a_piece_of_time_and_counts_it(tmp_path: P
     case = small_world(tmp_path, **TWO_PATHS)
     plan, edges_s = plan_traffic(case.model, simulate(case).timeline), np.array([0.0, 120.0])
     short = plan.routes[1]
-    stage = stage_of(plan, short.stops[0], Streams(1), edges_s)
+    stage = build_stop_state(plan, short.stops[0], Streams(1), edges_s)
     at_s, zeros = np.array([0.0, 0.0, 0.0, 5.0]), np.zeros(4, np.int64)
     times = {"born_s": at_s, "left_s": at_s, "at_s": at_s}
     places = {"key": zeros, "entry": zeros, "replica": zeros, "trail": ()}
-    stage.now.inbox = [Batch(route=1, step=0, here=0, ident=np.arange(4), **times, **places)]
-    tally = Tally(plan, 1, edges_s)
+    stage.queues.inbox = [RequestBatch(route=1, step=0, here=0, ident=np.arange(4), **times, **places)]
+    tally = RequestCounts(plan, 1, edges_s)
     (visits,) = serve(stage, 1.0, tally)
     assert visits.at_s.tolist() == [0.035, 0.035, 0.07]
-    assert [batch.at_s.tolist() for batch in stage.now.inbox] == [[5.0]]
+    assert [batch.at_s.tolist() for batch in stage.queues.inbox] == [[5.0]]
     assert tally.steps[1][0][VISITS].tolist() == [3]
 
 
@@ -138,19 +138,21 @@ def test_two_paths_that_share_a_station_are_the_same_as_processes_however_time_i
     plan = plan_traffic(case.model, result.timeline)
 
     streams = Streams(1)
-    flow = Flow(plan, [Source(plan, result.timeline, 0, 0.0, streams)], streams, np.array([0.0, 120.0]))
+    flow = VectorizedEngine(
+        plan, [RequestSource(plan, result.timeline, 0, 0.0, streams)], streams, np.array([0.0, 120.0])
+    )
     for end_s in [*cuts_s, 120.0]:
         flow.advance(end_s)
     tally = flow.finish()
 
     again = Streams(1)
-    sent = Source(plan, result.timeline, 0, 0.0, again).send(120.0)
-    longs = uniforms(salt_of(again.take("traffic/routes")), sent.ident) < 0.6
-    picks = (uniforms(salt_of(again.take("traffic/picks/default/front")), sent.ident[longs]) * 2).astype(int)
+    sent = RequestSource(plan, result.timeline, 0, 0.0, again).requests_before(120.0)
+    longs = uniforms(draw_salt(again.take("traffic/routes")), sent.ident) < 0.6
+    picks = (uniforms(draw_salt(again.take("traffic/picks/default/front")), sent.ident[longs]) * 2).astype(int)
     latencies = event_loop(sent.times_s, longs, picks)
     assert tally.sent.sum() == len(latencies) > 5000
     assert tally.latency_s.sum() == pytest.approx(sum(latencies), rel=1e-12)  # another order of summation
-    told = np.bincount(bins_of(np.array(latencies)), minlength=BINS)
+    told = np.bincount(bin_indices(np.array(latencies)), minlength=BINS)
     assert np.abs(tally.histograms.sum(axis=(0, 1)) - told).sum() <= 2  # a latency on the edge of a bin may round over
 
 
@@ -198,8 +200,8 @@ def test_calls_made_together_take_the_longest_or_the_shortest(tmp_path: Path, wa
     result = simulate(case)
     streams = Streams(1)
     plan = plan_traffic(case.model, result.timeline)
-    sources = [Source(plan, result.timeline, number, 0.0, streams) for number in range(2)]
-    flow = Flow(plan, sources, streams, np.array([0.0, 600.0]))
+    sources = [RequestSource(plan, result.timeline, number, 0.0, streams) for number in range(2)]
+    flow = VectorizedEngine(plan, sources, streams, np.array([0.0, 600.0]))
     for end_s in range(1, 601):  # many pieces: answers of one call are known before those of its sibling
         flow.advance(float(end_s))
     tally = flow.finish()
@@ -235,7 +237,7 @@ def test_one_of_two_answers_is_enough_when_the_other_side_is_dead(tmp_path: Path
 @pytest.mark.slow
 def test_a_lost_node_takes_its_users_and_until_it_is_noticed_half_of_the_others(tmp_path: Path) -> None:
     result, traffic = traffic_of(small_world(tmp_path, loss=("one", "200s", "200s")))
-    tables = {table.name: table for table in tables_of(traffic, result.state)}
+    tables = {table.name: table for table in traffic_tables(traffic, result.state)}
     paths = tables["paths"]
     for population in ("easterners", "westerners"):
         for phase in ("before", "after"):
@@ -318,9 +320,9 @@ def test_the_rate_limit_is_that_of_nginx_per_address_and_host(tmp_path: Path) ->
     case = small_world(tmp_path, edges=edges, populations=busy)
     result = simulate(case)
     traffic = run_traffic(case.model, result.timeline, Streams(1))
-    source = Source(traffic.plan, result.timeline, 0, 0.0, Streams(1))
-    sent = source.send(600.0)
-    client = source.client(sent.ident)
+    source = RequestSource(traffic.plan, result.timeline, 0, 0.0, Streams(1))
+    sent = source.requests_before(600.0)
+    client = source.pick_clients(sent.ident)
     told = stations.limit_requests(
         (sent.times_s * 1000).astype(int).tolist(), client.tolist(), rate_milli=2000, burst=1, delay=0
     )
@@ -334,9 +336,9 @@ def test_a_rate_limit_holds_back_what_exceeds_its_delay(tmp_path: Path) -> None:
     edge = {"name": "proxy", "nodes": ["one", "two"], "rateLimit": 10, "burst": 4, "delay": 2, "source": "chosen"}
     case = small_world(tmp_path, edges=[edge])
     result = simulate(case)
-    source = Source(plan_traffic(case.model, result.timeline), result.timeline, 0, 0.0, Streams(1))
+    source = RequestSource(plan_traffic(case.model, result.timeline), result.timeline, 0, 0.0, Streams(1))
     client = np.zeros(6, np.int64)
-    accepted, held_s = source.limited(case.model.edges[0], client, client, np.full(6, 1.0))
+    accepted, held_s = source.apply_rate_limit(case.model.edges[0], client, client, np.full(6, 1.0))
     assert accepted.tolist() == [True] * 5 + [False]
     assert held_s[:5].tolist() == [0.0, 0.0, 0.0, 0.1, 0.2]
 
@@ -351,7 +353,7 @@ def test_a_cache_that_hits_spares_the_steps_after_it(tmp_path: Path) -> None:
     front, back = (traffic.tally.steps[0][step][0].sum() for step in (1, 2))
     assert back / front == pytest.approx(0.2, abs=0.01)
     assert traffic.tally.outcomes[0, ANSWERED].sum() == front
-    assert capacity(traffic.plan).visits == pytest.approx([1.0, 1.0, 0.2])
+    assert compute_capacity(traffic.plan).visits == pytest.approx([1.0, 1.0, 0.2])
 
 
 def test_the_rate_follows_the_time_of_day() -> None:
@@ -360,7 +362,7 @@ def test_the_rate_follows_the_time_of_day() -> None:
     listed = tuple({"at_s": int(clock[:2]) * 3600.0, "factor": factor} for clock, factor in changes)
     noun = dataclasses.replace(noun, profile=tuple(RateChange(**one) for one in listed))
     hours = np.array([0.0, 7.9, 8.0, 19.9, 20.0, 30.0, 33.0])
-    assert factors(noun, hours * 3600).tolist() == [0.5, 0.5, 3.0, 3.0, 0.5, 0.5, 3.0]
+    assert profile_factors(noun, hours * 3600).tolist() == [0.5, 0.5, 3.0, 3.0, 0.5, 0.5, 3.0]
 
 
 def test_the_interval_of_a_quantile_is_that_of_the_mean_of_its_batches(tmp_path: Path) -> None:
@@ -380,8 +382,8 @@ def test_the_profile_of_the_day_is_followed_every_day(tmp_path: Path) -> None:
     users_ = dataclasses.replace(case.model.populations[0], rate=1.0, profile=changes)
     model = dataclasses.replace(case.model, populations=(users_,))
     result = simulate(case)
-    source = Source(plan_traffic(model, result.timeline), result.timeline, 0, 0.0, Streams(1))
-    sent, _ = np.histogram(source.send(3 * 86_400.0).times_s, np.arange(0, 73, 4) * 3600.0)
+    source = RequestSource(plan_traffic(model, result.timeline), result.timeline, 0, 0.0, Streams(1))
+    sent, _ = np.histogram(source.requests_before(3 * 86_400.0).times_s, np.arange(0, 73, 4) * 3600.0)
     per_s = sent / (4 * 3600.0)
     assert per_s == pytest.approx([0.5, 0.5, 3.0, 3.0, 3.0, 0.5] * 3, rel=0.06)
 
@@ -456,8 +458,8 @@ def test_visits_of_a_computing_pod_share_its_cpu_limit(tmp_path: Path, cpu: str,
     result = simulate(case)
     streams = Streams(1)
     plan = plan_traffic(case.model, result.timeline)
-    sources = [Source(plan, result.timeline, number, 0.0, streams) for number in range(2)]
-    flow = Flow(plan, sources, streams, np.array([0.0, 600.0]))
+    sources = [RequestSource(plan, result.timeline, number, 0.0, streams) for number in range(2)]
+    flow = VectorizedEngine(plan, sources, streams, np.array([0.0, 600.0]))
     for end_s in range(3, 603, 3):  # visits that are not over go on in the next piece
         flow.advance(float(end_s))
     tally = flow.finish()
@@ -465,7 +467,7 @@ def test_visits_of_a_computing_pod_share_its_cpu_limit(tmp_path: Path, cpu: str,
     assert visits == tally.sent.sum() == tally.outcomes[0, ANSWERED].sum()
     assert served_s / visits == pytest.approx(0.010, rel=0.02)
     assert waited_s / visits == pytest.approx(wait_s, rel=0.06)  # 30 000 customers of each pod
-    assert capacity(plan).saturation_rate[1] == pytest.approx(2 * int(cpu) / 0.01)
+    assert compute_capacity(plan).saturation_rate[1] == pytest.approx(2 * int(cpu) / 0.01)
 
 
 @pytest.mark.slow
@@ -565,7 +567,7 @@ def test_no_traffic_breaks_littles_law_flow_balance_or_a_station(tmp_path: Path,
     )
     result, traffic = traffic_of(case, seed=draw(st.integers(0, 99)))
     assert traffic.tally.sent.sum() > 50_000
-    tables_of(traffic, result.state)
+    traffic_tables(traffic, result.state)
 
 
 # ---- tables, invariants, errors -------------------------------------------------------------------------------------
@@ -575,7 +577,7 @@ def test_no_traffic_breaks_littles_law_flow_balance_or_a_station(tmp_path: Path,
 def test_tables_tell_the_whole_and_its_parts(tmp_path: Path) -> None:
     case = small_world(tmp_path, loss=("one", "200s", "200s"))
     result = simulate(case)
-    tables = {table.name: table for table in traffic_tables(case, Health(result.timeline, case.model), Streams(1))[1]}
+    tables = {table.name: table for table in simulate_traffic(case, Health(result.timeline, case.model), Streams(1))[1]}
     paths = tables["paths"]
     for phase in ("before", "undetected", "outage", "after"):
         whole = users(paths, "all", phase)
@@ -653,12 +655,12 @@ def test_traffic_without_users_is_refused(tmp_path: Path) -> None:
     case = small_world(tmp_path, populations=[])
     result = simulate(case)
     with pytest.raises(ScenarioError, match="no requests are configured"):
-        traffic_tables(case, Health(result.timeline, case.model), Streams(1))
+        simulate_traffic(case, Health(result.timeline, case.model), Streams(1))
 
 
 @pytest.mark.slow
 @given(st.lists(st.floats(1e-4, 1000.0), min_size=1, max_size=200), st.sampled_from([0.5, 0.9, 0.99]))
 def test_a_quantile_of_the_histogram_is_within_its_bin(values: list[float], probability: float) -> None:
-    counts = np.bincount(bins_of(np.array(values)), minlength=BINS)
+    counts = np.bincount(bin_indices(np.array(values)), minlength=BINS)
     exact = np.sort(values)[max(0, int(np.ceil(probability * len(values))) - 1)]
     assert quantile(counts, probability) == pytest.approx(exact, rel=1 / 127)

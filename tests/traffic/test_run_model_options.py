@@ -17,11 +17,11 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.model.spec.users import Dns
 from gxsim.report.sections.beyond_horizon import UNIT_HINT, requests_outside
-from gxsim.simulation.dependencies.failover import changed_s
+from gxsim.simulation.dependencies.entry_failover import dns_change_time_s
 from gxsim.traffic.run import Traffic, run_traffic
 from gxsim.traffic.vectorized.tally import ANSWERED, CAUSES, EDGE_DOWN, SERVICE, VISITS
-from gxsim.util.kernels.disruption import Disrupted, Disruption, customers
-from gxsim.util.kernels.keyed import service_times_of, uniform, uniforms
+from gxsim.util.kernels.disruption import DisruptedStation, StationDisruption, make_customers
+from gxsim.util.kernels.keyed import keyed_service_times, uniform, uniforms
 from gxsim.util.kernels.queueing import fifo, idle_servers
 from gxsim.util.rng import Streams
 from tests.reference.dispatch import FULL, LOST, SERVED, TIMED_OUT, Call, Dispatch, Failure, Rules, Visit
@@ -72,7 +72,7 @@ def test_numbers_of_a_request_are_uniform_and_do_not_depend_on_each_other() -> N
 @pytest.mark.parametrize("scv", [0.0, 0.25, 1.0, 2.0, 6.0])
 @pytest.mark.parametrize("distribution", ["auto", "lognormal"])
 def test_service_times_of_requests_have_the_mean_and_variability_asked_for(distribution: str, scv: float) -> None:
-    times = service_times_of(99, np.arange(400_000), 0.003, scv=scv, distribution=distribution)
+    times = keyed_service_times(99, np.arange(400_000), 0.003, scv=scv, distribution=distribution)
     assert times.mean() == pytest.approx(0.003, rel=0.02)
     assert times.var() / times.mean() ** 2 == pytest.approx(scv, rel=0.12, abs=1e-9)  # fourth moments are large
 
@@ -282,18 +282,18 @@ def test_a_station_with_changes_cut_anywhere_is_the_same(seed: int, servers: int
     arrivals = np.cumsum(rng.standard_exponential(600 * servers) / (0.85 * servers))
     services, idents = rng.standard_exponential(len(arrivals)), np.arange(len(arrivals))
     plan = [
-        Disruption(time_s=100.0, servers=servers + 1),
-        Disruption(time_s=200.0, until_s=230.0, servers=servers + 1, work="resumed"),
-        Disruption(time_s=300.0, until_s=310.0, servers=servers, work="lost", keeps_queue=bool(seed % 2)),
-        Disruption(time_s=400.0, until_s=410.0, servers=servers, work="restarted"),
+        StationDisruption(time_s=100.0, servers=servers + 1),
+        StationDisruption(time_s=200.0, until_s=230.0, servers=servers + 1, work="resumed"),
+        StationDisruption(time_s=300.0, until_s=310.0, servers=servers, work="lost", keeps_queue=bool(seed % 2)),
+        StationDisruption(time_s=400.0, until_s=410.0, servers=servers, work="restarted"),
     ]
     told = []
     for edges in ([np.inf], [*sorted(cuts), np.inf]):
-        station, begin, left = Disrupted(idle_servers(servers), list(plan)), 0, []
+        station, begin, left = DisruptedStation(idle_servers(servers), list(plan)), 0, []
         for until_s in edges:
             past = int(np.searchsorted(arrivals, until_s))
             part = slice(begin, max(begin, past))
-            left.append(station.advance(customers(idents[part], arrivals[part], services[part]), until_s))
+            left.append(station.advance(make_customers(idents[part], arrivals[part], services[part]), until_s))
             begin = max(begin, past)
         records = np.concatenate(left)
         told.append(records[np.argsort(records["ident"])])
@@ -471,7 +471,7 @@ def test_a_dead_cache_is_a_miss_where_it_may_be_passed_over(tmp_path: Path) -> N
     ],
 )
 def test_an_answer_changes_when_it_is_noticed_decided_and_published(dns: dict[str, float], changed: float) -> None:
-    assert changed_s(Dns(name="n", ttl_s=60.0, source="chosen", **dns), 100.0) == changed  # type: ignore[arg-type]
+    assert dns_change_time_s(Dns(name="n", ttl_s=60.0, source="chosen", **dns), 100.0) == changed  # type: ignore[arg-type]
 
 
 @pytest.mark.slow

@@ -9,7 +9,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.review.bench_history import read_history, write_history
-from gxsim.analysis.sweep.store import FILE, Store
+from gxsim.analysis.sweep.store import FILE, RunStore
 from tests.support import builders as b
 
 
@@ -43,12 +43,12 @@ def test_sweep_store_versions(tmp_path: Path) -> None:
             database.execute(f"PRAGMA user_version = {version}")
         return previous
 
-    store = Store(tmp_path)
+    store = RunStore(tmp_path)
     store.add("key", "outcome", point="a", seed=1)
     store.finish()
     assert swap_version(2) == 1
     with pytest.raises(gxsim.ScenarioError, match=r"format 2 .* newer"):
-        Store(tmp_path)
+        RunStore(tmp_path)
     assert swap_version(0) == 2
-    with closing(Store(tmp_path)) as store:
+    with closing(RunStore(tmp_path)) as store:
         assert store.outcome("key") == "outcome"

@@ -10,7 +10,7 @@ import pytest
 import gxsim
 from gxsim.cli.common.progress import Display
 from gxsim.util import progress
-from gxsim.util.progress import LOAD, PLACE, SIMULATE, Step, step, watched
+from gxsim.util.progress import LOAD, PLACE, SIMULATE, ProgressStep, step, watch_steps
 
 
 class Terminal(io.StringIO):
@@ -31,7 +31,7 @@ def refreshed(display, clock, seconds):
 
 
 def test_a_log_gets_a_line_every_ten_seconds_and_none_before(capsys):
-    clock, losses = Clock(), Step(SIMULATE, "losses")
+    clock, losses = Clock(), ProgressStep(SIMULATE, "losses")
     display = Display(lambda: losses, clock)
     refreshed(display, clock, range(10))
     assert capsys.readouterr().err == ""
@@ -49,7 +49,7 @@ def test_a_terminal_gets_a_bar_that_is_erased_before_anything_is_printed(monkeyp
     terminal, clock = Terminal(), Clock()
     monkeypatch.setattr(sys, "stderr", terminal)
     monkeypatch.setenv("TERM", "xterm")
-    display = Display(lambda: Step(SIMULATE, "shop [/b]\x07", lambda: 0.5), clock)
+    display = Display(lambda: ProgressStep(SIMULATE, "shop [/b]\x07", lambda: 0.5), clock)
     refreshed(display, clock, [1])
     assert terminal.getvalue() == ""
     refreshed(display, clock, [3])
@@ -67,13 +67,13 @@ def test_a_closed_standard_error_ends_no_command(monkeypatch):
     closed, clock = io.StringIO(), Clock()
     closed.close()
     monkeypatch.setattr(sys, "stderr", closed)
-    display = Display(lambda: Step(LOAD), clock)
+    display = Display(lambda: ProgressStep(LOAD), clock)
     refreshed(display, clock, [11])
     assert display.due_s == 21
 
 
 def test_the_outermost_step_that_knows_its_share_is_shown_and_else_the_innermost():
-    with watched() as current:
+    with watch_steps() as current:
         names = [current().name]
         with step(SIMULATE) as losses:
             with step(PLACE):
@@ -88,7 +88,7 @@ def test_the_outermost_step_that_knows_its_share_is_shown_and_else_the_innermost
 @pytest.mark.slow
 def test_a_run_passes_through_the_steps_in_order(monkeypatch):
     names = []
-    monkeypatch.setattr(progress, "Step", lambda name, *rest: names.append(name) or Step(name, *rest))
+    monkeypatch.setattr(progress, "ProgressStep", lambda name, *rest: names.append(name) or ProgressStep(name, *rest))
     gxsim.run("gx/node-loss")
     assert list(dict.fromkeys(names)) == ["load", "place", "simulate"]
 

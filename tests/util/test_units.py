@@ -9,23 +9,23 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gxsim.util.units import (
+    AmbiguousValueError,
     Quantity,
-    TwoMeanings,
     bytes_per_s,
-    clock_s,
     cpu_milli,
-    day,
     duration_s,
     format_quantity,
     human_bytes,
     human_cpu,
     human_duration,
     human_time,
-    own_bytes,
+    parse_bytes,
+    parse_date,
     parse_quantity,
+    parse_time_of_day_s,
+    parse_whole_quantity,
     read_quantity,
-    refuse_missing_unit,
-    whole,
+    reject_missing_unit,
 )
 
 
@@ -68,7 +68,7 @@ def test_binary_amounts_saturate_where_the_api_servers_do() -> None:
 def test_cpu_rounds_up_to_millicores_and_bytes_to_whole_ones() -> None:
     assert cpu_milli("100u") == 1
     assert cpu_milli("1.0005") == 1001
-    assert whole("0.1Mi") == 104_858
+    assert parse_whole_quantity("0.1Mi") == 104_858
 
 
 @pytest.mark.parametrize("text", ["", "1GB", "1ki", "1 Gi", "1,5", "1..5", "e3", "Gi", "0x10", None, True, [1]])
@@ -205,13 +205,13 @@ def test_bytes_and_cpu_are_told_in_kubernetes_units() -> None:
     ],
 )
 def test_a_time_of_day_is_read_as_people_write_it(text: str, seconds: int) -> None:
-    assert clock_s(text) == seconds
+    assert parse_time_of_day_s(text) == seconds
 
 
 @pytest.mark.parametrize("text", ["24:00", "7", "13:00 pm", "0 am", "9:75", ""])
 def test_what_is_no_time_of_day_is_refused(text: str) -> None:
     with pytest.raises(ValueError, match="expected a time of day such as 09:30"):
-        clock_s(text)
+        parse_time_of_day_s(text)
 
 
 @pytest.mark.parametrize(
@@ -219,22 +219,22 @@ def test_what_is_no_time_of_day_is_refused(text: str) -> None:
     [("64 GiB", 2**36), ("1.5gib", 3 * 2**29), ("20G", 2 * 10**10), (5, 5), ("536870912000m", 2**29)],
 )
 def test_bytes_are_read_as_people_write_them(text: object, amount: int) -> None:
-    assert own_bytes(text) == amount
+    assert parse_bytes(text) == amount
 
 
 @pytest.mark.parametrize(
     ("read", "text", "meanings"),
     [
-        (own_bytes, "64GB", "64G .* or 64Gi"),
-        (day, "09/03/2026", "2026-09-03 or 2026-03-09"),
-        (own_bytes, "1,500Mi", "1.500Mi or 1500Mi"),
+        (parse_bytes, "64GB", "64G .* or 64Gi"),
+        (parse_date, "09/03/2026", "2026-09-03 or 2026-03-09"),
+        (parse_bytes, "1,500Mi", "1.500Mi or 1500Mi"),
         (bytes_per_s, "10", "bytes per second; did you mean 10mbit or 10Mi"),
-        (refuse_missing_unit, 64, "64 without a unit is in bytes; did you mean 64Mi or 64Gi"),
-        (refuse_missing_unit, "8192", "did you mean 8192Mi or 8.192k"),
-        (own_bytes, "600m", "'600m' is in thousandths of a byte; did you mean 600Mi or 600Gi"),
+        (reject_missing_unit, 64, "64 without a unit is in bytes; did you mean 64Mi or 64Gi"),
+        (reject_missing_unit, "8192", "did you mean 8192Mi or 8.192k"),
+        (parse_bytes, "600m", "'600m' is in thousandths of a byte; did you mean 600Mi or 600Gi"),
         (duration_s, "1,5h", r"'1,5h'.* 1\.5h"),
     ],
 )
 def test_what_has_two_meanings_is_refused_with_both(read: Callable[[str], object], text: str, meanings: str) -> None:
-    with pytest.raises(TwoMeanings, match=meanings):
+    with pytest.raises(AmbiguousValueError, match=meanings):
         read(text)

@@ -7,17 +7,17 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from gxsim.analysis.access.access_arguments import Arguments
-from gxsim.analysis.core.arguments import takes_case
-from gxsim.analysis.core.case import Input, case_of
-from gxsim.analysis.core.result import Answer
+from gxsim.analysis.access.can_i_arguments import ArgumentResolver
+from gxsim.analysis.core.arguments import accept_case_keyword
+from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.rbac.accounts import workloads_by_account
-from gxsim.analysis.rbac.authorizer import NAME, Grant, Permissions, nearest_grants, permissions_of
+from gxsim.analysis.rbac.authorizer import NAME, Grant, Permissions, load_permissions, nearest_grants
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
-from gxsim.loader.files.fields import items_of, nearest_name
-from gxsim.loader.files.file_names import source_in_documents
-from gxsim.loader.scenario.targets import Target
+from gxsim.loader.files.fields import as_list, nearest_name
+from gxsim.loader.files.file_names import portable_source
+from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, NO_EFFECT, NOT_MODELLED, UNKNOWN, Note
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
 from gxsim.model.k8s.rbac import (
@@ -28,11 +28,11 @@ from gxsim.model.k8s.rbac import (
     NODE_PREFIX,
     RBAC_KINDS,
     UNAUTHENTICATED,
+    AccessRequest,
     Binding,
-    Request,
-    Rule,
-    Subject,
-    subject_of_user,
+    RbacRule,
+    RbacSubject,
+    parse_user_name,
 )
 
 _COLUMNS = (
@@ -64,7 +64,7 @@ NEAREST = TableSchema(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Access(Answer):
+class CanIResult(CommandResult):
     """The result of ``can_i``.
 
     ``allowed`` is None if the answer is unknown, or if the query lacks a subject or a request. ``request`` is None when
@@ -78,8 +78,8 @@ class Access(Answer):
     nearest: Table
     allowed: bool | None = None
     missing: tuple[str, ...] = ()
-    request: Request | None = None
-    subject: Subject | None = None
+    request: AccessRequest | None = None
+    subject: RbacSubject | None = None
     groups: tuple[str, ...] = ()
     namespace: str = ""
     is_namespaced: bool = True
@@ -98,7 +98,7 @@ class Access(Answer):
         return bool(self.allowed) if self.subject and self.request else bool(len(self.grants))
 
 
-@takes_case
+@accept_case_keyword
 def can_i(
     paths: Input,
     verb: str = "",
@@ -112,7 +112,7 @@ def can_i(
     node_shapes: str | Sequence[str] = (),
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
-) -> Access:
+) -> CanIResult:
     """Check whether RBAC allows a request, list who may make it, or list what a subject may do.
 
     Give a subject and a request for a yes or no, only a request for who may make it, or only a subject for all its
@@ -156,31 +156,31 @@ def can_i(
     >>> gxsim.can_i("shop.yaml", "get", "/version", as_user="deploy/web").allowed
     True
     """
-    groups = [str(name) for name in items_of(as_groups)]
+    groups = [str(name) for name in as_list(as_groups)]
     _check_arguments(verb, resource, has_subject=bool(as_user or groups), has_both=bool(namespace and all_namespaces))
-    case = case_of(paths, node_shapes, variables, strict=strict, rolls_out=False)
-    permissions, workloads = permissions_of(case.cluster), workloads_by_account(case.cluster)
-    arguments = Arguments(case.cluster, permissions, workloads)
+    case = resolve_case(paths, node_shapes, variables, strict=strict, rolls_out=False)
+    permissions, workloads = load_permissions(case.cluster), workloads_by_account(case.cluster)
+    arguments = ArgumentResolver(case.cluster, permissions, workloads)
     members = [arguments.subject(as_user, namespace)] if as_user else []
     members += map(arguments.group, groups)
-    answer = Access(grants=GRANTS.table(()), nearest=NEAREST.table(()), namespace=namespace, case=case)
+    answer = CanIResult(grants=GRANTS.table(()), nearest=NEAREST.table(()), namespace=namespace, case=case)
     if members:
         answer = replace(answer, subject=members[0], groups=_groups(members))
     if verb:
         asked = namespace or ("default" if members and not all_namespaces else "")
         request, is_namespaced = arguments.request(verb, resource, subresource, asked)
         answer = replace(answer, request=request, namespace=request.namespace, is_namespaced=is_namespaced)
-    answer, grants, near = _answered(answer, permissions)
-    rows = _Rows(workloads, case.file_names)
-    notes = (*arguments.notes, *_on_namespace(case, namespace), *_on_input(answer, permissions))
+    answer, grants, near = _evaluate(answer, permissions)
+    rows = _GrantRows(workloads, case.file_names)
+    notes = (*arguments.notes, *_namespace_notes(case, namespace), *_input_notes(answer, permissions))
     user_defined = [
         [obj for obj in objects if obj.source != BUILT_IN]
         for objects in (permissions.roles.values(), permissions.bindings)
     ]
     return replace(
         answer,
-        grants=GRANTS.table(map(rows.of, grants)),
-        nearest=NEAREST.table({"differs": difference, **rows.of(grant)} for difference, grant in near),
+        grants=GRANTS.table(map(rows.row, grants)),
+        nearest=NEAREST.table({"differs": difference, **rows.row(grant)} for difference, grant in near),
         counts=(len(user_defined[0]), len(user_defined[1])),
         input_notes=(*notes, *permissions.notes_on([*grants, *(grant for _, grant in near)])),
     )
@@ -193,13 +193,15 @@ def _check_arguments(verb: str, resource: str, *, has_subject: bool, has_both: b
         raise ScenarioError(Argument("all_namespaces"), "contradicts ", Argument("namespace"), "; give one of them")
 
 
-def _groups(members: Sequence[Subject]) -> tuple[str, ...]:
+def _groups(members: Sequence[RbacSubject]) -> tuple[str, ...]:
     """Return the groups of a user who is all of *members*. An unauthenticated user is never also authenticated."""
     groups = dict.fromkeys(group for member in members for group in member.groups)
     return tuple(group for group in groups if group != AUTHENTICATED or UNAUTHENTICATED not in groups)
 
 
-def _answered(question: Access, permissions: Permissions) -> tuple[Access, list[Grant], list[tuple[str, Grant]]]:
+def _evaluate(
+    question: CanIResult, permissions: Permissions
+) -> tuple[CanIResult, list[Grant], list[tuple[str, Grant]]]:
     """Return *question* with its verdict, the grants that answer it, and the near misses with how each differs."""
     subject, request, namespace = question.subject, question.request, question.namespace
     if subject and request:
@@ -216,7 +218,7 @@ def _answered(question: Access, permissions: Permissions) -> tuple[Access, list[
     answer = replace(question, missing=permissions.missing_in(None if anywhere else namespace))
     if request:
         grants = permissions.who_may(request, in_any_namespace=anywhere)
-        named = [] if request.name else permissions.who_may_some(request, in_any_namespace=anywhere)
+        named = [] if request.name else permissions.who_may_by_name(request, in_any_namespace=anywhere)
         grants.sort(key=lambda grant: (grant.is_built_in, grant.namespace, grant.subject.kind, grant.subject.key))
         return answer, grants, [(NAME, grant) for grant in named]
     assert subject is not None
@@ -225,26 +227,26 @@ def _answered(question: Access, permissions: Permissions) -> tuple[Access, list[
         for grant in permissions.grants(subject, question.groups)
         if anywhere or grant.namespace in ("", namespace)
     ]
-    bound = (binding for binding, _ in permissions.bindings_of(subject.user, question.groups))
+    bound = (binding for binding, _ in permissions.find_bindings(subject.user, question.groups))
     without_role = tuple(binding for binding in bound if binding.role_key not in permissions.roles)
     return replace(answer, without_role=without_role), sorted(grants, key=lambda grant: grant.is_built_in), []
 
 
-class _Rows:
+class _GrantRows:
     """Builds table rows for grants, caching what many rows share."""
 
-    def __init__(self, workloads: Mapping[Subject, Sequence[Target]], file_names: Mapping[str, str]) -> None:
-        names = defaultdict[Subject, list[str]](list)
+    def __init__(self, workloads: Mapping[RbacSubject, Sequence[ObjectTarget]], file_names: Mapping[str, str]) -> None:
+        names = defaultdict[RbacSubject, list[str]](list)
         for account, targets in workloads.items():
-            for subject in (account, *(Subject(GROUP, group) for group in account.groups)):
-                names[subject] += [target.written for target in targets]
+            for subject in (account, *(RbacSubject(GROUP, group) for group in account.groups)):
+                names[subject] += [target.qualified_name for target in targets]
         self._workloads = {
             subject: Joined(tuple(sorted(subject_workloads))) for subject, subject_workloads in names.items()
         }
         self._file_names = file_names
         self._sources: dict[int, str] = {}
 
-    def of(self, grant: Grant) -> dict[str, object]:
+    def row(self, grant: Grant) -> dict[str, object]:
         subject, binding, rule = grant.subject, grant.binding, grant.rule
         return {
             "subject_kind": subject.kind,
@@ -255,19 +257,19 @@ class _Rows:
             "names": ", ".join(rule.resource_names),
             "binding": str(binding),
             "role": binding.role,
-            "binding_source": source_in_documents(binding.source, self._file_names),
+            "binding_source": portable_source(binding.source, self._file_names),
             "rule_source": self._source(rule),
             "built_in": grant.is_built_in,
-            "workloads": self._workloads.get(subject_of_user(subject.user) if subject.user else subject, Joined()),
+            "workloads": self._workloads.get(parse_user_name(subject.user) if subject.user else subject, Joined()),
         }
 
-    def _source(self, rule: Rule) -> str:
+    def _source(self, rule: RbacRule) -> str:
         if id(rule) not in self._sources:
-            self._sources[id(rule)] = source_in_documents(rule.source, self._file_names)
+            self._sources[id(rule)] = portable_source(rule.source, self._file_names)
         return self._sources[id(rule)]
 
 
-def _on_namespace(case: Case, namespace: str) -> Iterator[Note]:
+def _namespace_notes(case: Case, namespace: str) -> Iterator[Note]:
     """Note a *namespace* that the input lacks, as it may be misspelt."""
     known = sorted({*case.cluster.namespaces, "default", "kube-system"})
     if namespace and namespace not in known:
@@ -276,7 +278,7 @@ def _on_namespace(case: Case, namespace: str) -> Iterator[Note]:
         yield Note(category=ASSUMED, subject=f"namespace {namespace}", reason=reason, first=True)
 
 
-def _on_input(answer: Access, permissions: Permissions) -> Iterator[Note]:
+def _input_notes(answer: CanIResult, permissions: Permissions) -> Iterator[Note]:
     """Yield the input's notes that concern RBAC, and notes on what else could decide the request."""
     for note in answer.case.notes:
         if note.subject.partition(" ")[0] in (*RBAC_KINDS, ACCOUNT):

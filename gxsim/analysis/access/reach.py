@@ -11,37 +11,44 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.connectivity.expected_connections import HOLDS, expected_connections
-from gxsim.analysis.connectivity.one_connection import (
+from gxsim.analysis.connectivity.connection import (
     ALLOWED,
-    Connection,
+    ConnectionResult,
     Ruling,
-    Written,
-    connection_of,
-    in_terms_of,
+    SourceLocations,
+    evaluate_connection,
     lacks_policies,
-    read_ports,
+    parse_ports,
+    port_verdict,
     service_ports,
+    to_service_ports,
     unknown_connection,
-    verdict_on,
 )
-from gxsim.analysis.connectivity.open_ports import CLOSED, DNS_PORT, Connections, Matrix, is_proxied, port_at
-from gxsim.analysis.connectivity.peers import OUTSIDE, Parties, Party
-from gxsim.analysis.core.arguments import takes_case
-from gxsim.analysis.core.case import Input, case_of
-from gxsim.analysis.core.input_summary import PENDING_PODS, REFUSED_PODS, Beginning
-from gxsim.analysis.core.result import Answer, by_name
+from gxsim.analysis.connectivity.expected_connections import HOLDS, check_expected_connections
+from gxsim.analysis.connectivity.open_ports import (
+    CLOSED,
+    DNS_PORT,
+    ConnectionEvaluator,
+    PortMatrix,
+    is_proxied,
+    resolve_target_port,
+)
+from gxsim.analysis.connectivity.peers import OUTSIDE, ConnectionPeer, ConnectionPeers
+from gxsim.analysis.core.arguments import accept_case_keyword
+from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.input_summary import PENDING_PODS, REJECTED_PODS, InputSummary
+from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.analysis.placement.place import place_case
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.netpol.connections import OpenPorts, PortSet
 from gxsim.kube.netpol.ranges import ALL_PORTS
-from gxsim.loader.files.fields import unknown_name
-from gxsim.model.base.notes import ASSUMED, UNKNOWN, Note, unknown_without
+from gxsim.loader.files.fields import suggest_name
+from gxsim.model.base.notes import ASSUMED, UNKNOWN, Note, missing_kind_note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.network_policy import EGRESS, INGRESS
 from gxsim.simulation.dependencies.graph import service_vertex
 
-MOST_CONNECTIONS = 500_000  # rows; this many take about 200 MB of memory as JSON
+MAX_CONNECTIONS = 500_000  # rows; this many take about 200 MB of memory as JSON
 CONNECTIONS = TableSchema(
     "connections",
     "Pairs that can connect; with both --from and --to, that pair even if denied",
@@ -87,12 +94,12 @@ RULINGS = TableSchema(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Pairs:
+class ReachMatrix:
     """The open ports, among those asked for, of every pair of *sources* and *targets*."""
 
-    sources: Sequence[Party]
-    targets: Sequence[Party]
-    matrix: Matrix
+    sources: Sequence[ConnectionPeer]
+    targets: Sequence[ConnectionPeer]
+    matrix: PortMatrix
 
     @property
     def are_open(self) -> NDArray[np.bool_]:
@@ -101,23 +108,23 @@ class Pairs:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Reach(Answer):
+class ReachResult(CommandResult):
     """The result of ``reach``: one ``connection``, the ``expected`` ones, or all ``pairs`` with their ``isolation``.
 
     ``source``, ``target`` and ``asked`` (the ports) repeat the query. ``policies`` counts the enforced policies.
     ``is_known`` is False if a snapshot lacks the NetworkPolicies.
     """
 
-    beginning: Beginning
+    beginning: InputSummary
     policies: int
     is_known: bool = True
     namespace: str = ""
-    source: Party | None = None
-    target: Party | None = None
+    source: ConnectionPeer | None = None
+    target: ConnectionPeer | None = None
     asked: PortSet | None = None
-    connection: Connection | None = None
+    connection: ConnectionResult | None = None
     expected: Table | None = None
-    pairs: Pairs | None = field(default=None, repr=False)
+    pairs: ReachMatrix | None = field(default=None, repr=False)
     isolation: Table | None = None
 
     @property
@@ -144,32 +151,32 @@ class Reach(Answer):
     @property
     def has_too_many(self) -> bool:
         """Whether more than MAX_CONNECTIONS pairs may connect."""
-        return self.pairs is not None and int(np.count_nonzero(self.pairs.are_open)) > MOST_CONNECTIONS
+        return self.pairs is not None and int(np.count_nonzero(self.pairs.are_open)) > MAX_CONNECTIONS
 
     @property
     def connections(self) -> Table:
         """The pairs that may connect. Raises ScenarioError if there are more than MAX_CONNECTIONS."""
         if self.has_too_many:
-            problem = f"more than {MOST_CONNECTIONS:,} pairs can connect; narrow the query with "
+            problem = f"more than {MAX_CONNECTIONS:,} pairs can connect; narrow the query with "
             raise ScenarioError(
                 "connections", problem, Argument("namespace", "NAME"), ", or ask for the table isolation"
             )
         if connection := self.connection:
-            ports = _cells(connection.ports, connection.asked) | {"verdict": connection.verdict}
-            return CONNECTIONS.table([_named(connection.source, connection.target) | ports])
+            ports = _port_cells(connection.ports, connection.asked) | {"verdict": connection.verdict}
+            return CONNECTIONS.table([_name_cells(connection.source, connection.target) | ports])
         return CONNECTIONS.table(_rows(self.pairs, self.asked) if self.pairs else ())
 
     @property
     def tables(self) -> Mapping[str, Table]:
         """The tables by name. ``connections`` is omitted if it would be too large."""
         if self.expected is not None:
-            return by_name(self.expected)
+            return tables_by_name(self.expected)
         rulings = RULINGS.table(map(_ruling_row, self.connection.rulings)) if self.connection else None
         tables = (None if self.has_too_many else self.connections, rulings, self.isolation)
-        return by_name(*(table for table in tables if table is not None))
+        return tables_by_name(*(table for table in tables if table is not None))
 
 
-@takes_case
+@accept_case_keyword
 def reach(
     paths: Input,
     source: str = "",
@@ -182,7 +189,7 @@ def reach(
     scheduler: str | Path | None = None,
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
-) -> Reach:
+) -> ReachResult:
     """Check whether the network policies allow a connection, and find the rules that decide it.
 
     Parameters
@@ -217,30 +224,30 @@ def reach(
     >>> gxsim.reach("shop.yaml", "web", "svc/cart", 8080).allowed
     True
     """
-    asked = _asked(port)
+    asked = _parse_port_argument(port)
     if expect is not None and (source or target or asked or namespace):
         raise ScenarioError(Argument("expect"), "cannot be combined with a source, target, port or namespace")
-    case = case_of(paths, node_shapes, variables, scheduler, strict=strict)
+    case = resolve_case(paths, node_shapes, variables, scheduler, strict=strict)
     if namespace and namespace not in case.cluster.namespaces:
-        hint = unknown_name(namespace, sorted(case.cluster.namespaces))
+        hint = suggest_name(namespace, sorted(case.cluster.namespaces))
         raise ScenarioError(Argument("namespace", namespace), f"the input has no such namespace; {hint}")
     placed = place_case(case)
-    parties, locations = Parties(placed.state), Written(case)
-    connections = Connections(parties)
-    answer = Reach(beginning=placed.beginning, policies=len(parties.policies.in_force), namespace=namespace)
+    parties, locations = ConnectionPeers(placed.state), SourceLocations(case)
+    connections = ConnectionEvaluator(parties)
+    answer = ReachResult(beginning=placed.beginning, policies=len(parties.policies.in_force), namespace=namespace)
     if expect is not None:
         return _with_notes(
-            replace(answer, expected=expected_connections(connections, locations, Path(expect))), connections
+            replace(answer, expected=check_expected_connections(connections, locations, Path(expect))), connections
         )
-    source_party = parties.named(source, Argument("source", source), namespace) if source else None
-    target_party = parties.named(target, Argument("target", target), namespace) if target else None
+    source_party = parties.resolve(source, Argument("source", source), namespace) if source else None
+    target_party = parties.resolve(target, Argument("target", target), namespace) if target else None
     if target_party:
         target_party = (
-            _by_port(parties, target_party, asked)
+            _disambiguate_by_port(parties, target_party, asked)
             if target in (target_party.key, target_party.vertex.name)
             else target_party
         )
-        asked = in_terms_of(target_party, asked, locations, Argument("port", str(port)))
+        asked = to_service_ports(target_party, asked, locations, Argument("port", str(port)))
     involved = (source_party, target_party) if source_party and target_party else (*parties.workloads.values(),)
     is_known = not lacks_policies(placed.state.cluster, involved)
     answer = replace(answer, source=source_party, target=target_party, asked=asked, is_known=is_known)
@@ -249,33 +256,35 @@ def reach(
     elif source_party and target_party:
         answer = replace(
             answer,
-            connection=connection_of(connections, locations, source=source_party, target=target_party, asked=asked),
+            connection=evaluate_connection(
+                connections, locations, source=source_party, target=target_party, asked=asked
+            ),
         )
     elif is_known:
         answer = _with_pairs(answer, connections)
     return _with_notes(answer, connections)
 
 
-def _asked(port: int | str | None) -> PortSet | None:
+def _parse_port_argument(port: int | str | None) -> PortSet | None:
     try:
-        return None if port is None else read_ports(str(port))
+        return None if port is None else parse_ports(str(port))
     except ValueError as error:
         raise ScenarioError(Argument("port"), str(error)) from None
 
 
-def _by_port(parties: Parties, workload: Party, asked: PortSet | None) -> Party:
+def _disambiguate_by_port(parties: ConnectionPeers, workload: ConnectionPeer, asked: PortSet | None) -> ConnectionPeer:
     """Return the Service named like *workload* if only that has the ports *asked*, and otherwise *workload*."""
     service = parties.services.get(service_vertex(workload.vertex.key))
     if asked is None or service is None or not is_proxied(service) or workload not in parties.backends(service.vertex):
         return workload
     ports = service_ports(service, None)
     service_port_set = PortSet.union(PortSet.of(port.protocol, port.port) for port in ports)
-    numbers = ((port.protocol, port_at(end, port)) for port in ports for end in workload.ends)
+    numbers = ((port.protocol, resolve_target_port(end, port)) for port in ports for end in workload.ends)
     pod_port_set = PortSet.union(PortSet.of(protocol, number) for protocol, number in numbers if number)
     return service if asked <= service_port_set - pod_port_set else workload
 
 
-def _with_pairs(answer: Reach, connections: Connections) -> Reach:
+def _with_pairs(answer: ReachResult, connections: ConnectionEvaluator) -> ReachResult:
     """Add the connection matrix to *answer*: one row if it has a source, one column if a target, else all pairs."""
     workloads, source, target = list(connections.parties.workloads.values()), answer.source, answer.target
     in_namespace = [party for party in workloads if answer.namespace in ("", party.vertex.namespace)]
@@ -288,15 +297,15 @@ def _with_pairs(answer: Reach, connections: Connections) -> Reach:
     if answer.namespace and not (source or target):
         is_other = [party.vertex.namespace != answer.namespace for party in everything]
         codes[np.ix_(is_other, is_other)] = len(ports) - 1
-    pairs = Pairs(sources=sources, targets=targets, matrix=Matrix(codes, ports))
-    isolation = None if source or target else ISOLATION.table(_isolation(connections, pairs, answer.namespace))
+    pairs = ReachMatrix(sources=sources, targets=targets, matrix=PortMatrix(codes, ports))
+    isolation = None if source or target else ISOLATION.table(_isolation_rows(connections, pairs, answer.namespace))
     return replace(answer, pairs=pairs, isolation=isolation)
 
 
-def _isolation(connections: Connections, pairs: Pairs, namespace: str) -> Iterator[dict[str, Any]]:
+def _isolation_rows(connections: ConnectionEvaluator, pairs: ReachMatrix, namespace: str) -> Iterator[dict[str, Any]]:
     """Yield the rows of the table ``isolation``. The last source and target in *pairs* is ``outside``."""
     workloads, are_open = pairs.sources[:-1], pairs.are_open[:-1, :-1]
-    sources, targets, dns_denied = are_open.sum(axis=0), are_open.sum(axis=1), connections.refused_by_dns(workloads)
+    sources, targets, dns_denied = are_open.sum(axis=0), are_open.sum(axis=1), connections.dns_denied(workloads)
     for row, party in enumerate(workloads):
         if namespace in ("", party.vertex.namespace):
             yield {
@@ -310,13 +319,13 @@ def _isolation(connections: Connections, pairs: Pairs, namespace: str) -> Iterat
             }
 
 
-def _with_notes(answer: Reach, connections: Connections) -> Reach:
+def _with_notes(answer: ReachResult, connections: ConnectionEvaluator) -> ReachResult:
     """Add the notes on policies to *answer*, and drop those on pod health, which does not affect connectivity."""
     cluster = connections.parties.state.cluster
-    beginning = replace(answer.beginning, refused=REFUSED_PODS.table(()), unready_services=())
+    beginning = replace(answer.beginning, refused=REJECTED_PODS.table(()), unready_services=())
     notes = [*connections.policies.notes]
     if lacks_policies(cluster, connections.parties.workloads.values()):
-        notes.append(unknown_without("NetworkPolicy", "NetworkPolicies", "which connections are allowed is unknown"))
+        notes.append(missing_kind_note("NetworkPolicy", "NetworkPolicies", "which connections are allowed is unknown"))
     isolation = answer.isolation.columns["without_dns"] if answer.isolation else ()
     if connections.is_dns_assumed and (any(isolation) or (answer.connection and answer.connection.without_dns)):
         reason = f"not in the input; assumed to have the label k8s-app=kube-dns in kube-system, and UDP {DNS_PORT.port}"
@@ -326,18 +335,18 @@ def _with_notes(answer: Reach, connections: Connections) -> Reach:
     return replace(answer, beginning=beginning.with_notes(notes))
 
 
-def _named(source: Party, target: Party) -> dict[str, str]:
+def _name_cells(source: ConnectionPeer, target: ConnectionPeer) -> dict[str, str]:
     return {"from": source.key, "from_kind": source.vertex.kind, "to": target.key, "to_kind": target.vertex.kind}
 
 
-def _cells(ports: OpenPorts, asked: PortSet | None) -> dict[str, str]:
+def _port_cells(ports: OpenPorts, asked: PortSet | None) -> dict[str, str]:
     certain, maybe = (port_set & (asked or ALL_PORTS) for port_set in (ports.certain, ports.possible - ports.certain))
     texts = {"ports": str(certain) if certain else "", "maybe_ports": str(maybe) if maybe else ""}
-    return {"verdict": verdict_on(ports, asked), **texts}
+    return {"verdict": port_verdict(ports, asked), **texts}
 
 
-def _rows(pairs: Pairs, asked: PortSet | None) -> Iterator[dict[str, str]]:
-    cells = [_cells(ports, asked) for ports in pairs.matrix.ports]
+def _rows(pairs: ReachMatrix, asked: PortSet | None) -> Iterator[dict[str, str]]:
+    cells = [_port_cells(ports, asked) for ports in pairs.matrix.ports]
     targets = [{"to": target.key, "to_kind": target.vertex.kind} for target in pairs.targets]
     for source, codes, are_open in zip(pairs.sources, pairs.matrix.codes, pairs.are_open, strict=True):
         named = {"from": source.key, "from_kind": source.vertex.kind}

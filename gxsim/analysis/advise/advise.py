@@ -8,24 +8,24 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.advise.gains import GAINS, HEADROOM, NO_ADVICE, OUTAGE, PRICE, Gain, NoAdvice, Trial
-from gxsim.analysis.advise.outage_gains import outage_gains
-from gxsim.analysis.advise.price_gains import neighbours, price_gains, workers_of
-from gxsim.analysis.advise.request_gains import request_gains
-from gxsim.analysis.advise.resilience import BUDGET, NOTHING, Resilience
+from gxsim.analysis.advise.cost_changes import find_similar_machine_types, try_cost_changes, worker_nodes
+from gxsim.analysis.advise.outage_fixes import try_outage_fixes
+from gxsim.analysis.advise.request_changes import try_lower_requests
+from gxsim.analysis.advise.resilience import BASELINE, SIMULATION_LIMIT, Resilience
+from gxsim.analysis.advise.trials import GAINS, HEADROOM, NO_ADVICE, OUTAGE, PRICE, NoAdvice, Recommendation, Trial
 from gxsim.analysis.core.arguments import check_namespace
-from gxsim.analysis.core.case import Input, case_of
+from gxsim.analysis.core.case import Input, resolve_case
 from gxsim.analysis.core.edit import Patch
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
-from gxsim.analysis.core.input_summary import Beginning
-from gxsim.analysis.core.missing_kinds import with_missing_kinds
-from gxsim.analysis.core.result import Answer
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
+from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.headroom.request_advice import RAISE, request_advice
-from gxsim.analysis.size.pools import pools_of
+from gxsim.analysis.size.pools import build_pools
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state.usage import UsageCoverage, usage_coverage
-from gxsim.loader.files.fields import items_of
+from gxsim.loader.files.fields import as_list
 from gxsim.loader.nodes.node_shape import EXAMPLE
 from gxsim.loader.nodes.prices import checked_price
 from gxsim.model.base.table import Table
@@ -33,12 +33,12 @@ from gxsim.model.k8s.names import is_in_namespace
 from gxsim.util.progress import SIMULATE, step
 
 # A run takes time in proportion to the number of pods, and each change is checked against all failures.
-PODS_BY_TRIES = 30_000  # pods times failures times changes
-MOST_TRIES = 12
+MAX_POD_RUNS_PER_GOAL = 30_000  # pods times failures times changes
+MAX_TRIES = 12
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Improvements(Answer):
+class Improvements(CommandResult):
     """The result of ``advise``.
 
     Attributes
@@ -63,7 +63,7 @@ class Improvements(Answer):
 
     gains: Table
     no_advice: Table
-    beginning: Beginning
+    beginning: InputSummary
     nodes: int
     played_nodes: int
     zones: int
@@ -129,7 +129,7 @@ def advise(
     for name, count in (("most", most), ("tries", tries)):
         if count < 0:
             raise ScenarioError(Argument(name, str(count)), "expected a number above 0, or 0 for the default")
-    case = case_of(paths, node_shapes, variables, scheduler, strict=strict)
+    case = resolve_case(paths, node_shapes, variables, scheduler, strict=strict)
     if not case.cluster.nodes:
         raise ScenarioError("advise", "the input has no node; add some, for example ", EXAMPLE)
     if not (case.cluster.pods or case.cluster.workloads):
@@ -137,31 +137,31 @@ def advise(
     check_namespace(case, namespace)
     original = Revision.first(case)
     state, pods = original.start.state, max(1, len(original.start.state.pod_names))
-    before = Resilience(original.start, most or BUDGET.limit(state))
-    offered = items_of(shapes) or neighbours(state, workers_of(before))
-    pools, notes = pools_of(offered, case.cluster, needs_zones=False) if offered else ([], [])
+    before = Resilience(original.start, most or SIMULATION_LIMIT.limit(state))
+    offered = as_list(shapes) or find_similar_machine_types(state, worker_nodes(before))
+    pools, notes = build_pools(offered, case.cluster, needs_zones=False) if offered else ([], [])
     with step(SIMULATE, "node and zone failures") as progress:
-        for done, failure in enumerate(before.losses):
-            progress.advance(done, len(before.losses))
+        for done, failure in enumerate(before.failures):
+            progress.advance(done, len(before.failures))
             before.outages(failure)
-    tries = tries or min(max(PODS_BY_TRIES // (pods * max(1, len(before.losses))), 1), MOST_TRIES)
+    tries = tries or min(max(MAX_POD_RUNS_PER_GOAL // (pods * max(1, len(before.failures))), 1), MAX_TRIES)
     requests = request_advice(state, case.model.usage).where(lambda row: is_in_namespace(row["workload"], namespace))
     trials = [
-        *outage_gains(before, tries=tries, namespace=namespace),
-        *(request_gains(before, original, requests, tries=tries) if usage else ()),
-        *price_gains(before, original, offered, tries=tries),
+        *try_outage_fixes(before, tries=tries, namespace=namespace),
+        *(try_lower_requests(before, original, requests, tries=tries) if usage else ()),
+        *try_cost_changes(before, original, offered, tries=tries),
     ]
-    summary = original.placed.beginning.with_notes(notes).with_needs(before.outages(NOTHING).health.graph)
+    summary = original.placed.beginning.with_notes(notes).with_dependencies(before.outages(BASELINE).health.graph)
     summary = summary.with_external_controllers(state, workloads_on_nodes(state, range(len(state.nodes))))
     prices = map(checked_price, (*state.nodes, *(pool.node for pool in pools)))
     return Improvements(
-        gains=GAINS.table(_ranked(trials)),
+        gains=GAINS.table(_ranked_rows(trials)),
         no_advice=NO_ADVICE.table(trial._asdict() for trial in trials if isinstance(trial, NoAdvice)),
-        beginning=with_missing_kinds(summary, state, interrupts=True),
+        beginning=add_missing_kind_notes(summary, state, interrupts=True),
         nodes=len(before.nodes),
-        played_nodes=len(before.played_nodes),
+        played_nodes=len(before.simulated_nodes),
         zones=len(before.zones),
-        played_zones=len(before.losses) - len(before.played_nodes),
+        played_zones=len(before.failures) - len(before.simulated_nodes),
         tries=tries,
         usage=usage_coverage(state, case.model.usage),
         is_by_usage=usage,
@@ -169,13 +169,13 @@ def advise(
         shapes=tuple(offered),
         price_dates=tuple(sorted({price.listed for price in prices if price} - {""})),
         unready=tuple(node.name for node in state.nodes if not node.ready),
-        patches=tuple(patch for trial in trials if isinstance(trial, Gain) for patch in trial.patches),
+        patches=tuple(patch for trial in trials if isinstance(trial, Recommendation) for patch in trial.patches),
     )
 
 
-def _ranked(trials: Sequence[Trial]) -> Iterator[dict[str, Any]]:
+def _ranked_rows(trials: Sequence[Trial]) -> Iterator[dict[str, Any]]:
     """Yield the rows of the table ``gains`` by goal, best first, with their ranks."""
     for goal in (OUTAGE, HEADROOM, PRICE):
-        gains = (trial for trial in trials if isinstance(trial, Gain) and trial.row["goal"] == goal)
+        gains = (trial for trial in trials if isinstance(trial, Recommendation) and trial.row["goal"] == goal)
         for rank, gain in enumerate(sorted(gains, key=lambda gain: gain.merit, reverse=True), 1):
             yield gain.row | {"rank": rank}

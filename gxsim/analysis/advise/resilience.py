@@ -10,30 +10,30 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.analysis.core.failures import BEGIN_S, FailureKey, FailureKind, failures_by_key
-from gxsim.analysis.core.input_summary import refused_pods
-from gxsim.analysis.core.reschedule import is_reschedulable, pods_on
-from gxsim.analysis.core.runner import Start
-from gxsim.analysis.outage.failure_sweep import Budget, FailureSweep
-from gxsim.analysis.outage.outages import API, CHANCE_S, Outages, Subject
-from gxsim.analysis.placement.starved_pods import find_cpu_shortages, without_volume
+from gxsim.analysis.core.input_summary import rejected_pods_table
+from gxsim.analysis.core.reschedule import is_reschedulable, pods_on_nodes
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.outage.failure_sweep import FailureSweep, SimulationLimit
+from gxsim.analysis.outage.outages import API, DOWNTIME_NOISE_S, OutageSubject, RunOutages
+from gxsim.analysis.placement.starved_pods import describe_new_attach_errors, find_cpu_shortages
 from gxsim.analysis.size.feasibility import Shortage
-from gxsim.kube.state import READY, workload_of
-from gxsim.loader.scenario.targets import place_of
+from gxsim.kube.state import READY, pod_workload_key
+from gxsim.loader.scenario.targets import node_location
 from gxsim.simulation.dependencies import graph
 from gxsim.simulation.reasons import brief_text
 from gxsim.simulation.results.events import memory_events
 from gxsim.util.units import human_duration, listed
 
 NODE, ZONE = FailureKind.NODE, FailureKind.ZONE
-BUDGET = Budget(pod_runs=6000, minimum=2, maximum=12)  # for nodes, and again for zones
-NOTHING = FailureKey("", "")  # no failure
+SIMULATION_LIMIT = SimulationLimit(pod_runs=6000, minimum=2, maximum=12)  # for nodes, and again for zones
+BASELINE = FailureKey("", "")  # no failure
 
 
-class Longest(NamedTuple):
+class LongestOutage(NamedTuple):
     """The longest downtime of a subject in one kind of failure (inf if permanent), and the failure behind it."""
 
-    down_s: float
-    lost: FailureKey
+    downtime_s: float
+    failure: FailureKey
 
 
 class Resilience:
@@ -43,40 +43,40 @@ class Resilience:
     *had_zones*, meaning several, before a change.
     """
 
-    def __init__(self, start: Start, most: int, first: Collection[str] = (), *, had_zones: bool = False):
+    def __init__(self, start: SimulationStart, most: int, first: Collection[str] = (), *, had_zones: bool = False):
         self.start, self.most, self._first = start, most, first
         state = start.state
-        self.sweep, self._failures = FailureSweep(start), failures_by_key(state)
+        self.sweep, self._failures_by_key = FailureSweep(start), failures_by_key(state)
         self.nodes = [state.nodes[row] for row in np.flatnonzero(state.node_exists & (state.node_ready == READY))]
-        zones = sorted({place_of(node, "Zone") for node in self.nodes} - {""})
+        zones = sorted({node_location(node, "Zone") for node in self.nodes} - {""})
         self.zones = zones if zones[1:] or had_zones else []
-        self._outages: dict[FailureKey, Outages] = {}
+        self._outages: dict[FailureKey, RunOutages] = {}
 
-    def after_change(self, start: Start, also: Collection[str] = ()) -> Resilience:
+    def after_change(self, start: SimulationStart, also: Collection[str] = ()) -> Resilience:
         """Return the Resilience of the changed cluster at *start*, for the same failures plus the nodes in *also*."""
-        return Resilience(start, self.most, [*self.played_nodes, *also], had_zones=bool(self.zones))
+        return Resilience(start, self.most, [*self.simulated_nodes, *also], had_zones=bool(self.zones))
 
-    def outages(self, failure: FailureKey) -> Outages:
+    def outages(self, failure: FailureKey) -> RunOutages:
         """Return the outages in *failure*, simulating it on first use."""
         if failure not in self._outages:
-            health = self.sweep.baseline if failure == NOTHING else self.sweep.simulate(self._failures[failure])
-            self._outages[failure] = Outages(health, BEGIN_S, self.sweep.baseline)
+            health = self.sweep.baseline if failure == BASELINE else self.sweep.simulate(self._failures_by_key[failure])
+            self._outages[failure] = RunOutages(health, BEGIN_S, self.sweep.baseline)
         return self._outages[failure]
 
     @cached_property
-    def only_node(self) -> dict[Subject, str]:
+    def sole_nodes(self) -> dict[OutageSubject, str]:
         """The node of each subject whose pods all run on a single one."""
-        baseline = self.outages(NOTHING)
+        baseline = self.outages(BASELINE)
         nodes = {subject: set(baseline.nodes_before(subject).values()) for subject in baseline.pods}
         return {subject: baseline.state.nodes[rows.pop()].name for subject, rows in nodes.items() if len(rows) == 1}
 
     @cached_property
-    def losses(self) -> list[FailureKey]:
+    def failures(self) -> list[FailureKey]:
         """The failures to simulate: nodes, then zones."""
         ready = {node.name for node in self.nodes}
         nodes = [name for name in dict.fromkeys(self._first) if name in ready]
         if len(nodes) < self.most:
-            others = [self._failures[FailureKey(NODE, name)] for name in sorted(ready.difference(nodes))]
+            others = [self._failures_by_key[FailureKey(NODE, name)] for name in sorted(ready.difference(nodes))]
             nodes += [failure.name for failure in self.sweep.rank(self.sweep.select(others, self.most - len(nodes)))]
         return [
             *(FailureKey(NODE, name) for name in nodes),
@@ -84,16 +84,16 @@ class Resilience:
         ]
 
     @property
-    def played_nodes(self) -> list[str]:
+    def simulated_nodes(self) -> list[str]:
         """The names of the nodes whose failure is simulated."""
-        return [failure.name for failure in self.losses if failure.kind == NODE]
+        return [failure.name for failure in self.failures if failure.kind == NODE]
 
-    def down_s(self, failure: FailureKey, *, include_preexisting: bool = True) -> dict[Subject, float]:
+    def downtimes_s(self, failure: FailureKey, *, include_preexisting: bool = True) -> dict[OutageSubject, float]:
         """Return the downtime of each subject that goes down in *failure*; inf if it never recovers."""
         outages = self.outages(failure)
         down = {
             subject: down_s
-            for subject, down_s in outages.lasting_s.items()
+            for subject, down_s in outages.downtime_s.items()
             if outages.is_desired(subject) and (include_preexisting or not outages.by_subject[subject].is_preexisting)
         }
         for outage in self.sweep.find_outages(
@@ -103,86 +103,91 @@ class Resilience:
         return down
 
     @cached_property
-    def longest(self) -> dict[tuple[Subject, str], Longest]:
+    def longest(self) -> dict[tuple[OutageSubject, str], LongestOutage]:
         """The longest outage that failures cause, by subject and kind of failure."""
-        longest = dict[tuple[Subject, str], Longest]()
-        for failure in self.losses:
-            for subject, down_s in self.down_s(failure, include_preexisting=False).items():
+        longest = dict[tuple[OutageSubject, str], LongestOutage]()
+        for failure in self.failures:
+            for subject, down_s in self.downtimes_s(failure, include_preexisting=False).items():
                 if down_s > longest.get((subject, failure.kind), (0.0,))[0]:
-                    longest[subject, failure.kind] = Longest(down_s, failure)
+                    longest[subject, failure.kind] = LongestOutage(down_s, failure)
         return longest
 
-    def longest_s(self, subject: Subject, kind: str) -> float:
+    def longest_s(self, subject: OutageSubject, kind: str) -> float:
         """Return the longest downtime of *subject* in failures of one *kind*, or 0."""
-        return self.longest[subject, kind].down_s if (subject, kind) in self.longest else 0.0
+        return self.longest[subject, kind].downtime_s if (subject, kind) in self.longest else 0.0
 
-    def pending(self, failure: FailureKey, excluded: Collection[str] = ()) -> Counter[str]:
+    def count_pending(self, failure: FailureKey, excluded: Collection[str] = ()) -> Counter[str]:
         """Count the pods that are Pending an hour after *failure*, by workload, except those *excluded*."""
         state = self.outages(failure).state
-        workloads = (workload_of(state, pod) for pod in state.pending_pods())
+        workloads = (pod_workload_key(state, pod) for pod in state.pending_pods())
         return Counter(name for name in workloads if name not in excluded)
 
-    def has_room_without(self, zone: FailureKey) -> bool:
+    def has_capacity_without(self, zone: FailureKey) -> bool:
         """Return True if every reschedulable pod finds a node after *zone* fails."""
         state = self.start.state
-        rows = self._failures[zone].nodes
+        rows = self._failures_by_key[zone].nodes
         pinned = Counter(
-            workload_of(state, pod) for pod in pods_on(state, rows) if not is_reschedulable(state, pod, rows)
+            pod_workload_key(state, pod) for pod in pods_on_nodes(state, rows) if not is_reschedulable(state, pod, rows)
         )
-        return not self.pending(zone) - self.pending(NOTHING) - pinned
+        return not self.count_pending(zone) - self.count_pending(BASELINE) - pinned
 
     def out_of_memory(self, failure: FailureKey) -> dict[str, str]:
         """Map each workload with an OOM kill or memory eviction in *failure* to the first node where it happens."""
         return {workload: node for node, workload in reversed(memory_events(self.outages(failure).timeline, 0.0))}
 
     @property
-    def refused(self) -> int:
+    def rejected_pods(self) -> int:
         """The number of pods that admission rejects in the baseline."""
-        return sum(refused_pods(self.outages(NOTHING).state).columns["missing"])
+        return sum(rejected_pods_table(self.outages(BASELINE).state).columns["missing"])
 
-    def harm(self, changed: Resilience, fixed: Collection[str] = ()) -> str:
+    def find_regression(self, changed: Resilience, fixed: Collection[str] = ()) -> str:
         """Describe the first regression in the *changed* cluster; empty if there is none.
 
         Pending pods of the *fixed* workloads are tolerated after a failure, because the fix added those pods.
         """
-        return next(self._harms(changed, fixed), "")
+        return next(self._regressions(changed, fixed), "")
 
-    def _harms(self, changed: Resilience, fixed: Collection[str]) -> Iterator[str]:
+    def _regressions(self, changed: Resilience, fixed: Collection[str]) -> Iterator[str]:
         """Yield each regression: Pending or rejected pods, lost volumes, resource shortages and longer outages."""
-        if names := sorted(changed.pending(NOTHING) - self.pending(NOTHING)):
-            state = changed.outages(NOTHING).state
-            pods = [pod for pod in state.pending_pods() if workload_of(state, pod) == names[0]]
+        if names := sorted(changed.count_pending(BASELINE) - self.count_pending(BASELINE)):
+            state = changed.outages(BASELINE).state
+            pods = [pod for pod in state.pending_pods() if pod_workload_key(state, pod) == names[0]]
             why = brief_text(Shortage(state, self.start.case.profile, pods).reason)
             yield f"pods of {listed(names, 2)} are Pending ({why})"
-        if changed.refused > self.refused:
+        if changed.rejected_pods > self.rejected_pods:
             yield "admission rejects more pods"
-        if why := without_volume(self.start, changed.start):
+        if why := describe_new_attach_errors(self.start, changed.start):
             yield why
         yield from find_cpu_shortages(self.start.state, changed.start.state, self.start.case.model)
-        killed_before = {(other.kind, name) for other in (NOTHING, *self.losses) for name in self.out_of_memory(other)}
-        for failure in (NOTHING, *changed.losses):
+        killed_before = {
+            (other.kind, name) for other in (BASELINE, *self.failures) for name in self.out_of_memory(other)
+        }
+        for failure in (BASELINE, *changed.failures):
             killed = changed.out_of_memory(failure)
             if names := sorted(name for name in killed if (failure.kind, name) not in killed_before):
                 when = f" if {failure.label} fails" if failure.kind else ""
                 yield f"pods of {listed(names, 2)} run out of memory on {killed[names[0]]}{when}"
-        down_in_baseline = self.down_s(NOTHING)
-        if names := [subject.name for subject in changed.down_s(NOTHING) if subject not in down_in_baseline]:
+        down_in_baseline = self.downtimes_s(BASELINE)
+        if names := [subject.name for subject in changed.downtimes_s(BASELINE) if subject not in down_in_baseline]:
             yield f"it takes down {listed(names, 2)}"
-        not_simulated = {node.name for node in self.nodes} - {*self.played_nodes}
+        not_simulated = {node.name for node in self.nodes} - {*self.simulated_nodes}
         for (subject, kind), (down_s, failure) in changed.longest.items():
             before_s = self.longest_s(subject, kind)
-            is_unknown = subject in down_in_baseline or (kind == NODE and self.only_node.get(subject) in not_simulated)
-            allowed_s = before_s + CHANCE_S if before_s else 0.0
+            is_unknown = subject in down_in_baseline or (kind == NODE and self.sole_nodes.get(subject) in not_simulated)
+            allowed_s = before_s + DOWNTIME_NOISE_S if before_s else 0.0
             if down_s > allowed_s and not is_unknown:
-                yield f"worse for {subject.name} if {failure.label} fails: {lasts(before_s)} → {lasts(down_s)}"
-        for failure in (failure for failure in changed.losses if failure in self.losses or not not_simulated):
-            pending_before = (self.pending(other, fixed) for other in self.losses if other.kind == failure.kind)
-            old, new = max(pending_before, key=Counter.total, default=Counter[str]()), changed.pending(failure, fixed)
+                yield f"worse for {subject.name} if {failure.label} fails: {format_downtime(before_s)} → {format_downtime(down_s)}"
+        for failure in (failure for failure in changed.failures if failure in self.failures or not not_simulated):
+            pending_before = (self.count_pending(other, fixed) for other in self.failures if other.kind == failure.kind)
+            old, new = (
+                max(pending_before, key=Counter.total, default=Counter[str]()),
+                changed.count_pending(failure, fixed),
+            )
             if new.total() > old.total():  # which pods stay Pending is random, but not how many
                 yield f"pods of {listed(sorted(new - old), 2)} stay Pending if {failure.label} fails"
 
 
-def lasts(down_s: float | None) -> str:
+def format_downtime(down_s: float | None) -> str:
     """Format a downtime in seconds. None and inf mean that it lasts until repair."""
     if down_s in (None, np.inf):
         return "until repair"

@@ -7,36 +7,36 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.core.case import Input, case_of
+from gxsim.analysis.core.case import Input, resolve_case
 from gxsim.analysis.core.failures import Failure
-from gxsim.analysis.core.input_summary import Beginning
-from gxsim.analysis.core.parallel import for_each_loss
-from gxsim.analysis.core.result import Answer, by_name
-from gxsim.analysis.core.runner import Start
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.parallel import map_failures
+from gxsim.analysis.core.result import CommandResult, tables_by_name
+from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.outage import standard_failures as standard
 from gxsim.analysis.outage.standard_failures import standard_failures, standard_faults
 from gxsim.analysis.scenario.alert_runs import AbsentPrometheus, AlertRuns
-from gxsim.analysis.scenario.expectations import Verdict, judge
-from gxsim.analysis.scenario.monitored import monitored_beginning
-from gxsim.analysis.scenario.refused_connections import notes_on_doubts, refused_in_monitoring
+from gxsim.analysis.scenario.denied_connections import denied_monitoring_table, uncertain_denial_notes
+from gxsim.analysis.scenario.expectations import ExpectationResult, evaluate_expectations
+from gxsim.analysis.scenario.monitored import summarise_monitored_input
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.nodes.node_shape import EXAMPLE
-from gxsim.model.base.input_limits import TIMES, at_most
+from gxsim.model.base.input_limits import LIMIT_FACTOR, format_limit
 from gxsim.model.base.table import Table
-from gxsim.model.spec.expectation import OF_ALERTS
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.diagnosis.alert_tables import alert_tables, notes_on_causes
-from gxsim.monitoring.diagnosis.outcomes import Outcome
+from gxsim.model.spec.expectation import ALERT_METRICS
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.diagnosis.alert_tables import alert_tables, attribution_notes
+from gxsim.monitoring.diagnosis.outcomes import FailureOutcome
 from gxsim.simulation.results.lags import lag_table
-from gxsim.simulation.results.scope import scope_of
+from gxsim.simulation.results.scope import resolve_scope
 from gxsim.util.progress import SIMULATE, step
 
-MOST_PODS_IN_MATRIX = 1_000_000 * TIMES  # Failures times pods in the cluster.
+MAX_MATRIX_SIZE = 1_000_000 * LIMIT_FACTOR  # Failures times pods in the cluster.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Alerting(Answer):
+class Alerting(CommandResult):
     """The result of ``alerts``, for a Scenario or for the standard failures.
 
     ``verdicts`` covers the Scenario's ``fires`` and ``notified`` expectations. ``kinds`` maps the name of each standard
@@ -50,12 +50,12 @@ class Alerting(Answer):
     silent_rules: Table
     alert_rules: Table
     receivers: Table
-    beginning: Beginning
+    beginning: InputSummary
     case: Case = field(repr=False)
     horizon_s: float
     refused_connections: Table | None = None
     lags: Table | None = None
-    verdicts: tuple[Verdict, ...] = ()
+    verdicts: tuple[ExpectationResult, ...] = ()
     kinds: Mapping[str, str] = field(default_factory=dict, repr=False)
     absent: tuple[AbsentPrometheus, ...] = ()
 
@@ -118,46 +118,50 @@ def alerts(
     >>> [(row["alert"], row["verdict"]) for row in result.alert_rules.rows()]
     [('TargetDown', 'fires')]
     """
-    case = case_of(paths, node_shapes, variables, strict=strict).with_seed(seed)
+    case = resolve_case(paths, node_shapes, variables, strict=strict).with_seed(seed)
     if not case.cluster.nodes:
         problem = "the input has no nodes; add the cluster's Node objects, or define nodes with "
         raise ScenarioError("nodes", problem, EXAMPLE)
     case.check_names(*case.scenario.data_plane)
-    scope_of(case, namespace)  # Raises if the input lacks the namespace.
+    resolve_scope(case, namespace)  # Raises if the input lacks the namespace.
     with case.located():
         is_matrix = case.document is None if matrix is None else matrix
-        runs = AlertRuns(Start(case), standard.HORIZON_S if is_matrix else case.scenario.horizon_s, prometheus_version)
+        runs = AlertRuns(
+            SimulationStart(case), standard.HORIZON_S if is_matrix else case.scenario.horizon_s, prometheus_version
+        )
         if is_matrix:
-            return _of_standard_failures(runs, namespace)
+            return _simulate_matrix(runs, namespace)
         with step(SIMULATE, "alerts"):
             run = runs.run(case.scenario.faults) if case.scenario.faults else runs.calm.watch.run
-            tables: dict[str, Any] = by_name(*alert_tables(runs.calm, runs.outcomes(run)), *_refused(runs, run))
+            tables: dict[str, Any] = tables_by_name(
+                *alert_tables(runs.calm, runs.outcomes(run)), *_denied_tables(runs, run)
+            )
             if len(lags := lag_table(run.health)):
-                tables |= by_name(lags)
-        verdicts = judge(case.scenario.expect, tables, measures=OF_ALERTS)
+                tables |= tables_by_name(lags)
+        verdicts = evaluate_expectations(case.scenario.expect, tables, measures=ALERT_METRICS)
     return Alerting(
         **tables,
         beginning=_beginning(runs, tables),
         case=case,
         horizon_s=runs.horizon_s,
         verdicts=verdicts,
-        absent=runs.absent(run),
+        absent=runs.find_absent_prometheus(run),
     )
 
 
-def _of_standard_failures(runs: AlertRuns, namespace: str) -> Alerting:
+def _simulate_matrix(runs: AlertRuns, namespace: str) -> Alerting:
     """Simulate each standard failure, limited to *namespace* if set, and build the result."""
     start = runs.start
     failures = standard_failures(start.settled, namespace)
-    if (pods := int(np.count_nonzero(start.state.pod_active))) * len(failures) > MOST_PODS_IN_MATRIX:
+    if (pods := int(np.count_nonzero(start.state.pod_active))) * len(failures) > MAX_MATRIX_SIZE:
         problem = (
-            f"{len(failures):,} failures of {pods:,} pods are too many: gxsim simulates {at_most(MOST_PODS_IN_MATRIX)} "
+            f"{len(failures):,} failures of {pods:,} pods are too many: gxsim simulates {format_limit(MAX_MATRIX_SIZE)} "
             "failures times pods; select a namespace, or write a Scenario"
         )
         raise ScenarioError(Argument("namespace"), problem)
-    outcomes = for_each_loss(partial(_outcome, runs), failures, "failures")
-    tables: dict[str, Any] = by_name(
-        *alert_tables(runs.calm, outcomes, is_matrix=True), *_refused(runs, runs.calm.watch.run)
+    outcomes = map_failures(partial(_simulate_failure, runs), failures, "failures")
+    tables: dict[str, Any] = tables_by_name(
+        *alert_tables(runs.calm, outcomes, is_matrix=True), *_denied_tables(runs, runs.calm.watch.run)
     )
     return Alerting(
         **tables,
@@ -165,24 +169,24 @@ def _of_standard_failures(runs: AlertRuns, namespace: str) -> Alerting:
         case=start.case,
         horizon_s=runs.horizon_s,
         kinds={failure.title: failure.kind.value for failure in failures},
-        absent=runs.absent(runs.calm.watch.run),
+        absent=runs.find_absent_prometheus(runs.calm.watch.run),
     )
 
 
-def _refused(runs: AlertRuns, run: Run) -> list[Table]:
+def _denied_tables(runs: AlertRuns, run: MonitoredRun) -> list[Table]:
     """Return the table of denied monitoring connections as a list, which is empty without NetworkPolicies."""
-    return [refused_in_monitoring(run, runs.setup)] if run.health.refusals else []
+    return [denied_monitoring_table(run, runs.setup)] if run.health.denials else []
 
 
-def _outcome(runs: AlertRuns, failure: Failure) -> Outcome:
+def _simulate_failure(runs: AlertRuns, failure: Failure) -> FailureOutcome:
     """Simulate one standard *failure* and return its outcome under the failure's title."""
     outcome = runs.outcomes(runs.run(standard_faults(runs.start.settled, failure)))[0]
     return outcome._replace(failure=outcome.failure._replace(name=failure.title, subjects=frozenset()))
 
 
-def _beginning(runs: AlertRuns, tables: Mapping[str, Table]) -> Beginning:
+def _beginning(runs: AlertRuns, tables: Mapping[str, Table]) -> InputSummary:
     """Return the description of the initial state, with the notes on monitoring and on *tables* added."""
-    policy_notes = notes_on_doubts(tables["refused_connections"]) if "refused_connections" in tables else ()
-    return monitored_beginning(runs.start, runs.setup).with_notes(
-        [*notes_on_causes(tables["alerts"]), *runs.notes, *policy_notes]
+    policy_notes = uncertain_denial_notes(tables["refused_connections"]) if "refused_connections" in tables else ()
+    return summarise_monitored_input(runs.start, runs.setup).with_notes(
+        [*attribution_notes(tables["alerts"]), *runs.notes, *policy_notes]
     )

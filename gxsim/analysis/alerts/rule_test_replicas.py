@@ -5,29 +5,29 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
-from gxsim.analysis.core.case import case_of
-from gxsim.analysis.core.runner import Start
-from gxsim.analysis.scenario.monitored import monitored_beginning, monitored_run
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.scenario.monitored import simulate_for_monitoring, summarise_monitored_input
 from gxsim.errors import ScenarioError
 from gxsim.model.base.notes import Note
 from gxsim.model.prometheus.labels import Labels
-from gxsim.model.prometheus.prometheus import Prometheus, Rule
-from gxsim.monitoring.base.run import Run
+from gxsim.model.prometheus.prometheus import Prometheus, PrometheusRule
+from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
 from gxsim.monitoring.config.rule_test_files import EVALUATION_INTERVAL_MS, Alert, RuleTest, Sample
-from gxsim.monitoring.diagnosis.watch import Replica as SimulatedReplica
-from gxsim.monitoring.promql.engine import Engine
+from gxsim.monitoring.diagnosis.observation import PrometheusReplica as SimulatedReplica
+from gxsim.monitoring.promql.engine import PromQLEngine
 from gxsim.monitoring.promql.series import Series, Vectors
-from gxsim.monitoring.promql.store import Store
-from gxsim.monitoring.promql.syntax import duration_text
+from gxsim.monitoring.promql.store import SeriesStore
+from gxsim.monitoring.promql.syntax import format_promql_duration
 from gxsim.monitoring.promql.templates import render
-from gxsim.monitoring.rules.alert_states import Activation, Evaluated
+from gxsim.monitoring.rules.alert_states import Activation, RuleEvaluation
 from gxsim.monitoring.rules.manager import evaluate_groups
-from gxsim.monitoring.scraper import scraped
+from gxsim.monitoring.scraper import scrape_run
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
-class Replica:
+class RuleTestReplica:
     """A *prometheus* that has *evaluated* its rules into *store*.
 
     It runs during *lifetimes_s*, in seconds after the Unix time *start_ms*. *simulated* is the scenario's replica
@@ -35,23 +35,23 @@ class Replica:
     """
 
     prometheus: Prometheus
-    store: Store
-    evaluated: Evaluated
+    store: SeriesStore
+    evaluated: RuleEvaluation
     start_ms: int
-    lives_s: tuple[tuple[float, float], ...] = ((0.0, math.inf),)
+    lifetimes_s: tuple[tuple[float, float], ...] = ((0.0, math.inf),)
     notes: tuple[Note, ...] = ()
     simulated: SimulatedReplica | None = None
 
-    def runs_at(self, time_ms: int) -> bool:
+    def is_running_at(self, time_ms: int) -> bool:
         """Return True if Prometheus is running *time_ms* after the start."""
-        return any(start_s <= time_ms / 1000 < end_s for start_s, end_s in self.lives_s)
+        return any(start_s <= time_ms / 1000 < end_s for start_s, end_s in self.lifetimes_s)
 
     def samples(self, expression: str, time_ms: int) -> list[Sample]:
         """Evaluate *expression* *time_ms* after the start and return the sorted samples.
 
         Raise QueryError if it fails.
         """
-        labels, values, present, _ = self._vector(self.store, expression, self.start_ms + time_ms)
+        labels, values, present, _ = self._instant_query(self.store, expression, self.start_ms + time_ms)
         return sorted(
             (series_labels, float(values[row, 0])) for row, series_labels in enumerate(labels) if present[row, 0]
         )
@@ -84,7 +84,7 @@ class Replica:
     def _annotations(self, alert: Activation, unix_ms: int, external_url: str) -> Labels:
         """Expand the annotations of *alert* as of the last evaluation up to *unix_ms* that had a result for it."""
         evaluation_ms, value = self._last_result(alert, unix_ms)
-        seen = self._seen_by(alert.rule, evaluation_ms)
+        seen = self._store_seen_by(alert.rule, evaluation_ms)
         texts = {
             name: render(
                 text,
@@ -92,7 +92,7 @@ class Replica:
                 value=value,
                 external_labels=self.prometheus.external_labels,
                 external_url=external_url,
-                query=lambda expression: self._vector(seen, expression, evaluation_ms),
+                query=lambda expression: self._instant_query(seen, expression, evaluation_ms),
                 alert=alert.rule.name,
                 time_ms=evaluation_ms,
                 version=self.prometheus.version,
@@ -104,12 +104,14 @@ class Replica:
     def _last_result(self, alert: Activation, unix_ms: int) -> tuple[int, float]:
         """Return the time and value of the last evaluation up to *unix_ms* that returned the series of *alert*."""
         for time_ms in reversed(range(alert.pending_ms, unix_ms + 1, alert.interval_ms)):
-            labels, values, present, _ = self._vector(self._seen_by(alert.rule, time_ms), alert.rule.expr, time_ms)
+            labels, values, present, _ = self._instant_query(
+                self._store_seen_by(alert.rule, time_ms), alert.rule.expr, time_ms
+            )
             if alert.series in labels and present[row := labels.index(alert.series), 0]:
                 return time_ms, float(values[row, 0])
         return alert.pending_ms, alert.value
 
-    def _seen_by(self, rule: Rule, unix_ms: int) -> Store:
+    def _store_seen_by(self, rule: PrometheusRule, unix_ms: int) -> SeriesStore:
         """Return the store as *rule* sees it at *unix_ms*, before later rules record their samples of that time."""
         rules = [other for group in self.prometheus.groups for other in group.rules]
         position = rules.index(rule)
@@ -118,12 +120,12 @@ class Replica:
 
         def visible_series(name: str) -> list[Series]:
             end_ms = unix_ms - 1 if name in unwritten else unix_ms
-            return [_until(series, end_ms) for series in self.store.named(name)]
+            return [_truncate(series, end_ms) for series in self.store.series_named(name)]
 
-        return Store(self.store.names, visible_series)
+        return SeriesStore(self.store.names, visible_series)
 
-    def _vector(self, store: Store, expression: str, unix_ms: int) -> Vectors:
-        engine = Engine(
+    def _instant_query(self, store: SeriesStore, expression: str, unix_ms: int) -> Vectors:
+        engine = PromQLEngine(
             store,
             version=self.prometheus.version,
             lookback_ms=round(self.prometheus.lookback_s * 1000),
@@ -132,7 +134,7 @@ class Replica:
         return engine.evaluate(expression, np.array([unix_ms], np.int64))
 
 
-def typed_replica(test: RuleTest, version: int | None) -> Replica:
+def input_series_replica(test: RuleTest, version: int | None) -> RuleTestReplica:
     """Evaluate the rules of *test* on its ``input_series``, as promtool does.
 
     All groups share one interval, and there are no samples after the last evaluation.
@@ -145,8 +147,8 @@ def typed_replica(test: RuleTest, version: int | None) -> Replica:
         external_labels=test.external_labels,
         groups=tuple(replace(group, interval_s=None) for group in test.groups or ()),
     )
-    store = Store()
-    store.add(_until(series, end_ms) for series in test.series)
+    store = SeriesStore()
+    store.add(_truncate(series, end_ms) for series in test.series)
     evaluated = evaluate_groups(
         prometheus.groups,
         store,
@@ -157,39 +159,39 @@ def typed_replica(test: RuleTest, version: int | None) -> Replica:
         phase_ms=lambda _: test.start_ms % interval_ms,
         external_labels=test.external_labels,
     )
-    return Replica(prometheus=prometheus, store=store, evaluated=evaluated, start_ms=test.start_ms)
+    return RuleTestReplica(prometheus=prometheus, store=store, evaluated=evaluated, start_ms=test.start_ms)
 
 
-class Scenarios:
+class ScenarioCache:
     """A cache that simulates each scenario named by a test only once."""
 
     def __init__(self) -> None:
-        self._played: dict[str, tuple[Start, Run]] = {}
+        self._runs: dict[str, tuple[SimulationStart, MonitoredRun]] = {}
 
     @property
     def inputs(self) -> list[str]:
         """The files that the scenarios have read."""
-        return [file for _, run in self._played.values() for file in run.case.file_names]
+        return [file for _, run in self._runs.values() for file in run.case.file_names]
 
-    def replicas(self, test: RuleTest, version: int | None) -> list[Replica]:
+    def replicas(self, test: RuleTest, version: int | None) -> list[RuleTestReplica]:
         """Return the replicas of the first Prometheus in the scenario of *test*.
 
         Raise ScenarioError if the scenario is invalid or a check lies beyond its horizon.
         """
-        if test.scenario not in self._played:
-            case = case_of(test.scenario)
+        if test.scenario not in self._runs:
+            case = resolve_case(test.scenario)
             case.check_names(*case.scenario.data_plane)
             with case.located():
-                start = Start(case)
-                self._played[test.scenario] = start, monitored_run(start)
-        start, run = self._played[test.scenario]
+                start = SimulationStart(case)
+                self._runs[test.scenario] = start, simulate_for_monitoring(start)
+        start, run = self._runs[test.scenario]
         horizon_s = run.case.scenario.horizon_s
         for check in test.checks:
             if check.time_ms > horizon_s * 1000:
-                problem = f"expected at most {duration_text(round(horizon_s * 1000))}, the horizon of {test.scenario}"
+                problem = f"expected at most {format_promql_duration(round(horizon_s * 1000))}, the horizon of {test.scenario}"
                 raise ScenarioError(f"{check.source}: eval_time", problem)
         setup = monitoring_setup(run.case, at_least_one=True, version=version)
-        configured, notes = setup.prometheuses[0], (*monitored_beginning(start, setup).notes, *setup.notes)
+        configured, notes = setup.prometheuses[0], (*summarise_monitored_input(start, setup).notes, *setup.notes)
         prometheus = replace(
             configured,
             groups=configured.groups if test.groups is None else test.groups,
@@ -197,20 +199,20 @@ class Scenarios:
             external_labels={**configured.external_labels, **test.external_labels},
         )
         return [
-            Replica(
+            RuleTestReplica(
                 prometheus=prometheus,
                 store=replica.scraped.store,
                 evaluated=replica.evaluated,
                 start_ms=run.unix_ms(0.0),
-                lives_s=replica.scraped.lives_s,
+                lifetimes_s=replica.scraped.lifetimes_s,
                 notes=(*notes, *replica.scraped.notes),
                 simulated=replica,
             )
-            for replica in (SimulatedReplica(run, series) for series in scraped(run, prometheus))
+            for replica in (SimulatedReplica(run, series) for series in scrape_run(run, prometheus))
         ]
 
 
-def _until(series: Series, end_ms: int) -> Series:
+def _truncate(series: Series, end_ms: int) -> Series:
     """Return *series* without its samples after *end_ms*."""
     count = np.minimum(series.count, (end_ms - series.start_ms) // series.step_ms + 1)
     kept = count > 0

@@ -5,69 +5,69 @@ from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from gxsim.analysis.audit.assertions import assertions_of
-from gxsim.analysis.audit.claims_file import KIND, NO_RECORD, Claim, Claims, read_claims, with_measures_of
-from gxsim.analysis.audit.contradictions import contradictions
-from gxsim.analysis.audit.judging import JudgedClaim, judge
-from gxsim.analysis.audit.measures.long_run import reads_rates
-from gxsim.analysis.audit.measures.runs import played
-from gxsim.analysis.audit.record import Recorded, on_record, record_of
-from gxsim.analysis.audit.subject import Subject
+from gxsim.analysis.audit.assertions import parse_assertions
+from gxsim.analysis.audit.claims_file import KIND, NO_RECORD, ClaimsFile, DocumentedClaim, inherit_measures, read_claims
+from gxsim.analysis.audit.contradictions import find_contradictions
+from gxsim.analysis.audit.judging import JudgedClaim, judge_claim
+from gxsim.analysis.audit.measures.long_run import has_used_failure_rates
+from gxsim.analysis.audit.measures.runs import simulate_once
+from gxsim.analysis.audit.record import RecordVerdict, judge_on_record, load_record
+from gxsim.analysis.audit.subject import AuditSubject
 from gxsim.analysis.audit.tables import assertions_table, claims_table, contradictions_table
 from gxsim.analysis.audit.verdicts import CONTRADICTED, DEPENDS
-from gxsim.analysis.core.input_summary import Beginning
-from gxsim.analysis.core.result import Answer
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.review.suite.suite import has_kind
 from gxsim.analysis.scenario.result import Result
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
-from gxsim.loader.files.fields import items_of, unknown_name
-from gxsim.loader.scenario.kinds import CLUSTER, bundled
-from gxsim.model.base.notes import ABOUT_PLAYING, ASSUMED, NO_EFFECT, Note
+from gxsim.loader.files.fields import as_list, suggest_name
+from gxsim.loader.scenario.kinds import CLUSTER, bundled_folder
+from gxsim.model.base.notes import ABOUT_SIMULATION, ASSUMED, NO_EFFECT, Note
 from gxsim.model.base.table import Table
 from gxsim.model.spec.model import FOR_AVAILABILITY
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.units import listed
 
 
-def runs_of(subjects: Iterable[Subject]) -> tuple[Result, ...]:
+def simulated_runs(subjects: Iterable[AuditSubject]) -> tuple[Result, ...]:
     """Return the first run of each of the *subjects* that a measure has simulated."""
-    return tuple(run for subject in subjects if (run := subject.kept(played)))
+    return tuple(run for subject in subjects if (run := subject.peek(simulate_once)))
 
 
-def scenario_notes(cluster: Subject, subjects: Iterable[Subject]) -> list[Note]:
+def scenario_notes(cluster: AuditSubject, subjects: Iterable[AuditSubject]) -> list[Note]:
     """Return the distinct notes of the scenario *subjects* that *cluster* lacks, each naming its scenarios."""
-    known = {_text(note) for note in cluster.placed.beginning.notes}
+    known = {_note_key(note) for note in cluster.placed.beginning.notes}
     by_key = dict[tuple[str, ...], tuple[Note, dict[str, None]]]()
     for subject in subjects:
-        for note in (note for note in _notes_of(subject) if _text(note) not in known):
-            by_key.setdefault(_text(note), (note, {}))[1][subject.case.scenario.name] = None
+        for note in (note for note in _subject_notes(subject) if _note_key(note) not in known):
+            by_key.setdefault(_note_key(note), (note, {}))[1][subject.case.scenario.name] = None
     return [
         replace(note, reason=f"{note.reason.rstrip('.')}; in {listed([*names], 2)}") for note, names in by_key.values()
     ]
 
 
-def _notes_of(subject: Subject) -> Iterator[Note]:
+def _subject_notes(subject: AuditSubject) -> Iterator[Note]:
     """Yield the notes on the input of *subject*, and the assumptions of its run if it was simulated."""
     yield from subject.placed.beginning.notes
-    for run in runs_of([subject]):
+    for run in simulated_runs([subject]):
         yield from run.beginning.notes if run.beginning else ()
         for line in run.assumptions:
-            yield Note(category=ASSUMED, subject=line.rstrip("."), reason="by the run", about=ABOUT_PLAYING)
+            yield Note(category=ASSUMED, subject=line.rstrip("."), reason="by the run", about=ABOUT_SIMULATION)
 
 
-def _text(note: Note) -> tuple[str, ...]:
+def _note_key(note: Note) -> tuple[str, ...]:
     """Return a key that identifies *note*. It omits the source, because two paths may lead to one file."""
     return note.category, note.subject, note.reason, str(note.value)
 
 
 FAIL_ON = {CONTRADICTED: (CONTRADICTED,), DEPENDS: (CONTRADICTED, DEPENDS), "never": ()}
-LIST_IN_FOLDER = "claims.yaml"
+DEFAULT_CLAIMS_FILE = "claims.yaml"
 Paths = str | Path | Sequence[str | Path]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Audit(Answer):
+class Audit(CommandResult):
     """The result of ``gxsim.audit``: the ``claims`` with their verdicts, their ``assertions``, and ``contradictions``.
 
     ``name`` is the name of the Claims file. ``beginning`` includes the notes of the scenarios that claims refer to, and
@@ -81,7 +81,7 @@ class Audit(Answer):
     name: str
     fail_on: str
     case: Case
-    beginning: Beginning
+    beginning: InputSummary
     runs: tuple[Result, ...] = field(default=(), repr=False)
     record: str = ""
     record_note: str = ""
@@ -145,51 +145,51 @@ def audit(
     """
     if fail_on not in FAIL_ON:
         raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
-    given, shapes = items_of(paths), items_of(node_shapes)
-    claims_file, inputs = _list_and_inputs(given, claims)
-    is_replaced = bool(given) and not any(map(_list_at, given))
-    selected = _selected(claims_file.claims, items_of(only))
+    given, shapes = as_list(paths), as_list(node_shapes)
+    claims_file, inputs = _resolve_claims_and_inputs(given, claims)
+    is_replaced = bool(given) and not any(map(_find_claims_file, given))
+    selected = _select_claims(claims_file.claims, as_list(only))
     for claim in selected:
-        assertions_of(claim)  # report invalid claims before any simulation
-    cluster, judged = Subject(inputs, shapes, variables, strict=strict), list[JudgedClaim]()
+        parse_assertions(claim)  # report invalid claims before any simulation
+    cluster, judged = AuditSubject(inputs, shapes, variables, strict=strict), list[JudgedClaim]()
     beginning = cluster.placed.beginning
-    record_paths = [*map(str, items_of(record))]
+    record_paths = [*map(str, as_list(record))]
     if record_paths == [NO_RECORD]:
         files = []
     else:
         files = record_paths or [*claims_file.record]
-    recorded = record_of(Subject(files, (), variables, strict=strict), claims_file.record) if files else None
-    records = dict[str, Recorded]()
+    recorded = load_record(AuditSubject(files, (), variables, strict=strict), claims_file.record) if files else None
+    records = dict[str, RecordVerdict]()
     with step(SIMULATE, "statements") as progress:
         for claim in selected:
             progress.advance(len(judged), len(selected))
-            judged.append(judge(claim, cluster))
-            if recorded and (on_this_record := on_record(claim, recorded)):
+            judged.append(judge_claim(claim, cluster))
+            if recorded and (on_this_record := judge_on_record(claim, recorded)):
                 records[claim.id] = on_this_record
     options = ["--claims", str(claims)] if claims else []
     for file in record_paths:
         options += ["--record", file]
-    audit_command = Subject(given, shapes, variables).command("audit", *options)
+    audit_command = AuditSubject(given, shapes, variables).command("audit", *options)
     subjects = [*dict.fromkeys(judged_claim.subject for judged_claim in judged)]
-    notes = [*(_on_other_input(judged, cluster) if is_replaced else []), *scenario_notes(cluster, subjects)]
+    notes = [*(_ignored_input_notes(judged, cluster) if is_replaced else []), *scenario_notes(cluster, subjects)]
     beginning = beginning.with_notes(notes)
-    if any(map(reads_rates, subjects)):
+    if any(map(has_used_failure_rates, subjects)):
         beginning = replace(beginning, notes=tuple(note for note in beginning.notes if note.reason != FOR_AVAILABILITY))
     return Audit(
         claims=claims_table(judged, records, audit_command),
         assertions=assertions_table(judged, records, audit_command),
-        contradictions=contradictions_table(contradictions(judged)),
+        contradictions=contradictions_table(find_contradictions(judged)),
         name=claims_file.name,
         fail_on=fail_on,
         case=cluster.case,
         beginning=beginning,
-        runs=runs_of(subjects),
+        runs=simulated_runs(subjects),
         record=recorded.subject.name if recorded else "",
-        record_note=claims_file.record_note if recorded and recorded.is_of_list else "",
+        record_note=claims_file.record_note if recorded and recorded.matches_claims_file else "",
     )
 
 
-def _on_other_input(claims: Iterable[JudgedClaim], cluster: Subject) -> list[Note]:
+def _ignored_input_notes(claims: Iterable[JudgedClaim], cluster: AuditSubject) -> list[Note]:
     """Return a note on the claims that ignore *cluster* because their scenario has its own manifests, if any."""
     ids = [
         judged.claim.id
@@ -202,14 +202,16 @@ def _on_other_input(claims: Iterable[JudgedClaim], cluster: Subject) -> list[Not
     return [Note(category=NO_EFFECT, subject=f"the input, for {listed(ids, 3)}", reason=reason, first=True)]
 
 
-def _list_and_inputs(paths: Sequence[str | Path], claims_path: str | Path | None) -> tuple[Claims, list[str | Path]]:
+def _resolve_claims_and_inputs(
+    paths: Sequence[str | Path], claims_path: str | Path | None
+) -> tuple[ClaimsFile, list[str | Path]]:
     """Return the claims to test and the files of the cluster.
 
     *claims_path* overrides the Claims file among *paths*, from which it inherits missing measures and the record.
     """
-    in_paths, inputs = list[Claims](), list[str | Path]()
+    in_paths, inputs = list[ClaimsFile](), list[str | Path]()
     for path in paths:
-        if not (file := _list_at(path)):
+        if not (file := _find_claims_file(path)):
             inputs.append(path)
             continue
         in_paths.append(read_claims(file))
@@ -221,28 +223,30 @@ def _list_and_inputs(paths: Sequence[str | Path], claims_path: str | Path | None
             if in_paths
             else "the input has no Claims file"
         )
-        raise ScenarioError(Argument("claims"), f"{problem}; name one, such as ", Argument("claims", LIST_IN_FOLDER))
+        raise ScenarioError(
+            Argument("claims"), f"{problem}; name one, such as ", Argument("claims", DEFAULT_CLAIMS_FILE)
+        )
     selected = read_claims(claims_path) if claims_path else in_paths[0]
     if not (inputs := inputs or [*selected.inputs]):
         raise ScenarioError(selected.file, "no cluster to audit; add spec.input, or pass the cluster's files")
     if in_paths and not selected.record:
         selected = replace(selected, record=in_paths[0].record, record_note=in_paths[0].record_note)
-    return replace(selected, claims=with_measures_of(selected.claims, in_paths[0].claims if in_paths else ())), inputs
+    return replace(selected, claims=inherit_measures(selected.claims, in_paths[0].claims if in_paths else ())), inputs
 
 
-def _list_at(path: str | Path) -> Path | None:
+def _find_claims_file(path: str | Path) -> Path | None:
     """Return the Claims file that *path* is or, as a folder, contains. Return None if there is none."""
-    file = bundled() / CLUSTER if str(path) == CLUSTER and not Path(path).exists() else Path(path)
+    file = bundled_folder() / CLUSTER if str(path) == CLUSTER and not Path(path).exists() else Path(path)
     if file.is_dir():
-        return file / LIST_IN_FOLDER if (file / LIST_IN_FOLDER).is_file() else None
+        return file / DEFAULT_CLAIMS_FILE if (file / DEFAULT_CLAIMS_FILE).is_file() else None
     return file if file.suffix in (".yaml", ".yml") and file.is_file() and has_kind(file, KIND) else None
 
 
-def _selected(claims: Sequence[Claim], patterns: Iterable[str]) -> Sequence[Claim]:
+def _select_claims(claims: Sequence[DocumentedClaim], patterns: Iterable[str]) -> Sequence[DocumentedClaim]:
     """Return the *claims* whose ID matches any of *patterns*, or all of them without patterns."""
     ids, selected = [claim.id for claim in claims], set[str]()
     for pattern in patterns:
         if not (matching := [claim_id for claim_id in ids if claim_id == pattern or fnmatchcase(claim_id, pattern)]):
-            raise ScenarioError(Argument("only"), f"no statement has the id {pattern!r}; {unknown_name(pattern, ids)}")
+            raise ScenarioError(Argument("only"), f"no statement has the id {pattern!r}; {suggest_name(pattern, ids)}")
         selected.update(matching)
     return [claim for claim in claims if claim.id in selected or not selected]

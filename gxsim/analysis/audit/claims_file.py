@@ -5,19 +5,19 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.documents import read
-from gxsim.loader.files.fields import unknown_name
+from gxsim.loader.files.documents import read_documents
+from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.scenario.kinds import check_header, scenario_names
-from gxsim.monitoring.config.parts import Part
+from gxsim.monitoring.config.config_node import ConfigNode
 
 KIND = "Claims"
-OF_KEY = "#"  # separates a claim's ID from a key of its value
+KEY_SEPARATOR = "#"  # separates a claim's ID from a key of its value
 _FIELDS = ("id", "section", "value", "unit", "says", "derive", "measure", "scenario", "followsFrom", "chosen", "record")
 NO_RECORD = "none"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class OnRecord:
+class RecordOptions:
     """The ``record`` field of a claim: whether the record *applies* to it, or *only* to some keys, and its *source*.
 
     *scenario* is the file of an incident to measure in, and *measure* replaces the claim's measure. *as_given* means
@@ -28,12 +28,12 @@ class OnRecord:
     source: str = ""
     only: tuple[str, ...] = ()
     scenario: str = ""
-    measure: Part | None = None
+    measure: ConfigNode | None = None
     as_given: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Claim:
+class DocumentedClaim:
     """One documented statement, at ``file:line`` *source*. The YAML-typed fields keep their positions for errors."""
 
     id: str
@@ -42,15 +42,15 @@ class Claim:
     says: str
     chosen: Mapping[str, str]
     source: str
-    value: Part
-    measure: Part
-    scenario: Part
-    follows_from: Part
-    record: OnRecord | None = None
+    value: ConfigNode
+    measure: ConfigNode
+    scenario: ConfigNode
+    follows_from: ConfigNode
+    record: RecordOptions | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Claims:
+class ClaimsFile:
     """The *claims* of one *file*.
 
     *inputs* are the files of the documented cluster, *record* those of the recorded one.
@@ -59,14 +59,16 @@ class Claims:
     name: str
     file: str
     inputs: tuple[str, ...]
-    claims: tuple[Claim, ...]
+    claims: tuple[DocumentedClaim, ...]
     record: tuple[str, ...] = ()
     record_note: str = ""
 
 
-def read_claims(path: str | Path) -> Claims:
+def read_claims(path: str | Path) -> ClaimsFile:
     """Read the Claims document at *path*, or a bare list of its entries. Raises ScenarioError."""
-    entries = [Part.of(document) for document in read([path])]  # the items of a bare list are documents
+    entries = [
+        ConfigNode.root(document) for document in read_documents([path])
+    ]  # the items of a bare list are documents
     inputs, name = tuple[str, ...](), Path(path).stem
     record, record_note = tuple[str, ...](), ""
     if len(entries) == 1 and {"apiVersion", "kind", "spec"}.intersection(entries[0].names()):
@@ -74,73 +76,73 @@ def read_claims(path: str | Path) -> Claims:
         check_header(root.document, KIND)
         root["spec"].check_names(("input", "record", "recordNote", "claims"))
         entries, name = root["spec"]["claims"].entries(), root["metadata"]["name"].text(name)
-        inputs, record = _files(root["spec"]["input"]), _files(root["spec"]["record"])
+        inputs, record = _resolve_files(root["spec"]["input"]), _resolve_files(root["spec"]["record"])
         record_note = root["spec"]["recordNote"].text()
-    claims: dict[str, Claim] = {}
+    claims: dict[str, DocumentedClaim] = {}
     for entry in entries:
-        claim = _claim(entry)
+        claim = _parse_claim(entry)
         if claims.setdefault(claim.id, claim) is not claim:
             raise entry["id"].error(f"duplicate id {claim.id!r}, first used at {claims[claim.id].source}")
     if not claims:
         raise ScenarioError(str(path), "expected a list of statements, each with id, value and measure")
     for reference in (reference for claim in claims.values() for reference in claim.follows_from.entries()):
-        claim_id, _, key = reference.text().partition(OF_KEY)
+        claim_id, _, key = reference.text().partition(KEY_SEPARATOR)
         if claim_id not in claims:
-            raise reference.error(f"no statement has the id {claim_id!r}; {unknown_name(claim_id, claims)}")
+            raise reference.error(f"no statement has the id {claim_id!r}; {suggest_name(claim_id, claims)}")
         if key and key not in (keys := [*map(str, claims[claim_id].value.names())]):
-            raise reference.error(f"the value of {claim_id} has no key {key!r}; {unknown_name(key, keys)}")
-    return Claims(
+            raise reference.error(f"the value of {claim_id} has no key {key!r}; {suggest_name(key, keys)}")
+    return ClaimsFile(
         name=name, file=str(path), inputs=inputs, claims=tuple(claims.values()), record=record, record_note=record_note
     )
 
 
-def _files(named: Part) -> tuple[str, ...]:
+def _resolve_files(named: ConfigNode) -> tuple[str, ...]:
     """Resolve a field that names one file or a list of files."""
-    return tuple(map(file_named_by, [named] if isinstance(named.value, str) else named.entries()))
+    return tuple(map(resolve_file, [named] if isinstance(named.value, str) else named.entries()))
 
 
-def _claim(entry: Part) -> Claim:
+def _parse_claim(entry: ConfigNode) -> DocumentedClaim:
     entry.check_names(_FIELDS)
     if entry["value"].value in (None, "", [], {}):
         raise entry["value"].error("expected what the documentation states, such as 4, 500m or [20, 50]")
-    return Claim(
+    return DocumentedClaim(
         id=entry["id"].required_text("a name of the statement"),
         section=entry["section"].text(),
         unit=entry["unit"].text(),
         says=entry["says"].text(),
-        chosen=_chosen(entry["chosen"], entry["value"]),
+        chosen=_parse_assumptions(entry["chosen"], entry["value"]),
         source=entry.source,
         value=entry["value"],
         measure=entry["measure"],
         scenario=entry["scenario"],
         follows_from=entry["followsFrom"],
-        record=_on_record(entry["record"], entry["value"]),
+        record=_parse_record_options(entry["record"], entry["value"]),
     )
 
 
-def _on_record(record: Part, value: Part) -> OnRecord | None:
+def _parse_record_options(record: ConfigNode, value: ConfigNode) -> RecordOptions | None:
     """Parse the ``record`` field of a claim with the given *value*. Return None if the field is absent."""
     if not record:
         return None
     if record.value == NO_RECORD:
-        return OnRecord(applies=False)
+        return RecordOptions(applies=False)
     if not isinstance(record.value, dict):
         raise record.error(f"expected {NO_RECORD}, or a mapping such as {{source: the audit of 13 December}}")
     record.check_names(("source", "only", "scenario", "measure", "asGiven"))
     keys = [*map(str, value.value)] if isinstance(value.value, dict | list) else []
     for key in record["only"].entries():
         if key.text() not in keys:
-            raise key.error(f"the value has no key {key.text()!r}; {unknown_name(key.text(), keys)}")
-    return OnRecord(
+            raise key.error(f"the value has no key {key.text()!r}; {suggest_name(key.text(), keys)}")
+    return RecordOptions(
         source=record["source"].required_text("where it is recorded"),
         only=record["only"].texts(),
-        scenario=file_named_by(record["scenario"]) if record["scenario"] else "",
+        scenario=resolve_file(record["scenario"]) if record["scenario"] else "",
         measure=record["measure"] or None,
         as_given=record["asGiven"].flag(),
     )
 
 
-def _chosen(chosen: Part, value: Part) -> dict[str, str]:
+def _parse_assumptions(chosen: ConfigNode, value: ConfigNode) -> dict[str, str]:
     """Parse the ``chosen`` field into its assumptions by key or item of *value*. The key "" applies to all."""
     if not isinstance(chosen.value, dict):
         return {"": chosen.text()} if chosen else {}
@@ -148,7 +150,7 @@ def _chosen(chosen: Part, value: Part) -> dict[str, str]:
     return {str(key): text for key, text in chosen.labels().items()}
 
 
-def file_named_by(name: Part) -> str:
+def resolve_file(name: ConfigNode) -> str:
     """Resolve the path *name* relative to its own file, or else as a bundled scenario. Raises ScenarioError."""
     text = name.required_text("a file")
     file = Path(name.document.file).parent / text
@@ -157,15 +159,17 @@ def file_named_by(name: Part) -> str:
     return str(file) if file.exists() else text
 
 
-def with_measures_of(claims: Sequence[Claim], others: Sequence[Claim]) -> tuple[Claim, ...]:
+def inherit_measures(
+    claims: Sequence[DocumentedClaim], others: Sequence[DocumentedClaim]
+) -> tuple[DocumentedClaim, ...]:
     """Return *claims*, where each claim without a measure inherits that of the claim in *others* with its ID."""
     by_id = {other.id: other for other in others}
     return tuple(
-        _measured_as(claim, by_id[claim.id]) if claim.id in by_id and not claim.measure else claim for claim in claims
+        _inherit_from(claim, by_id[claim.id]) if claim.id in by_id and not claim.measure else claim for claim in claims
     )
 
 
-def _measured_as(claim: Claim, other: Claim) -> Claim:
+def _inherit_from(claim: DocumentedClaim, other: DocumentedClaim) -> DocumentedClaim:
     """Return *claim* with the measure and premises of *other*, and with the other fields of it that *claim* lacks."""
     scenario, chosen = claim.scenario or other.scenario, claim.chosen or other.chosen
     return replace(

@@ -6,9 +6,9 @@ from itertools import combinations
 from typing import NamedTuple
 
 from gxsim.analysis.audit.assertions import Assertion
-from gxsim.analysis.audit.claims_file import OF_KEY
+from gxsim.analysis.audit.claims_file import KEY_SEPARATOR
 from gxsim.analysis.audit.judging import JudgedClaim
-from gxsim.analysis.audit.verdicts import CONTRADICTED, allowed, same_words
+from gxsim.analysis.audit.verdicts import CONTRADICTED, accepted_range, is_same_text
 
 
 class Contradiction(NamedTuple):
@@ -19,16 +19,16 @@ class Contradiction(NamedTuple):
     why: str
 
 
-def contradictions(claims: Sequence[JudgedClaim]) -> list[Contradiction]:
+def find_contradictions(claims: Sequence[JudgedClaim]) -> list[Contradiction]:
     """Return one contradiction per conflicting pair of *claims*, in file order."""
     positions = {judged.claim.id: position for position, judged in enumerate(claims)}
     by_pair: dict[frozenset[str], Contradiction] = {}
-    for pair in (*_of_one_measure(claims), *_of_consequences(claims)):
+    for pair in (*_conflicting_values(claims), *_broken_consequences(claims)):
         by_pair.setdefault(frozenset(pair[:2]), pair)
     return sorted(by_pair.values(), key=lambda pair: (positions[pair.first], positions[pair.second]))
 
 
-def _of_one_measure(claims: Sequence[JudgedClaim]) -> Iterator[Contradiction]:
+def _conflicting_values(claims: Sequence[JudgedClaim]) -> Iterator[Contradiction]:
     """Yield the pairs of claims that state incompatible values for the same measure of the same input."""
     by_measure = defaultdict[object, list[tuple[str, Assertion]]](list)
     for judged in claims:
@@ -36,27 +36,27 @@ def _of_one_measure(claims: Sequence[JudgedClaim]) -> Iterator[Contradiction]:
             by_measure[judged.subject, assertion.call].append((judged.claim.id, assertion))
     for assertions in by_measure.values():
         for (first_id, first), (second_id, second) in combinations(assertions, 2):
-            if first_id != second_id and _exclude_each_other(first, second):
+            if first_id != second_id and _are_incompatible(first, second):
                 why = f"{first.call} is {first.text} in the first statement, but {second.text} in the second."
                 yield Contradiction(first_id, second_id, why)
 
 
-def _exclude_each_other(first: Assertion, second: Assertion) -> bool:
+def _are_incompatible(first: Assertion, second: Assertion) -> bool:
     """Return True if no value satisfies both assertions."""
     if isinstance(first.stated, frozenset):
         return not (first.bound or second.bound) and first.stated != second.stated
     if not isinstance(first.stated, tuple):
-        return not same_words(first.stated, second.stated)
-    (low, high), (other_low, other_high) = allowed(first), allowed(second)
+        return not is_same_text(first.stated, second.stated)
+    (low, high), (other_low, other_high) = accepted_range(first), accepted_range(second)
     return high < other_low or other_high < low
 
 
-def _of_consequences(claims: Sequence[JudgedClaim]) -> Iterator[Contradiction]:
+def _broken_consequences(claims: Sequence[JudgedClaim]) -> Iterator[Contradiction]:
     """Yield the contradicted claims whose premise (``followsFrom``) matches the input, each with that premise."""
     by_id = {judged.claim.id: judged for judged in claims}
     for judged in (judged for judged in claims if judged.verdict == CONTRADICTED):
         assertion, value = judged.deciding[0].assertion, judged.deciding[0].value
-        for premise, _, key in (name.partition(OF_KEY) for name in judged.claim.follows_from.texts()):
+        for premise, _, key in (name.partition(KEY_SEPARATOR) for name in judged.claim.follows_from.texts()):
             parts = by_id[premise].parts if premise in by_id else ()
             if {part.agrees for part in parts if key in ("", part.assertion.label)} == {True}:
                 why = f"The input matches the second statement, and {assertion.call} is {value}"

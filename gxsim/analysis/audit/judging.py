@@ -5,49 +5,51 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
-from gxsim.analysis.audit.assertions import Assertion, Call, assertions_of
-from gxsim.analysis.audit.claims_file import Claim, file_named_by
-from gxsim.analysis.audit.measure import AS_GIVEN, Measured, not_measured
+from gxsim.analysis.audit.assertions import Assertion, MeasureCall, parse_assertions
+from gxsim.analysis.audit.claims_file import DocumentedClaim, resolve_file
+from gxsim.analysis.audit.measure import ASSUMPTION_SUFFIX, Measurement, not_measured
 from gxsim.analysis.audit.registry import MEASURES
-from gxsim.analysis.audit.subject import Subject
-from gxsim.analysis.audit.verdicts import Judged, judged, worst
+from gxsim.analysis.audit.subject import AuditSubject
+from gxsim.analysis.audit.verdicts import JudgedAssertion, judge_assertion, worst_verdict
 from gxsim.errors import ScenarioError
 
 
 class JudgedClaim(NamedTuple):
     """A *claim* about *subject*. *parts* holds the verdict on each of its assertions."""
 
-    claim: Claim
-    subject: Subject
-    parts: tuple[Judged, ...]
+    claim: DocumentedClaim
+    subject: AuditSubject
+    parts: tuple[JudgedAssertion, ...]
 
     @property
     def verdict(self) -> str:
-        return worst(part.verdict for part in self.parts)
+        return worst_verdict(part.verdict for part in self.parts)
 
     @property
-    def deciding(self) -> list[Judged]:
+    def deciding(self) -> list[JudgedAssertion]:
         """The parts that have the claim's verdict, starting with those whose value differs from the stated one."""
         verdict = self.verdict
         return sorted((part for part in self.parts if part.verdict == verdict), key=lambda part: part.agrees)
 
 
-def judge(claim: Claim, cluster: Subject) -> JudgedClaim:
+def judge_claim(claim: DocumentedClaim, cluster: AuditSubject) -> JudgedClaim:
     """Test *claim* against *cluster*, or against the scenario that the claim names. Raises ScenarioError."""
-    subject = cluster.with_scenario(file_named_by(claim.scenario)) if claim.scenario else cluster
-    parts = (judged(assertion, measured_on(assertion, subject)) for assertion in assertions_of(claim))
-    return JudgedClaim(claim, subject, tuple(_with_choice(part, claim.chosen) for part in parts))
+    subject = cluster.with_scenario(resolve_file(claim.scenario)) if claim.scenario else cluster
+    parts = (
+        judge_assertion(assertion, evaluate_assertion(assertion, subject)) for assertion in parse_assertions(claim)
+    )
+    return JudgedClaim(claim, subject, tuple(_apply_assumption(part, claim.chosen) for part in parts))
 
 
-def _with_choice(part: Judged, assumptions: Mapping[str, str]) -> Judged:
+def _apply_assumption(part: JudgedAssertion, assumptions: Mapping[str, str]) -> JudgedAssertion:
     """Judge *part* again as dependent on its entry in *assumptions*, if any. An assumed input proves nothing."""
     if not (assumption := assumptions.get(part.assertion.label) or assumptions.get("")):
         return part
-    depends_on = f"{assumption}, {AS_GIVEN if part.measured.command else 'which is assumed'}"
-    return judged(part.assertion, replace(part.measured, depends_on=depends_on, bounds=None))
+    depends_on = f"{assumption}, {ASSUMPTION_SUFFIX if part.measured.command else 'which is assumed'}"
+    return judge_assertion(part.assertion, replace(part.measured, depends_on=depends_on, bounds=None))
 
 
-def _with_unmatched(assertion: Assertion, measured: Measured) -> Measured:
+def _weaken_if_unmatched(assertion: Assertion, measured: Measurement) -> Measurement:
     """Weaken *measured* if one of its names matches nothing.
 
     Such a count never proves a claim. It contradicts one only if the documentation itself gives the name.
@@ -66,21 +68,21 @@ def _with_unmatched(assertion: Assertion, measured: Measured) -> Measured:
     )
 
 
-def measured_on(assertion: Assertion, subject: Subject) -> Measured:
+def evaluate_assertion(assertion: Assertion, subject: AuditSubject) -> Measurement:
     """Evaluate the measure of *assertion* on *subject*. Raises ScenarioError."""
     if assertion.call is None:
         return not_measured("Not checked.", lacking="a measure, which the Claims file lacks")
     try:
-        return _with_unmatched(assertion, subject.once(_called, assertion.call))
+        return _weaken_if_unmatched(assertion, subject.cached(_call_measure, assertion.call))
     except ScenarioError as error:
         if ":" in error.path:  # it already has a file and line
             raise
-        raise assertion.place.error(f"{assertion.call}: {error}") from error
+        raise assertion.location.error(f"{assertion.call}: {error}") from error
     except ValueError as error:
         if assertion.names_from_value:  # the documentation may name what the cluster lacks
             return not_measured(f"{assertion.call}: {error}.", lacking="the named object, which the input lacks")
-        raise assertion.place.error(f"{assertion.call}: {error}") from error
+        raise assertion.location.error(f"{assertion.call}: {error}") from error
 
 
-def _called(subject: Subject, call: Call) -> Measured:
+def _call_measure(subject: AuditSubject, call: MeasureCall) -> Measurement:
     return MEASURES[call.name].measure(subject, *call.arguments)

@@ -5,12 +5,12 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from gxsim.analysis.audit.quantities import Kind
+from gxsim.analysis.audit.quantities import ValueKind
 
-AS_GIVEN = "which is an assumption that the command treats as fact"
+ASSUMPTION_SUFFIX = "which is an assumption that the command treats as fact"
 
 
-def is_chosen(*sources: str) -> bool:
+def is_assumed(*sources: str) -> bool:
     """Return True if any of these ``source`` fields of a Model contains the word "chosen" or "assumed"."""
     return any(re.search(r"\b(chosen|assumed)\b", source, re.IGNORECASE) for source in sources)
 
@@ -20,7 +20,7 @@ Value = bool | float | Range | str | frozenset[str]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Measured:
+class Measurement:
     """The result of a measure.
 
     Attributes:
@@ -49,7 +49,7 @@ class Measured:
     unmatched: str = ""
 
 
-class Measure(NamedTuple):
+class MeasureSpec(NamedTuple):
     """A measure that claims can call.
 
     ``measure(subject, *arguments)`` returns a value of *kind*, and raises ValueError for an invalid argument.
@@ -57,13 +57,13 @@ class Measure(NamedTuple):
     stated value means "at least" unless the claim says otherwise.
     """
 
-    kind: Kind
+    kind: ValueKind
     arguments: tuple[str, ...]
     meaning: str
-    measure: Callable[..., Measured]
-    is_promised: bool = False
+    measure: Callable[..., Measurement]
+    is_minimum: bool = False
 
 
-def not_measured(why: str, *, lacking: str, command: str = "") -> Measured:
+def not_measured(why: str, *, lacking: str, command: str = "") -> Measurement:
     """Build a result without a value. *why* is its evidence, and *lacking* names the missing input."""
-    return Measured(value=None, evidence=why, depends_on=lacking, command=command)
+    return Measurement(value=None, evidence=why, depends_on=lacking, command=command)

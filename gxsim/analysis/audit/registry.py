@@ -1,14 +1,14 @@
 """Collect all measures by topic and by name."""
 
-from gxsim.analysis.audit.measure import Measure
+from gxsim.analysis.audit.measure import MeasureSpec
 from gxsim.analysis.audit.measures import (
     alerting,
-    connections,
     consensus,
     data,
     latency,
     ledgers,
     monitoring,
+    network_policies,
     nodes,
     placement,
     privileges,
@@ -21,7 +21,7 @@ from gxsim.analysis.audit.measures import (
     workloads,
 )
 
-SUBJECTS = {
+MEASURES_BY_TOPIC = {
     "Nodes": nodes.MEASURES,
     "Workloads": workloads.MEASURES,
     "Usage": usage.MEASURES,
@@ -32,7 +32,7 @@ SUBJECTS = {
     "Routing": routing.MEASURES,
     "Latency": latency.MEASURES,
     "Ledgers": ledgers.MEASURES,
-    "Network policies": connections.MEASURES,
+    "Network policies": network_policies.MEASURES,
     "Accounts and containers": privileges.MEASURES,
     "Monitoring configuration": monitoring.MEASURES,
     "Alert behavior": alerting.MEASURES,
@@ -40,5 +40,7 @@ SUBJECTS = {
     "Recovery": recovery.MEASURES,
     "Consensus groups": consensus.MEASURES,
 }
-MEASURES: dict[str, Measure] = {name: measure for topic in SUBJECTS.values() for name, measure in topic.items()}
-assert len(MEASURES) == sum(map(len, SUBJECTS.values())), "two measures have one name"
+MEASURES: dict[str, MeasureSpec] = {
+    name: measure for topic in MEASURES_BY_TOPIC.values() for name, measure in topic.items()
+}
+assert len(MEASURES) == sum(map(len, MEASURES_BY_TOPIC.values())), "two measures have one name"

@@ -9,13 +9,13 @@ from typing import Any
 
 from gxsim.analysis.audit.contradictions import Contradiction
 from gxsim.analysis.audit.judging import JudgedClaim
-from gxsim.analysis.audit.record import NOT_RECORDED, Recorded
-from gxsim.analysis.audit.verdicts import Judged
-from gxsim.loader.scenario.kinds import bundled
+from gxsim.analysis.audit.record import NOT_RECORDED, RecordVerdict
+from gxsim.analysis.audit.verdicts import JudgedAssertion
+from gxsim.loader.scenario.kinds import bundled_folder
 from gxsim.model.base.table import Column, Table, TableSchema
 
 Row = Mapping[str, Any]
-Records = Mapping[str, Recorded]  # by claim ID
+Records = Mapping[str, RecordVerdict]  # by claim ID
 _BY = ("gxsim audit",)
 _ID = Column("id", str, "Name of the statement", "Statement")
 _JUDGED = (
@@ -85,13 +85,13 @@ def claims_table(claims: Iterable[JudgedClaim], records: Records, audit_command:
     rows = []
     for judged in claims:
         file, _, line = judged.claim.source.rpartition(":")
-        stated, value = stated_and_found([*_of_parts(judged, audit_command)])
+        stated, value = summarize_values([*_assertion_rows(judged, audit_command)])
         texts = {"section": judged.claim.section, "unit": judged.claim.unit, "says": judged.claim.says}
-        claim_cells = {"stated": stated, "value": value, **texts, "file": _in_documents(file), "line": int(line)}
+        claim_cells = {"stated": stated, "value": value, **texts, "file": _portable_path(file), "line": int(line)}
         rows.append(
-            _row(judged, judged.deciding[0], audit_command)
+            _verdict_cells(judged, judged.deciding[0], audit_command)
             | claim_cells
-            | _of_record(records.get(judged.claim.id), audit_command)
+            | _claim_record_cells(records.get(judged.claim.id), audit_command)
         )
     return CLAIMS.table(rows)
 
@@ -101,9 +101,9 @@ def assertions_table(claims: Iterable[JudgedClaim], records: Records, audit_comm
     rows = []
     for judged in claims:
         recorded = records.get(judged.claim.id)
-        for index, row in enumerate(_of_parts(judged, audit_command)):
+        for index, row in enumerate(_assertion_rows(judged, audit_command)):
             part = recorded.parts[index] if recorded else None
-            rows.append({**row, **(_record_row(recorded, part, audit_command) if recorded and part else _UNRECORDED)})
+            rows.append({**row, **(_record_cells(recorded, part, audit_command) if recorded and part else _UNRECORDED)})
     return ASSERTIONS.table(rows)
 
 
@@ -111,7 +111,7 @@ def contradictions_table(pairs: Iterable[Contradiction]) -> Table:
     return CONTRADICTIONS.table(pair._asdict() for pair in pairs)
 
 
-def _row(claim: JudgedClaim, part: Judged, audit_command: str) -> dict[str, object]:
+def _verdict_cells(claim: JudgedClaim, part: JudgedAssertion, audit_command: str) -> dict[str, object]:
     """Build the cells that describe the verdict on one *part* of *claim*."""
     return {
         "id": claim.claim.id,
@@ -124,9 +124,9 @@ def _row(claim: JudgedClaim, part: Judged, audit_command: str) -> dict[str, obje
     }
 
 
-def _record_row(recorded: Recorded, part: Judged, audit_command: str) -> dict[str, object]:
+def _record_cells(recorded: RecordVerdict, part: JudgedAssertion, audit_command: str) -> dict[str, object]:
     """Build the ``record_*`` cells for one *part* of a claim."""
-    row = _row(recorded.judged, part, audit_command)
+    row = _verdict_cells(recorded.judged, part, audit_command)
     evidence = part.measured.evidence
     if part.depends_on:
         evidence += f" Depends on {part.depends_on}."
@@ -134,29 +134,29 @@ def _record_row(recorded: Recorded, part: Judged, audit_command: str) -> dict[st
     return {f"record_{name}": row[name] for name in ("verdict", "value", "command")} | extra
 
 
-def _of_record(recorded: Recorded | None, audit_command: str) -> dict[str, Any]:
+def _claim_record_cells(recorded: RecordVerdict | None, audit_command: str) -> dict[str, Any]:
     """Build the ``record_*`` cells for a whole claim."""
     if recorded is None:
         return _UNRECORDED
-    _, value = stated_and_found([*_of_parts(recorded.judged, audit_command)])
-    return _record_row(recorded, recorded.judged.deciding[0], audit_command) | {"record_value": value}
+    _, value = summarize_values([*_assertion_rows(recorded.judged, audit_command)])
+    return _record_cells(recorded, recorded.judged.deciding[0], audit_command) | {"record_value": value}
 
 
-def _of_parts(claim: JudgedClaim, audit_command: str) -> Iterator[Row]:
+def _assertion_rows(claim: JudgedClaim, audit_command: str) -> Iterator[Row]:
     """Yield a row of ``assertions``, without the record's cells, for each part of *claim*."""
     for part in claim.parts:
         assertion = part.assertion
-        yield _row(claim, part, audit_command) | {
+        yield _verdict_cells(claim, part, audit_command) | {
             "part": assertion.label,
             "measure": str(assertion.call or ""),
             "is_condition": assertion.is_condition,
             "read_from": ", ".join(
-                dict.fromkeys(_in_documents(os.path.normpath(location)) for location in part.measured.read_from)
+                dict.fromkeys(_portable_path(os.path.normpath(location)) for location in part.measured.read_from)
             ),
         }
 
 
-def stated_and_found(assertions: Sequence[Row]) -> tuple[str, str]:
+def summarize_values(assertions: Sequence[Row]) -> tuple[str, str]:
     """Summarize rows of ``assertions`` as in ``cpu: 500m, 1; memory: 1Gi, 2Gi``: the stated values, and the actual
     ones.
 
@@ -178,7 +178,7 @@ def stated_and_found(assertions: Sequence[Row]) -> tuple[str, str]:
     return "; ".join(dict.fromkeys(stated)), "; ".join(actual)
 
 
-def _in_documents(file: str) -> str:
+def _portable_path(file: str) -> str:
     """Make the path of a bundled file independent of where gxsim is installed."""
     path = Path(file)
-    return str(path.relative_to(bundled().parent)) if path.is_relative_to(bundled()) else file
+    return str(path.relative_to(bundled_folder().parent)) if path.is_relative_to(bundled_folder()) else file

@@ -7,31 +7,31 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from gxsim.analysis.audit.assertions import ABOUT, AT_LEAST, AT_MOST, Assertion
-from gxsim.analysis.audit.measure import Measured, Range
+from gxsim.analysis.audit.measure import Measurement, Range
 from gxsim.analysis.audit.quantities import NUMBER, SHARE
-from gxsim.simulation.storage.statements import ROUGH
+from gxsim.simulation.storage.statements import ROUNDING_TOLERANCE as ROUGH
 
 CONTRADICTED, DEPENDS, HOLDS = VERDICTS = ("contradicted", "depends", "holds")  # worst first
-ROUNDED = 0.01  # relative tolerance of a stated amount without "about"; chosen
-NOISE = 1e-9  # floating-point tolerance
+ROUNDING_TOLERANCE = 0.01  # relative tolerance of a stated amount without "about"; chosen
+FLOAT_TOLERANCE = 1e-9  # floating-point tolerance
 
 
-class Judged(NamedTuple):
+class JudgedAssertion(NamedTuple):
     """An *assertion*, what was *measured* for it, and the *verdict*."""
 
     assertion: Assertion
-    measured: Measured
+    measured: Measurement
     verdict: str
 
     @property
     def value(self) -> str:
         """The actual value, formatted like the stated one."""
-        return "unknown" if self.measured.value is None else self.assertion.shown(self.measured.value)
+        return "unknown" if self.measured.value is None else self.assertion.format_value(self.measured.value)
 
     @property
     def agrees(self) -> bool:
         """Whether the input has the stated value, regardless of whether that input is assumed."""
-        return _verdict(self.assertion, replace(self.measured, depends_on="", bounds=None)) == HOLDS
+        return _compare(self.assertion, replace(self.measured, depends_on="", bounds=None)) == HOLDS
 
     @property
     def depends_on(self) -> str:
@@ -42,64 +42,66 @@ class Judged(NamedTuple):
         return open_input or "where in its range the value lies"
 
 
-def judged(assertion: Assertion, measured: Measured) -> Judged:
+def judge_assertion(assertion: Assertion, measured: Measurement) -> JudgedAssertion:
     """Compare *assertion* with what was *measured*, and attach the verdict."""
-    verdict = _verdict(assertion, measured)
-    return Judged(assertion, measured, DEPENDS if verdict == HOLDS and measured.holding_depends_on else verdict)
+    verdict = _compare(assertion, measured)
+    return JudgedAssertion(
+        assertion, measured, DEPENDS if verdict == HOLDS and measured.holding_depends_on else verdict
+    )
 
 
-def worst(verdicts: Iterable[str]) -> str:
+def worst_verdict(verdicts: Iterable[str]) -> str:
     """Return the worst of *verdicts*, which is the verdict on the whole claim."""
     return min(verdicts, key=VERDICTS.index)
 
 
-def allowed(assertion: Assertion) -> Range:
+def accepted_range(assertion: Assertion) -> Range:
     """Return the range of values that satisfy a numeric *assertion*, including its tolerance."""
     assert isinstance(assertion.stated, tuple)
     (low, high), bound = assertion.stated, assertion.bound
     if bound == ABOUT:
         slack = ROUGH
     elif bound in (AT_MOST, AT_LEAST) or assertion.kind is NUMBER:
-        slack = NOISE
+        slack = FLOAT_TOLERANCE
     else:
-        slack = ROUNDED
-    low, high = low - slack * _size(assertion, low), high + slack * _size(assertion, high)
+        slack = ROUNDING_TOLERANCE
+    low, high = low - slack * _tolerance_base(assertion, low), high + slack * _tolerance_base(assertion, high)
     return -math.inf if bound == AT_MOST else low, math.inf if bound == AT_LEAST else high
 
 
-def _size(assertion: Assertion, end: float) -> float:
+def _tolerance_base(assertion: Assertion, end: float) -> float:
     """Return the magnitude that the tolerance is relative to. For 99.9% this is the remaining 0.1%."""
     if math.isinf(end):
         return 0.0
     return min(abs(end), abs(1 - end)) if assertion.kind is SHARE else abs(end)
 
 
-def same_words(first: object, second: object) -> bool:
+def is_same_text(first: object, second: object) -> bool:
     """Return True if two texts differ only in case, spaces, the kind of quotes, or the v before a version."""
-    return _plain(first) == _plain(second)
+    return _normalize_text(first) == _normalize_text(second)
 
 
-def _plain(text: object) -> str:
+def _normalize_text(text: object) -> str:
     return re.sub(r"\s+|\bv(?=\d)", "", str(text).casefold().replace("'", '"'))
 
 
-def _verdict(assertion: Assertion, measured: Measured) -> str:
+def _compare(assertion: Assertion, measured: Measurement) -> str:
     """Compare the stated value with the measured one, or with its bounds if it depends on an open input."""
     stated, value = assertion.stated, measured.value
     if measured.depends_on or value is None:
-        return _of_range(allowed(assertion), measured.bounds) if measured.bounds else DEPENDS
+        return _compare_ranges(accepted_range(assertion), measured.bounds) if measured.bounds else DEPENDS
     if isinstance(stated, tuple):
         assert isinstance(value, float | int | tuple)
-        verdict = _of_range(allowed(assertion), value if isinstance(value, tuple) else (value, value))
+        verdict = _compare_ranges(accepted_range(assertion), value if isinstance(value, tuple) else (value, value))
         return CONTRADICTED if verdict == DEPENDS and measured.of_each else verdict
     if isinstance(stated, frozenset) and isinstance(value, frozenset):
         agrees = {AT_LEAST: stated <= value, AT_MOST: value <= stated}.get(assertion.bound, stated == value)
     else:
-        agrees = same_words(stated, value)
+        agrees = is_same_text(stated, value)
     return HOLDS if agrees else CONTRADICTED
 
 
-def _of_range(stated: Range, value: Range) -> str:
+def _compare_ranges(stated: Range, value: Range) -> str:
     """Return HOLDS if *value* lies within *stated*, CONTRADICTED if they are disjoint, and otherwise DEPENDS."""
     if stated[0] <= value[0] and value[1] <= stated[1]:
         return HOLDS

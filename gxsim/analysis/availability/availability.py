@@ -9,17 +9,25 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.availability.fault_tree.bounds import Sample
-from gxsim.analysis.availability.fault_tree.cut_sets import rounded
-from gxsim.analysis.availability.fault_tree.exact import Exact, solve_each
+from gxsim.analysis.availability.fault_tree.bounds import UnavailabilitySample
+from gxsim.analysis.availability.fault_tree.cut_sets import round_for_ranking
+from gxsim.analysis.availability.fault_tree.exact import ExactSolution, solve_each
 from gxsim.analysis.availability.fault_tree.histories import YEAR_S
-from gxsim.analysis.availability.fault_tree.rare_events import Approximation, approximate
+from gxsim.analysis.availability.fault_tree.rare_events import RareEventApproximation, approximate
 from gxsim.analysis.availability.fault_tree.sampled import estimate
-from gxsim.analysis.availability.fault_tree.system import System
-from gxsim.analysis.availability.rates import NODE, TARGETS, WHAT_FAILS, ZONE, Rate, chosen_kinds, rates_of
-from gxsim.analysis.availability.replay import AND, scenario_of
-from gxsim.analysis.availability.structure import Structure, structure_of
-from gxsim.analysis.availability.subjects import PRODUCT, Subject
+from gxsim.analysis.availability.fault_tree.system import FaultTree
+from gxsim.analysis.availability.rates import (
+    NODE,
+    PART_DESCRIPTIONS,
+    TARGETS,
+    ZONE,
+    PartRate,
+    assumed_kinds,
+    resolve_rates,
+)
+from gxsim.analysis.availability.replay import PART_SEPARATOR, build_scenario
+from gxsim.analysis.availability.structure import ClusterFaultTree, build_fault_tree
+from gxsim.analysis.availability.subjects import PRODUCT, AvailabilitySubject
 from gxsim.analysis.availability.tables import (
     AVAILABILITY,
     CUT_SETS,
@@ -29,34 +37,34 @@ from gxsim.analysis.availability.tables import (
     RECOVERIES,
     recovery_rows,
 )
-from gxsim.analysis.core.case import Input, case_of
+from gxsim.analysis.core.case import Input, resolve_case
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
-from gxsim.analysis.core.input_summary import Beginning, beginning
-from gxsim.analysis.core.result import Answer
+from gxsim.analysis.core.input_summary import InputSummary, summarise_input
+from gxsim.analysis.core.result import CommandResult
 from gxsim.loader.case import Case
-from gxsim.loader.files.fields import unknown_name
-from gxsim.loader.scenario.targets import DOMAIN, Target, targets
+from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.scenario.targets import DOMAIN, ObjectTarget, list_targets
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.base.table import Joined, Table
 from gxsim.model.spec.model import FOR_AVAILABILITY
-from gxsim.simulation.dependencies.build import graph_of
-from gxsim.simulation.dependencies.failover import changes
+from gxsim.simulation.dependencies.build import get_graph
+from gxsim.simulation.dependencies.entry_failover import has_dns_failover
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.rng import Streams
 from gxsim.util.units import human_duration, listed
 
 Row = dict[str, Any]
 EXACT, BOUNDS = "exact", "bounds"
-ORDER = 3  # maximum number of parts in a cut set
-MOST_CUT_SETS = 1000  # table rows per subject
-MOST_FIXES, MOST_SCENARIOS = 5, 10
+MAX_CUT_SET_ORDER = 3  # maximum number of parts in a cut set
+MAX_CUT_SETS = 1000  # table rows per subject
+MAX_FIXES, MAX_SCENARIOS = 5, 10
 PRECISION, PRECISION_TO_CHECK = 0.02, 0.05  # relative half-width of the 95% interval
 EVENTS, EVENTS_TO_CHECK = 10_000_000, 2_000_000  # sampling budget; smaller if sampling only checks analytic results
 YEAR_MINUTES = YEAR_S / 60
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Availability(Answer):
+class Availability(CommandResult):
     """Long-run availability of a cluster: the result of ``gxsim.availability``.
 
     Attributes
@@ -95,7 +103,7 @@ class Availability(Answer):
     fix_first: Table
     failure_rates: Table
     recovery_times: Table
-    product: tuple[Subject, ...]
+    product: tuple[AvailabilitySubject, ...]
     not_in_product: tuple[str, ...]
     shut_out: tuple[str, ...]
     unneeded: tuple[str, ...]
@@ -107,7 +115,7 @@ class Availability(Answer):
     lose_arguments: tuple[str, ...]
     scenarios: Mapping[str, Mapping[str, Any]]
     seed: int
-    beginning: Beginning
+    beginning: InputSummary
     case: Case
 
     @property
@@ -176,42 +184,42 @@ def availability(
     >>> overall["subject"], overall["method"], round(overall["available_percent"], 1)
     ('product', 'exact', 99.8)
     """
-    case = case_of(paths, node_shapes, variables, scheduler, strict=strict)
-    rates, seed = rates_of(case), case.scenario.seed if seed is None else seed
-    structure = structure_of(case, rates, namespace, not_in_product=not_in_product)
-    options = _options(paths, node_shapes, scheduler, variables or {})
-    solved = _Solved(
-        structure, rates, seed=seed, options=options, max_cut_sets=sys.maxsize if all_cut_sets else MOST_CUT_SETS
+    case = resolve_case(paths, node_shapes, variables, scheduler, strict=strict)
+    rates, seed = resolve_rates(case), case.scenario.seed if seed is None else seed
+    structure = build_fault_tree(case, rates, namespace, not_in_product=not_in_product)
+    options = _input_options(paths, node_shapes, scheduler, variables or {})
+    solved = _SolvedSubjects(
+        structure, rates, seed=seed, options=options, max_cut_sets=sys.maxsize if all_cut_sets else MAX_CUT_SETS
     )
-    state = structure.rest.start.state
-    start = beginning(case, state).with_needs(graph_of(state, case.model))
+    state = structure.steady.start.state
+    start = summarise_input(case, state).with_dependencies(get_graph(state, case.model))
     start = start.with_external_controllers(state, workloads_on_nodes(state, range(len(state.nodes))))
     notes = [note for note in start.notes if note.reason != FOR_AVAILABILITY]
     keys = [*structure.subjects, *(subject.key for subject in structure.failing)]
     for name in sorted(set(not_in_product).difference(keys)):
         notes.append(
-            Note(category=NO_EFFECT, subject=f"not_in_product {name}", reason=unknown_name(name, keys), first=True)
+            Note(category=NO_EFFECT, subject=f"not_in_product {name}", reason=suggest_name(name, keys), first=True)
         )
     return Availability(
-        availability=AVAILABILITY.table(map(solved.figures, solved.keys)),
-        cut_sets=CUT_SETS.table(row for key in solved.keys for row in solved.cut_sets(key)),
-        importance=IMPORTANCE.table(row for key in solved.keys for row in solved.importance(key)),
-        fix_first=FIX_FIRST.table(solved.fixes()),
+        availability=AVAILABILITY.table(map(solved.availability_row, solved.keys)),
+        cut_sets=CUT_SETS.table(row for key in solved.keys for row in solved.cut_set_rows(key)),
+        importance=IMPORTANCE.table(row for key in solved.keys for row in solved.importance_rows(key)),
+        fix_first=FIX_FIRST.table(solved.fix_rows()),
         failure_rates=FAILURE_RATES.table(_rate_rows(structure.system, rates)),
         recovery_times=RECOVERIES.table(recovery_rows(structure)),
         product=tuple(subject for subject in structure.product if subject not in structure.failing),
         not_in_product=structure.not_in_product,
         shut_out=structure.shut_out,
         unneeded=structure.unneeded,
-        doubts=tuple(doubt.text for doubt in structure.doubts),
+        doubts=tuple(doubt.text for doubt in structure.caveats),
         restores=structure.restores,
         failing=tuple(subject.key for subject in structure.failing),
         lost_nodes=tuple(state.nodes[node].name for node in state.node_down.nonzero()[0]),
         options=tuple(options),
-        lose_arguments=tuple(solved.lose_arguments(solved.by_gain(PRODUCT)[:1])),
+        lose_arguments=tuple(solved.lose_arguments(solved.rank_parts(PRODUCT)[:1])),
         scenarios={
-            name: scenario_of(structure.rest, (structure.failures[part] for part in parts))
-            for parts, name in solved.files.items()
+            name: build_scenario(structure.steady, (structure.failures[part] for part in parts))
+            for parts, name in solved.scenario_files.items()
         },
         seed=seed,
         beginning=replace(start, notes=(*solved.notes(), *notes)),
@@ -219,27 +227,33 @@ def availability(
     )
 
 
-def exact_results(system: System) -> dict[str, Exact]:
+def solve_tractable_subjects(system: FaultTree) -> dict[str, ExactSolution]:
     """Solve each subject of *system* exactly, and return the results by subject. Oversized subjects are omitted."""
-    return {key: result for key, result in solve_each(system, ORDER).items() if isinstance(result, Exact)}
+    return {
+        key: result
+        for key, result in solve_each(system, MAX_CUT_SET_ORDER).items()
+        if isinstance(result, ExactSolution)
+    }
 
 
-def _causes_of(system: System) -> dict[str, Exact | Approximation]:
+def _solve_or_approximate(system: FaultTree) -> dict[str, ExactSolution | RareEventApproximation]:
     """Solve each subject exactly, or else by the rare-event approximation. Omit those for which both fail."""
-    exact = exact_results(system)
+    exact = solve_tractable_subjects(system)
     solved = {gate: exact.get(key) for key, gate in system.subjects.items()}
-    causes = {key: exact.get(key) or approximate(system, key, ORDER, solved=solved) for key in system.subjects}
+    causes = {
+        key: exact.get(key) or approximate(system, key, MAX_CUT_SET_ORDER, solved=solved) for key in system.subjects
+    }
     return {key: result for key, result in causes.items() if result}
 
 
-def _between_bounds(solution: Exact | Approximation, seed: int) -> Sample:
+def _estimate_within_bounds(solution: ExactSolution | RareEventApproximation, seed: int) -> UnavailabilitySample:
     """Return the unavailability with its interval: the exact value, or an estimate within the analytic bounds."""
-    if isinstance(solution, Exact):
-        return Sample(solution.unavailability, *solution.bounds)
+    if isinstance(solution, ExactSolution):
+        return UnavailabilitySample(solution.unavailability, *solution.bounds)
     return solution.any_of.sample(Streams(seed).generator("availability/overlaps"))
 
 
-def _options(
+def _input_options(
     paths: Input, node_shapes: str | Sequence[str], scheduler: str | Path | None, variables: Mapping[str, str]
 ) -> list[str]:
     """Build the command-line options that give another command the same input. A loaded Case adds no ``-f``."""
@@ -257,14 +271,14 @@ def _options(
     return [word for option, given in values.items() for value in given for word in (option, str(value))]
 
 
-def _rate_rows(system: System, rates: Mapping[str, Rate]) -> Iterator[Row]:
+def _rate_rows(system: FaultTree, rates: Mapping[str, PartRate]) -> Iterator[Row]:
     """Yield the rows of the ``failure_rates`` table, one per kind of part."""
     counts = Counter(system.parts[part].kind for part in parts_below(system, system.subjects.values()))
     for kind, rate in rates.items():
         if rate.is_default:
             origin = "default"
         else:
-            origin = "chosen" if rate.is_chosen else "stated"
+            origin = "chosen" if rate.is_assumed else "stated"
         yield {
             "kind": kind,
             "parts": counts[kind],
@@ -276,47 +290,59 @@ def _rate_rows(system: System, rates: Mapping[str, Rate]) -> Iterator[Row]:
         }
 
 
-def parts_below(system: System, gates: Iterable[int]) -> set[int]:
+def parts_below(system: FaultTree, gates: Iterable[int]) -> set[int]:
     """Return the indices of the parts that *gates* depend on."""
-    return {system.effects[event].part for event in system.formula.events_of(gates)}
+    return {system.effects[event].part for event in system.formula.events_below(gates)}
 
 
-class _Solved:
+class _SolvedSubjects:
     """Solves and samples every subject of a fault tree, and turns the results into table rows.
 
     ``keys`` lists the subjects in table order: the product first, then by decreasing unavailability.
     """
 
     def __init__(
-        self, structure: Structure, rates: Mapping[str, Rate], *, seed: int, options: Sequence[str], max_cut_sets: int
+        self,
+        structure: ClusterFaultTree,
+        rates: Mapping[str, PartRate],
+        *,
+        seed: int,
+        options: Sequence[str],
+        max_cut_sets: int,
     ):
-        self.most_cut_sets = max_cut_sets
+        self.max_cut_sets = max_cut_sets
         self.structure, self.system, self.rates, self.options = structure, structure.system, rates, options
-        self.causes = _causes_of(self.system)
-        self.exact = {key: solution for key, solution in self.causes.items() if isinstance(solution, Exact)}
-        inferred = _causes_of(replace(self.system, subjects=structure.may_fail))
-        self.if_inferred = {key: _between_bounds(solution, seed).unavailability for key, solution in inferred.items()}
-        only_checks = len(self.causes) == len(structure.subjects)
+        self.solutions = _solve_or_approximate(self.system)
+        self.exact = {key: solution for key, solution in self.solutions.items() if isinstance(solution, ExactSolution)}
+        inferred = _solve_or_approximate(replace(self.system, subjects=structure.may_fail))
+        self.unavailability_with_inferred = {
+            key: _estimate_within_bounds(solution, seed).unavailability for key, solution in inferred.items()
+        }
+        only_checks = len(self.solutions) == len(structure.subjects)
         precision, events = (PRECISION_TO_CHECK, EVENTS_TO_CHECK) if only_checks else (PRECISION, EVENTS)
         self.sampled = estimate(self.system, seed=seed, precision=precision, events=events)
-        for key in self.causes.keys() - self.exact.keys():
-            self.sampled[key] = replace(self.sampled[key], **_between_bounds(self.causes[key], seed)._asdict())
-        self.keys = sorted(structure.subjects, key=lambda key: (key != PRODUCT, -rounded(self._best(key)), key))
-        likeliest = self.causes[PRODUCT].cut_sets.worst(MOST_SCENARIOS) if PRODUCT in self.causes else []
-        self.files = {cut_set.parts: f"cut-set-{rank}.yaml" for rank, cut_set in enumerate(likeliest, 1)}
-        self.targets = _targets_of(structure)
+        for key in self.solutions.keys() - self.exact.keys():
+            self.sampled[key] = replace(
+                self.sampled[key], **_estimate_within_bounds(self.solutions[key], seed)._asdict()
+            )
+        self.keys = sorted(
+            structure.subjects, key=lambda key: (key != PRODUCT, -round_for_ranking(self._unavailability(key)), key)
+        )
+        likeliest = self.solutions[PRODUCT].cut_sets.worst(MAX_SCENARIOS) if PRODUCT in self.solutions else []
+        self.scenario_files = {cut_set.parts: f"cut-set-{rank}.yaml" for rank, cut_set in enumerate(likeliest, 1)}
+        self.targets = _lose_targets(structure)
 
-    def figures(self, key: str) -> Row:
+    def availability_row(self, key: str) -> Row:
         """Build the row of the ``availability`` table for the subject *key*."""
-        sampled, exact, inferred = self.sampled[key], self.exact.get(key), self.if_inferred.get(key)
-        unavailability, members = self._best(key), self.structure.product if key == PRODUCT else ()
-        bounds = [share * YEAR_MINUTES for share in self.causes[key].bounds] if key in self.causes else None
+        sampled, exact, inferred = self.sampled[key], self.exact.get(key), self.unavailability_with_inferred.get(key)
+        unavailability, members = self._unavailability(key), self.structure.product if key == PRODUCT else ()
+        bounds = [share * YEAR_MINUTES for share in self.solutions[key].bounds] if key in self.solutions else None
         if exact:
             method = EXACT
         else:
             method = BOUNDS if bounds else sampled.method
         return {
-            **self._subject(key),
+            **self._subject_cells(key),
             "available_percent": 100 * (1 - unavailability),
             "down_minutes": unavailability * YEAR_MINUTES,
             "method": method,
@@ -328,56 +354,56 @@ class _Solved:
             "may_be_down_minutes": None if inferred is None else max(inferred, unavailability) * YEAR_MINUTES,
             "least_minutes": bounds and bounds[0],
             "most_minutes": bounds and bounds[1],
-            "chosen_rates": self._chosen_of(key),
+            "chosen_rates": self._assumed_kinds_for_subject(key),
             "left_out": tuple(member.key for member in members if member in self.structure.failing),
         }
 
-    def cut_sets(self, key: str) -> Iterator[Row]:
+    def cut_set_rows(self, key: str) -> Iterator[Row]:
         """Yield the rows of the ``cut_sets`` table for the subject *key*, most downtime first."""
-        solution = self.causes.get(key)
+        solution = self.solutions.get(key)
         if solution is None or not solution.unavailability:
             return
-        for cut_set in solution.cut_sets.worst(self.most_cut_sets):
+        for cut_set in solution.cut_sets.worst(self.max_cut_sets):
             yield {
-                **self._subject(key),
-                "parts": AND.join(self.structure.failures[part].title for part in cut_set.parts),
+                **self._subject_cells(key),
+                "parts": PART_SEPARATOR.join(self.structure.failures[part].title for part in cut_set.parts),
                 "order": len(cut_set.parts),
                 "down_minutes": cut_set.unavailability * YEAR_MINUTES,
                 "share_percent": 100 * cut_set.unavailability / solution.unavailability,
-                "chosen_rates": self._chosen(cut_set.parts),
-                "scenario": self.files.get(cut_set.parts, ""),
-                "command": self._command(cut_set.parts),
+                "chosen_rates": self._assumed_kinds(cut_set.parts),
+                "scenario": self.scenario_files.get(cut_set.parts, ""),
+                "command": self._lose_command(cut_set.parts),
             }
 
-    def importance(self, key: str) -> Iterator[Row]:
+    def importance_rows(self, key: str) -> Iterator[Row]:
         """Yield the rows of the ``importance`` table for the subject *key*, most important part first."""
-        assumed_kinds = self._chosen_of(key)
-        for part in self.by_gain(key):
-            importance = self.causes[key].importance[part]
+        assumed_kinds = self._assumed_kinds_for_subject(key)
+        for part in self.rank_parts(key):
+            importance = self.solutions[key].importance[part]
             yield {
-                **self._subject(key),
+                **self._subject_cells(key),
                 "part": self.structure.failures[part].title,
                 "birnbaum": importance.birnbaum,
                 "fussell_vesely": importance.fussell_vesely,
                 "chosen_rates": assumed_kinds,
             }
 
-    def fixes(self) -> Iterator[Row]:
+    def fix_rows(self) -> Iterator[Row]:
         """Yield the rows of the ``fix_first`` table: the parts that cause the most overall downtime."""
         stops = defaultdict[tuple[int, ...], list[str]](list)
         for key in (key for key in self.keys if key in self.exact and key != PRODUCT):
             for parts in (parts for parts in self.exact[key].cut_sets.unavailability if len(parts) == 1):
                 stops[parts].append(key)
-        for rank, part in enumerate(self.by_gain(PRODUCT)[:MOST_FIXES], 1):
-            importance = self.causes[PRODUCT].importance[part]
+        for rank, part in enumerate(self.rank_parts(PRODUCT)[:MAX_FIXES], 1):
+            importance = self.solutions[PRODUCT].importance[part]
             yield {
                 "rank": rank,
                 "part": self.structure.failures[part].title,
                 "gain_minutes": importance.gain * YEAR_MINUTES,
                 "faster_gain_minutes": importance.gain_if_faster * YEAR_MINUTES,
                 "stops": listed(stops[part,], 2) if stops[part,] else "",
-                "chosen_rates": self._chosen_of(PRODUCT),
-                "command": self._command([part]),
+                "chosen_rates": self._assumed_kinds_for_subject(PRODUCT),
+                "command": self._lose_command([part]),
             }
 
     def notes(self) -> Iterator[Note]:
@@ -388,56 +414,59 @@ class _Solved:
             yield Note(category=ASSUMED, subject="already down", reason=why)
         if names := self.structure.unneeded:
             yield Note(category=ASSUMED, subject=", ".join(names), reason="not counted overall; no known dependants")
-        for doubt in self.structure.doubts:
+        for doubt in self.structure.caveats:
             yield Note(category=UNKNOWN, subject="additional downtime", reason=doubt.text)
         used = {self.system.parts[part].kind for part in parts_below(self.system, self.system.subjects.values())}
-        for rate in self.structure.rest.start.case.model.failure_rates:
+        for rate in self.structure.steady.start.case.model.failure_rates:
             for kind in (kind for kind, target in TARGETS.items() if target == rate.target and kind not in used):
-                reason = f"nothing depends on {WHAT_FAILS[kind]}"
+                reason = f"nothing depends on {PART_DESCRIPTIONS[kind]}"
                 yield Note(category=NO_EFFECT, subject=f"failureRates of {rate.target}", reason=reason, first=True)
-        model = self.structure.rest.start.case.model
-        if model.dns and changes(model.dns) and not model.edges:
+        model = self.structure.steady.start.case.model
+        if model.dns and has_dns_failover(model.dns) and not model.edges:
             yield Note(category=NO_EFFECT, subject="dns", reason="the Model has no edges to fail over to", first=True)
-        if keys := [key for key in self.causes if key not in self.exact]:
+        if keys := [key for key in self.solutions if key not in self.exact]:
             subject = f"cut sets of {listed(keys)} never overlap"
             yield Note(category=ASSUMED, subject=subject, reason="too large to solve analytically")
-        sets = {key: solution.cut_sets for key, solution in self.causes.items()}
+        sets = {key: solution.cut_sets for key, solution in self.solutions.items()}
         incomplete = {
-            f"only the top {MOST_CUT_SETS} are listed; use --all-cut-sets": [
-                key for key in sets if len(sets[key]) > self.most_cut_sets
+            f"only the top {MAX_CUT_SETS} are listed; use --all-cut-sets": [
+                key for key in sets if len(sets[key]) > self.max_cut_sets
             ],
-            f"too many sets of {ORDER} components to list": [key for key in sets if sets[key].order < ORDER],
+            f"too many sets of {MAX_CUT_SET_ORDER} components to list": [
+                key for key in sets if sets[key].order < MAX_CUT_SET_ORDER
+            ],
         }
         for reason, keys in incomplete.items():
             if keys:
                 yield Note(category=UNKNOWN, subject=f"more cut sets of {listed(keys)}", reason=reason)
-        if keys := [key for key in self.structure.may_fail if key not in self.if_inferred]:
+        if keys := [key for key in self.structure.may_fail if key not in self.unavailability_with_inferred]:
             subject = f"downtime from inferred dependencies of {listed(keys)}"
             yield Note(category=UNKNOWN, subject=subject, reason="too large to solve analytically")
 
-    def _best(self, key: str) -> float:
+    def _unavailability(self, key: str) -> float:
         """Return the unavailability of the subject *key*: exact if available, otherwise sampled."""
         return (self.exact.get(key) or self.sampled[key]).unavailability
 
-    def _subject(self, key: str) -> Row:
+    def _subject_cells(self, key: str) -> Row:
         return {"kind": self.structure.subjects[key].kind, "subject": self.structure.subjects[key].name}
 
-    def by_gain(self, key: str) -> list[int]:
+    def rank_parts(self, key: str) -> list[int]:
         """Return the indices of the parts that cause downtime of the subject *key*, most downtime first."""
-        importance = self.causes[key].importance if key in self.causes else {}
+        importance = self.solutions[key].importance if key in self.solutions else {}
         return sorted(
-            (part for part in importance if importance[part].gain > 0), key=lambda part: -rounded(importance[part].gain)
+            (part for part in importance if importance[part].gain > 0),
+            key=lambda part: -round_for_ranking(importance[part].gain),
         )
 
-    def _chosen(self, parts: Iterable[int]) -> Joined:
+    def _assumed_kinds(self, parts: Iterable[int]) -> Joined:
         """Return the kinds of *parts* whose failure rates are defaults or assumed, as a table cell."""
-        return Joined(tuple(chosen_kinds(self.rates, (self.system.parts[part].kind for part in parts))))
+        return Joined(tuple(assumed_kinds(self.rates, (self.system.parts[part].kind for part in parts))))
 
-    def _chosen_of(self, key: str) -> Joined:
+    def _assumed_kinds_for_subject(self, key: str) -> Joined:
         """Return the kinds of parts with default or assumed failure rates that the subject *key* depends on."""
-        return self._chosen(parts_below(self.system, [self.system.subjects[key]]))
+        return self._assumed_kinds(parts_below(self.system, [self.system.subjects[key]]))
 
-    def _command(self, parts: Sequence[int]) -> str:
+    def _lose_command(self, parts: Sequence[int]) -> str:
         """Build the ``gxsim lose`` command that fails *parts*. Return an empty string if it cannot target them all."""
         arguments = self.lose_arguments(parts)
         return shlex.join(["gxsim", "lose", *arguments, *self.options]) if arguments else ""
@@ -447,25 +476,25 @@ class _Solved:
         if not parts or not self.targets.keys() >= set(parts):
             return []
         duration = human_duration(max(self.structure.failures[part].duration_s for part in parts))
-        rest, words = self.structure.rest, [*(self.targets[part] for part in parts), "--for", duration]
+        rest, words = self.structure.steady, [*(self.targets[part] for part in parts), "--for", duration]
         if rest.changed:
             words += ["--at", f"{datetime.fromtimestamp(round(rest.start.case.began_unix_s) + rest.at_s, UTC):%H:%M}"]
         return words
 
 
-def _targets_of(structure: Structure) -> dict[int, str]:
+def _lose_targets(structure: ClusterFaultTree) -> dict[int, str]:
     """Map the index of each part that ``gxsim lose`` can fail to its command-line target."""
-    state, target_by_part = structure.rest.start.state, dict[int, str]()
-    areas = [target for target in targets(state) if target.kind in ("Zone", "Region")]
+    state, target_by_part = structure.steady.start.state, dict[int, str]()
+    areas = [target for target in list_targets(state) if target.kind in ("Zone", "Region")]
     for index, failure in enumerate(structure.failures):
         part, selector = failure.part, failure.fault.selector
         if part.kind == NODE:
-            target_by_part[index] = Target(kind="Node", name=part.name).written
+            target_by_part[index] = ObjectTarget(kind="Node", name=part.name).qualified_name
         elif selector.pods:
             namespace, _, name = part.name.partition("/")
-            target_by_part[index] = Target(kind="Pod", name=name, namespace=namespace).written
+            target_by_part[index] = ObjectTarget(kind="Pod", name=name, namespace=namespace).qualified_name
         elif part.kind == ZONE and selector.failure_domains:
-            target_by_part[index] = Target(kind=DOMAIN, name=part.name).written
+            target_by_part[index] = ObjectTarget(kind=DOMAIN, name=part.name).qualified_name
         elif part.kind == ZONE and len(named := [area for area in areas if area.name == part.name]) == 1:
-            target_by_part[index] = named[0].written
+            target_by_part[index] = named[0].qualified_name
     return target_by_part

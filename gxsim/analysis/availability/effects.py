@@ -7,17 +7,17 @@ from itertools import pairwise
 
 import numpy as np
 
-from gxsim.analysis.availability.components import Failure
-from gxsim.analysis.availability.fault_tree.system import Effect, Formula
-from gxsim.analysis.availability.recoveries import Gap, Place, Recovery
+from gxsim.analysis.availability.components import PartFailure
+from gxsim.analysis.availability.fault_tree.system import FailureEffect, Formula
+from gxsim.analysis.availability.recoveries import DownInterval, ObservedRecovery, ReplicaSlot
 from gxsim.simulation.dependencies.graph import Vertex
 
-FEW_GAPS = 4  # more outages than this, as in a crash loop, are merged into this many; a chosen limit
+MAX_DISTINCT_OUTAGES = 4  # more outages than this, as in a crash loop, are merged into this many; a chosen limit
 # Pods that start faster share one start time, because each distinct time adds a state to the part. A chosen limit.
 SLOW_START_S = 120.0
 
 
-class Events:
+class BasicEvents:
     """The distinct effects of part failures, and the basic event of each in ``formula``.
 
     *min_start_s* is the shortest possible startup time of each pod.
@@ -31,37 +31,39 @@ class Events:
     """
 
     def __init__(self, min_start_s: Mapping[int, float]):
-        self.formula, self._least_start_s = Formula(), min_start_s
-        self.effects = list[Effect]()
-        self.moving, self.waiting = defaultdict[Place, list[int]](list), defaultdict[Place, list[int]](list)
-        self.away, self.moved_s = dict[int, Effect](), defaultdict[int, float](float)
-        self._gates, self._below = dict[Effect, int](), dict[int, dict[int, Effect]]()
-        self.on = defaultdict[Place | Vertex, list[Effect]](list)
+        self.formula, self._min_start_s = Formula(), min_start_s
+        self.effects = list[FailureEffect]()
+        self.moving, self.waiting = defaultdict[ReplicaSlot, list[int]](list), defaultdict[ReplicaSlot, list[int]](list)
+        self.part_down, self.moved_s = dict[int, FailureEffect](), defaultdict[int, float](float)
+        self._gates, self._below = dict[FailureEffect, int](), dict[int, dict[int, FailureEffect]]()
+        self.observed = defaultdict[ReplicaSlot | Vertex, list[FailureEffect]](list)
 
-    def add(self, part: int, failure: Failure, recovery: Recovery, restores_s: Mapping[int, float]) -> None:
+    def add(self, part: int, failure: PartFailure, recovery: ObservedRecovery, restores_s: Mapping[int, float]) -> None:
         """Record the effects that the *failure* of the part with index *part* had in *recovery*.
 
         *restores_s* is the extra time that each pod needs to restore its data.
         """
-        self.away[part] = Effect(part, after_repair_s=recovery.start_s)
+        self.part_down[part] = FailureEffect(part, after_repair_s=recovery.start_s)
         for vertex, gaps in recovery.vertices.items():
-            self.on[vertex] += (_effect(part, failure, gap, recovery.start_s) for gap in _unrepeated(gaps, failure))
-            self.on[vertex] += _repetitions(part, failure, gaps)
-        for replica, all_gaps in recovery.places.items():
-            gaps = _unrepeated(all_gaps, failure)  # repeated outages are counted on the vertices
-            restore_s, pod_start_s = restores_s.get(replica.pod, 0.0), self._least_start_s[replica.pod]
+            self.observed[vertex] += (
+                _generalize_outage(part, failure, gap, recovery.start_s) for gap in _drop_recurrences(gaps, failure)
+            )
+            self.observed[vertex] += _merge_recurrences(part, failure, gaps)
+        for replica, all_gaps in recovery.replicas.items():
+            gaps = _drop_recurrences(all_gaps, failure)  # repeated outages are counted on the vertices
+            restore_s, pod_start_s = restores_s.get(replica.pod, 0.0), self._min_start_s[replica.pod]
             is_unseen = (
                 gaps[-1].to_s == math.inf and pod_start_s >= SLOW_START_S
             )  # the run never showed this pod starting
             start_s = max(recovery.start_s, pod_start_s) if is_unseen else recovery.start_s
-            self.on[replica] += (_effect(part, failure, gap, start_s, restore_s) for gap in gaps)
+            self.observed[replica] += (_generalize_outage(part, failure, gap, start_s, restore_s) for gap in gaps)
             if (
                 pod_start_s >= SLOW_START_S
                 and replica.pod in recovery.moved
                 and gaps[0].to_s < failure.duration_s + pod_start_s
             ):
                 # a repair does not shorten a startup that has begun
-                self.on[replica][-len(gaps)] = Effect(part, *gaps[0], pod_start_s)
+                self.observed[replica][-len(gaps)] = FailureEffect(part, *gaps[0], pod_start_s)
             if gaps[0].from_s == 0 and gaps[0].to_s >= failure.duration_s:
                 self.waiting[replica].append(part)
             elif gaps[0].from_s == 0 and replica.pod in recovery.moved:
@@ -70,52 +72,54 @@ class Events:
 
     def prolong(self, vertex: Vertex, extra_s: float) -> None:
         """Extend each outage of *vertex* by *extra_s*, unless the repair ends it first."""
-        if vertex in self.on:
-            self.on[vertex] = [effect._replace(until_s=effect.until_s + round(extra_s)) for effect in self.on[vertex]]
+        if vertex in self.observed:
+            self.observed[vertex] = [
+                effect._replace(until_s=effect.until_s + round(extra_s)) for effect in self.observed[vertex]
+            ]
 
-    def event(self, effect: Effect) -> int:
+    def event(self, effect: FailureEffect) -> int:
         """Return the gate that is true while *effect* holds, and register the effect if it is new."""
         if effect not in self._gates:
             self._gates[effect] = self.formula.event(len(self.effects))
             self.effects.append(effect)
         return self._gates[effect]
 
-    def down(self, target: Place | Vertex, parts: Collection[int] | None = None) -> list[int]:
+    def observed_gates(self, target: ReplicaSlot | Vertex, parts: Collection[int] | None = None) -> list[int]:
         """Return the gates of the observed effects on *target*, optionally only those caused by *parts*."""
-        return [self.event(effect) for effect in self.on.get(target, ()) if parts is None or effect.part in parts]
+        return [self.event(effect) for effect in self.observed.get(target, ()) if parts is None or effect.part in parts]
 
-    def below(self, gate: int) -> Mapping[int, Effect]:
+    def below(self, gate: int) -> Mapping[int, FailureEffect]:
         """Return the effects that *gate* depends on, by event index."""
         if gate not in self._below:
-            self._below[gate] = {event: self.effects[event] for event in self.formula.events_of([gate])}
+            self._below[gate] = {event: self.effects[event] for event in self.formula.events_below([gate])}
         return self._below[gate]
 
 
-def _repeats(gaps: Sequence[Gap], failure: Failure) -> bool:
+def _is_recurring(gaps: Sequence[DownInterval], failure: PartFailure) -> bool:
     """Return True if the outages *gaps* keep recurring until the repair, as in a crash loop.
 
     Three outages are enough if a real repair can take longer than the simulated one.
     """
     begins_s = [gap.from_s for gap in gaps if gap.from_s < failure.duration_s]
-    threshold = FEW_GAPS if failure.duration_s >= failure.part.repair_s[1] else 2
+    threshold = MAX_DISTINCT_OUTAGES if failure.duration_s >= failure.part.repair_s[1] else 2
     return len(begins_s) > threshold and failure.duration_s - begins_s[-1] < 2 * float(np.diff(begins_s).max())
 
 
-def _unrepeated(gaps: Sequence[Gap], failure: Failure) -> Sequence[Gap]:
+def _drop_recurrences(gaps: Sequence[DownInterval], failure: PartFailure) -> Sequence[DownInterval]:
     """Return *gaps* without recurrences: of a recurring outage, keep the first and the time after the repair."""
-    if not _repeats(gaps, failure):
+    if not _is_recurring(gaps, failure):
         return gaps
     repair_s = failure.duration_s
-    return [gaps[0], *(Gap(max(gap.from_s, repair_s), gap.to_s) for gap in gaps if gap.to_s > repair_s)]
+    return [gaps[0], *(DownInterval(max(gap.from_s, repair_s), gap.to_s) for gap in gaps if gap.to_s > repair_s)]
 
 
-def _repetitions(part: int, failure: Failure, gaps: Sequence[Gap]) -> Iterator[Effect]:
+def _merge_recurrences(part: int, failure: PartFailure, gaps: Sequence[DownInterval]) -> Iterator[FailureEffect]:
     """Yield a few effects with the same total downtime as the recurrences in *gaps*.
 
     From the end of the simulated failure until the longest repair, outages continue at the rate of the second half of
     the run.
     """
-    if not _repeats(gaps, failure):
+    if not _is_recurring(gaps, failure):
         return
     simulated_s, (min_repair_s, max_repair_s) = failure.duration_s, failure.part.repair_s
     begins_s = [gap.from_s for gap in gaps if gap.from_s < simulated_s]
@@ -126,13 +130,15 @@ def _repetitions(part: int, failure: Failure, gaps: Sequence[Gap]) -> Iterator[E
     half_way_s = begins_s[len(begins_s) // 2]
     share = observed_down_s(half_way_s, begins_s[-1]) / (begins_s[-1] - half_way_s)
     for from_s, to_s in pairwise(
-        np.append(0.0, np.linspace(min_repair_s, max_repair_s, FEW_GAPS)).clip(begins_s[1]).tolist()
+        np.append(0.0, np.linspace(min_repair_s, max_repair_s, MAX_DISTINCT_OUTAGES)).clip(begins_s[1]).tolist()
     ):
         if down_s := observed_down_s(from_s, to_s) + share * max(to_s - max(from_s, simulated_s), 0.0):
-            yield Effect(part, round((from_s + to_s - down_s) / 2), round((from_s + to_s + down_s) / 2))
+            yield FailureEffect(part, round((from_s + to_s - down_s) / 2), round((from_s + to_s + down_s) / 2))
 
 
-def _effect(part: int, failure: Failure, gap: Gap, start_s: float, restore_s: float = 0.0) -> Effect:
+def _generalize_outage(
+    part: int, failure: PartFailure, gap: DownInterval, start_s: float, restore_s: float = 0.0
+) -> FailureEffect:
     """Generalize one simulated outage, *gap*, to an Effect that is valid for any repair time.
 
     An outage that ended before the repair keeps its end, or ends *start_s* after an earlier repair. One that outlasted
@@ -141,10 +147,10 @@ def _effect(part: int, failure: Failure, gap: Gap, start_s: float, restore_s: fl
     """
     from_s, to_s = (time_s - failure.duration_s for time_s in gap)  # relative to the repair
     if to_s < 0:
-        return Effect(part, gap.from_s, gap.to_s, start_s)
+        return FailureEffect(part, gap.from_s, gap.to_s, start_s)
     if from_s < 0:
-        return Effect(part, gap.from_s, math.inf, (start_s if to_s == math.inf else to_s) + restore_s)
+        return FailureEffect(part, gap.from_s, math.inf, (start_s if to_s == math.inf else to_s) + restore_s)
     if to_s == math.inf:
         to_s = from_s + start_s
     min_repair_s, max_repair_s = failure.part.repair_s
-    return Effect(part, max_repair_s + from_s, max_repair_s + to_s, max_repair_s - min_repair_s + to_s)
+    return FailureEffect(part, max_repair_s + from_s, max_repair_s + to_s, max_repair_s - min_repair_s + to_s)

@@ -6,42 +6,53 @@ from collections.abc import Collection, Sequence
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.availability.components import Failure
-from gxsim.analysis.availability.effects import Events
-from gxsim.analysis.availability.fault_tree.system import Effect
+from gxsim.analysis.availability.components import PartFailure
+from gxsim.analysis.availability.effects import BasicEvents
+from gxsim.analysis.availability.fault_tree.system import FailureEffect
 from gxsim.analysis.availability.rates import DISK, LINK, NODE, ZONE
-from gxsim.analysis.availability.recoveries import Recovery
-from gxsim.analysis.core.runner import Start
-from gxsim.analysis.placement.replacement_fit import SuccessorPlaces
+from gxsim.analysis.availability.recoveries import ObservedRecovery
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.placement.replacement_fit import ReplacementFit
 from gxsim.kube.state import PENDING
-from gxsim.simulation.faults.common_causes import by_cause
-from gxsim.simulation.faults.targets import nodes_of
+from gxsim.simulation.faults.common_causes import split_by_common_cause
+from gxsim.simulation.faults.targets import select_nodes
 
 # With more failover nodes in one zone, or with more zones, only zone failures are assumed to take them all down.
-MOST_ALIKE = 3
+MAX_INDEPENDENT_NODES = 3
 
 
-class Refuges:
+class FailoverNodes:
     """Nodes that can host each pod's replacement.
 
     They are the nodes that pass the scheduler's filters at *start*, and those that the pod moved to in *recoveries*.
     ``failed_nodes`` maps the index of each node, disk, zone or link part to the nodes that go down with it.
     """
 
-    def __init__(self, start: Start, events: Events, failures: Sequence[Failure], recoveries: Sequence[Recovery]):
+    def __init__(
+        self,
+        start: SimulationStart,
+        events: BasicEvents,
+        failures: Sequence[PartFailure],
+        recoveries: Sequence[ObservedRecovery],
+    ):
         self.state, self.events = start.state, events
-        self._places = SuccessorPlaces(start.state, start.case.profile)
-        self._alone, self._together = defaultdict[int, list[Effect]](list), defaultdict[int, list[Effect]](list)
-        self._seen = defaultdict[int, set[int]](set)
+        self._placements = ReplacementFit(start.state, start.case.profile)
+        self._node_effects, self._zone_effects = (
+            defaultdict[int, list[FailureEffect]](list),
+            defaultdict[int, list[FailureEffect]](list),
+        )
+        self._observed_nodes = defaultdict[int, set[int]](set)
         self._fitting, self._gates = dict[tuple[int, int], NDArray[np.bool_]](), dict[frozenset[int], int]()
-        self.lost = dict[int, tuple[int, ...]]()
+        self.failed_nodes = dict[int, tuple[int, ...]]()
         for part, (failure, recovery) in enumerate(zip(failures, recoveries, strict=True)):
             if failure.part.kind in (NODE, DISK, ZONE, LINK):
-                effects = self._alone if failure.part.kind in (NODE, DISK) else self._together
-                (fault,) = by_cause(self.state, failure.fault, start.case.model.failure_domains, failure.title)
-                self.lost[part] = tuple(sorted(nodes_of(self.state, fault.selector)))
-                for node in self.lost[part]:
-                    effects[node].append(events.away[part])
+                effects = self._node_effects if failure.part.kind in (NODE, DISK) else self._zone_effects
+                (fault,) = split_by_common_cause(
+                    self.state, failure.fault, start.case.model.failure_domains, failure.title
+                )
+                self.failed_nodes[part] = tuple(sorted(select_nodes(self.state, fault.selector)))
+                for node in self.failed_nodes[part]:
+                    effects[node].append(events.part_down[part])
             for pod, node in recovery.moved.items():
                 self.add(pod, node)
 
@@ -50,38 +61,38 @@ class Refuges:
 
         Call this before any gate is built.
         """
-        self._seen[pod].add(node)
+        self._observed_nodes[pod].add(node)
 
-    def parts_of(self, node: int) -> list[int]:
+    def parts_affecting(self, node: int) -> list[int]:
         """Return the indices of the parts whose failure takes *node* down."""
-        return [effect.part for effect in (*self._alone[node], *self._together[node])]
+        return [effect.part for effect in (*self._node_effects[node], *self._zone_effects[node])]
 
-    def fitting(self, pod: int) -> NDArray[np.bool_]:
+    def feasible_mask(self, pod: int) -> NDArray[np.bool_]:
         """Return a mask over nodes that is True where another pod like *pod* could be scheduled today."""
         key = self.state.pod_owner.item(pod), self.state.pod_template.item(pod)
         if key not in self._fitting:
-            self._fitting[key] = self._places.fitting(pod) & (self.state.node_down == 0)
+            self._fitting[key] = self._placements.feasible_nodes(pod) & (self.state.node_down == 0)
         return self._fitting[key]
 
-    def all_away(self, pod: int) -> int:
+    def no_failover_gate(self, pod: int) -> int:
         """Return the gate that is true while every other node that could host a replacement of *pod* is down."""
-        feasible = np.flatnonzero(self.fitting(pod)).tolist()
-        nodes = frozenset({*feasible, *self._seen[pod]} - {int(self.state.pod_node[pod]), PENDING})
+        feasible = np.flatnonzero(self.feasible_mask(pod)).tolist()
+        nodes = frozenset({*feasible, *self._observed_nodes[pod]} - {int(self.state.pod_node[pod]), PENDING})
         if nodes not in self._gates:
-            self._gates[nodes] = self._of(nodes)
+            self._gates[nodes] = self._all_down_gate(nodes)
         return self._gates[nodes]
 
-    def _of(self, nodes: Collection[int]) -> int:
+    def _all_down_gate(self, nodes: Collection[int]) -> int:
         """Build the gate that is true while all *nodes* are down."""
         formula, event, nodes_by_zone = self.events.formula, self.events.event, defaultdict[tuple, list[int]](list)
         for node in sorted(nodes):
-            nodes_by_zone[tuple(self._together[node])].append(node)
+            nodes_by_zone[tuple(self._zone_effects[node])].append(node)
         gates = []
         for zone_effects, zone_nodes in nodes_by_zone.items():
-            node_gates = (formula.any_of(map(event, self._alone[node])) for node in zone_nodes)
+            node_gates = (formula.any_of(map(event, self._node_effects[node])) for node in zone_nodes)
             one_by_one = (
                 [formula.all_of(node_gates)]
-                if len(zone_nodes) <= MOST_ALIKE and len(nodes_by_zone) <= MOST_ALIKE
+                if len(zone_nodes) <= MAX_INDEPENDENT_NODES and len(nodes_by_zone) <= MAX_INDEPENDENT_NODES
                 else []
             )
             gates.append(formula.any_of([*map(event, zone_effects), *one_by_one]))

@@ -8,19 +8,19 @@ import networkx as nx
 
 from gxsim.analysis.availability.fault_tree.system import FALSE, TRUE, Formula
 from gxsim.model.spec.dependencies import ALIVE, ANSWER, ASYNCHRONOUS, DEGRADES, READY
-from gxsim.simulation.dependencies.graph import INFERRED, Dependency, Graph, Vertex, grouped
-from gxsim.simulation.dependencies.states import is_selector
+from gxsim.simulation.dependencies.graph import INFERRED, Dependency, Graph, Vertex, split_into_groups
+from gxsim.simulation.dependencies.propagation import is_selector
 
 
 class ProbeGates(Protocol):
     """The interface through which ``probes`` adjusts the gates of dependencies that probes check."""
 
-    def delayed(self, dependency: Dependency, gate: int) -> int: ...
+    def delay(self, dependency: Dependency, gate: int) -> int: ...
 
-    def confirmed(self, workload: Vertex, gate: int) -> int: ...
+    def drop_unconfirmed(self, workload: Vertex, gate: int) -> int: ...
 
 
-class Gates:
+class DependencyGates:
     """Builds, in *formula*, the gate that is true while a vertex of *graph* is down.
 
     *direct_gate* gives the gate of a vertex's own failure. *cut* gives the gate that is true while the source of a
@@ -37,15 +37,15 @@ class Gates:
         *,
         cut: Callable[[Dependency], int],
         probes: ProbeGates,
-        unready_too: Collection[Vertex],
+        publish_not_ready: Collection[Vertex],
         frozen: int = FALSE,
         counts_uncertain: bool = False,
     ):
-        self.formula, self.graph, self.own, self.cut = formula, graph, direct_gate, cut
-        self.probes, self.unready_too, self.counts_uncertain = probes, unready_too, counts_uncertain
-        self._withdraws = formula.negated(frozen)
-        self._by_needs, self._beside_readiness = dict[Vertex, int](), dict[Vertex, int]()
-        self._lasting = dict[Vertex, dict[Dependency, Dependency]]()
+        self.formula, self.graph, self.direct_gate, self.cut = formula, graph, direct_gate, cut
+        self.probes, self.publish_not_ready, self.counts_uncertain = probes, publish_not_ready, counts_uncertain
+        self._endpoints_update = formula.negate(frozen)
+        self._dependency_gates, self._gates_without_readiness = dict[Vertex, int](), dict[Vertex, int]()
+        self._effective = dict[Vertex, dict[Dependency, Dependency]]()
 
     def solve(self, vertices: Sequence[Vertex]) -> dict[Vertex, int]:
         """Return the gate of each of *vertices*. A cycle is unrolled from "nothing fails", once per vertex in it."""
@@ -54,108 +54,110 @@ class Gates:
         ):
             for _ in component:
                 for vertex in component:
-                    self._follow_needs(vertex)
-        return {vertex: self._of(vertex) for vertex in vertices}
+                    self._propagate(vertex)
+        return {vertex: self._vertex_gate(vertex) for vertex in vertices}
 
-    def of_start(self, dependencies: Iterable[Dependency]) -> int:
+    def startup_blocked_gate(self, dependencies: Iterable[Dependency]) -> int:
         """Return the gate that is true while *dependencies* keep pods from starting.
 
         Those that always fail are ignored.
         """
         gates = []
-        for group in grouped(filter(self._counts, dependencies)):
+        for group in split_into_groups(filter(self._is_counted, dependencies)):
             targets = [*self.solve([dependency.target for dependency in group]).values()]
             enough = min(group[0].enough if group[0].group else 1, len(targets))
             gates.append(self.formula.at_least(len(targets) - enough + 1, targets))
         return self.formula.any_of(gate for gate in gates if gate != TRUE)
 
-    def _follow_needs(self, vertex: Vertex) -> None:
+    def _propagate(self, vertex: Vertex) -> None:
         """Update the gate that is true while *vertex* is down because of its dependencies."""
-        dependencies, unready, others = self._needs(vertex), list[int](), list[int]()
-        for group in grouped(dependencies):
-            gate, kind = self._of_group(group), dependencies[group[0]].kind
+        dependencies, unready, others = self._effective_dependencies(vertex), list[int](), list[int]()
+        for group in split_into_groups(dependencies):
+            gate, kind = self._group_gate(group), dependencies[group[0]].kind
             if kind in (READY, ALIVE) and group[0].is_certain:
-                gate = self.probes.confirmed(vertex, gate)
+                gate = self.probes.drop_unconfirmed(vertex, gate)
             if kind == READY:
                 unready.append(gate)
             else:
                 others.append(gate)
-        self._beside_readiness[vertex] = self.formula.any_of(others)
-        withdrawn = self.formula.all_of([self.formula.any_of(unready), self._withdraws])
-        self._by_needs[vertex] = self.formula.any_of([*others, withdrawn])
+        self._gates_without_readiness[vertex] = self.formula.any_of(others)
+        withdrawn = self.formula.all_of([self.formula.any_of(unready), self._endpoints_update])
+        self._dependency_gates[vertex] = self.formula.any_of([*others, withdrawn])
 
     def _unsolved(self, vertices: Iterable[Vertex]) -> Iterator[Vertex]:
-        return (vertex for vertex in vertices if vertex not in self._by_needs)
+        return (vertex for vertex in vertices if vertex not in self._dependency_gates)
 
-    def _of(self, vertex: Vertex) -> int:
+    def _vertex_gate(self, vertex: Vertex) -> int:
         """Return the gate that is true while *vertex* is down, by itself or through its dependencies."""
-        return self.formula.any_of([self.own(vertex), self._by_needs.get(vertex, FALSE)])
+        return self.formula.any_of([self.direct_gate(vertex), self._dependency_gates.get(vertex, FALSE)])
 
-    def _needs(self, vertex: Vertex) -> Mapping[Dependency, Dependency]:
+    def _effective_dependencies(self, vertex: Vertex) -> Mapping[Dependency, Dependency]:
         """Return the dependencies that can take *vertex* down, each mapped from its long-term form to the original."""
-        if vertex not in self._lasting:
-            dependencies = {_lasting(dependency): dependency for dependency in self.graph.needs(vertex)}
-            self._lasting[vertex] = {
+        if vertex not in self._effective:
+            dependencies = {
+                _long_term_form(dependency): dependency for dependency in self.graph.direct_dependencies(vertex)
+            }
+            self._effective[vertex] = {
                 dependency: original
                 for dependency, original in dependencies.items()
                 if dependency.kind == ANSWER or (dependency.group and dependency.kind in (DEGRADES, ASYNCHRONOUS))
             }
-        return self._lasting[vertex]
+        return self._effective[vertex]
 
     def _targets(self, vertex: Vertex) -> Iterator[Vertex]:
         """Yield the vertices whose gates the gate of *vertex* is built from."""
-        for dependency in filter(self._counts, self._needs(vertex)):
+        for dependency in filter(self._is_counted, self._effective_dependencies(vertex)):
             yield dependency.target
-            yield from self._reached(self._needs(vertex)[dependency])
+            yield from self._allowed_workloads(self._effective_dependencies(vertex)[dependency])
 
-    def _counts(self, dependency: Dependency) -> bool:
+    def _is_counted(self, dependency: Dependency) -> bool:
         return dependency.is_certain or self.counts_uncertain
 
-    def _reached(self, dependency: Dependency) -> Collection[Vertex]:
+    def _allowed_workloads(self, dependency: Dependency) -> Collection[Vertex]:
         """Return the workloads behind the target that NetworkPolicies allow *dependency* to reach.
 
         Empty if none is denied.
         """
-        denied = self.graph.restrictions.refused.get(dependency)
-        return denied.reached if denied else ()
+        denied = self.graph.restrictions.denied.get(dependency)
+        return denied.reachable_backends if denied else ()
 
-    def _of_group(self, group: Sequence[Dependency]) -> int:
+    def _group_gate(self, group: Sequence[Dependency]) -> int:
         """Return the gate that is true while too few of the alternative dependencies in *group* work."""
         first = group[0]
         if is_selector(first):
-            return self._of_backends(first.source, [dependency.target for dependency in group])
+            return self._backends_gate(first.source, [dependency.target for dependency in group])
         if first.kind == ASYNCHRONOUS:
             return FALSE
         enough = min(first.enough if first.group else 1, len(group))
-        return self.formula.at_least(len(group) - enough + 1, map(self._of_target, group))
+        return self.formula.at_least(len(group) - enough + 1, map(self._target_gate, group))
 
-    def _of_target(self, dependency: Dependency) -> int:
+    def _target_gate(self, dependency: Dependency) -> int:
         """Return the gate that is true while the source of *dependency* cannot use its target."""
-        if not self._counts(dependency):
+        if not self._is_counted(dependency):
             return FALSE
-        original = self._needs(dependency.source)[dependency]
-        gates = [self._of(dependency.target), self.cut(original)]
-        if reached := self._reached(original):
-            gates.append(self.formula.all_of(map(self._of, reached)))
-        gate = self.probes.delayed(original, self.formula.any_of(gates))
+        original = self._effective_dependencies(dependency.source)[dependency]
+        gates = [self._vertex_gate(dependency.target), self.cut(original)]
+        if reached := self._allowed_workloads(original):
+            gates.append(self.formula.all_of(map(self._vertex_gate, reached)))
+        gate = self.probes.delay(original, self.formula.any_of(gates))
         # the source works without it, so the inference was wrong
         return FALSE if gate == TRUE and dependency.origin == INFERRED else gate
 
-    def _of_backends(self, service: Vertex, workloads: Sequence[Vertex]) -> int:
+    def _backends_gate(self, service: Vertex, workloads: Sequence[Vertex]) -> int:
         """Return the gate that is true while *service* is down because of the dependencies of its *workloads*.
 
         A lack of endpoints is covered by the Service's own gate.
         """
-        workload_gates = self._beside_readiness if service in self.unready_too else self._by_needs
+        workload_gates = self._gates_without_readiness if service in self.publish_not_ready else self._dependency_gates
         by_dependencies = self.formula.any_of(workload_gates.get(workload, FALSE) for workload in workloads)
         return (
             by_dependencies
             if len(workloads) == 1
-            else self.formula.all_of([by_dependencies, *map(self._of, workloads)])
+            else self.formula.all_of([by_dependencies, *map(self._vertex_gate, workloads)])
         )
 
 
-def _lasting(dependency: Dependency) -> Dependency:
+def _long_term_form(dependency: Dependency) -> Dependency:
     """Return *dependency* as it acts in the long term, once probes have failed and dependent containers have exited."""
     if dependency.kind in (READY, ALIVE) or dependency.ends_after_s is not None:
         # keeps it distinct from others with that target
@@ -163,7 +165,7 @@ def _lasting(dependency: Dependency) -> Dependency:
     return dependency
 
 
-def waiting_in_cycles(graph: Graph, extra: Iterable[Dependency]) -> list[Vertex]:
+def find_startup_cycles(graph: Graph, extra: Iterable[Dependency]) -> list[Vertex]:
     """Return the workloads whose startup or probes wait for something that depends on them in turn.
 
     The *extra* dependencies count in addition to those of *graph*.
@@ -171,8 +173,8 @@ def waiting_in_cycles(graph: Graph, extra: Iterable[Dependency]) -> list[Vertex]
     blocking = {
         vertex: [
             dependency
-            for dependency in graph.needs(vertex)
-            if dependency.is_certain and (dependency.kind == ANSWER or dependency.acts_on_pods)
+            for dependency in graph.direct_dependencies(vertex)
+            if dependency.is_certain and (dependency.kind == ANSWER or dependency.affects_pods)
         ]
         for vertex in graph.vertices
     }
@@ -185,7 +187,7 @@ def waiting_in_cycles(graph: Graph, extra: Iterable[Dependency]) -> list[Vertex]
         vertex
         for component in components
         for vertex in component
-        if any(dependency.acts_on_pods and dependency.target in component for dependency in blocking[vertex])
+        if any(dependency.affects_pods and dependency.target in component for dependency in blocking[vertex])
     )
 
 

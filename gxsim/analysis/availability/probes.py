@@ -9,36 +9,42 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from gxsim.analysis.availability.components import Failure
-from gxsim.analysis.availability.effects import FEW_GAPS, Events
+from gxsim.analysis.availability.components import PartFailure
+from gxsim.analysis.availability.effects import MAX_DISTINCT_OUTAGES, BasicEvents
 from gxsim.analysis.availability.fault_tree.system import FALSE
-from gxsim.analysis.availability.recoveries import Recovery
-from gxsim.analysis.availability.timers import Timers
+from gxsim.analysis.availability.recoveries import ObservedRecovery
+from gxsim.analysis.availability.timers import ClusterTimers
 from gxsim.simulation.dependencies.graph import Dependency, Vertex
 
-AGREES = 0.9  # a run confirms the graph if it shows this fraction of the predicted downtime; chosen
-PHASE_S = 15.0  # run-to-run variation from probe timing; chosen
+MIN_CONFIRMING_FRACTION = 0.9  # a run confirms the graph if it shows this fraction of the predicted downtime; chosen
+PROBE_JITTER_S = 15.0  # run-to-run variation from probe timing; chosen
 
 
-class Probes:
+class ProbeEffects:
     """Adjusts gates for probe timing. ``parts`` collects, by workload, the parts that can fail its probes."""
 
-    def __init__(self, events: Events, timers: Timers, failures: Sequence[Failure], recoveries: Sequence[Recovery]):
+    def __init__(
+        self,
+        events: BasicEvents,
+        timers: ClusterTimers,
+        failures: Sequence[PartFailure],
+        recoveries: Sequence[ObservedRecovery],
+    ):
         self.events, self.timers, self.failures, self.recoveries = events, timers, failures, recoveries
         self.parts = defaultdict[Vertex, set[int]](set)
 
-    def delayed(self, dependency: Dependency, gate: int) -> int:
+    def delay(self, dependency: Dependency, gate: int) -> int:
         """Return *gate*, the failure of the target of *dependency*, delayed until the probe has failed."""
-        events, delay_s = self.events, self.timers.delay_s(dependency)
+        events, delay_s = self.events, self.timers.probe_delay_s(dependency)
 
         def delay_event(event: int) -> int:
             effect = events.effects[event]._replace(from_s=events.effects[event].from_s + delay_s)
             last_s = min(effect.until_s, self.failures[effect.part].part.repair_s[1] + effect.after_repair_s)
             return events.event(effect) if effect.from_s < last_s else FALSE
 
-        return events.formula.copy_of(events.formula, gate, delay_event) if delay_s else gate
+        return events.formula.copy_gate(events.formula, gate, delay_event) if delay_s else gate
 
-    def frozen(self, control_plane_down: int) -> int:
+    def endpoints_frozen_gate(self, control_plane_down: int) -> int:
         """Return the gate that is true while endpoints are not updated: during *control_plane_down* and shortly after
         it.
         """
@@ -46,11 +52,11 @@ class Probes:
 
         def extend_event(event: int) -> int:
             effect = events.effects[event]
-            return events.event(effect._replace(after_repair_s=effect.after_repair_s + PHASE_S))
+            return events.event(effect._replace(after_repair_s=effect.after_repair_s + PROBE_JITTER_S))
 
-        return events.formula.copy_of(events.formula, control_plane_down, extend_event)
+        return events.formula.copy_gate(events.formula, control_plane_down, extend_event)
 
-    def confirmed(self, workload: Vertex, gate: int) -> int:
+    def drop_unconfirmed(self, workload: Vertex, gate: int) -> int:
         """Return *gate* without the parts whose simulated failure took *workload* down for less time than it predicts.
 
         For these parts only the observed downtime counts.
@@ -63,13 +69,15 @@ class Probes:
             repair_s, gaps = self.failures[part].duration_s, self.recoveries[part].vertices.get(workload, ())
             observed_s = sum(max(min(gap.to_s, repair_s) - gap.from_s, 0.0) for gap in gaps)
             if gaps:
-                observed_s += PHASE_S
-            min_fraction = AGREES if len(gaps) <= FEW_GAPS else 1.0  # crash-looping pods serve between restarts
-            if observed_s < min_fraction * self._true_s(gate, events, repair_s):
+                observed_s += PROBE_JITTER_S
+            min_fraction = (
+                MIN_CONFIRMING_FRACTION if len(gaps) <= MAX_DISTINCT_OUTAGES else 1.0
+            )  # crash-looping pods serve between restarts
+            if observed_s < min_fraction * self._predicted_down_s(gate, events, repair_s):
                 refuted.update(events)
-        return self.events.formula.without(gate, refuted)
+        return self.events.formula.without_events(gate, refuted)
 
-    def _true_s(self, gate: int, events: list[int], repair_s: float) -> float:
+    def _predicted_down_s(self, gate: int, events: list[int], repair_s: float) -> float:
         """Return how long the *events* of one part make *gate* true before the repair at *repair_s*."""
         effects = self.events.effects
         spans_s = np.array([(effects[event].from_s, effects[event].until_s) for event in events]).clip(max=repair_s)

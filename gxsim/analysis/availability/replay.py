@@ -6,41 +6,42 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.availability.components import Failure, failures_of
-from gxsim.analysis.availability.rates import rates_of
-from gxsim.analysis.availability.steady_state import Rest, at_rest
-from gxsim.analysis.availability.timers import Timers
-from gxsim.analysis.core.runner import Start
-from gxsim.analysis.outage.loss import horizon_s
+from gxsim.analysis.availability.components import PartFailure, list_part_failures
+from gxsim.analysis.availability.rates import resolve_rates
+from gxsim.analysis.availability.steady_state import SteadyState, find_steady_state
+from gxsim.analysis.availability.timers import ClusterTimers
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.outage.simulated_failure import failure_horizon_s
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
-from gxsim.loader.files.fields import unknown_name
+from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.scenario.kinds import API_VERSION
-from gxsim.model.base.fields import file_name
+from gxsim.model.base.fields import yaml_name
 from gxsim.model.spec.fault import Fault
 from gxsim.util.units import listed
 
-AND = " + "  # joins the parts of a cut set
+PART_SEPARATOR = " + "  # joins the parts of a cut set
 
 
-def named_scenario(case: Case, parts: str) -> dict[str, Any]:
+def scenario_for_cut_set(case: Case, parts: str) -> dict[str, Any]:
     """Build the Scenario in which *parts* fail, given as in the ``cut_sets`` table.
 
     Raises ScenarioError if *case* has no such part.
     """
-    steady = at_rest(Start(case))
-    pods = np.flatnonzero(steady.then.state.pod_active).tolist()
+    steady = find_steady_state(SimulationStart(case))
+    pods = np.flatnonzero(steady.settled.state.pod_active).tolist()
     failures = {
-        failure.title: failure for failure in failures_of(steady, rates_of(case), pods, timers=Timers(steady.then))
+        failure.title: failure
+        for failure in list_part_failures(steady, resolve_rates(case), pods, timers=ClusterTimers(steady.settled))
     }
-    titles = dict.fromkeys(title.strip() for title in parts.split(AND))
+    titles = dict.fromkeys(title.strip() for title in parts.split(PART_SEPARATOR))
     for title in titles:
         if title not in failures:
-            raise ScenarioError("--scenario-of", f"unknown component {title!r}; {unknown_name(title, list(failures))}")
-    return scenario_of(steady, (failures[title] for title in titles))
+            raise ScenarioError("--scenario-of", f"unknown component {title!r}; {suggest_name(title, list(failures))}")
+    return build_scenario(steady, (failures[title] for title in titles))
 
 
-def scenario_of(steady: Rest, failures: Iterable[Failure]) -> dict[str, Any]:
+def build_scenario(steady: SteadyState, failures: Iterable[PartFailure]) -> dict[str, Any]:
     """Build a Scenario document in which all *failures* begin at once. It is read together with the cluster's files."""
     failures = list(failures)
     faults, scenario = [failure.fault for failure in failures], steady.start.case.scenario
@@ -49,16 +50,16 @@ def scenario_of(steady: Rest, failures: Iterable[Failure]) -> dict[str, Any]:
         "question": f"What is the impact of losing {listed([fault.name for fault in faults])}?",
         "seed": steady.start.seed,
         "ties": scenario.ties,
-        "horizon": f"{horizon_s(steady.at_s, longest_s):.0f}s",
-        "faults": [_written_fault(fault) for fault in faults],
+        "horizon": f"{failure_horizon_s(steady.at_s, longest_s):.0f}s",
+        "faults": [_fault_document(fault) for fault in faults],
     }
     return {"apiVersion": API_VERSION, "kind": "Scenario", "metadata": {"name": "cut-set"}, "spec": spec}
 
 
-def _written_fault(fault: Fault) -> dict[str, Any]:
+def _fault_document(fault: Fault) -> dict[str, Any]:
     """Serialize *fault* as an entry of a Scenario's ``faults``, without its empty fields."""
     selector = {
-        file_name(field.name): _plain(value)
+        yaml_name(field.name): _to_plain(value)
         for field in fields(fault.selector)
         if (value := getattr(fault.selector, field.name))
     }
@@ -71,8 +72,8 @@ def _written_fault(fault: Fault) -> dict[str, Any]:
     return {name: value for name, value in document.items() if value}
 
 
-def _plain(value: str | tuple[str, ...] | Mapping[str, Any]) -> object:
+def _to_plain(value: str | tuple[str, ...] | Mapping[str, Any]) -> object:
     """Convert a selector value to plain dicts, lists and strings for YAML."""
     if isinstance(value, Mapping):
-        return {key: _plain(nested) for key, nested in value.items()}
+        return {key: _to_plain(nested) for key, nested in value.items()}
     return value if isinstance(value, str) else list(value)

@@ -5,18 +5,18 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.availability.timers import Timers
+from gxsim.analysis.availability.timers import ClusterTimers
 from gxsim.analysis.core.failures import BEGIN_S
-from gxsim.analysis.core.runner import Start
+from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.kube.state.selection import one_off_pods
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.dependencies.workloads import TO_AN_END
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 
 MARGIN_S = 60.0  # between the last change of the baseline and a failure
 
 
-class Rest(NamedTuple):
+class SteadyState(NamedTuple):
     """The steady state in which failures begin.
 
     Every run begins at *start*. Its failure comes *at_s* later, when the cluster is as in *settled*. Runs are identical
@@ -24,25 +24,25 @@ class Rest(NamedTuple):
     to settle.
     """
 
-    start: Start
-    then: Start
+    start: SimulationStart
+    settled: SimulationStart
     at_s: float = BEGIN_S
     changed: tuple[str, ...] = ()
 
 
-def at_rest(start: Start) -> Rest:
+def find_steady_state(start: SimulationStart) -> SteadyState:
     """Simulate *start* without faults until its replicas stop changing, at most until all its timers have fired."""
-    sweep = FailureSweep(start, horizon_s=Timers(start).settled_s)
+    sweep = FailureSweep(start, horizon_s=ClusterTimers(start).settled_s)
     changes_s = _last_changes_s(start, sweep.baseline)
     if not changes_s:
-        return Rest(start, start)
+        return SteadyState(start, start)
     at_s = math.ceil(max(changes_s.values())) + MARGIN_S
     at_s += -(round(start.case.began_unix_s) + at_s) % 60  # a whole minute, so that ``lose --at`` can name it
-    settled = Start(start.case, start.seed, state=sweep.run((), at_s).timeline.state)
-    return Rest(start, settled, at_s, tuple(sorted(changes_s)))
+    settled = SimulationStart(start.case, start.seed, state=sweep.run((), at_s).timeline.state)
+    return SteadyState(start, settled, at_s, tuple(sorted(changes_s)))
 
 
-def _last_changes_s(start: Start, health: Health) -> dict[str, float]:
+def _last_changes_s(start: SimulationStart, health: Health) -> dict[str, float]:
     """Return, by long-running workload, the last time that one of its pods stopped or began to serve.
 
     Crash-looping pods never settle, so they are ignored.
@@ -51,7 +51,7 @@ def _last_changes_s(start: Start, health: Health) -> dict[str, float]:
     before, after = (state.pod_active & state.pod_ready & state.pod_serving for state in (first, last))
     changed = np.pad(before, (0, len(after) - len(before))) != after
     for pod in np.flatnonzero(changed & ~one_off_pods(last)).tolist():
-        workload, times_s = health.own.pod_workloads[pod], health.own.answering_of([pod])[0]
-        if workload.kind not in TO_AN_END and len(times_s) <= 2:
+        workload, times_s = health.intrinsic.pod_workloads[pod], health.intrinsic.serving_changes_for([pod])[0]
+        if workload.kind not in BATCH_KINDS and len(times_s) <= 2:
             changes_s[workload.key] = float(times_s.max(initial=changes_s.get(workload.key, 0.0)))
     return changes_s

@@ -4,20 +4,20 @@ from collections.abc import Collection
 from functools import cached_property
 from typing import NamedTuple
 
-from gxsim.analysis.outage.ingress_paths import Closed, WaysIn
+from gxsim.analysis.outage.ingress_paths import BlockedIngress, IngressPaths
 from gxsim.errors import ScenarioError
-from gxsim.simulation.dependencies.entry_nodes import senders
+from gxsim.simulation.dependencies.entry_nodes import active_populations
 from gxsim.simulation.dependencies.entry_points import EXPOSED
 from gxsim.simulation.dependencies.graph import CHANNEL, ENTRY, GROUP, PATH, SERVICE, Vertex, service_vertex
 from gxsim.simulation.dependencies.single_points import SinglePoints
-from gxsim.simulation.dependencies.workloads import TO_AN_END
-from gxsim.simulation.results.scope import Scope
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS
+from gxsim.simulation.results.scope import NamespaceScope
 
 PRODUCT = "product"
 SUBJECT_KINDS = {PATH: "path", ENTRY: "entry", SERVICE: "Service", GROUP: "consensus group", CHANNEL: "channel"}
 
 
-class Subject(NamedTuple):
+class AvailabilitySubject(NamedTuple):
     """Something that has an availability.
 
     *kind* is ``PRODUCT`` or a value of ``SUBJECT_KINDS``; *name* is like ``shop/cart``.
@@ -32,7 +32,7 @@ class Subject(NamedTuple):
         return PRODUCT if self.kind == PRODUCT else f"{self.kind} {self.name}"
 
 
-class Subjects:
+class SubjectSelection:
     """The subjects of a cluster. Raises ScenarioError if nothing in *scope* could go down.
 
     Attributes:
@@ -44,56 +44,58 @@ class Subjects:
         not_in_product: The keys of the members that *excluded* removed.
     """
 
-    def __init__(self, points: SinglePoints, ways: WaysIn, scope: Scope, *, left_out: Collection[str] = ()):
+    def __init__(
+        self, points: SinglePoints, ways: IngressPaths, scope: NamespaceScope, *, excluded: Collection[str] = ()
+    ):
         self._points, self._scope, self.ways, entries = points, scope, ways, ways.entries
-        self._taken = {path.name for path in points.model.paths if path.share > 0}
+        self._used_paths = {path.name for path in points.model.paths if path.share > 0}
         self.all = {
-            vertex: Subject(kind, vertex.key)
+            vertex: AvailabilitySubject(kind, vertex.key)
             for vertex_kind, kind in SUBJECT_KINDS.items()
-            for vertex in sorted(points.graph.of_kind(vertex_kind))
+            for vertex in sorted(points.graph.vertices_by_kind(vertex_kind))
             if self._has_availability(vertex)
         }
         in_scope = [vertex for vertex in self.all if vertex.kind != ENTRY and scope.has(vertex.key, vertex.kind)]
         if not in_scope:
             where = scope.namespace or "the input"
             raise ScenarioError("", f"{where} has no Services with pods, request paths or consensus groups")
-        paths = {vertex for vertex in in_scope if vertex.kind == PATH and vertex.name in self._taken}
+        paths = {vertex for vertex in in_scope if vertex.kind == PATH and vertex.name in self._used_paths}
         served = (
             paths
             or {vertex for vertex in in_scope if vertex.kind == SERVICE and vertex.namespace != "kube-system"}
             or {*in_scope}
         )
-        self._firsts = {Vertex(PATH, "", path.name): path.steps[0] for path in points.model.paths}
-        first_steps = {self._firsts[path] for path in paths}
+        self._first_steps = {Vertex(PATH, "", path.name): path.steps[0] for path in points.model.paths}
+        first_steps = {self._first_steps[path] for path in paths}
         internal_first_steps = {
             key for key, service in entries.services.items() if key in first_steps and service.type not in EXPOSED
         }
         self.routes = [
             route
-            for route in entries.routed()
+            for route in entries.routed_entries()
             if route.service in internal_first_steps or service_vertex(route.service) in served
         ]
         ingress_services = {service_vertex(route.proxy) for route in self.routes if route.proxy}
-        ingress_services.update(filter(None, map(entries.authenticating, self.routes)))
+        ingress_services.update(filter(None, map(entries.auth_service, self.routes)))
         self.served = served - ingress_services or served
-        whole = {*served, *points.graph.of_kind(ENTRY), *ingress_services}
-        removed = {vertex for vertex, subject in self.all.items() if vertex in whole and subject.key in left_out}
+        whole = {*served, *points.graph.vertices_by_kind(ENTRY), *ingress_services}
+        removed = {vertex for vertex, subject in self.all.items() if vertex in whole and subject.key in excluded}
         kept = whole if self.served <= removed else whole - removed
         reported = whole.union(in_scope)
-        self.asked = {vertex: subject for vertex, subject in self.all.items() if vertex in reported}
+        self.reported = {vertex: subject for vertex, subject in self.all.items() if vertex in reported}
         self.product = [vertex for vertex in self.all if vertex in kept]
         self.not_in_product = tuple(self.all[vertex].key for vertex in sorted(whole - kept))
 
     @cached_property
-    def below_product(self) -> Collection[Vertex]:
+    def product_dependencies(self) -> Collection[Vertex]:
         """The members of the product and all their direct and indirect dependencies."""
         return dict.fromkeys(self._points.graph.with_dependencies(self.product))
 
     @cached_property
-    def closed(self) -> list[Closed]:
+    def closed(self) -> list[BlockedIngress]:
         """The blocked entry points of the product's members, and of Services in scope that the input lacks."""
-        called, present = set(map(self._called, self.product)), self.ways.entries.services
-        closed = self.ways.closed.items()
+        called, present = set(map(self._first_service, self.product)), self.ways.entries.services
+        closed = self.ways.blocked.items()
         return [
             blocked
             for key, blocked in closed
@@ -101,29 +103,29 @@ class Subjects:
         ]
 
     @cached_property
-    def shut_out(self) -> dict[Vertex, Closed]:
+    def shut_out(self) -> dict[Vertex, BlockedIngress]:
         """The members of the product that no user can reach. Services with callers inside the cluster do not count."""
         certain = {blocked.service: blocked for blocked in self.closed if blocked.is_certain}
         for_users = (
-            member for member in self.product if member.kind == PATH or not self._points.graph.needed_by(member)
+            member for member in self.product if member.kind == PATH or not self._points.graph.direct_dependents(member)
         )
-        return {member: certain[key] for member in for_users if (key := self._called(member)) in certain}
+        return {member: certain[key] for member in for_users if (key := self._first_service(member)) in certain}
 
-    def unneeded(self) -> list[str]:
+    def list_unneeded_workloads(self) -> list[str]:
         """List the long-running workloads outside kube-system that the product has no known dependency on.
 
         Those in scope come first.
         """
         running = {self._points.workloads[pod] for pod in self.ways.state.pod_active.nonzero()[0]}
         long_running = (
-            workload for workload in running if workload.kind not in TO_AN_END and workload.namespace != "kube-system"
+            workload for workload in running if workload.kind not in BATCH_KINDS and workload.namespace != "kube-system"
         )
-        names = {workload.key for workload in long_running if workload not in self.below_product}
+        names = {workload.key for workload in long_running if workload not in self.product_dependencies}
         return sorted(names, key=lambda name: (not self._scope.has(name, SERVICE), name))
 
-    def _called(self, member: Vertex) -> str:
+    def _first_service(self, member: Vertex) -> str:
         """Return the Service that users call for *member*, or an empty string if it is neither a path nor a Service."""
-        return member.key if member.kind == SERVICE else self._firsts.get(member, "")
+        return member.key if member.kind == SERVICE else self._first_steps.get(member, "")
 
     def _has_availability(self, vertex: Vertex) -> bool:
         """Return True if *vertex* gets an availability of its own.
@@ -133,9 +135,10 @@ class Subjects:
         """
         members, graph = self._points.members, self._points.graph
         if vertex.kind == ENTRY:
-            return len(senders(self._points.model)) > 1 or not self._taken
+            return len(active_populations(self._points.model)) > 1 or not self._used_paths
         if vertex.kind != SERVICE or vertex in members:
             return True
         return any(
-            dependency.target.kind == SERVICE and dependency.target in members for dependency in graph.needs(vertex)
+            dependency.target.kind == SERVICE and dependency.target in members
+            for dependency in graph.direct_dependencies(vertex)
         )

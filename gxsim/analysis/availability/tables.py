@@ -6,36 +6,38 @@ from collections.abc import Iterator
 from typing import Any
 
 from gxsim.analysis.availability.rates import KINDS
-from gxsim.analysis.availability.recoveries import Place, Recovery
-from gxsim.analysis.availability.structure import Structure
-from gxsim.kube.state import workload_of
+from gxsim.analysis.availability.recoveries import ObservedRecovery, ReplicaSlot
+from gxsim.analysis.availability.structure import ClusterFaultTree
+from gxsim.kube.state import pod_workload_key
 from gxsim.model.base.table import Column, TableSchema
 
-NOT_BY_ITSELF, AFTER_REPAIR, BEFORE_REPAIR = RETURNS = ("not by itself", "after the repair", "before the repair")
+NOT_BY_ITSELF, AFTER_REPAIR, BEFORE_REPAIR = RECOVERY_KINDS = ("not by itself", "after the repair", "before the repair")
 
 
-def _slower_places(recovery: Recovery) -> Iterator[Place]:
+def _slowest_slots(recovery: ObservedRecovery) -> Iterator[ReplicaSlot]:
     """Yield, for each pod, the replica slot that recovers later. A voter can be Ready and still have no vote."""
-    for ready in (replica for replica in recovery.places if replica.needs_readiness):
-        both = (replica for replica in (ready, Place(ready.pod, False)) if replica in recovery.places)
-        yield max(both, key=lambda replica: recovery.places[replica][-1].to_s)
+    for ready in (replica for replica in recovery.replicas if replica.needs_readiness):
+        both = (replica for replica in (ready, ReplicaSlot(ready.pod, False)) if replica in recovery.replicas)
+        yield max(both, key=lambda replica: recovery.replicas[replica][-1].to_s)
 
 
-def recovery_rows(structure: Structure) -> Iterator[dict[str, Any]]:
+def recovery_rows(structure: ClusterFaultTree) -> Iterator[dict[str, Any]]:
     """Yield the rows of the ``recovery_times`` table, grouped by kind of part, slowest first."""
     times = defaultdict[tuple[str, str, str], list[tuple[float, str]]](list)
     for index, (failure, recovery) in enumerate(zip(structure.failures, structure.recoveries, strict=True)):
-        for replica in _slower_places(recovery):
-            end_s = recovery.places[replica][-1].to_s
+        for replica in _slowest_slots(recovery):
+            end_s = recovery.replicas[replica][-1].to_s
             if end_s == math.inf:
                 back = NOT_BY_ITSELF
             else:
                 back = BEFORE_REPAIR if end_s < failure.duration_s else AFTER_REPAIR
             last = [effect for effect in structure.effects_on[replica] if effect.part == index][-1]
-            times[failure.part.kind, workload_of(structure.rest.then.state, replica.pod), back] += (
+            times[failure.part.kind, pod_workload_key(structure.steady.settled.state, replica.pod), back] += (
                 (min(last.until_s, repair_s + last.after_repair_s), failure.title) for repair_s in failure.part.repair_s
             )
-    for key in sorted(times, key=lambda key: (KINDS.index(key[0]), RETURNS.index(key[2]), -max(times[key])[0], key)):
+    for key in sorted(
+        times, key=lambda key: (KINDS.index(key[0]), RECOVERY_KINDS.index(key[2]), -max(times[key])[0], key)
+    ):
         (kind, workload, back), (longest_s, title) = key, max(times[key])
         yield {
             "kind": kind,

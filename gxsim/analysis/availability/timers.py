@@ -8,20 +8,20 @@ from dataclasses import fields
 import numpy as np
 
 from gxsim.analysis.availability.gates import strong_components
-from gxsim.analysis.core.runner import Start
-from gxsim.kube.kubelet.pod_timing import Timings
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.kube.kubelet.pod_timing import PodLifecycles
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet
 from gxsim.model.k8s.pod import Probe
 from gxsim.model.spec.dependencies import ALIVE, READY
-from gxsim.simulation.dependencies.build import graph_of
+from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import Dependency, Vertex
-from gxsim.simulation.dependencies.workloads import workloads_of_pods
-from gxsim.simulation.storage.recovery import played_recoveries_s
+from gxsim.simulation.dependencies.workloads import pod_workload_vertices
+from gxsim.simulation.storage.recovery import simulated_recoveries_s
 
-MOVES_WITHIN_S = 1800.0  # margin beyond all timers; chosen
+SETTLE_MARGIN_S = 1800.0  # margin beyond all timers; chosen
 
 
-class Timers:
+class ClusterTimers:
     """The delays in the cluster at *start*, beyond the defaults of the kubelet and the control plane.
 
     Attributes:
@@ -32,27 +32,31 @@ class Timers:
         settled_s: The time after which all consequences of one failure have happened.
     """
 
-    def __init__(self, start: Start):
+    def __init__(self, start: SimulationStart):
         state, model = start.state, start.case.model
-        self._graph, self._recoveries_s = graph_of(state, model), played_recoveries_s(state, model)
-        timings, workloads = Timings(model.kubelet, model.pod_timings), workloads_of_pods(state, self._graph)
-        self._timings = {pod: timings.of(state, pod) for pod in np.flatnonzero(state.pod_active).tolist()}
+        self._graph, self._recoveries_s = get_graph(state, model), simulated_recoveries_s(state, model)
+        timings, workloads = PodLifecycles(model.kubelet, model.pod_timings), pod_workload_vertices(state, self._graph)
+        self._timings = {pod: timings.for_pod(state, pod) for pod in np.flatnonzero(state.pod_active).tolist()}
         self._pods = defaultdict[Vertex, list[int]](list)
         for pod in self._timings:
             self._pods[workloads[pod]].append(pod)
-        self.least_start_s = {
+        self.min_start_s = {
             pod: sum(timing.ranges_s.get(name, [getattr(timing, name)])[0] for name in ("start_s", "ready_s"))
             for pod, timing in self._timings.items()
         }
         tolerations = (toleration for template in state.templates for toleration in template.tolerations)
         self.toleration_s = max((float(toleration.toleration_s or 0) for toleration in tolerations), default=0.0)
         self.probes_s = self._longest_chain_s(
-            lambda vertex: max(map(self.delay_s, self._graph.needs(vertex)), default=0.0)
+            lambda vertex: max(map(self.probe_delay_s, self._graph.direct_dependencies(vertex)), default=0.0)
         )
-        self.starts_s = self._longest_chain_s(self._start_s) + _raised_s(model.kubelet) + _raised_s(model.control_plane)
-        self.settled_s = MOVES_WITHIN_S + self.toleration_s + self.probes_s + self.starts_s
+        self.starts_s = (
+            self._longest_chain_s(self._max_restart_s)
+            + _excess_over_defaults_s(model.kubelet)
+            + _excess_over_defaults_s(model.control_plane)
+        )
+        self.settled_s = SETTLE_MARGIN_S + self.toleration_s + self.probes_s + self.starts_s
 
-    def delay_s(self, dependency: Dependency) -> float:
+    def probe_delay_s(self, dependency: Dependency) -> float:
         """Return the mean time that the target of *dependency* must be down before its source's probe fails.
 
         Return 0 if no probe checks the dependency.
@@ -66,7 +70,7 @@ class Timers:
         probe_s = min(probe.period_s * (probe.failure_threshold - 0.5) for probe in probes or [Probe()])
         return float(round((dependency.older_than_s or 0.0) + probe_s))
 
-    def _start_s(self, workload: Vertex) -> float:
+    def _max_restart_s(self, workload: Vertex) -> float:
         """Return the longest time for the pods of *workload* to stop and serve again.
 
         StatefulSet pods may go one by one.
@@ -79,7 +83,7 @@ class Timers:
                 timing.pull_s,
                 timing.start_s,
                 timing.ready_s,
-                timing.least_ready_s,
+                timing.min_ready_s,
                 recovery_s,
             ]
             steps_s += ((max_s - min_s) / 2 for min_s, max_s in timing.ranges_s.values())
@@ -97,10 +101,15 @@ class Timers:
         """
         graph, ends_s = self._graph, defaultdict[Vertex, float](float)
         for cycle in strong_components(
-            graph.vertices, lambda vertex: (dependency.target for dependency in graph.needs(vertex))
+            graph.vertices, lambda vertex: (dependency.target for dependency in graph.direct_dependencies(vertex))
         ):
-            waiting = {vertex: any(dependency.acts_on_pods for dependency in graph.needs(vertex)) for vertex in cycle}
-            before_s = [ends_s[dependency.target] for vertex in cycle for dependency in graph.needs(vertex)]
+            waiting = {
+                vertex: any(dependency.affects_pods for dependency in graph.direct_dependencies(vertex))
+                for vertex in cycle
+            }
+            before_s = [
+                ends_s[dependency.target] for vertex in cycle for dependency in graph.direct_dependencies(vertex)
+            ]
             first_s = max([0.0, *before_s, *(vertex_time_s(vertex) for vertex in cycle if not waiting[vertex])])
             ends_s.update(
                 dict.fromkeys(cycle, first_s + sum(vertex_time_s(vertex) for vertex in cycle if waiting[vertex]))
@@ -108,7 +117,7 @@ class Timers:
         return max(ends_s.values(), default=0.0)
 
 
-def _raised_s(parameters: Kubelet | ControlPlane) -> float:
+def _excess_over_defaults_s(parameters: Kubelet | ControlPlane) -> float:
     """Return the total by which the durations in *parameters* exceed their defaults.
 
     A Job's run time does not count.

@@ -7,40 +7,40 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.backtest.node_changes import DRAINED, UNCORDONED, node_changes
-from gxsim.analysis.backtest.possible_nodes import Choice, possible_nodes
+from gxsim.analysis.backtest.node_changes import DRAINED, UNCORDONED, infer_node_changes
+from gxsim.analysis.backtest.possible_nodes import PlacementVerdict, check_placements
 from gxsim.analysis.backtest.predicted_pods import (
     EARLY_S,
     ENDED,
     GONE,
+    IS_PENDING,
     IS_READY,
     NO_NODE,
     NOT_READY,
-    STARTS,
+    STILL_STARTING,
     TERMINATING,
-    WAITS,
+    ChangeSimulator,
     PodState,
     PredictedPods,
-    Runs,
-    state_found,
+    observed_state,
 )
-from gxsim.analysis.backtest.snapshot_pair import OVER, RUNNING_TO_AN_END, Place, Snapshot, SnapshotPair
-from gxsim.analysis.core.case import case_of
-from gxsim.analysis.core.input_summary import Beginning, beginning
-from gxsim.analysis.core.missing_kinds import with_missing_kinds
-from gxsim.analysis.core.result import Answer
+from gxsim.analysis.backtest.snapshot_pair import BATCH_KINDS, TERMINAL_PHASES, LoadedSnapshot, PodSlot, SnapshotPair
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.core.input_summary import InputSummary, summarise_input
+from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
+from gxsim.analysis.core.result import CommandResult
 from gxsim.errors import ScenarioError
-from gxsim.kube.controllers.disruption.pdb import covering
-from gxsim.loader.scenario.inputs import Inputs
+from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
+from gxsim.loader.scenario.inputs import InputDocuments
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import name_in, namespace_in
 from gxsim.model.k8s.pod import STARTING, Pod
 from gxsim.util.units import human_duration, listed
 
-AS_PREDICTED, DIFFERS, OTHERWISE = "as predicted", "differs", "changed by something else"
+AS_PREDICTED, DIFFERS, OTHER_CAUSE = "as predicted", "differs", "changed by something else"
 NOT_DECIDED = "not decided"
-STARTS_WITHIN_S = 300.0  # a new pod may take this long to become Ready without counting as a difference
-LATE_S, LATE_SHARE = 2.0, 0.01  # tolerance of an eviction time beyond the range of all seeds
+MAX_STARTUP_S = 300.0  # a new pod may take this long to become Ready without counting as a difference
+TIME_TOLERANCE_S, TIME_TOLERANCE_FRACTION = 2.0, 0.01  # tolerance of an eviction time beyond the range of all seeds
 NODE_CHANGES = TableSchema(
     "node_changes",
     "Node changes between the two snapshots",
@@ -78,7 +78,7 @@ COMPARED_PODS = TableSchema(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Comparison(Answer):
+class Comparison(CommandResult):
     """The result of ``gxsim.compare``.
 
     ``nodes`` lists the node changes. ``pods`` has each pod as predicted and as found, differences first. ``before`` and
@@ -92,7 +92,7 @@ class Comparison(Answer):
     left_out: Mapping[str, frozenset[str]]
     nodes: Table
     pods: Table
-    beginning: Beginning
+    beginning: InputSummary
 
     @property
     def good(self) -> bool:
@@ -105,7 +105,7 @@ def are_snapshots(paths: Sequence[Path | str]) -> bool:
 
     Raises ScenarioError if only one of them is a snapshot.
     """
-    live = [path for path in paths if len(paths) <= 2 and _is_of_cluster(path)]
+    live = [path for path in paths if len(paths) <= 2 and _is_snapshot(path)]
     others = [path for path in paths if path not in live]
     if live and others:
         missing = "not a cluster snapshot" if Path(others[0]).exists() else "no such file"
@@ -117,9 +117,9 @@ def are_snapshots(paths: Sequence[Path | str]) -> bool:
     return len(live) == 2
 
 
-def _is_of_cluster(path: Path | str) -> bool:
+def _is_snapshot(path: Path | str) -> bool:
     """Return True if *path* contains objects that an API server returned."""
-    contents = Inputs({})
+    contents = InputDocuments({})
     try:
         contents.add([path])
     except ScenarioError:  # the readers of recordings report this error
@@ -177,12 +177,12 @@ def compare(
     >>> [(row["node"], row["change"]) for row in result.nodes.rows()], result.good
     ([('b', 'deleted')], True)
     """
-    files = [Snapshot.of(str(path), case_of(path, scheduler=scheduler)) for path in (before, after)]
+    files = [LoadedSnapshot.from_case(str(path), resolve_case(path, scheduler=scheduler)) for path in (before, after)]
     first, second = sorted(files, key=lambda file: file.taken_unix_s)
     pair = SnapshotPair(first, second)
-    changes = node_changes(pair, drained)
-    runs = Runs(pair, changes)
-    rows = sorted(_Verdicts(runs).rows(), key=lambda row: ORDER.index(row["verdict"]))
+    changes = infer_node_changes(pair, drained)
+    runs = ChangeSimulator(pair, changes)
+    rows = sorted(_PodComparer(runs).rows(), key=lambda row: VERDICT_ORDER.index(row["verdict"]))
     taken_s = second.taken_unix_s
     return Comparison(
         before=first.file,
@@ -198,8 +198,8 @@ def compare(
             for change in changes
         ),
         pods=COMPARED_PODS.table(rows),
-        beginning=with_missing_kinds(
-            beginning(first.case, runs.start.state),
+        beginning=add_missing_kind_notes(
+            summarise_input(first.case, runs.start.state),
             runs.start.state,
             placed=[row for row, pod in enumerate(pair.pods) if pod is None],
             evicts=any(change.what in (DRAINED, UNCORDONED) for change in changes),
@@ -207,92 +207,96 @@ def compare(
     )
 
 
-ORDER = (DIFFERS, NOT_DECIDED, AS_PREDICTED, OTHERWISE)
+VERDICT_ORDER = (DIFFERS, NOT_DECIDED, AS_PREDICTED, OTHER_CAUSE)
 
 
-class _Verdicts:
+class _PodComparer:
     """Compares each pod of the two snapshots with the prediction, and builds the rows of ``compared_pods``."""
 
-    def __init__(self, runs: Runs):
+    def __init__(self, runs: ChangeSimulator):
         self.runs, self.pair = runs, runs.pair
-        self.predicted: PredictedPods = runs.predicted()
-        self.choices: dict[int, Choice] = possible_nodes(runs)
+        self.predicted: PredictedPods = runs.predict()
+        self.choices: dict[int, PlacementVerdict] = check_placements(runs)
 
     def rows(self) -> Iterator[dict[str, Any]]:
         """Yield a row for each active pod of the first snapshot, and for each new or missing pod."""
         for row, pod in enumerate(self.pair.before.cluster.pods):
-            if pod.phase not in OVER and self.pair.is_compared(pod.template.namespace):
-                yield self._known(row, pod)
-        new = defaultdict[Place, list[int]](list)
+            if pod.phase not in TERMINAL_PHASES and self.pair.is_compared(pod.template.namespace):
+                yield self._existing_pod_row(row, pod)
+        new = defaultdict[PodSlot, list[int]](list)
         for pod_row in self.pair.new_pods:
             pod = self.pair.after.cluster.pods[pod_row]
-            slot = self.pair.place_after(pod_row)
-            if pod.phase in OVER or pod.terminating or slot.kind in RUNNING_TO_AN_END:
-                why = self._other(slot) or "created and terminated between the snapshots"
-                yield self._row(slot, state_found(pod), verdict=OTHERWISE, why=why, pod=pod.key)
-            elif self._created_s(pod_row) < self.runs.since_unix_s - EARLY_S and slot not in self._ended:
-                yield self._unexpected(pod_row)  # it predates the node changes
+            slot = self.pair.slot_after(pod_row)
+            if pod.phase in TERMINAL_PHASES or pod.terminating or slot.kind in BATCH_KINDS:
+                why = self._workload_change(slot) or "created and terminated between the snapshots"
+                yield self._row(slot, observed_state(pod), verdict=OTHER_CAUSE, why=why, pod=pod.key)
+            elif self._created_s(pod_row) < self.runs.since_unix_s - EARLY_S and slot not in self._ended_slots:
+                yield self._unexpected_pod_row(pod_row)  # it predates the node changes
             else:
                 new[slot].append(pod_row)
-        yield from self._new(new)
+        yield from self._new_pod_rows(new)
 
     # ---- pods of the first snapshot -----------------------------------------------------------------------------
 
-    def _known(self, row: int, pod: Pod) -> dict[str, Any]:
+    def _existing_pod_row(self, row: int, pod: Pod) -> dict[str, Any]:
         """Build the row of a *pod* of the first snapshot, where it has the index *row*."""
-        actual, slot, twin = state_found(self.pair.pods[row]), self.pair.before.place(row), self._twins.get(row, row)
+        actual, slot, twin = (
+            observed_state(self.pair.pods[row]),
+            self.pair.before.slot(row),
+            self._swapped_pods.get(row, row),
+        )
         states = self.predicted.states[twin]
         if not pod.node_name:  # its node is the scheduler's choice
             states = Counter({state._replace(node=actual.node or state.node): count for state, count in states.items()})
         why = ""
         if ended := self.runs.ended.get(row):
-            return self._row(slot, actual, actual, verdict=OTHERWISE, why=ended.why, pod=pod.key, before=pod)
-        if actual.status == TERMINATING and self._is_ending(row):
+            return self._row(slot, actual, actual, verdict=OTHER_CAUSE, why=ended.why, pod=pod.key, before=pod)
+        if actual.status == TERMINATING and self._is_in_grace_period(row):
             predicted, verdict = actual, AS_PREDICTED
         elif actual in states:
             predicted, verdict = actual, AS_PREDICTED
-            if actual.status == TERMINATING and (why := self._is_late(row)):
+            if actual.status == TERMINATING and (why := self._describe_deletion_offset(row)):
                 verdict = DIFFERS
-        elif (randomness := self._of_unready_kubelet(row, actual)) and not self._is_late(row):
+        elif (randomness := self._explain_by_unready_kubelet(row, actual)) and not self._describe_deletion_offset(row):
             predicted, verdict, why = actual, AS_PREDICTED, randomness
         else:
             predicted, verdict = states.most_common(1)[0][0], DIFFERS
-            why = self._explained(row, pod, actual, predicted, slot)
-            verdict = OTHERWISE if why else DIFFERS
-            if row in self._deleted_past_budget:
-                why = why or f"deleted although {self._deleted_past_budget[row]} blocks its eviction"
+            why = self._find_other_cause(row, pod, actual, predicted, slot)
+            verdict = OTHER_CAUSE if why else DIFFERS
+            if row in self._deleted_despite_pdb:
+                why = why or f"deleted although {self._deleted_despite_pdb[row]} blocks its eviction"
         return self._row(slot, actual, predicted, verdict=verdict, why=why, pod=pod.key, before=pod)
 
     @cached_property
-    def _twins(self) -> dict[int, int]:
+    def _swapped_pods(self) -> dict[int, int]:
         """Pairs of pod rows in which the first pod got the outcome predicted for the second, an equivalent pod.
 
         A drain requests all evictions at once (evictPods in k8s.io/kubectl pkg/drain/drain.go), so it is random which
         of them a PDB allows.
         """
-        alike = defaultdict[tuple[Place, str], list[int]](list)
+        alike = defaultdict[tuple[PodSlot, str], list[int]](list)
         for row, pod in enumerate(self.pair.before.cluster.pods):
-            if row not in self.runs.ended and state_found(self.pair.pods[row]) not in self.predicted.states[row]:
-                alike[self.pair.before.place(row), pod.node_name].append(row)
+            if row not in self.runs.ended and observed_state(self.pair.pods[row]) not in self.predicted.states[row]:
+                alike[self.pair.before.slot(row), pod.node_name].append(row)
         twins = dict[int, int]()
         for rows in alike.values():
             unmatched = list(rows)
             for row in rows:
-                actual = state_found(self.pair.pods[row])
+                actual = observed_state(self.pair.pods[row])
                 other = next((candidate for candidate in unmatched if actual in self.predicted.states[candidate]), None)
                 if other is not None:
                     twins[row] = other
                     unmatched.remove(other)
         return twins
 
-    def _is_ending(self, row: int) -> bool:
+    def _is_in_grace_period(self, row: int) -> bool:
         """Return True if the pod *row* is predicted to be gone, and is still within its termination grace period."""
         pod = self.pair.pods[row]
         if pod is None or pod.deleted_unix_s is None or PodState(GONE) not in self.predicted.states[row]:
             return False
-        return pod.deleted_unix_s + (pod.deletion_grace_s or 0.0) > self.pair.after.taken_unix_s - LATE_S
+        return pod.deleted_unix_s + (pod.deletion_grace_s or 0.0) > self.pair.after.taken_unix_s - TIME_TOLERANCE_S
 
-    def _of_unready_kubelet(self, row: int, actual: PodState) -> str:
+    def _explain_by_unready_kubelet(self, row: int, actual: PodState) -> str:
         """Explain the state *actual* of the pod *row* by its NotReady kubelet, or return "".
 
         The container runtime may have failed, or only the network. The pod may therefore be Ready or not, and may
@@ -309,18 +313,18 @@ class _Verdicts:
             return f"pods on {node} may or may not be Ready (kubelet not ready)"
         return ""
 
-    def _explained(self, row: int, pod: Pod, actual: PodState, predicted: PodState, slot: Place) -> str:
+    def _find_other_cause(self, row: int, pod: Pod, actual: PodState, predicted: PodState, slot: PodSlot) -> str:
         """Return a cause other than the node changes for the difference between *actual* and *predicted*, or ""."""
         if actual.status in (GONE, TERMINATING, ENDED) and predicted.status not in (GONE, TERMINATING):
-            return self._other(slot)
-        if slot.kind in RUNNING_TO_AN_END and predicted.status in (GONE, ENDED):
-            return self._other(slot)  # it runs longer than earlier pods did
+            return self._workload_change(slot)
+        if slot.kind in BATCH_KINDS and predicted.status in (GONE, ENDED):
+            return self._workload_change(slot)  # it runs longer than earlier pods did
         later = self.pair.pods[row]
         if later and {actual.status, predicted.status} == {IS_READY, NOT_READY} and later.restarts > pod.restarts:
             return f"containers restarted {later.restarts - pod.restarts} times"
         return ""
 
-    def _is_late(self, row: int) -> str:
+    def _describe_deletion_offset(self, row: int) -> str:
         """Describe how far the deletion time of the pod *row* is outside the predicted range.
 
         Return "" if it is not.
@@ -331,104 +335,110 @@ class _Verdicts:
         actual_s = pod.deleted_unix_s - self.runs.changed_unix_s(self.pair.before.cluster.pods[row].node_name)
         early_s, late_s = times[0] - actual_s, actual_s - times[1]
         off_s = max(early_s, late_s)
-        if off_s <= LATE_S + LATE_SHARE * abs(actual_s):
+        if off_s <= TIME_TOLERANCE_S + TIME_TOLERANCE_FRACTION * abs(actual_s):
             return ""
         return f"deleted {human_duration(round(off_s))} {'earlier' if early_s > 0 else 'later'} than predicted"
 
     # ---- new pods -----------------------------------------------------------------------------------------------
 
-    def _new(self, new: dict[Place, list[int]]) -> Iterator[dict[str, Any]]:
+    def _new_pod_rows(self, new: dict[PodSlot, list[int]]) -> Iterator[dict[str, Any]]:
         """Yield the rows of the *new* pods, given by slot, and of predicted pods that are missing.
 
         An exhausted quota admits only some replacements, at random, so the slots of its namespace are counted together.
         """
         slots = dict.fromkeys([*new, *(slot for counts in self.predicted.new for slot in counts)])
-        groups = defaultdict[str | Place, list[Place]](list)
+        groups = defaultdict[str | PodSlot, list[PodSlot]](list)
         for slot in slots:
             namespace = namespace_in(slot.workload)
             if not self.pair.is_compared(namespace):
                 continue
-            contends = namespace in self.predicted.contended and self._lost[slot]
+            contends = namespace in self.predicted.contended and self._deleted_counts[slot]
             groups[namespace if contends else slot].append(slot)
         for key, members in groups.items():
             counts = [sum(counts[slot] for slot in members) for counts in self.predicted.new]
             quota = self.predicted.contended[key] if isinstance(key, str) else ""
             expected, surplus = list[int](), list[int]()
             for slot in members:
-                limit = self._lost[slot] if quota else max(counts)
+                limit = self._deleted_counts[slot] if quota else max(counts)
                 expected += new[slot][:limit]
                 surplus += new[slot][limit:]
             expected.sort(key=self._created_s)
             surplus += expected[max(counts) :]
-            randomness = self._chance(members, quota, max(counts))
+            randomness = self._describe_quota_race(members, quota, max(counts))
             for row in expected[: max(counts)]:
-                if self._other(self.pair.place_after(row)) or self._new_node(row):
+                if self._workload_change(self.pair.slot_after(row)) or self._describe_new_node(row):
                     surplus.append(row)
                 else:
-                    yield self._new_pod(row, randomness)
-            yield from map(self._unexpected, surplus)
-            still_terminating = sum(self._ending[slot] for slot in members)
-            for slot in self._missing(members, new, min(counts) - len(expected) - still_terminating):
-                why = self._other(slot)
-                verdict = OTHERWISE if why else DIFFERS
-                yield self._row(slot, None, PodState(self._status_of_new(slot)), verdict=verdict, why=why or randomness)
+                    yield self._predicted_pod_row(row, randomness)
+            yield from map(self._unexpected_pod_row, surplus)
+            still_terminating = sum(self._terminating_counts[slot] for slot in members)
+            for slot in self._missing_slots(members, new, min(counts) - len(expected) - still_terminating):
+                why = self._workload_change(slot)
+                verdict = OTHER_CAUSE if why else DIFFERS
+                yield self._row(
+                    slot, None, PodState(self._predicted_status(slot)), verdict=verdict, why=why or randomness
+                )
 
     @cached_property
-    def _ended(self) -> set[Place]:
+    def _ended_slots(self) -> set[PodSlot]:
         """The slots of pods that ended for a reason other than the node changes, and therefore get replacements."""
-        return {self.pair.before.place(row) for row in self.runs.ended}
+        return {self.pair.before.slot(row) for row in self.runs.ended}
 
     @cached_property
-    def _lost(self) -> Counter[Place]:
+    def _deleted_counts(self) -> Counter[PodSlot]:
         """The number of pods per slot that some run deletes."""
-        return Counter(self.pair.before.place(row) for row in self.predicted.deleted_s)
+        return Counter(self.pair.before.slot(row) for row in self.predicted.deleted_s)
 
     @cached_property
-    def _ending(self) -> Counter[Place]:
+    def _terminating_counts(self) -> Counter[PodSlot]:
         """The number of StatefulSet pods per slot that are still terminating. They have no replacement yet."""
-        slots = {row: self.pair.before.place(row) for row in range(len(self.pair.pods))}
-        return Counter(slot for row, slot in slots.items() if slot.kind == "StatefulSet" and self._takes_time(row))
+        slots = {row: self.pair.before.slot(row) for row in range(len(self.pair.pods))}
+        return Counter(
+            slot for row, slot in slots.items() if slot.kind == "StatefulSet" and self._is_still_terminating(row)
+        )
 
-    def _takes_time(self, row: int) -> bool:
+    def _is_still_terminating(self, row: int) -> bool:
         """Return True if the pod *row* is Terminating, and may legitimately still be."""
-        actual = state_found(self.pair.pods[row])
-        return actual.status == TERMINATING and (self._is_ending(row) or bool(self._of_unready_kubelet(row, actual)))
+        actual = observed_state(self.pair.pods[row])
+        return actual.status == TERMINATING and (
+            self._is_in_grace_period(row) or bool(self._explain_by_unready_kubelet(row, actual))
+        )
 
-    def _unexpected(self, row: int) -> dict[str, Any]:
+    def _unexpected_pod_row(self, row: int) -> dict[str, Any]:
         """Build the row of a new pod that was not predicted. *row* is its index in the second snapshot."""
-        slot, pod = self.pair.place_after(row), self.pair.after.cluster.pods[row]
-        actual = state_found(pod)
-        if pod.node_name in self._drained and slot.kind != "DaemonSet" and actual.status in (IS_READY, NOT_READY):
+        slot, pod = self.pair.slot_after(row), self.pair.after.cluster.pods[row]
+        actual = observed_state(pod)
+        if pod.node_name in self._drained_nodes and slot.kind != "DaemonSet" and actual.status in (IS_READY, NOT_READY):
             why = f"{pod.node_name} was drained"
             return self._row(slot, actual, verdict=DIFFERS, why=why, pod=pod.key)
-        if why := self._other(slot) or self._new_node(row):
-            return self._row(slot, actual, verdict=OTHERWISE, why=why, pod=pod.key)
-        pdbs = {self.pair.before.place(pod): pdb for pod, pdb in self._deleted_past_budget.items()}
+        if why := self._workload_change(slot) or self._describe_new_node(row):
+            return self._row(slot, actual, verdict=OTHER_CAUSE, why=why, pod=pod.key)
+        pdbs = {self.pair.before.slot(pod): pdb for pod, pdb in self._deleted_despite_pdb.items()}
         why = f"replaces a pod whose eviction {pdbs[slot]} blocks" if slot in pdbs else ""
         return self._row(slot, actual, verdict=DIFFERS, why=why, pod=pod.key)
 
     @cached_property
-    def _deleted_past_budget(self) -> dict[int, str]:
+    def _deleted_despite_pdb(self) -> dict[int, str]:
         """The blocking PDBs, by row, of pods that were deleted regardless, as with ``--disable-eviction``."""
         state, pdbs = self.runs.start.state, dict[int, str]()
         for row, pod in enumerate(self.pair.before.cluster.pods):
-            stays = pod.key in self.predicted.refused and PodState(GONE) not in self.predicted.states[row]
-            if stays and state_found(self.pair.pods[row]).status in (GONE, TERMINATING):
-                pdbs[row] = f"PDB {listed([pdb.name for pdb in covering(state, row)], 3)}"
+            stays = pod.key in self.predicted.blocked_by_pdb and PodState(GONE) not in self.predicted.states[row]
+            if stays and observed_state(self.pair.pods[row]).status in (GONE, TERMINATING):
+                pdbs[row] = f"PDB {listed([pdb.name for pdb in pdbs_for_pod(state, row)], 3)}"
         return pdbs
 
     @cached_property
-    def _drained(self) -> set[str]:
+    def _drained_nodes(self) -> set[str]:
         """The drained nodes that are still cordoned. No new pod should run there, whatever else has changed."""
         cordoned = {node.name for node in self.pair.after.cluster.nodes if node.unschedulable}
         return cordoned & {change.node for change in self.runs.changes if change.what == DRAINED}
 
-    def _new_node(self, row: int) -> str:
+    def _describe_new_node(self, row: int) -> str:
         """Return a message if the new pod *row* is on a node that the first snapshot lacks, otherwise ""."""
         name = self.pair.after.cluster.pods[row].node_name
         return f"{name} is a new node" if name and name not in self.pair.kept_nodes else ""
 
-    def _chance(self, members: Sequence[Place], quota: str, count: int) -> str:
+    def _describe_quota_race(self, members: Sequence[PodSlot], quota: str, count: int) -> str:
         """Describe the random choice among the slots *members* if *quota* admits only *count* new pods. May be ""."""
         varying = [slot for slot in members if len({counts[slot] for counts in self.predicted.new}) > 1]
         if not quota or not varying:
@@ -436,9 +446,9 @@ class _Verdicts:
         names = listed(sorted({name_in(slot.workload) for slot in varying}), 3)
         return f"quota {quota} admits any {count} new pods of {names}"
 
-    def _missing(self, members: Sequence[Place], new: dict[Place, list[int]], count: int) -> list[Place]:
+    def _missing_slots(self, members: Sequence[PodSlot], new: dict[PodSlot, list[int]], count: int) -> list[PodSlot]:
         """Pick the slots of *count* predicted pods that are absent, preferring slots that lack one in most runs."""
-        lacking = Counter[Place]()
+        lacking = Counter[PodSlot]()
         for counts in self.predicted.new:
             for slot in members:
                 lacking[slot] += counts[slot] - len(new[slot])
@@ -449,49 +459,49 @@ class _Verdicts:
             missing.append(slot)
         return missing
 
-    def _status_of_new(self, slot: Place) -> str:
+    def _predicted_status(self, slot: PodSlot) -> str:
         """Return the predicted status of a new pod of *slot* once it has had time to start."""
-        not_ready_reason = self.predicted.hindrance(slot)
+        not_ready_reason = self.predicted.not_ready_reason(slot)
         if not_ready_reason == NO_NODE:
-            return WAITS
+            return IS_PENDING
         return NOT_READY if not_ready_reason else IS_READY
 
-    def _new_pod(self, row: int, randomness: str) -> dict[str, Any]:
+    def _predicted_pod_row(self, row: int, randomness: str) -> dict[str, Any]:
         """Build the row of a predicted new pod, checking that the scheduler could have chosen its node."""
-        pod, slot, choice = self.pair.after.cluster.pods[row], self.pair.place_after(row), self.choices.get(row)
-        actual = state_found(pod)
+        pod, slot, choice = self.pair.after.cluster.pods[row], self.pair.slot_after(row), self.choices.get(row)
+        actual = observed_state(pod)
         best = choice.best if choice else ()
         verdict, why = AS_PREDICTED, randomness
         if choice is not None and not choice.possible:
             verdict = DIFFERS if choice.possible is False else NOT_DECIDED
             why = f"kube-scheduler may choose {listed(best, 3)}" if best else NO_NODE
-        status = WAITS if choice and not best else self._status_of_new(slot)
-        if verdict == AS_PREDICTED and (anomaly := self._odd_start(pod, slot, actual.status)):
+        status = IS_PENDING if choice and not best else self._predicted_status(slot)
+        if verdict == AS_PREDICTED and (anomaly := self._describe_readiness_anomaly(pod, slot, actual.status)):
             verdict, why = DIFFERS, anomaly
         return self._row(slot, actual, PodState(status), verdict=verdict, why=why, pod=pod.key, nodes=best)
 
-    def _odd_start(self, pod: Pod, slot: Place, status: str) -> str:
+    def _describe_readiness_anomaly(self, pod: Pod, slot: PodSlot, status: str) -> str:
         """Describe why the readiness of the new *pod* contradicts the prediction, or return "" if it does not."""
-        reasons, fails = {*self.predicted.hindered[slot]}, pod.waiting not in ("", *STARTING)
-        if slot in self._ended and pod.template.claims and not fails:
+        reasons, fails = {*self.predicted.not_ready_reasons[slot]}, pod.waiting not in ("", *STARTING)
+        if slot in self._ended_slots and pod.template.claims and not fails:
             return ""  # it is unknown when the old node released the volumes
-        permanent = reasons - {"", STARTS, NO_NODE}
+        permanent = reasons - {"", STILL_STARTING, NO_NODE}
         if status == IS_READY:
             return min(permanent, default="") if permanent == reasons else ""
         changed_s = max((change.since_unix_s or 0.0 for change in self.runs.changes), default=0.0)
         age_s = self.pair.after.taken_unix_s - max(pod.created_unix_s or 0.0, changed_s)
-        if status != NOT_READY or permanent or not (fails or (age_s > STARTS_WITHIN_S and STARTS not in reasons)):
+        if status != NOT_READY or permanent or not (fails or (age_s > MAX_STARTUP_S and STILL_STARTING not in reasons)):
             return ""
         waits = f" ({pod.waiting})" if pod.waiting else ""
         return f"not Ready {human_duration(round(age_s))} after it was created{waits}"
 
     # ---- both ---------------------------------------------------------------------------------------------------
 
-    def _other(self, slot: Place) -> str:
+    def _workload_change(self, slot: PodSlot) -> str:
         """Return the unrelated change to the workload of *slot* that the snapshots show, or "" if there is none."""
         if slot.kind == "Pod" and slot.workload not in self._names_before:
             return "a new pod without a controller"
-        return self.pair.changes.get(slot.key, "")
+        return self.pair.workload_changes.get(slot.key, "")
 
     @cached_property
     def _names_before(self) -> set[str]:
@@ -502,7 +512,7 @@ class _Verdicts:
 
     def _row(
         self,
-        slot: Place,
+        slot: PodSlot,
         actual: PodState | None,
         predicted: PodState | None = None,
         *,

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from gxsim.analysis.backtest.emptied_nodes import left
+from gxsim.analysis.backtest.emptied_nodes import departed_pods
 from gxsim.analysis.backtest.node_changes import (
     DRAINED,
     LOST,
@@ -15,15 +15,15 @@ from gxsim.analysis.backtest.node_changes import (
     UNREADY,
     NodeChange,
 )
-from gxsim.analysis.backtest.snapshot_pair import OVER, SnapshotPair
+from gxsim.analysis.backtest.snapshot_pair import TERMINAL_PHASES, SnapshotPair
 from gxsim.kube.controllers.node.pod_gc import OUT_OF_SERVICE_KEY
 from gxsim.kube.kubelet.pressure import DISK_PRESSURE
 from gxsim.model.k8s.pod import Pod
 
 FORCED = "force-deleted; a failed node cannot confirm termination"
 EVICTED = "terminated by its kubelet, for example on disk pressure or shutdown"
-REPLACING = ("StatefulSet", "DaemonSet")  # kinds that delete their Failed pods
-SEEN_S = 30.0  # this long after the second snapshot shows a failure, the scheduler has seen it in every run
+REPLACES_FAILED_PODS = ("StatefulSet", "DaemonSet")  # kinds that delete their Failed pods
+SCHEDULER_LAG_S = 30.0  # this long after the second snapshot shows a failure, the scheduler has seen it in every run
 
 
 class EndedPod(NamedTuple):
@@ -33,7 +33,7 @@ class EndedPod(NamedTuple):
     unix_s: float
 
 
-def ended_pods(pair: SnapshotPair, changes: Sequence[NodeChange]) -> Mapping[int, EndedPod]:
+def find_ended_pods(pair: SnapshotPair, changes: Sequence[NodeChange]) -> Mapping[int, EndedPod]:
     """Find the pods that were force-deleted or evicted by their kubelet, keyed by their row in the first snapshot.
 
     A pod on a failed node stays Terminating until its kubelet answers, so if it is gone, it was force-deleted. A pod
@@ -41,38 +41,41 @@ def ended_pods(pair: SnapshotPair, changes: Sequence[NodeChange]) -> Mapping[int
     their eviction is inferred from other pods of the node. Source:
     https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-phase
     """
-    failed, evicting = _lost_nodes(pair, changes), _evicting_nodes(pair, changes)
+    failed, evicting = _unresponsive_nodes(pair, changes), _evicting_nodes(pair, changes)
     drained = {change.node for change in changes if change.what in (DRAINED, UNCORDONED)} & failed.keys()
-    evicted = {row for node in drained for row in _evicted_before(pair, node, failed[node] - SEEN_S)}
+    evicted = {row for node in drained for row in _evicted_before(pair, node, failed[node] - SCHEDULER_LAG_S)}
     shut_down = {pod.node_name for pod in pair.after.cluster.pods if _is_evicted(pod)}  # matters only for failed nodes
     ended = dict[int, EndedPod]()
     for row, (pod, later) in enumerate(zip(pair.before.cluster.pods, pair.pods, strict=True)):
-        slot = pair.before.place(row)
+        slot = pair.before.slot(row)
         is_compared = pair.is_compared(pod.template.namespace)
-        if pod.phase in OVER or pod.static or slot.key in pair.changes or not is_compared:
+        if pod.phase in TERMINAL_PHASES or pod.static or slot.key in pair.workload_changes or not is_compared:
             continue
         if row in evicted:
             continue
         if later is None and pod.node_name in failed:
-            why = EVICTED if pod.node_name in shut_down and slot.kind in REPLACING else FORCED
+            why = EVICTED if pod.node_name in shut_down and slot.kind in REPLACES_FAILED_PODS else FORCED
             ended[row] = EndedPod(why, _replaced_unix_s(pair, row, failed[pod.node_name]))
-        elif _is_evicted(later) or (later is None and pod.node_name in evicting and slot.kind in REPLACING):
+        elif _is_evicted(later) or (later is None and pod.node_name in evicting and slot.kind in REPLACES_FAILED_PODS):
             exited_s = later.exited_unix_s if later else None
             ended[row] = EndedPod(EVICTED, exited_s or _replaced_unix_s(pair, row, pair.before.taken_unix_s))
     return ended
 
 
-def _lost_nodes(pair: SnapshotPair, changes: Sequence[NodeChange]) -> dict[str, float]:
+def _unresponsive_nodes(pair: SnapshotPair, changes: Sequence[NodeChange]) -> dict[str, float]:
     """Map each node that cannot terminate pods to the Unix time since when.
 
     Nodes with the out-of-service taint are omitted, because the simulation removes their pods.
     """
     out_of_service = {change.node for change in changes if change.taint and change.taint.key == OUT_OF_SERVICE_KEY}
     return {
-        change.node: max(change.since_unix_s or 0.0, pair.before.taken_unix_s) + SEEN_S
+        change.node: max(change.since_unix_s or 0.0, pair.before.taken_unix_s) + SCHEDULER_LAG_S
         for change in changes
         if change.node not in out_of_service
-        and (change.what in (LOST, STILL_LOST) or (change.what in (UNREADY, STILL_UNREADY) and change.ends_no_pods))
+        and (
+            change.what in (LOST, STILL_LOST)
+            or (change.what in (UNREADY, STILL_UNREADY) and change.cannot_terminate_pods)
+        )
     }
 
 
@@ -80,10 +83,10 @@ def _evicted_before(pair: SnapshotPair, node: str, failed_unix_s: float) -> Iter
     """Yield the rows of the pods that a drain evicted before *node* failed, judged by their early replacements."""
     pods = pair.after.cluster.pods
     replaced = Counter(
-        pair.place_after(row) for row in pair.new_pods if (pods[row].created_unix_s or 0.0) < failed_unix_s
+        pair.slot_after(row) for row in pair.new_pods if (pods[row].created_unix_s or 0.0) < failed_unix_s
     )
-    for row in left(pair, node):
-        slot = pair.before.place(row)
+    for row in departed_pods(pair, node):
+        slot = pair.before.slot(row)
         if replaced[slot] or slot.kind == "Pod":
             replaced[slot] -= 1
             yield row
@@ -106,6 +109,6 @@ def _is_evicted(pod: Pod | None) -> bool:
 
 def _replaced_unix_s(pair: SnapshotPair, row: int, since_unix_s: float) -> float:
     """Return when the first replacement of the pod *row* was created after *since_unix_s*, or that time if never."""
-    slot, pods = pair.before.place(row), pair.after.cluster.pods
-    times = (pods[new].created_unix_s or 0.0 for new in pair.new_pods if pair.place_after(new) == slot)
+    slot, pods = pair.before.slot(row), pair.after.cluster.pods
+    times = (pods[new].created_unix_s or 0.0 for new in pair.new_pods if pair.slot_after(new) == slot)
     return next((time_s for time_s in times if time_s >= since_unix_s), since_unix_s)

@@ -8,20 +8,20 @@ from collections import Counter, defaultdict
 from collections.abc import Sequence
 
 from gxsim.analysis.backtest.node_changes import DELETED, DRAINED, LOST, NodeChange
-from gxsim.analysis.backtest.predicted_pods import Runs
-from gxsim.analysis.backtest.snapshot_pair import RUNNING_TO_AN_END, WorkloadKey, place_of
-from gxsim.kube.controllers.volume.ephemeral_claims import trial_pod
+from gxsim.analysis.backtest.predicted_pods import ChangeSimulator
+from gxsim.analysis.backtest.snapshot_pair import BATCH_KINDS, WorkloadKey, pod_slot
+from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import ClusterState
 
-EMPTYING = (DELETED, DRAINED, LOST)
-STAYING = ("Pod", "DaemonSet", *RUNNING_TO_AN_END)  # kinds whose pods are not replaced on another node
+EMPTYING_CHANGES = (DELETED, DRAINED, LOST)
+NOT_RESCHEDULED_KINDS = ("Pod", "DaemonSet", *BATCH_KINDS)  # kinds whose pods are not replaced on another node
 
 
-class LeavingPods:
+class PodDepartures:
     """Removes pods from *state* at the times at which they left their nodes. *state* starts as the first snapshot."""
 
-    def __init__(self, runs: Runs, state: ClusterState):
+    def __init__(self, runs: ChangeSimulator, state: ClusterState):
         self.runs, self.state = runs, state
         self._times_s = dict[int, float]()  # Unix time of departure, by row of the state
         self._ended = set[int]()  # rows of pods that the second snapshot lacks
@@ -29,20 +29,20 @@ class LeavingPods:
         for row, pod in enumerate(runs.pair.pods):
             node = runs.pair.before.cluster.pods[row].node_name
             if (ended := runs.ended.get(row)) and state.pod_exists[row]:
-                self.passes(row, ended.unix_s)
+                self.schedule_deletion(row, ended.unix_s)
             elif node not in runs.changed_nodes or not state.pod_exists[row]:
                 continue
             elif pod is None:
-                self.passes(row, runs.changed_unix_s(node))
+                self.schedule_deletion(row, runs.changed_unix_s(node))
             elif pod.terminating:
                 self._times_s[row] = pod.deleted_unix_s or runs.changed_unix_s(node)
 
-    def passes(self, row: int, until_unix_s: float) -> None:
+    def schedule_deletion(self, row: int, until_unix_s: float) -> None:
         """Schedule the pod *row* to exist until *until_unix_s*, and to be deleted then."""
         self._times_s[row] = until_unix_s
         self._ended.add(row)
 
-    def leave(self, until_unix_s: float) -> None:
+    def advance_to(self, until_unix_s: float) -> None:
         """Terminate or delete all pods that leave by *until_unix_s*."""
         self._since_unix_s, self._until_unix_s = self._until_unix_s, until_unix_s
         self._left = [row for row, time_s in self._times_s.items() if time_s <= until_unix_s]
@@ -52,19 +52,19 @@ class LeavingPods:
             if row in self._ended:
                 self.state.delete(row)
 
-    def unseen(self, later: Sequence[NodeChange]) -> list[tuple[int, int]]:
+    def create_intermediate_pods(self, later: Sequence[NodeChange]) -> list[tuple[int, int]]:
         """Create the intermediate replacements that the second snapshot lacks, and return them as (row, node).
 
         They replace the pods that left in the last step. Each goes to the best of the nodes that the *later* changes
         empty.
         """
-        emptied = {self.state.node_index[change.node]: change for change in later if change.what in EMPTYING}
+        emptied = {self.state.node_index[change.node]: change for change in later if change.what in EMPTYING_CHANGES}
         if not emptied:
             return []
         framework, new = Framework(self.state, self.runs.start.case.profile), list[tuple[int, int]]()
-        for row in self._without_successor(min(change.since_unix_s or 0.0 for change in emptied.values())):
+        for row in self._unreplaced_pods(min(change.since_unix_s or 0.0 for change in emptied.values())):
             name, template = self.state.pod_names[row], self.state.templates[self.state.pod_template[row]]
-            created = trial_pod(self.state, name, template, owner=int(self.state.pod_owner[row]))
+            created = create_trial_pod(self.state, name, template, owner=int(self.state.pod_owner[row]))
             explanation = framework.explain(created)
             node = max(emptied, key=lambda node: int(explanation.total[node]))
             if explanation.feasible[node]:
@@ -73,17 +73,17 @@ class LeavingPods:
                 self.state.delete(created)
         return new
 
-    def _without_successor(self, until_unix_s: float) -> list[int]:
+    def _unreplaced_pods(self, until_unix_s: float) -> list[int]:
         """Return the pods that left in the last step and have no replacement from before *until_unix_s*."""
         gone = defaultdict[WorkloadKey, list[int]](list)
         for row in self._left:
-            kind, name = place_of(self.state, int(self.state.pod_owner[row]), self.state.pod_key(row), "").key
+            kind, name = pod_slot(self.state, int(self.state.pod_owner[row]), self.state.pod_key(row), "").key
             waits = kind == "StatefulSet" and row not in self._ended
-            if not waits and kind not in STAYING and (kind, name) not in self.runs.pair.changes:
+            if not waits and kind not in NOT_RESCHEDULED_KINDS and (kind, name) not in self.runs.pair.workload_changes:
                 gone[kind, name].append(row)
         pair = self.runs.pair
         times_s = {row: pair.after.cluster.pods[row].created_unix_s or 0.0 for row in pair.new_pods}
         seen = Counter(
-            pair.place_after(row).key for row, time_s in times_s.items() if self._since_unix_s < time_s < until_unix_s
+            pair.slot_after(row).key for row, time_s in times_s.items() if self._since_unix_s < time_s < until_unix_s
         )
         return [row for key, rows in gone.items() for row in rows[seen[key] :]]

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.backtest.ended_pods import ended_pods
+from gxsim.analysis.backtest.ended_pods import find_ended_pods
 from gxsim.analysis.backtest.node_changes import (
     AWAY,
     BACK,
@@ -32,11 +32,11 @@ from gxsim.analysis.backtest.node_changes import (
     UNREADY,
     NodeChange,
 )
-from gxsim.analysis.backtest.snapshot_pair import OVER, Place, SnapshotPair, place_of
+from gxsim.analysis.backtest.snapshot_pair import TERMINAL_PHASES, PodSlot, SnapshotPair, pod_slot
 from gxsim.analysis.core.failures import BEGIN_S
-from gxsim.analysis.core.runner import Start, simulation
+from gxsim.analysis.core.runner import SimulationStart, create_simulation
 from gxsim.analysis.outage.roles import role_keys
-from gxsim.kube.controllers.disruption.pdb import covering
+from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
 from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
 from gxsim.kube.state import NOT_READY as REPORTS_NOT_READY
 from gxsim.kube.state import PENDING, PHASE_FAILED, PHASE_RUNNING, READY, ClusterState
@@ -47,24 +47,31 @@ from gxsim.model.k8s.cluster import PodDisruptionBudget
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.k8s.pod import Pod
 from gxsim.model.spec.fault import Fault, FaultSelector
-from gxsim.simulation.dependencies.build import graph_of
+from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
 
 SEEDS = 10
 SETTLED_S = 3600.0  # nothing moves later than this after a change, plus the pods' tolerations
-NOTICED_S = 120.0  # an unresponsive node is NotReady after this long
+MAX_DETECTION_S = 120.0  # an unresponsive node is NotReady after this long
 EARLY_S, LATE_S = 3.0, 10.0  # how far the time at which a pod was listed may be from the file's newest timestamp
-ACTIONS: dict[str, tuple[str, ...]] = {  # the faults that reproduce each change
+FAULT_ACTIONS: dict[str, tuple[str, ...]] = {  # the faults that reproduce each change
     LOST: ("node-stop",),
     DRAINED: ("node-drain",),
     CORDONED: ("node-cordon",),
     DELETED: ("node-stop", "node-delete"),
     TAINTED: ("node-taint",),
 }
-REPORTS = {BACK: READY, UNREADY: REPORTS_NOT_READY}  # the Ready condition that a responsive kubelet reports
-NO_NODE, STARTS = "no node fits it", "it takes longer to start"  # reasons why a new pod is not Ready
-IS_READY, NOT_READY, TERMINATING, GONE, WAITS, ENDED = "Ready", "not Ready", "Terminating", "gone", "Pending", "ended"
+KUBELET_REPORTS = {BACK: READY, UNREADY: REPORTS_NOT_READY}  # the Ready condition that a responsive kubelet reports
+NO_NODE, STILL_STARTING = "no node fits it", "it takes longer to start"  # reasons why a new pod is not Ready
+IS_READY, NOT_READY, TERMINATING, GONE, IS_PENDING, ENDED = (
+    "Ready",
+    "not Ready",
+    "Terminating",
+    "gone",
+    "Pending",
+    "ended",
+)
 
 
 class PodState(NamedTuple):
@@ -74,18 +81,18 @@ class PodState(NamedTuple):
     node: str = ""
 
 
-def state_found(pod: Pod | None) -> PodState:
+def observed_state(pod: Pod | None) -> PodState:
     """Return the state of a *pod* of the second snapshot. None means that it is gone."""
     if pod is None:
         return PodState(GONE)
-    if pod.phase in OVER:
+    if pod.phase in TERMINAL_PHASES:
         return PodState(ENDED)
     if pod.terminating:
         status = TERMINATING
     elif pod.ready:
         status = IS_READY
     else:
-        status = NOT_READY if pod.node_name else WAITS
+        status = NOT_READY if pod.node_name else IS_PENDING
     return PodState(status, pod.node_name)
 
 
@@ -104,18 +111,18 @@ class PredictedPods:
 
     states: dict[int, Counter[PodState]] = field(default_factory=lambda: defaultdict(Counter))
     deleted_s: dict[int, tuple[float, float]] = field(default_factory=dict)
-    new: list[Counter[Place]] = field(default_factory=list)
-    hindered: dict[Place, list[str]] = field(default_factory=lambda: defaultdict(list))
+    new: list[Counter[PodSlot]] = field(default_factory=list)
+    not_ready_reasons: dict[PodSlot, list[str]] = field(default_factory=lambda: defaultdict(list))
     contended: dict[str, str] = field(default_factory=dict)
-    refused: set[str] = field(default_factory=set)
+    blocked_by_pdb: set[str] = field(default_factory=set)
 
-    def hindrance(self, slot: Place) -> str:
+    def not_ready_reason(self, slot: PodSlot) -> str:
         """Return why the new pods of *slot* are not Ready, or "" if one is Ready in any run."""
-        reasons = self.hindered.get(slot, [""])
+        reasons = self.not_ready_reasons.get(slot, [""])
         return reasons[0] if all(reasons) else ""
 
 
-def with_idle_cron_jobs(case: Case) -> Case:
+def with_suspended_cron_jobs(case: Case) -> Case:
     """Return *case* with its CronJobs suspended, because their schedules are unrelated to the node changes."""
     workloads = (
         replace(workload, cron=replace(workload.cron, suspend=True)) if workload.cron else workload
@@ -124,14 +131,14 @@ def with_idle_cron_jobs(case: Case) -> Case:
     return replace(case, cluster=replace(case.cluster, workloads=tuple(workloads)))
 
 
-def _budgets(state: ClusterState, pair: SnapshotPair) -> tuple[PodDisruptionBudget, ...]:
+def _effective_pdbs(state: ClusterState, pair: SnapshotPair) -> tuple[PodDisruptionBudget, ...]:
     """Return the PDBs as they probably were at the time of the node changes, judging by the second snapshot.
 
     A PDB that would block a drain is often relaxed or deleted beforehand.
     """
     before, after = pair.before.cluster, pair.after.cluster
     later = {pdb.key: pdb for pdb in after.disruption_budgets}
-    moved, pdbs = set(_of_moved_roles(state, pair)), list[PodDisruptionBudget]()
+    moved, pdbs = set(_pdbs_of_moved_roles(state, pair)), list[PodDisruptionBudget]()
     for pdb in before.disruption_budgets:
         now = later.get(pdb.key)
         if pdb.key in moved or (now is None and not after.lacks("PodDisruptionBudget", pdb.namespace)):
@@ -142,7 +149,7 @@ def _budgets(state: ClusterState, pair: SnapshotPair) -> tuple[PodDisruptionBudg
     return tuple(pdbs)
 
 
-def _of_moved_roles(state: ClusterState, pair: SnapshotPair) -> Iterator[str]:
+def _pdbs_of_moved_roles(state: ClusterState, pair: SnapshotPair) -> Iterator[str]:
     """Yield the keys of the PDBs that select a role that another pod has taken over.
 
     Database operators switch the primary when its node is cordoned, after which the PDB no longer protects the old one.
@@ -151,7 +158,7 @@ def _of_moved_roles(state: ClusterState, pair: SnapshotPair) -> Iterator[str]:
     for pdb in state.cluster.disruption_budgets:
         if pdb.selector is None:
             continue
-        covered = [row for row in range(len(state.pod_names)) if pdb in covering(state, row)]
+        covered = [row for row in range(len(state.pod_names)) if pdb in pdbs_for_pod(state, row)]
         others = names - {state.pod_key(row) for row in covered}
         now = (pod for pod in pair.after.cluster.pods if pod.template.namespace == pdb.namespace)
         has_moved = any(pod.key in others and pdb.selector.matches(pod.template.labels) for pod in now)
@@ -159,7 +166,7 @@ def _of_moved_roles(state: ClusterState, pair: SnapshotPair) -> Iterator[str]:
             yield pdb.key
 
 
-class Runs:
+class ChangeSimulator:
     """Simulates the node *changes* on the first snapshot of *pair*.
 
     Run times and Unix times are aligned at ``since_unix_s``, the first change that moves pods.
@@ -167,31 +174,36 @@ class Runs:
 
     def __init__(self, pair: SnapshotPair, changes: Sequence[NodeChange]):
         self.pair, self.changed_nodes = pair, {change.node for change in changes}
-        self.ended = ended_pods(pair, changes)
-        self.start = Start(with_idle_cron_jobs(pair.before.case).with_seed(0))
-        pdbs = _budgets(self.start.state, pair)
+        self.ended = find_ended_pods(pair, changes)
+        self.start = SimulationStart(with_suspended_cron_jobs(pair.before.case).with_seed(0))
+        pdbs = _effective_pdbs(self.start.state, pair)
         if pdbs != self.start.case.cluster.disruption_budgets:
             cluster = replace(self.start.case.cluster, disruption_budgets=pdbs)
-            self.start = Start(replace(self.start.case, cluster=cluster))
-        done = [part for change in changes if change.what not in (STILL_LOST, STILL_UNREADY) for part in _parts(change)]
+            self.start = SimulationStart(replace(self.start.case, cluster=cluster))
+        done = [
+            part
+            for change in changes
+            if change.what not in (STILL_LOST, STILL_UNREADY)
+            for part in _split_change(change)
+        ]
         self.changes = sorted(done, key=lambda change: change.since_unix_s or pair.before.taken_unix_s)
         grace_s = self.start.case.model.control_plane.node_monitor_grace_period_s
         self._noticed_s = grace_s - self.start.case.model.kubelet.lease_renew_s / 2
         moving = [change for change in self.changes if change.what != CORDONED]
         timed = [change for change in moving if change.since_unix_s is not None]
         self.first = next(iter(timed or moving), None)
-        self._first_of = {change.node: change for change in reversed(timed)}
+        self._first_change_by_node = {change.node: change for change in reversed(timed)}
         taken_s = pair.before.cluster.taken_unix_s or 0.0  # the clock of the runs starts here
         shown_s = self.first.since_unix_s if self.first else None
         self.since_unix_s = taken_s if shown_s is None else shown_s
         self.begin_s = BEGIN_S + min(SETTLED_S, max(0.0, self.since_unix_s - taken_s))
 
     @cached_property
-    def looked_at_s(self) -> float:
+    def second_snapshot_s(self) -> float:
         """The simulated time from the alignment point until the second snapshot."""
-        return self.passed_s(self.pair.after.taken_unix_s)
+        return self.elapsed_s(self.pair.after.taken_unix_s)
 
-    def passed_s(self, unix_s: float) -> float:
+    def elapsed_s(self, unix_s: float) -> float:
         """Convert *unix_s* to simulated time since the alignment point, with long idle periods shortened."""
         if unix_s <= self.since_unix_s:
             return unix_s - self.since_unix_s
@@ -206,77 +218,77 @@ class Runs:
 
     def changed_unix_s(self, node: str) -> float:
         """Return the Unix time of the first change to *node*, or that of the first change overall if it is unknown."""
-        change = self._first_of.get(node)
+        change = self._first_change_by_node.get(node)
         return self.since_unix_s if change is None or change.since_unix_s is None else change.since_unix_s
 
     @property
     def horizon_s(self) -> float:
         """The length of each run."""
-        return self.begin_s + NOTICED_S + self.looked_at_s + LATE_S
+        return self.begin_s + MAX_DETECTION_S + self.second_snapshot_s + LATE_S
 
-    def predicted(self) -> PredictedPods:
+    def predict(self) -> PredictedPods:
         """Simulate all seeds and merge their outcomes."""
         result = PredictedPods()
         for seed in range(SEEDS):
-            timeline, aligned_s = self.play(seed, self.horizon_s)
-            self._add_times(result, timeline, aligned_s)
-            for time_s in self._moments(timeline, aligned_s + self.looked_at_s):
-                self._add_states(result, timeline, time_s)
-            self._add_hindrances(result, timeline, aligned_s + self.looked_at_s)
-            result.refused.update(event.name for event in timeline.events if event.reason == "EvictionRefused")
+            timeline, aligned_s = self.simulate(seed, self.horizon_s)
+            self._record_deletion_times(result, timeline, aligned_s)
+            for time_s in self._candidate_times_s(timeline, aligned_s + self.second_snapshot_s):
+                self._record_states(result, timeline, time_s)
+            self._record_not_ready_reasons(result, timeline, aligned_s + self.second_snapshot_s)
+            result.blocked_by_pdb.update(event.name for event in timeline.events if event.reason == "EvictionRefused")
             for event in timeline.events:
                 late = event.reason == "FailedCreate" and (event.last_s or event.time_s) >= self.begin_s
                 if late and event.denial and event.denial.exceeded_quota:
                     result.contended[namespace_in(event.name)] = event.denial.exceeded_quota
         return result
 
-    def play(self, seed: int, until_s: float) -> tuple[Timeline, float]:
+    def simulate(self, seed: int, until_s: float) -> tuple[Timeline, float]:
         """Simulate one run until *until_s*. Return its Timeline and the time of the alignment point in it."""
-        graph_of(self.start.state, self.start.case.model)  # builds the cached graph once for all seeds
+        get_graph(self.start.state, self.start.case.model)  # builds the cached graph once for all seeds
         start = self.start.with_seed(seed)
-        run = simulation(start, start.state.copy(), Streams(seed), [*self._faults()])
+        run = create_simulation(start, start.state.copy(), Streams(seed), [*self._faults()])
         for change in self.changes:
-            if change.what in REPORTS:
+            if change.what in KUBELET_REPORTS:
                 node = start.state.node_index[change.node]
-                run.at(self._acts_s(change), partial(_answer, node, REPORTS[change.what]))
+                run.at(self._begin_time_s(change), partial(_report_condition, node, KUBELET_REPORTS[change.what]))
             elif change.what == UNCORDONED:
-                uncordoned_s = min(self._acts_s(change), self.begin_s + self.looked_at_s)
+                uncordoned_s = min(self._begin_time_s(change), self.begin_s + self.second_snapshot_s)
                 run.at(uncordoned_s, partial(_uncordon, start.state.node_index[change.node]))
         for pod, ended in self.ended.items():
-            run.at(self._time_s(ended.unix_s), partial(_end, pod, self.pair.pods[pod] is not None))
+            run.at(self._to_run_time_s(ended.unix_s), partial(_end_pod, pod, self.pair.pods[pod] is not None))
         timeline = run.run(until_s)
-        return timeline, self._shown_s(timeline, self.first) if self.first else 0.0
+        return timeline, self._visible_time_s(timeline, self.first) if self.first else 0.0
 
     def _faults(self) -> Iterator[Fault]:
         """Yield the faults that reproduce the node changes."""
         for change in self.changes:
-            for action in ACTIONS.get(change.what, ()):
+            for action in FAULT_ACTIONS.get(change.what, ()):
                 yield Fault(
                     name=f"{action}/{change.node}",
                     kind="NodeChaos",
                     action=action,
                     selector=FaultSelector(nodes=(change.node,)),
-                    parameters=_parameters(change),
-                    at_s=self._acts_s(change),
+                    parameters=_fault_parameters(change),
+                    at_s=self._begin_time_s(change),
                 )
 
-    def _acts_s(self, change: NodeChange) -> float:
+    def _begin_time_s(self, change: NodeChange) -> float:
         """Return the run time at which *change* begins. A node failure begins some time before the cluster shows it."""
         if change.since_unix_s is None and change is not self.first:
             return BEGIN_S
-        shown_s = self._time_s(change.since_unix_s or self.since_unix_s)
+        shown_s = self._to_run_time_s(change.since_unix_s or self.since_unix_s)
         return max(BEGIN_S, shown_s - self._noticed_s if change.what == LOST else shown_s)
 
-    def _time_s(self, unix_s: float) -> float:
+    def _to_run_time_s(self, unix_s: float) -> float:
         """Convert *unix_s* to run time, assuming that the first node failure is detected after the mean delay."""
         noticed_s = self._noticed_s if self.first and self.first.what == LOST else 0.0
-        return max(BEGIN_S, self.begin_s + noticed_s + self.passed_s(unix_s))
+        return max(BEGIN_S, self.begin_s + noticed_s + self.elapsed_s(unix_s))
 
-    def _shown_s(self, timeline: Timeline, change: NodeChange) -> float:
+    def _visible_time_s(self, timeline: Timeline, change: NodeChange) -> float:
         """Return the run time at which *change* becomes visible, by the sign that dates it in the snapshot."""
-        node, acts_s = timeline.state.node_index[change.node], self._acts_s(change)
+        node, acts_s = timeline.state.node_index[change.node], self._begin_time_s(change)
         if change.what in (LOST, UNREADY, BACK):
-            times_s, conditions = timeline.changes("node_ready").of(node)
+            times_s, conditions = timeline.changes("node_ready").for_row(node)
             shown = times_s[(times_s >= acts_s) & ((conditions == READY) == (change.what == BACK))]
         else:
             changes = timeline.changes("pod_terminating")
@@ -284,34 +296,36 @@ class Runs:
             shown = changes.times_s[there & (changes.values > 0) & (changes.times_s >= acts_s)]
         return float(shown.min()) if len(shown) else acts_s
 
-    def _moments(self, timeline: Timeline, time_s: float) -> list[float]:
+    def _candidate_times_s(self, timeline: Timeline, time_s: float) -> list[float]:
         """Return the run times around *time_s* at which the second snapshot may have listed a pod."""
         first_s, last_s = time_s - EARLY_S, time_s + LATE_S
         times_s = timeline.times_s(("pod_exists", "pod_terminating", "pod_ready", "pod_node"))
         between = times_s[(times_s > first_s) & (times_s <= last_s)]
         return [first_s, *between.tolist()]
 
-    def _add_times(self, result: PredictedPods, timeline: Timeline, aligned_s: float) -> None:
+    def _record_deletion_times(self, result: PredictedPods, timeline: Timeline, aligned_s: float) -> None:
         """Widen ``result.deleted_s`` by the pod deletion times of one run."""
         changes, pods = timeline.changes("pod_terminating"), self.pair.before.cluster.pods
-        changed_s = {node: self._shown_s(timeline, change) for node, change in self._first_of.items()}
+        changed_s = {
+            node: self._visible_time_s(timeline, change) for node, change in self._first_change_by_node.items()
+        }
         for time_s, row in zip(changes.times_s.tolist(), changes.rows.tolist(), strict=True):
             if row < len(pods) and time_s > 0:
                 first_s, last_s = result.deleted_s.get(row, (np.inf, -np.inf))
                 after_s = time_s - changed_s.get(pods[row].node_name, aligned_s)
                 result.deleted_s[row] = min(first_s, after_s), max(last_s, after_s)
 
-    def _add_states(self, result: PredictedPods, timeline: Timeline, time_s: float) -> None:
+    def _record_states(self, result: PredictedPods, timeline: Timeline, time_s: float) -> None:
         """Add the state of each original pod at *time_s* to *result*, and the number of new pods per slot."""
         state, count = timeline.state, len(self.pair.pods)
         names = ("pod_exists", "pod_terminating", "pod_ready", "pod_phase", "pod_node")
         columns = [timeline.at(name, time_s).tolist() for name in names]
-        new = Counter[Place]()
+        new = Counter[PodSlot]()
         for row, (exists, terminating, ready, phase, node) in enumerate(zip(*columns, strict=True)):
-            node_name = _name_of(state, node)
+            node_name = _node_name(state, node)
             if row >= count:
                 if exists and not terminating and phase <= PHASE_RUNNING:
-                    new[place_of(state, int(state.pod_owner[row]), state.pod_key(row), node_name)] += 1
+                    new[pod_slot(state, int(state.pod_owner[row]), state.pod_key(row), node_name)] += 1
             elif not exists:
                 result.states[row][PodState(GONE)] += 1
             elif phase > PHASE_RUNNING:
@@ -322,46 +336,46 @@ class Runs:
                 elif ready:
                     status = IS_READY
                 else:
-                    status = WAITS if node == PENDING else NOT_READY
+                    status = IS_PENDING if node == PENDING else NOT_READY
                 result.states[row][PodState(status, node_name)] += 1
         result.new.append(new)
 
-    def _add_hindrances(self, result: PredictedPods, timeline: Timeline, time_s: float) -> None:
+    def _record_not_ready_reasons(self, result: PredictedPods, timeline: Timeline, time_s: float) -> None:
         """Add to *result* why each new pod is not Ready at *time_s*, or "" if it is."""
         state, ready = timeline.state, timeline.at("pod_ready", time_s)
-        volumes = AttachedVolumes(state.records.take(Attachments))
+        volumes = AttachedVolumes(state.records.get_or_create(Attachments))
         for row in np.flatnonzero(state.pod_active).tolist():
             if row >= len(self.pair.pods):
-                node_name = _name_of(state, int(state.pod_node[row]))
-                slot = place_of(state, int(state.pod_owner[row]), state.pod_key(row), node_name)
-                result.hindered[slot].append("" if ready[row] else _hindrance(state, row, volumes))
+                node_name = _node_name(state, int(state.pod_node[row]))
+                slot = pod_slot(state, int(state.pod_owner[row]), state.pod_key(row), node_name)
+                result.not_ready_reasons[slot].append("" if ready[row] else _not_ready_reason(state, row, volumes))
 
 
-def _name_of(state: ClusterState, node: int) -> str:
+def _node_name(state: ClusterState, node: int) -> str:
     return "" if node == PENDING else state.nodes[node].name
 
 
-def _hindrance(state: ClusterState, row: int, volumes: AttachedVolumes) -> str:
+def _not_ready_reason(state: ClusterState, row: int, volumes: AttachedVolumes) -> str:
     """Return the reason why the pod *row* is not Ready."""
     node = int(state.pod_node[row])
     if node == PENDING:
         return NO_NODE
     if state.details.pod_stuck[row]:
         return "other pods of its template also fail"
-    for volume in volumes.volumes_of(state, state.templates[state.pod_template[row]]):
-        if volumes.is_elsewhere(state, volume, node):
+    for volume in volumes.attachable_volumes(state, state.templates[state.pod_template[row]]):
+        if volumes.is_attached_elsewhere(state, volume, node):
             holder = next(iter(volumes.since_s[volume]))
             if state.node_ready[holder] != READY:
                 return f"its volume is attached to {state.nodes[holder].name}, which is unreachable"
-    return STARTS
+    return STILL_STARTING
 
 
-def _parts(change: NodeChange) -> list[NodeChange]:
+def _split_change(change: NodeChange) -> list[NodeChange]:
     """Split *change* into the elementary changes to simulate, such as a failure and a recovery.
 
     A kubelet that cannot terminate pods is treated as a failed node.
     """
-    if change.what == UNREADY and change.ends_no_pods:
+    if change.what == UNREADY and change.cannot_terminate_pods:
         return [replace(change, what=LOST)]
     if change.what == DRAINED_OR_LOST:  # covered by the outage that followed
         return []
@@ -371,16 +385,16 @@ def _parts(change: NodeChange) -> list[NodeChange]:
         return [replace(change, what=UNCORDONED, since_unix_s=change.uncordoned_unix_s)]
     if change.what not in (AWAY, REBOOTED):
         return [change]
-    if change.lost_unix_s is None:  # it moved no pod
+    if change.failed_unix_s is None:  # it moved no pod
         return []
-    return [replace(change, what=LOST, since_unix_s=change.lost_unix_s), replace(change, what=BACK)]
+    return [replace(change, what=LOST, since_unix_s=change.failed_unix_s), replace(change, what=BACK)]
 
 
 def _uncordon(node: int, run: Simulation) -> None:
     run.state.uncordon(node)
 
 
-def _end(pod: int, stays: bool, run: Simulation) -> None:
+def _end_pod(pod: int, stays: bool, run: Simulation) -> None:
     """End *pod* immediately. With *stays* it remains as a Failed pod; otherwise it is deleted."""
     if run.state.pod_exists[pod] and run.state.pod_phase[pod] <= PHASE_RUNNING:
         if stays:
@@ -389,12 +403,12 @@ def _end(pod: int, stays: bool, run: Simulation) -> None:
             run.state.delete(pod)
 
 
-def _parameters(change: NodeChange) -> dict[str, str]:
+def _fault_parameters(change: NodeChange) -> dict[str, str]:
     taint = change.taint
     return {"key": taint.key, "value": taint.value, "effect": taint.effect} if taint else {}
 
 
-def _answer(node: int, condition: int, run: Simulation) -> None:
+def _report_condition(node: int, condition: int, run: Simulation) -> None:
     """Make the kubelet of *node* report *condition*, repairing the node first if it is down."""
     if run.state.node_down[node]:
         run.state.repair(node)

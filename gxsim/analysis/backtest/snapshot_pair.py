@@ -11,24 +11,24 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.common.names import HASH_LABEL, REVISION_LABEL
 from gxsim.kube.decode.pods import epoch_s
 from gxsim.kube.state import NO_OWNER, ClusterState, Owner, top_owner
-from gxsim.loader.case import Case, only_namespaces
-from gxsim.loader.snapshot.same_cluster import files_of_one_cluster
+from gxsim.loader.case import Case, partial_snapshot_namespaces
+from gxsim.loader.snapshot.same_cluster import check_same_cluster
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.export_command import SNAPSHOT
 from gxsim.model.k8s.names import name_in
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import Pod
-from gxsim.model.k8s.snapshot_header import Origin
-from gxsim.simulation.bootstrap.owners import Owners
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
+from gxsim.simulation.bootstrap.owners import OwnerResolver
 from gxsim.util.units import listed
 
-OVER = ("Succeeded", "Failed")  # pods in these phases hold no resources
-RUNNING_TO_AN_END = ("Job", "CronJob")
-OF_JOBS = "its pods run to completion"
+TERMINAL_PHASES = ("Succeeded", "Failed")  # pods in these phases hold no resources
+BATCH_KINDS = ("Job", "CronJob")
+BATCH_REASON = "its pods run to completion"
 WorkloadKey = tuple[str, str]  # kind, and namespace/name
 
 
-class Place(NamedTuple):
+class PodSlot(NamedTuple):
     """What a pod shares with its replacement: the workload, plus the StatefulSet ordinal or DaemonSet node."""
 
     kind: str
@@ -41,22 +41,22 @@ class Place(NamedTuple):
         return self.kind, self.workload
 
 
-def place_of(state: ClusterState, owner: int, pod_key: str, node_name: str) -> Place:
+def pod_slot(state: ClusterState, owner: int, pod_key: str, node_name: str) -> PodSlot:
     """Return the slot of the pod *pod_key* (``namespace/name``) with the controller row *owner*.
 
     A bare pod has a slot of its own.
     """
     root = top_owner(state, owner)
     if root == NO_OWNER:
-        return Place("Pod", pod_key)
+        return PodSlot("Pod", pod_key)
     controller = state.owners[root]
     ordinal = controller.ordinal_of(name_in(pod_key))
     part = {"StatefulSet": str(ordinal), "DaemonSet": node_name}.get(controller.kind, "")
-    return Place(controller.kind, controller.key, part)
+    return PodSlot(controller.kind, controller.key, part)
 
 
 @dataclass(frozen=True, slots=True)
-class Snapshot:
+class LoadedSnapshot:
     """The loaded *case* of one *file*. ``owners`` has the row in *state* of each pod's controller."""
 
     file: str
@@ -65,7 +65,7 @@ class Snapshot:
     owners: tuple[int, ...]
 
     @classmethod
-    def of(cls, file: str, case: Case) -> "Snapshot":
+    def from_case(cls, file: str, case: Case) -> "LoadedSnapshot":
         """Wrap the loaded *case* of *file*. Raises ScenarioError if it is not a snapshot with nodes and pods."""
         cluster = case.cluster
         if not (cluster.nodes and cluster.pods):
@@ -74,7 +74,7 @@ class Snapshot:
         if cluster.taken_unix_s is None:
             raise ScenarioError(file, f"not a snapshot of a running cluster; save the cluster with {SNAPSHOT}")
         state = ClusterState(cluster)
-        return cls(file, case, state, tuple(Owners(state, 0.0).of_pods))
+        return cls(file, case, state, tuple(OwnerResolver(state, 0.0).pod_owners))
 
     @property
     def cluster(self) -> Cluster:
@@ -85,10 +85,10 @@ class Snapshot:
         """The Unix time at which the snapshot was taken."""
         return taken_unix_s(self.case)
 
-    def place(self, row: int) -> Place:
+    def slot(self, row: int) -> PodSlot:
         """Return the slot of the pod with the index *row*."""
         pod = self.cluster.pods[row]
-        return place_of(self.state, self.owners[row], pod.key, pod.node_name)
+        return pod_slot(self.state, self.owners[row], pod.key, pod.node_name)
 
     def roots(self) -> Iterator[Owner]:
         """Yield the top-level workloads, which excludes the ReplicaSets of Deployments and the Jobs of CronJobs."""
@@ -108,18 +108,18 @@ class Snapshot:
         revisions = defaultdict[WorkloadKey, set[str]](set)
         for row, pod in enumerate(self.cluster.pods):
             revision = _revision(pod)
-            if revision and pod.phase not in OVER:
-                revisions[self.place(row).key].add(revision)
+            if revision and pod.phase not in TERMINAL_PHASES:
+                revisions[self.slot(row).key].add(revision)
         return revisions
 
 
 class SnapshotPair:
     """Two snapshots of one cluster, with their objects matched by UID. Names are those of the first."""
 
-    def __init__(self, before: Snapshot, after: Snapshot):
+    def __init__(self, before: LoadedSnapshot, after: LoadedSnapshot):
         """Raise ScenarioError if the files are of different clusters, or cover different kinds or namespaces."""
         self.before, self.after = before, after
-        files_of_one_cluster([*before.case.objects, *after.case.objects], [])
+        check_same_cluster([*before.case.objects, *after.case.objects], [])
         for file, other in ((before, after), (after, before)):
             if other.has_workloads and not file.has_workloads:
                 problem = f"no workloads found, unlike in {other.file}; export the same kinds in both"
@@ -146,7 +146,7 @@ class SnapshotPair:
     def left_out(self) -> Mapping[str, frozenset[str]]:
         """The namespaces that each file does not cover although the other has pods there, by file name."""
         pairs = ((self.before, self.after), (self.after, self.before))
-        return {file.file: names for file, other in pairs if (names := _not_covered(file, other))}
+        return {file.file: names for file, other in pairs if (names := _uncovered_namespaces(file, other))}
 
     def is_compared(self, namespace: str) -> bool:
         """Return True if both files cover the pods of *namespace*."""
@@ -166,7 +166,7 @@ class SnapshotPair:
         """The rows of the first snapshot's active pods on each node, in namespaces that both files cover."""
         rows = defaultdict[str, list[int]](list)
         for row, pod in enumerate(self.before.cluster.pods):
-            if pod.phase not in OVER and self.is_compared(pod.template.namespace):
+            if pod.phase not in TERMINAL_PHASES and self.is_compared(pod.template.namespace):
                 rows[pod.node_name].append(row)
         return rows
 
@@ -182,18 +182,18 @@ class SnapshotPair:
         new = [row for row in new if self.is_compared(pods[row].template.namespace)]
         return sorted(new, key=lambda row: (pods[row].created_unix_s or 0.0, row))
 
-    def place_after(self, row: int) -> Place:
+    def slot_after(self, row: int) -> PodSlot:
         """Return the slot of the pod with the index *row* in the second snapshot."""
-        return self.after.place(row)
+        return self.after.slot(row)
 
-    def _counterpart(self, snapshot: Snapshot, owner: Owner) -> Owner | None:
+    def _counterpart(self, snapshot: LoadedSnapshot, owner: Owner) -> Owner | None:
         """Find the other file's workload *owner* in *snapshot*. Return None if it is absent or was recreated."""
-        known = self._known[snapshot.file].get(owner.full_key)
+        known = self._workloads_by_file[snapshot.file].get(owner.full_key)
         uids = {candidate.workload.uid for candidate in (known, owner) if candidate and candidate.workload.uid}
         return known if len(uids) < 2 else None
 
     @cached_property
-    def _known(self) -> dict[str, dict[tuple[str, str, str], Owner]]:
+    def _workloads_by_file(self) -> dict[str, dict[tuple[str, str, str], Owner]]:
         """The workloads of each file, by kind, namespace and name."""
         return {
             snapshot.file: {owner.full_key: owner for owner in snapshot.roots()}
@@ -201,15 +201,15 @@ class SnapshotPair:
         }
 
     @cached_property
-    def changes(self) -> dict[WorkloadKey, str]:
+    def workload_changes(self) -> dict[WorkloadKey, str]:
         """A description of each workload that was scaled, rolled out, created or deleted between the snapshots."""
         earlier, later = self.before.revisions(), self.after.revisions()
         changes = {}
         for owner in self.before.roots():
             key, counterpart = (owner.kind, owner.key), self._counterpart(self.after, owner)
             is_in_both = bool(counterpart and owner.workload.uid and counterpart.workload.uid)
-            if owner.kind in RUNNING_TO_AN_END:
-                changes[key] = OF_JOBS
+            if owner.kind in BATCH_KINDS:
+                changes[key] = BATCH_REASON
             elif counterpart is None and owner.workload.uid:
                 changes[key] = f"the {owner.kind} was deleted"
             elif counterpart and is_in_both and owner.kind != "DaemonSet" and counterpart.replicas != owner.replicas:
@@ -218,27 +218,27 @@ class SnapshotPair:
                 changes[key] = "rolled out to a new revision"
         for owner in self.after.roots():
             if self._counterpart(self.before, owner) is None:
-                why = OF_JOBS if owner.kind in RUNNING_TO_AN_END else f"the {owner.kind} is new"
+                why = BATCH_REASON if owner.kind in BATCH_KINDS else f"the {owner.kind} is new"
                 changes[owner.kind, owner.key] = why
         return changes
 
 
-def _not_covered(file: Snapshot, other: Snapshot) -> frozenset[str]:
+def _uncovered_namespaces(file: LoadedSnapshot, other: LoadedSnapshot) -> frozenset[str]:
     """Return the namespaces that *other* has pods in and that *file* omits because its export was limited.
 
     A file counts as limited if it lacks kube-system, where every cluster has pods, or if it has only one namespace.
     """
     lacking = other.pod_namespaces - file.pod_namespaces - {owner.namespace for owner in file.roots()}
-    is_limited = only_namespaces(file.cluster) or "kube-system" in lacking or len(file.pod_namespaces) == 1
+    is_limited = partial_snapshot_namespaces(file.cluster) or "kube-system" in lacking or len(file.pod_namespaces) == 1
     return lacking if is_limited and not file.cluster.has_all_pods else frozenset()
 
 
 def _revision(pod: Pod) -> str:
     """Identify the template of *pod* by its ReplicaSet's UID, or else by its controller's revision label."""
-    return _replica_set(pod) or pod.template.labels.get(HASH_LABEL) or pod.template.labels.get(REVISION_LABEL, "")
+    return _replica_set_uid(pod) or pod.template.labels.get(HASH_LABEL) or pod.template.labels.get(REVISION_LABEL, "")
 
 
-def _replica_set(pod: Pod) -> str:
+def _replica_set_uid(pod: Pod) -> str:
     """Return the UID of the ReplicaSet that owns *pod*, or "" if it has none or the file does not say."""
     return pod.owner.uid if pod.owner and pod.owner.kind == "ReplicaSet" else ""
 
@@ -251,7 +251,7 @@ def taken_unix_s(case: Case) -> float:
     is_renewed = any(node.condition == "True" for node in case.cluster.nodes)
     if is_renewed and any(document.value.get("kind") == "Lease" for document in case.objects):
         return case.cluster.taken_unix_s or 0.0
-    origin = next((document.origin for document in case.objects if document.origin), Origin())
+    origin = next((document.origin for document in case.objects if document.origin), SnapshotHeader())
     with suppress(ValueError):  # a hand-written time may be malformed
         return max(case.cluster.taken_unix_s or 0.0, epoch_s(origin.time) or 0.0)
     return case.cluster.taken_unix_s or 0.0

@@ -6,19 +6,21 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.binpacking.groups import Waiting
+from gxsim.analysis.binpacking.groups import PackingProblem
 from gxsim.kube.scheduler import Framework, trial_state
 from gxsim.kube.state import CPU, MEMORY, ClusterState
 
 
-class Shares(NamedTuple):
+class TargetCounts(NamedTuple):
     """Target pod counts of a packing, with shape (rows, nodes). ``rows`` maps each pod group to its row in ``pods``."""
 
     rows: Sequence[int]
     pods: NDArray[np.int64]
 
 
-def packed(problem: Waiting, targets: Shares | None = None, *, evenly: bool = False) -> ClusterState | None:
+def bind_pods(
+    problem: PackingProblem, targets: TargetCounts | None = None, *, evenly: bool = False
+) -> ClusterState | None:
     """Return a copy of the state with every pod of *problem* bound to a node, or None if that fails.
 
     Pods follow *targets* first. The rest go, largest first, to the fullest feasible node, or with *evenly* to the
@@ -29,7 +31,7 @@ def packed(problem: Waiting, targets: Shares | None = None, *, evenly: bool = Fa
     allocatable = np.maximum(state.allocatable, 1).astype(float)
     total = allocatable[state.node_exists].sum(axis=0)
     sizes = [float((group.requests[: len(total)] / total).max()) for group in groups]
-    order = sorted(range(len(groups)), key=lambda row: (not groups[row].has_rules, -sizes[row]))
+    order = sorted(range(len(groups)), key=lambda row: (not groups[row].has_inter_pod_constraints, -sizes[row]))
     unbound = [(row, pod) for row in order for pod in groups[row].pods]
     remaining = targets.pods.copy() if targets else None
 
@@ -56,6 +58,6 @@ def packed(problem: Waiting, targets: Shares | None = None, *, evenly: bool = Fa
                     unbound.append((row, pod))
                 else:
                     framework.bind(pod, node)
-            if len(unbound) == len(attempted) or not any(groups[row].has_rules for row, _ in unbound):
+            if len(unbound) == len(attempted) or not any(groups[row].has_inter_pod_constraints for row, _ in unbound):
                 break
     return None if unbound else state

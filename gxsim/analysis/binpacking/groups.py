@@ -8,12 +8,12 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.scheduler import Framework, Profile
+from gxsim.kube.scheduler import Framework, SchedulerProfile
 from gxsim.kube.scheduler.plugins.inter_pod_affinity import InterPodAffinity
 from gxsim.kube.scheduler.plugins.node_resources_fit import NodeResourcesFit
 from gxsim.kube.scheduler.plugins.node_volume_limits import NodeVolumeLimits
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread
-from gxsim.kube.scheduler.registry import filters_of
+from gxsim.kube.scheduler.registry import enabled_filters
 from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.model.k8s.pod import PodAffinityTerm, PodTemplate
@@ -21,7 +21,7 @@ from gxsim.model.k8s.pod import PodAffinityTerm, PodTemplate
 NO_LIMIT = 2**30  # for a node without an attach limit for a CSI driver
 
 
-class Group(NamedTuple):
+class PodGroup(NamedTuple):
     """Interchangeable pods: their indices, ``template`` and ``requests`` vector, and a mask of the nodes that accept
     one.
     """
@@ -32,7 +32,7 @@ class Group(NamedTuple):
     allowed: NDArray[np.bool_]
 
     @property
-    def has_rules(self) -> bool:
+    def has_inter_pod_constraints(self) -> bool:
         """Whether affinity, anti-affinity, spread or host ports can rule out a node that has capacity."""
         template = self.template
         return bool(
@@ -43,7 +43,7 @@ class Group(NamedTuple):
         )
 
     @property
-    def is_local(self) -> bool:
+    def is_node_local(self) -> bool:
         """Whether the group's constraints only exclude pods on the same node, and require no other pod."""
         template = self.template
         keys = {term.topology_key for term in template.pod_anti_affinity.required}
@@ -55,40 +55,40 @@ class Group(NamedTuple):
         return any(rule.when_unsatisfiable == "DoNotSchedule" for rule in self.template.topology_spread_constraints)
 
 
-class Waiting(NamedTuple):
+class PackingProblem(NamedTuple):
     """The Pending pod ``groups`` of a ``state``, and the ``free`` capacity with shape (nodes, resources).
 
     The last columns of ``free`` and of each group's requests count volume attachments per CSI driver.
     """
 
     state: ClusterState
-    profile: Profile
-    groups: list[Group]
+    profile: SchedulerProfile
+    groups: list[PodGroup]
     free: NDArray[np.int64]
 
-    def means(self, term: PodAffinityTerm, source: PodTemplate, other: PodTemplate) -> bool:
+    def selects(self, term: PodAffinityTerm, source: PodTemplate, other: PodTemplate) -> bool:
         """Return True if the affinity *term* of the template *source* selects pods of *other*."""
-        return is_meant(self.state, term, source, other)
+        return term_selects(self.state, term, source, other)
 
-    def is_alone(self, group: Group, key: str = HOSTNAME) -> bool:
+    def is_one_per_domain(self, group: PodGroup, key: str = HOSTNAME) -> bool:
         """Return True if no two pods of *group* can share a domain of the topology *key* (by default a node)."""
         template = group.template
         terms = (term for term in template.pod_anti_affinity.required if term.topology_key == key)
         return (bool(template.host_ports) and key == HOSTNAME) or any(
-            self.means(term, template, template) for term in terms
+            self.selects(term, template, template) for term in terms
         )
 
 
-def is_meant(state: ClusterState, term: PodAffinityTerm, source: PodTemplate, other: PodTemplate) -> bool:
+def term_selects(state: ClusterState, term: PodAffinityTerm, source: PodTemplate, other: PodTemplate) -> bool:
     """Return True if the affinity *term* of the template *source* selects pods of *other*, by namespace and labels."""
     labels = state.cluster.namespaces.get(other.namespace, {})
     return term.covers(other.namespace, labels) and term.selects(source.labels, other.labels)
 
 
-def waiting_in(state: ClusterState, profile: Profile) -> Waiting:
+def build_packing_problem(state: ClusterState, profile: SchedulerProfile) -> PackingProblem:
     """Build the packing problem for the Pending pods of *state*. The scheduler's filters decide the allowed nodes."""
     pods = state.pending_pods()
-    filters = [name for name in filters_of(profile) if name != PodTopologySpread.name]
+    filters = [name for name in enabled_filters(profile) if name != PodTopologySpread.name]
     without_spread = Framework(state, replace(profile, filters=tuple(filters)))
     without_affinity = Framework(
         state, replace(profile, filters=tuple(name for name in filters if name != InterPodAffinity.name))
@@ -101,7 +101,7 @@ def waiting_in(state: ClusterState, profile: Profile) -> Waiting:
         for pod_template in [_template(state, pod)]
         for name in pod_template.claims
     )
-    groups, cache = dict[Hashable, Group](), dict[tuple[int, int], Group]()
+    groups, cache = dict[Hashable, PodGroup](), dict[tuple[int, int], PodGroup]()
     for pod in pods:
         template, owner = _template(state, pod), int(state.pod_owner[pod])
         if (cache_key := (int(state.pod_template[pod]), owner)) not in cache:
@@ -119,11 +119,11 @@ def waiting_in(state: ClusterState, profile: Profile) -> Waiting:
             identity = owner if owner != NO_OWNER else (template.namespace, frozenset(template.labels.items()))
             rules = template.pod_affinity, template.pod_anti_affinity, template.topology_spread_constraints
             key = identity, rules, template.host_ports, requests.tobytes(), allowed.tobytes()
-            cache[cache_key] = groups.setdefault(key, Group([], template, requests, allowed))
+            cache[cache_key] = groups.setdefault(key, PodGroup([], template, requests, allowed))
         cache[cache_key].pods.append(pod)
     volumes = [[limits.get(node.name, {}).get(driver, NO_LIMIT) for driver in drivers] for node in state.nodes]
     free = np.hstack([np.maximum(state.allocatable - state.requested, 0), np.array(volumes, np.int64)])
-    return Waiting(state, profile, [*groups.values()], free * state.node_exists[:, None])
+    return PackingProblem(state, profile, [*groups.values()], free * state.node_exists[:, None])
 
 
 def _template(state: ClusterState, pod: int) -> PodTemplate:

@@ -5,45 +5,47 @@ from collections.abc import Sequence
 import numpy as np
 
 from gxsim.analysis.binpacking.patterns import TOLERANCE, Cut, Floats, Ints
-from gxsim.analysis.binpacking.program import Program, Solution, Status
+from gxsim.analysis.binpacking.program import LinearProgram, Solution, Status
 
-SAME_COST = 1e-7  # as a fraction of the most expensive node
+COST_TOLERANCE = 1e-7  # as a fraction of the most expensive node
 
 
-class Mixes:
+class MixSolver:
     """An integer program over node counts. Each kind has a cost, a size, a zone, and a minimum and maximum count.
 
     Among mixes of equal cost, the one with the smallest total size wins, then the one spread most evenly over zones.
     ``is_exact`` becomes False once the solver fails or hits its limit. ``cheapest`` is then no longer a lower bound.
     """
 
-    def __init__(self, *, costs: Floats, least: Ints, most: Ints, sizes: Floats, zones: Sequence[str]):
-        self.least, self.most, self.zones = least, most, np.array(zones)
-        self._costs, self._sizes = costs / max(costs.max(), SAME_COST), sizes
-        self._rules: list[Sequence[Cut]] = []  # at least one cut of each must hold
+    def __init__(self, *, costs: Floats, min_counts: Ints, max_counts: Ints, sizes: Floats, zones: Sequence[str]):
+        self.min_counts, self.max_counts, self.zones = min_counts, max_counts, np.array(zones)
+        self._costs, self._sizes = costs / max(costs.max(), COST_TOLERANCE), sizes
+        self._disjunctions: list[Sequence[Cut]] = []  # at least one cut of each must hold
         self.is_exact = True
 
     def require(self, cut: Cut, *, given: Ints | None = None) -> None:
         """Require *cut* for every mix, or only for mixes that have at least the node counts *given*."""
         alternatives = [cut]
         if given is not None:
-            kinds = np.flatnonzero(given > self.least).tolist()
-            alternatives += [Cut(-self._only(kind), 1.0 - given[kind]) for kind in kinds]
-        self._rules.append(alternatives)
+            kinds = np.flatnonzero(given > self.min_counts).tolist()
+            alternatives += [Cut(-self._unit_vector(kind), 1.0 - given[kind]) for kind in kinds]
+        self._disjunctions.append(alternatives)
 
     def exclude(self, mix: Ints) -> None:
         """Rule out *mix* and all smaller mixes of the same kinds.
 
         Dropping a kind entirely stays allowed, as it may help a spread.
         """
-        larger = [Cut(self._only(kind), mix[kind] + 1.0) for kind in np.flatnonzero(mix < self.most)]
-        self._rules.append(
-            [*larger, *(Cut(-self._only(kind), 0.0) for kind in np.flatnonzero(mix * (self.least == 0)))]
+        larger = [Cut(self._unit_vector(kind), mix[kind] + 1.0) for kind in np.flatnonzero(mix < self.max_counts)]
+        self._disjunctions.append(
+            [*larger, *(Cut(-self._unit_vector(kind), 0.0) for kind in np.flatnonzero(mix * (self.min_counts == 0)))]
         )
 
     def exclude_larger(self, mix: Ints) -> None:
         """Rule out every mix that contains all nodes of *mix*."""
-        self._rules.append([Cut(-self._only(kind), 1.0 - mix[kind]) for kind in np.flatnonzero(mix > self.least)])
+        self._disjunctions.append(
+            [Cut(-self._unit_vector(kind), 1.0 - mix[kind]) for kind in np.flatnonzero(mix > self.min_counts)]
+        )
 
     def cheapest(self) -> Ints | None:
         """Return the node counts of the cheapest remaining mix, or None if none was found."""
@@ -52,34 +54,36 @@ class Mixes:
         if solution.values is None:
             return None
         mix = self._to_mix(solution.values)
-        tie_break = self._solve(self._sizes, float(self._costs @ mix) + SAME_COST)
+        tie_break = self._solve(self._sizes, float(self._costs @ mix) + COST_TOLERANCE)
         return mix if tie_break.values is None else self._to_mix(tie_break.values)
 
     def _to_mix(self, values: Floats) -> Ints:
-        return np.rint(values[: len(self.most)]).astype(np.int64)
+        return np.rint(values[: len(self.max_counts)]).astype(np.int64)
 
-    def _only(self, kind: int | np.integer) -> Floats:
-        return (np.arange(len(self.most)) == kind).astype(float)
+    def _unit_vector(self, kind: int | np.integer) -> Floats:
+        return (np.arange(len(self.max_counts)) == kind).astype(float)
 
     def _solve(self, costs: Floats, max_cost: float | None) -> Solution:
         """Minimise *costs* over the remaining mixes.
 
         With *max_cost*, cap the price and also prefer an even spread over zones.
         """
-        program = Program()
+        program = LinearProgram()
         for kind, cost in enumerate(costs.tolist()):
-            program.row([(program.variable(int(self.most[kind]), cost=cost), 1)], least=int(self.least[kind]))
-        for cuts in self._rules:
-            chosen = [program.variable(1) for _ in cuts]
-            program.row([(indicator, 1) for indicator in chosen], least=1)
+            program.add_constraint(
+                [(program.add_variable(int(self.max_counts[kind]), cost=cost), 1)], least=int(self.min_counts[kind])
+            )
+        for cuts in self._disjunctions:
+            chosen = [program.add_variable(1) for _ in cuts]
+            program.add_constraint([(indicator, 1) for indicator in chosen], least=1)
             for indicator, (weights, minimum) in zip(chosen, cuts, strict=True):
                 scale = np.abs(weights).max() or 1.0
-                lowest = np.minimum(weights * self.least, weights * self.most).sum() / scale
+                lowest = np.minimum(weights * self.min_counts, weights * self.max_counts).sum() / scale
                 terms = [*enumerate((weights / scale).tolist()), (indicator, lowest - minimum / scale)]
-                program.row(terms, least=lowest - TOLERANCE / 2)
+                program.add_constraint(terms, least=lowest - TOLERANCE / 2)
         if max_cost is not None:
-            program.row(enumerate(self._costs.tolist()), most=max_cost)
-            fullest = program.variable(cost=0.01, whole=False)
+            program.add_constraint(enumerate(self._costs.tolist()), most=max_cost)
+            fullest = program.add_variable(cost=0.01, integer=False)
             for zone in np.unique(self.zones):
-                program.row([*enumerate((self.zones == zone).tolist()), (fullest, -1)], most=0)
+                program.add_constraint([*enumerate((self.zones == zone).tolist()), (fullest, -1)], most=0)
         return program.solve()

@@ -10,25 +10,25 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.binpacking.program import Program
+from gxsim.analysis.binpacking.program import LinearProgram
 
 Ints = NDArray[np.int64]
 Floats = NDArray[np.float64]
 TOLERANCE = 1e-5  # in nodes
-MOST_ROUNDS, MOST_EXACT_ROUNDS = 300, 12  # rounds of column generation, and those with exact pricing
-MOST_SETS = 32  # subsets of kinds for which resource totals are compared
-FIRST_PODS = 4  # different first pods from which a greedy pattern is built
+MAX_ROUNDS, MAX_EXACT_ROUNDS = 300, 12  # rounds of column generation, and those with exact pricing
+MAX_SETS = 32  # subsets of kinds for which resource totals are compared
+GREEDY_STARTS = 4  # different first pods from which a greedy pattern is built
 
 
 class Cut(NamedTuple):
     """A linear inequality that every sufficient mix satisfies: ``weights @ counts >= minimum``."""
 
     weights: Floats
-    least: float
+    minimum: float
 
-    def is_broken_by(self, counts: Ints) -> bool:
+    def is_violated_by(self, counts: Ints) -> bool:
         """Return True if the node *counts* per kind violate the inequality."""
-        return bool(self.weights @ counts < self.least - TOLERANCE * self.weights.max(initial=0))
+        return bool(self.weights @ counts < self.minimum - TOLERANCE * self.weights.max(initial=0))
 
 
 class Pattern(NamedTuple):
@@ -38,7 +38,7 @@ class Pattern(NamedTuple):
     pods: Ints
 
 
-class Patterns:
+class PatternSolver:
     """Column generation for one set of pod sizes and node kinds.
 
     *requests* has shape (sizes, resources), *allowed* (sizes, kinds) and *free* (kinds, resources).
@@ -47,16 +47,16 @@ class Patterns:
     def __init__(self, requests: Ints, allowed: NDArray[np.bool_], free: Ints):
         self.requests, self.allowed, self.free = requests, allowed, free
         copies = np.where(requests[:, None] > 0, free[None] // np.maximum(requests, 1)[:, None], np.iinfo(np.int32).max)
-        self._most = copies.min(axis=2) * allowed  # shape (sizes, kinds)
+        self._max_per_node = copies.min(axis=2) * allowed  # shape (sizes, kinds)
         self._known: list[Pattern] = []
 
-    def sums(self, demand: Ints) -> Iterator[Cut]:
+    def resource_cuts(self, demand: Ints) -> Iterator[Cut]:
         """Yield cuts that require enough of each resource for *demand*, the number of pods of each size.
 
         There are cuts for all kinds together, for each subset of kinds to which some pods are confined, and for each
         size.
         """
-        sets = [np.ones(len(self.free), bool), *np.unique(self.allowed[demand > 0], axis=0)[:MOST_SETS]]
+        sets = [np.ones(len(self.free), bool), *np.unique(self.allowed[demand > 0], axis=0)[:MAX_SETS]]
         for kinds in sets:
             confined = ~(self.allowed & ~kinds).any(axis=1)
             takes_any = (self.allowed[confined & (demand > 0)]).any(axis=0)
@@ -64,7 +64,7 @@ class Patterns:
                 if total:
                     yield Cut((self.free[:, resource] * takes_any).astype(float), total)
         for size in np.flatnonzero(demand):
-            yield Cut(np.minimum(self._most[size], demand[size]).astype(float), float(demand[size]))
+            yield Cut(np.minimum(self._max_per_node[size], demand[size]).astype(float), float(demand[size]))
 
     def cover(self, demand: Ints, counts: Ints) -> Cut | list[tuple[Pattern, float]]:
         """Solve the linear relaxation of packing *demand* (pods per size) onto *counts* (nodes per kind).
@@ -72,16 +72,16 @@ class Patterns:
         Return a violated cut if the nodes are proven too few. Otherwise return the patterns that cover as much of the
         demand as possible, each with its fractional number of uses.
         """
-        program, sizes = Program(), len(demand)
+        program, sizes = LinearProgram(), len(demand)
         for _ in demand:
-            program.row((), least=0)
+            program.add_constraint((), least=0)
         for count in counts.tolist():
-            program.row((), most=count)
-        program.variable(1, cost=-float(counts.sum()), whole=False, rows=enumerate((-demand).tolist()))
-        used, new, exact_rounds = list[Pattern](), [*self._plain(demand), *self._known], 0
-        for _ in range(MOST_ROUNDS):
+            program.add_constraint((), most=count)
+        program.add_variable(1, cost=-float(counts.sum()), integer=False, rows=enumerate((-demand).tolist()))
+        used, new, exact_rounds = list[Pattern](), [*self._single_size_patterns(demand), *self._known], 0
+        for _ in range(MAX_ROUNDS):
             for kind, pods in new:
-                program.variable(whole=False, rows=[*enumerate(pods.tolist()), (sizes + kind, 1)])
+                program.add_variable(integer=False, rows=[*enumerate(pods.tolist()), (sizes + kind, 1)])
             used += new
             solution = program.solve()
             if solution.values is None:
@@ -90,19 +90,21 @@ class Patterns:
                 break
             values, worth = np.maximum(solution.duals[:sizes], 0), -solution.duals[sizes:] + TOLERANCE
             greedy = (
-                pattern for kind in np.flatnonzero(counts).tolist() for pattern in self._good(kind, values, demand)
+                pattern
+                for kind in np.flatnonzero(counts).tolist()
+                for pattern in self._greedy_patterns(kind, values, demand)
             )
             if not (new := [pattern for pattern in greedy if pattern.pods @ values > worth[pattern.kind]]):
-                best = [self._best(kind, values, demand) for kind in range(len(counts))]
+                best = [self._solve_knapsack(kind, values, demand) for kind in range(len(counts))]
                 cut = Cut(np.array([bound for _, bound in best]), float(values @ demand))
-                if cut.is_broken_by(counts):
+                if cut.is_violated_by(counts):
                     return cut
                 new = [
                     pattern
                     for pattern, _ in best
                     if counts[pattern.kind] and pattern.pods @ values > worth[pattern.kind]
                 ]
-                if not new or (exact_rounds := exact_rounds + 1) > MOST_EXACT_ROUNDS:
+                if not new or (exact_rounds := exact_rounds + 1) > MAX_EXACT_ROUNDS:
                     break
             self._known += new
         assert solution.values is not None
@@ -110,7 +112,7 @@ class Patterns:
             (pattern, uses) for pattern, uses in zip(used, solution.values[1:].tolist(), strict=True) if uses > 1e-9
         ]
 
-    def fillings(self, cover: Sequence[tuple[Pattern, float]], demand: Ints, kinds: Ints) -> Ints:
+    def fill_nodes(self, cover: Sequence[tuple[Pattern, float]], demand: Ints, kinds: Ints) -> Ints:
         """Round *cover* to pod counts with shape (sizes, nodes), for nodes of the given *kinds*.
 
         Some *demand* may not fit.
@@ -133,24 +135,24 @@ class Patterns:
                 pods[size, node], spare[node] = pods[size, node] + 1, after[node]
         return pods
 
-    def _plain(self, demand: Ints) -> Iterator[Pattern]:
+    def _single_size_patterns(self, demand: Ints) -> Iterator[Pattern]:
         """Yield the patterns that fill a node with pods of a single size."""
-        for size, kind in np.argwhere(self._most * demand[:, None]).tolist():
-            yield Pattern(kind, (np.arange(len(demand)) == size) * min(self._most[size, kind], demand[size]))
+        for size, kind in np.argwhere(self._max_per_node * demand[:, None]).tolist():
+            yield Pattern(kind, (np.arange(len(demand)) == size) * min(self._max_per_node[size, kind], demand[size]))
 
-    def _good(self, kind: int, values: Floats, demand: Ints) -> Iterator[Pattern]:
+    def _greedy_patterns(self, kind: int, values: Floats, demand: Ints) -> Iterator[Pattern]:
         """Yield greedy patterns for *kind*, given the dual *values* of the sizes.
 
         Each step adds the pod with the highest value relative to its share of the remaining capacity.
         """
-        sizes = np.flatnonzero((values > 0) & (self._most[:, kind] > 0))
+        sizes = np.flatnonzero((values > 0) & (self._max_per_node[:, kind] > 0))
         requests, values = self.requests[sizes], values[sizes]
 
         def gains(left: Ints, pods: Ints) -> Floats:
             fits = (requests <= left).all(axis=1) & (pods < demand[sizes])
             return np.asarray(fits * values / (requests @ (1 / np.maximum(left, 1)) + 1e-12), float)
 
-        for first in np.argsort(-gains(self.free[kind], np.zeros(len(sizes), np.int64)), kind="stable")[:FIRST_PODS]:
+        for first in np.argsort(-gains(self.free[kind], np.zeros(len(sizes), np.int64)), kind="stable")[:GREEDY_STARTS]:
             spare, pods, size = self.free[kind].copy(), np.zeros(len(sizes), np.int64), int(first)
             while size >= 0:
                 spare -= requests[size]
@@ -158,18 +160,18 @@ class Patterns:
                 size = int(gain.argmax()) if (gain := gains(spare, pods)).any() else -1
             yield Pattern(kind, np.bincount(sizes, pods, len(demand)).astype(np.int64))
 
-    def _best(self, kind: int, values: Floats, demand: Ints) -> tuple[Pattern, float]:
+    def _solve_knapsack(self, kind: int, values: Floats, demand: Ints) -> tuple[Pattern, float]:
         """Solve the knapsack problem for *kind* with the dual *values*.
 
         Return the best pattern found and an upper bound on its value.
         """
-        max_pods, program = np.minimum(self._most[:, kind], demand) * (values > 0), Program()
+        max_pods, program = np.minimum(self._max_per_node[:, kind], demand) * (values > 0), LinearProgram()
         if not max_pods.any():
             return Pattern(kind, max_pods), 0.0
         for size, value in enumerate(values.tolist()):
-            program.variable(int(max_pods[size]), cost=-value)
+            program.add_variable(int(max_pods[size]), cost=-value)
         for resource in np.flatnonzero(max_pods @ self.requests > self.free[kind]):
-            program.row(
+            program.add_constraint(
                 enumerate((self.requests[:, resource] * (max_pods > 0) / self.free[kind, resource]).tolist()), most=1
             )
         solution = program.solve(200)

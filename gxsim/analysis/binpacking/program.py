@@ -35,28 +35,28 @@ class Solution(NamedTuple):
     duals: NDArray[np.float64]
 
 
-class Program:
+class LinearProgram:
     """A minimisation problem over non-negative variables. Variables and constraints may be added between solves."""
 
     def __init__(self) -> None:
         self._highs = highspy.Highs()  # type: ignore[no-untyped-call, unused-ignore]
         for name, value in _OPTIONS.items():
             self._highs.setOptionValue(name, value)
-        self._has_whole = False
+        self._has_integers = False
 
-    def variable(self, most: float = INFINITE, *, cost: float = 0.0, whole: bool = True, rows: Terms = ()) -> int:
+    def add_variable(self, most: float = INFINITE, *, cost: float = 0.0, integer: bool = True, rows: Terms = ()) -> int:
         """Add a variable from 0 to *upper* and return its index.
 
         *rows* gives its coefficients in existing constraints.
         """
         index = self._highs.getNumCol()
         self._highs.addCol(cost, 0.0, most, *_sparse(rows))
-        if whole:
+        if integer:
             self._highs.changeColIntegrality(index, highspy.HighsVarType.kInteger)
-        self._has_whole |= whole
+        self._has_integers |= integer
         return index
 
-    def row(self, terms: Terms, *, least: float = -INFINITE, most: float = INFINITE) -> int:
+    def add_constraint(self, terms: Terms, *, least: float = -INFINITE, most: float = INFINITE) -> int:
         """Add the constraint that the sum of *terms* lies between *lower* and *upper*, and return its index."""
         self._highs.addRow(least, most, *_sparse(terms))
         return self._highs.getNumRow() - 1
@@ -76,7 +76,7 @@ class Program:
         is_feasible = info.primal_solution_status == highspy.kSolutionStatusFeasible
         values = np.array(solution.col_value) if is_feasible else None
         if model_status == highspy.HighsModelStatus.kOptimal and is_feasible:
-            bound = info.mip_dual_bound if self._has_whole else info.objective_function_value
+            bound = info.mip_dual_bound if self._has_integers else info.objective_function_value
             return Solution(Status.OPTIMAL, values, bound, np.array(solution.row_dual))
         if model_status == highspy.HighsModelStatus.kSolutionLimit:  # mip_max_nodes; the dual bound still holds
             return Solution(Status.INCONCLUSIVE, values, info.mip_dual_bound, np.zeros(0))

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.analysis.backtest.compare import are_snapshots
-from gxsim.analysis.conformance.base.record import Check, Family, Form
+from gxsim.analysis.conformance.base.record import ConformanceCheck, RecordingFamily, RecordingFormat
 from gxsim.analysis.conformance.components import (
     alertmanager,
     alerts,
@@ -21,7 +21,7 @@ from gxsim.analysis.conformance.components import (
     etcd_failover,
     etcd_outages,
     etcd_writes,
-    fabric,
+    fabric_ordering,
     fabric_performance,
     fault_trees,
     load_balancing,
@@ -41,15 +41,15 @@ from gxsim.analysis.conformance.kubernetes import (
     rbac,
     scheduler,
 )
-from gxsim.analysis.core.result import Answer, by_name
+from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.errors import GxsimError, ScenarioError
 from gxsim.loader.files.csv_tables import read_table
-from gxsim.loader.files.fields import items_of
-from gxsim.loader.files.files import text_of
+from gxsim.loader.files.fields import as_list
+from gxsim.loader.files.files import read_text_file
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.util.csv_table import normalise_name
 
-FAMILIES: tuple[Family, ...] = (
+FAMILIES: tuple[RecordingFamily, ...] = (
     scheduler.FAMILY,
     failures.FAMILY,
     quota.FAMILY,
@@ -66,7 +66,7 @@ FAMILIES: tuple[Family, ...] = (
     etcd_outages.FAMILY,
     etcd_events.FAMILY,
     etcd_writes.FAMILY,
-    fabric.FAMILY,
+    fabric_ordering.FAMILY,
     fabric_performance.FAMILY,
     databases.FAMILY,
     rate_limit.FAMILY,
@@ -77,7 +77,7 @@ FAMILIES: tuple[Family, ...] = (
     fault_trees.FAMILY,
 )
 _SUFFIXES = (".json", ".json.gz", ".jsonl", ".jsonl.gz", ".csv", ".csv.gz", ".xml")
-_SHOWN = 20  # disagreements kept per family, worst recordings first
+_MAX_DISAGREEMENTS = 20  # disagreements kept per family, worst recordings first
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -146,7 +146,7 @@ DISAGREEMENTS = TableSchema(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Agreement(Answer):
+class Agreement(CommandResult):
     """The result of ``gxsim.validate``. ``unrecognised`` lists the files that belong to no family."""
 
     families: tuple[FamilyAgreement, ...]
@@ -164,7 +164,7 @@ class Agreement(Answer):
     def tables(self) -> Mapping[str, Table]:
         """The tables ``agreement``, ``scenarios`` and ``disagreements``."""
         names = [column.name for column in AGREEMENT.columns[1:]]
-        return by_name(
+        return tables_by_name(
             AGREEMENT.table(
                 {"family": family.name, **{name: getattr(family, name) for name in names}} for family in self.families
             ),
@@ -228,38 +228,40 @@ def validate(paths: Path | str | Iterable[Path | str]) -> Agreement:
     >>> [(family.name, family.agreed, family.checks) for family in gxsim.validate("nginx.csv").families]
     [('rate_limit', 2, 2)]
     """
-    replayed: dict[str, list[tuple[str, list[Check]]]] = {}
+    replayed: dict[str, list[tuple[str, list[ConformanceCheck]]]] = {}
     unrecognised = []
-    for path in _files(items_of(paths)):
+    for path in _files(as_list(paths)):
         document = _read(path)
-        family = _family_of(document)
+        family = _detect_family(document)
         if family is None:
             unrecognised.append(str(path))
         else:
-            for variant in _readings(family):
+            for variant in _variants(family):
                 replayed.setdefault(variant.name, []).append((str(path), _replay(variant, document)))
     if not replayed and are_snapshots(unrecognised):
         raise ScenarioError("validate", "these are cluster snapshots; use gxsim.compare(BEFORE, AFTER)")
-    variants = (variant for family in FAMILIES for variant in _readings(family))
-    families = (_agreement(family, replayed[family.name]) for family in variants if family.name in replayed)
+    variants = (variant for family in FAMILIES for variant in _variants(family))
+    families = (_summarize_family(family, replayed[family.name]) for family in variants if family.name in replayed)
     return Agreement(families=tuple(families), unrecognised=tuple(unrecognised))
 
 
-def holds_recordings(paths: Iterable[Path | str]) -> bool:
+def has_recordings(paths: Iterable[Path | str]) -> bool:
     """Return True if any file under *paths* is a recording. Raises ScenarioError like ``validate``."""
-    return any(_family_of(_read(path)) for path in _files(paths))
+    return any(_detect_family(_read(path)) for path in _files(paths))
 
 
-def _family_of(document: Any) -> Family | None:
+def _detect_family(document: Any) -> RecordingFamily | None:
     return next((family for family in FAMILIES if family.recognises(document)), None)
 
 
-def _readings(family: Family) -> tuple[Family, ...]:
+def _variants(family: RecordingFamily) -> tuple[RecordingFamily, ...]:
     """Return *family*, followed by its alternative replay if it has one."""
-    return (family,) if family.beside is None else (family, family.beside)
+    return (family,) if family.alternative is None else (family, family.alternative)
 
 
-def _agreement(family: Family, replayed: Sequence[tuple[str, list[Check]]]) -> FamilyAgreement:
+def _summarize_family(
+    family: RecordingFamily, replayed: Sequence[tuple[str, list[ConformanceCheck]]]
+) -> FamilyAgreement:
     """Summarize the checks of all *replayed* recordings of *family*, given as (path, checks)."""
     failed = [(path, [check for check in checks if not check.agreed]) for path, checks in replayed]
     failed.sort(key=lambda entry: -len(entry[1]))  # stable, so ties keep their file order
@@ -275,12 +277,12 @@ def _agreement(family: Family, replayed: Sequence[tuple[str, list[Check]]]) -> F
         recordings=len(replayed),
         checks=checks,
         agreed=checks - len(worst),
-        worst=tuple(worst[:_SHOWN]),
-        groups=_groups([check for _, checks in replayed for check in checks]),
+        worst=tuple(worst[:_MAX_DISAGREEMENTS]),
+        groups=_count_by_scenario([check for _, checks in replayed for check in checks]),
     )
 
 
-def _groups(checks: Sequence[Check]) -> dict[str, tuple[int, int]]:
+def _count_by_scenario(checks: Sequence[ConformanceCheck]) -> dict[str, tuple[int, int]]:
     """Count (agreed, all checks) by the scenario letter that starts a check's name, as in ``a/...``."""
     groups: dict[str, tuple[int, int]] = {}
     for check in checks:
@@ -291,12 +293,12 @@ def _groups(checks: Sequence[Check]) -> dict[str, tuple[int, int]]:
     return dict(sorted(groups.items()))
 
 
-def _replay(family: Family, document: Any) -> list[Check]:
+def _replay(family: RecordingFamily, document: Any) -> list[ConformanceCheck]:
     """Replay one recording. If gxsim cannot replay it at all, return a single failed check."""
     try:
         return list(family.replay(document))
     except GxsimError as error:
-        return [Check(name="replay", agreed=False, detail=str(error))]
+        return [ConformanceCheck(name="replay", agreed=False, detail=str(error))]
 
 
 def _files(paths: Iterable[Path | str]) -> Iterator[Path]:
@@ -321,7 +323,7 @@ def _recordings_in(folder: Path) -> Iterator[Path]:
             yield path
 
 
-def _find_form(header: Sequence[str]) -> Form | None:
+def _find_form(header: Sequence[str]) -> RecordingFormat | None:
     """Return the recording format whose columns match the CSV *header*, or None."""
     table = [dict.fromkeys(map(normalise_name, header), "")]
     return next((form for family in FAMILIES for form in family.forms if form.recognises(table)), None)
@@ -344,15 +346,15 @@ def _read_csv(path: Path) -> list[dict[str, str]]:
 def _read(path: Path) -> Any:
     """Parse a recording: JSON to its value, JSON Lines and CSV to rows, XML to a fault tree. Otherwise return None."""
     if path.is_dir():
-        return connectivity.Listed(path)
+        return connectivity.ConnectivityCase(path)
     if not path.name.lower().endswith(_SUFFIXES):
         return None
     suffixes = path.name.lower().split(".")
     if suffixes[-1] == "xml":
-        return fault_trees.document_of(path)
+        return fault_trees.read_open_psa(path)
     if "csv" in suffixes:
         return _read_csv(path)
-    text = text_of(path)
+    text = read_text_file(path)
     try:
         return [json.loads(line) for line in text.splitlines()] if "jsonl" in suffixes else json.loads(text)
     except (ValueError, RecursionError) as error:

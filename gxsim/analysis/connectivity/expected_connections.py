@@ -8,22 +8,22 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.connectivity.one_connection import (
+from gxsim.analysis.connectivity.connection import (
     ALLOWED,
     DENIED,
     NOT_IN_SNAPSHOT,
-    Written,
-    connection_of,
-    in_terms_of,
+    SourceLocations,
+    evaluate_connection,
     lacks_policies,
-    read_ports,
-    verdict_on,
+    parse_ports,
+    port_verdict,
+    to_service_ports,
 )
-from gxsim.analysis.connectivity.open_ports import Connections, is_proxied, matrix_of
-from gxsim.analysis.connectivity.peers import Parties, Party
+from gxsim.analysis.connectivity.open_ports import ConnectionEvaluator, is_proxied, pod_port_matrix
+from gxsim.analysis.connectivity.peers import ConnectionPeer, ConnectionPeers
 from gxsim.errors import ScenarioError
 from gxsim.kube.netpol.connections import PortSet
-from gxsim.loader.files.files import text_of
+from gxsim.loader.files.files import read_text_file
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
 from gxsim.util.units import listed
@@ -49,12 +49,12 @@ _LINE = re.compile(rf"({_NAMES})\s+(<?->)\s+({_NAMES})(?:\s+on\s+(.+?))?\s+({ALL
 _EXAMPLES = "'shop/web -> shop/cart on 8080 allowed' or 'shop/* <-> test/* denied'"
 
 
-def expected_connections(connections: Connections, locations: Written, file: Path) -> Table:
+def check_expected_connections(connections: ConnectionEvaluator, locations: SourceLocations, file: Path) -> Table:
     """Evaluate each line of *file*. Raises ScenarioError, with the line number, for invalid lines."""
-    lines = ((number, *line.partition("#")[::2]) for number, line in enumerate(text_of(file).splitlines(), 1))
+    lines = ((number, *line.partition("#")[::2]) for number, line in enumerate(read_text_file(file).splitlines(), 1))
     rows = [
         {"line": number, "expectation": " ".join(text.split()), "comment": comment.strip()}
-        | _verdict(connections, locations, text.strip(), f"{file}:{number}")
+        | _check_line(connections, locations, text.strip(), f"{file}:{number}")
         for number, text, comment in lines
         if text.strip()
     ]
@@ -63,28 +63,28 @@ def expected_connections(connections: Connections, locations: Written, file: Pat
     return EXPECTED_CONNECTIONS.table(rows)
 
 
-def _verdict(connections: Connections, locations: Written, text: str, where: str) -> dict[str, Any]:
+def _check_line(connections: ConnectionEvaluator, locations: SourceLocations, text: str, where: str) -> dict[str, Any]:
     """Parse and evaluate one line, and return its result cells. *where* is its location, for errors."""
     if not (match := _LINE.fullmatch(text)):
         raise ScenarioError(where, f"expected a line such as {_EXAMPLES}, got {text!r:.80}")
     try:
-        asked = read_ports(match[4]) if match[4] else None
+        asked = parse_ports(match[4]) if match[4] else None
     except ValueError as error:
         raise ScenarioError(where, str(error)) from None
     parties, patterns = connections.parties, [[name.strip() for name in match[side].split(",")] for side in (1, 3)]
     lacking = [*dict.fromkeys(filter(None, map(parties.lacking_namespace, chain(*patterns))))]
-    left, right = (parties_matching(parties, side_patterns, where) for side_patterns in patterns)
+    left, right = (match_peers(parties, side_patterns, where) for side_patterns in patterns)
     directions = [(left, right), (right, left)] if match[2] == "<->" and left != right else [(left, right)]
-    row = _judged(connections, locations, directions, expected=match[5], asked=asked, where=where)
+    row = _check_pairs(connections, locations, directions, expected=match[5], asked=asked, where=where)
     if lacking and row["verdict"] == HOLDS:
         row |= {"verdict": UNKNOWN, "why": f"the input has no workload in {listed(lacking, len(lacking))}"}
     return row | {"lacking": Joined(tuple(lacking))}
 
 
-def _judged(
-    connections: Connections,
-    locations: Written,
-    directions: Sequence[tuple[Sequence[Party], Sequence[Party]]],
+def _check_pairs(
+    connections: ConnectionEvaluator,
+    locations: SourceLocations,
+    directions: Sequence[tuple[Sequence[ConnectionPeer], Sequence[ConnectionPeer]]],
     *,
     expected: str,
     asked: PortSet | None,
@@ -103,7 +103,7 @@ def _judged(
     if not wrong:
         return {"verdict": HOLDS, "pairs": pairs, "failing": 0, "why": ""}
     _, source, target, ports, _ = wrong[0]
-    first = connection_of(connections, locations, source=source, target=target, asked=ports)
+    first = evaluate_connection(connections, locations, source=source, target=target, asked=ports)
     return {
         "verdict": UNKNOWN if first.verdict == UNKNOWN else FAILS,
         "pairs": pairs,
@@ -112,7 +112,7 @@ def _judged(
     }
 
 
-def parties_matching(parties: Parties, patterns: Sequence[str], where: str) -> list[Party]:
+def match_peers(parties: ConnectionPeers, patterns: Sequence[str], where: str) -> list[ConnectionPeer]:
     """List the distinct parties that *patterns* match, skipping patterns for namespaces that the input lacks."""
     matches = (
         party
@@ -123,24 +123,24 @@ def parties_matching(parties: Parties, patterns: Sequence[str], where: str) -> l
     return list({party.vertex: party for party in matches}.values())
 
 
-class AlikePairs(NamedTuple):
+class PairGroup(NamedTuple):
     """A number of *pairs* that share a *verdict*. *source*, *target* and the ports *asked* are those of the first."""
 
     verdict: str
-    source: Party
-    target: Party
+    source: ConnectionPeer
+    target: ConnectionPeer
     asked: PortSet | None
     pairs: int
 
 
 def pairs_by_verdict(
-    connections: Connections,
-    locations: Written,
-    sides: tuple[Sequence[Party], Sequence[Party]],
+    connections: ConnectionEvaluator,
+    locations: SourceLocations,
+    sides: tuple[Sequence[ConnectionPeer], Sequence[ConnectionPeer]],
     *,
     asked: PortSet | None,
     where: str,
-) -> Iterator[AlikePairs]:
+) -> Iterator[PairGroup]:
     """Evaluate all pairs of *sides* (sources, targets), grouped by verdict.
 
     Pod-to-pod pairs are evaluated as one matrix. Pairs that involve a Service or an external host are evaluated singly.
@@ -151,11 +151,13 @@ def pairs_by_verdict(
         [party for party in targets if not is_proxied(party)],
     )
     if inside and direct:
-        codes, ports = matrix_of(connections.policies, inside, direct)
+        codes, ports = pod_port_matrix(connections.policies, inside, direct)
         for code, first, count in zip(*np.unique(codes, return_index=True, return_counts=True), strict=True):
             row, column = divmod(int(first), len(direct))
-            yield AlikePairs(verdict_on(ports[code], asked), inside[row], direct[column], asked, int(count))
+            yield PairGroup(port_verdict(ports[code], asked), inside[row], direct[column], asked, int(count))
     from_outside = product((party for party in sources if party.is_outside), direct)
     for source, target in (*from_outside, *product(sources, filter(is_proxied, targets))):
-        target_ports = in_terms_of(target, asked, locations, where)
-        yield AlikePairs(verdict_on(connections.between(source, target), target_ports), source, target, target_ports, 1)
+        target_ports = to_service_ports(target, asked, locations, where)
+        yield PairGroup(
+            port_verdict(connections.between(source, target), target_ports), source, target, target_ports, 1
+        )

@@ -11,51 +11,56 @@ import numpy as np
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
-from gxsim.kube.netpol.connections import policies_of
-from gxsim.kube.netpol.peers import End, end_of_node, end_of_pod, end_of_template, outside
+from gxsim.kube.netpol.connections import get_network_policies
+from gxsim.kube.netpol.peers import NetworkPeer, node_peer, pod_peer, template_peer
+from gxsim.kube.netpol.peers import external_peer as outside
 from gxsim.kube.state import ORIGIN_SNAPSHOT, ClusterState
-from gxsim.loader.files.fields import unknown_name
-from gxsim.loader.scenario.targets import KINDS, Target, choose, is_kind, targets
+from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.scenario.targets import KINDS, ObjectTarget, is_kind, list_targets, match_one
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.simulation.dependencies.build import asks_cluster_dns
+from gxsim.simulation.dependencies.build import uses_cluster_dns
 from gxsim.simulation.dependencies.graph import NODE, SERVICE, Vertex, service_vertex
-from gxsim.simulation.dependencies.workloads import POD, by_owner, workload_of_pod, workloads_of
+from gxsim.simulation.dependencies.workloads import POD, index_workloads, pod_workload_vertex, workloads_by_owner
 
 ADDRESS = "Address"  # the kind of a host outside the cluster
 
 
 @dataclass(frozen=True, slots=True)
-class Party:
+class ConnectionPeer:
     """A source or target of connections. *service* is set if it is a Service.
 
     *ends* has one representative for each class of its pods that the policies can tell apart.
     """
 
     vertex: Vertex
-    ends: tuple[End, ...]
+    ends: tuple[NetworkPeer, ...]
     service: Service | None = None
 
     @property
     def key(self) -> str:
         """The display name, such as ``shop/web``, ``shop/svc/cart``, ``node/worker-2`` or an address."""
         kind, namespace, name = self.vertex
-        return Target(kind=kind, name=name, namespace=namespace).written if kind in (SERVICE, NODE) else self.vertex.key
+        return (
+            ObjectTarget(kind=kind, name=name, namespace=namespace).qualified_name
+            if kind in (SERVICE, NODE)
+            else self.vertex.key
+        )
 
     @property
     def is_outside(self) -> bool:
         return self.vertex.kind == ADDRESS
 
 
-def party_outside(address: str = "") -> Party:
+def external_peer(address: str = "") -> ConnectionPeer:
     """Return an external host with this *address* or in this CIDR; by default, any external host."""
-    return Party(Vertex(ADDRESS, "", address or "outside"), (outside(address),))
+    return ConnectionPeer(Vertex(ADDRESS, "", address or "outside"), (outside(address),))
 
 
-OUTSIDE = party_outside()
+OUTSIDE = external_peer()
 
 
-class Parties:
+class ConnectionPeers:
     """The workloads, Services, pods and nodes of *state* as network peers.
 
     A pod's node counts only if a snapshot shows it; otherwise the pod may be on any eligible node. *chosen* are the
@@ -63,30 +68,34 @@ class Parties:
     """
 
     def __init__(self, state: ClusterState, chosen: Container[str] = ()):
-        self.state, self.policies, self._chosen = state, policies_of(state.cluster), chosen
-        self._workloads = workloads_of(state)
+        self.state, self.policies, self._chosen = state, get_network_policies(state.cluster), chosen
+        self._workloads = index_workloads(state)
         self._possible_nodes: dict[tuple[object, ...], tuple[str, ...]] = {}
 
     @cached_property
-    def workloads(self) -> dict[Vertex, Party]:
+    def workloads(self) -> dict[Vertex, ConnectionPeer]:
         """The workloads, sorted by namespace and name, with the ends of their pods or else of their template."""
-        pod_ends, owners = defaultdict[Vertex, list[End]](list), by_owner(self._workloads.owners)
+        pod_ends, owners = defaultdict[Vertex, list[NetworkPeer]](list), workloads_by_owner(self._workloads.owners)
         for pod in np.flatnonzero(self.state.pod_active).tolist():
-            pod_ends[workload_of_pod(self.state, pod, owners)].append(self._end_in_workload(pod))
+            pod_ends[pod_workload_vertex(self.state, pod, owners)].append(self._end_in_workload(pod))
         templates = self._workloads.templates
         present = (vertex for vertex in templates if vertex in pod_ends or self._exists(vertex))
         return {
-            vertex: Party(vertex, self._distinct(pod_ends.get(vertex) or [self._unplaced(templates[vertex][0])]))
+            vertex: ConnectionPeer(
+                vertex, self._distinct(pod_ends.get(vertex) or [self._unplaced(templates[vertex][0])])
+            )
             for vertex in sorted(present, key=lambda vertex: (vertex.namespace, vertex.name, vertex.kind))
         }
 
     @cached_property
-    def services(self) -> dict[Vertex, Party]:
+    def services(self) -> dict[Vertex, ConnectionPeer]:
         """The Services, with the ends of their pods and of their external endpoints."""
         services = {service_vertex(service.key): service for service in self.state.cluster.services}
-        return {vertex: Party(vertex, self._behind(service), service) for vertex, service in services.items()}
+        return {
+            vertex: ConnectionPeer(vertex, self._service_ends(service), service) for vertex, service in services.items()
+        }
 
-    def backends(self, service: Vertex) -> list[Party]:
+    def backends(self, service: Vertex) -> list[ConnectionPeer]:
         """List the workloads that *service* selects."""
         return [
             self.workloads[workload]
@@ -98,24 +107,24 @@ class Parties:
         """Return the pod templates of *workload*, starting with that of its next pod."""
         return self._workloads.templates[workload]
 
-    def pod(self, row: int) -> Party:
+    def pod(self, row: int) -> ConnectionPeer:
         """Return the pod with index *row* as a peer."""
-        end = end_of_pod(self.state, row)
-        if not (self._is_seen(row) and end.node):
+        end = pod_peer(self.state, row)
+        if not (self._is_observed(row) and end.node):
             end = replace(end, node="", possible_nodes=self._unplaced(self._template(row)).possible_nodes)
-        return Party(Vertex(POD, end.namespace, end.pod), (end,))
+        return ConnectionPeer(Vertex(POD, end.namespace, end.pod), (end,))
 
     def placed_pods(self) -> set[str]:
         """Return the keys of the pods whose node gxsim chose."""
         rows = np.flatnonzero(self.state.pod_active).tolist()
-        return {self.state.pod_key(row) for row in rows if not self._is_seen(row)}
+        return {self.state.pod_key(row) for row in rows if not self._is_observed(row)}
 
-    def asks_dns(self, party: Party) -> bool:
+    def uses_cluster_dns(self, party: ConnectionPeer) -> bool:
         """Return True if the pods of *party* resolve names through the cluster DNS."""
         templates = self._workloads.templates.get(party.vertex)
-        return asks_cluster_dns(templates[0]) if templates else all(end.is_on_pod_network for end in party.ends)
+        return uses_cluster_dns(templates[0]) if templates else all(end.is_on_pod_network for end in party.ends)
 
-    def selecting_labels(self, party: Party) -> dict[str, str]:
+    def selecting_labels(self, party: ConnectionPeer) -> dict[str, str]:
         """Return the labels common to all pods of *party*, narrowed to those that its selector uses, if any."""
         common = dict(sorted(set.intersection(*(set(end.labels) for end in party.ends))))
         owners = (self.state.owners[row].workload for row in self._workloads.owners.get(party.vertex, ()))
@@ -123,7 +132,7 @@ class Parties:
         keys = [requirement.key for requirement in selector.requirements] if selector else []
         return {key: common[key] for key in keys if key in common} or common
 
-    def named(self, text: str, where: Argument | str, namespace: str = "") -> Party:
+    def resolve(self, text: str, where: Argument | str, namespace: str = "") -> ConnectionPeer:
         """Resolve *text* to a peer, preferring a workload to its Service, and *namespace* to others.
 
         Raises ScenarioError about *where*, with the nearest name, if nothing matches.
@@ -135,18 +144,18 @@ class Parties:
         for scope in (namespace, "") if namespace else ("",):
             for group in (self.workloads, self.services, self._nodes):
                 known = (_target(vertex) for vertex in group if scope in ("", vertex.namespace))
-                if match := choose(text, known, where if isinstance(where, Argument) else None):
-                    return _with_ends(group[Vertex(match.kind, match.namespace, match.name)], where)
-        pods = (target for target in targets(self.state) if target.kind == POD)
-        if match := choose(text, pods):
+                if match := match_one(text, known, where if isinstance(where, Argument) else None):
+                    return _require_ends(group[Vertex(match.kind, match.namespace, match.name)], where)
+        pods = (target for target in list_targets(self.state) if target.kind == POD)
+        if match := match_one(text, pods):
             rows = np.flatnonzero(self.state.pod_active).tolist()
             return self.pod(next(row for row in rows if self.state.pod_key(row) == match.key))
         raise ScenarioError(where, f"the input has no workload, Service, pod or node {text!r}; {self._nearest(text)}")
 
-    def matching(self, pattern: str, where: str) -> list[Party]:
+    def matching(self, pattern: str, where: str) -> list[ConnectionPeer]:
         """List the workloads whose ``namespace/name`` matches *pattern*. Without ``*``, resolve it as a name."""
         if "*" not in pattern:
-            return [self.named(pattern, where)]
+            return [self.resolve(pattern, where)]
         if matches := [party for party in self.workloads.values() if fnmatchcase(party.key, pattern)]:
             return matches
         raise ScenarioError(
@@ -167,43 +176,43 @@ class Parties:
         return sorted({vertex.namespace for vertex in (*self.workloads, *self.services)})
 
     @cached_property
-    def _nodes(self) -> dict[Vertex, Party]:
-        nodes = (Party(Vertex(NODE, "", node.name), (end_of_node(node),)) for node in self.state.nodes)
+    def _nodes(self) -> dict[Vertex, ConnectionPeer]:
+        nodes = (ConnectionPeer(Vertex(NODE, "", node.name), (node_peer(node),)) for node in self.state.nodes)
         return {party.vertex: party for party in nodes}
 
     def _exists(self, workload: Vertex) -> bool:
         return any(not self.state.owners[row].deleted for row in self._workloads.owners[workload])
 
-    def _is_seen(self, pod: int) -> bool:
+    def _is_observed(self, pod: int) -> bool:
         """Return True if the pod's node comes from a snapshot rather than from gxsim's scheduler."""
         return bool(self.state.pod_origin[pod] == ORIGIN_SNAPSHOT) and self.state.pod_key(pod) not in self._chosen
 
     def _template(self, pod: int) -> PodTemplate:
         return self.state.templates[self.state.pod_template[pod]]
 
-    def _end_in_workload(self, pod: int) -> End:
+    def _end_in_workload(self, pod: int) -> NetworkPeer:
         """Return the end that represents *pod* in its workload.
 
         Its address or node is kept only if a policy needs it.
         """
-        if self.policies.depends_on_place and self._is_seen(pod):
-            end = end_of_pod(self.state, pod)
+        if self.policies.depends_on_placement and self._is_observed(pod):
+            end = pod_peer(self.state, pod)
             if end.address or end.node:
                 return replace(end, pod="", node="", possible_nodes=() if end.address else (end.node,))
         return self._unplaced(self._template(pod))
 
-    def _unplaced(self, template: PodTemplate) -> End:
+    def _unplaced(self, template: PodTemplate) -> NetworkPeer:
         """Return the end for any pod of *template*, on the nodes that its nodeName, selector and affinity allow."""
-        end, nodes = end_of_template(template), self.state.nodes
+        end, nodes = template_peer(template), self.state.nodes
         key = template.node_name, template.node_affinity, *template.node_selector.items()
-        if not (any(key) and self.policies.depends_on_place):
+        if not (any(key) and self.policies.depends_on_placement):
             return end
         if key not in self._possible_nodes:
             rows = sorted(allowed_nodes(template, nodes))
             self._possible_nodes[key] = tuple(nodes[row].name for row in rows) if len(rows) < len(nodes) else ()
         return replace(end, possible_nodes=self._possible_nodes[key])
 
-    def _distinct(self, ends: Iterable[End]) -> tuple[End, ...]:
+    def _distinct(self, ends: Iterable[NetworkPeer]) -> tuple[NetworkPeer, ...]:
         """Keep one of *ends* for each class that neither a policy nor a named port tells apart."""
         unique = list(dict.fromkeys(ends))
         if len(unique) == 1:
@@ -211,31 +220,31 @@ class Parties:
         classes = self.policies.population(unique).rows.tolist()
         return tuple({(row, end.named_ports): end for row, end in zip(classes, unique, strict=True)}.values())
 
-    def _behind(self, service: Service) -> tuple[End, ...]:
+    def _service_ends(self, service: Service) -> tuple[NetworkPeer, ...]:
         pods = [end for party in self.backends(service_vertex(service.key)) for end in party.ends]
         selected = [end for end in pods if service.selector and service.selector.matches(dict(end.labels))]
         return self._distinct([*(selected or pods), *map(self._end_at, service.outside_endpoints)])
 
-    def _end_at(self, address: str) -> End:
+    def _end_at(self, address: str) -> NetworkPeer:
         return self._at_address(address).ends[0]
 
-    def _at_address(self, address: str) -> Party:
+    def _at_address(self, address: str) -> ConnectionPeer:
         """Return the node or pod that has *address*, or else an external host."""
         for party, node in zip(self._nodes.values(), self.state.nodes, strict=True):
             if address in node.addresses:
                 return party
         pods = enumerate(self.state.cluster.pods)
         row = next((row for row, pod in pods if address in pod.ips and self.state.pod_active[row]), None)
-        return party_outside(address) if row is None else self.pod(row)
+        return external_peer(address) if row is None else self.pod(row)
 
     def _nearest(self, text: str) -> str:
         parties = (*self.workloads.values(), *self.services.values(), *self._nodes.values())
         names = dict.fromkeys(party.key if "/" in text else party.vertex.name for party in parties)
-        return unknown_name(text, [*names, OUTSIDE.key])
+        return suggest_name(text, [*names, OUTSIDE.key])
 
 
-def _target(vertex: Vertex) -> Target:
-    return Target(kind=vertex.kind, name=vertex.name, namespace=vertex.namespace)
+def _target(vertex: Vertex) -> ObjectTarget:
+    return ObjectTarget(kind=vertex.kind, name=vertex.name, namespace=vertex.namespace)
 
 
 def _is_network(text: str) -> bool:
@@ -246,7 +255,7 @@ def _is_network(text: str) -> bool:
     return True
 
 
-def _with_ends(party: Party, where: Argument | str) -> Party:
+def _require_ends(party: ConnectionPeer, where: Argument | str) -> ConnectionPeer:
     """Return *party*, or raise ScenarioError if it is a Service without pods or addresses."""
     if party.ends:
         return party
@@ -255,15 +264,15 @@ def _with_ends(party: Party, where: Argument | str) -> Party:
     raise ScenarioError(where, "this Service has no pods or addresses in the input; name a workload or an address")
 
 
-class ShortNames:
+class PeerAbbreviator:
     """Abbreviates lists of peers, given all the peers *among* which they are chosen."""
 
-    def __init__(self, among: Sequence[Party]):
+    def __init__(self, among: Sequence[ConnectionPeer]):
         self._sizes = Counter(party.vertex.namespace for party in among if party.vertex.namespace)
 
-    def of(self, chosen: Iterable[Party]) -> Iterator[str]:
+    def abbreviate(self, chosen: Iterable[ConnectionPeer]) -> Iterator[str]:
         """Yield the keys of *chosen*, with ``shop/*`` for a whole namespace and ``*/*`` for all workloads."""
-        by_namespace = defaultdict[str, list[Party]](list)
+        by_namespace = defaultdict[str, list[ConnectionPeer]](list)
         for party in chosen:
             by_namespace[party.vertex.namespace].append(party)
         others = by_namespace.pop("", [])

@@ -12,14 +12,14 @@ from typing import ParamSpec, TypeVar
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
-from gxsim.loader.files.fields import unknown_name
+from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.size_limits import check_horizon
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.selectors import LabelSelector, Requirement
-from gxsim.util.units import TwoMeanings, duration_s
+from gxsim.util.units import AmbiguousValueError, duration_s
 
 DAYS_PER_YEAR = 365.25
-MOST_DAYS = 36_525
+MAX_DAYS = 36_525
 _CALENDAR = re.compile(r"\s*(\d+\.?\d*|\.\d+)\s*(?:(?P<years>y|years?)|mo|months?)\s*", re.ASCII | re.IGNORECASE)
 # https://kubernetes.io/docs/concepts/overview/working-with-objects/labels/#label-selectors
 _SELECTOR_TERM = re.compile(
@@ -39,7 +39,7 @@ P = ParamSpec("P")
 R = TypeVar("R")
 
 
-def takes_case(function: Callable[P, R]) -> Callable[P, R]:
+def accept_case_keyword(function: Callable[P, R]) -> Callable[P, R]:
     """Let the decorated function also take its first argument as ``case=``, for backward compatibility."""
 
     @wraps(function)
@@ -51,7 +51,7 @@ def takes_case(function: Callable[P, R]) -> Callable[P, R]:
     return with_case
 
 
-def seconds(argument: str, value: float | str) -> float:
+def parse_seconds(argument: str, value: float | str) -> float:
     """Convert a duration, given in seconds or as text such as ``6h``, to seconds.
 
     Raise ScenarioError for *argument* if it is malformed or longer than gxsim can simulate.
@@ -68,7 +68,7 @@ def seconds(argument: str, value: float | str) -> float:
     return parsed_s
 
 
-def days(argument: str, value: float | str) -> int:
+def parse_days(argument: str, value: float | str) -> int:
     """Convert a duration, given in days or as text such as ``90d``, ``18 months`` or ``3y``, to whole days.
 
     Raise ScenarioError for *argument* if it is malformed or not between 1 day and 100 years.
@@ -82,8 +82,10 @@ def days(argument: str, value: float | str) -> int:
                 count = duration_s(value) / 86_400
         except ValueError as error:
             problem = f"expected a duration such as 90d, 52w or 3y, got {value!r}"
-            raise ScenarioError(Argument(argument), str(error) if isinstance(error, TwoMeanings) else problem) from None
-    if not 1 <= float(count) <= MOST_DAYS:
+            raise ScenarioError(
+                Argument(argument), str(error) if isinstance(error, AmbiguousValueError) else problem
+            ) from None
+    if not 1 <= float(count) <= MAX_DAYS:
         raise ScenarioError(Argument(argument), f"expected a duration from 1 day to 100 years, got {value!r}")
     return round(float(count))
 
@@ -91,7 +93,7 @@ def days(argument: str, value: float | str) -> int:
 def check_namespace(case: Case, namespace: str) -> None:
     """Raise ScenarioError if *namespace* is neither empty nor in the input."""
     if namespace and namespace not in case.cluster.namespaces:
-        hint = unknown_name(namespace, sorted(case.cluster.namespaces))
+        hint = suggest_name(namespace, sorted(case.cluster.namespaces))
         raise ScenarioError(Argument("namespace"), f"there is no {namespace!r} in the input; {hint}")
 
 
@@ -106,7 +108,7 @@ def select_nodes(nodes: Sequence[Node], selector: str) -> list[str]:
         return names
     for requirement in parsed.requirements:
         if not any(requirement.key in node.labels or requirement.matches(node.labels) for node in nodes):
-            raise no_label(argument, requirement.key, nodes)
+            raise unknown_label_error(argument, requirement.key, nodes)
     raise ScenarioError(argument, f"no node matches {selector!r}")
 
 
@@ -116,8 +118,8 @@ def _parse_requirement(term: re.Match[str]) -> Requirement:
     return Requirement(term["absent"] or term["key"], operator, tuple(value.strip() for value in values))
 
 
-def no_label(argument: Argument, label: str, nodes: Sequence[Node]) -> ScenarioError:
+def unknown_label_error(argument: Argument, label: str, nodes: Sequence[Node]) -> ScenarioError:
     """Build the error for an *argument* that names a label which no node has."""
     known = sorted({name for node in nodes for name in node.labels})
-    hint = unknown_name(label, known) if known else "the nodes in the input have no labels"
+    hint = suggest_name(label, known) if known else "the nodes in the input have no labels"
     return ScenarioError(argument, f"no node has the label {label!r}; {hint}")

@@ -3,8 +3,8 @@
 from dataclasses import dataclass
 from operator import itemgetter
 
-from gxsim.analysis.core.result import Answer
-from gxsim.loader.scenario.kinds import incident_names, questions
+from gxsim.analysis.core.result import CommandResult
+from gxsim.loader.scenario.kinds import incident_names, scenario_questions
 from gxsim.model.base.table import Column, Table, TableSchema
 
 SCENARIOS = TableSchema(
@@ -20,7 +20,7 @@ SCENARIOS = TableSchema(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class BundledScenarios(Answer):
+class BundledScenarios(CommandResult):
     """The result of ``scenarios``: one row per bundled scenario."""
 
     scenarios: Table
@@ -42,6 +42,6 @@ def scenarios() -> BundledScenarios:
     incidents = incident_names()
     rows = [
         {"scenario": name, "question": question, "is_incident": name in incidents}
-        for name, question in questions().items()
+        for name, question in scenario_questions().items()
     ]
     return BundledScenarios(scenarios=SCENARIOS.table(sorted(rows, key=itemgetter("is_incident"))))

@@ -9,14 +9,14 @@ from gxsim.loader import case as reading
 from gxsim.loader.case import Case
 from gxsim.loader.files.documents import STDIN
 from gxsim.loader.scenario.kinds import find_scenario
-from gxsim.loader.scenario_apply import with_later_manifests
+from gxsim.loader.scenario_apply import with_scenario_manifests
 from gxsim.loader.snapshot.missing_nodes import MissingNodes
 from gxsim.util.progress import LOAD, step
 
 Input = Case | str | Path | Sequence[str | Path]
 
 
-def case_of(
+def resolve_case(
     inputs: Input,
     node_shapes: str | Sequence[str] = (),
     variables: Mapping[str, str] | None = None,
@@ -41,7 +41,7 @@ def case_of(
             )
         return inputs
     with step(LOAD):
-        case = reading.case_of(
+        case = reading.load_case(
             inputs,
             node_shapes,
             variables,
@@ -51,13 +51,13 @@ def case_of(
             missing_nodes=missing_nodes,
             allow_all_rejected=allow_all_rejected,
         )
-        return completed(case, variables or {}, strict=strict, rolls_out=rolls_out)
+        return complete_case(case, variables or {}, strict=strict, rolls_out=rolls_out)
 
 
-def completed(case: Case, variables: Mapping[str, str], *, strict: bool, rolls_out: bool = True) -> Case:
+def complete_case(case: Case, variables: Mapping[str, str], *, strict: bool, rolls_out: bool = True) -> Case:
     """Finish a freshly loaded Case: read the manifests that its faults apply, add notes, and run its rollouts."""
-    case = _with_notes_on_faults(_with_applied_powers(with_later_manifests(case, variables, strict=strict)))
-    return _rolled_out(case) if rolls_out else case
+    case = _add_fault_notes(_add_rbac_notes(with_scenario_manifests(case, variables, strict=strict)))
+    return _roll_out_if_changed(case) if rolls_out else case
 
 
 def load(
@@ -102,32 +102,32 @@ def load(
     """
     if isinstance(path, str | Path) and str(path) != STDIN and not Path(path).exists():
         find_scenario(path)  # raises an error that suggests the closest name
-    return case_of(path, node_shapes, variables, scheduler, strict=strict)
+    return resolve_case(path, node_shapes, variables, scheduler, strict=strict)
 
 
-def _with_applied_powers(case: Case) -> Case:
+def _add_rbac_notes(case: Case) -> Case:
     """Add notes on the RBAC permissions that the Scenario's ``apply`` operations grant."""
     if not any(manifests.access_objects for manifests in case.cluster.later_manifests.values()):
         return case
-    from gxsim.analysis.rbac.privilege_diff import with_applied_powers  # deferred for a faster start-up
+    from gxsim.analysis.rbac.privilege_diff import describe_applied_privileges  # deferred for a faster start-up
 
-    return replace(case, notes=with_applied_powers(case.cluster, case.notes))
+    return replace(case, notes=describe_applied_privileges(case.cluster, case.notes))
 
 
-def _with_notes_on_faults(case: Case) -> Case:
+def _add_fault_notes(case: Case) -> Case:
     """Add a note for each fault parameter that is set but has no effect."""
     if case.document is None or not case.scenario.faults:
         return case
-    from gxsim.simulation.faults.parameters import parameters_without_effect  # deferred for a faster start-up
+    from gxsim.simulation.faults.parameters import ineffective_parameter_notes  # deferred for a faster start-up
 
-    notes = parameters_without_effect(case.scenario.faults, case.document)
+    notes = ineffective_parameter_notes(case.scenario.faults, case.document)
     return replace(case, notes=(*case.notes, *notes))
 
 
-def _rolled_out(case: Case) -> Case:
+def _roll_out_if_changed(case: Case) -> Case:
     if not case.cluster.changes_snapshot:
         return case
     # the simulator takes longer to import than most inputs take to load
-    from gxsim.analysis.core.rollout import rolled_out
+    from gxsim.analysis.core.rollout import roll_out
 
-    return rolled_out(case)
+    return roll_out(case)

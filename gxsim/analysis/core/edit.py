@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from gxsim.loader.files.documents import Document
-from gxsim.loader.scenario.patches import patched_objects
+from gxsim.loader.scenario.patches import patch_objects
 
 Documents = list[Document]
 API_VERSIONS = {  # of the patched kinds outside apps/v1
@@ -60,6 +60,6 @@ class Edit:
         additions = [Document(patch.manifest, name) for patch in patches if patch.is_new]
 
         def apply(documents: Documents) -> Documents:
-            return [*filter(None, patched_objects(documents, updates, notes=[])), *additions]
+            return [*filter(None, patch_objects(documents, updates, notes=[])), *additions]
 
         return cls(name=name, apply=apply)

@@ -7,15 +7,15 @@ from gxsim.model.spec.model import Model
 from gxsim.util.units import listed
 
 
-def entry_nodes(model: Model) -> set[str]:
+def find_entry_nodes(model: Model) -> set[str]:
     """Return the names of the nodes that DNS sends users to, and of those that run a proxy's only instance."""
     single_proxy_nodes = {edge.nodes[0] for edge in model.edges if len(edge.nodes) == 1}
     return single_proxy_nodes | {population.edge for population in model.populations if population.edge}
 
 
-def notes_on_entries(model: Model, down_nodes: Collection[str]) -> list[Note]:
+def entry_node_notes(model: Model, down_nodes: Collection[str]) -> list[Note]:
     """Return a note that failed user requests are not counted, if any of *down_nodes* is an entry node."""
-    if not (names := sorted(entry_nodes(model).intersection(down_nodes))):
+    if not (names := sorted(find_entry_nodes(model).intersection(down_nodes))):
         return []
     reason = f"their requests fail while it is down; see gxsim lose {names[0]}"
     return [

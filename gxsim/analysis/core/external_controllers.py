@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import numpy as np
 
-from gxsim.kube.state import NO_OWNER, ClusterState, roots
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.objects.node_autoscalers import unmodelled_autoscalers
 from gxsim.model.base.notes import NOT_MODELLED, Note
@@ -43,7 +43,7 @@ def workloads_on_nodes(state: ClusterState, nodes: Iterable[int]) -> list[Worklo
 
 def disrupted_workloads(health: Health) -> list[Workload]:
     """List the workloads that lose a Ready pod during a run."""
-    _, pods, change = health.own.answering
+    _, pods, change = health.intrinsic.serving_changes
     return _movable_workloads(health.timeline.state, pods[change < 0].tolist())
 
 
@@ -70,5 +70,5 @@ def _pods_by_location(state: ClusterState) -> dict[tuple[str, str], int]:
 
 def _movable_workloads(state: ClusterState, pods: list[int]) -> list[Workload]:
     """Return the workloads that own *pods*, except DaemonSets, whose pods no operator can move."""
-    owners = (state.owners[row] for row in sorted(set(roots(state)[pods].tolist()) - {NO_OWNER}))
+    owners = (state.owners[row] for row in sorted(set(pod_top_owners(state)[pods].tolist()) - {NO_OWNER}))
     return [owner.workload for owner in owners if owner.kind != "DaemonSet"]

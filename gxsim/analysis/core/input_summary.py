@@ -16,43 +16,43 @@ from gxsim.analysis.core.external_controllers import (
     name_external_controllers,
 )
 from gxsim.analysis.core.reschedule import pending_reason
-from gxsim.kube.controllers.hpa.load import StatedLoad, WorkloadLoad
-from gxsim.kube.kubelet.image_pulls import is_named_by
-from gxsim.kube.netpol.connections import policies_of
-from gxsim.kube.scheduler import Framework, Profile
-from gxsim.kube.state import PENDING, PHASE_RUNNING, ClusterState, roots, workload_of
+from gxsim.kube.controllers.hpa.load import ConfiguredLoad, WorkloadLoad
+from gxsim.kube.kubelet.image_pulls import image_matches
+from gxsim.kube.netpol.connections import get_network_policies
+from gxsim.kube.scheduler import Framework, SchedulerProfile
+from gxsim.kube.state import PENDING, PHASE_RUNNING, ClusterState, pod_top_owners, pod_workload_key
 from gxsim.kube.state.columns import NOT_CREATED, ORIGIN_PLACEMENT, ORIGIN_SNAPSHOT
-from gxsim.kube.state.label_index import LabelIndex, headings_of_pod
+from gxsim.kube.state.label_index import LabelIndex, pod_index_keys
 from gxsim.kube.state.pod_addresses import pod_addresses
-from gxsim.kube.state.selection import NO_ENDPOINTS, pods_on_unknown_nodes, selected, with_unknown_pods
+from gxsim.kube.state.selection import NO_ENDPOINTS, pods_on_unknown_nodes, service_pod_mask, services_with_unknown_pods
 from gxsim.loader.apply.storage_classes import note_on_class
-from gxsim.loader.case import Case, only_namespaces
+from gxsim.loader.case import Case, partial_snapshot_namespaces
 from gxsim.loader.files.documents import value_at
-from gxsim.loader.files.fields import unknown_name
-from gxsim.loader.files.file_names import note_in_documents
+from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.files.file_names import portable_note
 from gxsim.loader.objects.hpa import KIND
 from gxsim.loader.objects.objects import PARTLY_MODELLED
-from gxsim.model.base.notes import ABOUT_SERVICES, ASSUMED, NO_EFFECT, NOT_MODELLED, UNKNOWN, Note, unknown_without
+from gxsim.model.base.notes import ABOUT_SERVICES, ASSUMED, NO_EFFECT, NOT_MODELLED, UNKNOWN, Note, missing_kind_note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.cluster import Cluster, Service, Unmodelled, Workload
-from gxsim.model.k8s.export_command import BESIDE_PODS, EXPORTED_KINDS
-from gxsim.model.k8s.hpa import Autoscaler
+from gxsim.model.k8s.export_command import EXPORTED_KINDS, POD_NAMESPACE_KINDS
+from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 from gxsim.model.k8s.names import is_in_namespace, namespace_in
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.k8s.target_ports import undeclared_ports
-from gxsim.simulation.dependencies.build import graph_of
+from gxsim.model.k8s.target_ports import find_undeclared_ports
+from gxsim.simulation.dependencies.build import get_graph
+from gxsim.simulation.dependencies.denied_dependencies import InitialDenial, find_initial_denials
 from gxsim.simulation.dependencies.graph import SERVICE, Graph, service_vertex
 from gxsim.simulation.dependencies.graph import UNKNOWN as UNKNOWN_NEEDS
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.dependencies.refused_needs import RefusedAtStart, refused_at_start
-from gxsim.simulation.dependencies.separate_databases import SeparateDatabases, separate_databases
-from gxsim.simulation.dependencies.states import FAILS, failing_by_policies, failing_without
-from gxsim.simulation.dependencies.workloads import TO_AN_END
+from gxsim.simulation.dependencies.propagation import FAILS, find_down_by_policy, propagate_failure
+from gxsim.simulation.dependencies.separate_databases import SeparateDatabases, find_separate_databases
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.reasons import Reason
 from gxsim.util.units import listed
 
 
-def notes_on_new_volumes(original: Cluster, state: ClusterState) -> Iterator[Note]:
+def missing_storage_class_notes(original: Cluster, state: ClusterState) -> Iterator[Note]:
     """Yield a note for each StorageClass that the input lacks and that a new volume in *state* needs.
 
     Such a class may allow only some nodes (allowedTopologies in checkVolumeProvisions, kubernetes
@@ -78,25 +78,27 @@ def notes_on_new_volumes(original: Cluster, state: ClusterState) -> Iterator[Not
             yield note_on_class(missing[name])
 
 
-STATED_RATE = "its metrics follow the Model's request rate per ready pod, without delay or retries"
+HPA_METRIC_ASSUMPTION = "its metrics follow the Model's request rate per ready pod, without delay or retries"
 
 
-def with_autoscaler_notes(notes: Sequence[Note], case: Case, state: ClusterState) -> tuple[Note, ...]:
+def add_hpa_notes(notes: Sequence[Note], case: Case, state: ClusterState) -> tuple[Note, ...]:
     """Replace the general note on HPAs with one per HPA, if the Model defines user load."""
     if not (case.model.populations and state.cluster.autoscalers):
         return tuple(notes)
-    load = StatedLoad(case.model, case.began_unix_s)
-    hpa_notes = (note for hpa in state.cluster.autoscalers for note in _notes(hpa, load.of(state, hpa, {})))
+    load = ConfiguredLoad(case.model, case.began_unix_s)
+    hpa_notes = (
+        note for hpa in state.cluster.autoscalers for note in _hpa_notes(hpa, load.workload_load(state, hpa, {}))
+    )
     return (*(note for note in notes if note.reason != PARTLY_MODELLED[KIND]), *hpa_notes)
 
 
-def _notes(hpa: Autoscaler, load: WorkloadLoad) -> Iterator[Note]:
+def _hpa_notes(hpa: HorizontalPodAutoscaler, load: WorkloadLoad) -> Iterator[Note]:
     """Yield the assumptions under which an HPA follows the Model's load, or the reason why it cannot."""
     subject, source, unknown = f"{KIND} {hpa.key}", hpa.source, "; ".join(load.unknown)
     if not load.known:
         yield Note(category=NOT_MODELLED, subject=subject, reason=f"{PARTLY_MODELLED[KIND]}: {unknown}", source=source)
         return
-    reason = "; ".join(filter(None, [STATED_RATE, load.cpu_source]))
+    reason = "; ".join(filter(None, [HPA_METRIC_ASSUMPTION, load.cpu_source]))
     yield Note(category=ASSUMED, subject=subject, reason=reason, source=source, about=ABOUT_SERVICES)
     if unknown:
         reason = f"one of its metrics is unknown, so it keeps at least its initial replicas: {unknown}"
@@ -114,7 +116,7 @@ PENDING_PODS = TableSchema(
     ),
     given_by=("gxsim.place().beginning",),
 )
-REFUSED_PODS = TableSchema(
+REJECTED_PODS = TableSchema(
     "refused",
     "Pods that admission rejected",
     (
@@ -127,7 +129,7 @@ REFUSED_PODS = TableSchema(
 )
 
 
-class OneRun(NamedTuple):
+class SingleRun(NamedTuple):
     """The *seed* of a result that comes from a single run, and the *command* that can report ranges instead."""
 
     seed: int
@@ -135,7 +137,7 @@ class OneRun(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Beginning:
+class InputSummary:
     """The state of the cluster at time 0, and the notes on its input. Results expose it as ``beginning``.
 
     Attributes
@@ -191,10 +193,10 @@ class Beginning:
     lacks_pods: bool = False
     unknown_needs: tuple[int, int] = (0, 0)
     failing_services: tuple[str, ...] = ()
-    refused_needs: tuple[RefusedAtStart, ...] = ()
+    refused_needs: tuple[InitialDenial, ...] = ()
     refused_services: tuple[str, ...] = ()
     separate_databases: tuple[SeparateDatabases, ...] = ()
-    one_run: OneRun | None = None
+    one_run: SingleRun | None = None
     has_jobs: bool = False
     keeps_simulated_nodes: bool = False
     namespaces: frozenset[str] = frozenset()
@@ -205,15 +207,15 @@ class Beginning:
         """The number of active pods, including Pending ones."""
         return self.running + self.given + self.placed + len(self.pending)
 
-    def with_notes(self, notes: Iterable[Note]) -> "Beginning":
+    def with_notes(self, notes: Iterable[Note]) -> "InputSummary":
         """Return a copy with *notes* added, without duplicates."""
         return replace(self, notes=tuple(dict.fromkeys((*self.notes, *notes))))
 
-    def of_runs(self, runs: int, seed: int, command: str) -> "Beginning":
+    def with_run_count(self, runs: int, seed: int, command: str) -> "InputSummary":
         """Return a copy that records the *seed* and *command* if there was only one run."""
-        return replace(self, one_run=OneRun(seed, command) if runs == 1 else None)
+        return replace(self, one_run=SingleRun(seed, command) if runs == 1 else None)
 
-    def with_needs(self, graph: Graph, *, has_outage: bool = True) -> "Beginning":
+    def with_dependencies(self, graph: Graph, *, has_outage: bool = True) -> "InputSummary":
         """Extend ``with_graph`` with the Services that depend on unready ones.
 
         If the result has an outage, also count the workloads whose dependencies are unknown, as they may fail
@@ -221,7 +223,7 @@ class Beginning:
         """
         unknown = sum(known == UNKNOWN_NEEDS for known in graph.known.values()) if has_outage else 0
         unready = set(map(service_vertex, self.unready_services))
-        states = failing_without(graph, unready) if any(map(graph.needed_by, unready)) else {}
+        states = propagate_failure(graph, unready) if any(map(graph.direct_dependents, unready)) else {}
         failing = [
             vertex.key
             for vertex, status in states.items()
@@ -230,40 +232,42 @@ class Beginning:
         counts = (unknown, len(graph.known))
         return replace(self.with_graph(graph), unknown_needs=counts, failing_services=tuple(failing))
 
-    def with_graph(self, graph: Graph) -> "Beginning":
+    def with_graph(self, graph: Graph) -> "InputSummary":
         """Return a copy with the notes of *graph* and the declared dependencies that NetworkPolicies deny."""
-        services = tuple(vertex.key for vertex in failing_by_policies(graph) if vertex.kind == SERVICE)
-        denied = tuple(refused_at_start(graph))
+        services = tuple(vertex.key for vertex in find_down_by_policy(graph) if vertex.kind == SERVICE)
+        denied = tuple(find_initial_denials(graph))
         return replace(self.with_notes(graph.notes), refused_needs=denied, refused_services=services)
 
-    def with_run(self, health: Health, *, has_outage: bool = True) -> "Beginning":
+    def with_run(self, health: Health, *, has_outage: bool = True) -> "InputSummary":
         """Add what a run shows: its dependencies, affected operators, and consensus groups that policies split."""
-        summary, graph = self.with_needs(health.graph, has_outage=has_outage), health.graph
+        summary, graph = self.with_dependencies(health.graph, has_outage=has_outage), health.graph
         summary = summary.with_external_controllers(
             health.timeline.state, disrupted_workloads(health), affects_capacity=changes_capacity(health.timeline)
         )
-        split_groups = tuple(apart_at_start(health))
-        states = failing_without(graph, [group.source for group in split_groups if group.fails]) if split_groups else {}
+        split_groups = tuple(find_split_groups(health))
+        states = (
+            propagate_failure(graph, [group.source for group in split_groups if group.fails]) if split_groups else {}
+        )
         failing = (vertex.key for vertex, status in states.items() if (vertex.kind, status) == (SERVICE, FAILS))
         services = tuple(dict.fromkeys((*summary.refused_services, *failing)))
         return replace(summary, refused_needs=(*split_groups, *summary.refused_needs), refused_services=services)
 
     def with_external_controllers(
         self, state: ClusterState, workloads: Iterable[Workload], *, affects_capacity: bool = True
-    ) -> "Beginning":
+    ) -> "InputSummary":
         """Add prominent notes on node autoscalers and on the operators of the affected *workloads*."""
         return replace(
             self, notes=name_external_controllers(self.notes, state, workloads, affects_capacity=affects_capacity)
         )
 
-    def with_change(self, before: ClusterState, after: ClusterState) -> "Beginning":
+    def with_change(self, before: ClusterState, after: ClusterState) -> "InputSummary":
         """Add notes on the operators and node autoscalers that could react to the change from *before* to *after*."""
         affects_capacity = bool(before.node_exists.sum() != after.node_exists.sum() or after.pending_pods())
         return self.with_external_controllers(
             before, changed_workloads(before, after), affects_capacity=affects_capacity
         )
 
-    def with_problems_of(self, namespace: str) -> "Beginning":
+    def filter_by_namespace(self, namespace: str) -> "InputSummary":
         """Keep only the Pending pods, rejected pods and unready Services in *namespace*. Empty keeps all."""
         if not namespace:
             return self
@@ -275,25 +279,36 @@ class Beginning:
             taken_down=tuple(name for name in self.taken_down if is_in_namespace(name, namespace)),
         )
 
-    def in_documents(self) -> "Beginning":
+    def with_portable_paths(self) -> "InputSummary":
         """Return a copy whose notes name files as saved output does, relative to the scenario's folder."""
-        notes = (note_in_documents(note, self.file_names) for note in self.notes)
+        notes = (portable_note(note, self.file_names) for note in self.notes)
         return replace(self, notes=tuple(dict.fromkeys(notes)))
 
 
-def beginning(case: Case, state: ClusterState) -> Beginning:
+def summarise_input(case: Case, state: ClusterState) -> InputSummary:
     """Summarise the input *case* and its initial *state*."""
     bound = state.pod_exists & (state.pod_phase <= PHASE_RUNNING) & (state.pod_node != PENDING)
     running = int(np.count_nonzero(bound & (state.pod_origin == ORIGIN_SNAPSHOT)))
     from_placement = int(np.count_nonzero(bound & (state.pod_origin == ORIGIN_PLACEMENT)))
-    unready = tuple(unready_services(state))
-    state_notes = (*_unknown_endpoints(state), *_missing_ports(state), *_unknown_nodes(state), *_few_addresses(state))
-    notes = notes_of(
-        case, [*state.notes, *state_notes, *notes_on_new_volumes(case.cluster, state), *_idle_images(case)]
+    unready = tuple(find_unready_services(state))
+    state_notes = (
+        *_unknown_endpoint_notes(state),
+        *_target_port_notes(state),
+        *_unknown_placement_notes(state),
+        *_pod_cidr_notes(state),
+    )
+    notes = collect_notes(
+        case,
+        [
+            *state.notes,
+            *state_notes,
+            *missing_storage_class_notes(case.cluster, state),
+            *_unused_local_image_notes(case),
+        ],
     )
     if from_placement or any(pod.placed for pod in case.cluster.pods):
-        notes = (*_impossible_placement(case, state), *_written_placement(case), *notes)
-    return Beginning(
+        notes = (*_overcommit_notes(case, state), *_placement_file_notes(case), *notes)
+    return InputSummary(
         running=running,
         given=from_placement,
         placed=int(np.count_nonzero(bound)) - running - from_placement,
@@ -301,20 +316,20 @@ def beginning(case: Case, state: ClusterState) -> Beginning:
         rolled_out=any(pod.placed for pod in case.cluster.pods),
         keeps_simulated_nodes=bool(case.cluster.pods and case.objects) and not _specifies_nodes(case),
         is_snapshot=case.cluster.taken_unix_s is not None,
-        pending=pending_pods(state, case.profile),
-        refused=refused_pods(state),
+        pending=pending_pods_table(state, case.profile),
+        refused=rejected_pods_table(state),
         unready_services=unready,
         taken_down=tuple(name for name in unready if name in case.served_before),
-        notes=with_autoscaler_notes(notes, case, state),
+        notes=add_hpa_notes(notes, case, state),
         not_listed=state.cluster.not_listed,
         is_limited=bool(state.cluster.exported_namespaces or state.cluster.partial_kinds),
-        incomplete=_incomplete(state.cluster),
+        incomplete=_find_incomplete_kinds(state.cluster),
         files=tuple(Path(name).name for name in case.digests),
         file_names=case.file_names,
         lacks_pods=state.cluster.lacks("Pod"),
-        separate_databases=tuple(separate_databases(state, case.model, partial(graph_of, state, case.model))),
+        separate_databases=tuple(find_separate_databases(state, case.model, partial(get_graph, state, case.model))),
         namespaces=frozenset(state.cluster.namespaces),
-        has_jobs=any(workload.kind in TO_AN_END and not workload.finished for workload in state.cluster.workloads),
+        has_jobs=any(workload.kind in BATCH_KINDS and not workload.finished for workload in state.cluster.workloads),
     )
 
 
@@ -325,7 +340,7 @@ def _specifies_nodes(case: Case) -> bool:
     return has_placement or any(value_at(pod.value, ("spec", "nodeName")) for pod in pods)
 
 
-def _written_placement(case: Case) -> Iterator[Note]:
+def _placement_file_notes(case: Case) -> Iterator[Note]:
     """Yield a note if pod placement comes from a Placement file instead of a running cluster."""
     document = next((document for document in case.own_documents if document.kind == "Placement"), None)
     if document is None or case.placement is None:
@@ -340,7 +355,7 @@ def _written_placement(case: Case) -> Iterator[Note]:
     yield Note(category=ASSUMED, subject=subject, reason=reason, first=True)
 
 
-def overfull_nodes(case: Case, state: ClusterState) -> dict[str, str]:
+def find_overcommitted_nodes(case: Case, state: ClusterState) -> dict[str, str]:
     """Map each node that the Placement file overcommits to the first resource that it runs out of.
 
     A kubelet would reject the pods that do not fit.
@@ -359,14 +374,14 @@ def overfull_nodes(case: Case, state: ClusterState) -> dict[str, str]:
     }
 
 
-def _impossible_placement(case: Case, state: ClusterState) -> Iterator[Note]:
-    for node, resource in overfull_nodes(case, state).items():
+def _overcommit_notes(case: Case, state: ClusterState) -> Iterator[Note]:
+    for node, resource in find_overcommitted_nodes(case, state).items():
         reason = f"they request more {resource} than it has, so its kubelet would reject some"
         subject = f"all pods that the Placement puts on {node} run"
         yield Note(category=ASSUMED, subject=subject, reason=f"{reason} with OutOf{resource}", first=True)
 
 
-def _idle_images(case: Case) -> Iterator[Note]:
+def _unused_local_image_notes(case: Case) -> Iterator[Note]:
     """Yield a note for each ``localImages`` entry that matches no image in the input."""
     cluster = case.cluster
     later_templates = (
@@ -377,28 +392,28 @@ def _idle_images(case: Case) -> Iterator[Note]:
         {container.image for template in templates for container in (*template.init_containers, *template.containers)}
     )
     for index, entry in enumerate(case.model.local_images):
-        if not any(is_named_by(image, entry.image) for image in images):
-            reason = f"no pod has an image {entry.image!r}; {unknown_name(entry.image, images)}"
+        if not any(image_matches(image, entry.image) for image in images):
+            reason = f"no pod has an image {entry.image!r}; {suggest_name(entry.image, images)}"
             yield Note(category=NO_EFFECT, subject=f"localImages[{index}].image", reason=reason, first=True)
 
 
-def apart_at_start(health: Health) -> Iterator[RefusedAtStart]:
+def find_split_groups(health: Health) -> Iterator[InitialDenial]:
     """Yield the consensus groups and datastores whose members a NetworkPolicy separates at time 0."""
-    for group, links in health.own.voter_links.items():
-        if (status := health.own(group).at(0.0)) and (why := links.why_apart(0.0)):
+    for group, links in health.intrinsic.voter_links.items():
+        if (status := health.intrinsic(group).at(0.0)) and (why := links.describe_denial(0.0)):
             problem = "no quorum" if status == FAILS else "fewer members"
-            yield RefusedAtStart(group, f"{group.key} has {problem}: {why}", bool(status == FAILS))
+            yield InitialDenial(group, f"{group.key} has {problem}: {why}", bool(status == FAILS))
 
 
-def _incomplete(cluster: Cluster) -> frozenset[str]:
+def _find_incomplete_kinds(cluster: Cluster) -> frozenset[str]:
     """Return the exported kinds that the input lacks, or has for only some namespaces."""
     lacking = {kind.name for kind in EXPORTED_KINDS if cluster.lacks(kind.name)} | cluster.partial_kinds.keys()
-    if only_namespaces(cluster):
-        lacking |= BESIDE_PODS
+    if partial_snapshot_namespaces(cluster):
+        lacking |= POD_NAMESPACE_KINDS
     return frozenset(lacking)
 
 
-def pending_pods(state: ClusterState, profile: Profile) -> Table:
+def pending_pods_table(state: ClusterState, profile: SchedulerProfile) -> Table:
     """Tabulate the Pending pods with the scheduler's reason for each."""
     pods = np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist()
     reasons: dict[tuple[int, int], dict[str, Reason | str]] = {}
@@ -412,31 +427,31 @@ def pending_pods(state: ClusterState, profile: Profile) -> Table:
             decision = framework.decide(pod)
             diagnosis = Reason.unschedulable(decision.diagnosis.fit_error) if decision.diagnosis else queued
             reasons[cache_key] = {"why": pending_reason(decision) or queued, "diagnosis": diagnosis}
-        rows.append({"pod": state.pod_key(pod), "workload": workload_of(state, pod), **reasons[cache_key]})
+        rows.append({"pod": state.pod_key(pod), "workload": pod_workload_key(state, pod), **reasons[cache_key]})
     return PENDING_PODS.table(rows)
 
 
-def refused_pods(state: ClusterState) -> Table:
+def rejected_pods_table(state: ClusterState) -> Table:
     """Tabulate the workloads whose pods admission rejected, with the API server's message."""
     messages = {(event.kind, event.name): event.message for event in state.events if event.reason in NOT_CREATED}
     rows = []
     for index, owner in enumerate(state.owners):
         message = messages.get((owner.kind, owner.key))
         if message:
-            owners = roots(state) if owner.kind == "Deployment" else state.pod_owner
+            owners = pod_top_owners(state) if owner.kind == "Deployment" else state.pod_owner
             existing = int(np.count_nonzero(state.pod_active & (owners == index)))
             missing = max(1, owner.replicas - existing) if owner.kind != "DaemonSet" else 1
             rows.append({"workload": owner.key, "kind": owner.kind, "missing": missing, "why": message})
-    return REFUSED_PODS.table(rows)
+    return REJECTED_PODS.table(rows)
 
 
-def unready_services(state: ClusterState) -> Iterator[str]:
+def find_unready_services(state: ClusterState) -> Iterator[str]:
     """Yield the key of each Service that has a selector or named pods, but no ready endpoint."""
-    ready = _Templates(state, state.pod_active & state.pod_ready)
-    existing = _Templates(state, state.pod_active)
+    ready = _TemplateIndex(state, state.pod_active & state.pod_ready)
+    existing = _TemplateIndex(state, state.pod_active)
     for service in state.cluster.services:
         if service.selector is None:
-            pods = selected(state, service)
+            pods = service_pod_mask(state, service)
             if pods.any() and not service.outside_endpoints and not (pods & state.pod_active & state.pod_ready).any():
                 yield service.key
             continue
@@ -445,24 +460,24 @@ def unready_services(state: ClusterState) -> Iterator[str]:
             yield service.key
 
 
-def _unknown_endpoints(state: ClusterState) -> Iterator[Note]:
+def _unknown_endpoint_notes(state: ClusterState) -> Iterator[Note]:
     """Yield a note for each Service whose pods cannot be determined from the input."""
-    for name, reason in with_unknown_pods(state).items():
-        lacking = state.cluster.lacking("EndpointSlice", namespace=namespace_in(name))
+    for name, reason in services_with_unknown_pods(state).items():
+        lacking = state.cluster.missing_kinds("EndpointSlice", namespace=namespace_in(name))
         missing = lacking if reason == NO_ENDPOINTS else ()
         subject = f"EndpointSlice of {name}" if missing else f"Service {name}"
         yield Note(category=UNKNOWN, subject=subject, reason=reason, about=ABOUT_SERVICES, missing=missing)
 
 
-def _missing_ports(state: ClusterState) -> Iterator[Note]:
+def _target_port_notes(state: ClusterState) -> Iterator[Note]:
     """Yield a note for each Service port whose target port none of the pods declares."""
-    existing = _Templates(state, state.pod_active)
+    existing = _TemplateIndex(state, state.pod_active)
     for service in state.cluster.services:
         if service.headless:
             continue
         templates = existing.selected_by(service)
-        for undeclared in undeclared_ports(service, templates):
-            reason = f"it {undeclared.what}; they are assumed to listen on it"
+        for undeclared in find_undeclared_ports(service, templates):
+            reason = f"it {undeclared.problem}; they are assumed to listen on it"
             subject = f"Service {service.key}"
             yield Note(category=ASSUMED, subject=subject, reason=reason, source=service.source, about=ABOUT_SERVICES)
         for port in service.ports if templates else ():
@@ -474,17 +489,17 @@ def _missing_ports(state: ClusterState) -> Iterator[Note]:
                 )
 
 
-def _unknown_nodes(state: ClusterState) -> Iterator[Note]:
+def _unknown_placement_notes(state: ClusterState) -> Iterator[Note]:
     """Yield a note on the workloads whose pods are missing from an input that has other pods."""
     if state.cluster.lacks("Pod"):
         return
     pods = np.flatnonzero(pods_on_unknown_nodes(state)).tolist()
     if pods:
-        subject = f"pods of {listed(sorted({workload_of(state, pod) for pod in pods}))}"
-        yield unknown_without("Pod", subject, "their nodes are unknown; placed by gxsim")
+        subject = f"pods of {listed(sorted({pod_workload_key(state, pod) for pod in pods}))}"
+        yield missing_kind_note("Pod", subject, "their nodes are unknown; placed by gxsim")
 
 
-def _few_addresses(state: ClusterState) -> Iterator[Note]:
+def _pod_cidr_notes(state: ClusterState) -> Iterator[Note]:
     """Yield a note on the nodes whose podCIDR has fewer addresses than their pod limit."""
     by_count: dict[int, list[str]] = {}
     for node, count in pod_addresses(state.cluster).items():
@@ -495,7 +510,7 @@ def _few_addresses(state: ClusterState) -> Iterator[Note]:
         yield Note(category=ASSUMED, subject=f"podCIDR of {listed(nodes, 3)}", reason=reason)
 
 
-class _Templates:
+class _TemplateIndex:
     """A lazy label index of the templates of the *pods* in a mask. Templates that look alike to Services count once."""
 
     def __init__(self, state: ClusterState, pods: NDArray[np.bool_]):
@@ -505,7 +520,7 @@ class _Templates:
         if service.selector is None:
             return []
         templates, index = self._indexed
-        numbers = index.numbers(index.headings_of_selector(service.namespace, service.selector))
+        numbers = index.lookup(index.selector_keys(service.namespace, service.selector))
         return [templates[number] for number in numbers if service.selects(templates[number])]
 
     @cached_property
@@ -515,17 +530,22 @@ class _Templates:
         templates = list(distinct.values())
         index = LabelIndex()
         for number, template in enumerate(templates):
-            index.file(number, headings_of_pod(template.namespace, template.labels))
+            index.add(number, pod_index_keys(template.namespace, template.labels))
         return templates, index
 
 
-def notes_of(case: Case, extra: Iterable[Note] = ()) -> tuple[Note, ...]:
+def collect_notes(case: Case, extra: Iterable[Note] = ()) -> tuple[Note, ...]:
     """Collect the notes on *case* and the *extra* ones, without duplicates and with unmodelled objects first."""
-    notes = [*_not_modelled(case.cluster.unmodelled, case.notes), *case.notes, *policies_of(case.cluster).notes, *extra]
+    notes = [
+        *_unmodelled_notes(case.cluster.unmodelled, case.notes),
+        *case.notes,
+        *get_network_policies(case.cluster).notes,
+        *extra,
+    ]
     return tuple({(note.category, note.subject, note.reason, str(note.value)): note for note in notes}.values())
 
 
-def _not_modelled(objects: Sequence[Unmodelled], notes: Sequence[Note]) -> Iterator[Note]:
+def _unmodelled_notes(objects: Sequence[Unmodelled], notes: Sequence[Note]) -> Iterator[Note]:
     """Yield a note for each unmodelled object that *notes* do not already mention."""
     known = {(note.source, note.reason) for note in notes if note.source}
     for obj in sorted(objects, key=lambda obj: (obj.kind, obj.name, obj.source)):

@@ -6,32 +6,36 @@ A missing kind is treated as unknown, never as "there are none".
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from gxsim.analysis.core.input_summary import Beginning
+from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.kube.controllers.common.names import HASH_LABEL
 from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.control_plane import Attachments
 from gxsim.kube.state.timeline import Timeline
-from gxsim.loader.case import TAKEN_AS_FREE
+from gxsim.loader.case import COUNTED_AS_FREE
 from gxsim.loader.nodes.node_shape import SOURCE as NODE_SHAPES
-from gxsim.model.base.notes import Note, unknown_without
+from gxsim.model.base.notes import Note, missing_kind_note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.util.units import listed
 
-VOLUME_LIMITS = unknown_without("CSINode", "CSINodes", "no volume attach limit is assumed")
-BUDGETS = unknown_without("PodDisruptionBudget", "PodDisruptionBudgets", "every eviction is assumed to be allowed")
+MISSING_CSI_NODES = missing_kind_note("CSINode", "CSINodes", "no volume attach limit is assumed")
+MISSING_PDBS = missing_kind_note(
+    "PodDisruptionBudget", "PodDisruptionBudgets", "every eviction is assumed to be allowed"
+)
 # Preemption chooses the victims that violate the fewest PDBs (pickOneNodeForPreemption in kubernetes
 # pkg/scheduler/framework/preemption/preemption.go).
-VICTIMS = unknown_without("PodDisruptionBudget", "PodDisruptionBudgets", "they may decide which pods are preempted")
-DEPLOYMENTS = unknown_without("Deployment", "Deployments", "no rollout is assumed at peak")
-CRON_JOBS = unknown_without("CronJob", "CronJobs", "none of their Jobs is assumed to run at peak")
-MAY_BLOCK = f"{TAKEN_AS_FREE}; those on the node have to be evicted, too, and may block the drain"
-MOST_NAMESPACES = 3
-SERVICES = unknown_without("Service", "Services", "which Services go down is unknown")
+MISSING_PDBS_FOR_PREEMPTION = missing_kind_note(
+    "PodDisruptionBudget", "PodDisruptionBudgets", "they may decide which pods are preempted"
+)
+MISSING_DEPLOYMENTS = missing_kind_note("Deployment", "Deployments", "no rollout is assumed at peak")
+MISSING_CRON_JOBS = missing_kind_note("CronJob", "CronJobs", "none of their Jobs is assumed to run at peak")
+MAY_BLOCK_DRAIN = f"{COUNTED_AS_FREE}; those on the node have to be evicted, too, and may block the drain"
+MAX_LISTED_NAMESPACES = 3
+MISSING_SERVICES = missing_kind_note("Service", "Services", "which Services go down is unknown")
 
 
-def with_missing_kinds(
-    summary: Beginning,
+def add_missing_kind_notes(
+    summary: InputSummary,
     state: ClusterState,
     *,
     placed: Iterable[int] = (),
@@ -40,7 +44,7 @@ def with_missing_kinds(
     drains: bool = False,
     interrupts: bool = False,
     at_peak: bool = False,
-) -> Beginning:
+) -> InputSummary:
     """Return *summary* with a note on each missing kind that could change the result.
 
     Parameters
@@ -57,23 +61,23 @@ def with_missing_kinds(
         Whether the result counts the temporary pods of rollouts and CronJobs.
     """
     if drains:
-        summary = replace(summary, notes=tuple(map(_on_drained_nodes, summary.notes)))
+        summary = replace(summary, notes=tuple(map(_reword_for_drain, summary.notes)))
     notes = []
-    if _lacks_csi_nodes(state.cluster) and _attach_volumes(state, placed):
-        notes.append(VOLUME_LIMITS)
+    if _lacks_csi_nodes(state.cluster) and _has_attached_volumes(state, placed):
+        notes.append(MISSING_CSI_NODES)
     if evicts or preempts:
-        notes += _lacking(state.cluster, BUDGETS if evicts else VICTIMS)
+        notes += _note_if_missing(state.cluster, MISSING_PDBS if evicts else MISSING_PDBS_FOR_PREEMPTION)
     if interrupts:
-        notes += _lacking(state.cluster, SERVICES)
+        notes += _note_if_missing(state.cluster, MISSING_SERVICES)
     if (
         at_peak
         and state.cluster.lacks("Deployment")
         and any(HASH_LABEL in template.labels for template in state.templates)
     ):
-        notes.append(DEPLOYMENTS)
+        notes.append(MISSING_DEPLOYMENTS)
     owner_kinds = {workload.owner.kind for workload in state.cluster.workloads if workload.owner}
     if at_peak and state.cluster.lacks("CronJob") and "CronJob" in owner_kinds:
-        notes.append(CRON_JOBS)
+        notes.append(MISSING_CRON_JOBS)
     return summary.with_notes(notes)
 
 
@@ -89,21 +93,23 @@ def has_preempted(timeline: Timeline) -> bool:
     return any(event.reason == "Preempted" for event in timeline.events)
 
 
-def _on_drained_nodes(note: Note) -> Note:
+def _reword_for_drain(note: Note) -> Note:
     """Reword a note on missing pods to say that they may block a drain. Other notes are unchanged."""
-    return replace(note, reason=MAY_BLOCK) if note.reason == TAKEN_AS_FREE else note
+    return replace(note, reason=MAY_BLOCK_DRAIN) if note.reason == COUNTED_AS_FREE else note
 
 
-def _lacking(cluster: Cluster, note: Note) -> Iterator[Note]:
+def _note_if_missing(cluster: Cluster, note: Note) -> Iterator[Note]:
     """Yield *note* if the input lacks its kind, naming the namespaces if only some are affected."""
     (kind,) = note.missing
     if cluster.lacks(kind):
         yield note
     elif kind in cluster.partial_kinds:
-        yield replace(note, subject=f"{note.subject} of {listed(sorted(cluster.partial_kinds[kind]), MOST_NAMESPACES)}")
+        yield replace(
+            note, subject=f"{note.subject} of {listed(sorted(cluster.partial_kinds[kind]), MAX_LISTED_NAMESPACES)}"
+        )
 
 
-def _attach_volumes(state: ClusterState, pods: Iterable[int]) -> bool:
+def _has_attached_volumes(state: ClusterState, pods: Iterable[int]) -> bool:
     """Return True if any of *pods* has a volume that must be attached to its node."""
     volumes = AttachedVolumes(Attachments())
-    return any(volumes.volumes_of(state, state.templates[state.pod_template[pod]]) for pod in pods)
+    return any(volumes.attachable_volumes(state, state.templates[state.pod_template[pod]]) for pod in pods)

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
-from gxsim.loader.files.fields import unknown_name
+from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.table import Joined
 from gxsim.simulation.dependencies.graph import GROUP, Graph, Vertex
 
@@ -20,7 +20,7 @@ def owners_by_label(case: Case, state: ClusterState, graph: Graph, label: str) -
     """
     if not label:
         return {}
-    object_labels, owners, known_keys = _written_labels(case), {}, set[str]()
+    object_labels, owners, known_keys = _read_object_labels(case), {}, set[str]()
     for vertex in graph.vertices:
         if not vertex.namespace:
             continue
@@ -34,19 +34,21 @@ def owners_by_label(case: Case, state: ClusterState, graph: Graph, label: str) -
             [case.cluster.namespaces.get(vertex.namespace, {})],
         )
         known_keys.update(key for level in levels for labels in level for key in labels)
-        owners[vertex.kind, vertex.key] = next(filter(None, (_values(level, label) for level in levels)), Joined())
+        owners[vertex.kind, vertex.key] = next(
+            filter(None, (_label_values(level, label) for level in levels)), Joined()
+        )
     if label not in known_keys:
-        hint = unknown_name(label, sorted(known_keys)) if known_keys else "they have no labels"
+        hint = suggest_name(label, sorted(known_keys)) if known_keys else "they have no labels"
         problem = f"no Service, workload or namespace has the label {label!r}; {hint}"
         raise ScenarioError(Argument("owner_label"), problem)
     return owners
 
 
-def _values(objects: Iterable[Labels], label: str) -> Joined:
+def _label_values(objects: Iterable[Labels], label: str) -> Joined:
     return Joined(tuple(sorted({str(labels[label]) for labels in objects if labels.get(label)})))
 
 
-def _written_labels(case: Case) -> dict[Vertex, Labels]:
+def _read_object_labels(case: Case) -> dict[Vertex, Labels]:
     """Return the labels of each input object. If an object is given twice, the later value of a label wins."""
     by_object: dict[Vertex, Labels] = {}
     for document in case.objects:

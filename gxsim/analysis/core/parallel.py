@@ -40,9 +40,9 @@ def parallel_map(
         return _map_adaptively(function, items)
     if jobs == 1:
         return (function(item) for item in items)
-    from gxsim.util.process_pool import in_workers  # joblib is slow to import
+    from gxsim.util.process_pool import map_in_workers  # joblib is slow to import
 
-    return in_workers(function, items, jobs)
+    return map_in_workers(function, items, jobs)
 
 
 def cpu_count() -> int:
@@ -52,7 +52,7 @@ def cpu_count() -> int:
     return joblib.cpu_count()
 
 
-def for_each_loss(
+def map_failures(
     function: Callable[[Item], Result], failures: Sequence[Item], subject: str = "node failures"
 ) -> list[Result]:
     """Return ``function(failure)`` for each of *failures*, in parallel if that pays. Report progress as *subject*."""

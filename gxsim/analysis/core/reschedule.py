@@ -17,28 +17,28 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.core.control_plane_losses import ControlPlaneLosses
-from gxsim.analysis.core.parallel import Nodes, for_each_loss
+from gxsim.analysis.core.control_plane_failures import ControlPlaneFailures
+from gxsim.analysis.core.parallel import Nodes, map_failures
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
-from gxsim.kube.controllers.volume.ephemeral_claims import trial_pod
+from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
 from gxsim.kube.controllers.workloads.job_counts import replaces_only_failed
-from gxsim.kube.scheduler import DEFAULT_PROFILE, Decision, Framework, Profile, trial_state
+from gxsim.kube.scheduler import DEFAULT_PROFILE, Decision, Framework, SchedulerProfile, trial_state
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugin import POD_ADDED
 from gxsim.kube.scheduler.plugins.priority_sort import sorted_queue
 from gxsim.kube.scheduler.registry import retry_on
-from gxsim.kube.state import CPU, MEMORY, NO_OWNER, PENDING, PODS, ClusterState, kind_of
+from gxsim.kube.state import CPU, MEMORY, NO_OWNER, PENDING, PODS, ClusterState, pod_workload_kind
 from gxsim.kube.state.columns import LONG_AGO_S
 from gxsim.kube.state.usage import PodUsage, host_usage
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
 from gxsim.simulation.reasons import Reason, ReasonCode
-from gxsim.simulation.results.nodes import capacity
+from gxsim.simulation.results.nodes import allocatable_resources
 from gxsim.simulation.results.pod_reasons import owner_blocker, volume_blocker
 
-MOST_LOSSES = 64  # default cap on the node failures that a capacity check tries
+MAX_NODE_SETS = 64  # default cap on the node failures that a capacity check tries
 HEADROOM = TableSchema(
     "headroom",
     "How the pods of each node are rescheduled if that node fails",
@@ -84,14 +84,14 @@ class Disruption(Enum):
 class Rescheduling:
     """The cluster after the pods of the unavailable ``nodes`` were rescheduled.
 
-    ``here`` counts the pods that ran on these nodes, and ``staying`` those that are not rescheduled. ``moved`` pairs
+    ``affected_count`` counts the pods that ran on these nodes, and ``staying_count`` those that are not rescheduled. ``moved`` pairs
     each rescheduled pod with its replacement. ``pending`` includes the replacements of preempted pods.
     """
 
     state: ClusterState
     nodes: tuple[int, ...]
-    here: int
-    staying: int
+    affected_count: int
+    staying_count: int
     moved: tuple[tuple[int, int], ...]
     pending: tuple[Decision, ...]
 
@@ -128,7 +128,7 @@ def is_reschedulable(
 def simulate_rescheduling(
     state: ClusterState,
     nodes: Iterable[int],
-    profile: Profile = DEFAULT_PROFILE,
+    profile: SchedulerProfile = DEFAULT_PROFILE,
     *,
     disruption: Disruption = Disruption.FAILOVER,
     moving: Sequence[int] | None = None,
@@ -139,7 +139,7 @@ def simulate_rescheduling(
     breaks ties in that order; by default they are all reschedulable pods of the nodes.
     """
     unavailable = tuple(nodes)
-    affected = pods_on(state, unavailable)
+    affected = pods_on_nodes(state, unavailable)
     if moving is None:
         moving = [pod for pod in affected if is_reschedulable(state, pod, unavailable, disruption)]
     replaced = set(moving)
@@ -166,8 +166,8 @@ def simulate_rescheduling(
     return Rescheduling(
         state=trial,
         nodes=unavailable,
-        here=len(affected),
-        staying=len(affected) - len(moving),
+        affected_count=len(affected),
+        staying_count=len(affected) - len(moving),
         moved=tuple((pod, replacement) for pod, replacement in rescheduler.placed.items() if pod in replaced),
         pending=tuple(rescheduler.pending),
     )
@@ -176,7 +176,7 @@ def simulate_rescheduling(
 class _Rescheduler:
     """Evict pods and schedule their replacements, changing the state in place."""
 
-    def __init__(self, state: ClusterState, profile: Profile, unreachable: Iterable[int]):
+    def __init__(self, state: ClusterState, profile: SchedulerProfile, unreachable: Iterable[int]):
         self._state = state
         self._framework = Framework(state, profile)
         self._unreachable = set(unreachable)
@@ -260,7 +260,7 @@ def _owner_awaits_termination(state: ClusterState, pod: int) -> bool:
 
 def belongs_to_node(state: ClusterState, pod: int) -> bool:
     """Return True for DaemonSet pods and static pods, which are never evicted and end with their node."""
-    return kind_of(state, pod) == "DaemonSet" or bool(state.details.pod_static[pod])
+    return pod_workload_kind(state, pod) == "DaemonSet" or bool(state.details.pod_static[pod])
 
 
 def pending_reason(decision: Decision) -> Reason | None:
@@ -277,14 +277,16 @@ def nodes_out_of_memory(rescheduling: Rescheduling, model: Model) -> list[str] |
     names = []
     for row in sorted({int(state.pod_node[replacement]) for _, replacement in rescheduling.moved}):
         node, allocatable_bytes = state.nodes[row], state.allocatable[row, MEMORY]
-        used_bytes = sum(entry.memory_bytes for pod in pods_on(state, [row]) if (entry := usage.of_pod(state, pod)))
+        used_bytes = sum(
+            entry.memory_bytes for pod in pods_on_nodes(state, [row]) if (entry := usage.for_pod(state, pod))
+        )
         limit_bytes = min(allocatable_bytes, node.capacity.get("memory", allocatable_bytes) - host_bytes[row])
         if allocatable_bytes and used_bytes > limit_bytes:
             names.append(node.name)
     return names
 
 
-def pods_on(state: ClusterState, nodes: Iterable[int]) -> list[int]:
+def pods_on_nodes(state: ClusterState, nodes: Iterable[int]) -> list[int]:
     """Return the rows of the active pods on the given node rows."""
     is_selected = np.zeros(len(state.nodes) + 1, bool)  # Pending pods index the extra, last entry
     is_selected[list(nodes)] = True
@@ -300,10 +302,10 @@ def recreate(state: ClusterState, pod: int) -> int:
 def _create_replacement(state: ClusterState, pod: int) -> int:
     template = state.templates[state.pod_template[pod]]
     owner, ordinal = int(state.pod_owner[pod]), int(state.pod_ordinal[pod])
-    return trial_pod(state, state.pod_names[pod], template, owner=owner, ordinal=ordinal)
+    return create_trial_pod(state, state.pod_names[pod], template, owner=owner, ordinal=ordinal)
 
 
-def losses(state: ClusterState, size: int, most: int = MOST_LOSSES) -> list[tuple[int, ...]]:
+def choose_node_sets(state: ClusterState, size: int, limit: int = MAX_NODE_SETS) -> list[tuple[int, ...]]:
     """List the sets of *size* node rows to fail, provided that a node remains.
 
     If there are more than *limit* sets, return the *limit* whose failure costs the most capacity.
@@ -311,16 +313,16 @@ def losses(state: ClusterState, size: int, most: int = MOST_LOSSES) -> list[tupl
     nodes = np.flatnonzero(state.node_exists).tolist()
     if len(nodes) <= size:
         return []
-    if math.comb(len(nodes), size) <= most:
+    if math.comb(len(nodes), size) <= limit:
         return list(combinations(nodes, size))
-    cost = _cost(state)
-    costliest = heapq.nlargest(size + most, nodes, key=lambda node: cost[node])
+    cost = _failure_cost(state)
+    costliest = heapq.nlargest(size + limit, nodes, key=lambda node: cost[node])
     return heapq.nlargest(
-        most, combinations(costliest, size), key=lambda node_set: sum(cost[node] for node in node_set)
+        limit, combinations(costliest, size), key=lambda node_set: sum(cost[node] for node in node_set)
     )
 
 
-def _cost(state: ClusterState) -> NDArray[np.float64]:
+def _failure_cost(state: ClusterState) -> NDArray[np.float64]:
     """Return each node's allocatable plus requested resources as a share of the cluster.
 
     The largest of the shares of CPU, memory and pods counts.
@@ -330,43 +332,49 @@ def _cost(state: ClusterState) -> NDArray[np.float64]:
     return ((allocatable + state.requested[:, [CPU, MEMORY, PODS]]) / total).max(axis=1)
 
 
-def node_loss_headroom(state: ClusterState, model: Model | None = None, profile: Profile = DEFAULT_PROFILE) -> Table:
+def node_failure_headroom(
+    state: ClusterState, model: Model | None = None, profile: SchedulerProfile = DEFAULT_PROFILE
+) -> Table:
     """Tabulate how the pods of each node are rescheduled if that node fails.
 
     In a large cluster, only the costliest nodes get a row. With a *model*, no pod is placed after a failure that takes
     down the control plane.
     """
-    control_plane = ControlPlaneLosses(state, model) if model else None
+    control_plane = ControlPlaneFailures(state, model) if model else None
 
     def build_row(failed_nodes: Nodes) -> dict[str, Any]:
         rescheduling = simulate_rescheduling(state, failed_nodes, profile, disruption=Disruption.FAILURE)
         if control_plane and (cause := control_plane.cause(failed_nodes)):
-            return _row(replace(rescheduling, state=state, moved=(), pending=())) | {"first_refusal": cause}
-        return _row(rescheduling)
+            return _headroom_row(replace(rescheduling, state=state, moved=(), pending=())) | {"first_refusal": cause}
+        return _headroom_row(rescheduling)
 
-    return HEADROOM.table(for_each_loss(build_row, single_losses(state)))
+    return HEADROOM.table(map_failures(build_row, choose_single_nodes(state)))
 
 
-def single_losses(state: ClusterState) -> list[Nodes]:
+def choose_single_nodes(state: ClusterState) -> list[Nodes]:
     """List the single-node failures to try, in node order. Unlike ``choose_node_sets``, this includes a sole node."""
-    return sorted(losses(state, 1)) or [(node,) for node in range(len(state.nodes)) if state.node_exists[node]]
+    return sorted(choose_node_sets(state, 1)) or [
+        (node,) for node in range(len(state.nodes)) if state.node_exists[node]
+    ]
 
 
-def _row(rescheduling: Rescheduling) -> dict[str, Any]:
+def _headroom_row(rescheduling: Rescheduling) -> dict[str, Any]:
     """Build the row of the table ``headroom`` for the failure of one node."""
     state = rescheduling.state
     remaining = np.ones(len(state.nodes), bool)
     remaining[list(rescheduling.nodes)] = False
     requested_percent = (
-        100.0 * state.requested[remaining][:, [CPU, MEMORY]] / np.maximum(capacity(state)[remaining, :2], 1)
+        100.0
+        * state.requested[remaining][:, [CPU, MEMORY]]
+        / np.maximum(allocatable_resources(state)[remaining, :2], 1)
     )
     largest = requested_percent.max(axis=0) if remaining.any() else np.zeros(2)
     first_pending = rescheduling.pending[0] if rescheduling.pending else None
     return {
         "node_lost": state.nodes[rescheduling.nodes[0]].name,
-        "pods": rescheduling.here,
-        "stay_with_node": rescheduling.staying,
-        "to_move": rescheduling.here - rescheduling.staying,
+        "pods": rescheduling.affected_count,
+        "stay_with_node": rescheduling.staying_count,
+        "to_move": rescheduling.affected_count - rescheduling.staying_count,
         "placed": len(rescheduling.moved),
         "pending": len(rescheduling.pending),
         "largest_cpu_percent": float(largest[0]),

@@ -5,11 +5,11 @@ from dataclasses import replace
 import numpy as np
 
 from gxsim.analysis.core.parallel import Nodes
-from gxsim.analysis.core.reschedule import is_reschedulable, pods_on, repels_beyond_node
-from gxsim.kube.scheduler import Framework, Profile
+from gxsim.analysis.core.reschedule import is_reschedulable, pods_on_nodes, repels_beyond_node
+from gxsim.kube.scheduler import Framework, SchedulerProfile
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread
-from gxsim.kube.scheduler.registry import filters_of
+from gxsim.kube.scheduler.registry import enabled_filters
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.pod import PodTemplate
 
@@ -21,9 +21,11 @@ class ReschedulePrecheck:
     pods then leave one of those nodes unchanged, so every pod fits, whatever the order and the scores.
     """
 
-    def __init__(self, state: ClusterState, profile: Profile):
+    def __init__(self, state: ClusterState, profile: SchedulerProfile):
         self._state, self._profile, self._nodes = state, profile, NodeTable(state)
-        filters = tuple(name for name in filters_of(profile) if name != PodTopologySpread.name)  # see ``_is_local``
+        filters = tuple(
+            name for name in enabled_filters(profile) if name != PodTopologySpread.name
+        )  # see ``_is_local``
         self._framework = Framework(state, replace(profile, filters=filters, scores={}))
 
     def all_pods_fit(self, failed_nodes: Nodes) -> bool:
@@ -34,7 +36,7 @@ class ReschedulePrecheck:
     def count_hosts(self, failed_nodes: Nodes) -> tuple[int, int]:
         """Count the displaced pods, and the remaining nodes that surely fit the most demanding of them."""
         state = self._state
-        displaced = [pod for pod in pods_on(state, failed_nodes) if is_reschedulable(state, pod, failed_nodes)]
+        displaced = [pod for pod in pods_on_nodes(state, failed_nodes) if is_reschedulable(state, pod, failed_nodes)]
         if not all(self._is_local(state.templates[state.pod_template[pod]]) for pod in displaced):
             return len(displaced), 0
         remaining = np.ones(len(state.nodes), bool)

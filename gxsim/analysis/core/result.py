@@ -7,7 +7,7 @@ from dataclasses import dataclass, fields
 from typing import TYPE_CHECKING, Literal
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.fields import unknown_name
+from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.notes import Note
 from gxsim.model.base.table import Table
 from gxsim.util.display import render
@@ -20,14 +20,14 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class CommandResult:
     """The result of a command. ``tables`` holds what ``-o json`` prints, and ``str()`` returns the text report."""
 
     @property
     def tables(self) -> Mapping[str, Table]:
         """The fields that hold a Table, keyed by table name, in field order."""
         values = (getattr(self, field.name) for field in fields(self))
-        return by_name(*(value for value in values if isinstance(value, Table)))
+        return tables_by_name(*(value for value in values if isinstance(value, Table)))
 
     @property
     def notes(self) -> tuple[Note, ...]:
@@ -42,7 +42,7 @@ class Answer:
         """Return the table *name* as a DataFrame. Raise ScenarioError if there is no such table."""
         tables = self.tables
         if name not in tables:
-            raise ScenarioError("table", f"there is no table {name!r}; {unknown_name(name, list(tables))}")
+            raise ScenarioError("table", f"there is no table {name!r}; {suggest_name(name, list(tables))}")
         return tables[name].frame()
 
     def plot(self, size: Size = "notebook") -> Figure:
@@ -56,6 +56,6 @@ class Answer:
         return render(self)._repr_html_()
 
 
-def by_name(*tables: Table) -> dict[str, Table]:
+def tables_by_name(*tables: Table) -> dict[str, Table]:
     """Index *tables* by name."""
     return {table.name: table for table in tables}

@@ -10,45 +10,45 @@ from copy import copy
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from gxsim.analysis.core.start import started, tie_breaker
+from gxsim.analysis.core.initial_state import build_initial_state, tie_breaker
 from gxsim.analysis.core.tables import RunTables
 from gxsim.errors import ScenarioError
-from gxsim.kube.controllers.disruption.pdb import live_budgets
-from gxsim.kube.kubelet.disks import Contents
+from gxsim.kube.controllers.disruption.pdb import pdbs_with_current_status
+from gxsim.kube.kubelet.disks import DiskContents
 from gxsim.kube.kubelet.pod_timing import START_SPREAD_S
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
 from gxsim.loader.cost_warnings import warn_of_crash_loops, warn_of_run
-from gxsim.loader.files.fields import unknown_name
+from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.size_limits import check_jobs
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.model.spec.model import ConsensusGroup, Model
-from gxsim.simulation.dependencies.build import graph_of
+from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.raft.control_plane_roles import ControlPlaneRoles, control_plane_roles
-from gxsim.simulation.raft.profiles import PROFILES, Profile, profile_of
+from gxsim.simulation.raft.profiles import PROFILES, RaftProfile, group_profile
 from gxsim.simulation.simulator import Simulation
-from gxsim.simulation.storage.recovery import played_recoveries_s
+from gxsim.simulation.storage.recovery import simulated_recoveries_s
 from gxsim.util.rng import Streams
 
 # One-way delay as a fraction of the election timeout. Below it, a vote's round trip takes under half a timeout.
-FAR = 0.25
+SLOW_LINK_FRACTION = 0.25
 HALF_EQUATOR_KM = 20_038  # WGS 84: no two regions are farther apart
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Loss:
+class RunSpec:
     """The faults to inject into one run, and the simulated time at which the run ends."""
 
     faults: tuple[Fault, ...]
     horizon_s: float
 
 
-def node_stop(nodes: Sequence[str], at_s: float, duration_s: float | None) -> Fault:
+def node_stop_fault(nodes: Sequence[str], at_s: float, duration_s: float | None) -> Fault:
     """Build a fault that stops the named *nodes* at *at_s*. A *duration_s* of None lasts until repair."""
     return Fault(
         name="loss",
@@ -60,7 +60,7 @@ def node_stop(nodes: Sequence[str], at_s: float, duration_s: float | None) -> Fa
     )
 
 
-class Start:
+class SimulationStart:
     """A Case at time 0, shared by any number of runs.
 
     ``state`` is never modified: each run works on a copy. The nodes in the rows *absent* have not joined yet. Pass
@@ -74,36 +74,36 @@ class Start:
         self.case = case
         self.seed = case.scenario.seed if seed is None else seed
         self._ties = tie_breaker(case, Streams(self.seed))
-        self.state = started(case, case.placement, self._ties, absent=absent)[0] if state is None else state
+        self.state = build_initial_state(case, case.placement, self._ties, absent=absent)[0] if state is None else state
 
-    def framework(self, state: ClusterState) -> Framework:
+    def create_scheduler(self, state: ClusterState) -> Framework:
         """Create a scheduler for *state*, a copy of the initial state. It breaks ties alike in every run."""
-        return Framework(state, self.case.profile, ties=self._ties, budgets=lambda: live_budgets(state))
+        return Framework(state, self.case.profile, ties=self._ties, budgets=lambda: pdbs_with_current_status(state))
 
-    def with_endless_jobs(self) -> "Start":
+    def with_endless_jobs(self) -> "SimulationStart":
         """Return a copy in which Jobs with an unknown run time never finish."""
-        model, clone = self.case.model, self._twin()
+        model, clone = self.case.model, self._clone()
         clone.case = replace(self.case, model=replace(model, kubelet=replace(model.kubelet, run_s=math.inf)))
         return clone
 
-    def with_seed(self, seed: int) -> "Start":
+    def with_seed(self, seed: int) -> "SimulationStart":
         """Return a copy with the same initial placement that uses *seed* for all later random draws."""
-        clone = self._twin()
+        clone = self._clone()
         clone.case, clone.seed = replace(self.case, scenario=replace(self.case.scenario, seed=seed)), seed
         clone._ties = tie_breaker(clone.case, Streams(seed))
         return clone
 
-    def with_faults_of(self, case: Case) -> "Start":
+    def with_faults_of(self, case: Case) -> "SimulationStart":
         """Return the start for *case*, which differs only in faults and horizon, reusing this state if possible."""
         cluster, model = self.case.cluster, self.case.model
         applies_manifests = cluster.later_manifests or case.cluster.later_manifests
         if applies_manifests or (model, cluster.unmodelled) != (case.model, case.cluster.unmodelled):
-            return Start(case)
+            return SimulationStart(case)
         clone = copy(self)
         clone.case = replace(case, cluster=cluster, model=model)
         return clone
 
-    def _twin(self) -> "Start":
+    def _clone(self) -> "SimulationStart":
         """Return a shallow copy without the cached ``settled`` state."""
         clone = copy(self)
         vars(clone).pop("settled", None)
@@ -116,18 +116,18 @@ class Start:
         If that sync changes pods or owners, this is ``state`` itself, because faults select their targets beforehand.
         """
         state = self.state.copy()
-        simulation(self, state, Streams(self.seed), ()).settle()
+        create_simulation(self, state, Streams(self.seed), ()).settle()
         is_at_rest = (len(state.touched), len(state.revised)) == (len(self.state.touched), len(self.state.revised))
         return state if is_at_rest else self.state
 
     @cached_property
-    def contents(self) -> Contents | None:
+    def contents(self) -> DiskContents | None:
         """The data on each disk, or None if the Model defines no disk growth."""
         if not (self.case.model.growth or self.case.model.host_growth):
             return None
         from gxsim.simulation.storage import contents  # the growth model takes longer to import than most runs
 
-        return contents.contents(self.state, self.case.model)
+        return contents.initial_disk_contents(self.state, self.case.model)
 
     @cached_property
     def roles(self) -> ControlPlaneRoles:
@@ -135,53 +135,53 @@ class Start:
         return control_plane_roles(self.state, self.case.model)
 
     @cached_property
-    def etcd(self) -> list[str]:
+    def etcd_nodes(self) -> list[str]:
         """The names of the nodes that run the control plane's etcd."""
         return [self.state.nodes[node].name for node in self.roles.etcd]
 
     @cached_property
-    def etcd_outside(self) -> int:
+    def external_etcd_members(self) -> int:
         """The number of etcd members that run outside the cluster's nodes."""
-        return sum(group.outside for group in self._groups)
+        return sum(group.outside for group in self._etcd_groups)
 
     @cached_property
-    def etcd_profile(self) -> Profile:
+    def etcd_profile(self) -> RaftProfile:
         """The Raft timers of the control plane's etcd."""
-        return profile_of(self._groups[0]) if self._groups else PROFILES["etcd"]
+        return group_profile(self._etcd_groups[0]) if self._etcd_groups else PROFILES["etcd"]
 
     @cached_property
-    def servers(self) -> list[str]:
+    def control_plane_nodes(self) -> list[str]:
         """The names of the nodes that run kube-apiserver, kube-controller-manager and kube-scheduler."""
         return [self.state.nodes[node].name for node in self.roles.api_servers]
 
     @property
-    def _groups(self) -> list[ConsensusGroup]:
+    def _etcd_groups(self) -> list[ConsensusGroup]:
         return [group for group in self.case.model.consensus_groups if group.control_plane]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Future:
+class CompletedRun:
     """The outcome of one simulation.
 
     ``state`` is the cluster at the horizon. ``tables`` holds the requested tables by name. ``streams`` are the run's
     random streams, for computations that build on it.
     """
 
-    loss: Loss
+    loss: RunSpec
     state: ClusterState
     timeline: Timeline
     tables: dict[str, Table]
     streams: Streams
 
 
-def play(
-    case: Case | Start,
+def simulate_failures(
+    case: Case | SimulationStart,
     changes: Sequence[Fault] = (),
-    specs: Sequence[Loss] = (),
+    specs: Sequence[RunSpec] = (),
     table_names: Sequence[str] = (),
     *,
     progress: Callable[[float], None] | None = None,
-) -> Iterator[Future]:
+) -> Iterator[CompletedRun]:
     """Run one simulation per entry of *specs*, lazily and from the same initial state.
 
     Parameters
@@ -202,20 +202,22 @@ def play(
     ScenarioError
         If a fault's target does not exist, or the runs would create too many Jobs.
     """
-    cluster = case.case.cluster if isinstance(case, Start) else case.cluster
+    cluster = case.case.cluster if isinstance(case, SimulationStart) else case.cluster
     horizon_s = max((spec.horizon_s for spec in specs), default=0.0)
     check_jobs(cluster, horizon_s)
     warn_of_run(cluster, horizon_s)
-    start = case if isinstance(case, Start) else Start(case)
-    graph_of(start.state, start.case.model)  # cached for all runs
+    start = case if isinstance(case, SimulationStart) else SimulationStart(case)
+    get_graph(start.state, start.case.model)  # cached for all runs
     for spec in specs:
         warn_of_crash_loops(spec.faults, spec.horizon_s)
         state, streams = start.settled.copy(), Streams(start.seed)
-        run = simulation(start, state, streams, (*changes, *spec.faults, *_etcd_alarm(start, spec.horizon_s)))
+        run = create_simulation(
+            start, state, streams, (*changes, *spec.faults, *_etcd_quota_faults(start, spec.horizon_s))
+        )
         timeline = run.run(spec.horizon_s, progress)
-        _play_elections(start, timeline)
+        _simulate_elections(start, timeline)
         tables = RunTables(start.case, timeline)
-        yield Future(
+        yield CompletedRun(
             loss=spec,
             state=state,
             timeline=timeline,
@@ -224,37 +226,39 @@ def play(
         )
 
 
-def _play_elections(start: Start, timeline: Timeline) -> None:
+def _simulate_elections(start: SimulationStart, timeline: Timeline) -> None:
     """Record leaderless periods in *timeline*, if slow links or disks could disturb a consensus group."""
     model = start.case.model
-    if model.consensus_groups and (timeline.degradations or has_far_links(model)):
+    if model.consensus_groups and (timeline.degradations or has_slow_links(model)):
         # most runs do not need to import the Raft simulation
         from gxsim.analysis.core.leaderless import record_leaderless
 
         record_leaderless(timeline, model, start.seed)
 
 
-def has_far_links(model: Model) -> bool:
+def has_slow_links(model: Model) -> bool:
     """Return True if the Model's network may be too slow for one of its consensus groups to elect a leader."""
     network = model.network
     if network is None:
         return False
     by_distance_s = HALF_EQUATOR_KM * network.route_factor / network.fibre_speed_km_per_s
     longest_s = max(by_distance_s, network.same_region_delay_s, *(link.delay_s for link in network.links))
-    return any(longest_s > FAR * profile_of(group).election_timeout_s for group in model.consensus_groups)
+    return any(
+        longest_s > SLOW_LINK_FRACTION * group_profile(group).election_timeout_s for group in model.consensus_groups
+    )
 
 
-def _etcd_alarm(start: Start, horizon_s: float) -> tuple[Fault, ...]:
+def _etcd_quota_faults(start: SimulationStart, horizon_s: float) -> tuple[Fault, ...]:
     """Return the fault that etcd's space quota causes if its database fills up before *horizon_s*."""
-    if not (start.case.model.host_growth and start.etcd):
+    if not (start.case.model.host_growth and start.etcd_nodes):
         return ()
     from gxsim.simulation.storage import etcd_quota  # the growth model is slow to import
 
-    return etcd_quota.etcd_alarm(start.case.model, horizon_s)
+    return etcd_quota.etcd_quota_faults(start.case.model, horizon_s)
 
 
-def simulation(
-    start: Start, state: ClusterState, streams: Streams, faults: Sequence[Fault], *, follows_load: bool = True
+def create_simulation(
+    start: SimulationStart, state: ClusterState, streams: Streams, faults: Sequence[Fault], *, follows_load: bool = True
 ) -> Simulation:
     """Set up a simulation of *faults* on *state*, a copy of the initial state, without running it.
 
@@ -263,19 +267,19 @@ def simulation(
     case = start.case
     return Simulation(
         state,
-        framework=start.framework(state),
+        framework=start.create_scheduler(state),
         streams=streams,
         setup=Setup(
-            control_plane=with_leader(case.model.control_plane, start.servers),
+            control_plane=with_leader(case.model.control_plane, start.control_plane_nodes),
             kubelet=case.model.kubelet,
             pod_timings=case.model.pod_timings,
-            etcd_members=start.etcd,
-            etcd_outside=start.etcd_outside,
+            etcd_members=start.etcd_nodes,
+            etcd_outside=start.external_etcd_members,
             etcd_profile=start.etcd_profile,
             usage=case.model.usage,
             host_usage=case.model.host_usage,
             contents=start.contents,
-            recoveries_s=played_recoveries_s(state, case.model),
+            recoveries_s=simulated_recoveries_s(state, case.model),
             start_spread_s=START_SPREAD_S,
             began_unix_s=case.began_unix_s,
             model=case.model,
@@ -295,6 +299,6 @@ def with_leader(control_plane: ControlPlane, control_plane_nodes: Sequence[str])
         return control_plane
     leader = control_plane.leader or control_plane_nodes[0]
     if leader not in control_plane_nodes:
-        problem = f"there is no control-plane node {leader!r}; {unknown_name(leader, control_plane_nodes)}"
+        problem = f"there is no control-plane node {leader!r}; {suggest_name(leader, control_plane_nodes)}"
         raise ScenarioError("controlPlane.leader", problem)
     return replace(control_plane, leader=leader)

@@ -9,21 +9,21 @@ from typing import TypeVar
 from gxsim.analysis.core.parallel import cpu_count, parallel_map
 from gxsim.errors import Argument, ScenarioError
 from gxsim.model.base.table import Table
-from gxsim.simulation.results.ranges import Figures, range_table
+from gxsim.simulation.results.ranges import RunMetrics, range_table
 
 T = TypeVar("T")
 Progress = Callable[[float], None]
-MOST_RUNS = 10_000
+MAX_RUNS = 10_000
 
 
 def check_runs(runs: int) -> None:
     """Raise ScenarioError unless *runs* is an integer from 1 to ``MAX_RUNS``."""
-    if not (isinstance(runs, int) and 1 <= runs <= MOST_RUNS):
-        raise ScenarioError(Argument("runs"), f"expected a whole number from 1 to {MOST_RUNS:,}, got {runs!r}")
+    if not (isinstance(runs, int) and 1 <= runs <= MAX_RUNS):
+        raise ScenarioError(Argument("runs"), f"expected a whole number from 1 to {MAX_RUNS:,}, got {runs!r}")
 
 
 @contextmanager
-def further_runs(measure: Callable[[int], T], seed: int, runs: int) -> Iterator[Iterator[tuple[int, T]]]:
+def start_extra_runs(measure: Callable[[int], T], seed: int, runs: int) -> Iterator[Iterator[tuple[int, T]]]:
     """Start ``measure`` for the ``runs - 1`` seeds after *seed*, and yield an iterator of (seed, result).
 
     Workers start at once, so the caller can simulate the first run in the meantime.
@@ -37,9 +37,9 @@ def further_runs(measure: Callable[[int], T], seed: int, runs: int) -> Iterator[
             results.close()
 
 
-def first_with_ranges(
+def simulate_with_ranges(
     simulate: Callable[..., T],
-    measure: Callable[[T], Figures],
+    measure: Callable[[T], RunMetrics],
     *,
     seed: int,
     runs: int,
@@ -52,7 +52,7 @@ def first_with_ranges(
     """
     check_runs(runs)
     advance = progress or (lambda share: None)
-    with further_runs(partial(_figures, simulate, measure), seed, runs) as extra_runs:
+    with start_extra_runs(partial(_measure_seed, simulate, measure), seed, runs) as extra_runs:
         first = simulate(None, progress=lambda share: advance(share / runs))
         by_seed = {seed: measure(first)} if runs > 1 else {}
         for run_seed, metrics in extra_runs:
@@ -61,5 +61,5 @@ def first_with_ranges(
     return first, range_table(by_seed) if by_seed else None
 
 
-def _figures(simulate: Callable[..., T], measure: Callable[[T], Figures], seed: int) -> Figures:
+def _measure_seed(simulate: Callable[..., T], measure: Callable[[T], RunMetrics], seed: int) -> RunMetrics:
     return measure(simulate(seed, progress=None))

@@ -5,9 +5,9 @@ from functools import cached_property
 
 import numpy as np
 
-from gxsim.kube.scheduler.skews import skews_of
-from gxsim.kube.state import NO_OWNER, root_of
-from gxsim.kube.state.names import workload_of
+from gxsim.kube.scheduler.skews import measure_skews
+from gxsim.kube.state import NO_OWNER, pod_top_owner
+from gxsim.kube.state.ownership import pod_workload_key
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
 from gxsim.model.base.table import SOONEST_S, Column, Table, TableSchema
@@ -15,16 +15,16 @@ from gxsim.simulation.dependencies.endpoints import ServiceSeries, service_serie
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.results.health import failing_table, health_table
 from gxsim.simulation.results.lags import lag_table, projection_table
-from gxsim.simulation.results.nodes import NodeLoad, documented_table, node_load, node_table
+from gxsim.simulation.results.nodes import NodeLoad, documented_load_table, node_load, node_table
 from gxsim.simulation.results.pod_reasons import PodReasons
-from gxsim.simulation.results.pods import pod_counts, pod_fates
-from gxsim.simulation.results.quorum import QuorumSeries, quorum_intervals, quorum_series
+from gxsim.simulation.results.pods import pod_count_table, pod_table
+from gxsim.simulation.results.quorum import QuorumSeries, quorum_series, quorum_table
 from gxsim.simulation.results.recovery_order import returns_table
 from gxsim.simulation.results.scalings import scaling_table
-from gxsim.simulation.results.services import service_intervals, service_table
-from gxsim.simulation.results.unrecovered import unrecovered
+from gxsim.simulation.results.services import service_interval_table, service_table
+from gxsim.simulation.results.unrecovered import unrecovered_table
 from gxsim.simulation.results.uptime import uptime_table
-from gxsim.simulation.results.workloads import node_losses, workload_table
+from gxsim.simulation.results.workloads import node_failure_table, workload_table
 
 SKEWS = TableSchema(
     "skews",
@@ -49,17 +49,17 @@ def skew_table(timeline: Timeline) -> Table:
         pod
         for pod, template in enumerate(state.pod_template.tolist())
         if template not in initial_templates
-        and (root := root_of(state, pod)) != NO_OWNER
+        and (root := pod_top_owner(state, pod)) != NO_OWNER
         and state.owners[root].revision > 1
     }
     return SKEWS.table(
         {
-            "workload": workload_of(state, pod),
+            "workload": pod_workload_key(state, pod),
             "topology_key": constraint.topology_key,
             "skew": int(skew),
             "max_skew": constraint.max_skew,
         }
-        for pod, constraint, skew in (skews_of(state) if updated_pods else ())
+        for pod, constraint, skew in (measure_skews(state) if updated_pods else ())
         if pod in updated_pods
     )
 
@@ -73,22 +73,22 @@ class RunTables(Mapping[str, Table]):
     def __init__(self, case: Case, timeline: Timeline):
         state = timeline.state
         self.case, self.state, self.timeline = case, state, timeline
-        self._made: dict[str, Table] = {}
+        self._cache: dict[str, Table] = {}
 
     def __getitem__(self, name: str) -> Table:
-        if name not in self._made:
-            built = MAKERS[name](self)
-            self._made |= {table.name: table for table in ([built] if isinstance(built, Table) else built)}
-        return self._made[name]
+        if name not in self._cache:
+            built = TABLE_BUILDERS[name](self)
+            self._cache |= {table.name: table for table in ([built] if isinstance(built, Table) else built)}
+        return self._cache[name]
 
     def __contains__(self, name: object) -> bool:
-        return name in MAKERS
+        return name in TABLE_BUILDERS
 
     def __iter__(self) -> Iterator[str]:
-        return iter(MAKERS)
+        return iter(TABLE_BUILDERS)
 
     def __len__(self) -> int:
-        return len(MAKERS)
+        return len(TABLE_BUILDERS)
 
     @cached_property
     def services(self) -> list[ServiceSeries]:
@@ -107,23 +107,23 @@ class RunTables(Mapping[str, Table]):
         return PodReasons(self.timeline, self.health)
 
     @cached_property
-    def moments(self) -> dict[str, float]:
+    def sample_times_s(self) -> dict[str, float]:
         """The times at which node load is reported: before, during and after the failure."""
-        during_s = outage_end_s(self["node_losses"], self.timeline)
+        during_s = during_failure_s(self["node_losses"], self.timeline)
         return {"before": 0.0, "during": during_s, "after": self.timeline.horizon_s}
 
     @cached_property
     def load(self) -> NodeLoad:
-        return node_load(self.timeline, self.case.model, np.array(list(self.moments.values())))
+        return node_load(self.timeline, self.case.model, np.array(list(self.sample_times_s.values())))
 
 
 # These imports are deferred: they take about 0.1 s, and most commands do not need them.
 
 
 def _incident(run: RunTables) -> Sequence[Table]:
-    from gxsim.simulation.results.incident.timeline import incident
+    from gxsim.simulation.results.incident.timeline import incident_tables
 
-    return incident(run.timeline, run.services, run.quorum, run["unrecovered"], run.health)
+    return incident_tables(run.timeline, run.services, run.quorum, run["unrecovered"], run.health)
 
 
 def _degradations(run: RunTables) -> Table:
@@ -157,18 +157,18 @@ def _disks(run: RunTables) -> Table:
 
 
 def _full_disks(run: RunTables) -> Table:
-    from gxsim.simulation.results.full_disks import full_disks
+    from gxsim.simulation.results.full_disks import full_disk_table
 
-    return full_disks(run.health)
+    return full_disk_table(run.health)
 
 
-MAKERS: dict[str, Callable[[RunTables], Table | Sequence[Table]]] = {
-    "node_losses": lambda run: node_losses(run.timeline),
+TABLE_BUILDERS: dict[str, Callable[[RunTables], Table | Sequence[Table]]] = {
+    "node_losses": lambda run: node_failure_table(run.timeline),
     "degradations": _degradations,
     "incident": _incident,
     "incident_objects": _incident,
-    "pods": lambda run: pod_fates(run.timeline, run.causes),
-    "unrecovered": lambda run: unrecovered(run.timeline, run["pods"], run.causes),
+    "pods": lambda run: pod_table(run.timeline, run.causes),
+    "unrecovered": lambda run: unrecovered_table(run.timeline, run["pods"], run.causes),
     "events": _events,
     "services": lambda run: service_table(run.services, run.timeline.horizon_s, run.health),
     "failing": lambda run: failing_table(run.health, SOONEST_S),
@@ -178,8 +178,8 @@ MAKERS: dict[str, Callable[[RunTables], Table | Sequence[Table]]] = {
     "projections": lambda run: projection_table(run.health),
     "uptime": lambda run: uptime_table(run.health),
     "skews": lambda run: skew_table(run.timeline),
-    "service_intervals": lambda run: service_intervals(run.services, run.timeline.horizon_s),
-    "quorum": lambda run: quorum_intervals(run.quorum, run.timeline.horizon_s),
+    "service_intervals": lambda run: service_interval_table(run.services, run.timeline.horizon_s),
+    "quorum": lambda run: quorum_table(run.quorum, run.timeline.horizon_s),
     "workloads": lambda run: workload_table(run.timeline, run["unrecovered"]),
     "scalings": lambda run: scaling_table(run.timeline),
     "jobs": _jobs,
@@ -187,14 +187,14 @@ MAKERS: dict[str, Callable[[RunTables], Table | Sequence[Table]]] = {
     "volumes": _volumes,
     "disks": _disks,
     "full_disks": _full_disks,
-    "nodes": lambda run: node_table(run.state, run.load, tuple(run.moments)),
-    "documented_load": lambda run: documented_table(run.state, run.load, run.case.model),
-    "pod_counts": lambda run: pod_counts(run.timeline),
+    "nodes": lambda run: node_table(run.state, run.load, tuple(run.sample_times_s)),
+    "documented_load": lambda run: documented_load_table(run.state, run.load, run.case.model),
+    "pod_counts": lambda run: pod_count_table(run.timeline),
 }
-NAMES = tuple(MAKERS)
+TABLE_NAMES = tuple(TABLE_BUILDERS)
 
 
-def outage_end_s(node_failures: Table, timeline: Timeline) -> float:
+def during_failure_s(node_failures: Table, timeline: Timeline) -> float:
     """Return the time that best represents the state during the failure.
 
     That is just before the first failed node returns, when replacements have settled. Without a node failure, it is
@@ -203,5 +203,5 @@ def outage_end_s(node_failures: Table, timeline: Timeline) -> float:
     recoveries_s = [back_s for back_s in node_failures.columns["back_s"] if back_s is not None]
     if len(node_failures):
         return float(np.nextafter(min(recoveries_s, default=timeline.horizon_s), 0.0))
-    counts = pod_counts(timeline).columns
+    counts = pod_count_table(timeline).columns
     return float(counts["time_s"][int(np.argmin(counts["answering"]))])

@@ -6,13 +6,13 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.core.parallel import for_each_loss
-from gxsim.analysis.core.reschedule import MOST_LOSSES
-from gxsim.analysis.core.runner import Start
+from gxsim.analysis.core.parallel import map_failures
+from gxsim.analysis.core.reschedule import MAX_NODE_SETS
+from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.drain.blockers import Obstacle
-from gxsim.analysis.drain.drain import blockers_alone
-from gxsim.kube.controllers.disruption.pdb import covering, live_budgets
-from gxsim.kube.state import PENDING, ClusterState, kind_of
+from gxsim.analysis.drain.drain import find_drain_blockers
+from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod, pdbs_with_current_status
+from gxsim.kube.state import PENDING, ClusterState, pod_workload_kind
 from gxsim.simulation.upgrade import TIMEOUT_S
 
 
@@ -24,10 +24,10 @@ class BlockedDrains(NamedTuple):
     """
 
     blockers: dict[str, list[Obstacle]]
-    unplayed: int
+    not_simulated: int
 
 
-def blocked_drains(start: Start, max_nodes: int) -> BlockedDrains:
+def find_blocked_drains(start: SimulationStart, max_nodes: int) -> BlockedDrains:
     """Simulate the drain of up to *max_nodes* nodes, one at a time, and return those that are blocked.
 
     In a large cluster, only nodes with a possible blocker are simulated, plus one other node. If that node is blocked
@@ -35,14 +35,14 @@ def blocked_drains(start: Start, max_nodes: int) -> BlockedDrains:
     """
     state = start.state
     nodes = list(range(len(state.nodes)))
-    if len(nodes) > MOST_LOSSES:
-        suspects = held_up(state)
+    if len(nodes) > MAX_NODE_SETS:
+        suspects = find_suspect_nodes(state)
         others = [node for node in nodes if node not in suspects]
         nodes = list(suspects)
-        if others and blockers_alone(start, others[:1]) is not None:
+        if others and find_drain_blockers(start, others[:1]) is not None:
             nodes += others
     simulated = sorted(nodes[:max_nodes])
-    results = for_each_loss(partial(blockers_alone, start), [(node,) for node in simulated])
+    results = map_failures(partial(find_drain_blockers, start), [(node,) for node in simulated])
     blockers = {
         state.nodes[node].name: obstacles
         for node, obstacles in zip(simulated, results, strict=True)
@@ -51,18 +51,18 @@ def blocked_drains(start: Start, max_nodes: int) -> BlockedDrains:
     return BlockedDrains(blockers, len(nodes) - len(simulated))
 
 
-def held_up(state: ClusterState) -> dict[int, None]:
+def find_suspect_nodes(state: ClusterState) -> dict[int, None]:
     """Return the indices of the nodes whose drain may be blocked, as an ordered set.
 
     First come the nodes that are not Ready, or have a pod with a long grace period, several PDBs or a PDB that allows
     no disruption. Last come those with more pods of one PDB than it allows at a time, which usually only have to wait.
     """
-    allowed = {pdb.key: pdb.disruptions_allowed or 0 for pdb in live_budgets(state)}
+    allowed = {pdb.key: pdb.disruptions_allowed or 0 for pdb in pdbs_with_current_status(state)}
     stuck, eviction_counts = [row for row, node in enumerate(state.nodes) if not node.ready], Counter[tuple[int, str]]()
     for pod in np.flatnonzero(state.pod_exists & ~state.pod_static & (state.pod_node != PENDING)).tolist():
-        if kind_of(state, pod) == "DaemonSet":
+        if pod_workload_kind(state, pod) == "DaemonSet":
             continue
-        node, pdb_keys = int(state.pod_node[pod]), [pdb.key for pdb in covering(state, pod)]
+        node, pdb_keys = int(state.pod_node[pod]), [pdb.key for pdb in pdbs_for_pod(state, pod)]
         is_slow = state.templates[state.pod_template[pod]].termination_grace_period_s >= TIMEOUT_S / 2
         if is_slow or len(pdb_keys) > 1 or any(not allowed[pdb_key] for pdb_key in pdb_keys):
             stuck.append(node)

@@ -14,39 +14,44 @@ from gxsim.analysis.core.reschedule import (
     rescheduling_blocker,
     simulate_rescheduling,
 )
-from gxsim.analysis.core.runner import Future, Start, play
-from gxsim.analysis.drain.evictions import LONGER, NEW_NODE, evicted_pods, fates_since
-from gxsim.analysis.outage.failed_jobs import controller, returns
-from gxsim.analysis.outage.quorum_loss import lost_majorities
-from gxsim.analysis.placement.unschedulable import gets_own_node, new_node, who_refuses, why_no_node_fits
-from gxsim.analysis.remediation.drain_remedies import Remedy, budget_remedy, spread_remedy
+from gxsim.analysis.core.runner import CompletedRun, SimulationStart, simulate_failures
+from gxsim.analysis.drain.evictions import NEW_NODE, NOT_ON_UNCORDON, find_evicted_pods, index_pod_outcomes
+from gxsim.analysis.outage.failed_jobs import describe_controller, is_recreated_with_node
+from gxsim.analysis.outage.quorum_loss import lost_quorums_table
+from gxsim.analysis.placement.unschedulable import (
+    explain_denial,
+    explain_node_autoscaling,
+    is_fargate_pod,
+    why_no_node_fits,
+)
+from gxsim.analysis.remediation.drain_remedies import DrainRemedy, pdb_remedy, spread_remedy
 from gxsim.analysis.remediation.recovery_actions import taint_command
 from gxsim.analysis.remediation.safety import check_edit
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
-from gxsim.kube.kubelet.empty_dirs import IN_CONTAINER, data_directories, empty_dirs, host_paths, required_paths
-from gxsim.kube.scheduler import Profile
-from gxsim.kube.state import NO_OWNER, ClusterState, kind_of, root_of, roots, workload_of
-from gxsim.kube.state.selection import selected
+from gxsim.kube.kubelet.node_local_data import IN_CONTAINER, data_directories, empty_dirs, host_paths, required_paths
+from gxsim.kube.scheduler import SchedulerProfile
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner, pod_top_owners, pod_workload_key, pod_workload_kind
+from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.fit_error import Constraint, FitError
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.dependencies.states import FAILS
-from gxsim.simulation.dependencies.stores import member_count, stores
+from gxsim.simulation.dependencies.propagation import FAILS
+from gxsim.simulation.dependencies.quorum_stores import find_quorum_stores, member_count
 from gxsim.simulation.raft.lost_voters import VOTER_LOST
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.reasons.causes import ADMISSION_CAUSES
 from gxsim.simulation.reasons.causes import REMEDIES as CAUSES
 from gxsim.simulation.results.events import memory_events
 from gxsim.simulation.results.pod_reasons import PodReasons
-from gxsim.simulation.results.pods import key_of_pod
+from gxsim.simulation.results.pods import pod_key_in_row
 from gxsim.util.kernels.intervals import at
 from gxsim.util.kernels.quorum import majority
 
 # Simulation time at which a drain starts. Time 0 holds the initial state; a plan's times count from here.
 BEGIN_S = 1.0
 LOCAL_DATA = "emptyDir"
-NO_ROOM = "nothing fits"
+NO_CAPACITY = "nothing fits"
 LOST_VOTER = "lost voter"
 LOST_MAJORITY = "majority"
 LOST_WEBHOOK = "webhook"
@@ -67,9 +72,9 @@ OBSTACLES = TableSchema(
     ),
     given_by=("gxsim drain", "gxsim drain --all"),
 )
-UNTIL_NODE_IS_BACK = (NO_ROOM, "volume", "volume zone")  # causes that end when the node is uncordoned
-NOT_BY_UNCORDON = "resolve the cause first; uncordoning {node} does not help"
-SELECTED = "widen the node selector, or add a matching node"
+RESOLVED_BY_UNCORDON = (NO_CAPACITY, "volume", "volume zone")  # causes that end when the node is uncordoned
+UNCORDON_DOES_NOT_HELP = "resolve the cause first; uncordoning {node} does not help"
+WIDEN_NODE_SELECTOR = "widen the node selector, or add a matching node"
 SATISFY_POD_RULES = "add a node that the pod affinity rules allow; larger nodes do not help"
 SPREAD_MEMBERS = "spread at least three members across nodes"
 PINNED_BY_OPERATOR = "none: its operator pins it to this node"
@@ -89,7 +94,7 @@ REMEDIES = {  # for a node that returns after maintenance
     LOST_MAJORITY: "wait until all members are Ready, and drain one node at a time",
     LOST_WEBHOOK: "run a second webhook replica on another node, and add a PDB",
     NODE_DOWN: f"power off the machine, then run {' '.join(taint_command('{node}'))}",
-    NO_ROOM: "add a node or free up capacity first",
+    NO_CAPACITY: "add a node or free up capacity first",
 }
 NO_ACTION = (PINNED_BY_OPERATOR, WAITS_FOR_PDB, REMEDIES[NEW_NODE])
 
@@ -111,53 +116,60 @@ class Obstacle(NamedTuple):
         return {column.name: getattr(self, column.name) for column in OBSTACLES.columns}
 
 
-def as_played(obstacles: Sequence[Obstacle], pods: Table) -> Iterator[Obstacle]:
+def confirm_obstacles(obstacles: Sequence[Obstacle], pods: Table) -> Iterator[Obstacle]:
     """Filter predicted *obstacles* by what the simulation showed in the eviction table *pods*.
 
     Drop pods that found a node after all, because others had moved by then. Also drop pods that stay down after
     uncordon; ``find_unrecovered_pods`` reports those.
     """
     rescheduled = {row["pod"] for row in pods.rows() if row["successor_node"]}
-    unrecovered = {row["pod"] for row in pods.rows() if row["until"] == LONGER}
+    unrecovered = {row["pod"] for row in pods.rows() if row["until"] == NOT_ON_UNCORDON}
     return (
         obstacle
         for obstacle in obstacles
-        if not (obstacle.cause == NO_ROOM and obstacle.pod in rescheduled)
-        and not (obstacle.cause in UNTIL_NODE_IS_BACK and obstacle.pod in unrecovered)
+        if not (obstacle.cause == NO_CAPACITY and obstacle.pod in rescheduled)
+        and not (obstacle.cause in RESOLVED_BY_UNCORDON and obstacle.pod in unrecovered)
     )
 
 
-def not_by_uncordon(pods: Table, uncordoned: Future, profile: Profile) -> Iterator[Obstacle]:
+def find_unrecovered_pods(pods: Table, uncordoned: CompletedRun, profile: SchedulerProfile) -> Iterator[Obstacle]:
     """Yield an obstacle for each pod in the eviction table *pods* that stays down after uncordon.
 
     *uncordoned* is the run that continues past ``kubectl uncordon``.
     """
-    outcomes = fates_since(uncordoned, BEGIN_S)
+    outcomes = index_pod_outcomes(uncordoned, BEGIN_S)
     for row in pods.rows():
-        if row["until"] == LONGER:
+        if row["until"] == NOT_ON_UNCORDON:
             outcome = outcomes[row["pod"], row["evicted_s"]]
-            why, remedy = _why_away(uncordoned, profile, outcome), NOT_BY_UNCORDON.format(node=shlex.quote(row["node"]))
+            why, remedy = (
+                _explain_missing_replacement(uncordoned, profile, outcome),
+                UNCORDON_DOES_NOT_HELP.format(node=shlex.quote(row["node"])),
+            )
             yield Obstacle(row["node"], row["pod"], outcome["cause"], why, remedy)
 
 
-def _why_away(run: Future, profile: Profile, outcome: Mapping[str, Any]) -> Reason | str:
+def _explain_missing_replacement(
+    run: CompletedRun, profile: SchedulerProfile, outcome: Mapping[str, Any]
+) -> Reason | str:
     """Explain why the replacement of an evicted pod does not run.
 
     *outcome* is the pod's row in the ``pods`` table of *run*.
     """
     state = run.state
     if outcome["cause"] in ADMISSION_CAUSES:
-        names = [workload_of(state, pod) for pod in range(len(state.pod_names))]
-        denial = PodReasons(run.timeline).denial(int(roots(state)[names.index(outcome["workload"])]))
-        return who_refuses(denial) if denial else str(outcome["why"])
-    if outcome["cause"] != NO_ROOM:
+        names = [pod_workload_key(state, pod) for pod in range(len(state.pod_names))]
+        denial = PodReasons(run.timeline).denial(int(pod_top_owners(state)[names.index(outcome["workload"])]))
+        return explain_denial(denial) if denial else str(outcome["why"])
+    if outcome["cause"] != NO_CAPACITY:
         return str(outcome["why"])
-    key = key_of_pod(outcome, "successor")
+    key = pod_key_in_row(outcome, "successor")
     pod = next(pod for pod in np.flatnonzero(state.pod_active).tolist() if state.pod_key(pod) == key)
-    return why_no_node_fits(state, profile, pod, ()).also(new_node(state, pod))
+    return why_no_node_fits(state, profile, pod, ()).also(explain_node_autoscaling(state, pod))
 
 
-def not_gone(state: ClusterState, timed_out_s: Mapping[int, float], run: Future) -> Iterator[Obstacle]:
+def find_terminating_pods(
+    state: ClusterState, timed_out_s: Mapping[int, float], run: CompletedRun
+) -> Iterator[Obstacle]:
     """Yield an obstacle for each evicted pod that still exists when its drain times out.
 
     *timed_out_s* maps node indices to the time of the timeout. ``kubectl drain`` waits for every pod to be deleted
@@ -167,7 +179,7 @@ def not_gone(state: ClusterState, timed_out_s: Mapping[int, float], run: Future)
     if not timed_out_s:
         return
     final_state = run.state
-    for pod in sorted(evicted_pods(run)):
+    for pod in sorted(find_evicted_pods(run)):
         node = int(final_state.pod_node[pod])
         if node not in timed_out_s:
             continue
@@ -181,22 +193,22 @@ def not_gone(state: ClusterState, timed_out_s: Mapping[int, float], run: Future)
                 REMEDIES[NODE_DOWN].format(node=shlex.quote(name)),
                 blocks=True,
             )
-        elif at(*run.timeline.changes("pod_exists").of(pod), np.nextafter(timed_out_s[node], 0.0)):
-            yield still_stopping(final_state, pod)
+        elif at(*run.timeline.changes("pod_exists").for_row(pod), np.nextafter(timed_out_s[node], 0.0)):
+            yield build_terminating_obstacle(final_state, pod)
 
 
-def without_api_server(timed_out_s: Mapping[int, float], health: Health) -> Iterator[Obstacle]:
+def find_control_plane_blockers(timed_out_s: Mapping[int, float], health: Health) -> Iterator[Obstacle]:
     """Yield an obstacle, without a pod, for each drain that times out while the control plane is down.
 
     *timed_out_s* maps node indices to the time of the timeout.
     """
     for node, time_s in timed_out_s.items():
-        if health.own(CONTROL_PLANE).at(np.nextafter(time_s, 0.0)) == FAILS:
+        if health.intrinsic(CONTROL_PLANE).at(np.nextafter(time_s, 0.0)) == FAILS:
             why, name = Reason(ReasonCode.DRAIN_CONTROL_PLANE_DOWN), health.timeline.state.nodes[node].name
             yield Obstacle(name, "", NO_API_SERVER, why, "restore the control plane first", blocks=True)
 
 
-def still_stopping(state: ClusterState, pod: int) -> Obstacle:
+def build_terminating_obstacle(state: ClusterState, pod: int) -> Obstacle:
     """Build the obstacle for an evicted *pod* that is still Terminating when its drain times out."""
     grace_s = state.templates[state.pod_template[pod]].termination_grace_period_s
     why = Reason(ReasonCode.STILL_TERMINATING, details={"grace_s": grace_s})
@@ -206,17 +218,19 @@ def still_stopping(state: ClusterState, pod: int) -> Obstacle:
     )
 
 
-def without_majority(state: ClusterState, order: Sequence[int], run: Future, health: Health) -> Iterator[Obstacle]:
+def find_quorum_losses(
+    state: ClusterState, order: Sequence[int], run: CompletedRun, health: Health
+) -> Iterator[Obstacle]:
     """Yield an obstacle for each evicted member of a datastore that loses quorum during the drain of the nodes in
     *order*.
 
     An example is a Ceph monitor that is evicted while another is already down.
     """
-    without_quorum = {row["workload"]: row for row in lost_majorities(health, BEGIN_S).rows()}
-    evicted, root = evicted_pods(run), roots(state)
+    without_quorum = {row["workload"]: row for row in lost_quorums_table(health, BEGIN_S).rows()}
+    evicted, root = find_evicted_pods(run), pod_top_owners(state)
     if not without_quorum:
         return
-    for store in stores(state):
+    for store in find_quorum_stores(state):
         if store.name not in without_quorum:
             continue
         members = np.isin(root, store.voters) & state.pod_active & np.isin(state.pod_node, order)
@@ -229,7 +243,7 @@ def without_majority(state: ClusterState, order: Sequence[int], run: Future, hea
                 yield Obstacle(state.nodes[node].name, state.pod_key(pod), LOST_MAJORITY, why, remedy)
 
 
-def lost_webhooks(state: ClusterState, order: Sequence[int], run: Future) -> Iterator[Obstacle]:
+def find_webhook_outages(state: ClusterState, order: Sequence[int], run: CompletedRun) -> Iterator[Obstacle]:
     """Yield an obstacle for each pod whose eviction leaves an admission webhook without an endpoint.
 
     *order* holds the indices of the drained nodes. The first replacement pods are created while the endpoint is being
@@ -240,8 +254,8 @@ def lost_webhooks(state: ClusterState, order: Sequence[int], run: Future) -> Ite
         {service.key: service for service in state.cluster.services},
         state.pod_ready & np.isin(state.pod_node, order),
     )
-    for webhook in state.cluster.webhooks_of(down_services):
-        for pod in np.flatnonzero(leaving & selected(state, services[webhook.service])).tolist():
+    for webhook in state.cluster.webhooks_calling(down_services):
+        for pod in np.flatnonzero(leaving & service_pod_mask(state, services[webhook.service])).tolist():
             why = Reason(ReasonCode.WEBHOOK_LOSES_ENDPOINTS, webhook.name)
             template = state.templates[state.pod_template[pod]]
             if webhook.matches(template.namespace, template.labels, state.cluster.namespaces):
@@ -251,56 +265,60 @@ def lost_webhooks(state: ClusterState, order: Sequence[int], run: Future) -> Ite
             )
 
 
-def lost_voters(run: Future, first_node: str) -> Iterator[Obstacle]:
+def find_lost_voters(run: CompletedRun, first_node: str) -> Iterator[Obstacle]:
     """Yield an obstacle for each consensus group member that restarts without its Raft log.
 
     A member that was not evicted is attributed to *first_node*, the name of the first drained node.
     """
-    evicted = {key_of_pod(row, "successor"): row["node"] for row in run.tables["pods"].rows()}
+    evicted = {pod_key_in_row(row, "successor"): row["node"] for row in run.tables["pods"].rows()}
     for event in run.timeline.events:
         if event.reason == VOTER_LOST:
             why = Reason(ReasonCode.VOTER_LOST, event.related, {"message": event.message})
             yield Obstacle(evicted.get(event.name, first_node), event.name, LOST_VOTER, why, REMEDIES[LOST_VOTER])
 
 
-def preempted(first_node: str, run: Future) -> Iterator[Obstacle]:
+def find_preempted_pods(first_node: str, run: CompletedRun) -> Iterator[Obstacle]:
     """Yield an obstacle for each pod that is preempted during the drain and is not replaced.
 
     It is attributed to the node that its preemptor was evicted from, or else to *first_node*.
     """
     outcomes = [row for row in run.tables["pods"].rows() if row["evicted_s"] is not None]
-    evicted = {key_of_pod(row, "successor"): row for row in outcomes}
+    evicted = {pod_key_in_row(row, "successor"): row for row in outcomes}
     preemptors = {event.name: event.related for event in run.timeline.events if event.reason == "Preempted"}
     for row in outcomes:
-        preemptor = preemptors.get(key_of_pod(row))
+        preemptor = preemptors.get(pod_key_in_row(row))
         if preemptor and row["serving_s"] is None and row["outcome"] != "no longer wanted":
             origin = evicted.get(preemptor, {"node": first_node, "workload": preemptor})
             node = origin["node"]
             why = Reason(ReasonCode.PREEMPTED_AND_PENDING, origin["workload"], {"node": row["node"]})
-            yield Obstacle(node, key_of_pod(row), PREEMPTED, why, REMEDIES[NO_ROOM].format(node=shlex.quote(node)))
+            yield Obstacle(
+                node, pod_key_in_row(row), PREEMPTED, why, REMEDIES[NO_CAPACITY].format(node=shlex.quote(node))
+            )
 
 
-def out_of_memory(start: Start, first_node: str, run: Future) -> Iterator[Obstacle]:
+def find_out_of_memory_pods(start: SimulationStart, first_node: str, run: CompletedRun) -> Iterator[Obstacle]:
     """Yield an obstacle for each workload that runs out of memory during the drain but not in the baseline.
 
     All are attributed to *first_node*, the name of the first drained node.
     """
     events = memory_events(run.timeline, BEGIN_S)
-    baseline = memory_events(next(play(start, [], [run.loss], ("pods",))).timeline, BEGIN_S) if events else {}
+    baseline = (
+        memory_events(next(simulate_failures(start, [], [run.loss], ("pods",))).timeline, BEGIN_S) if events else {}
+    )
     for (node, workload), workload_events in events.items():
         if (node, workload) not in baseline:
             why = Reason(ReasonCode.NODE_OUT_OF_MEMORY, node, {"workload": workload})
             yield Obstacle(first_node, workload_events[0].name, OUT_OF_MEMORY, why, REMEDIES[OUT_OF_MEMORY])
 
 
-def failed_jobs(pods: Table) -> list[Obstacle]:
+def find_job_failures(pods: Table) -> list[Obstacle]:
     """Return an obstacle for each pod in the eviction table *pods* whose eviction fails its Job."""
     why = Reason(ReasonCode.EVICTION_FAILS_JOB)
     failed = (row for row in pods.rows() if row["cause"] == Cause.FAILED_JOB)
     return [Obstacle(row["node"], row["pod"], Cause.FAILED_JOB, why, REMEDIES[Cause.FAILED_JOB]) for row in failed]
 
 
-def obstacles_on(start: Start, node: int, drained_nodes: tuple[int, ...]) -> list[Obstacle]:
+def predict_obstacles(start: SimulationStart, node: int, drained_nodes: tuple[int, ...]) -> list[Obstacle]:
     """Predict the obstacles on *node* when all *drained_nodes* are drained, using the scheduler alone."""
     state = start.state
     rescheduled = simulate_rescheduling(state, drained_nodes, start.case.profile, disruption=Disruption.DRAIN)
@@ -309,26 +327,30 @@ def obstacles_on(start: Start, node: int, drained_nodes: tuple[int, ...]) -> lis
     return [
         obstacle
         for pod in pods
-        if (obstacle := obstacle_of(state, pod, drained_nodes, errors.get(state.pod_key(pod)), start))
+        if (obstacle := find_pod_obstacle(state, pod, drained_nodes, errors.get(state.pod_key(pod)), start))
     ]
 
 
-def obstacle_of(
-    state: ClusterState, pod: int, drained_nodes: Sequence[int], error: FitError | None, start: Start | None = None
+def find_pod_obstacle(
+    state: ClusterState,
+    pod: int,
+    drained_nodes: Sequence[int],
+    error: FitError | None,
+    start: SimulationStart | None = None,
 ) -> Obstacle | None:
     """Return the obstacle that *pod* poses to a drain of *drained_nodes*, or None if it moves without harm.
 
     *error* is the scheduler's error if the pod fits on no other node. With *start*, a fix for a topology spread
     constraint is tested before it is suggested.
     """
-    kind, key, zone = kind_of(state, pod), state.pod_key(pod), ""
+    kind, key, zone = pod_workload_kind(state, pod), state.pod_key(pod), ""
     blocker = rescheduling_blocker(state, pod, drained_nodes, Disruption.DRAIN)
     if belongs_to_node(state, pod):  # daemonSetFilter, mirrorPodFilter in pkg/drain/filters.go
         return None
-    if kind == "Pod" and returns(state, pod):
+    if kind == "Pod" and is_recreated_with_node(state, pod):
         return None
-    if kind == "Pod" and controller(state, pod):
-        why = Reason(ReasonCode.UNKNOWN_CONTROLLER, controller(state, pod))
+    if kind == "Pod" and describe_controller(state, pod):
+        why = Reason(ReasonCode.UNKNOWN_CONTROLLER, describe_controller(state, pod))
         cause = "one-off pod"
     elif kind == "Pod":  # unreplicatedFilter
         cause, why = "bare pod", Reason(ReasonCode.DRAIN_BARE_POD)
@@ -338,11 +360,14 @@ def obstacle_of(
         zone = blocker.details.get("zone", "")
         cause, why = "volume", Reason(ReasonCode.DRAIN_LOCAL_VOLUME)
         if zone:
-            cause, why = "volume zone", Reason(ReasonCode.DRAIN_ZONAL_VOLUME, zone).also(new_node(state, pod))
-    elif error and gets_own_node(state, pod):
+            cause, why = (
+                "volume zone",
+                Reason(ReasonCode.DRAIN_ZONAL_VOLUME, zone).also(explain_node_autoscaling(state, pod)),
+            )
+    elif error and is_fargate_pod(state, pod):
         cause, why = NEW_NODE, Reason(ReasonCode.FARGATE_STARTS_NODE)
     elif error:
-        cause, why = NO_ROOM, Reason.unschedulable(error).also(new_node(state, pod))
+        cause, why = NO_CAPACITY, Reason.unschedulable(error).also(explain_node_autoscaling(state, pod))
     elif paths := host_paths(state, pod):
         cause, why = "hostPath", Reason(ReasonCode.HOST_PATH_DATA_LEFT, details={"paths": paths})
         if missing := required_paths(state, pod):
@@ -353,22 +378,24 @@ def obstacle_of(
             why = Reason(ReasonCode.CONTAINER_DATA_DELETED)
     else:
         return None
-    template, owner = state.templates[state.pod_template[pod]], root_of(state, pod)
+    template, owner = state.templates[state.pod_template[pod]], pod_top_owner(state, pod)
     workload = None if owner == NO_OWNER else state.owners[owner].workload
-    is_operated, remedy = workload and check_edit(workload), Remedy(REMEDIES[cause])
+    is_operated, remedy = workload and check_edit(workload), DrainRemedy(REMEDIES[cause])
     if (
-        cause == NO_ROOM
+        cause == NO_CAPACITY
         and state.nodes[len(drained_nodes) :]
         and allowed_nodes(template, state.nodes) <= set(drained_nodes)
     ):
-        why = Reason(ReasonCode.SELECTOR_MATCHES_NO_NODE, details={"noun": "other node"}).also(new_node(state, pod))
-        remedy = Remedy(PINNED_BY_OPERATOR if is_operated else SELECTED)
+        why = Reason(ReasonCode.SELECTOR_MATCHES_NO_NODE, details={"noun": "other node"}).also(
+            explain_node_autoscaling(state, pod)
+        )
+        remedy = DrainRemedy(PINNED_BY_OPERATOR if is_operated else WIDEN_NODE_SELECTOR)
     elif cause == "node name" and is_operated:
-        remedy = Remedy(PINNED_BY_OPERATOR)
-    elif cause == NO_ROOM and start and workload and error and Constraint.TOPOLOGY_SPREAD in error.constraints:
+        remedy = DrainRemedy(PINNED_BY_OPERATOR)
+    elif cause == NO_CAPACITY and start and workload and error and Constraint.TOPOLOGY_SPREAD in error.constraints:
         remedy = spread_remedy(start.state, workload, drained_nodes, start.case.profile)
-    elif cause == NO_ROOM and error and error.is_blocked_by_pod_rules:
-        remedy = Remedy(SATISFY_POD_RULES)
+    elif cause == NO_CAPACITY and error and error.is_blocked_by_pod_rules:
+        remedy = DrainRemedy(SATISFY_POD_RULES)
     name = state.nodes[state.pod_node[pod]].name
     return Obstacle(
         name, key, cause, why, remedy.text.format(node=shlex.quote(name), area=zone), patches=remedy.patches
@@ -376,29 +403,29 @@ def obstacle_of(
 
 
 @dataclass(frozen=True, slots=True)
-class RefusedEviction:
+class BlockedEviction:
     """A pod whose eviction a PDB blocked, temporarily or permanently, with the fix."""
 
-    row: Obstacle
-    remedy: Remedy
+    obstacle: Obstacle
+    remedy: DrainRemedy
 
 
-def refused_evictions(
-    state: ClusterState, order: Sequence[int], run: Future, profile: Profile
-) -> list[RefusedEviction]:
+def find_blocked_evictions(
+    state: ClusterState, order: Sequence[int], run: CompletedRun, profile: SchedulerProfile
+) -> list[BlockedEviction]:
     """Return the pods on the nodes in *order* whose eviction a PDB blocked during *run*."""
     messages = {event.name: event.message for event in run.timeline.events if event.reason == "EvictionRefused"}
-    evicted, blocked = evicted_pods(run), []
+    evicted, blocked = find_evicted_pods(run), []
     for pod in np.flatnonzero(state.pod_active & np.isin(state.pod_node, order)).tolist():
         key, node = state.pod_key(pod), state.nodes[state.pod_node[pod]].name
         if key not in messages:
             continue
         if pod in evicted:
-            remedy = Remedy(WAITS_FOR_PDB)
+            remedy = DrainRemedy(WAITS_FOR_PDB)
             obstacle = Obstacle(node, key, "budget", messages[key], WAITS_FOR_PDB)
         else:
-            remedy = budget_remedy(run.state, pod, order, profile)
+            remedy = pdb_remedy(run.state, pod, order, profile)
             why = Reason(ReasonCode.NEVER_EVICTED, details={"message": messages[key]})
             obstacle = Obstacle(node, key, "budget", why, remedy.text, blocks=True, patches=remedy.patches)
-        blocked.append(RefusedEviction(obstacle, remedy))
+        blocked.append(BlockedEviction(obstacle, remedy))
     return blocked

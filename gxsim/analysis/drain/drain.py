@@ -9,69 +9,77 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.core.arguments import seconds, select_nodes
-from gxsim.analysis.core.case import Input, case_of
+from gxsim.analysis.core.arguments import parse_seconds, select_nodes
+from gxsim.analysis.core.case import Input, resolve_case
 from gxsim.analysis.core.edit import Patch
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
-from gxsim.analysis.core.input_summary import Beginning, OneRun, beginning
-from gxsim.analysis.core.missing_kinds import with_missing_kinds
-from gxsim.analysis.core.result import Answer
-from gxsim.analysis.core.runner import Future, Loss, Start, play
-from gxsim.analysis.core.seeds import check_runs, further_runs
+from gxsim.analysis.core.input_summary import InputSummary, SingleRun, summarise_input
+from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
+from gxsim.analysis.core.result import CommandResult
+from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, simulate_failures
+from gxsim.analysis.core.seeds import check_runs, start_extra_runs
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.drain.blockers import (
     BEGIN_S,
     OBSTACLES,
     Obstacle,
-    as_played,
-    failed_jobs,
-    lost_voters,
-    lost_webhooks,
-    not_by_uncordon,
-    not_gone,
-    obstacles_on,
-    out_of_memory,
-    preempted,
-    refused_evictions,
-    without_api_server,
-    without_majority,
+    confirm_obstacles,
+    find_blocked_evictions,
+    find_control_plane_blockers,
+    find_job_failures,
+    find_lost_voters,
+    find_out_of_memory_pods,
+    find_preempted_pods,
+    find_quorum_losses,
+    find_terminating_pods,
+    find_unrecovered_pods,
+    find_webhook_outages,
+    predict_obstacles,
 )
 from gxsim.analysis.drain.evictions import (
     EVICTIONS,
-    LONGER,
     NEW_NODE,
+    NOT_ON_UNCORDON,
     UNCORDON,
-    evicted_pods,
-    evictions,
-    services_until,
+    build_eviction_table,
+    find_evicted_pods,
+    find_service_recovery,
 )
-from gxsim.analysis.drain.jobs import DRAIN_JOBS, lost_jobs, with_longer_jobs
+from gxsim.analysis.drain.jobs import DRAIN_JOBS, add_long_running_jobs, find_failed_jobs
 from gxsim.analysis.drain.outages import (
     QUORUMS,
     SERVICES_AWAY,
     AffectedPods,
+    build_quorum_rows,
+    build_service_rows,
     drain_verdict,
     find_affected_pods,
     find_drain_outages,
-    quorums,
-    services_away,
 )
-from gxsim.analysis.drain.ranges import as_range, figures_of, lower_s, paired, ranges_of, upper_s, wider
-from gxsim.analysis.drain.runs import wider_fields
-from gxsim.analysis.drain.times import extremes
-from gxsim.analysis.outage.quorum_loss import has_waiting_voter
-from gxsim.analysis.outage.roles import back_earlier
-from gxsim.analysis.placement.unschedulable import new_node
+from gxsim.analysis.drain.pod_timings import find_extreme_timings
+from gxsim.analysis.drain.ranges import (
+    as_range,
+    build_ranges_table,
+    collect_run_metrics,
+    max_duration_s,
+    min_duration_s,
+    pair_rows,
+    widen_range,
+)
+from gxsim.analysis.drain.runs import widen_shared_fields
+from gxsim.analysis.outage.quorum_loss import has_pending_voter
+from gxsim.analysis.outage.roles import failover_remarks
+from gxsim.analysis.placement.unschedulable import explain_node_autoscaling
 from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
-from gxsim.analysis.remediation.drain_remedies import Remedy, switched
+from gxsim.analysis.remediation.drain_remedies import DrainRemedy, apply_switchovers
 from gxsim.analysis.remediation.fixes import parse_fixes
 from gxsim.errors import ScenarioError
-from gxsim.kube.kubelet.empty_dirs import empty_dirs
-from gxsim.kube.state import ClusterState, kind_of
-from gxsim.kube.state.selection import selected
+from gxsim.kube.kubelet.node_local_data import empty_dirs
+from gxsim.kube.state import ClusterState, pod_workload_kind
+from gxsim.kube.state.selection import service_pod_mask
 from gxsim.loader.case import Case
-from gxsim.loader.files.fields import items_of
+from gxsim.loader.files.fields import as_list
 from gxsim.loader.scenario.targets import find_node
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.fault import Fault, FaultSelector
@@ -80,10 +88,10 @@ from gxsim.simulation.dependencies.endpoints import service_series
 from gxsim.simulation.dependencies.graph import Vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, called_or_dependent
-from gxsim.simulation.dependencies.states import MAY_FAIL
+from gxsim.simulation.dependencies.propagation import MAY_FAIL
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
-from gxsim.simulation.results.health import FAILING, lasting_by_policies, outage_table
-from gxsim.simulation.results.ranges import Figure
+from gxsim.simulation.results.health import FAILING, find_permanent_policy_outages, outage_table
+from gxsim.simulation.results.ranges import MetricKey
 from gxsim.simulation.upgrade import TIMEOUT_S
 
 PAUSE_S = 1.0  # between the end of one drain and the start of the next
@@ -130,7 +138,7 @@ INTERRUPTED = TableSchema(
 
 
 @dataclass(frozen=True, slots=True)
-class Drains:
+class DrainSequence:
     """A simulated sequence of drains: the start and end time of each, and the run that contains them all.
 
     An end time is None if that drain times out.
@@ -138,16 +146,16 @@ class Drains:
 
     starts: tuple[float, ...]
     ends: tuple[float | None, ...]
-    future: Future
+    run: CompletedRun
 
-    def given_up_s(self, order: Sequence[int], timeout_s: float) -> dict[int, float]:
+    def timed_out_s(self, order: Sequence[int], timeout_s: float) -> dict[int, float]:
         """Return the time at which each blocked drain times out, by node index. *order* lists the drained nodes."""
         times = zip(order, self.starts, self.ends, strict=True)
         return {node: starts_s + timeout_s for node, starts_s, ends_s in times if ends_s is None}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class DrainPlan(Answer):
+class DrainPlan(CommandResult):
     """The result of ``drain``.
 
     With several runs, the tables describe the first. Fields and columns named ``fastest_…`` and ``slowest_…`` cover all
@@ -195,7 +203,7 @@ class DrainPlan(Answer):
     failing: Table = field(default_factory=lambda: FAILING.table(()))
     still_refused: frozenset[Vertex] = frozenset()
     helped_s: float | None = None
-    beginning: Beginning | None = None
+    beginning: InputSummary | None = None
     assumed: str = ""
     away: Table = field(default_factory=lambda: SERVICES_AWAY.table(()))
     quorums: Table = field(default_factory=lambda: QUORUMS.table(()))
@@ -297,56 +305,58 @@ def drain(
     >>> plan.commands
     ['kubectl drain worker-3 --ignore-daemonsets']
     """
-    max_drain_s = seconds("timeout_s", timeout_s)
+    max_drain_s = parse_seconds("timeout_s", timeout_s)
     check_runs(runs)
-    case = case_of(case).with_seed(seed)
+    case = resolve_case(case).with_seed(seed)
     if selector:
-        nodes = [*items_of(nodes), *select_nodes(case.cluster.nodes, selector)]
+        nodes = [*as_list(nodes), *select_nodes(case.cluster.nodes, selector)]
     if not nodes:
         raise ScenarioError("drain", "name at least one node")
     fixes = parse_fixes(changes, case.cluster, namespace)
-    simulate_run = partial(_run, apply_fixes(case, fixes), nodes=nodes, most_s=max_drain_s, with_range=with_range)
-    with further_runs(simulate_run, case.scenario.seed, runs) as others:
+    simulate_run = partial(
+        _simulate_plan, apply_fixes(case, fixes), nodes=nodes, timeout_s=max_drain_s, with_range=with_range
+    )
+    with start_extra_runs(simulate_run, case.scenario.seed, runs) as others:
         plan = simulate_run(
             None, advice_of=partial(AdviceTables, case=case, made=fixes, advise=advise, namespace=namespace)
         )
-        by_seed = {plan.seed: _figures(plan)}
+        by_seed = {plan.seed: _collect_metrics(plan)}
         for other_seed, other in others:
-            by_seed[other_seed] = _figures(other)
-            plan = _wider(plan, other, is_run=True)
+            by_seed[other_seed] = _collect_metrics(other)
+            plan = _widen_plan(plan, other, is_run=True)
             if progress:
                 progress(len(by_seed) / runs)
     if runs > 1:
-        return replace(plan, runs=runs, ranges=ranges_of(by_seed))
-    one_run = OneRun(plan.seed, "drain") if len(plan.pods) else None
+        return replace(plan, runs=runs, ranges=build_ranges_table(by_seed))
+    one_run = SingleRun(plan.seed, "drain") if len(plan.pods) else None
     return replace(plan, beginning=plan.beginning and replace(plan.beginning, one_run=one_run))
 
 
-def blockers_alone(start: Start, nodes: Sequence[int]) -> list[Obstacle] | None:
+def find_drain_blockers(start: SimulationStart, nodes: Sequence[int]) -> list[Obstacle] | None:
     """Simulate the drain of *nodes* and return what blocks it, or None if it completes."""
-    drains = _play_drains(start, nodes, TIMEOUT_S)
-    if not (timed_out_s := drains.given_up_s(nodes, TIMEOUT_S)):
+    drains = _simulate_drains(start, nodes, TIMEOUT_S)
+    if not (timed_out_s := drains.timed_out_s(nodes, TIMEOUT_S)):
         return None
-    blocked_evictions = refused_evictions(start.state, nodes, drains.future, start.case.profile)
+    blocked_evictions = find_blocked_evictions(start.state, nodes, drains.run, start.case.profile)
     return [
-        *(eviction.row for eviction in blocked_evictions if eviction.row.blocks),
-        *without_api_server(timed_out_s, Health(drains.future.timeline, start.case.model)),
-        *not_gone(start.state, timed_out_s, drains.future),
+        *(eviction.obstacle for eviction in blocked_evictions if eviction.obstacle.blocks),
+        *find_control_plane_blockers(timed_out_s, Health(drains.run.timeline, start.case.model)),
+        *find_terminating_pods(start.state, timed_out_s, drains.run),
     ]
 
 
-def _figures(plan: DrainPlan) -> dict[Figure, float | None]:
-    return figures_of(
+def _collect_metrics(plan: DrainPlan) -> dict[MetricKey, float | None]:
+    return collect_run_metrics(
         plan.duration_s, services=plan.away, quorums=plan.quorums, jobs=plan.jobs, obstacles=plan.obstacles
     )
 
 
-def _run(
+def _simulate_plan(
     case: Case,
     seed: int | None,
     *,
     nodes: str | Sequence[str],
-    most_s: float,
+    timeout_s: float,
     with_range: bool,
     advice_of: Callable[..., AdviceTables] | None = None,
 ) -> DrainPlan:
@@ -355,81 +365,88 @@ def _run(
     *with_range* adds the fastest and slowest pod timings. *build_advice* creates the advice tables, if they are wanted.
     """
     case = case.with_seed(seed)
-    start = Start(case)
+    start = SimulationStart(case)
     state = start.state
-    drained_nodes = list(dict.fromkeys(find_node(state, name) for name in items_of(nodes)))
-    predicted = {node: obstacles_on(start, node, tuple(drained_nodes)) for node in drained_nodes}
+    drained_nodes = list(dict.fromkeys(find_node(state, name) for name in as_list(nodes)))
+    predicted = {node: predict_obstacles(start, node, tuple(drained_nodes)) for node in drained_nodes}
     order = sorted(drained_nodes, key=lambda node: (len(predicted[node]), int((state.pod_node == node).sum()), node))
-    drains = _play_drains(start, order, most_s)
+    drains = _simulate_drains(start, order, timeout_s)
     blocked = [node for node, ends_s in zip(order, drains.ends, strict=True) if ends_s is None]
     if blocked and blocked != order[-len(blocked) :]:
         order = [node for node in order if node not in blocked] + blocked
-        drains = _play_drains(start, order, most_s)
-    pods, unrecovered = evictions(drains.future, BEGIN_S), list[Obstacle]()
-    health, uncordoned = Health(drains.future.timeline, case.model), None
+        drains = _simulate_drains(start, order, timeout_s)
+    pods, unrecovered = build_eviction_table(drains.run, BEGIN_S), list[Obstacle]()
+    health, uncordoned = Health(drains.run.timeline, case.model), None
     outages = find_drain_outages(start, health)
-    failing = FAILING.table(_failing(health, outages))
-    denied = lasting_by_policies(health, failing)
-    if LONGER in pods.columns["until"] or has_waiting_voter(health) or denied:
-        uncordoned = _play_uncordon(start, order, drains, most_s)
-    if uncordoned and LONGER in pods.columns["until"]:
-        pods = evictions(drains.future, BEGIN_S, uncordoned)
-        unrecovered = list(not_by_uncordon(pods, uncordoned, case.profile))
-    blocked_evictions = refused_evictions(state, order, drains.future, case.profile)
+    failing = FAILING.table(_build_failing_rows(health, outages))
+    denied = find_permanent_policy_outages(health, failing)
+    if NOT_ON_UNCORDON in pods.columns["until"] or has_pending_voter(health) or denied:
+        uncordoned = _simulate_uncordon(start, order, drains, timeout_s)
+    if uncordoned and NOT_ON_UNCORDON in pods.columns["until"]:
+        pods = build_eviction_table(drains.run, BEGIN_S, uncordoned)
+        unrecovered = list(find_unrecovered_pods(pods, uncordoned, case.profile))
+    blocked_evictions = find_blocked_evictions(state, order, drains.run, case.profile)
     predicted_obstacles = [obstacle for node in order for obstacle in predicted[node]]
     obstacles = [
-        *as_played(predicted_obstacles, pods),
+        *confirm_obstacles(predicted_obstacles, pods),
         *unrecovered,
-        *(eviction.row for eviction in blocked_evictions),
-        *without_api_server(drains.given_up_s(order, most_s), health),
-        *not_gone(state, drains.given_up_s(order, most_s), drains.future),
-        *without_majority(state, order, drains.future, health),
-        *lost_webhooks(state, order, drains.future),
-        *lost_voters(uncordoned or drains.future, state.nodes[order[0]].name),
-        *preempted(state.nodes[order[0]].name, drains.future),
+        *(eviction.obstacle for eviction in blocked_evictions),
+        *find_control_plane_blockers(drains.timed_out_s(order, timeout_s), health),
+        *find_terminating_pods(state, drains.timed_out_s(order, timeout_s), drains.run),
+        *find_quorum_losses(state, order, drains.run, health),
+        *find_webhook_outages(state, order, drains.run),
+        *find_lost_voters(uncordoned or drains.run, state.nodes[order[0]].name),
+        *find_preempted_pods(state.nodes[order[0]].name, drains.run),
     ]
-    obstacles += [*failed_jobs(pods), *out_of_memory(start, state.nodes[order[0]].name, drains.future)]
-    blocking = [eviction.remedy for eviction in blocked_evictions if eviction.row.blocks]
+    obstacles += [*find_job_failures(pods), *find_out_of_memory_pods(start, state.nodes[order[0]].name, drains.run)]
+    blocking = [eviction.remedy for eviction in blocked_evictions if eviction.obstacle.blocks]
     moved = {row["pod"] for row in pods.rows() if row["successor_node"]}
     placed = [pod for pod in np.flatnonzero(np.isin(state.pod_node, order)).tolist() if state.pod_key(pod) in moved]
     evicts = len(pods) > 0
-    initial = beginning(case, state).with_external_controllers(state, workloads_on_nodes(state, order))
-    initial = with_missing_kinds(initial, state, placed=placed, evicts=evicts, drains=True, interrupts=evicts)
-    evicted = evicted_pods(drains.future)
+    initial = summarise_input(case, state).with_external_controllers(state, workloads_on_nodes(state, order))
+    initial = add_missing_kind_notes(initial, state, placed=placed, evicts=evicts, drains=True, interrupts=evicts)
+    evicted = find_evicted_pods(drains.run)
     if uncordoned and denied:
         after = Health(uncordoned.timeline, case.model).states
-        denied = {vertex: cause for vertex, cause in denied.items() if after.of(vertex).states[-1] >= MAY_FAIL}
+        denied = {vertex: cause for vertex, cause in denied.items() if after.overall(vertex).states[-1] >= MAY_FAIL}
         causes = {(vertex.kind, vertex.key): cause for vertex, cause in denied.items()}
         failing = FAILING.table(row | causes.get((row["kind"], row["object"]), {}) for row in failing.typed_rows())
-    plan = _plan(state, order, drains, pods, obstacles, _helped_s(start, order, most_s, blocking))
-    plan = _with_outages(plan, start, drains.future, health, outages, obstacles)
+    plan = _build_plan(
+        state, order, drains, pods, obstacles, _simulate_fixed_duration_s(start, order, timeout_s, blocking)
+    )
+    plan = _with_outages(plan, start, drains.run, health, outages, obstacles)
     plan = replace(plan, failing=failing, still_refused=frozenset(denied), model=case.model)
     if advice_of:
-        replay = partial(_replayed, order, most_s)
-        plan = replace(plan, advice=advice_of(loss=drains.future.loss, health=health, from_s=BEGIN_S, replay=replay))
+        replay = partial(_rerun_drains, order, timeout_s)
+        plan = replace(plan, advice=advice_of(loss=drains.run.loss, health=health, from_s=BEGIN_S, replay=replay))
     if with_range:
-        timings = extremes(start, drains.future.state, evicted, in_turn=len(order) > 1)
+        timings = find_extreme_timings(start, drains.run.state, evicted, in_turn=len(order) > 1)
         plan, initial = (
-            replace(plan, assumed=timings.assumed, is_drawn=bool(timings.drawn)),
+            replace(plan, assumed=timings.assumed, is_drawn=bool(timings.sampled)),
             initial.with_notes(timings.notes()),
         )
         for extreme_start in timings.starts:
-            plan = _wider(plan, _with_other_times(extreme_start, order, most_s, blocking), is_run=False)
+            plan = _widen_plan(plan, _simulate_with_timings(extreme_start, order, timeout_s, blocking), is_run=False)
         plan = replace(
-            plan, jobs=with_longer_jobs(plan.jobs, start, lambda variant: _play_drains(variant, order, most_s).future)
+            plan,
+            jobs=add_long_running_jobs(
+                plan.jobs, start, lambda variant: _simulate_drains(variant, order, timeout_s).run
+            ),
         )
     return replace(
         plan,
-        affected_pods=find_affected_pods(state, drains.future.state, plan.away.columns["service"], obstacles),
+        affected_pods=find_affected_pods(state, drains.run.state, plan.away.columns["service"], obstacles),
         beginning=initial.with_run(health, has_outage=len(failing) + len(plan.away) > 0),
     )
 
 
-def _replayed(order: Sequence[int], timeout_s: float, start: Start) -> Future:
-    return _play_drains(start, order, timeout_s).future
+def _rerun_drains(order: Sequence[int], timeout_s: float, start: SimulationStart) -> CompletedRun:
+    return _simulate_drains(start, order, timeout_s).run
 
 
-def _helped_s(start: Start, order: Sequence[int], timeout_s: float, remedies: Sequence[Remedy]) -> float | None:
+def _simulate_fixed_duration_s(
+    start: SimulationStart, order: Sequence[int], timeout_s: float, remedies: Sequence[DrainRemedy]
+) -> float | None:
     """Return the total drain time after applying *remedies* to the blockers.
 
     Return None if a fix cannot be simulated or a drain is still blocked.
@@ -437,16 +454,16 @@ def _helped_s(start: Start, order: Sequence[int], timeout_s: float, remedies: Se
     if not remedies or not all(remedy.workload or remedy.switch for remedy in remedies):
         return None
     switches = [remedy.switch for remedy in remedies if remedy.switch]
-    fixed_start = Start(switched(start.case, switches)) if switches else start
-    fixed = _play_drains(fixed_start, order, timeout_s, [remedy for remedy in remedies if remedy.workload])
+    fixed_start = SimulationStart(apply_switchovers(start.case, switches)) if switches else start
+    fixed = _simulate_drains(fixed_start, order, timeout_s, [remedy for remedy in remedies if remedy.workload])
     ends = [ends_s for ends_s in fixed.ends if ends_s is not None]
     return ends[-1] - fixed.starts[0] if len(ends) == len(order) else None
 
 
 def _with_outages(
     plan: DrainPlan,
-    start: Start,
-    run: Future,
+    start: SimulationStart,
+    run: CompletedRun,
     health: Health,
     outages: Sequence[Outage],
     obstacles: Sequence[Obstacle],
@@ -459,9 +476,9 @@ def _with_outages(
         plan,
         verdict=drain_verdict(start.state, outages, obstacles, plan.pods, is_done=plan.done),
         services=plan.services.where(lambda row: row["service"] in down),
-        away=SERVICES_AWAY.table(services_away(health, outages, ())),
-        quorums=QUORUMS.table(quorums(health, ())),
-        jobs=lost_jobs(start, run),
+        away=SERVICES_AWAY.table(build_service_rows(health, outages, ())),
+        quorums=QUORUMS.table(build_quorum_rows(health, ())),
+        jobs=find_failed_jobs(start, run),
         only_control_plane_node=servers[0] if len(servers) == 1 and servers[0] in plan.nodes.columns["node"] else "",
         seed=start.seed,
         done_runs=int(plan.done),
@@ -469,15 +486,20 @@ def _with_outages(
     )
 
 
-def _with_other_times(start: Start, order: Sequence[int], timeout_s: float, remedies: Sequence[Remedy]) -> DrainPlan:
+def _simulate_with_timings(
+    start: SimulationStart, order: Sequence[int], timeout_s: float, remedies: Sequence[DrainRemedy]
+) -> DrainPlan:
     """Simulate the same drains from a *start* with different pod timings. The returned plan has no obstacles."""
-    drains, helped_s = _play_drains(start, order, timeout_s), _helped_s(start, order, timeout_s, remedies)
-    plan = _plan(start.state, order, drains, evictions(drains.future, BEGIN_S), (), helped_s)
-    health = Health(drains.future.timeline, start.case.model)
-    return _with_outages(plan, start, drains.future, health, find_drain_outages(start, health), ())
+    drains, helped_s = (
+        _simulate_drains(start, order, timeout_s),
+        _simulate_fixed_duration_s(start, order, timeout_s, remedies),
+    )
+    plan = _build_plan(start.state, order, drains, build_eviction_table(drains.run, BEGIN_S), (), helped_s)
+    health = Health(drains.run.timeline, start.case.model)
+    return _with_outages(plan, start, drains.run, health, find_drain_outages(start, health), ())
 
 
-def _failing(health: Health, outages: Sequence[Outage]) -> Iterator[dict[str, Any]]:
+def _build_failing_rows(health: Health, outages: Sequence[Outage]) -> Iterator[dict[str, Any]]:
     """Yield the rows of the ``failing`` table.
 
     A permanent outage has no duration, which would only reflect the timeout.
@@ -485,63 +507,65 @@ def _failing(health: Health, outages: Sequence[Outage]) -> Iterator[dict[str, An
     vertices = {(vertex.kind, vertex.key): vertex for vertex in called_or_dependent(health)}
     listed = [outage for outage in outages if (outage.vertex.kind, outage.name) in vertices]
     for row in outage_table(health, listed, BEGIN_S).typed_rows():
-        if health.states.of(vertices[row["kind"], row["object"]]).states[-1] == MAY_FAIL:
+        if health.states.overall(vertices[row["kind"], row["object"]]).states[-1] == MAY_FAIL:
             row["may_fail_s"] = None
         if row["to_s"] is None:
             row["failing_s"] = None
         yield row | {end: _since_begin_s(row[end]) for end in ("from_s", "to_s")}
 
 
-def _wider(plan: DrainPlan, other: DrainPlan, *, is_run: bool) -> DrainPlan:
+def _widen_plan(plan: DrainPlan, other: DrainPlan, *, is_run: bool) -> DrainPlan:
     """Widen the ranges of *plan* to include *other*: another seed if *is_run*, otherwise other pod timings."""
     others = {row["pod"]: row for row in other.pods.rows()}
-    pods = (row | wider(row, others.get(row["pod"], row), "without_s") for row in plan.pods.rows())
+    pods = (row | widen_range(row, others.get(row["pod"], row), "without_s") for row in plan.pods.rows())
     no_outage = {"none_s": 0.0, "degraded_s": None, "lasts": False, "until": ""} | as_range(none_s=0.0)
-    services = paired(plan.services, other.services, ("service",), lambda row: row | no_outage)
+    services = pair_rows(plan.services, other.services, ("service",), lambda row: row | no_outage)
     fixed = other if other.helped_s is not None or not is_run else plan  # another seed may have no blocker
     return replace(
         plan,
-        nodes=DRAINS.table(_wider_nodes(plan.nodes, other.nodes)),
+        nodes=DRAINS.table(_widen_node_rows(plan.nodes, other.nodes)),
         pods=EVICTIONS.table(pods),
         still_refused=plan.still_refused | other.still_refused,
-        services=INTERRUPTED.table(row | wider(row, other_row, "none_s") for row, other_row in services),
-        **wider_fields(plan, other, services="away", is_run=is_run),
-        fastest_helped_s=lower_s(plan.fastest_helped_s, fixed.fastest_helped_s),
-        slowest_helped_s=upper_s(plan.slowest_helped_s, fixed.slowest_helped_s),
+        services=INTERRUPTED.table(row | widen_range(row, other_row, "none_s") for row, other_row in services),
+        **widen_shared_fields(plan, other, services="away", is_run=is_run),
+        fastest_helped_s=min_duration_s(plan.fastest_helped_s, fixed.fastest_helped_s),
+        slowest_helped_s=max_duration_s(plan.slowest_helped_s, fixed.slowest_helped_s),
     )
 
 
-def _wider_nodes(nodes: Table, others: Table) -> Iterator[dict[str, Any]]:
+def _widen_node_rows(nodes: Table, others: Table) -> Iterator[dict[str, Any]]:
     """Yield the rows of the ``drains`` table *nodes*, widened to include *others*.
 
     After a drain that is blocked only in *others*, the slowest times are unknown: they would only reflect the timeout.
     """
     is_comparable = True
-    for row, other in paired(nodes, others, ("node",), dict):
+    for row, other in pair_rows(nodes, others, ("node",), dict):
         unknown = {} if is_comparable else dict.fromkeys(("slowest_starts_s", "slowest_ends_s"))
-        yield row | wider(row, other, "starts_s", "ends_s", "drain_s") | unknown
+        yield row | widen_range(row, other, "starts_s", "ends_s", "drain_s") | unknown
         is_comparable &= other["slowest_ends_s"] is not None or row["ends_s"] is None
 
 
-def _play_drains(start: Start, order: Sequence[int], timeout_s: float, remedies: Sequence[Remedy] = ()) -> Drains:
+def _simulate_drains(
+    start: SimulationStart, order: Sequence[int], timeout_s: float, remedies: Sequence[DrainRemedy] = ()
+) -> DrainSequence:
     """Cordon the nodes in *order*, then simulate their drains one after another.
 
     The workloads of *remedies* are scaled up first, and get ``SCALING_S`` to become Ready.
     """
     names = [start.state.nodes[node].name for node in order]
     starts, ends, start_s = list[float](), list[float | None](), BEGIN_S + (SCALING_S if remedies else 0.0)
-    actions = [*_scalings(remedies), _on_nodes("node-cordon", names, start_s)]
+    actions = [*_build_scale_operations(remedies), _build_node_fault("node-cordon", names, start_s)]
     for name in names:
         starts.append(start_s)
-        actions.append(_on_nodes("node-drain", [name], start_s))
-        loss = Loss(faults=(), horizon_s=start_s + timeout_s)
-        run = next(play(start, actions, [loss], ("pods", "services")))
-        ends.append(_end_s(run, name))
+        actions.append(_build_node_fault("node-drain", [name], start_s))
+        loss = RunSpec(faults=(), horizon_s=start_s + timeout_s)
+        run = next(simulate_failures(start, actions, [loss], ("pods", "services")))
+        ends.append(_find_drain_end_s(run, name))
         start_s = start_s + timeout_s if ends[-1] is None else ends[-1] + PAUSE_S
-    return Drains(tuple(starts), tuple(ends), run)
+    return DrainSequence(tuple(starts), tuple(ends), run)
 
 
-def _scalings(remedies: Sequence[Remedy]) -> list[Fault]:
+def _build_scale_operations(remedies: Sequence[DrainRemedy]) -> list[Fault]:
     return [
         Fault(
             name=f"scale/{workload}",
@@ -555,17 +579,20 @@ def _scalings(remedies: Sequence[Remedy]) -> list[Fault]:
     ]
 
 
-def _play_uncordon(start: Start, order: Sequence[int], drains: Drains, timeout_s: float) -> Future:
+def _simulate_uncordon(
+    start: SimulationStart, order: Sequence[int], drains: DrainSequence, timeout_s: float
+) -> CompletedRun:
     """Repeat *drains*, then uncordon all nodes and simulate for another *timeout_s*."""
-    names, until_s = [start.state.nodes[node].name for node in order], drains.future.loss.horizon_s
-    actions = [_on_nodes("node-cordon", names, BEGIN_S, until_s)]
+    names, until_s = [start.state.nodes[node].name for node in order], drains.run.loss.horizon_s
+    actions = [_build_node_fault("node-cordon", names, BEGIN_S, until_s)]
     actions += [
-        _on_nodes("node-drain", [name], starts_s, until_s) for name, starts_s in zip(names, drains.starts, strict=True)
+        _build_node_fault("node-drain", [name], starts_s, until_s)
+        for name, starts_s in zip(names, drains.starts, strict=True)
     ]
-    return next(play(start, actions, [Loss(faults=(), horizon_s=until_s + timeout_s)], ("pods",)))
+    return next(simulate_failures(start, actions, [RunSpec(faults=(), horizon_s=until_s + timeout_s)], ("pods",)))
 
 
-def _on_nodes(action: str, names: Sequence[str], at_s: float, until_s: float | None = None) -> Fault:
+def _build_node_fault(action: str, names: Sequence[str], at_s: float, until_s: float | None = None) -> Fault:
     return Fault(
         name=f"{action}/{', '.join(names)}",
         kind="NodeChaos",
@@ -576,7 +603,7 @@ def _on_nodes(action: str, names: Sequence[str], at_s: float, until_s: float | N
     )
 
 
-def _end_s(run: Future, node: str) -> float | None:
+def _find_drain_end_s(run: CompletedRun, node: str) -> float | None:
     """Return the time at which the drain of *node* completed, or None if it did not complete in *run*."""
     events = run.timeline.events
     return next((event.time_s for event in events if event.reason == "NodeDrained" and event.name == node), None)
@@ -586,13 +613,13 @@ def _since_begin_s(time_s: float | None) -> float | None:
     return None if time_s is None else time_s - BEGIN_S
 
 
-def _with_local_data(state: ClusterState, node: int) -> int:
+def _count_empty_dir_pods(state: ClusterState, node: int) -> int:
     """Count the pods on *node* that lose an emptyDir, for which kubectl requires ``--delete-emptydir-data``."""
     pods = np.flatnonzero(state.pod_active & ~state.pod_static & (state.pod_node == node)).tolist()
-    return sum(kind_of(state, pod) != "DaemonSet" and bool(empty_dirs(state, pod)) for pod in pods)
+    return sum(pod_workload_kind(state, pod) != "DaemonSet" and bool(empty_dirs(state, pod)) for pod in pods)
 
 
-def _command(node: str, empty_dir_pods: int, *, has_bare_pods: bool) -> str:
+def _format_drain_command(node: str, empty_dir_pods: int, *, has_bare_pods: bool) -> str:
     command = ["kubectl", "drain", node, "--ignore-daemonsets"]
     if empty_dir_pods:
         command.append("--delete-emptydir-data")
@@ -601,32 +628,32 @@ def _command(node: str, empty_dir_pods: int, *, has_bare_pods: bool) -> str:
     return shlex.join(command)
 
 
-def _on_new_nodes(state: ClusterState, pods: Table) -> dict[str, str]:
+def _describe_new_node_recovery(state: ClusterState, pods: Table) -> dict[str, str]:
     """Return a note, by Service, for the Services whose evicted *pods* get a dedicated new node, as on Fargate."""
     waiting = {row["pod"] for row in pods.rows() if row["cause"] == NEW_NODE}
     rows = [pod for pod in range(len(state.pod_names)) if state.pod_key(pod) in waiting] if waiting else []
     return {
-        service.key: f"back earlier, as {new_node(state, rows[0])}"
+        service.key: f"back earlier, as {explain_node_autoscaling(state, rows[0])}"
         for service in state.cluster.services
-        if selected(state, service)[rows].any()
+        if service_pod_mask(state, service)[rows].any()
     }
 
 
-def _plan(
+def _build_plan(
     state: ClusterState,
     order: Sequence[int],
-    drains: Drains,
+    drains: DrainSequence,
     pods: Table,
     obstacles: Sequence[Obstacle],
     helped_s: float | None,
 ) -> DrainPlan:
     """Build the plan's node, obstacle and Service tables from the simulated *drains*."""
-    names, tables = [state.nodes[node].name for node in order], drains.future.tables
+    names, tables = [state.nodes[node].name for node in order], drains.run.tables
     rows = []
     for node, name, starts_s, ends_s in zip(order, names, drains.starts, drains.ends, strict=True):
         causes, empty_dir_pods = (
             [obstacle.cause for obstacle in obstacles if obstacle.node == name],
-            _with_local_data(state, node),
+            _count_empty_dir_pods(state, node),
         )
         rows.append(
             {
@@ -636,7 +663,7 @@ def _plan(
                 "ends_s": _since_begin_s(ends_s),
                 "obstacles": len(causes),
                 "with_local_data": empty_dir_pods,
-                "command": _command(name, empty_dir_pods, has_bare_pods="bare pod" in causes),
+                "command": _format_drain_command(name, empty_dir_pods, has_bare_pods="bare pod" in causes),
                 **as_range(starts_s=_since_begin_s(starts_s), ends_s=_since_begin_s(ends_s)),
                 **as_range(drain_s=None if ends_s is None else ends_s - starts_s),
             }
@@ -644,9 +671,11 @@ def _plan(
     services = tables["services"].rows()
     down = [row for row in services if row["none_s"]]
     elsewhere = state.pod_active & state.pod_ready & ~np.isin(state.pod_node, order)
-    earlier = _on_new_nodes(state, pods) | back_earlier(state, {row["service"] for row in down}, elsewhere)
-    until = services_until(state, pods)
-    series = service_series(drains.future.timeline) if down else []
+    earlier = _describe_new_node_recovery(state, pods) | failover_remarks(
+        state, {row["service"] for row in down}, elsewhere
+    )
+    until = find_service_recovery(state, pods)
+    series = service_series(drains.run.timeline) if down else []
     degraded = {counts.name for counts in series if 0 < counts.answering[-1] < counts.expected[-1]}
     interrupted = []
     for row in down:

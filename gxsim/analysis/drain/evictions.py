@@ -5,16 +5,16 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.core.runner import Future
+from gxsim.analysis.core.runner import CompletedRun
 from gxsim.analysis.drain.ranges import as_range
-from gxsim.analysis.outage.failed_jobs import returns
-from gxsim.analysis.placement.unschedulable import gets_own_node
+from gxsim.analysis.outage.failed_jobs import is_recreated_with_node
+from gxsim.analysis.placement.unschedulable import is_fargate_pod
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState
-from gxsim.kube.state.selection import selected
+from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.results.jobs import job_ends
-from gxsim.simulation.results.pods import Successors, key_of_pod
+from gxsim.simulation.results.pods import ReplacementMatcher, pod_key_in_row
 from gxsim.util.kernels.intervals import at
 
 EVICTIONS = TableSchema(
@@ -42,29 +42,29 @@ EVICTIONS = TableSchema(
 )
 NOT_READY = "not Ready before"  # outcome of a pod that served no client before its eviction
 NEW_NODE = "new node"  # outcome and cause of a pod whose replacement gets a dedicated new node
-UNCORDON, LONGER, NEVER = "uncordon", "longer", "never"  # when a pod without a running replacement recovers
-FOR_GOOD = ("bare pod", Cause.FAILED_JOB)  # causes for which the pod is never recreated
+UNCORDON, NOT_ON_UNCORDON, NEVER = "uncordon", "longer", "never"  # when a pod without a running replacement recovers
+PERMANENT_CAUSES = ("bare pod", Cause.FAILED_JOB)  # causes for which the pod is never recreated
 
 
-def evictions(run: Future, begin_s: float, uncordoned: Future | None = None) -> Table:
+def build_eviction_table(run: CompletedRun, begin_s: float, uncordoned: CompletedRun | None = None) -> Table:
     """Build the ``evictions`` table of *run*, in order of eviction, with times relative to *begin_s*.
 
     *run* must have the ``pods`` table. A pod that was not Ready, as in a crash loop, served no client and has neither
     ``serving_s`` nor ``without_s``. *uncordoned* is the same run continued past ``kubectl uncordon``. Without it,
     uncordon is assumed to recover nothing.
     """
-    state, outcomes = run.state, fates_since(run, begin_s)
-    after_uncordon = fates_since(uncordoned, begin_s) if uncordoned else {}
+    state, outcomes = run.state, index_pod_outcomes(run, begin_s)
+    after_uncordon = index_pod_outcomes(uncordoned, begin_s) if uncordoned else {}
     recovered = {key for key, outcome in after_uncordon.items() if outcome["serving_s"] is not None}
-    replacements, taken = Successors(state), {key_of_pod(row, "successor") for row in outcomes.values()}
+    replacements, taken = ReplacementMatcher(state), {pod_key_in_row(row, "successor") for row in outcomes.values()}
     replacements.taken[:] = [state.pod_key(pod) in taken for pod in range(len(state.pod_names))]
     rows = []
-    for pod, evicted_s in evicted_pods(run).items():
+    for pod, evicted_s in find_evicted_pods(run).items():
         key = state.pod_key(pod), evicted_s - begin_s
         row = {"node": state.nodes[state.pod_node[pod]].name, "pod": key[0], "evicted_s": key[1], "until": ""}
         outcome = outcomes.get(key)
         if outcome is None:
-            replacement = replacements.take(pod, evicted_s)
+            replacement = replacements.match_replacement(pod, evicted_s)
             node = int(state.pod_node[replacement]) if replacement != PENDING else PENDING
             node_name = state.nodes[node].name if node != PENDING else ""
             row |= {
@@ -74,26 +74,26 @@ def evictions(run: Future, begin_s: float, uncordoned: Future | None = None) -> 
                 "outcome": NOT_READY,
                 "cause": "",
             }
-            if replacement == PENDING and _fails_its_job(run, pod, evicted_s):
+            if replacement == PENDING and _is_job_failed_by_eviction(run, pod, evicted_s):
                 row |= {"outcome": "stuck", "cause": Cause.FAILED_JOB, "until": NEVER}
         else:
             row |= {name: outcome[name] for name in ("successor_node", "without_s", "outcome", "cause")}
             row["serving_s"] = None if outcome["serving_s"] is None else outcome["serving_s"] - begin_s
-            if outcome["cause"] == "nothing fits" and gets_own_node(state, pod):
+            if outcome["cause"] == "nothing fits" and is_fargate_pod(state, pod):
                 row |= {"outcome": NEW_NODE, "cause": NEW_NODE}
         if outcome is not None and outcome["serving_s"] is None and outcome["outcome"] != "no longer wanted":
-            if key in recovered or row["cause"] == NEW_NODE or returns(state, pod):
+            if key in recovered or row["cause"] == NEW_NODE or is_recreated_with_node(state, pod):
                 row["until"] = UNCORDON
-            elif row["cause"] in FOR_GOOD:
+            elif row["cause"] in PERMANENT_CAUSES:
                 row["until"] = NEVER
             else:
-                row["until"] = LONGER
+                row["until"] = NOT_ON_UNCORDON
             row["without_s"] = None  # it would only reflect the length of the run
         rows.append(row | as_range(without_s=row["without_s"]))
     return EVICTIONS.table(sorted(rows, key=itemgetter("evicted_s", "pod")))
 
 
-def _fails_its_job(run: Future, pod: int, evicted_s: float) -> bool:
+def _is_job_failed_by_eviction(run: CompletedRun, pod: int, evicted_s: float) -> bool:
     """Return True if *pod* belongs to a Job that fails at or after the pod's eviction."""
     owner = int(run.state.pod_owner[pod])
     if owner == NO_OWNER or run.state.owners[owner].kind != "Job":
@@ -102,7 +102,7 @@ def _fails_its_job(run: Future, pod: int, evicted_s: float) -> bool:
     return not is_done and end_s >= evicted_s
 
 
-def services_until(state: ClusterState, pods: Table) -> dict[str, str]:
+def find_service_recovery(state: ClusterState, pods: Table) -> dict[str, str]:
     """Return when each Service with missing pods gets the first of them back: uncordon, longer or never.
 
     *pods* is the eviction table.
@@ -111,19 +111,19 @@ def services_until(state: ClusterState, pods: Table) -> dict[str, str]:
     missing = {pod: until[state.pod_key(pod)] for pod in range(len(state.pod_names)) if state.pod_key(pod) in until}
     until_by_service = {}
     for service in state.cluster.services:
-        members = selected(state, service)
+        members = service_pod_mask(state, service)
         if ends := [end for pod, end in missing.items() if members[pod]]:
-            until_by_service[service.key] = min(ends, key=(UNCORDON, LONGER, NEVER).index)
+            until_by_service[service.key] = min(ends, key=(UNCORDON, NOT_ON_UNCORDON, NEVER).index)
     return until_by_service
 
 
-def fates_since(run: Future, begin_s: float) -> dict[tuple[str, float], dict[str, Any]]:
+def index_pod_outcomes(run: CompletedRun, begin_s: float) -> dict[tuple[str, float], dict[str, Any]]:
     """Index the deleted pods in the ``pods`` table of *run* by pod key and deletion time since *begin_s*."""
     rows = (row for row in run.tables["pods"].rows() if row["evicted_s"] is not None)
-    return {(key_of_pod(row), row["evicted_s"] - begin_s): row for row in rows}
+    return {(pod_key_in_row(row), row["evicted_s"] - begin_s): row for row in rows}
 
 
-def evicted_pods(run: Future) -> dict[int, float]:
+def find_evicted_pods(run: CompletedRun) -> dict[int, float]:
     """Return the eviction time of each evicted pod, by pod index. Pods that had already finished are excluded."""
     state, timeline, evicted_s = run.state, run.timeline, dict[int, float]()
     rows: dict[str, list[int]] = {}
@@ -133,6 +133,6 @@ def evicted_pods(run: Future) -> dict[int, float]:
         if event.reason == "EvictionByEvictionAPI":
             pod = max(pod for pod in rows[event.name] if state.pod_created_s[pod] <= event.time_s)
             before_s = np.nextafter(event.time_s, 0.0)  # a pod that has not started ends at the moment of eviction
-            if at(*timeline.changes("pod_phase").of(pod), before_s) <= PHASE_RUNNING:
+            if at(*timeline.changes("pod_phase").for_row(pod), before_s) <= PHASE_RUNNING:
                 evicted_s[pod] = event.time_s
     return evicted_s

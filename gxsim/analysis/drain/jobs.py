@@ -4,9 +4,9 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from gxsim.analysis.core.runner import Future, Start, play
+from gxsim.analysis.core.runner import CompletedRun, SimulationStart, simulate_failures
 from gxsim.analysis.core.tables import RunTables
-from gxsim.analysis.drain.ranges import paired
+from gxsim.analysis.drain.ranges import pair_rows
 from gxsim.kube.state import NO_OWNER
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.results.jobs import ASSUMED_RUN, assumed_run_s, has_failed
@@ -25,13 +25,13 @@ DRAIN_JOBS = TableSchema(
     ),
     given_by=("gxsim drain", "gxsim drain --all"),
 )
-NONE_FAILS = dict.fromkeys(("failed", "fewest_failed", "most_failed", "runs_failed"), 0)
+NO_FAILURES = dict.fromkeys(("failed", "fewest_failed", "most_failed", "runs_failed"), 0)
 
 
-def lost_jobs(start: Start, run: Future) -> Table:
+def find_failed_jobs(start: SimulationStart, run: CompletedRun) -> Table:
     """Build the ``drain_jobs`` table: the Jobs that fail in *run* but not in a baseline run from *start*."""
-    failed = _failed(start, run)
-    baseline = _failed(start, next(play(start, [], [run.loss]))) if failed else {}
+    failed = _index_failed_jobs(start, run)
+    baseline = _index_failed_jobs(start, next(simulate_failures(start, [], [run.loss]))) if failed else {}
     jobs_by_owner = defaultdict[tuple[str, str], list[dict[str, Any]]](list)
     for name, job in failed.items():
         if name not in baseline:
@@ -43,7 +43,9 @@ def lost_jobs(start: Start, run: Future) -> Table:
     )
 
 
-def with_longer_jobs(jobs: Table, start: Start, simulate: Callable[[Start], Future]) -> Table:
+def add_long_running_jobs(
+    jobs: Table, start: SimulationStart, simulate: Callable[[SimulationStart], CompletedRun]
+) -> Table:
     """Extend the table *jobs* with standalone Jobs that fail only if they run longer than assumed.
 
     *simulate* repeats the drain or upgrade from a start in which Jobs never finish.
@@ -58,21 +60,21 @@ def with_longer_jobs(jobs: Table, start: Start, simulate: Callable[[Start], Futu
     if not assumed:
         return jobs
     endless = start.with_endless_jobs()
-    rows = (row for row in lost_jobs(endless, simulate(endless)).rows() if row["kind"] == "Job")
+    rows = (row for row in find_failed_jobs(endless, simulate(endless)).rows() if row["kind"] == "Job")
     at_risk: Iterable[dict[str, Any]] = (
-        row | NONE_FAILS | {"most_failed": 1} for row in rows if row["object"] in assumed
+        row | NO_FAILURES | {"most_failed": 1} for row in rows if row["object"] in assumed
     )
     return DRAIN_JOBS.table([*jobs.rows(), *(row | {"assumed_run_s": run_s[row["object"]]} for row in at_risk)])
 
 
-def _failed(start: Start, run: Future) -> dict[str, dict[str, Any]]:
+def _index_failed_jobs(start: SimulationStart, run: CompletedRun) -> dict[str, dict[str, Any]]:
     """Return the failed Jobs of *run* as rows of its ``jobs`` table, by name."""
     if not any(owner.kind == "Job" for owner in run.state.owners):
         return {}
     return {job["job"]: job for job in RunTables(start.case, run.timeline)["jobs"].rows() if has_failed(job)}
 
 
-def wider_jobs(jobs: Table, others: Table, *, is_run: bool) -> Table:
+def widen_jobs(jobs: Table, others: Table, *, is_run: bool) -> Table:
     """Widen the ranges in the table *jobs* to include *others*: another seed if *is_run*, otherwise other timings."""
     return DRAIN_JOBS.table(
         row
@@ -81,5 +83,5 @@ def wider_jobs(jobs: Table, others: Table, *, is_run: bool) -> Table:
             "most_failed": max(row["most_failed"], other["most_failed"]),
             "runs_failed": row["runs_failed"] + (other["runs_failed"] if is_run else 0),
         }
-        for row, other in paired(jobs, others, ("kind", "object"), lambda row: row | NONE_FAILS)
+        for row, other in pair_rows(jobs, others, ("kind", "object"), lambda row: row | NO_FAILURES)
     )

@@ -6,8 +6,8 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.core.reschedule import pods_on
-from gxsim.analysis.core.runner import Start, simulation
+from gxsim.analysis.core.reschedule import pods_on_nodes
+from gxsim.analysis.core.runner import SimulationStart, create_simulation
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.drain.blockers import (
     BEGIN_S,
@@ -19,28 +19,28 @@ from gxsim.analysis.drain.blockers import (
     PREEMPTED,
     Obstacle,
 )
-from gxsim.analysis.drain.evictions import LONGER, NEW_NODE, UNCORDON
-from gxsim.analysis.drain.ranges import Row, as_range, paired, upper_s, wider
-from gxsim.kube.controllers.disruption.pdb import covering
+from gxsim.analysis.drain.evictions import NEW_NODE, NOT_ON_UNCORDON, UNCORDON
+from gxsim.analysis.drain.ranges import Row, as_range, max_duration_s, pair_rows, widen_range
+from gxsim.kube.controllers.disruption.pdb import pdbs_for_pod
 from gxsim.kube.datastores.catalog import keeps_data
-from gxsim.kube.state import NO_OWNER, ClusterState, root_of, workload_of
-from gxsim.kube.state.selection import selected
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner, pod_workload_key
+from gxsim.kube.state.selection import service_pod_mask
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, Vertex, group_vertex
-from gxsim.simulation.dependencies.health import Health, Interval
-from gxsim.simulation.dependencies.outages import Outage, OutageKind, find_outages, judged_groups
-from gxsim.simulation.dependencies.states import FAILS, MAY_FAIL, STATES
-from gxsim.simulation.dependencies.stores import member_count, stores
+from gxsim.simulation.dependencies.health import Health, HealthInterval
+from gxsim.simulation.dependencies.outages import Outage, OutageKind, evaluated_groups, find_outages
+from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, STATES
+from gxsim.simulation.dependencies.quorum_stores import find_quorum_stores, member_count
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.results.health import FAILING, outage_table
-from gxsim.simulation.upgrade import Turn, blocked_s
+from gxsim.simulation.upgrade import NodeUpgrade, blocked_s
 from gxsim.util.rng import Streams
 
 GIVEN_BY = ("gxsim drain", "gxsim drain --all")
 API_SERVER = "API server"
-BUDGET, PROBE = "PodDisruptionBudget", "readinessProbe"  # with both, a drain waits for a group's members
-OUTAGES = (
+PDB, PROBE = "PodDisruptionBudget", "readinessProbe"  # with both, a drain waits for a group's members
+OUTAGE_COLUMNS = (
     Column("away_s", float, "Total downtime, without permanent outages and waits for blocked drains", "Downtime"),
     Column("fastest_away_s", float, "Minimum away_s over all pod timings and seeds; empty: it never recovers"),
     Column("slowest_away_s", float, "Maximum away_s; empty: it may not recover"),
@@ -57,7 +57,7 @@ SERVICES_AWAY = TableSchema(
     (
         Column("service", str, "Namespace and name of the Service", "Service"),
         Column("state", str, "Its worst state: may fail or fails", "State"),
-        *OUTAGES,
+        *OUTAGE_COLUMNS,
         *(FAILING[name] for name in ("needs", "why", "first_cause")),
         Column("may_fail_s", float, "Maximum time at risk, beyond its downtime; empty: it stays at risk"),
     ),
@@ -72,7 +72,7 @@ QUORUMS = TableSchema(
         Column("needed", int, "Members needed for quorum", "Needed"),
         Column("fewest_up", int, "Minimum number of members up", "Fewest up"),
         Column("lowest_up", int, "The same over all pod timings and seeds"),
-        *OUTAGES,
+        *OUTAGE_COLUMNS,
         Column("never_had_majority", bool, "Whether it had no quorum even before the drain"),
     ),
     given_by=GIVEN_BY,
@@ -91,11 +91,11 @@ SIDE_EFFECTS = (
 )
 
 
-def find_drain_outages(start: Start, health: Health) -> list[Outage]:
+def find_drain_outages(start: SimulationStart, health: Health) -> list[Outage]:
     """Return the certain and possible outages that the drains in *health* add to an undisturbed run from *start*."""
 
     def simulate_baseline() -> Health:
-        run = simulation(start, start.settled.copy(), Streams(start.seed), ())
+        run = create_simulation(start, start.settled.copy(), Streams(start.seed), ())
         return Health(run.run(health.timeline.horizon_s), health.model)
 
     return find_outages(health, simulate_baseline, from_s=BEGIN_S, include_at_risk=True)
@@ -106,7 +106,9 @@ def drain_verdict(
 ) -> Verdict:
     """Return the verdict on a drain or an upgrade that begins with *state* and evicts *pods*."""
     judged = [outage for outage in outages if outage.kind in JUDGED_KINDS]
-    has_missing_pods = any(row["until"] in (UNCORDON, LONGER) and row["cause"] != NEW_NODE for row in pods.rows())
+    has_missing_pods = any(
+        row["until"] in (UNCORDON, NOT_ON_UNCORDON) and row["cause"] != NEW_NODE for row in pods.rows()
+    )
     verdict = derive_verdict(
         downtimes_s=[outage.downtime_s for outage in judged if outage.is_certain],
         is_blocked=not is_done,
@@ -132,9 +134,11 @@ def obstacle_verdict(state: ClusterState, obstacle: Obstacle) -> Verdict:
 
 def _is_only_copy(state: ClusterState, obstacle: Obstacle) -> bool:
     """Return True if the pod of *obstacle* is an unreplicated database without a persistent PVC."""
-    for pod in pods_on(state, [state.node_index[obstacle.node]]):
+    for pod in pods_on_nodes(state, [state.node_index[obstacle.node]]):
         if state.pod_key(pod) == obstacle.pod:
-            return is_unreplicated_database(state, pod) and not state.templates[state.pod_template[pod]].lasting_claims
+            return (
+                is_unreplicated_database(state, pod) and not state.templates[state.pod_template[pod]].persistent_claims
+            )
     return False
 
 
@@ -142,14 +146,14 @@ def is_unreplicated_database(state: ClusterState, pod: int) -> bool:
     """Return True if *pod* is the only member of a known datastore."""
     if not keeps_data(state.templates[state.pod_template[pod]]):
         return False
-    if (owner := root_of(state, pod)) == NO_OWNER:
+    if (owner := pod_top_owner(state, pod)) == NO_OWNER:
         return True
     # A datastore may have one workload per member, as Rook's Ceph monitors do.
-    members = (member_count(state, store) for store in stores(state) if owner in store.voters)
+    members = (member_count(state, store) for store in find_quorum_stores(state) if owner in store.voters)
     return next(members, state.owners[owner].replicas) == 1
 
 
-def services_away(health: Health, outages: Iterable[Outage], turns: Sequence[Turn]) -> list[dict[str, Any]]:
+def build_service_rows(health: Health, outages: Iterable[Outage], turns: Sequence[NodeUpgrade]) -> list[dict[str, Any]]:
     """Build the rows of ``SERVICES_AWAY``, worst first. Causes are those of each Service's longest downtime."""
     by_service = {outage.name: outage for outage in outages if outage.kind is OutageKind.SERVICE}
     rows = []
@@ -161,8 +165,8 @@ def services_away(health: Health, outages: Iterable[Outage], turns: Sequence[Tur
             {
                 "service": outage.name,
                 **{name: failing[name] for name in ("state", "needs", "why", "first_cause")},
-                **_outages(health.timeline, outage.intervals, turns),
-                "may_fail_s": _outages(health.timeline, at_risk, turns)["slowest_away_s"],
+                **_summarise_outages(health.timeline, outage.intervals, turns),
+                "may_fail_s": _summarise_outages(health.timeline, at_risk, turns)["slowest_away_s"],
             }
         )
     return sorted(rows, key=_worst_first)
@@ -178,62 +182,66 @@ def _worst_first(row: Row) -> tuple[bool, bool, float, str]:
     return row["state"] != STATES[FAILS], slowest_s is not None, -(slowest_s or 0.0), row["service"]
 
 
-def is_ever_away(outages: Mapping[str, Any]) -> bool:
+def has_any_outage(outages: Mapping[str, Any]) -> bool:
     """Return True if the table row *outages* shows an outage for any simulated pod timing or seed."""
     return bool(outages["runs_away"] or outages["slowest_away_s"] != 0)
 
 
-def wider_services(services: Table, others: Table, *, is_run: bool) -> Table:
+def widen_services(services: Table, others: Table, *, is_run: bool) -> Table:
     """Widen the ranges in the table *services* to include *others*: another seed if *is_run*, otherwise other timings.
 
     If a Service is down in one table and only at risk in the other, its time at risk goes to ``may_fail_s``.
     """
     rows = []
-    for row, other in paired(services, others, ("service",), lambda row: _spared(row) | {"may_fail_s": 0.0}):
+    for row, other in pair_rows(services, others, ("service",), lambda row: _clear_outages(row) | {"may_fail_s": 0.0}):
         if row["state"] != other["state"]:
             if row["state"] == STATES[FAILS]:
-                other = _uncertain(row, other)
+                other = _convert_at_risk_row(row, other)
             else:
-                row = _uncertain(other, row)
-        rows.append(_wider(row, other, is_run=is_run) | {"may_fail_s": upper_s(row["may_fail_s"], other["may_fail_s"])})
+                row = _convert_at_risk_row(other, row)
+        rows.append(
+            _widen_outage_row(row, other, is_run=is_run)
+            | {"may_fail_s": max_duration_s(row["may_fail_s"], other["may_fail_s"])}
+        )
     return SERVICES_AWAY.table(sorted(rows, key=_worst_first))
 
 
-def wider_quorums(groups: Table, others: Table, *, is_run: bool) -> Table:
+def widen_quorums(groups: Table, others: Table, *, is_run: bool) -> Table:
     """Widen the ranges in the quorum table *groups* to include *others*: another seed if *is_run*, otherwise other
     timings.
     """
     return QUORUMS.table(
-        _wider(row, other, is_run=is_run) | {"lowest_up": row["members"] and min(row["lowest_up"], other["lowest_up"])}
-        for row, other in paired(groups, others, ("group",), _spared)
+        _widen_outage_row(row, other, is_run=is_run)
+        | {"lowest_up": row["members"] and min(row["lowest_up"], other["lowest_up"])}
+        for row, other in pair_rows(groups, others, ("group",), _clear_outages)
     )
 
 
-def _spared(row: Row) -> Row:
+def _clear_outages(row: Row) -> Row:
     """Return a copy of *row* with its outage columns set to no outage."""
     no_outage = {"outages": 0, "runs_away": 0, "nodes": (), "all_nodes": (), "blocked_nodes": (), "lasts": False}
     return row | no_outage | {"away_s": 0.0} | as_range(away_s=0.0)
 
 
-def _uncertain(failing: Row, at_risk: Row) -> Row:
+def _convert_at_risk_row(failing: Row, at_risk: Row) -> Row:
     """Convert a Service's *at_risk* row so that it can be merged with its *failing* row from another run.
 
     The result has no downtime, and has the time at risk in ``may_fail_s``.
     """
-    return _spared(failing) | {"may_fail_s": at_risk["slowest_away_s"]}
+    return _clear_outages(failing) | {"may_fail_s": at_risk["slowest_away_s"]}
 
 
-def _wider(row: Row, other: Row, *, is_run: bool) -> Row:
+def _widen_outage_row(row: Row, other: Row, *, is_run: bool) -> Row:
     nodes = tuple(dict.fromkeys((*row["all_nodes"], *other["all_nodes"])))
     runs = row["runs_away"] + (other["runs_away"] if is_run else 0)
-    return row | wider(row, other, "away_s") | {"all_nodes": nodes, "runs_away": runs}
+    return row | widen_range(row, other, "away_s") | {"all_nodes": nodes, "runs_away": runs}
 
 
-def quorums(health: Health, turns: Sequence[Turn]) -> Iterator[dict[str, Any]]:
+def build_quorum_rows(health: Health, turns: Sequence[NodeUpgrade]) -> Iterator[dict[str, Any]]:
     """Yield a ``QUORUMS`` row for each consensus group, and one for the API server if it has downtime."""
     timeline = health.timeline
-    for name, votes in judged_groups(health):
-        (members, times_s, up), needed = votes, votes.needed
+    for name, votes in evaluated_groups(health):
+        (members, times_s, up), needed = votes, votes.quorum
         fewest = int(up[np.append(times_s[1:], np.inf) > BEGIN_S].min())
         yield {
             "group": name,
@@ -241,37 +249,44 @@ def quorums(health: Health, turns: Sequence[Turn]) -> Iterator[dict[str, Any]]:
             "needed": needed,
             "fewest_up": fewest,
             "lowest_up": fewest,
-            **_outages(timeline, _downtime(health, group_vertex(name)), turns),
+            **_summarise_outages(timeline, _find_downtime_intervals(health, group_vertex(name)), turns),
             "never_had_majority": bool(up.max() < needed),
         }
-    if downtime := _downtime(health, CONTROL_PLANE):
+    if downtime := _find_downtime_intervals(health, CONTROL_PLANE):
         counts = dict.fromkeys(("members", "needed", "fewest_up", "lowest_up"))
-        yield {"group": API_SERVER, **counts, **_outages(timeline, downtime, turns), "never_had_majority": False}
+        yield {
+            "group": API_SERVER,
+            **counts,
+            **_summarise_outages(timeline, downtime, turns),
+            "never_had_majority": False,
+        }
 
 
-def _downtime(health: Health, vertex: Vertex) -> Sequence[Interval]:
+def _find_downtime_intervals(health: Health, vertex: Vertex) -> Sequence[HealthInterval]:
     outages = find_outages(health, from_s=BEGIN_S, vertices=[vertex], include_preexisting=True)
     return outages[0].intervals if outages else ()
 
 
-def unguarded(health: Health) -> dict[str, tuple[str, ...]]:
+def find_missing_safeguards(health: Health) -> dict[str, tuple[str, ...]]:
     """Return, for each consensus group, the safeguards (PDB, readiness probe) that at least one member pod lacks.
 
     Static pods need neither.
     """
     state, missing = health.timeline.state, dict[str, tuple[str, ...]]()
-    for name, _ in judged_groups(health):
-        pods = [pod for pod in health.own.pods(group_vertex(name)) if not state.pod_static[pod]]
+    for name, _ in evaluated_groups(health):
+        pods = [pod for pod in health.intrinsic.pods(group_vertex(name)) if not state.pod_static[pod]]
         templates = (state.templates[state.pod_template[pod]] for pod in pods)
         is_present = {
-            BUDGET: all(covering(state, pod) for pod in pods),
+            PDB: all(pdbs_for_pod(state, pod) for pod in pods),
             PROBE: all(any(container.readiness_probe for container in template.containers) for template in templates),
         }
         missing[name] = tuple(safeguard for safeguard in is_present if not is_present[safeguard])
     return missing
 
 
-def _outages(timeline: Timeline, intervals: Iterable[Interval], turns: Sequence[Turn]) -> dict[str, Any]:
+def _summarise_outages(
+    timeline: Timeline, intervals: Iterable[HealthInterval], turns: Sequence[NodeUpgrade]
+) -> dict[str, Any]:
     """Summarise the outage *intervals* as the ``OUTAGE_COLUMNS`` of one row. *turns* are the node upgrades, if any.
 
     Time spent waiting for a blocked drain is excluded, because it would only reflect the timeout.
@@ -317,9 +332,9 @@ def find_affected_pods(
     keys = map(end.pod_key, range(len(end.pod_names)) if pods else ())
     is_ready = start.pod_active & start.pod_ready
     return AffectedPods(
-        workloads={key: workload_of(end, pod) for pod, key in enumerate(keys) if key in pods},
+        workloads={key: pod_workload_key(end, pod) for pod, key in enumerate(keys) if key in pods},
         endpoints={
-            service.key: tuple(map(start.pod_key, np.flatnonzero(selected(start, service) & is_ready).tolist()))
+            service.key: tuple(map(start.pod_key, np.flatnonzero(service_pod_mask(start, service) & is_ready).tolist()))
             for service in start.cluster.services
             if service.key in names
         },

@@ -6,31 +6,31 @@ from typing import Any
 
 from gxsim.model.base.table import Table
 from gxsim.simulation.dependencies.graph import GROUP, SERVICE
-from gxsim.simulation.dependencies.states import FAILS, STATES
-from gxsim.simulation.reasons.causes import text_of_cause
+from gxsim.simulation.dependencies.propagation import FAILS, STATES
+from gxsim.simulation.reasons.causes import format_cause
 from gxsim.simulation.results.ranges import (
     BLOCKED,
     DRAIN,
     DURATION,
-    FAILS_FOR_GOOD,
+    FAILS_PERMANENTLY,
     NOT_BACK,
     OBSTACLE,
     UNAVAILABLE,
-    Figure,
-    Figures,
-    harm,
+    MetricKey,
+    RunMetrics,
+    flag_metric,
     range_table,
 )
 
 Row = dict[str, Any]
 
 
-def lower_s(first_s: float | None, second_s: float | None) -> float | None:
+def min_duration_s(first_s: float | None, second_s: float | None) -> float | None:
     """Return the shorter of two durations, where None means infinite."""
     return min((time_s for time_s in (first_s, second_s) if time_s is not None), default=None)
 
 
-def upper_s(first_s: float | None, second_s: float | None) -> float | None:
+def max_duration_s(first_s: float | None, second_s: float | None) -> float | None:
     """Return the longer of two durations, where None means infinite."""
     return None if first_s is None or second_s is None else max(first_s, second_s)
 
@@ -40,16 +40,18 @@ def as_range(**times_s: float | None) -> Row:
     return {f"{end}_{name}": time_s for name, time_s in times_s.items() for end in ("fastest", "slowest")}
 
 
-def wider(row: Mapping[str, Any], other: Mapping[str, Any], *names: str) -> Row:
+def widen_range(row: Mapping[str, Any], other: Mapping[str, Any], *names: str) -> Row:
     """Return ``fastest_<name>`` and ``slowest_<name>`` columns that cover both rows, for each of *names*."""
     columns: Row = {}
     for name in names:
-        for column, pick in ((f"fastest_{name}", lower_s), (f"slowest_{name}", upper_s)):
+        for column, pick in ((f"fastest_{name}", min_duration_s), (f"slowest_{name}", max_duration_s)):
             columns[column] = pick(row[column], other[column])
     return columns
 
 
-def paired(table: Table, other: Table, key: Sequence[str], default: Callable[[Row], Row]) -> Iterable[tuple[Row, Row]]:
+def pair_rows(
+    table: Table, other: Table, key: Sequence[str], default: Callable[[Row], Row]
+) -> Iterable[tuple[Row, Row]]:
     """Pair the rows of two tables by their *key* columns, as in an outer join.
 
     If one table lacks a row, *default* builds it from the row of the other table.
@@ -60,28 +62,30 @@ def paired(table: Table, other: Table, key: Sequence[str], default: Callable[[Ro
     return ((left.get(name) or default(row), right.get(name) or default(row)) for name, row in (left | right).items())
 
 
-def figures_of(
+def collect_run_metrics(
     duration_s: float | None, *, services: Table, quorums: Table, jobs: Table, obstacles: Table
-) -> dict[Figure, float | None]:
+) -> dict[MetricKey, float | None]:
     """Collect one run's metrics for the ``ranges`` table.
 
     Durations are in seconds, with None for infinite. Each kind of harm that occurred has the value 1.
     """
     failing = [(SERVICE, row["service"], row) for row in services.rows() if row["state"] == STATES[FAILS]]
     failing += [(GROUP, row["group"], row) for row in quorums.rows()]
-    times_s = {Figure(kind, name, UNAVAILABLE): None if row["lasts"] else row["away_s"] for kind, name, row in failing}
-    harms = [harm(kind, name, NOT_BACK) for kind, name, row in failing if row["lasts"]]
-    harms += [harm(row["kind"], row["object"], FAILS_FOR_GOOD) for row in jobs.rows() if row["failed"]]
-    harms += [harm(DRAIN, text_of_cause(cause), OBSTACLE) for cause in obstacles.columns["cause"]]
+    times_s = {
+        MetricKey(kind, name, UNAVAILABLE): None if row["lasts"] else row["away_s"] for kind, name, row in failing
+    }
+    harms = [flag_metric(kind, name, NOT_BACK) for kind, name, row in failing if row["lasts"]]
+    harms += [flag_metric(row["kind"], row["object"], FAILS_PERMANENTLY) for row in jobs.rows() if row["failed"]]
+    harms += [flag_metric(DRAIN, format_cause(cause), OBSTACLE) for cause in obstacles.columns["cause"]]
     if duration_s is None:
-        harms.append(harm(DRAIN, "all nodes", BLOCKED))
-    return {Figure(DRAIN, "all nodes", DURATION): duration_s} | times_s | dict.fromkeys(harms, 1.0)
+        harms.append(flag_metric(DRAIN, "all nodes", BLOCKED))
+    return {MetricKey(DRAIN, "all nodes", DURATION): duration_s} | times_s | dict.fromkeys(harms, 1.0)
 
 
-def ranges_of(by_seed: Mapping[int, Mapping[Figure, float | None]]) -> Table:
+def build_ranges_table(by_seed: Mapping[int, Mapping[MetricKey, float | None]]) -> Table:
     """Build the ``ranges`` table from the metrics of each seed. Durations that are infinite in any run are omitted."""
     infinite = {metric for metrics in by_seed.values() for metric, time_s in metrics.items() if time_s is None}
-    finite: dict[int, Figures] = {
+    finite: dict[int, RunMetrics] = {
         seed: {metric: time_s for metric, time_s in metrics.items() if time_s is not None and metric not in infinite}
         for seed, metrics in by_seed.items()
     }

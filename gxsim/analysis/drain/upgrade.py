@@ -13,56 +13,62 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
-from gxsim.analysis.core.arguments import seconds
-from gxsim.analysis.core.case import Input, case_of
+from gxsim.analysis.core.arguments import parse_seconds
+from gxsim.analysis.core.case import Input, resolve_case
 from gxsim.analysis.core.edit import Patch
-from gxsim.analysis.core.entry_nodes import notes_on_entries
+from gxsim.analysis.core.entry_nodes import entry_node_notes
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
-from gxsim.analysis.core.input_summary import Beginning, OneRun, beginning
-from gxsim.analysis.core.missing_kinds import with_missing_kinds
-from gxsim.analysis.core.result import Answer
-from gxsim.analysis.core.runner import Future, Loss, Start, simulation
-from gxsim.analysis.core.seeds import check_runs, further_runs
+from gxsim.analysis.core.input_summary import InputSummary, SingleRun, summarise_input
+from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
+from gxsim.analysis.core.result import CommandResult
+from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, create_simulation
+from gxsim.analysis.core.seeds import check_runs, start_extra_runs
 from gxsim.analysis.core.tables import RunTables
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.drain.blockers import (
     BEGIN_S,
     OBSTACLES,
-    UNTIL_NODE_IS_BACK,
+    RESOLVED_BY_UNCORDON,
     Obstacle,
-    failed_jobs,
-    lost_voters,
-    lost_webhooks,
-    not_by_uncordon,
-    obstacle_of,
-    out_of_memory,
-    preempted,
-    still_stopping,
+    build_terminating_obstacle,
+    find_job_failures,
+    find_lost_voters,
+    find_out_of_memory_pods,
+    find_pod_obstacle,
+    find_preempted_pods,
+    find_unrecovered_pods,
+    find_webhook_outages,
 )
-from gxsim.analysis.drain.evictions import EVICTIONS, LONGER, evicted_pods, evictions, fates_since
-from gxsim.analysis.drain.jobs import lost_jobs, with_longer_jobs
+from gxsim.analysis.drain.evictions import (
+    EVICTIONS,
+    NOT_ON_UNCORDON,
+    build_eviction_table,
+    find_evicted_pods,
+    index_pod_outcomes,
+)
+from gxsim.analysis.drain.jobs import add_long_running_jobs, find_failed_jobs
 from gxsim.analysis.drain.outages import (
     QUORUMS,
     SERVICES_AWAY,
     AffectedPods,
+    build_quorum_rows,
+    build_service_rows,
     drain_verdict,
     find_affected_pods,
     find_drain_outages,
-    is_ever_away,
-    quorums,
-    services_away,
-    unguarded,
+    find_missing_safeguards,
+    has_any_outage,
 )
-from gxsim.analysis.drain.ranges import as_range, figures_of, ranges_of, wider
-from gxsim.analysis.drain.runs import wider_fields
-from gxsim.analysis.drain.times import extremes
+from gxsim.analysis.drain.pod_timings import find_extreme_timings
+from gxsim.analysis.drain.ranges import as_range, build_ranges_table, collect_run_metrics, widen_range
+from gxsim.analysis.drain.runs import widen_shared_fields
 from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
-from gxsim.analysis.remediation.drain_remedies import budget_remedy
+from gxsim.analysis.remediation.drain_remedies import pdb_remedy
 from gxsim.analysis.remediation.fixes import parse_fixes
 from gxsim.errors import Argument, ScenarioError
-from gxsim.kube.controllers.disruption.eviction import Drain
-from gxsim.kube.scheduler import Profile
+from gxsim.kube.controllers.disruption.eviction import NodeDrain
+from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import ClusterState, Event
 from gxsim.loader.case import Case
 from gxsim.loader.files.size_limits import check_jobs
@@ -75,29 +81,29 @@ from gxsim.model.k8s.node import Node
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.raft.members import member_nodes
 from gxsim.simulation.reasons import Reason, ReasonCode
-from gxsim.simulation.results.pods import key_of_pod
-from gxsim.simulation.results.ranges import Figure
-from gxsim.simulation.upgrade import REBOOTED, REPLACED, TIMEOUT_S, Turn, Upgrade, blocked_s
+from gxsim.simulation.results.pods import pod_key_in_row
+from gxsim.simulation.results.ranges import MetricKey
+from gxsim.simulation.upgrade import REBOOTED, REPLACED, TIMEOUT_S, NodeUpgrade, RollingUpgrade, blocked_s
 from gxsim.util.rng import Streams
 from gxsim.util.units import human_duration
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Order:
+class UpgradeOrder:
     """The order of an upgrade, as node indices.
 
     ``batches`` are upgraded one after another, and ``skipped`` nodes are not Ready. ``replacements`` maps each replaced
     worker to its surge node. ``start`` contains these surge nodes, which have not joined yet.
     """
 
-    start: Start
+    start: SimulationStart
     batches: tuple[tuple[int, ...], ...]
-    servers: tuple[int, ...]
-    left_out: tuple[int, ...]
+    control_plane_nodes: tuple[int, ...]
+    skipped: tuple[int, ...]
     replacements: Mapping[int, int]
 
 
-def order_of(start: Start, surge: int) -> Order:
+def plan_upgrade_order(start: SimulationStart, surge: int) -> UpgradeOrder:
     """Order the nodes for an upgrade: control-plane nodes one at a time, then workers, each group by name.
 
     Workers are replaced *surge* at a time, or rebooted one at a time if *surge* is 0. kubeadm
@@ -119,24 +125,26 @@ def order_of(start: Start, surge: int) -> Order:
     ]
     replaced = [node for node in ready if node not in in_place]
     surges = (tuple(replaced[first : first + surge]) for first in range(0, len(replaced), surge or 1))
-    return Order(
+    return UpgradeOrder(
         start=_with_replacements(start, [state.nodes[node] for node in replaced]) if replaced else start,
         batches=(*((node,) for node in in_place), *surges),
-        servers=tuple(control_plane),
-        left_out=tuple(node for node in rows if not state.nodes[node].ready),
+        control_plane_nodes=tuple(control_plane),
+        skipped=tuple(node for node in rows if not state.nodes[node].ready),
         replacements={node: len(state.nodes) + number for number, node in enumerate(replaced)},
     )
 
 
-def _with_replacements(start: Start, nodes: Sequence[Node]) -> Start:
+def _with_replacements(start: SimulationStart, nodes: Sequence[Node]) -> SimulationStart:
     """Return *start* with a clone of each of *nodes* appended. The clones have not joined the cluster yet."""
     larger = with_cloned_nodes(start.case.cluster, nodes)
-    return Start(replace(start.case, cluster=larger), absent=range(len(larger.nodes) - len(nodes), len(larger.nodes)))
+    return SimulationStart(
+        replace(start.case, cluster=larger), absent=range(len(larger.nodes) - len(nodes), len(larger.nodes))
+    )
 
 
-AWAY_S = 300.0  # assumed time to install packages and reboot, or to start a machine
-AFTERWARDS_S = 1800.0  # simulated after the last node; an outage that remains by then is permanent
-SOON_S = 10.0  # a pod that is Pending for less than this is not reported
+DEFAULT_REBOOT_S = 300.0  # assumed time to install packages and reboot, or to start a machine
+SETTLE_S = 1800.0  # simulated after the last node; an outage that remains by then is permanent
+MAX_SCHEDULER_BACKOFF_S = 10.0  # a pod that is Pending for less than this is not reported
 NOT_READY = "not Ready"
 LOST_VOLUME = Reason(ReasonCode.VOLUME_LOST_WITH_NODE)
 KEEP_VOLUME = "move the data first, or reboot in place without --surge"
@@ -165,7 +173,7 @@ UPGRADES = TableSchema(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class UpgradePlan(Answer):
+class UpgradePlan(CommandResult):
     """The result of ``upgrade``. See ``DrainPlan`` for the attributes that both have.
 
     Attributes
@@ -193,7 +201,7 @@ class UpgradePlan(Answer):
     away_s: float
     is_away_assumed: bool
     assumed: str
-    beginning: Beginning
+    beginning: InputSummary
     jobs: Table
     is_drawn: bool
     seed: int
@@ -217,29 +225,29 @@ class UpgradePlan(Answer):
     def done(self) -> bool:
         """Whether every Ready node is upgraded without a blocked drain. False if no node is Ready."""
         columns = self.nodes.columns
-        is_upgraded = {*columns["outcome"]} <= {REBOOTED, REPLACED, NOT_READY} and bool(self._ends("ends_s"))
+        is_upgraded = {*columns["outcome"]} <= {REBOOTED, REPLACED, NOT_READY} and bool(self._known_times_s("ends_s"))
         return is_upgraded and not any(columns["blocked"])
 
     @property
     def duration_s(self) -> float | None:
         """Time until the last node is upgraded, or None if the upgrade does not complete."""
-        return max(self._ends("ends_s")) if self.done else None
+        return max(self._known_times_s("ends_s")) if self.done else None
 
     @property
     def keeps_quorum(self) -> bool | None:
         """Whether every known consensus group keeps quorum for all timings and seeds. None if no group is known."""
-        return not any(map(is_ever_away, self.quorums.rows())) if len(self.quorums) else None
+        return not any(map(has_any_outage, self.quorums.rows())) if len(self.quorums) else None
 
-    def _ends(self, column: str) -> list[float]:
+    def _known_times_s(self, column: str) -> list[float]:
         return [ends_s for ends_s in self.nodes.columns[column] if ends_s is not None]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Played:
+class _UpgradeRun:
     """One simulated upgrade, with the pods that blocked its drains."""
 
-    turns: list[Turn]
-    future: Future
+    turns: list[NodeUpgrade]
+    run: CompletedRun
     health: Health
     obstacles: list[Obstacle]
 
@@ -299,42 +307,42 @@ def upgrade(
     >>> list(plan.nodes.columns["outcome"])
     ['rebooted', 'rebooted', 'rebooted']
     """
-    max_drain_s = _finite_s("timeout_s", timeout_s)
-    away_s = AWAY_S if duration_s is None else _finite_s("duration_s", duration_s)
+    max_drain_s = _parse_finite_duration_s("timeout_s", timeout_s)
+    away_s = DEFAULT_REBOOT_S if duration_s is None else _parse_finite_duration_s("duration_s", duration_s)
     if not isinstance(surge, int) or surge < 0:
         raise ScenarioError(Argument("surge"), f"expected a number of nodes, 0 or more, got {surge!r}")
     check_runs(runs)
-    case, advance = case_of(case).with_seed(seed), progress or (lambda fraction: None)
+    case, advance = resolve_case(case).with_seed(seed), progress or (lambda fraction: None)
     fixes = parse_fixes(changes, case.cluster, namespace)
     build_advice = partial(AdviceTables, case=case, made=fixes, advise=advise, namespace=namespace, is_upgrade=True)
     simulate_run = partial(
-        _run,
+        _simulate_plan,
         apply_fixes(case, fixes),
         surge=surge,
         away_s=away_s,
         is_away_assumed=duration_s is None,
         timeout_s=max_drain_s,
     )
-    with further_runs(simulate_run, case.scenario.seed, runs) as others:
+    with start_extra_runs(simulate_run, case.scenario.seed, runs) as others:
         plan = simulate_run(None, progress=lambda fraction: advance(fraction / runs), advice_of=build_advice)
-        by_seed = {plan.seed: _figures(plan)}
+        by_seed = {plan.seed: _collect_metrics(plan)}
         for other_seed, other in others:
-            by_seed[other_seed] = _figures(other)
-            plan = _wider(plan, other, is_run=True)
+            by_seed[other_seed] = _collect_metrics(other)
+            plan = _widen_plan(plan, other, is_run=True)
             advance(len(by_seed) / runs)
     if runs > 1:
-        return replace(plan, runs=runs, ranges=ranges_of(by_seed))
-    one_run = OneRun(plan.seed, "drain --all") if len(plan.pods) else None
+        return replace(plan, runs=runs, ranges=build_ranges_table(by_seed))
+    one_run = SingleRun(plan.seed, "drain --all") if len(plan.pods) else None
     return replace(plan, beginning=replace(plan.beginning, one_run=one_run))
 
 
-def _figures(plan: UpgradePlan) -> dict[Figure, float | None]:
-    return figures_of(
+def _collect_metrics(plan: UpgradePlan) -> dict[MetricKey, float | None]:
+    return collect_run_metrics(
         plan.duration_s, services=plan.services, quorums=plan.quorums, jobs=plan.jobs, obstacles=plan.obstacles
     )
 
 
-def _run(
+def _simulate_plan(
     case: Case,
     seed: int | None,
     *,
@@ -346,33 +354,35 @@ def _run(
     advice_of: Callable[..., AdviceTables] | None = None,
 ) -> UpgradePlan:
     """Simulate the upgrade with one *seed* (None for that of *case*), including the fastest and slowest pod timings."""
-    start = Start(case.with_seed(seed))
+    start = SimulationStart(case.with_seed(seed))
     if not start.state.nodes:
         raise ScenarioError("drain", "the input has no node; add some, for example ", EXAMPLE)
-    order = order_of(start, surge)
-    check_jobs(start.case.cluster, len(order.batches) * away_s + AFTERWARDS_S)
-    simulate = partial(_play, order=order, away_s=away_s, timeout_s=timeout_s)
+    order = plan_upgrade_order(start, surge)
+    check_jobs(start.case.cluster, len(order.batches) * away_s + SETTLE_S)
+    simulate = partial(_simulate_upgrade, order=order, away_s=away_s, timeout_s=timeout_s)
     simulated = simulate(order.start, progress=lambda fraction: progress(fraction / 3), explains=True)
-    evicted, rebooted = evicted_pods(simulated.future), order.start.state.pod_active.nonzero()[0].tolist()
-    timings = extremes(order.start, simulated.future.state, evicted, in_turn=len(order.batches) > 1, restarted=rebooted)
-    pods = _evictions(simulated.future)
-    obstacles = _obstacles(order, simulated, pods)
+    evicted, rebooted = find_evicted_pods(simulated.run), order.start.state.pod_active.nonzero()[0].tolist()
+    timings = find_extreme_timings(
+        order.start, simulated.run.state, evicted, in_turn=len(order.batches) > 1, restarted=rebooted
+    )
+    pods = _build_eviction_table(simulated.run)
+    obstacles = _collect_obstacles(order, simulated, pods)
 
-    def build_plan(start: Start, simulated: _Played) -> UpgradePlan:
+    def build_plan(start: SimulationStart, simulated: _UpgradeRun) -> UpgradePlan:
         outages = find_drain_outages(start, simulated.health)
         plan = UpgradePlan(
-            nodes=UPGRADES.table(_node_rows(order, simulated.turns, pods, obstacles)),
-            services=SERVICES_AWAY.table(services_away(simulated.health, outages, simulated.turns)),
-            quorums=QUORUMS.table(quorums(simulated.health, simulated.turns)),
+            nodes=UPGRADES.table(_build_node_rows(order, simulated.turns, pods, obstacles)),
+            services=SERVICES_AWAY.table(build_service_rows(simulated.health, outages, simulated.turns)),
+            quorums=QUORUMS.table(build_quorum_rows(simulated.health, simulated.turns)),
             obstacles=OBSTACLES.table(obstacle.cells for obstacle in obstacles),
             remedy_patches=tuple(patch for obstacle in obstacles for patch in obstacle.patches),
             pods=pods,
-            jobs=lost_jobs(start, simulated.future),
+            jobs=find_failed_jobs(start, simulated.run),
             surge=surge,
             away_s=away_s,
             is_away_assumed=is_away_assumed,
             assumed=timings.assumed,
-            is_drawn=bool(timings.drawn),
+            is_drawn=bool(timings.sampled),
             seed=start.seed,
             beginning=initial,
         )
@@ -383,43 +393,45 @@ def _run(
         return replace(plan, verdict=verdict, done_runs=int(plan.done), **as_range(duration_s=plan.duration_s))
 
     drained = workloads_on_nodes(start.state, (turn.node for turn in simulated.turns))
-    initial = beginning(start.case, start.state).with_external_controllers(start.state, drained)
+    initial = summarise_input(start.case, start.state).with_external_controllers(start.state, drained)
     plan = build_plan(order.start, simulated)
     for number, extreme_start in enumerate(timings.starts):
-        other = simulate(extreme_start, progress=partial(_share_of_ends, progress, number, len(timings.starts)))
-        plan = _wider(plan, build_plan(extreme_start, other), is_run=False)
+        other = simulate(
+            extreme_start, progress=partial(_report_extremes_progress, progress, number, len(timings.starts))
+        )
+        plan = _widen_plan(plan, build_plan(extreme_start, other), is_run=False)
     initial = initial.with_run(simulated.health, has_outage=len(plan.services) > 0)
-    initial = with_missing_kinds(
-        initial, simulated.future.state, placed=evicted, evicts=bool(evicted), drains=True, interrupts=True
+    initial = add_missing_kind_notes(
+        initial, simulated.run.state, placed=evicted, evicts=bool(evicted), drains=True, interrupts=True
     )
-    notes = [*_notes(order, away_s if is_away_assumed else None), *timings.notes()]
-    notes += notes_on_entries(start.case.model, [node.name for node in start.state.nodes if node.ready])
-    jobs = with_longer_jobs(
-        plan.jobs, order.start, lambda variant: simulate(variant, progress=lambda fraction: None).future
+    notes = [*_build_notes(order, away_s if is_away_assumed else None), *timings.notes()]
+    notes += entry_node_notes(start.case.model, [node.name for node in start.state.nodes if node.ready])
+    jobs = add_long_running_jobs(
+        plan.jobs, order.start, lambda variant: simulate(variant, progress=lambda fraction: None).run
     )
     if advice_of:
-        replay = partial(_replayed, surge=surge, away_s=away_s, timeout_s=timeout_s)
+        replay = partial(_rerun_upgrade, surge=surge, away_s=away_s, timeout_s=timeout_s)
         plan = replace(
-            plan, advice=advice_of(loss=simulated.future.loss, health=simulated.health, from_s=0.0, replay=replay)
+            plan, advice=advice_of(loss=simulated.run.loss, health=simulated.health, from_s=0.0, replay=replay)
         )
-    affected = find_affected_pods(
-        order.start.state, simulated.future.state, plan.services.columns["service"], obstacles
-    )
+    affected = find_affected_pods(order.start.state, simulated.run.state, plan.services.columns["service"], obstacles)
     return replace(
         plan,
         jobs=jobs,
-        unguarded=unguarded(simulated.health),
+        unguarded=find_missing_safeguards(simulated.health),
         affected_pods=affected,
         beginning=initial.with_notes(notes),
     )
 
 
-def _replayed(start: Start, *, surge: int, away_s: float, timeout_s: float) -> Future:
-    order = order_of(start, surge)
-    return _play(order.start, order=order, away_s=away_s, timeout_s=timeout_s, progress=lambda fraction: None).future
+def _rerun_upgrade(start: SimulationStart, *, surge: int, away_s: float, timeout_s: float) -> CompletedRun:
+    order = plan_upgrade_order(start, surge)
+    return _simulate_upgrade(
+        order.start, order=order, away_s=away_s, timeout_s=timeout_s, progress=lambda fraction: None
+    ).run
 
 
-def _share_of_ends(progress: Callable[[float], None], number: int, count: int, fraction: float) -> None:
+def _report_extremes_progress(progress: Callable[[float], None], number: int, count: int, fraction: float) -> None:
     """Report overall progress while extreme timing *number* of *count* is simulated.
 
     These simulations take the last two thirds of the progress bar.
@@ -427,64 +439,68 @@ def _share_of_ends(progress: Callable[[float], None], number: int, count: int, f
     progress((1 + 2 * (number + fraction) / count) / 3)
 
 
-def _wider(plan: UpgradePlan, other: UpgradePlan, *, is_run: bool) -> UpgradePlan:
+def _widen_plan(plan: UpgradePlan, other: UpgradePlan, *, is_run: bool) -> UpgradePlan:
     """Widen the ranges of *plan* to include *other*: another seed if *is_run*, otherwise other pod timings."""
     nodes = (
         row
-        | wider(row, other_row, "drain_s", "ends_s")
+        | widen_range(row, other_row, "drain_s", "ends_s")
         | {"slowest_blocked": row["slowest_blocked"] or other_row["slowest_blocked"]}
         for row, other_row in zip(plan.nodes.rows(), other.nodes.rows(), strict=True)
     )
-    return replace(plan, nodes=UPGRADES.table(nodes), **wider_fields(plan, other, services="services", is_run=is_run))
+    return replace(
+        plan, nodes=UPGRADES.table(nodes), **widen_shared_fields(plan, other, services="services", is_run=is_run)
+    )
 
 
-def _finite_s(argument: str, value: float | str) -> float:
-    result = seconds(argument, value)
+def _parse_finite_duration_s(argument: str, value: float | str) -> float:
+    result = parse_seconds(argument, value)
     if not 0 < result < math.inf:
         raise ScenarioError(Argument(argument), f"expected a duration above 0, such as 10m, got {value!r}")
     return result
 
 
-def _play(
-    start: Start,
+def _simulate_upgrade(
+    start: SimulationStart,
     *,
-    order: Order,
+    order: UpgradeOrder,
     away_s: float,
     timeout_s: float,
     progress: Callable[[float], None],
     explains: bool = False,
-) -> _Played:
+) -> _UpgradeRun:
     """Simulate the whole upgrade once.
 
     With *with_details*, also record the blocking pods and build the ``pods`` and ``services`` tables.
     """
     state, streams, profile, obstacles = start.state.copy(), Streams(start.seed), start.case.profile, list[Obstacle]()
-    engine = simulation(start, state, streams, ())
-    operator = Upgrade(
+    engine = create_simulation(start, state, streams, ())
+    operator = RollingUpgrade(
         run=engine, batches=order.batches, replacements=order.replacements, away_s=away_s, timeout_s=timeout_s
     )
     if explains:
-        operator.on_blocked = lambda drain, batch: obstacles.extend(_blockers(state, drain, batch, profile))
+        operator.on_blocked = lambda drain, batch: obstacles.extend(_find_blockers(state, drain, batch, profile))
     count = max(1, sum(map(len, order.batches)))
 
     def is_over(now: float) -> bool:
         progress(len(operator.turns) / count)
-        return operator.over_s is not None and now >= operator.over_s + AFTERWARDS_S
+        return operator.over_s is not None and now >= operator.over_s + SETTLE_S
 
     operator.begin(BEGIN_S)
     timeline = engine.run(math.inf, is_over=is_over)
     tables = RunTables(start.case, timeline)
-    run = Future(
-        loss=Loss(faults=(), horizon_s=timeline.horizon_s),
+    run = CompletedRun(
+        loss=RunSpec(faults=(), horizon_s=timeline.horizon_s),
         state=state,
         timeline=timeline,
         tables={name: tables[name] for name in ("pods", "services") if explains},
         streams=streams,
     )
-    return _Played(turns=operator.turns, future=run, health=tables.health, obstacles=obstacles)
+    return _UpgradeRun(turns=operator.turns, run=run, health=tables.health, obstacles=obstacles)
 
 
-def _blockers(state: ClusterState, drain: Drain, batch: Sequence[int], profile: Profile) -> Iterator[Obstacle]:
+def _find_blockers(
+    state: ClusterState, drain: NodeDrain, batch: Sequence[int], profile: SchedulerProfile
+) -> Iterator[Obstacle]:
     """Yield an obstacle for each pod that *drain* is still waiting for when it times out."""
     rejections = sorted(
         (event for event in state.events if event.reason == "EvictionRefused"),
@@ -493,7 +509,7 @@ def _blockers(state: ClusterState, drain: Drain, batch: Sequence[int], profile: 
     messages, node = {event.name: event.message for event in rejections}, state.nodes[drain.node].name
     pods = (state.pod_active & (state.pod_node == drain.node)).nonzero()[0].tolist()
     for pod in (pod for pod in pods if pod in drain.next_try_s or state.pod_key(pod) in drain.failed):
-        key, remedy = state.pod_key(pod), budget_remedy(state, pod, batch, profile)
+        key, remedy = state.pod_key(pod), pdb_remedy(state, pod, batch, profile)
         yield Obstacle(
             node,
             key,
@@ -503,99 +519,99 @@ def _blockers(state: ClusterState, drain: Drain, batch: Sequence[int], profile: 
             blocks=True,
             patches=remedy.patches,
         )
-    yield from (still_stopping(state, pod) for pod in drain.evicted)
+    yield from (build_terminating_obstacle(state, pod) for pod in drain.evicted)
 
 
-def _evictions(run: Future) -> Table:
+def _build_eviction_table(run: CompletedRun) -> Table:
     """Build the eviction table of an upgrade.
 
     If a replacement pod is itself evicted before it serves, only its own row reports the recovery.
     """
-    state, outcomes = run.state, fates_since(run, BEGIN_S)
-    last_s = {state.pod_key(pod): evicted_s - BEGIN_S for pod, evicted_s in evicted_pods(run).items()}
-    rows = list(evictions(run, BEGIN_S).rows())
+    state, outcomes = run.state, index_pod_outcomes(run, BEGIN_S)
+    last_s = {state.pod_key(pod): evicted_s - BEGIN_S for pod, evicted_s in find_evicted_pods(run).items()}
+    rows = list(build_eviction_table(run, BEGIN_S).rows())
     for row in rows:
         row |= as_range(without_s=None)
-        if row["until"] == LONGER:
-            replacement = key_of_pod(outcomes[row["pod"], row["evicted_s"]], "successor")
+        if row["until"] == NOT_ON_UNCORDON:
+            replacement = pod_key_in_row(outcomes[row["pod"], row["evicted_s"]], "successor")
             if last_s.get(replacement, 0.0) > row["evicted_s"]:
                 row |= {"until": "", "cause": ""}
     return EVICTIONS.table(rows)
 
 
-def _obstacles(order: Order, simulated: _Played, pods: Table) -> list[Obstacle]:
+def _collect_obstacles(order: UpgradeOrder, simulated: _UpgradeRun, pods: Table) -> list[Obstacle]:
     """Collect all obstacles of a *simulated* upgrade, without duplicates. *pods* is its eviction table."""
-    start, run = order.start, simulated.future
+    start, run = order.start, simulated.run
     nodes = [turn.node for turn in simulated.turns]
     if not nodes:
         return []
     first_node = start.state.nodes[nodes[0]].name
-    drain_obstacles = [*simulated.obstacles, *_as_played(order, simulated, pods)]
+    drain_obstacles = [*simulated.obstacles, *_find_pod_obstacles(order, simulated, pods)]
     pods_with_lost_volume = {obstacle.pod for obstacle in drain_obstacles if obstacle.why == LOST_VOLUME}
     obstacles = [
         *drain_obstacles,
         *(
             obstacle
-            for obstacle in not_by_uncordon(pods, run, start.case.profile)
+            for obstacle in find_unrecovered_pods(pods, run, start.case.profile)
             if obstacle.pod not in pods_with_lost_volume
         ),
-        *lost_webhooks(start.state, nodes, run),
-        *lost_voters(run, first_node),
-        *preempted(first_node, run),
-        *failed_jobs(pods),
-        *out_of_memory(start, first_node, run),
+        *find_webhook_outages(start.state, nodes, run),
+        *find_lost_voters(run, first_node),
+        *find_preempted_pods(first_node, run),
+        *find_job_failures(pods),
+        *find_out_of_memory_pods(start, first_node, run),
     ]
     return list(dict.fromkeys(obstacles))
 
 
-def _as_played(order: Order, simulated: _Played, pods: Table) -> Iterator[Obstacle]:
+def _find_pod_obstacles(order: UpgradeOrder, simulated: _UpgradeRun, pods: Table) -> Iterator[Obstacle]:
     """Yield the obstacle of each pod on each drained node.
 
     Pods that stay down after their node returns are left to ``find_unrecovered_pods``.
     """
-    state, batches = simulated.future.state, {node: batch for batch in order.batches for node in batch}
-    outcomes = {(row["node"], key_of_pod(row)): row for row in fates_since(simulated.future, BEGIN_S).values()}
-    unrecovered = {(row["node"], row["pod"]) for row in pods.rows() if row["until"] == LONGER}
+    state, batches = simulated.run.state, {node: batch for batch in order.batches for node in batch}
+    outcomes = {(row["node"], pod_key_in_row(row)): row for row in index_pod_outcomes(simulated.run, BEGIN_S).values()}
+    unrecovered = {(row["node"], row["pod"]) for row in pods.rows() if row["until"] == NOT_ON_UNCORDON}
     scheduling_failures = defaultdict[str, list[Event]](list)
-    for event in simulated.future.timeline.events:
+    for event in simulated.run.timeline.events:
         if event.reason == "FailedScheduling":
             scheduling_failures[event.name].append(event)
     for turn in simulated.turns:
         for pod in turn.pods:
             key = state.nodes[turn.node].name, state.pod_key(pod)
-            error = _refusal(outcomes[key], scheduling_failures) if key in outcomes else None
-            obstacle = obstacle_of(state, pod, batches[turn.node], error, order.start)
+            error = _find_fit_error(outcomes[key], scheduling_failures) if key in outcomes else None
+            obstacle = find_pod_obstacle(state, pod, batches[turn.node], error, order.start)
             if obstacle and obstacle.cause == "volume" and turn.outcome == REPLACED:
                 yield obstacle._replace(why=LOST_VOLUME, remedy=KEEP_VOLUME)
-            elif obstacle and not (obstacle.cause in UNTIL_NODE_IS_BACK and key in unrecovered):
+            elif obstacle and not (obstacle.cause in RESOLVED_BY_UNCORDON and key in unrecovered):
                 yield obstacle
 
 
-def _refusal(outcome: Mapping[str, Any], scheduling_failures: Mapping[str, Sequence[Event]]) -> FitError | None:
+def _find_fit_error(outcome: Mapping[str, Any], scheduling_failures: Mapping[str, Sequence[Event]]) -> FitError | None:
     """Return the scheduler's error for a pod's replacement, or None if the replacement was scheduled promptly.
 
     *outcome* is the pod's row in the ``pods`` table. *scheduling_failures* holds the FailedScheduling events by pod
     key.
     """
     bound_s = math.inf if outcome["bound_s"] is None else outcome["bound_s"]
-    if outcome["created_s"] is None or bound_s - outcome["created_s"] < SOON_S:
+    if outcome["created_s"] is None or bound_s - outcome["created_s"] < MAX_SCHEDULER_BACKOFF_S:
         return None
-    events = scheduling_failures.get(key_of_pod(outcome, "successor"), ())
+    events = scheduling_failures.get(pod_key_in_row(outcome, "successor"), ())
     return next((event.fit_error for event in events if (event.last_s or event.time_s) >= outcome["created_s"]), None)
 
 
-def _node_rows(
-    order: Order, turns: Sequence[Turn], pods: Table, obstacles: Sequence[Obstacle]
+def _build_node_rows(
+    order: UpgradeOrder, turns: Sequence[NodeUpgrade], pods: Table, obstacles: Sequence[Obstacle]
 ) -> Iterator[dict[str, Any]]:
     """Yield an ``UPGRADES`` row for each upgraded node, then for each skipped node."""
     state = order.start.state
     evicted, counts = Counter(pods.columns["node"]), Counter(obstacle.node for obstacle in obstacles)
-    skipped = [Turn(node, math.nan, NOT_READY) for node in order.left_out]
+    skipped = [NodeUpgrade(node, math.nan, NOT_READY) for node in order.skipped]
     for turn in (*turns, *skipped):
         node = state.nodes[turn.node]
         yield {
             "node": node.name,
-            "role": "server" if turn.node in order.servers else "worker",
+            "role": "server" if turn.node in order.control_plane_nodes else "worker",
             "outcome": turn.outcome,
             "blocked": turn.given_up_s is not None,
             "slowest_blocked": turn.given_up_s is not None,
@@ -609,26 +625,26 @@ def _node_rows(
         }
 
 
-def _drain_s(turn: Turn) -> float | None:
+def _drain_s(turn: NodeUpgrade) -> float | None:
     """Return how long the drain of one node took, or None if it timed out or did not happen."""
     if turn.drained_s is None or turn.cordoned_s is None or turn.given_up_s is not None:
         return None
     return turn.drained_s - turn.cordoned_s
 
 
-def _ends_s(turn: Turn, turns: Sequence[Turn]) -> float | None:
+def _ends_s(turn: NodeUpgrade, turns: Sequence[NodeUpgrade]) -> float | None:
     """Return the time into the upgrade at which a node is done, or None if it is not upgraded."""
     if turn.ends_s is None or turn.outcome not in (REBOOTED, REPLACED):
         return None
     return _since_begin_s(turn.ends_s, turns)
 
 
-def _since_begin_s(time_s: float, turns: Sequence[Turn]) -> float:
+def _since_begin_s(time_s: float, turns: Sequence[NodeUpgrade]) -> float:
     """Convert a simulation time to time into the upgrade, excluding waits for blocked drains."""
     return time_s - BEGIN_S - blocked_s(turns, BEGIN_S, time_s)
 
 
-def _notes(order: Order, assumed_s: float | None) -> Iterator[Note]:
+def _build_notes(order: UpgradeOrder, assumed_s: float | None) -> Iterator[Note]:
     """Yield the assumptions about the upgrade procedure.
 
     *assumed_s* is the default reboot time, or None if one was given.

@@ -14,12 +14,18 @@ from typing import Any, TypedDict
 from gxsim.analysis.core.edit import Documents, Edit
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.apply.manifests import check_change
-from gxsim.loader.files.documents import Document, read
-from gxsim.loader.files.fields import items_of, nearest_name, unknown_name
-from gxsim.loader.nodes.cloned_nodes import asks_for_twins, by_name, name_and_count, plain_shapes, twins
-from gxsim.loader.nodes.node_shape import SOURCE, nodes_of_shape
-from gxsim.loader.scenario.targets import Target, choose
-from gxsim.loader.snapshot.same_cluster import files_of_one_cluster
+from gxsim.loader.files.documents import Document, read_documents
+from gxsim.loader.files.fields import as_list, nearest_name, suggest_name
+from gxsim.loader.nodes.cloned_nodes import (
+    clone_node_documents,
+    documents_by_name,
+    is_clone_shape,
+    parse_clone_shape,
+    resolve_shape,
+)
+from gxsim.loader.nodes.node_shape import SOURCE, build_nodes
+from gxsim.loader.scenario.targets import ObjectTarget, match_one
+from gxsim.loader.snapshot.same_cluster import check_same_cluster
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import Node
@@ -67,10 +73,10 @@ def _apportion(exact: Mapping[int, Fraction], weights: Mapping[int, Fraction]) -
     return counts
 
 
-Steps = Sequence[tuple[str | None, str | None]]  # each step is (mapping key, None) or (None, text in brackets)
+FieldPath = Sequence[tuple[str | None, str | None]]  # each step is (mapping key, None) or (None, text in brackets)
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet")  # kinds that a bare name can refer to
 REPLICATED = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController")
-SYSTEM = "kube-system"
+SYSTEM_NAMESPACE = "kube-system"
 REMOVED = object()  # pass as a value to delete the field
 _GROWTH = re.compile(r"([+-]?\d{1,9}(?:\.\d{1,20})?) ?([%x])")
 _STEP = re.compile(r"([^.\[\]]+)|\[([^\]]+)\]")
@@ -91,7 +97,7 @@ class Changes(TypedDict, total=False):
     remove_node: str | Sequence[str]
 
 
-def edits(changes: Mapping[str, Any], variables: Mapping[str, str] | None = None) -> list[Edit]:
+def parse_edits(changes: Mapping[str, Any], variables: Mapping[str, str] | None = None) -> list[Edit]:
     """Turn *changes* into edits, in the order they are applied: apply, set, scale, grow, add node, remove node.
 
     *variables* replace ``${NAME}`` in applied files. Raises TypeError for a key that is not in ``Changes``.
@@ -99,7 +105,7 @@ def edits(changes: Mapping[str, Any], variables: Mapping[str, str] | None = None
     unknown = next((name for name in changes if name not in Changes.__annotations__), None)
     if unknown is not None:
         names = [*Changes.__annotations__, "node_shapes", "scheduler", "variables", "strict"]
-        raise TypeError(f"whatif() got an unexpected keyword argument {unknown!r}; {unknown_name(unknown, names)}")
+        raise TypeError(f"whatif() got an unexpected keyword argument {unknown!r}; {suggest_name(unknown, names)}")
     functions: dict[str, Callable[..., Documents]] = {
         "apply": partial(_apply, variables),
         "set": _set,
@@ -117,7 +123,7 @@ def edits(changes: Mapping[str, Any], variables: Mapping[str, str] | None = None
             is_relative=function is _grow,
         )
         for name, function in functions.items()
-        for text in items_of(changes.get(name, ()))
+        for text in as_list(changes.get(name, ()))
     ]
 
 
@@ -130,10 +136,10 @@ def next_edit(pending: Sequence[Edit], documents: Documents) -> tuple[Edit, list
     first, *others = pending
     if not first.assignment:
         return first, others
-    index, steps, _ = _assignment(first.assignment, documents)
+    index, steps, _ = _parse_assignment(first.assignment, documents)
     texts, paths, rest, repeated = [first.assignment], [steps], [], False
     for edit in others:
-        target, steps, _ = _assignment(edit.assignment, documents) if edit.assignment else (None, [], None)
+        target, steps, _ = _parse_assignment(edit.assignment, documents) if edit.assignment else (None, [], None)
         repeated |= target == index and steps in paths
         if target == index and not repeated:
             texts.append(edit.assignment)
@@ -151,16 +157,16 @@ def _apply(variables: Mapping[str, str] | None, path: str, documents: Documents)
 
     Workloads may come from another cluster, but Nodes may not.
     """
-    added = read([path], variables=variables)
+    added = read_documents([path], variables=variables)
     if any(document.is_live and document.value["kind"] == "Node" for document in added):
-        files_of_one_cluster([*documents, *added], [])
+        check_same_cluster([*documents, *added], [])
     return [*documents, *added]
 
 
 def _add_nodes(shape: str, documents: Documents) -> Documents:
     """Return *documents* plus the Nodes that *shape*, a node shape or machine type, describes."""
     where = Argument("add_node", shape)
-    for expanded_shape in plain_shapes(where, documents):
+    for expanded_shape in resolve_shape(where, documents):
         documents = _with_nodes(expanded_shape, documents, where)
     return documents
 
@@ -170,21 +176,24 @@ def _with_nodes(shape: str, documents: Documents, where: Argument) -> Documents:
 
     The shape gives allocatable resources, or is ``like=NAME[,count=2]`` to clone a node and its CSINode.
     """
-    if asks_for_twins(shape):
-        name, count = name_and_count(Argument(where.name, shape))
-        return [*documents, *twins(documents, documents[index_of(documents, name, where, kind="Node")], count)]
+    if is_clone_shape(shape):
+        name, count = parse_clone_shape(Argument(where.name, shape))
+        return [
+            *documents,
+            *clone_node_documents(documents, documents[find_document(documents, name, where, kind="Node")], count),
+        ]
     try:
-        return [*documents, *nodes_as_documents(nodes_of_shape(shape, by_name(documents, "Node")))]
+        return [*documents, *nodes_as_documents(build_nodes(shape, documents_by_name(documents, "Node")))]
     except ScenarioError as error:
         raise ScenarioError(where, *error.args[1:]) from None
 
 
 def nodes_as_documents(nodes: Iterable[Node]) -> Documents:
     """Return a Node manifest for each of *nodes* that was created from a node shape."""
-    return [Document(_manifest(node), node.source) for node in nodes if node.source == SOURCE]
+    return [Document(_build_node_manifest(node), node.source) for node in nodes if node.source == SOURCE]
 
 
-def _manifest(node: Node) -> dict[str, Any]:
+def _build_node_manifest(node: Node) -> dict[str, Any]:
     amounts = {name: f"{amount}m" if name == "cpu" else str(amount) for name, amount in node.allocatable.items()}
     metadata = {"name": node.name, "labels": dict(node.labels), "annotations": dict(node.annotations)}
     return {
@@ -197,10 +206,10 @@ def _manifest(node: Node) -> dict[str, Any]:
 
 def _remove_node(name: str, documents: Documents) -> Documents:
     """Return *documents* without the Node *name* and the pods bound to it. Controllers recreate theirs later."""
-    last = index_of(documents, name, Argument("remove_node", name), kind="Node")
+    last = find_document(documents, name, Argument("remove_node", name), kind="Node")
     node = documents[last].value["metadata"]["name"]
     # several snapshots may contain the node
-    node_indexes = next(indexes for indexes in _indexes(documents, "Node").values() if last in indexes)
+    node_indexes = next(indexes for indexes in _index_documents(documents, "Node").values() if last in indexes)
     return [
         document
         for index, document in enumerate(documents)
@@ -216,7 +225,7 @@ def _scale(text: str, documents: Documents) -> Documents:
     name, equals, count = (part.strip() for part in text.rpartition("="))
     if not equals or not count.isdecimal():
         raise ScenarioError(Argument("scale", text), "expected a workload and a number, for example deploy/web=5")
-    index = index_of(documents, name, Argument("scale", text))
+    index = find_document(documents, name, Argument("scale", text))
     if documents[index].kind == "DaemonSet":
         raise ScenarioError(Argument("scale", text), "a DaemonSet has no replicas: it runs one pod on each node")
     return _with_change(
@@ -235,16 +244,20 @@ def _grow(text: str, documents: Documents, cluster: Cluster) -> Documents:
     factor = 1 + Fraction(match[1]) / 100 if match[2] == "%" else Fraction(match[1])
     if factor <= 0:
         raise ScenarioError(where, "this leaves no replicas; expected more than -100%")
-    known = _indexes(documents, "Deployment")
+    known = _index_documents(documents, "Deployment")
     targets = [
-        candidate for candidate in known if (candidate.namespace == name if name else candidate.namespace != SYSTEM)
+        candidate
+        for candidate in known
+        if (candidate.namespace == name if name else candidate.namespace != SYSTEM_NAMESPACE)
     ]
     if name and not targets:
-        index = index_of(documents, name, where)
-        known = _indexes(documents, documents[index].kind)
+        index = find_document(documents, name, where)
+        known = _index_documents(documents, documents[index].kind)
         targets = [candidate for candidate, indexes in known.items() if index in indexes]
     if not targets:
-        raise ScenarioError(where, f"the input has no Deployment outside {SYSTEM}; name a workload, as in shop/db=20%")
+        raise ScenarioError(
+            where, f"the input has no Deployment outside {SYSTEM_NAMESPACE}; name a workload, as in shop/db=20%"
+        )
     workloads = {workload.full_key: workload for workload in cluster.workloads}
     autoscaled = {hpa.target for hpa in cluster.autoscalers}
     targets.sort(key=lambda target: (target.namespace, target.name))
@@ -272,21 +285,25 @@ def notes_on_growth(texts: Sequence[str], cluster: Cluster) -> list[Note]:
         for workload in cluster.workloads
         if workload.kind in REPLICATED and workload.replicas and workload.owner is None
     )
-    targets = [Target(kind=workload.kind, name=workload.name, namespace=workload.namespace) for workload in replicated]
+    targets = [
+        ObjectTarget(kind=workload.kind, name=workload.name, namespace=workload.namespace) for workload in replicated
+    ]
     namespaces = {target.namespace for target in targets if target.kind == "Deployment"} & amounts.keys()
-    named = {choose(name, targets, Argument("grow", name)) for name in amounts.keys() - namespaces - {""}}
+    named = {match_one(name, targets, Argument("grow", name)) for name in amounts.keys() - namespaces - {""}}
     in_scope = (
         target for target in targets if target not in named and ("" in amounts or target.namespace in namespaces)
     )
     unchanged = [
-        target for target in in_scope if target.kind != "Deployment" or target.namespace in {SYSTEM} - namespaces
+        target
+        for target in in_scope
+        if target.kind != "Deployment" or target.namespace in {SYSTEM_NAMESPACE} - namespaces
     ]
     if not unchanged:
         return []
-    unchanged.sort(key=lambda target: (target.namespace == SYSTEM, target.namespace, target.name))
+    unchanged.sort(key=lambda target: (target.namespace == SYSTEM_NAMESPACE, target.namespace, target.name))
     first, names = unchanged[0], [f"{target.kind} {target.key}" for target in unchanged]
     example = f"{first.key}={amounts.get(first.namespace) or amounts['']}"
-    reason = f"only Deployments outside {SYSTEM} grow; name another workload, as in {example}"
+    reason = f"only Deployments outside {SYSTEM_NAMESPACE} grow; name another workload, as in {example}"
     return [Note(category=NO_EFFECT, subject=f"growth on {listed(names, 3)}", reason=reason, first=True)]
 
 
@@ -296,18 +313,18 @@ def _set(text: str, documents: Documents) -> Documents:
 
 def _set_together(texts: Sequence[str], documents: Documents) -> Documents:
     """Apply the assignments *texts*, which all target one object. Only the final object has to be valid."""
-    assignments = [_assignment(text, documents) for text in texts]
+    assignments = [_parse_assignment(text, documents) for text in texts]
     index = assignments[0][0]
     changed = documents[index]
     for text, (_, steps, value) in zip(texts, assignments, strict=True):
-        with _about(text):
+        with _attribute_errors_to(text):
             changed = with_field(changed, steps, value)
-    with _about(" and ".join(texts)):
+    with _attribute_errors_to(" and ".join(texts)):
         return _with_change(documents, index, changed)
 
 
 @contextmanager
-def _about(text: str) -> Iterator[None]:
+def _attribute_errors_to(text: str) -> Iterator[None]:
     """Attribute any ScenarioError raised in the block to the assignment *text*."""
     try:
         yield
@@ -315,23 +332,23 @@ def _about(text: str) -> Iterator[None]:
         raise ScenarioError(Argument("sets", text), str(error)) from None
 
 
-def _assignment(text: str, documents: Documents) -> tuple[int, Steps, Any]:
+def _parse_assignment(text: str, documents: Documents) -> tuple[int, FieldPath, Any]:
     """Parse ``WORKLOAD:PATH=VALUE`` into the index of the document, the field path and the value."""
     target, equals, value = text.partition("=")
     name, colon, path = target.partition(":")
-    steps = steps_of(path)
+    steps = parse_field_path(path)
     if not (equals and colon and steps):
         example = "deploy/web:spec.template.spec.containers[0].resources.requests.cpu=2"
         raise ScenarioError(Argument("sets", text), f"expected WORKLOAD:PATH=VALUE, for example {example}")
-    return index_of(documents, name, Argument("sets", text)), steps, _value(value)
+    return find_document(documents, name, Argument("sets", text)), steps, _parse_value(value)
 
 
-def steps_of(path: str) -> Steps:
+def parse_field_path(path: str) -> FieldPath:
     """Parse a field path such as ``spec.containers[web].image``. A key that contains dots also goes in brackets."""
     return [(field or None, subscript or None) for field, subscript in _STEP.findall(path)]
 
 
-def _value(text: str) -> Any:
+def _parse_value(text: str) -> Any:
     """Parse *text* as JSON, or return it unchanged if it is not valid JSON."""
     try:
         return json.loads(text)
@@ -339,7 +356,7 @@ def _value(text: str) -> Any:
         return text
 
 
-def with_field(document: Document, steps: Steps, value: Any) -> Document:
+def with_field(document: Document, steps: FieldPath, value: Any) -> Document:
     """Return a copy of *document* with the field at *steps* set to *value*, or deleted if *value* is ``REMOVED``.
 
     Missing parent mappings are created. Every container along the path is copied, because equal parts, such as the
@@ -348,11 +365,11 @@ def with_field(document: Document, steps: Steps, value: Any) -> Document:
     changed = document.with_value(copy.copy(document.value))
     parent, path = changed.value, list[Any]()
     for field, subscript in steps[:-1]:
-        key = _key(changed, parent, field, subscript, path)
+        key = _resolve_step(changed, parent, field, subscript, path)
         path.append(key)
         parent[key] = copy.copy(parent[key] if isinstance(parent, list) else parent.get(key, {}))
         parent = parent[key]
-    key = _key(changed, parent, *steps[-1], path)
+    key = _resolve_step(changed, parent, *steps[-1], path)
     parent[key] = value
     if value is REMOVED:
         del parent[key]
@@ -365,7 +382,7 @@ def _with_change(documents: Documents, index: int, changed: Document) -> Documen
     return [*documents[:index], changed, *documents[index + 1 :]]
 
 
-def _key(document: Document, parent: Any, field: str | None, subscript: str | None, path: list[Any]) -> Any:
+def _resolve_step(document: Document, parent: Any, field: str | None, subscript: str | None, path: list[Any]) -> Any:
     """Resolve one step of a field path to a key or list index of *parent*.
 
     A list entry is selected by its ``name``, its ``step`` or its position. *path* leads to *parent*, for errors.
@@ -391,18 +408,22 @@ def _key(document: Document, parent: Any, field: str | None, subscript: str | No
 # ---- lookup ---------------------------------------------------------------------------------------------------------
 
 
-def index_of(documents: Documents, name: str, where: Argument, *, kind: str = "") -> int:
+def find_document(documents: Documents, name: str, where: Argument, *, kind: str = "") -> int:
     """Return the index of the last document for the object *name*, which is parsed as by ``choose``.
 
     A name without a kind refers to an object of *kind*, or to a workload by default. Raises ScenarioError, attributed
     to *where*, if there is no such object.
     """
-    known = _indexes(documents, kind)
+    known = _index_documents(documents, kind)
     default_targets = [target for target in known if target.kind in ((kind,) if kind else WORKLOADS)]
-    target = choose(name, default_targets, where) or choose(name, (target for target in known if "/" in name), where)
+    target = match_one(name, default_targets, where) or match_one(
+        name, (target for target in known if "/" in name), where
+    )
     if target is None:
         written = name if "/" in name or not kind else f"{kind.lower()}/{name}"
-        names = [target.written.removeprefix("default/") for target in (known if "/" in name else default_targets)]
+        names = [
+            target.qualified_name.removeprefix("default/") for target in (known if "/" in name else default_targets)
+        ]
         namesakes = [
             target for target in known if target.name == name and "replicas" in _spec(documents[known[target][-1]])
         ]
@@ -412,13 +433,13 @@ def index_of(documents: Documents, name: str, where: Argument, *, kind: str = ""
             )
         if not kind and (near := nearest_name(name, [candidate.key for candidate in default_targets])):
             names = [near] if name.partition("/")[0] == near.partition("/")[0] else names
-        raise ScenarioError(where, f"there is no {written!r}; {unknown_name(written, names)}")
+        raise ScenarioError(where, f"there is no {written!r}; {suggest_name(written, names)}")
     return known[target][-1]
 
 
-def _indexes(documents: Documents, kind: str = "") -> dict[Target, list[int]]:
+def _index_documents(documents: Documents, kind: str = "") -> dict[ObjectTarget, list[int]]:
     """Return the indices of each object's documents, only for objects of *kind* if it is given."""
-    indexes: dict[Target, list[int]] = {}
+    indexes: dict[ObjectTarget, list[int]] = {}
     for index, document in enumerate(documents):
         if kind and document.kind != kind:
             continue
@@ -426,7 +447,7 @@ def _indexes(documents: Documents, kind: str = "") -> dict[Target, list[int]]:
         metadata = value.get("metadata")
         metadata = metadata if isinstance(metadata, dict) else {}
         document_kind, default_namespace = str(value.get("kind", "")), "" if value.get("kind") == "Node" else "default"
-        target = Target(
+        target = ObjectTarget(
             kind=document_kind,
             name=str(metadata.get("name", "")),
             namespace=str(metadata.get("namespace") or default_namespace),

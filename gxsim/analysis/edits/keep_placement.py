@@ -11,22 +11,22 @@ from typing import Any, TypeVar
 
 import numpy as np
 
-from gxsim.analysis.core.rollout import Rollout, begins_at, rolled_out, with_rollout
-from gxsim.analysis.core.runner import Start
-from gxsim.analysis.drain.left_on_nodes import NodeRemoval
-from gxsim.analysis.edits.edited import as_edit_of, edited_cluster
+from gxsim.analysis.core.rollout import Rollout, can_roll_out_from, roll_out, simulate_rollout
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.drain.node_removal import NodeRemoval
 from gxsim.analysis.edits.edits import nodes_as_documents
-from gxsim.analysis.edits.rolled_out import RolledOut
-from gxsim.analysis.edits.rollouts import combine_steps, effects
+from gxsim.analysis.edits.rebuild import build_edited_cluster, share_unchanged_documents
+from gxsim.analysis.edits.rollout_result import RolloutResult
+from gxsim.analysis.edits.rollouts import combine_steps, summarise_rollout
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.errors import ScenarioError
-from gxsim.kube.controllers.admission.new_defaults import defaults_of, is_written_alike
+from gxsim.kube.controllers.admission.new_defaults import defaulting_context, is_equal_ignoring_defaults
 from gxsim.kube.controllers.admission.node_name import selects_node
-from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, Owner, roots
-from gxsim.kube.state.selection import shown_namespaces
-from gxsim.loader.apply.feature_gates import without_gated_fields
+from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, Owner, pod_top_owners
+from gxsim.kube.state.selection import namespaces_with_known_pods
+from gxsim.loader.apply.feature_gates import drop_gated_fields
 from gxsim.loader.case import Case
-from gxsim.loader.control_plane.nodes import without_nodes
+from gxsim.loader.control_plane.nodes import remove_nodes_from_model
 from gxsim.loader.files.documents import value_at
 from gxsim.loader.nodes.node_shape import EXAMPLE
 from gxsim.model.base.notes import ASSUMED, Note
@@ -37,22 +37,28 @@ Key = tuple[str, str, str]  # kind, namespace, name
 Kept = TypeVar("Kept")
 
 
-def rolled_out_from(
-    before: Placed, cluster: Cluster, rejected: Container[Key] = (), *, start: Callable[[], Start] | None = None
-) -> RolledOut:
+def roll_out_change(
+    before: Placed,
+    cluster: Cluster,
+    rejected: Container[Key] = (),
+    *,
+    start: Callable[[], SimulationStart] | None = None,
+) -> RolloutResult:
     """Change the cluster of *before* into *cluster*, and simulate until the rollout completes or is stuck.
 
     Nodes that are missing from *cluster* are drained and deleted last. Objects whose keys are in *rejected* stay
     unchanged. *start* returns a cached Start of *before*.
     """
-    state, start = before.state, start or partial(Start, before.case, state=before.state)
+    state, start = before.state, start or partial(SimulationStart, before.case, state=before.state)
     kept = {node.name for node in cluster.nodes}
     removed = [node.name for node in state.cluster.nodes if node.name not in kept]
     cluster = _with_nodes(cluster, state.cluster, removed) if removed else cluster
-    after = _going_on(state, _without(rejected, state.cluster, cluster))
-    shared = start() if begins_at(state, after) else None
-    case, run = with_rollout(replace(before.case, cluster=after, placement=None), shared)
-    change = effects(before, run, place_case(case), lambda: shared or Start(as_running(before)))
+    after = _overlay_on_state(state, _revert_rejected(rejected, state.cluster, cluster))
+    shared = start() if can_roll_out_from(state, after) else None
+    case, run = simulate_rollout(replace(before.case, cluster=after, placement=None), shared)
+    change = summarise_rollout(
+        before, run, place_case(case), lambda: shared or SimulationStart(as_snapshot_case(before))
+    )
     return combine_steps([change, _remove_nodes(change.placed, removed)]) if removed else change
 
 
@@ -64,17 +70,21 @@ def _with_nodes(cluster: Cluster, old: Cluster, names: Container[str]) -> Cluste
     return replace(cluster, nodes=tuple(nodes.values()), pods=(*cluster.pods, *pods))
 
 
-def _remove_nodes(before: Placed, names: Sequence[str]) -> RolledOut:
+def _remove_nodes(before: Placed, names: Sequence[str]) -> RolloutResult:
     """Simulate draining and deleting the named nodes."""
-    start = Start(before.case, state=before.state)
+    start = SimulationStart(before.case, state=before.state)
     run = Rollout(before.case, start, names)
     case = run.result()
-    cluster = replace(case.cluster, shown_namespaces=shown_namespaces(before.case.cluster))
-    after = place_case(replace(case, cluster=cluster, model=without_nodes(case.model, names)[0]))
-    return replace(effects(before, run, after, lambda: start), rolled_out=False, removals=(NodeRemoval(start, names),))
+    cluster = replace(case.cluster, shown_namespaces=namespaces_with_known_pods(before.case.cluster))
+    after = place_case(replace(case, cluster=cluster, model=remove_nodes_from_model(case.model, names)[0]))
+    return replace(
+        summarise_rollout(before, run, after, lambda: start), rolled_out=False, removals=(NodeRemoval(start, names),)
+    )
 
 
-def restarted_from(before: Placed, templates: Mapping[Key, PodTemplate], start: Start | None = None) -> RolledOut:
+def roll_out_templates(
+    before: Placed, templates: Mapping[Key, PodTemplate], start: SimulationStart | None = None
+) -> RolloutResult:
     """Simulate a rollout of *before* in which the workloads get these pod *templates*, by workload key.
 
     *start* can reuse the initial state of an earlier rollout of the same workloads.
@@ -85,7 +95,7 @@ def restarted_from(before: Placed, templates: Mapping[Key, PodTemplate], start: 
             replace(workload, template=templates.get(workload.full_key, workload.template))
             for workload in cluster.workloads
         )
-        return rolled_out_from(before, replace(cluster, workloads=tuple(workloads)))
+        return roll_out_change(before, replace(cluster, workloads=tuple(workloads)))
     workloads = (
         replace(workload, template=templates[workload.full_key], live=workload)
         if workload.full_key in templates
@@ -93,16 +103,16 @@ def restarted_from(before: Placed, templates: Mapping[Key, PodTemplate], start: 
         for workload in start.case.cluster.workloads
     )
     cluster = replace(start.case.cluster, workloads=tuple(workloads), later_manifests=cluster.later_manifests)
-    case, run = with_rollout(replace(start.case, cluster=cluster, placement=None), start)
-    return effects(before, run, place_case(case), lambda: Start(as_running(before)))
+    case, run = simulate_rollout(replace(start.case, cluster=cluster, placement=None), start)
+    return summarise_rollout(before, run, place_case(case), lambda: SimulationStart(as_snapshot_case(before)))
 
 
-def as_running(placed: Placed) -> Case:
+def as_snapshot_case(placed: Placed) -> Case:
     """Return the Case of *placed* with its pods bound to their nodes, as a snapshot would show them."""
-    return replace(placed.case, cluster=_going_on(placed.state, placed.state.cluster), placement=None)
+    return replace(placed.case, cluster=_overlay_on_state(placed.state, placed.state.cluster), placement=None)
 
 
-def _without(rejected: Container[Key], old: Cluster, new: Cluster) -> Cluster:
+def _revert_rejected(rejected: Container[Key], old: Cluster, new: Cluster) -> Cluster:
     """Return *new* with the *rejected* workloads, pods and Services restored from *old*."""
 
     def revert(before: Iterable[Kept], after: Iterable[Kept], key: Callable[[Kept], Key]) -> tuple[Kept, ...]:
@@ -117,7 +127,7 @@ def _without(rejected: Container[Key], old: Cluster, new: Cluster) -> Cluster:
     )
 
 
-def _going_on(state: ClusterState, cluster: Cluster) -> Cluster:
+def _overlay_on_state(state: ClusterState, cluster: Cluster) -> Cluster:
     """Express *cluster* as manifests applied to a snapshot of *state*."""
     pvcs = {pvc.key: pvc for pvc in cluster.claims} | state.storage.claims
     volumes = {volume.name: volume for volume in cluster.volumes} | state.storage.volumes
@@ -126,17 +136,17 @@ def _going_on(state: ClusterState, cluster: Cluster) -> Cluster:
         if volumes[volume.name].node_affinity is None:
             volumes[volume.name] = replace(volumes[volume.name], node_affinity=volume.node_affinity)
     cluster = _with_old_defaults(state.cluster, cluster)
-    pods = tuple(_pods(state, cluster))
+    pods = tuple(_carry_over_pods(state, cluster))
     applied_kinds = cluster.applied_kinds
     if any(not pod.node_name and pod.owner is None for pod in pods):
         applied_kinds = applied_kinds | {"Pod"}
     if any(node.name not in state.node_index for node in cluster.nodes):
         applied_kinds = applied_kinds | {"Node"}
     return replace(
-        cluster.beside(state.cluster.services, state.cluster.nodes),
+        cluster.as_update_of(state.cluster.services, state.cluster.nodes),
         pods=pods,
         applied_kinds=applied_kinds,
-        workloads=tuple(_workloads(cluster, state)),
+        workloads=tuple(_link_live_workloads(cluster, state)),
         claims=tuple(pvcs.values()),
         volumes=tuple(volumes.values()),
         notes=(*cluster.notes, *_notes_on_smaller_nodes(state, cluster)),
@@ -154,7 +164,7 @@ def _notes_on_smaller_nodes(state: ClusterState, cluster: Cluster) -> Iterator[N
                 yield Note(category=ASSUMED, subject=f"Node {node.name}", reason=reason, first=True)
 
 
-def place_sides(old: Case, new: Case, rejected: Container[Key] = ()) -> tuple[Placed, RolledOut]:
+def place_sides(old: Case, new: Case, rejected: Container[Key] = ()) -> tuple[Placed, RolloutResult]:
     """Place both sides of a diff: *old* as it is, and *new* as a rollout from *old*.
 
     A side that specifies where its pods run, as a snapshot or with a Placement, is taken as given. A side without nodes
@@ -163,7 +173,7 @@ def place_sides(old: Case, new: Case, rejected: Container[Key] = ()) -> tuple[Pl
     """
     is_applied = new.cluster.changes_snapshot and bool(new.cluster.nodes)
     shares_snapshot = bool(old.ran_before or new.ran_before or is_applied) and _live_pods(old) == _live_pods(new)
-    new = new if shares_snapshot else rolled_out(new)
+    new = new if shares_snapshot else roll_out(new)
     nodes = old.cluster.nodes or new.cluster.nodes
     if not nodes:
         raise ScenarioError("diff", "neither side has a node; add them, for example ", EXAMPLE)
@@ -173,18 +183,18 @@ def place_sides(old: Case, new: Case, rejected: Container[Key] = ()) -> tuple[Pl
     before = place_case(old)
     cluster = new.cluster
     if shares_snapshot:
-        cluster = _changed_manifests(before, new)
-    elif _bound(new.cluster) - _bound(old.cluster) or new.placement not in (None, old.placement):
-        return before, RolledOut(placed=place_case(new), is_given=True)
-    after = rolled_out_from(before, cluster, rejected)
+        cluster = _swap_manifests(before, new)
+    elif _pod_bindings(new.cluster) - _pod_bindings(old.cluster) or new.placement not in (None, old.placement):
+        return before, RolloutResult(placed=place_case(new), is_given=True)
+    after = roll_out_change(before, cluster, rejected)
     if shares_snapshot and is_applied:
-        new = _with_notes_of_rollout(new, old, after.placed.case)
+        new = _with_rollout_notes(new, old, after.placed.case)
     notes = (*new.notes, *_notes_on_smaller_nodes(before.state, cluster))
     case = replace(new, cluster=after.placed.case.cluster, placement=None, notes=notes)
     return before, replace(after, placed=replace(after.placed, case=case))
 
 
-def _with_notes_of_rollout(new: Case, before: Case, after: Case) -> Case:
+def _with_rollout_notes(new: Case, before: Case, after: Case) -> Case:
     """Return *new* with the notes added by the rollout from *before* to *after*, and with what ran before it."""
     return replace(
         new,
@@ -200,15 +210,17 @@ def _live_pods(case: Case) -> list[object]:
     return [pod for pod in pods if value_at(pod, ("spec", "nodeName"))]
 
 
-def _changed_manifests(before: Placed, new: Case) -> Cluster:
+def _swap_manifests(before: Placed, new: Case) -> Cluster:
     """Return the cluster of *before* with its manifests replaced by those of *new*. Both share one snapshot."""
     old_documents, documents = ([*side.objects, *nodes_as_documents(side.cluster.nodes)] for side in (before.case, new))
-    old_documents = as_edit_of(documents, old_documents)  # keep the new documents, whose cluster is already built
-    cluster = edited_cluster(before.state.cluster, old_documents, documents, model=new.model)
-    return without_gated_fields(cluster, new.model, documents)
+    old_documents = share_unchanged_documents(
+        documents, old_documents
+    )  # keep the new documents, whose cluster is already built
+    cluster = build_edited_cluster(before.state.cluster, old_documents, documents, model=new.model)
+    return drop_gated_fields(cluster, new.model, documents)
 
 
-def _bound(cluster: Cluster) -> set[tuple[str, str, str]]:
+def _pod_bindings(cluster: Cluster) -> set[tuple[str, str, str]]:
     """Return the namespace, name and node of each pod that the input binds to a node."""
     return {(pod.template.namespace, pod.name, pod.node_name) for pod in cluster.pods if pod.node_name}
 
@@ -216,7 +228,7 @@ def _bound(cluster: Cluster) -> set[tuple[str, str, str]]:
 # ---- workloads ------------------------------------------------------------------------------------------------------
 
 
-def _by_key(cluster: Cluster) -> dict[Key, Workload]:
+def _workloads_by_key(cluster: Cluster) -> dict[Key, Workload]:
     return {workload.full_key: workload for workload in cluster.workloads}
 
 
@@ -231,29 +243,30 @@ def _with_old_defaults(old: Cluster, new: Cluster) -> Cluster:
     ]
     if policies[0] == policies[1] and not old.has_new_defaults:
         return new
-    current, context = _by_key(old), defaults_of(new)
+    current, context = _workloads_by_key(old), defaulting_context(new)
     workloads = tuple(
         replace(workload, template=live.template)
-        if (live := current.get(workload.full_key)) and is_written_alike(live.template, workload.template, context)
+        if (live := current.get(workload.full_key))
+        and is_equal_ignoring_defaults(live.template, workload.template, context)
         else workload
         for workload in new.workloads
     )
     return replace(new, workloads=workloads, has_new_defaults=True)
 
 
-def _workloads(cluster: Cluster, state: ClusterState) -> Iterator[Workload]:
+def _link_live_workloads(cluster: Cluster, state: ClusterState) -> Iterator[Workload]:
     """Yield the workloads of *cluster*.
 
     A changed one gets its current version from *state* as ``live``, which starts a rollout.
     """
-    current = _by_key(state.cluster)
+    current = _workloads_by_key(state.cluster)
     for workload in cluster.workloads:
         live = current.get(workload.full_key)
         if live is None:
             yield replace(workload, added=True)
             continue
-        desired = _with_template_of(live, workload)
-        if desired.template is not live.template and not live.template.is_written_like(desired.template):
+        desired = _share_equal_template(live, workload)
+        if desired.template is not live.template and not live.template.is_same_revision(desired.template):
             yield replace(desired, live=live)
         elif live.replicas != desired.replicas:
             yield replace(
@@ -263,7 +276,7 @@ def _workloads(cluster: Cluster, state: ClusterState) -> Iterator[Workload]:
             yield live if desired is live or desired == live else desired
 
 
-def _with_template_of(live: Workload, workload: Workload) -> Workload:
+def _share_equal_template(live: Workload, workload: Workload) -> Workload:
     """Return *workload* with the template object of *live* if both are equal. Templates are compared by identity."""
     old, new = live.template, workload.template
     is_copy = old is not new and all(getattr(old, field.name) == getattr(new, field.name) for field in fields(old))
@@ -273,18 +286,18 @@ def _with_template_of(live: Workload, workload: Workload) -> Workload:
 # ---- pods -----------------------------------------------------------------------------------------------------------
 
 
-def _pods(state: ClusterState, cluster: Cluster) -> Iterator[Pod]:
+def _carry_over_pods(state: ClusterState, cluster: Cluster) -> Iterator[Pod]:
     """Yield the pods of *state* that survive the change to *cluster*, each on its node, then the new pods."""
     known = {(pod.template.namespace, pod.name): pod for pod in state.cluster.pods}
     written = {(pod.template.namespace, pod.name): pod for pod in cluster.pods}
-    old, new = _by_key(state.cluster), _by_key(cluster)
+    old, new = _workloads_by_key(state.cluster), _workloads_by_key(cluster)
     labels = {node.name: node.labels for node in state.cluster.nodes}
     relabelled = {node.name: node for node in cluster.nodes if labels.get(node.name, node.labels) != node.labels}
-    root, existing = roots(state), set[tuple[str, str]]()
+    root, existing = pod_top_owners(state), set[tuple[str, str]]()
     for row in np.flatnonzero(state.pod_exists).tolist():
         name = (state.templates[state.pod_template[row]].namespace, state.pod_names[row])
         existing.add(name)
-        pod = _pod_in_snapshot(state, row, known.get(name))
+        pod = _to_snapshot_pod(state, row, known.get(name))
         if pod is None:
             continue
         if root[row] == NO_OWNER:
@@ -304,7 +317,7 @@ def _pods(state: ClusterState, cluster: Cluster) -> Iterator[Pod]:
     yield from (pod for name, pod in written.items() if name not in existing)
 
 
-def _pod_in_snapshot(state: ClusterState, row: int, pod: Pod | None) -> Pod | None:
+def _to_snapshot_pod(state: ClusterState, row: int, pod: Pod | None) -> Pod | None:
     """Return the pod at index *row* as a snapshot would show it. *pod* is its definition in the input, if any.
 
     Return None for a Pending pod that is not in the input, because its controller recreates it.
@@ -318,8 +331,8 @@ def _pod_in_snapshot(state: ClusterState, row: int, pod: Pod | None) -> Pod | No
     if pod is not None:
         return replace(pod, **running)
     owner, template = state.owners[state.pod_owner[row]], state.templates[state.pod_template[row]]
-    return Pod(name=state.pod_names[row], template=template, owner=_reference(owner), **running)
+    return Pod(name=state.pod_names[row], template=template, owner=_owner_reference(owner), **running)
 
 
-def _reference(owner: Owner) -> OwnerReference:
+def _owner_reference(owner: Owner) -> OwnerReference:
     return OwnerReference(kind=owner.kind, name=owner.name)

@@ -5,9 +5,9 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.analysis.core.reschedule import Disruption, is_reschedulable, simulate_rescheduling
-from gxsim.analysis.placement.resource_measures import Amounts, Recount, ResourceMeasure
-from gxsim.kube.scheduler import Profile
-from gxsim.kube.state import CPU, MEMORY, ClusterState, workload_of
+from gxsim.analysis.placement.resource_measures import Amounts, RequestRewriter, ResourceMeasure
+from gxsim.kube.scheduler import SchedulerProfile
+from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
 from gxsim.kube.state.usage import PodUsage, UsageCoverage
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
@@ -21,17 +21,19 @@ class Resized(NamedTuple):
     """
 
     state: ClusterState
-    counting: ResourceMeasure
+    measure: ResourceMeasure
     pending: int
 
 
 def percentile_coverage(state: ClusterState, model: Model) -> UsageCoverage:
     """Count the active pods, and those whose 95th percentile of usage is known."""
     usage, pods = PodUsage(model.usage), np.flatnonzero(state.pod_active).tolist()
-    return UsageCoverage(sum(usage.p95_of(state, workload_of(state, pod)) is not None for pod in pods), len(pods))
+    return UsageCoverage(
+        sum(usage.p95_for_workload(state, pod_workload_key(state, pod)) is not None for pod in pods), len(pods)
+    )
 
 
-def resized(state: ClusterState, model: Model, profile: Profile) -> Resized:
+def resize_to_p95(state: ClusterState, model: Model, profile: SchedulerProfile) -> Resized:
     """Return a copy of *state* in which pods request their p95 usage, where it is known.
 
     Pods stay on nodes that can still hold all of them. Pods on overcommitted nodes and Pending pods are rescheduled.
@@ -39,11 +41,11 @@ def resized(state: ClusterState, model: Model, profile: Profile) -> Resized:
     usage = PodUsage(model.usage)
 
     def requests(state: ClusterState, template: PodTemplate, workload: str) -> Amounts:
-        entry = usage.p95_of(state, workload)
+        entry = usage.p95_for_workload(state, workload)
         return {**template.requests, **({"cpu": entry.cpu_milli, "memory": entry.memory_bytes} if entry else {})}
 
-    measure = ResourceMeasure(name=P95, amounts=requests, of_nodes=lambda _: {})
-    trial = Recount(measure).state(state)
+    measure = ResourceMeasure(name=P95, amounts=requests, node_overhead=lambda _: {})
+    trial = RequestRewriter(measure).state(state)
     overcommitted = np.flatnonzero((trial.requested > trial.allocatable)[:, [CPU, MEMORY]].any(axis=1))
     affected = np.flatnonzero(trial.pod_active & np.isin(trial.pod_node, overcommitted)).tolist()
     moving = [pod for pod in affected if is_reschedulable(trial, pod, (), Disruption.DRAIN)]

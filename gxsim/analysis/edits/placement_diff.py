@@ -5,12 +5,12 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Self
 
-from gxsim.analysis.core.input_summary import Beginning
-from gxsim.analysis.core.parallel import Nodes, for_each_loss
-from gxsim.analysis.core.reschedule import simulate_rescheduling, single_losses
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.parallel import Nodes, map_failures
+from gxsim.analysis.core.reschedule import choose_single_nodes, simulate_rescheduling
 from gxsim.analysis.core.reschedule_precheck import ReschedulePrecheck
-from gxsim.analysis.core.result import Answer
-from gxsim.analysis.edits.rolled_out import RolledOut
+from gxsim.analysis.core.result import CommandResult
+from gxsim.analysis.edits.rollout_result import RolloutResult
 from gxsim.analysis.edits.rollouts import (
     DRAIN_GAPS,
     DRAIN_OBSTACLES,
@@ -20,19 +20,19 @@ from gxsim.analysis.edits.rollouts import (
     REFUSED_UPDATES,
     STILL_WAITING,
     UNREADY_ROLLOUTS,
+    build_still_waiting_rows,
     loses_control_plane,
-    still_waiting,
 )
 from gxsim.analysis.placement.cost import COST, cost_table
 from gxsim.analysis.placement.place import NODE_REQUESTS, Placed
-from gxsim.analysis.placement.replacements import REFUSED_REPLACEMENTS, newly_refused_replacements
-from gxsim.kube.state import PENDING, kind_of, workload_of
-from gxsim.loader.apply.immutable_fields import RefusedUpdate
+from gxsim.analysis.placement.replacement_admission import REFUSED_REPLACEMENTS, find_newly_rejected_replacements
+from gxsim.kube.state import PENDING, pod_workload_key, pod_workload_kind
+from gxsim.loader.apply.immutable_fields import RejectedUpdate
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in
 
-NOWHERE = "Pending"
+PENDING_LABEL = "Pending"
 GIVEN_BY = ("gxsim diff", "gxsim whatif")
 MOVES = TableSchema(
     "moves",
@@ -70,7 +70,7 @@ SURVIVAL_BEFORE_AND_AFTER = TableSchema(
     ),
     GIVEN_BY,
 )
-SUBJECTS = {  # for each table of a Difference that lists objects, the column with their names
+OBJECT_COLUMNS = {  # for each table of a Difference that lists objects, the column with their names
     **dict.fromkeys(("moves", "unready_rollouts", "held_rollouts", "preempted"), "workload"),
     **dict.fromkeys(("refused_replacements", "still_waiting"), "workload"),
     **dict.fromkeys(("interrupted_services", "drain_gaps"), "service"),
@@ -80,7 +80,7 @@ SUBJECTS = {  # for each table of a Difference that lists objects, the column wi
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Difference(Answer):
+class Difference(CommandResult):
     """The differences between two placements, and what happens during the rollout from one to the other.
 
     Attributes
@@ -121,7 +121,7 @@ class Difference(Answer):
     cost: Table = field(default_factory=lambda: COST.table(()))
     rolled_out: bool = False
     loses_control_plane: bool = False
-    beginning: Beginning | None = None
+    beginning: InputSummary | None = None
     interrupted_anyway: tuple[str, ...] = ()  # Services that also go down in the baseline
 
     @property
@@ -134,7 +134,7 @@ class Difference(Answer):
     @property
     def newly_pending(self) -> int:
         """The number of pods that are Pending in the new placement but were not in the old one."""
-        return newly_pending(self.moves)
+        return count_newly_pending(self.moves)
 
     @property
     def fails(self) -> bool:
@@ -150,7 +150,7 @@ class Difference(Answer):
     @property
     def namespaces(self) -> set[str]:
         """The namespaces that the change affects."""
-        names = (name for table, subject in SUBJECTS.items() for name in getattr(self, table).columns[subject])
+        names = (name for table, subject in OBJECT_COLUMNS.items() for name in getattr(self, table).columns[subject])
         return set(filter(None, map(namespace_in, names)))
 
     def in_namespace(self, namespace: str) -> Self:
@@ -162,18 +162,18 @@ class Difference(Answer):
 
         def filter_table(name: str) -> Table:
             table: Table = getattr(self, name)
-            return table.where(lambda row: namespace_in(row[SUBJECTS[name]]) in ("", *namespaces))
+            return table.where(lambda row: namespace_in(row[OBJECT_COLUMNS[name]]) in ("", *namespaces))
 
-        tables: dict[str, Any] = {name: filter_table(name) for name in SUBJECTS}
+        tables: dict[str, Any] = {name: filter_table(name) for name in OBJECT_COLUMNS}
         affects_only_others = not len(tables["moves"]) and not self.namespaces <= {*namespaces}
         return replace(self, **tables, rolled_out=self.rolled_out and not affects_only_others)
 
 
-def difference(
+def compare_placements(
     old: Placed,
     new: Placed,
-    change: RolledOut | None = None,
-    rejected: Sequence[RefusedUpdate] = (),
+    change: RolloutResult | None = None,
+    rejected: Sequence[RejectedUpdate] = (),
     *,
     pending: tuple[Mapping[Nodes, int], Mapping[Nodes, int]] = ({}, {}),
 ) -> Difference:
@@ -183,10 +183,10 @@ def difference(
     StatefulSet pods are compared by name, others only by count. *pending* holds the already known numbers of Pending
     pods per node failure, for each side.
     """
-    change = change or RolledOut(placed=new)
+    change = change or RolloutResult(placed=new)
     return Difference(
-        moves=moves_between(old, new),
-        nodes=_nodes(old, new),
+        moves=build_moves_table(old, new),
+        nodes=_build_nodes_table(old, new),
         survival=survival_table(pending_by_node(old, pending[0]), pending_by_node(new, pending[1])),
         refused_updates=REFUSED_UPDATES.table(
             {"object": update.subject, "why": update.why, "exists": update.exists} for update in rejected
@@ -202,22 +202,22 @@ def difference(
         ),
         drain_gaps=DRAIN_GAPS.table({"service": gap.name, "none_s": gap.observed_s} for gap in change.drain_gaps),
         loses_control_plane=loses_control_plane(old, new),
-        refused_replacements=REFUSED_REPLACEMENTS.table(newly_refused_replacements(old.state, new.state)),
-        still_waiting=STILL_WAITING.table(still_waiting(old, new)),
+        refused_replacements=REFUSED_REPLACEMENTS.table(find_newly_rejected_replacements(old.state, new.state)),
+        still_waiting=STILL_WAITING.table(build_still_waiting_rows(old, new)),
         cost=cost_table(old.state.nodes, new.state.nodes),
         interrupted_anyway=tuple(sorted({gap.name for gap in change.baseline_interruptions})),
         rolled_out=change.rolled_out and bool(new.state.pod_active.any()),
     )
 
 
-def newly_pending(moves: Table) -> int:
+def count_newly_pending(moves: Table) -> int:
     """Count the pods in the table *moves* that became Pending."""
-    return sum(row["pods"] for row in moves.rows() if row["new"] == NOWHERE)
+    return sum(row["pods"] for row in moves.rows() if row["new"] == PENDING_LABEL)
 
 
-def moves_between(old: Placed, new: Placed) -> Table:
+def build_moves_table(old: Placed, new: Placed) -> Table:
     """Build the ``moves`` table: the pods that are moved, created or deleted between *old* and *new*."""
-    before, after = _places(old), _places(new)
+    before, after = _group_pod_nodes(old), _group_pod_nodes(new)
     rows = []
     for workload, kind, pod in sorted(key for key in {*before, *after} if before.get(key) != after.get(key)):
         old_counts, new_counts = (Counter(side.get((workload, kind, pod), ())) for side in (before, after))
@@ -226,7 +226,7 @@ def moves_between(old: Placed, new: Placed) -> Table:
     return MOVES.table(rows)
 
 
-def _places(placed: Placed) -> dict[tuple[str, str, str], list[str]]:
+def _group_pod_nodes(placed: Placed) -> dict[tuple[str, str, str], list[str]]:
     """Return the node name of each pod, grouped by (workload, kind, pod).
 
     Interchangeable pods have an empty pod name.
@@ -238,12 +238,12 @@ def _places(placed: Placed) -> dict[tuple[str, str, str], list[str]]:
         pods.tolist(), state.pod_owner[pods].tolist(), state.pod_node[pods].tolist(), strict=True
     ):
         if (nodes := nodes_by_owner.get(owner)) is None:
-            kind = kind_of(state, pod)
+            kind = pod_workload_kind(state, pod)
             name = state.pod_key(pod) if kind in ("StatefulSet", "Pod") else ""
-            nodes = places[workload_of(state, pod), kind, name]
+            nodes = places[pod_workload_key(state, pod), kind, name]
             if not name:
                 nodes_by_owner[owner] = nodes
-        nodes.append(NOWHERE if node == PENDING else state.nodes[node].name)
+        nodes.append(PENDING_LABEL if node == PENDING else state.nodes[node].name)
     return places
 
 
@@ -259,7 +259,7 @@ def _pair_nodes(old_counts: Counter, new_counts: Counter) -> Iterator[tuple[str,
     yield from zip(old_nodes, new_nodes, strict=True)
 
 
-def _nodes(old: Placed, new: Placed) -> Table:
+def _build_nodes_table(old: Placed, new: Placed) -> Table:
     sides = {side: {row["node"]: row for row in placed.nodes().rows()} for side, placed in (("old", old), ("new", new))}
     names = [column.name for column in NODE_REQUESTS.columns[1:]]
     return NODES_BEFORE_AND_AFTER.table(
@@ -272,14 +272,14 @@ def _nodes(old: Placed, new: Placed) -> Table:
 def pending_by_node(placed: Placed, known: Mapping[Nodes, int]) -> dict[str, int]:
     """Return, by node name, how many pods would be Pending if that node failed. *known* holds precomputed counts."""
     state, profile = placed.state, placed.framework.profile
-    failures = single_losses(state)
+    failures = choose_single_nodes(state)
     precheck = ReschedulePrecheck(state, profile)
     to_simulate = [
         failed_nodes
         for failed_nodes in failures
         if failed_nodes not in known and not precheck.all_pods_fit(failed_nodes)
     ]
-    counts = for_each_loss(
+    counts = map_failures(
         lambda failed_nodes: len(simulate_rescheduling(state, failed_nodes, profile).pending), to_simulate
     )
     pending = {**known, **dict(zip(to_simulate, counts, strict=True))}

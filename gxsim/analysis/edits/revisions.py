@@ -6,18 +6,23 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from gxsim.analysis.core.edit import Documents, Edit
-from gxsim.analysis.edits.edited import Key, edited_cluster
-from gxsim.analysis.edits.edits import edits, next_edit, nodes_as_documents
-from gxsim.analysis.edits.rolled_out import RolledOut
+from gxsim.analysis.edits.edits import next_edit, nodes_as_documents, parse_edits
+from gxsim.analysis.edits.rebuild import Key, build_edited_cluster
+from gxsim.analysis.edits.rollout_result import RolloutResult
 from gxsim.analysis.placement.place import Placed, place_case
 from gxsim.errors import ScenarioError
-from gxsim.loader.apply.feature_gates import without_gated_fields
-from gxsim.loader.apply.immutable_fields import RefusedUpdate, left_out_objects, refused_updates, said_once
-from gxsim.loader.apply.pod_security import Before
+from gxsim.loader.apply.feature_gates import drop_gated_fields
+from gxsim.loader.apply.immutable_fields import (
+    RejectedUpdate,
+    demote_rejection_notes,
+    find_left_out_objects,
+    find_rejected_updates,
+)
+from gxsim.loader.apply.pod_security import ClusterBeforeEdit
 from gxsim.loader.case import Case
-from gxsim.loader.control_plane.nodes import without_nodes
-from gxsim.loader.files.cache import equal_parts_read_once
-from gxsim.loader.nodes.cloned_nodes import by_name
+from gxsim.loader.control_plane.nodes import remove_nodes_from_model
+from gxsim.loader.files.cache import shared_load_cache
+from gxsim.loader.nodes.cloned_nodes import documents_by_name
 from gxsim.loader.nodes.node_shape import EXAMPLE
 from gxsim.loader.snapshot.missing_nodes import FINISHED
 from gxsim.model.base.notes import LEFT_OUT, Note, NoteCode
@@ -25,7 +30,7 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.util.gc_tuning import collector_paused
 
 if TYPE_CHECKING:
-    from gxsim.analysis.core.runner import Start
+    from gxsim.analysis.core.runner import SimulationStart
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -46,11 +51,11 @@ class Revision:
     @classmethod
     def first(cls, case: Case, *, strict: bool = False) -> "Revision":
         """Create the revision of *case* before any edit."""
-        written = by_name(case.objects, "Node")
+        written = documents_by_name(case.objects, "Node")
         shape_nodes = nodes_as_documents(node for node in case.cluster.nodes if node.name not in written)
         return cls(loaded=case, documents=[*case.objects, *shape_nodes], strict=strict)
 
-    def edited(self, pending: Sequence[Edit]) -> "Revision":
+    def apply_edits(self, pending: Sequence[Edit]) -> "Revision":
         """Apply the *pending* edits in order and return the last revision. Raises ScenarioError for an invalid edit."""
         revision = self
         while pending:
@@ -88,12 +93,12 @@ class Revision:
         return self.rolled_out.placed
 
     @property
-    def rolled_out(self) -> RolledOut:
+    def rolled_out(self) -> RolloutResult:
         """The result of the rollout from the previous revision."""
         return self._outcome[0]
 
     @property
-    def refused(self) -> Mapping[Key, RefusedUpdate]:
+    def refused(self) -> Mapping[Key, RejectedUpdate]:
         """The updates that the API server has rejected in all edits so far, by object key."""
         return self._outcome[1]
 
@@ -102,7 +107,7 @@ class Revision:
         """The Case for analysing this revision, including the notes on its edits."""
         if self.earlier is None:
             return self.loaded
-        case = self._going_on.case
+        case = self._placed_with_removals.case
         rejections = (
             Note(category=LEFT_OUT, subject=f"the change of {update.subject}", reason=update.why, first=True)
             for update in self.refused.values()
@@ -111,14 +116,14 @@ class Revision:
         return replace(case, objects=tuple(self.documents), notes=notes)
 
     @cached_property
-    def start(self) -> "Start":
+    def start(self) -> "SimulationStart":
         """The initial state from which failures and further edits are simulated."""
-        from gxsim.analysis.core.runner import Start  # imported lazily to keep start-up fast
+        from gxsim.analysis.core.runner import SimulationStart  # imported lazily to keep start-up fast
 
-        return Start(self.case, state=self.placed.state)
+        return SimulationStart(self.case, state=self.placed.state)
 
     @cached_property
-    def _going_on(self) -> Placed:
+    def _placed_with_removals(self) -> Placed:
         """The placement, with the nodes that this edit removes and their bare pods recorded in ``Case.removed``."""
         placed, case = self.placed, self.placed.case
         earlier = self.earlier.placed if self.earlier else placed
@@ -130,37 +135,37 @@ class Revision:
             nodes=(*case.removed.nodes, *(node for node in before.nodes if node.name in removed_nodes)),
             pods=(*case.removed.pods, *(pod for pod in bare if pod.phase not in FINISHED)),
         )
-        _, notes = without_nodes(earlier.case.model, removed_nodes)
+        _, notes = remove_nodes_from_model(earlier.case.model, removed_nodes)
         return replace(placed, case=replace(case, removed=removed, notes=(*case.notes, *notes)))
 
     @cached_property
     @collector_paused()
-    def _outcome(self) -> tuple[RolledOut, Mapping[Key, RefusedUpdate]]:
+    def _outcome(self) -> tuple[RolloutResult, Mapping[Key, RejectedUpdate]]:
         """The rollout from the previous revision, and all updates rejected so far."""
         if self.earlier is None:
             if not self.loaded.cluster.nodes:
                 raise ScenarioError("nodes", "the input has no node; add some, for example ", EXAMPLE)
-            return RolledOut(placed=place_case(self.loaded)), {}
-        from gxsim.analysis.edits.keep_placement import rolled_out_from  # imported lazily to keep start-up fast
+            return RolloutResult(placed=place_case(self.loaded)), {}
+        from gxsim.analysis.edits.keep_placement import roll_out_change  # imported lazily to keep start-up fast
 
         earlier = self.earlier
-        placed, before, after = earlier._going_on, earlier.documents, self.documents
-        with equal_parts_read_once(dict(self.read)):
-            model, running = self.loaded.model, Before(self.loaded.cluster, self.loaded.objects)
+        placed, before, after = earlier._placed_with_removals, earlier.documents, self.documents
+        with shared_load_cache(dict(self.read)):
+            model, running = self.loaded.model, ClusterBeforeEdit(self.loaded.cluster, self.loaded.objects)
             present = placed.state.cluster
-            cluster = edited_cluster(present, before, after, model=model, strict=self.strict, running=running)
-        newly_rejected = left_out_objects(before, after, cluster.notes) | refused_updates(before, after)
+            cluster = build_edited_cluster(present, before, after, model=model, strict=self.strict, running=running)
+        newly_rejected = find_left_out_objects(before, after, cluster.notes) | find_rejected_updates(before, after)
         rejected, known = {**earlier.refused, **newly_rejected}, self.loaded.cluster.notes
-        notes = said_once((note for note in cluster.notes if not _is_replacement(note, known)), rejected)
-        cluster = without_gated_fields(replace(cluster, notes=tuple(notes)), model, after)
-        return rolled_out_from(placed, cluster, newly_rejected, start=lambda: earlier.start), rejected
+        notes = demote_rejection_notes((note for note in cluster.notes if not _is_replacement(note, known)), rejected)
+        cluster = drop_gated_fields(replace(cluster, notes=tuple(notes)), model, after)
+        return roll_out_change(placed, cluster, newly_rejected, start=lambda: earlier.start), rejected
 
 
-def changed_case(
+def apply_changes(
     case: Case, changes: Mapping[str, Any], variables: Mapping[str, str] | None = None, *, strict: bool = False
 ) -> Case:
     """Apply *changes*, given as for ``whatif``, roll them out and return the new Case. Raises ScenarioError."""
-    return Revision.first(case, strict=strict).edited(edits(changes, variables)).case
+    return Revision.first(case, strict=strict).apply_edits(parse_edits(changes, variables)).case
 
 
 def _is_replacement(note: Note, known: Sequence[Note]) -> bool:

@@ -8,24 +8,24 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.core.input_summary import pending_pods, unready_services
-from gxsim.analysis.core.rollout import APPLIED_S, PROGRESS_DEADLINE_S, Rollout, left_alone
-from gxsim.analysis.core.runner import Start
+from gxsim.analysis.core.input_summary import find_unready_services, pending_pods_table
+from gxsim.analysis.core.rollout import APPLY_AT_S, PROGRESS_DEADLINE_S, Rollout, simulate_rollout_baseline
+from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.drain.blockers import OUT_OF_MEMORY
-from gxsim.analysis.drain.left_on_nodes import on_its_node
-from gxsim.analysis.edits.rolled_out import Interruption, RolledOut
+from gxsim.analysis.drain.node_removal import describe_obstacle
+from gxsim.analysis.edits.rollout_result import Interruption, RolloutResult
 from gxsim.analysis.placement.place import Placed
 from gxsim.kube.kubelet.image_pulls import Images
-from gxsim.kube.state import PENDING, kind_of, top_owner, workload_of
+from gxsim.kube.state import PENDING, pod_workload_key, pod_workload_kind, top_owner
 from gxsim.model.base.table import Column, TableSchema
 from gxsim.simulation.dependencies.graph import GROUP, SERVICE, Vertex, service_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, find_outages, outage_candidates
-from gxsim.simulation.dependencies.states import FAILS
+from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.raft.members import member_nodes
 from gxsim.simulation.reasons import Reason
-from gxsim.simulation.upgrade import Turn, blocked_s
+from gxsim.simulation.upgrade import NodeUpgrade, blocked_s
 
 GIVEN_BY = ("gxsim diff", "gxsim whatif")
 REFUSED_UPDATES = TableSchema(
@@ -115,20 +115,20 @@ DRAIN_GAPS = TableSchema(
 )
 
 
-class Lack(NamedTuple):
+class MissingPods(NamedTuple):
     """The number of Pending or rejected pods of one workload, and the reason."""
 
     pods: int
     why: Reason | str
-    is_refused: bool = False
+    is_rejected: bool = False
 
 
-NOTHING = Lack(0, "")
+NONE_MISSING = MissingPods(0, "")
 
 
-def effects(
-    before: Placed, run: Rollout | None, placed: Placed, unchanged: Callable[[], Start] | None = None
-) -> RolledOut:
+def summarise_rollout(
+    before: Placed, run: Rollout | None, placed: Placed, unchanged: Callable[[], SimulationStart] | None = None
+) -> RolloutResult:
     """Summarise what happens between the placements *before* and *placed*.
 
     *run* is the rollout, or None if none was needed.
@@ -139,11 +139,11 @@ def effects(
     caused, baseline = _simulated_interruptions(run, unchanged) if run and unchanged else ([], [])
     gaps = {gap.vertex: gap for gap in caused}
     old_services = {service.key for service in before.state.cluster.services}
-    down = old_services.intersection(unready_services(placed.state))
-    for vertex in map(service_vertex, down.difference(unready_services(before.state) if down else ())):
+    down = old_services.intersection(find_unready_services(placed.state))
+    for vertex in map(service_vertex, down.difference(find_unready_services(before.state) if down else ())):
         gaps[vertex] = Interruption(vertex=vertex, is_permanent=True)
-    missing_before, missing_after = _lacking(before), _lacking(placed)
-    reasons = _without_image(placed) | {name: missing.why for name, missing in missing_after.items()}
+    missing_before, missing_after = _find_missing_pods(before), _find_missing_pods(placed)
+    reasons = _find_image_pull_errors(placed) | {name: missing.why for name, missing in missing_after.items()}
     unready = [
         {
             "workload": f"{owner.kind} {owner.key}",
@@ -151,21 +151,22 @@ def effects(
             "unready": pods,
             "why": rejection or reasons.get(f"{owner.kind} {owner.key}", ""),
         }
-        for owner, pods, is_update, rejection in (run.unready() if run else ())
+        for owner, pods, is_update, rejection in (run.find_unready() if run else ())
     ]
     named = {row["workload"] for row in unready}
     for name, missing in missing_after.items():
-        if name not in named and (increase := missing.pods - missing_before.get(name, NOTHING).pods) > 0:
+        if name not in named and (increase := missing.pods - missing_before.get(name, NONE_MISSING).pods) > 0:
             unready.append({"workload": name, "stuck": False, "unready": increase, "why": missing.why})
-    preempted = run.preempted() if run else {}
-    return RolledOut(
+    preempted = run.count_preempted() if run else {}
+    return RolloutResult(
         placed=placed,
         start=run.start if run else None,
         rolled_out=run is not None,
-        took_s=run.took_s if run else 0.0,
+        took_s=run.duration_s if run else 0.0,
         unready=tuple(unready),
         held=tuple(
-            {"workload": f"{owner.kind} {owner.key}", "why": why} for owner, why in (run.held_back() if run else ())
+            {"workload": f"{owner.kind} {owner.key}", "why": why}
+            for owner, why in (run.find_held_back() if run else ())
         ),
         preempted=tuple({"workload": subject, "pods": pods} for subject, pods in preempted.items()),
         interruptions=tuple(sorted(gaps.values(), key=lambda gap: gap.name)),
@@ -173,29 +174,34 @@ def effects(
     )
 
 
-def _without_image(placed: Placed) -> dict[str, str]:
+def _find_image_pull_errors(placed: Placed) -> dict[str, str]:
     """Return why an image cannot be pulled, for each affected workload as ``Kind namespace/name``."""
-    state, images, reasons = placed.state, placed.state.records.take(Images), dict[str, str]()
+    state, images, reasons = placed.state, placed.state.records.get_or_create(Images), dict[str, str]()
     for pod in np.flatnonzero(state.pod_active & ~state.pod_ready & (state.pod_node != PENDING)).tolist():
         if obstacle := images.unpullable(state, state.templates[state.pod_template[pod]], state.pod_node.item(pod)):
-            reasons.setdefault(f"{kind_of(state, pod)} {workload_of(state, pod)}", obstacle.why)
+            reasons.setdefault(f"{pod_workload_kind(state, pod)} {pod_workload_key(state, pod)}", obstacle.why)
     return reasons
 
 
-def still_waiting(before: Placed, after: Placed) -> Iterator[dict[str, Any]]:
+def build_still_waiting_rows(before: Placed, after: Placed) -> Iterator[dict[str, Any]]:
     """Yield a ``STILL_WAITING`` row for each workload with Pending or rejected pods both *before* and *after*."""
-    missing_before = _lacking(before)
-    for name, missing in (_lacking(after) if missing_before else {}).items():
+    missing_before = _find_missing_pods(before)
+    for name, missing in (_find_missing_pods(after) if missing_before else {}).items():
         if name in missing_before:
             yield {"workload": name, "pods": min(missing.pods, missing_before[name].pods), "why": missing.why}
 
 
-def _lacking(placed: Placed) -> dict[str, Lack]:
+def _find_missing_pods(placed: Placed) -> dict[str, MissingPods]:
     """Return the Pending or rejected pods of each workload, keyed by ``Kind namespace/name``."""
-    state, missing = placed.state, dict[str, Lack]()
-    reasons = {row["workload"]: row["diagnosis"] for row in pending_pods(state, placed.case.profile).typed_rows()}
+    state, missing = placed.state, dict[str, MissingPods]()
+    reasons = {row["workload"]: row["diagnosis"] for row in pending_pods_table(state, placed.case.profile).typed_rows()}
     entries = [
-        (f"{kind_of(state, pod)} {workload_of(state, pod)}", 1, reasons.get(workload_of(state, pod), ""), False)
+        (
+            f"{pod_workload_kind(state, pod)} {pod_workload_key(state, pod)}",
+            1,
+            reasons.get(pod_workload_key(state, pod), ""),
+            False,
+        )
         for pod in state.pending_pods()
     ]
     rejected = placed.refused()
@@ -204,18 +210,18 @@ def _lacking(placed: Placed) -> dict[str, Lack]:
         top = state.owners[top_owner(state, owners[f"{row['kind']} {row['workload']}"])]
         entries.append((f"{top.kind} {top.key}", row["missing"], row["why"], True))
     for name, pods, why, is_rejected in entries:
-        missing[name] = Lack(missing.get(name, NOTHING).pods + pods, why, is_rejected)
+        missing[name] = MissingPods(missing.get(name, NONE_MISSING).pods + pods, why, is_rejected)
     return missing
 
 
-def combine_steps(steps: Sequence[RolledOut]) -> RolledOut:
+def combine_steps(steps: Sequence[RolloutResult]) -> RolloutResult:
     """Merge consecutive changes into one. Problems that a later step solves, such as Pending pods, are dropped."""
     if len(steps) == 1:
         return steps[0]
     interruptions = _merge_interruptions(steps)
     caused = {gap.vertex for gap in interruptions if gap.downtime_s == inf}
     baseline = (gap for step in steps for gap in step.baseline_interruptions if gap.vertex not in caused)
-    return RolledOut(
+    return RolloutResult(
         placed=steps[-1].placed,
         took_s=sum(step.took_s for step in steps),
         rolled_out=any(step.rolled_out for step in steps),
@@ -228,19 +234,19 @@ def combine_steps(steps: Sequence[RolledOut]) -> RolledOut:
     )
 
 
-def _still_unready(steps: Sequence[RolledOut]) -> list[dict[str, Any]]:
+def _still_unready(steps: Sequence[RolloutResult]) -> list[dict[str, Any]]:
     """Return the ``unready`` rows of all *steps* for the workloads that still lack Ready pods after the last step."""
-    state, missing = steps[-1].placed.state, _lacking(steps[-1].placed)
+    state, missing = steps[-1].placed.state, _find_missing_pods(steps[-1].placed)
     unready = np.flatnonzero(state.pod_active & ~state.pod_ready).tolist()
-    degraded = {*missing, *(f"{kind_of(state, pod)} {workload_of(state, pod)}" for pod in unready)}
+    degraded = {*missing, *(f"{pod_workload_kind(state, pod)} {pod_workload_key(state, pod)}" for pod in unready)}
     rows = {row["workload"]: row for step in steps for row in step.unready if row["workload"] in degraded}
     for name in rows.keys() & missing.keys():
-        if rows[name]["unready"] or not missing[name].is_refused:  # otherwise the row already says what rejects them
+        if rows[name]["unready"] or not missing[name].is_rejected:  # otherwise the row already says what rejects them
             rows[name] = {**rows[name], "unready": missing[name].pods, "why": missing[name].why}
     return list(rows.values())
 
 
-def _merge_interruptions(steps: Sequence[RolledOut]) -> list[Interruption]:
+def _merge_interruptions(steps: Sequence[RolloutResult]) -> list[Interruption]:
     """List the interruptions of all steps. One stays permanent only if the object is down after the last step."""
     gaps = [gap for step in steps for gap in step.interruptions]
     permanent = {gap.vertex: gap for gap in gaps if gap.is_permanent}
@@ -252,29 +258,32 @@ def _merge_interruptions(steps: Sequence[RolledOut]) -> list[Interruption]:
 
 def _find_recovered(placed: Placed, vertices: set[Vertex]) -> set[Vertex]:
     """Return those *vertices* (Services or consensus groups) that are not permanently down in *placed*."""
-    vertices = vertices.difference(map(service_vertex, unready_services(placed.state)))
+    vertices = vertices.difference(map(service_vertex, find_unready_services(placed.state)))
     if not vertices:
         return vertices
-    health = Health(left_alone(Start(placed.case, state=placed.state), PROGRESS_DEADLINE_S), placed.case.model)
+    health = Health(
+        simulate_rollout_baseline(SimulationStart(placed.case, state=placed.state), PROGRESS_DEADLINE_S),
+        placed.case.model,
+    )
     outages = find_outages(health, vertices=vertices.intersection(health.graph.vertices), include_preexisting=True)
     return vertices - {outage.vertex for outage in outages if outage.is_permanent}
 
 
 def _simulated_interruptions(
-    run: Rollout, unchanged: Callable[[], Start]
+    run: Rollout, unchanged: Callable[[], SimulationStart]
 ) -> tuple[list[Interruption], list[Interruption]]:
     """Return the outages that *run* causes, and those that also occur in the *unchanged* cluster."""
     model, turns = run.case.model, run.drains.turns
     health = Health(run.timeline, model)
-    baseline = cache(lambda: Health(left_alone(unchanged(), run.end_s), model))
+    baseline = cache(lambda: Health(simulate_rollout_baseline(unchanged(), run.end_s), model))
     kinds = (SERVICE, GROUP) if turns else (SERVICE,)  # a manifest may resize a group, which is no loss of quorum
     candidates = (vertex for vertex in outage_candidates(health) if vertex.kind in kinds)
     working = [vertex for vertex in candidates if health.status(vertex).at(0.0) != FAILS]
-    outages = find_outages(health, baseline, from_s=APPLIED_S, vertices=working, include_preexisting=True)
+    outages = find_outages(health, baseline, from_s=APPLY_AT_S, vertices=working, include_preexisting=True)
     if not outages:
         return [], []
     known = [outage.vertex for outage in outages if outage.vertex in baseline().graph.vertices]
-    preexisting = find_outages(baseline(), from_s=APPLIED_S, vertices=known)
+    preexisting = find_outages(baseline(), from_s=APPLY_AT_S, vertices=known)
     # A blocked drain is reported as such. Its temporary outages depend on how the operator unblocks it.
     forced_s = min((turn.given_up_s for turn in turns if turn.given_up_s is not None), default=inf)
     caused = [outage for outage in outages if not outage.is_preexisting]
@@ -284,7 +293,7 @@ def _simulated_interruptions(
     )
 
 
-def _as_interruption(outage: Outage, turns: Sequence[Turn]) -> Interruption:
+def _as_interruption(outage: Outage, turns: Sequence[NodeUpgrade]) -> Interruption:
     """Convert *outage* to an Interruption, excluding the time spent waiting for blocked drains in *turns*."""
     waiting_s = sum(blocked_s(turns, interval.from_s, interval.to_s) for interval in outage.intervals)
     return Interruption(
@@ -319,8 +328,8 @@ def loses_control_plane(before: Placed, after: Placed) -> bool:
     return is_lost(model.control_plane.servers, model.control_plane.servers_outside, needs_majority=False)
 
 
-def drain_harm(row: Mapping[str, Any]) -> str:
+def describe_drain_side_effect(row: Mapping[str, Any]) -> str:
     """Describe a non-blocking row of ``DRAIN_OBSTACLES`` in one sentence."""
     if row["cause"] == OUT_OF_MEMORY:
         return f"after the drain, {row['why']}"
-    return on_its_node(row["node"], row["pod"], row["why"])
+    return describe_obstacle(row["node"], row["pod"], row["why"])

@@ -4,13 +4,13 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
-from gxsim.analysis.core.case import Input, case_of
-from gxsim.analysis.core.input_summary import Beginning
-from gxsim.analysis.core.missing_kinds import with_missing_kinds
+from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.core.reschedule import pending_reason
-from gxsim.analysis.core.result import Answer
-from gxsim.analysis.explain.explain_failure import ExplainedFailure, asks_for_causes, explain_failure
-from gxsim.analysis.placement.image_places import notes_on_images
+from gxsim.analysis.core.result import CommandResult
+from gxsim.analysis.explain.explain_failure import ExplainedFailure, explain_failure, is_podless_object
+from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import Placed, place
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PENDING, ClusterState
@@ -33,7 +33,7 @@ EXPLAIN = TableSchema(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Explained(Answer):
+class Explained(CommandResult):
     """The scheduler's decision for one pod, with all other pods in place. ``nodes`` has one row per node, best first.
 
     ``runs_on`` is the pod's current node, or empty if it is Pending. ``chosen`` is the node that the scheduler would
@@ -45,7 +45,7 @@ class Explained(Answer):
     chosen: str
     message: str
     nodes: Table
-    beginning: Beginning
+    beginning: InputSummary
 
 
 def explain(case: Input | Placed, name: str, node: str = "", *, at: str | float = "") -> Explained | ExplainedFailure:
@@ -82,8 +82,8 @@ def explain(case: Input | Placed, name: str, node: str = "", *, at: str | float 
     >>> [row["node"] for row in result.nodes.rows() if row["fits"]] == [result.runs_on]
     True
     """
-    if at != "" or asks_for_causes(name):
-        return explain_failure(case.case if isinstance(case, Placed) else case_of(case), name, at)
+    if at != "" or is_podless_object(name):
+        return explain_failure(case.case if isinstance(case, Placed) else resolve_case(case), name, at)
     placed = case if isinstance(case, Placed) else place(case)
     state = placed.state.copy()
     only_node = find_node(state, node) if node else None
@@ -101,12 +101,12 @@ def explain(case: Input | Placed, name: str, node: str = "", *, at: str | float 
         runs_on=state.nodes[node_before].name if node_before != PENDING else "",
         chosen=state.nodes[decision.node].name if decision.node != PENDING else "",
         message=str(pending_reason(decision) or ""),
-        nodes=_table(state, framework, row, only_node),
-        beginning=with_missing_kinds(placed.beginning, state, placed=[row]).with_notes(image_notes),
+        nodes=_build_explain_table(state, framework, row, only_node),
+        beginning=add_missing_kind_notes(placed.beginning, state, placed=[row]).with_notes(image_notes),
     )
 
 
-def _table(state: ClusterState, framework: Framework, pod: int, only_node: int | None) -> Table:
+def _build_explain_table(state: ClusterState, framework: Framework, pod: int, only_node: int | None) -> Table:
     """Build the ``explain`` table for *pod*: each node's first failing filter, or its weighted scores.
 
     If *only_node* is given, the table has just that node.
@@ -116,7 +116,7 @@ def _table(state: ClusterState, framework: Framework, pod: int, only_node: int |
     rows = []
     for index in np.argsort(-explanation.total, kind="stable").tolist():
         name = state.nodes[index].name
-        rejection = explanation.diagnosis.refusal(index)
+        rejection = explanation.diagnosis.rejection_for(index)
         if only_node not in (None, index):
             continue
         fits = bool(explanation.feasible[index])

@@ -4,18 +4,18 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from gxsim.analysis.core.arguments import takes_case
-from gxsim.analysis.core.case import Input, case_of
-from gxsim.analysis.core.input_summary import Beginning
-from gxsim.analysis.core.result import Answer
+from gxsim.analysis.core.arguments import accept_case_keyword
+from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.placement.place import place_case
 from gxsim.errors import Argument, ScenarioError
-from gxsim.loader.files.fields import unknown_name
+from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.dependencies import Need
-from gxsim.simulation.dependencies.build import graph_of
+from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import FROM_OBJECTS, Dependency, Graph, Vertex
-from gxsim.simulation.dependencies.states import DEGRADED, FAILS, MAY_FAIL
+from gxsim.simulation.dependencies.propagation import DEGRADED, FAILS, MAY_FAIL
 
 DEPENDENCIES = TableSchema(
     "dependencies",
@@ -42,9 +42,9 @@ DEPENDENCIES = TableSchema(
     ),
     given_by=("gxsim graph",),
 )
-REFUSED = {FAILS: "yes", DEGRADED: "in part", MAY_FAIL: "perhaps"}
+DENIAL_LABELS = {FAILS: "yes", DEGRADED: "in part", MAY_FAIL: "perhaps"}
 REMOVED = "removed"
-KNOWN_NEEDS = TableSchema(
+DEPENDENCY_COVERAGE = TableSchema(
     "workloads",
     "How much is known about the dependencies of each workload",
     (
@@ -58,7 +58,7 @@ KNOWN_NEEDS = TableSchema(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class GraphAnswer(Answer):
+class GraphAnswer(CommandResult):
     """The result of ``graph``.
 
     ``edges`` and ``known`` hold the data behind the tables ``dependencies`` and ``workloads``. ``needs`` holds the
@@ -67,14 +67,14 @@ class GraphAnswer(Answer):
 
     dependencies: Table
     workloads: Table
-    beginning: Beginning
+    beginning: InputSummary
     graph: Graph = field(repr=False)
     edges: tuple[Dependency, ...] = field(repr=False)
     known: Mapping[Vertex, str] = field(repr=False)
     needs: tuple[Need, ...] = field(repr=False)
 
 
-@takes_case
+@accept_case_keyword
 def graph(
     paths: Input,
     *,
@@ -112,39 +112,41 @@ def graph(
     >>> [row["to"] for row in inferred if row["from"] == "Deployment/web"]
     ['Service/cart', 'Service/postgres']
     """
-    case = case_of(paths, node_shapes, variables, scheduler, strict=strict)
+    case = resolve_case(paths, node_shapes, variables, scheduler, strict=strict)
     if namespace and namespace not in case.cluster.namespaces:
-        hint = unknown_name(namespace, sorted(case.cluster.namespaces))
+        hint = suggest_name(namespace, sorted(case.cluster.namespaces))
         raise ScenarioError(Argument("namespace", namespace), f"the input has no such namespace; {hint}")
     placed = place_case(case)
-    full_graph = graph_of(placed.state, case.model)
+    full_graph = get_graph(placed.state, case.model)
     all_edges = (*full_graph.dependencies, *full_graph.restrictions.removed)
     edges = [edge for edge in all_edges if namespace in ("", edge.source.namespace, edge.target.namespace)]
     edges.sort(
         key=lambda edge: (
             edge.origin == FROM_OBJECTS,
             not edge.source.namespace,
-            *_order(edge.source),
-            *_order(edge.target),
+            *_sort_key(edge.source),
+            *_sort_key(edge.target),
         )
     )
     known = {
         workload: full_graph.known[workload]
-        for workload in sorted(full_graph.known, key=_order)
+        for workload in sorted(full_graph.known, key=_sort_key)
         if namespace in ("", workload.namespace)
     }
     workloads = (
         {
             "namespace": workload.namespace,
-            "workload": with_kind(workload),
+            "workload": format_vertex(workload),
             "needs": needs,
-            "dependencies": sum(dependency.origin != FROM_OBJECTS for dependency in full_graph.needs(workload)),
+            "dependencies": sum(
+                dependency.origin != FROM_OBJECTS for dependency in full_graph.direct_dependencies(workload)
+            ),
         }
         for workload, needs in known.items()
     )
     return GraphAnswer(
-        dependencies=DEPENDENCIES.table(_row(edge, full_graph) for edge in edges),
-        workloads=KNOWN_NEEDS.table(workloads),
+        dependencies=DEPENDENCIES.table(_dependency_row(edge, full_graph) for edge in edges),
+        workloads=DEPENDENCY_COVERAGE.table(workloads),
         beginning=placed.beginning.with_graph(full_graph),
         graph=full_graph,
         edges=tuple(edges),
@@ -153,32 +155,32 @@ def graph(
     )
 
 
-def with_kind(vertex: Vertex) -> str:
+def format_vertex(vertex: Vertex) -> str:
     """Format *vertex* as ``Kind/name``, such as ``Service/db``."""
     return f"{vertex.kind}/{vertex.name}"
 
 
-def _order(vertex: Vertex) -> tuple[str, str, str]:
+def _sort_key(vertex: Vertex) -> tuple[str, str, str]:
     return vertex.namespace, vertex.name, vertex.kind
 
 
-def refusal_of(dependency: Dependency, graph: Graph) -> tuple[str, str]:
+def describe_policy_denial(dependency: Dependency, graph: Graph) -> tuple[str, str]:
     """Return whether NetworkPolicies deny *dependency* (as in the column ``refused``) and why, or two empty strings."""
-    denial = graph.restrictions.refused.get(dependency)
+    denial = graph.restrictions.denied.get(dependency)
     if denial is None:
         return "", ""
-    return REMOVED if dependency in graph.restrictions.removed else REFUSED[denial.state], denial.why
+    return REMOVED if dependency in graph.restrictions.removed else DENIAL_LABELS[denial.state], denial.why
 
 
-def _row(dependency: Dependency, graph: Graph) -> dict[str, object]:
-    refused, refused_by = refusal_of(dependency, graph)
+def _dependency_row(dependency: Dependency, graph: Graph) -> dict[str, object]:
+    refused, refused_by = describe_policy_denial(dependency, graph)
     return {
         "namespace": dependency.source.namespace,
-        "from": with_kind(dependency.source),
-        "to": with_kind(dependency.target),
+        "from": format_vertex(dependency.source),
+        "to": format_vertex(dependency.target),
         "to_namespace": dependency.target.namespace,
         "kind": dependency.kind,
-        "start": dependency.is_at_start,
+        "start": dependency.is_startup_dependency,
         "group": dependency.group,
         "enough": dependency.enough,
         "older_than_s": dependency.older_than_s,

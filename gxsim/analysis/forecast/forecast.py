@@ -6,40 +6,46 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.core.arguments import days
-from gxsim.analysis.core.case import Input, case_of
-from gxsim.analysis.core.input_summary import Beginning
-from gxsim.analysis.core.result import Answer, by_name
+from gxsim.analysis.core.arguments import parse_days
+from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.analysis.edits.edits import notes_on_growth
 from gxsim.analysis.edits.revisions import Revision
-from gxsim.analysis.forecast.growth import Growth, growth_of, rate_of
+from gxsim.analysis.forecast.growth import PodGrowthForecast, forecast_pod_growth, parse_growth_rate
 from gxsim.analysis.placement.place import place_case
 from gxsim.loader.files.size_limits import check_forecast
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.simulation.dependencies.states import FAILS, MAY_FAIL, STATES
-from gxsim.simulation.results.scope import Scope, scope_of
+from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, STATES
+from gxsim.simulation.results.scope import NamespaceScope, resolve_scope
 from gxsim.simulation.storage import forecast as storage
-from gxsim.simulation.storage.assumptions import deciding_inputs, left_out, without_store
-from gxsim.simulation.storage.drivers import Coupling, Draws, couplings
-from gxsim.simulation.storage.failing_services import Outage, outages
+from gxsim.simulation.storage.assumptions import deciding_inputs, uncounted_data_caveats, workloads_without_store
+from gxsim.simulation.storage.failing_services import FullDiskOutage, find_full_disk_outages
 from gxsim.simulation.storage.forecast import (
     QUANTILES,
     Forecast,
     ImageLimit,
     LostStandby,
-    Move,
     Purchase,
-    Row,
-    restarts_s,
+    StorageRow,
+    VolumeMove,
+    restart_times_by_pvc,
 )
-from gxsim.simulation.storage.rpo_rto import Exposure, SecondLoss, exposures, repair_notes, second_losses
-from gxsim.simulation.storage.statements import Finding, judge
+from gxsim.simulation.storage.growth_drivers import RandomDraws, TrafficGrowth, traffic_growths
+from gxsim.simulation.storage.rpo_rto import (
+    DoubleDiskFailure,
+    Exposure,
+    compute_exposures,
+    find_double_disk_failures,
+    repair_notes,
+)
+from gxsim.simulation.storage.statements import StatementCheck, check_statements
 from gxsim.util.rng import Streams
 
 QUANTILE_NAMES = tuple(f"p{100 * quantile:.0f}" for quantile in QUANTILES)
 
 
-def _by_quantile(name: str, meaning: str) -> list[Column]:
+def _quantile_columns(name: str, meaning: str) -> list[Column]:
     """Build one column per quantile for the metric *name*, which is sampled from the Model's ranges."""
     return [
         Column(f"{quantile}_{name}", float, f"{meaning}; {quantile[1:]}th percentile") for quantile in QUANTILE_NAMES
@@ -47,7 +53,7 @@ def _by_quantile(name: str, meaning: str) -> list[Column]:
 
 
 GIVEN_BY = ("gxsim forecast",)
-DISK = (  # the columns that identify a disk or volume
+DISK_COLUMNS = (  # the columns that identify a disk or volume
     Column("name", str, "Name of the disk or volume"),
     Column(
         "kind",
@@ -57,8 +63,8 @@ DISK = (  # the columns that identify a disk or volume
     Column("node", str, "Name of its node"),
     Column("size_bytes", float, "Its size; inf: it has none of its own; empty: unknown"),
 )
-LEAST_AWAY = Column("least_away_s", float, "Minimum downtime of the pod")
-MOST_AWAY = Column("most_away_s", float, "Maximum downtime of the pod")
+MIN_DOWNTIME = Column("least_away_s", float, "Minimum downtime of the pod")
+MAX_DOWNTIME = Column("most_away_s", float, "Maximum downtime of the pod")
 EXPOSURE_S = {
     "lost_s": "How far back acknowledged writes are lost",
     "outage_s": "How long the data is not served",
@@ -69,12 +75,12 @@ DISKS = TableSchema(
     "Disks and volumes with the days until they are 85 % full and until they are full, inf beyond the horizon, "
     "empty where the size or the growth is unknown",
     (
-        *DISK,
+        *DISK_COLUMNS,
         Column("promised_bytes", float, "Sizes of the volumes on it"),
         Column("holds", str, "What is on it"),
         Column("assumes", str, "Inputs that decide the date, for the disk and the PVC that fill up first"),
-        *_by_quantile("alert_days", "Days until 85 % are used"),
-        *_by_quantile("full_days", "Days until it is full"),
+        *_quantile_columns("alert_days", "Days until 85 % are used"),
+        *_quantile_columns("full_days", "Days until it is full"),
         Column("full_probability", float, "Share of the samples in which it is full within the horizon, 0 to 1"),
     ),
     GIVEN_BY,
@@ -83,7 +89,7 @@ ROWS = TableSchema(
     "rows",
     "Older name and form of `disks`: the list `rows` of the document, with all quantiles of a metric in one cell",
     (
-        *DISK,
+        *DISK_COLUMNS,
         Column("alert_days", dict, "Days until 85 % are used, by p10, p50 and p90"),
         Column("full_days", dict, "Days until it is full, by p10, p50 and p90"),
     ),
@@ -95,7 +101,7 @@ LEVELS = TableSchema(
     (
         Column("name", str, "Name of the disk or volume"),
         Column("day", float, "Day of the forecast"),
-        *_by_quantile("bytes", "What it holds then"),
+        *_quantile_columns("bytes", "What it holds then"),
     ),
     GIVEN_BY,
 )
@@ -103,12 +109,12 @@ PURCHASES = TableSchema(
     "purchases",
     "Disks and volumes to resize, with deadlines; a pod is down while its volume is moved",
     (
-        *DISK,
+        *DISK_COLUMNS,
         Column("by_days", float, "Day by which to resize it", "Resize by"),
         Column("needed_bytes", float, "Size that it needs", "Size needed"),
         Column("why", str, "Why"),
-        LEAST_AWAY,
-        MOST_AWAY,
+        MIN_DOWNTIME,
+        MAX_DOWNTIME,
     ),
     GIVEN_BY,
 )
@@ -121,8 +127,8 @@ MOVES = TableSchema(
         Column("least_copy_s", float, "Time to copy it, at least"),
         Column("most_copy_s", float, "Time to copy it, at most"),
         Column("restart_s", float, "Time to stop and start the pod", "Restart"),
-        LEAST_AWAY,
-        MOST_AWAY,
+        MIN_DOWNTIME,
+        MAX_DOWNTIME,
     ),
     GIVEN_BY,
 )
@@ -135,7 +141,7 @@ EXPOSURES = TableSchema(
         Column("variant", str, "Name of the variant of its storage", "Variant"),
         Column("in_force", bool, "Whether this variant is deployed"),
         Column("loss", str, "What fails", "Failure"),
-        *(column for name, meaning in EXPOSURE_S.items() for column in _by_quantile(name, meaning)),
+        *(column for name, meaning in EXPOSURE_S.items() for column in _quantile_columns(name, meaning)),
         Column("how", str, "How the data is recovered", "Recovery"),
     ),
     GIVEN_BY,
@@ -176,8 +182,8 @@ LOST_STANDBYS = TableSchema(
         Column("node", str, "Node with that volume; empty for a network volume", "Node"),
         Column("least_wal_bytes", float, "WAL of a day, at least"),
         Column("most_wal_bytes", float, "WAL of a day, at most"),
-        *_by_quantile("claim_full_days", "Days until the PVC is full"),
-        *_by_quantile("disk_full_days", "Days until the node's disk is full"),
+        *_quantile_columns("claim_full_days", "Days until the PVC is full"),
+        *_quantile_columns("disk_full_days", "Days until the node's disk is full"),
     ),
     GIVEN_BY,
 )
@@ -211,7 +217,7 @@ GROWTH_BY_TRAFFIC = TableSchema(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class StorageForecast(Answer):
+class StorageForecast(CommandResult):
     """The result of ``forecast``. ``tables`` presents all of it.
 
     Attributes
@@ -237,37 +243,37 @@ class StorageForecast(Answer):
 
     levels: Forecast
     purchases: Sequence[Purchase]
-    moves: Sequence[Move]
+    moves: Sequence[VolumeMove]
     exposures: Sequence[Exposure]
-    second_losses: Sequence[SecondLoss]
-    statements: Sequence[Finding]
-    growth: Sequence[Coupling]
+    second_losses: Sequence[DoubleDiskFailure]
+    statements: Sequence[StatementCheck]
+    growth: Sequence[TrafficGrowth]
     from_traffic: bool
-    beginning: Beginning
-    outages: Sequence[Outage] = ()
+    beginning: InputSummary
+    outages: Sequence[FullDiskOutage] = ()
     lost_standbys: Sequence[LostStandby] = ()
     assumes: Mapping[int, Sequence[str]] = field(default_factory=dict)
     left_out: Sequence[str] = ()
     without_store: Sequence[str] = ()
     pairs_left_out: int = 0
-    pod_growth: Growth | None = None
+    pod_growth: PodGrowthForecast | None = None
     image_limit: ImageLimit | None = None
 
     @property
     def tables(self) -> Mapping[str, Table]:
-        return by_name(
+        return tables_by_name(
             *(self.pod_growth.tables.values() if self.pod_growth else ()),
-            _disks(self.levels, self.assumes),
-            _levels(self.levels),
-            _purchases(self.purchases),
-            _moves(self.moves),
-            _exposures(self.exposures),
-            _second_losses(self.second_losses),
-            _statements(self.statements),
-            _growth(self.growth),
-            _failing_services(self.outages, self.levels),
-            _lost_standbys(self.lost_standbys),
-            _rows(self.levels),
+            _disks_table(self.levels, self.assumes),
+            _levels_table(self.levels),
+            _purchases_table(self.purchases),
+            _moves_table(self.moves),
+            _exposures_table(self.exposures),
+            _second_losses_table(self.second_losses),
+            _statements_table(self.statements),
+            _growth_by_traffic_table(self.growth),
+            _failing_services_table(self.outages, self.levels),
+            _lost_standbys_table(self.lost_standbys),
+            _legacy_rows_table(self.levels),
         )
 
 
@@ -320,51 +326,55 @@ def forecast(
     >>> round(volume["p50_full_days"] / 30)  # months
     7
     """
-    whole_days = days("horizon_days", horizon_days)
+    whole_days = parse_days("horizon_days", horizon_days)
     check_forecast(whole_days, paths)
-    rate = None if growth is None else rate_of(growth)
-    case = case_of(case).with_seed(seed)
-    scope = scope_of(case, namespace)
+    rate = None if growth is None else parse_growth_rate(growth)
+    case = resolve_case(case).with_seed(seed)
+    scope = resolve_scope(case, namespace)
     today, model, streams = Revision.first(case), case.model, Streams(case.scenario.seed)
     placed = today.placed if rate and today.has_nodes else place_case(case)
-    state, pod_growth = placed.state, growth_of(today, rate, whole_days) if rate else None
+    state, pod_growth = placed.state, forecast_pod_growth(today, rate, whole_days) if rate else None
     beginning = placed.beginning
     if growth:
         beginning = beginning.with_notes(notes_on_growth([growth], case.cluster))
     if pod_growth and not (model.growth or model.host_growth):
-        return _without_disks(pod_growth, beginning, whole_days)
-    levels = storage.forecast(state, model, streams, horizon_days=whole_days, paths=paths, from_traffic=from_traffic)
-    restarts = restarts_s(state, model)
-    exposed = exposures(state, model, Draws(streams, paths), levels.claim_levels_bytes())
-    pairs = second_losses(state, model, exposed)
+        return _pod_growth_only(pod_growth, beginning, whole_days)
+    levels = storage.forecast_storage(
+        state, model, streams, horizon_days=whole_days, paths=paths, from_traffic=from_traffic
+    )
+    restarts = restart_times_by_pvc(state, model)
+    exposed = compute_exposures(state, model, RandomDraws(streams, paths), levels.pvc_levels_bytes())
+    pairs = find_double_disk_failures(state, model, exposed)
     answer = StorageForecast(
         levels=levels,
-        purchases=storage.purchases(levels, restarts),
-        moves=storage.moves(levels, restarts),
+        purchases=storage.find_needed_resizes(levels, restarts),
+        moves=storage.estimate_moves(levels, restarts),
         exposures=exposed,
         second_losses=pairs.listed,
         pairs_left_out=pairs.left_out,
-        statements=judge(state, model),
-        growth=couplings(model),
+        statements=check_statements(state, model),
+        growth=traffic_growths(model),
         from_traffic=from_traffic,
         beginning=replace(beginning, notes=(*beginning.notes, *repair_notes(model), *pairs.notes())),
-        outages=outages(state, model, levels),
-        lost_standbys=storage.lost_standbys(
+        outages=find_full_disk_outages(state, model, levels),
+        lost_standbys=storage.forecast_lost_standbys(
             state, model, case.scenario.seed, horizon_days=whole_days, paths=paths, from_traffic=from_traffic
         ),
-        image_limit=storage.image_limit(state, model, Streams(case.scenario.seed), levels, from_traffic=from_traffic),
-        left_out=left_out(state, model),
-        without_store=without_store(state, model),
+        image_limit=storage.forecast_image_gc(
+            state, model, Streams(case.scenario.seed), levels, from_traffic=from_traffic
+        ),
+        left_out=uncounted_data_caveats(state, model),
+        without_store=workloads_without_store(state, model),
         pod_growth=pod_growth,
     )
-    answer = _of_scope(answer, scope) if namespace else answer
+    answer = _restrict_to_scope(answer, scope) if namespace else answer
     rows, headline_rows = answer.levels.rows, answer.levels.headline_rows()
     return replace(
         answer, assumes={i: deciding_inputs(rows[i], state, model, from_traffic=from_traffic) for i in headline_rows}
     )
 
 
-def _without_disks(pod_growth: Growth, beginning: Beginning, horizon_days: int) -> StorageForecast:
+def _pod_growth_only(pod_growth: PodGrowthForecast, beginning: InputSummary, horizon_days: int) -> StorageForecast:
     """Build a result with only the pod growth forecast, for input that configures no data growth."""
     levels = Forecast(
         rows=(),
@@ -389,7 +399,7 @@ def _without_disks(pod_growth: Growth, beginning: Beginning, horizon_days: int) 
     )
 
 
-def _of_scope(answer: StorageForecast, scope: Scope) -> StorageForecast:
+def _restrict_to_scope(answer: StorageForecast, scope: NamespaceScope) -> StorageForecast:
     """Return *answer* restricted to the volumes, workloads and Services that concern *scope*."""
     scoped_outages = [
         replace(
@@ -399,7 +409,7 @@ def _of_scope(answer: StorageForecast, scope: Scope) -> StorageForecast:
     ]
     affecting_rows = {row for outage in scoped_outages if outage.fails or outage.may_fail for row in outage.rows}
     kept = [i for i, row in enumerate(answer.levels.rows) if scope.has(row.workload) or i in affecting_rows]
-    levels, new_index = answer.levels.of_rows(kept), {row: position for position, row in enumerate(kept)}
+    levels, new_index = answer.levels.select_rows(kept), {row: position for position, row in enumerate(kept)}
     names = {row.name for row in levels.rows}
     return replace(
         answer,
@@ -426,24 +436,24 @@ def _table(schema: TableSchema, rows: Iterable[Mapping[str, Any]]) -> Table:
     )
 
 
-def _quantiles(name: str, values: Iterable[float]) -> dict[str, float]:
+def _quantile_cells(name: str, values: Iterable[float]) -> dict[str, float]:
     """Return the cells for the quantile columns of the metric *name*, given one of *values* per quantile."""
     return {f"{quantile}_{name}": float(value) for quantile, value in zip(QUANTILE_NAMES, values, strict=True)}
 
 
-def _disk(row: Row) -> dict[str, Any]:
-    return {column.name: getattr(row, column.name) for column in DISK}
+def _disk_cells(row: StorageRow) -> dict[str, Any]:
+    return {column.name: getattr(row, column.name) for column in DISK_COLUMNS}
 
 
-def _disks(levels: Forecast, assumes: Mapping[int, Sequence[str]]) -> Table:
+def _disks_table(levels: Forecast, assumes: Mapping[int, Sequence[str]]) -> Table:
     rows = [
         {
-            **_disk(row),
+            **_disk_cells(row),
             "promised_bytes": row.promised_bytes,
             "holds": ", ".join(row.holds),
             "assumes": ", ".join(assumes.get(i, ())),
-            **_quantiles("alert_days", levels.dates[0, i]),
-            **_quantiles("full_days", levels.dates[1, i]),
+            **_quantile_cells("alert_days", levels.dates[0, i]),
+            **_quantile_cells("full_days", levels.dates[1, i]),
             "full_probability": float(levels.reached[1, i]),
         }
         for i, row in enumerate(levels.rows)
@@ -451,41 +461,43 @@ def _disks(levels: Forecast, assumes: Mapping[int, Sequence[str]]) -> Table:
     return _table(DISKS, rows)
 
 
-def _rows(levels: Forecast) -> Table:
+def _legacy_rows_table(levels: Forecast) -> Table:
     """Build the legacy ``rows`` table, which has all quantiles of a metric in one cell."""
 
     def days(threshold: int, i: int) -> dict[str, float]:
         return dict(zip(QUANTILE_NAMES, levels.dates[threshold, i].tolist(), strict=True))
 
-    rows = ({**_disk(row), "alert_days": days(0, i), "full_days": days(1, i)} for i, row in enumerate(levels.rows))
+    rows = (
+        {**_disk_cells(row), "alert_days": days(0, i), "full_days": days(1, i)} for i, row in enumerate(levels.rows)
+    )
     return _table(ROWS, rows)
 
 
-def _levels(levels: Forecast) -> Table:
+def _levels_table(levels: Forecast) -> Table:
     rows = [
-        {"name": row.name, "day": float(day), **_quantiles("bytes", levels.levels_bytes[i, shown])}
+        {"name": row.name, "day": float(day), **_quantile_cells("bytes", levels.levels_bytes[i, shown])}
         for i, row in enumerate(levels.rows)
         for shown, day in enumerate(levels.shown_days)
     ]
     return _table(LEVELS, rows)
 
 
-def _purchases(purchases: Sequence[Purchase]) -> Table:
+def _purchases_table(purchases: Sequence[Purchase]) -> Table:
     rows = [
         {
-            **_disk(purchase.row),
+            **_disk_cells(purchase.row),
             "by_days": purchase.by_days,
             "needed_bytes": purchase.needed_bytes,
             "why": purchase.why,
-            "least_away_s": purchase.move.away_s[0] if purchase.move else None,
-            "most_away_s": purchase.move.away_s[1] if purchase.move else None,
+            "least_away_s": purchase.move.downtime_s[0] if purchase.move else None,
+            "most_away_s": purchase.move.downtime_s[1] if purchase.move else None,
         }
         for purchase in purchases
     ]
     return _table(PURCHASES, rows)
 
 
-def _moves(moves: Sequence[Move]) -> Table:
+def _moves_table(moves: Sequence[VolumeMove]) -> Table:
     rows = [
         {
             "claim": move.claim,
@@ -493,15 +505,15 @@ def _moves(moves: Sequence[Move]) -> Table:
             "least_copy_s": move.copy_s[0],
             "most_copy_s": move.copy_s[1],
             "restart_s": move.restart_s,
-            "least_away_s": move.away_s[0],
-            "most_away_s": move.away_s[1],
+            "least_away_s": move.downtime_s[0],
+            "most_away_s": move.downtime_s[1],
         }
         for move in moves
     ]
     return _table(MOVES, rows)
 
 
-def _exposures(exposed: Sequence[Exposure]) -> Table:
+def _exposures_table(exposed: Sequence[Exposure]) -> Table:
     rows = []
     for exposure in exposed:
         row = {
@@ -512,12 +524,12 @@ def _exposures(exposed: Sequence[Exposure]) -> Table:
             "how": exposure.how,
         }
         for name in EXPOSURE_S:
-            row |= _quantiles(name, np.quantile(getattr(exposure, name), QUANTILES, method="inverted_cdf"))
+            row |= _quantile_cells(name, np.quantile(getattr(exposure, name), QUANTILES, method="inverted_cdf"))
         rows.append(row)
     return _table(EXPOSURES, rows)
 
 
-def _second_losses(losses: Sequence[SecondLoss]) -> Table:
+def _second_losses_table(losses: Sequence[DoubleDiskFailure]) -> Table:
     names = ("first", "second", "probability", "exposed_s")
     lists = ("gone_together", "gone_with_first", "gone_with_second", "quorums", "perhaps_gone")
     rows = [
@@ -527,7 +539,7 @@ def _second_losses(losses: Sequence[SecondLoss]) -> Table:
     return _table(SECOND_LOSSES, rows)
 
 
-def _failing_services(disk_outages: Sequence[Outage], levels: Forecast) -> Table:
+def _failing_services_table(disk_outages: Sequence[FullDiskOutage], levels: Forecast) -> Table:
     return FAILING_SERVICES.table(
         {"name": levels.rows[i].name, "service": service, "state": STATES[state], "what": outage.what}
         for outage in disk_outages
@@ -537,7 +549,7 @@ def _failing_services(disk_outages: Sequence[Outage], levels: Forecast) -> Table
     )
 
 
-def _lost_standbys(standbys: Sequence[LostStandby]) -> Table:
+def _lost_standbys_table(standbys: Sequence[LostStandby]) -> Table:
     rows = [
         {
             "workload": standby.workload,
@@ -545,15 +557,15 @@ def _lost_standbys(standbys: Sequence[LostStandby]) -> Table:
             "node": standby.node,
             "least_wal_bytes": float(standby.wal_per_day_bytes[0]),
             "most_wal_bytes": float(standby.wal_per_day_bytes[1]),
-            **_quantiles("claim_full_days", standby.claim_days),
-            **_quantiles("disk_full_days", standby.disk_days),
+            **_quantile_cells("claim_full_days", standby.claim_days),
+            **_quantile_cells("disk_full_days", standby.disk_days),
         }
         for standby in standbys
     ]
     return _table(LOST_STANDBYS, rows)
 
 
-def _statements(findings: Sequence[Finding]) -> Table:
+def _statements_table(findings: Sequence[StatementCheck]) -> Table:
     return STATEMENTS.table(
         {
             "text": finding.statement.text,
@@ -567,7 +579,7 @@ def _statements(findings: Sequence[Finding]) -> Table:
     )
 
 
-def _growth(growth: Sequence[Coupling]) -> Table:
+def _growth_by_traffic_table(growth: Sequence[TrafficGrowth]) -> Table:
     return GROWTH_BY_TRAFFIC.table(
         {
             "name": coupling.growth.name,

@@ -4,19 +4,19 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import islice
 
-from gxsim.analysis.core.control_plane_losses import ControlPlaneLosses
+from gxsim.analysis.core.control_plane_failures import ControlPlaneFailures
 from gxsim.analysis.core.parallel import Nodes
-from gxsim.analysis.core.reschedule import MOST_LOSSES, losses
-from gxsim.analysis.placement.webhook_losses import WebhookLosses
+from gxsim.analysis.core.reschedule import MAX_NODE_SETS, choose_node_sets
+from gxsim.analysis.placement.webhook_failures import WebhookFailures
 from gxsim.kube.state import ClusterState
 from gxsim.model.spec.model import Model
 
-LEAST_LOSSES = 16  # checked even in the largest clusters
-POD_COPIES = 800_000  # total over all failures; each is simulated on its own copy of the state
+MIN_FAILURES = 16  # checked even in the largest clusters
+MAX_POD_COPIES = 800_000  # total over all failures; each is simulated on its own copy of the state
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class NodeLosses:
+class FailureCases:
     """The failures of ``size`` nodes to check, grouped by whether new pods can still be scheduled.
 
     ``schedulable`` failures leave scheduling intact. ``control_plane_down`` failures take down the control plane, and
@@ -25,9 +25,9 @@ class NodeLosses:
     """
 
     size: int
-    scheduling: Sequence[Nodes]
-    stopping: Sequence[Nodes] = ()
-    refusing: Sequence[Nodes] = ()
+    schedulable: Sequence[Nodes]
+    control_plane_down: Sequence[Nodes] = ()
+    webhook_down: Sequence[Nodes] = ()
     why: str = ""
 
     @property
@@ -36,43 +36,45 @@ class NodeLosses:
         return f"n-{self.size}"
 
 
-def node_losses(state: ClusterState, model: Model, webhooks: WebhookLosses) -> list[NodeLosses]:
+def select_failure_cases(state: ClusterState, model: Model, webhooks: WebhookFailures) -> list[FailureCases]:
     """Return the one-node and two-node failures to check, as long as they leave a node.
 
     If there are too many, keep the largest, plus one that takes down the control plane or a webhook if any does.
     """
-    max_failures = min(MOST_LOSSES, max(LEAST_LOSSES, POD_COPIES // max(1, len(state.pod_names))))
-    control_plane = ControlPlaneLosses(state, model)
+    max_failures = min(MAX_NODE_SETS, max(MIN_FAILURES, MAX_POD_COPIES // max(1, len(state.pod_names))))
+    control_plane = ControlPlaneFailures(state, model)
     return [
-        _sorted_out(control_plane, webhooks, largest)
+        _classify_failures(control_plane, webhooks, largest)
         for size in (1, 2)
-        if (largest := losses(state, size, max_failures))
+        if (largest := choose_node_sets(state, size, max_failures))
     ]
 
 
-def _sorted_out(control_plane: ControlPlaneLosses, webhooks: WebhookLosses, largest: Sequence[Nodes]) -> NodeLosses:
+def _classify_failures(
+    control_plane: ControlPlaneFailures, webhooks: WebhookFailures, largest: Sequence[Nodes]
+) -> FailureCases:
     """Group the *largest* failures of one size by whether they take down the control plane, a webhook or neither."""
     size = len(largest[0])
-    control_plane_down = _taking(control_plane, largest)
-    webhook_down = [nodes for nodes in _taking(webhooks, largest) if not control_plane.cause(nodes)]
+    control_plane_down = _find_fatal_failures(control_plane, largest)
+    webhook_down = [nodes for nodes in _find_fatal_failures(webhooks, largest) if not control_plane.cause(nodes)]
     why = ""
     if control_plane_down:
         why = control_plane.cause(control_plane_down[0])
     elif webhook_down:
         why = webhooks.cause(webhook_down[0])
-    return NodeLosses(
+    return FailureCases(
         size=size,
-        scheduling=[nodes for nodes in largest if nodes not in control_plane_down and nodes not in webhook_down],
-        stopping=control_plane_down,
-        refusing=webhook_down,
+        schedulable=[nodes for nodes in largest if nodes not in control_plane_down and nodes not in webhook_down],
+        control_plane_down=control_plane_down,
+        webhook_down=webhook_down,
         why=why,
     )
 
 
-def _taking(dependency: ControlPlaneLosses | WebhookLosses, largest: Sequence[Nodes]) -> list[Nodes]:
+def _find_fatal_failures(dependency: ControlPlaneFailures | WebhookFailures, largest: Sequence[Nodes]) -> list[Nodes]:
     """Return those of the *largest* failures that take down *dependency*.
 
     If none does, return at most one other failure of the same size that does.
     """
-    others = filter(dependency.cause, islice(dependency.candidates(len(largest[0])), MOST_LOSSES))
+    others = filter(dependency.cause, islice(dependency.candidates(len(largest[0])), MAX_NODE_SETS))
     return [nodes for nodes in largest if dependency.cause(nodes)] or list(islice(others, 1))

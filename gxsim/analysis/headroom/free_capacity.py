@@ -9,26 +9,26 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.analysis.core.reschedule import Rescheduling
-from gxsim.analysis.headroom.identical_replicas import attachable_copies, stands_for_all
+from gxsim.analysis.headroom.identical_replicas import attachable_copies, is_representative
 from gxsim.analysis.placement.increments import Increment, Tenant
 from gxsim.analysis.placement.resource_measures import (
     REQUESTS,
     Amounts,
-    Counted,
-    Moves,
-    Recount,
+    MeasuredState,
+    PodMoves,
+    RequestRewriter,
     ResourceMeasure,
-    free,
-    moves_of,
-    with_pending_bound,
+    bind_pending_by_measure,
+    compute_free_resources,
+    find_pod_moves,
 )
 from gxsim.analysis.placement.unschedulable import limiting_reason
-from gxsim.kube.controllers.admission.admission import Admission, Refused
+from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
-from gxsim.kube.scheduler import DEFAULT_PROFILE, Decision, Framework, Profile, trial_state
+from gxsim.kube.scheduler import DEFAULT_PROFILE, Decision, Framework, SchedulerProfile, trial_state
 from gxsim.kube.scheduler.plugins.priority_sort import sorted_queue
-from gxsim.kube.scheduler.registry import filters_of
-from gxsim.kube.state import PENDING, ClusterState, workload_of
+from gxsim.kube.scheduler.registry import enabled_filters
+from gxsim.kube.state import PENDING, ClusterState, pod_workload_key
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.fit_error import Constraint, Violation
 from gxsim.model.k8s.names import name_in
@@ -36,15 +36,15 @@ from gxsim.model.k8s.pod import PodTemplate
 from gxsim.simulation.reasons import Reason
 
 RESOURCES_FIT, VOLUME_LIMITS = "NodeResourcesFit", "NodeVolumeLimits"
-MOST = 10_000
+MAX_COPIES = 10_000
 SEARCH_LIMIT = "the limit of the search"
 MULTI_ATTACH = Violation(Constraint.MULTI_ATTACH)
 PLAIN_VOLUMES = frozenset({"emptyDir", "configMap", "secret", "downwardAPI", "projected", "hostPath"})
-Reasons = tuple[Violation, ...]
+Violations = tuple[Violation, ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Room:
+class Capacity:
     """How many copies of an increment fit, and why the next one does not.
 
     Attributes
@@ -66,27 +66,27 @@ class Room:
     fits: int
     by_node: NDArray[np.int64]
     codes: NDArray[np.int64]
-    reasons: tuple[Reasons, ...] = ()
+    reasons: tuple[Violations, ...] = ()
     denial: Denial | None = None
     limited: bool = False
     workload: str = ""
 
-    def against(self, node: int) -> Reasons:
+    def violations_on(self, node: int) -> Violations:
         """Return why *node* rejects the next copy, or an empty tuple if it was not checked."""
         return self.reasons[self.codes[node]] if self.codes[node] >= 0 else ()
 
-    def lacks(self, resource: str, nodes: NDArray[np.bool_]) -> bool:
+    def is_short_of(self, resource: str, nodes: NDArray[np.bool_]) -> bool:
         """Return True if a node in the mask *nodes* has too little *resource* for the next copy."""
         codes = [code for code, reasons in enumerate(self.reasons) if Violation.insufficient(resource) in reasons]
         return bool(codes) and not set(self.codes[nodes].tolist()).isdisjoint(codes)
 
     @property
-    def is_unattached(self) -> bool:
+    def has_multi_attach_error(self) -> bool:
         """Whether the next copy is scheduled to a node that cannot attach its volume (a Multi-Attach error)."""
         return self.reasons == ((MULTI_ATTACH,),)
 
     @property
-    def binds(self) -> Reason | str:
+    def limited_by(self) -> Reason | str:
         """The reason why the next copy is rejected: admission, the search limit, or the scheduler's filters."""
         if self.denial or self.limited:
             return self.denial.problem if self.denial else SEARCH_LIMIT
@@ -95,24 +95,24 @@ class Room:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Search:
+class SearchOptions:
     """Options for counting copies: the scheduler ``profile``, and whether ``quotas`` apply.
 
     ``max_copies`` limits the search unless the increment is a plain pod. If ``by_node`` is False, the result may omit
     which nodes get the copies, which is faster.
     """
 
-    profile: Profile = DEFAULT_PROFILE
-    most: int = MOST
+    profile: SchedulerProfile = DEFAULT_PROFILE
+    max_copies: int = MAX_COPIES
     quotas: bool = True
     by_node: bool = True
 
 
-DEFAULT_SEARCH = Search()
+DEFAULT_SEARCH = SearchOptions()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Rules:
+class FilterResult:
     """The nodes that pass the scheduler's filters for a plain pod, ignoring resources.
 
     ``codes`` has one entry per node: -1 if it passes, otherwise an index into ``reasons``. If ``is_static``, the result
@@ -120,19 +120,19 @@ class Rules:
     """
 
     codes: NDArray[np.int64]
-    reasons: tuple[Reasons, ...]
+    reasons: tuple[Violations, ...]
     fixed: bool
 
 
-def room(
+def count_capacity(
     state: ClusterState,
     increment: Increment,
     measure: ResourceMeasure,
-    search: Search = DEFAULT_SEARCH,
+    search: SearchOptions = DEFAULT_SEARCH,
     *,
     lost: Collection[int] = (),
     held: Mapping[str, int] | None = None,
-) -> Room:
+) -> Capacity:
     """Count how many copies of *increment* fit in *state* by *measure*. *state* is not modified.
 
     Copies of a plain pod do not affect each other, so they are counted per node. Others are placed one by one. No copy
@@ -140,69 +140,79 @@ def room(
     only to a measure that the cluster enforces.
     """
     if measure.counts_pending:
-        state = with_pending_bound(state, measure, search.profile, lost)
-    template = plain_pod(increment, search.profile)
+        state = bind_pending_by_measure(state, measure, search.profile, lost)
+    template = plain_pod_template(increment, search.profile)
     if template is None:
-        recount = Recount(measure)
-        count_admitted = partial(admitted, state, increment)
-        return _copies(recount.state(state), increment, recount, search, lost=lost, held=held, let_in=count_admitted)
+        recount = RequestRewriter(measure)
+        count_admitted = partial(count_quota_capacity, state, increment)
+        return _fit_copies(
+            recount.state(state), increment, recount, search, lost=lost, held=held, let_in=count_admitted
+        )
     amounts = measure.amounts(state, template, f"{template.namespace}/{increment.name}")
-    rules = rules_of(state, template, search.profile)
-    capacity = _count_by_node(state, template, amounts, free(state, measure), rules, lost)
-    return _Allowance(state, template).cut(capacity) if measure.real and search.quotas else capacity
+    rules = run_filters(state, template, search.profile)
+    capacity = _count_by_node(state, template, amounts, compute_free_resources(state, measure), rules, lost)
+    return _QuotaAllowance(state, template).cap(capacity) if measure.is_enforced and search.quotas else capacity
 
 
-class RoomsAfterLosses:
+class CapacityAfterFailures:
     """Capacity for an increment after different node failures in one state, with the shared work done once."""
 
-    def __init__(self, state: ClusterState, increment: Increment, measures: Iterable[ResourceMeasure], search: Search):
+    def __init__(
+        self, state: ClusterState, increment: Increment, measures: Iterable[ResourceMeasure], search: SearchOptions
+    ):
         self._state, self._increment, self._search = state, increment, search
-        self._counted = [Counted(state, measure) for measure in measures]
-        self._single = plain_pod(increment, search.profile)
-        self._rules = rules_of(state, self._single, search.profile) if self._single else None
-        self._allowance = _Allowance(state, self._single) if self._single else None
+        self._counted = [MeasuredState(state, measure) for measure in measures]
+        self._template = plain_pod_template(increment, search.profile)
+        self._rules = run_filters(state, self._template, search.profile) if self._template else None
+        self._allowance = _QuotaAllowance(state, self._template) if self._template else None
 
-    def after(self, loss: Rescheduling) -> list[Room]:
+    def after(self, loss: Rescheduling) -> list[Capacity]:
         """Return the capacity by each measure in *loss*, the state after a node failure and rescheduling."""
-        capacities = self._without_pending(loss, moves_of(self._state, loss))
-        for index, measure in enumerate(counted.counting for counted in self._counted):
+        capacities = self._count_ignoring_pending(loss, find_pod_moves(self._state, loss))
+        for index, measure in enumerate(counted.measure for counted in self._counted):
             if measure.counts_pending and loss.state.pending_pods():
-                held = held_by(self._state, loss.nodes)
-                capacities[index] = room(loss.state, self._increment, measure, self._search, lost=loss.nodes, held=held)
+                held = find_attached_volumes(self._state, loss.nodes)
+                capacities[index] = count_capacity(
+                    loss.state, self._increment, measure, self._search, lost=loss.nodes, held=held
+                )
         return capacities
 
-    def _without_pending(self, rescheduled: Rescheduling, moves: Moves | None) -> list[Room]:
+    def _count_ignoring_pending(self, rescheduled: Rescheduling, moves: PodMoves | None) -> list[Capacity]:
         """Return the capacity by each measure, ignoring Pending pods.
 
         *moves* lists the pods that only changed nodes, or is None if the failure changed more than that.
         """
-        template, rules, allowance, search = self._single, self._rules, self._allowance, self._search
+        template, rules, allowance, search = self._template, self._rules, self._allowance, self._search
         if template is None or rules is None or allowance is None:
-            return self._of_copies(rescheduled, moves)
-        rules = rules if rules.fixed else rules_of(rescheduled.state, template, search.profile)
+            return self._count_complex_copies(rescheduled, moves)
+        rules = rules if rules.fixed else run_filters(rescheduled.state, template, search.profile)
         if moves is None:
-            allowance = _Allowance(rescheduled.state, template)  # when pods only move, quota usage stays the same
+            allowance = _QuotaAllowance(rescheduled.state, template)  # when pods only move, quota usage stays the same
         capacities = []
         for counted in self._counted:
-            amounts = counted.counting.amounts(
+            amounts = counted.measure.amounts(
                 rescheduled.state, template, f"{template.namespace}/{self._increment.name}"
             )
             capacity = _count_by_node(
                 rescheduled.state, template, amounts, counted.free_after(rescheduled, moves), rules, rescheduled.nodes
             )
-            capacities.append(allowance.cut(capacity) if counted.counting.real and search.quotas else capacity)
+            capacities.append(allowance.cap(capacity) if counted.measure.is_enforced and search.quotas else capacity)
         return capacities
 
-    def _of_copies(self, rescheduled: Rescheduling, moves: Moves | None) -> list[Room]:
+    def _count_complex_copies(self, rescheduled: Rescheduling, moves: PodMoves | None) -> list[Capacity]:
         """Return the capacity by each measure for an increment that is not a plain pod."""
         increment, search, lost = self._increment, self._search, rescheduled.nodes
-        held = held_by(self._state, lost)
+        held = find_attached_volumes(self._state, lost)
 
-        def let_in(*, most: int) -> Room | None:
-            return admitted(rescheduled.state, increment, most=most) if moves is None else self._let_in
+        def let_in(*, most: int) -> Capacity | None:
+            return (
+                count_quota_capacity(rescheduled.state, increment, max_copies=most)
+                if moves is None
+                else self._admitted_by_quota
+            )
 
         return [
-            _copies(
+            _fit_copies(
                 counted.state_after(rescheduled, moves),
                 increment,
                 counted.recount,
@@ -215,22 +225,22 @@ class RoomsAfterLosses:
         ]
 
     @cached_property
-    def _let_in(self) -> Room | None:
-        return admitted(self._state, self._increment, most=self._search.most)
+    def _admitted_by_quota(self) -> Capacity | None:
+        return count_quota_capacity(self._state, self._increment, max_copies=self._search.max_copies)
 
 
-def plain_pod(increment: Increment, profile: Profile) -> PodTemplate | None:
+def plain_pod_template(increment: Increment, profile: SchedulerProfile) -> PodTemplate | None:
     """Return the pod template of *increment* if every copy is the same plain pod (see ``is_plain``), otherwise None."""
     return increment.single if increment.single is not None and is_plain(increment.single, profile) else None
 
 
-def held_by(state: ClusterState, nodes: Collection[int]) -> dict[str, int]:
+def find_attached_volumes(state: ClusterState, nodes: Collection[int]) -> dict[str, int]:
     """Return the volumes in use on *nodes* that no other node can attach, each mapped to its node index."""
     pods = np.flatnonzero(state.pod_active & state.pod_running & np.isin(state.pod_node, [*nodes]))
     return VolumeHolders(state, pods.tolist()).nodes
 
 
-def is_plain(template: PodTemplate, profile: Profile = DEFAULT_PROFILE) -> bool:
+def is_plain(template: PodTemplate, profile: SchedulerProfile = DEFAULT_PROFILE) -> bool:
     """Return True if copies of *template* compete only for resources, so that their order does not matter."""
     spreads = (*template.topology_spread_constraints, *profile.default_spread)
     return not (
@@ -248,33 +258,37 @@ def is_plain(template: PodTemplate, profile: Profile = DEFAULT_PROFILE) -> bool:
 # ---- plain pods, node by node ---------------------------------------------------------------------------------------
 
 
-def rules_of(state: ClusterState, template: PodTemplate, profile: Profile = DEFAULT_PROFILE) -> Rules:
+def run_filters(
+    state: ClusterState, template: PodTemplate, profile: SchedulerProfile = DEFAULT_PROFILE
+) -> FilterResult:
     """Run the scheduler's filters for a plain pod on every node, except the resource check.
 
     If admission rejects the pod, no node passes.
     """
     admission = Admission(state)
     admission.quotas.clear()  # quotas depend on usage and are checked separately
-    if denial := admission.refusal(state, template):
-        return Rules(
+    if denial := admission.template_denial(state, template):
+        return FilterResult(
             codes=np.zeros(len(state.nodes), np.int64),
             reasons=((Violation(Constraint.OTHER, (denial.problem,)),),),
             fixed=True,
         )
     trial = trial_state(state)
-    filters = tuple(name for name in filters_of(profile) if name != RESOURCES_FIT)
+    filters = tuple(name for name in enabled_filters(profile) if name != RESOURCES_FIT)
     pod = trial.create("one-more", template)
     diagnosis = Framework(trial, replace(profile, filters=filters, preemption=False)).explain(pod).diagnosis
     if diagnosis.pod is not None:
-        return Rules(codes=np.zeros(len(state.nodes), np.int64), reasons=(diagnosis.pod.violations,), fixed=False)
-    return Rules(
+        return FilterResult(
+            codes=np.zeros(len(state.nodes), np.int64), reasons=(diagnosis.pod.violations,), fixed=False
+        )
+    return FilterResult(
         codes=np.where(diagnosis.codes > 0, diagnosis.codes - 1, -1),
-        reasons=tuple(refusal.violations for refusal in diagnosis.refusals),
-        fixed=not _may_be_kept_away(state, template),
+        reasons=tuple(refusal.violations for refusal in diagnosis.rejections),
+        fixed=not _may_match_anti_affinity(state, template),
     )
 
 
-def _may_be_kept_away(state: ClusterState, template: PodTemplate) -> bool:
+def _may_match_anti_affinity(state: ClusterState, template: PodTemplate) -> bool:
     """Return True if the required anti-affinity of a pod in *state* may select pods of *template*."""
     return any(
         (template.namespace in term.namespaces or term.namespace_selector is not None)
@@ -289,14 +303,14 @@ def _count_by_node(
     template: PodTemplate,
     amounts: Amounts,
     free_amounts: NDArray[np.int64],
-    filtered: Rules,
+    filtered: FilterResult,
     failed_nodes: Collection[int],
-) -> Room:
+) -> Capacity:
     """Count the pods of *template* that fit on each node that passes *filtered* and is not in *failed_nodes*.
 
     Each pod takes *amounts* from *free_amounts*, which has shape (nodes, resources).
     """
-    request = state.requests_of(template, amounts)
+    request = state.request_vector(template, amounts)
     (requested,) = (request > 0).nonzero()
     copies = np.maximum(free_amounts.T[requested] // request[requested, None], 0)  # shape (requested resources, nodes)
     is_available = state.node_exists.copy()
@@ -306,8 +320,11 @@ def _count_by_node(
     by_node = np.where(is_available & (filtered.codes < 0), fewest, 0)
     short = (1 << np.arange(len(requested))) @ (copies == fewest)  # one bit for each resource that runs out first
     patterns, names = sorted(set(short.tolist())), [state.resources[resource] for resource in requested.tolist()]
-    codes, shortages = np.array(patterns).searchsorted(short), [_lacking(unknown, names, bits) for bits in patterns]
-    return Room(
+    codes, shortages = (
+        np.array(patterns).searchsorted(short),
+        [_build_shortage_violations(unknown, names, bits) for bits in patterns],
+    )
+    return Capacity(
         fits=int(by_node.sum()),
         by_node=by_node,
         codes=np.where(is_available, np.where(filtered.codes >= 0, filtered.codes, codes + len(filtered.reasons)), -1),
@@ -315,7 +332,7 @@ def _count_by_node(
     )
 
 
-def _lacking(unknown: Sequence[str], requested: Sequence[str], bits: int) -> Reasons:
+def _build_shortage_violations(unknown: Sequence[str], requested: Sequence[str], bits: int) -> Violations:
     """Build the violations of a node that has none of the *unknown* resources and too little of some *requested* ones.
 
     Bit i of *bits* is set if ``requested[i]`` is insufficient.
@@ -325,7 +342,7 @@ def _lacking(unknown: Sequence[str], requested: Sequence[str], bits: int) -> Rea
     )
 
 
-class _Allowance:
+class _QuotaAllowance:
     """The number of pods of one template that the namespace's ResourceQuotas still admit, computed incrementally."""
 
     def __init__(self, state: ClusterState, template: PodTemplate):
@@ -334,13 +351,13 @@ class _Allowance:
         self._admitted = 0
         self._denial: Denial | None = None
 
-    def cut(self, capacity: Room) -> Room:
+    def cap(self, capacity: Capacity) -> Capacity:
         """Return *capacity*, reduced to the number of pods that the quotas admit."""
         while self._trial is not None and self._denial is None and self._admitted < capacity.fits:
             try:
                 self._admission.create_pod(self._trial, f"copy-{self._admitted}", self._template, now=0.0)
                 self._admitted += 1
-            except Refused as rejection:
+            except AdmissionError as rejection:
                 self._denial = rejection.denial
         if self._denial is None or capacity.fits <= self._admitted:
             return capacity
@@ -348,41 +365,41 @@ class _Allowance:
         return replace(capacity, fits=self._admitted, by_node=by_node, denial=self._denial)
 
 
-def admitted(state: ClusterState, increment: Increment, *, most: int = MOST) -> Room | None:
+def count_quota_capacity(state: ClusterState, increment: Increment, *, max_copies: int = MAX_COPIES) -> Capacity | None:
     """Count the copies of *increment* that ResourceQuotas admit, up to *max_copies*, ignoring node capacity.
 
     Return None if no quota applies to them.
     """
     trial = trial_state(state)
-    admission, recount = Admission(trial), Recount(REQUESTS)
+    admission, recount = Admission(trial), RequestRewriter(REQUESTS)
     zeros = np.zeros(len(state.nodes), np.int64)
-    for number in range(1, most + 1):
+    for number in range(1, max_copies + 1):
         try:
             rows = increment.create(trial, admission, number, recount)
-        except Refused as rejection:
-            return Room(fits=number - 1, by_node=zeros, codes=zeros - 1, denial=rejection.denial)
+        except AdmissionError as rejection:
+            return Capacity(fits=number - 1, by_node=zeros, codes=zeros - 1, denial=rejection.denial)
         namespaces = {trial.templates[index].namespace for index in trial.pod_template[rows]}
         if not any(admission.quotas.get(namespace) for namespace in namespaces):
             return None
         # every later copy gets new namespaces too, so it is admitted as well
         if number > 1 and isinstance(increment, Tenant):
             break
-    return Room(fits=most, by_node=zeros, codes=zeros - 1, limited=True)
+    return Capacity(fits=max_copies, by_node=zeros, codes=zeros - 1, limited=True)
 
 
 # ---- other increments, one copy at a time ---------------------------------------------------------------------------
 
 
-def _copies(
+def _fit_copies(
     trial: ClusterState,
     increment: Increment,
-    recount: Recount,
-    search: Search,
+    recount: RequestRewriter,
+    search: SearchOptions,
     *,
     lost: Collection[int],
     held: Mapping[str, int] | None,
-    let_in: Callable[..., Room | None],
-) -> Room:
+    let_in: Callable[..., Capacity | None],
+) -> Capacity:
     """Count the copies that fit in *trial*, whose requests follow *recount*. Use the closed form if possible.
 
     *count_admitted* returns how many copies the quotas admit, and may stop at the limit that it is given.
@@ -397,11 +414,11 @@ def _copies(
 def _count_copies(
     trial: ClusterState,
     increment: Increment,
-    recount: Recount,
-    search: Search,
+    recount: RequestRewriter,
+    search: SearchOptions,
     failed_nodes: Collection[int],
-    count_admitted: Callable[..., Room | None],
-) -> Room | None:
+    count_admitted: Callable[..., Capacity | None],
+) -> Capacity | None:
     """Compute the result of ``_place_copies`` for a single-pod increment in closed form, without ``by_node``.
 
     Every node that accepts the first copy takes as many as fit, or one if the copies exclude each other. Return None if
@@ -411,11 +428,11 @@ def _count_copies(
     admission.quotas.clear()
     try:
         [pod] = increment.create(trial, admission, 1, recount)
-        if not stands_for_all(trial, pod, profile):
+        if not is_representative(trial, pod, profile):
             return None
-        if trial.pod_ordinal[pod] >= 0 and search.most > 1:  # the last name is the longest and may be invalid
-            increment.create(trial, admission, search.most, recount)
-    except Refused:
+        if trial.pod_ordinal[pod] >= 0 and search.max_copies > 1:  # the last name is the longest and may be invalid
+            increment.create(trial, admission, search.max_copies, recount)
+    except AdmissionError:
         return None
     framework = Framework(trial, profile)
     by_filter, attachable = framework.pods_per_node(pod), np.full(len(trial.nodes), math.inf)
@@ -431,28 +448,30 @@ def _count_copies(
     )
     copies = np.minimum(copies, per_node).astype(np.int64)
     fits, zeros = int(copies.sum()), np.zeros(len(trial.nodes), np.int64)
-    quota = count_admitted(most=min(search.most, fits + 1)) if search.quotas and recount.counting.real else None
-    bound = quota or Room(fits=search.most, by_node=zeros, codes=zeros - 1, limited=True)
+    quota = (
+        count_admitted(most=min(search.max_copies, fits + 1)) if search.quotas and recount.measure.is_enforced else None
+    )
+    bound = quota or Capacity(fits=search.max_copies, by_node=zeros, codes=zeros - 1, limited=True)
     if bound.fits <= np.minimum(copies, attachable).sum():
         return bound
     if (copies >= attachable)[feasible].any():
         return None
     if per_node == 1:
-        _put_one_on_each(trial, pod, np.flatnonzero(copies).tolist())
+        _bind_clones(trial, pod, np.flatnonzero(copies).tolist())
     else:
         trial.allocatable -= copies[:, None] * request
         framework = Framework(trial, profile)
     decision = framework.decide(pod)  # explains what limits the copies once all nodes are full
     if decision.scheduled:  # the scheduler profile ignores a resource
         return None
-    reasons, codes = _reasons_against(decision, zeros - 1, failed_nodes)
-    return Room(fits=fits, by_node=zeros, codes=codes, reasons=reasons)
+    reasons, codes = _encode_violations(decision, zeros - 1, failed_nodes)
+    return Capacity(fits=fits, by_node=zeros, codes=codes, reasons=reasons)
 
 
-def _put_one_on_each(trial: ClusterState, pod: int, nodes: list[int]) -> None:
+def _bind_clones(trial: ClusterState, pod: int, nodes: list[int]) -> None:
     """Bind a new clone of *pod* to each of *nodes*."""
     first = len(trial.pod_names)
-    trial.create_like(trial, np.full(len(nodes), pod), [int(trial.pod_template[pod])] * len(nodes))
+    trial.copy_pods_from(trial, np.full(len(nodes), pod), [int(trial.pod_template[pod])] * len(nodes))
     if nodes:
         trial.bind_all(list(range(first, first + len(nodes))), nodes)
 
@@ -460,44 +479,44 @@ def _put_one_on_each(trial: ClusterState, pod: int, nodes: list[int]) -> None:
 def _place_copies(
     trial: ClusterState,
     increment: Increment,
-    recount: Recount,
-    search: Search,
+    recount: RequestRewriter,
+    search: SearchOptions,
     failed_nodes: Collection[int],
     held: Mapping[str, int] | None,
-) -> Room:
+) -> Capacity:
     """Schedule copies one by one in *trial*, whose requests follow *recount*, until one does not fit."""
     framework, admission = Framework(trial, replace(search.profile, preemption=False)), Admission(trial)
-    if not (search.quotas and recount.counting.real):
+    if not (search.quotas and recount.measure.is_enforced):
         admission.quotas.clear()  # quotas only count the configured requests and limits
     by_node, no_codes = np.zeros(len(trial.nodes), np.int64), np.full(len(trial.nodes), -1)
     is_surviving = trial.pod_active & (trial.pod_node != PENDING) & ~np.isin(trial.pod_node, [*failed_nodes])
     # only needed for copies with PVCs
     holders = cache(lambda: VolumeHolders(trial, np.flatnonzero(is_surviving).tolist(), held))
-    for number in range(1, search.most + 1):
+    for number in range(1, search.max_copies + 1):
         try:
             rows = increment.create(trial, admission, number, recount)
-        except Refused as rejection:
-            return Room(fits=number - 1, by_node=by_node, codes=no_codes, denial=rejection.denial)
+        except AdmissionError as rejection:
+            return Capacity(fits=number - 1, by_node=by_node, codes=no_codes, denial=rejection.denial)
         chosen_nodes = []
         for pod in sorted_queue(trial, rows):
             decision = framework.decide(pod)
             # a pod that tolerates every taint may get a failed node
             if not decision.scheduled or decision.node in failed_nodes:
-                reasons, codes = _reasons_against(decision, no_codes, failed_nodes)
-                workload = name_in(workload_of(trial, pod))
-                return Room(fits=number - 1, by_node=by_node, codes=codes, reasons=reasons, workload=workload)
+                reasons, codes = _encode_violations(decision, no_codes, failed_nodes)
+                workload = name_in(pod_workload_key(trial, pod))
+                return Capacity(fits=number - 1, by_node=by_node, codes=codes, reasons=reasons, workload=workload)
             framework.bind(pod, decision.node)
             if trial.templates[trial.pod_template[pod]].claims and holders().take(pod) is not None:
                 codes = np.where(np.arange(len(no_codes)) == decision.node, 0, no_codes)
-                return Room(fits=number - 1, by_node=by_node, codes=codes, reasons=((MULTI_ATTACH,),))
+                return Capacity(fits=number - 1, by_node=by_node, codes=codes, reasons=((MULTI_ATTACH,),))
             chosen_nodes.append(decision.node)
         np.add.at(by_node, chosen_nodes, 1)
-    return Room(fits=search.most, by_node=by_node, codes=no_codes, limited=True)
+    return Capacity(fits=search.max_copies, by_node=by_node, codes=no_codes, limited=True)
 
 
-def _reasons_against(
+def _encode_violations(
     decision: Decision, no_codes: NDArray[np.int64], failed_nodes: Collection[int]
-) -> tuple[tuple[Reasons, ...], NDArray[np.int64]]:
+) -> tuple[tuple[Violations, ...], NDArray[np.int64]]:
     """Return the distinct violations in *decision*, and for each node the index of its violations.
 
     The index is -1 for *failed_nodes* and nodes that pass. *no_codes* is an array of -1 with one entry per node.
@@ -505,9 +524,9 @@ def _reasons_against(
     diagnosis, codes = decision.diagnosis, no_codes.copy()
     if diagnosis is None:
         return (), codes
-    indexes: dict[Reasons, int] = {}
+    indexes: dict[Violations, int] = {}
     for node in np.flatnonzero(diagnosis.codes >= 0).tolist():
-        rejection = diagnosis.blocking.refusal(node)
+        rejection = diagnosis.blocking.rejection_for(node)
         if rejection is not None and node not in failed_nodes:
             codes[node] = indexes.setdefault(rejection.violations, len(indexes))
     return tuple(indexes), codes

@@ -13,54 +13,60 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.core.arguments import no_label, takes_case
-from gxsim.analysis.core.case import Input, case_of
-from gxsim.analysis.core.input_summary import Beginning, notes_on_new_volumes
-from gxsim.analysis.core.missing_kinds import with_missing_kinds
-from gxsim.analysis.core.parallel import Nodes, for_each_loss
-from gxsim.analysis.core.reschedule import is_reschedulable, pods_on, simulate_rescheduling
-from gxsim.analysis.core.result import Answer
-from gxsim.analysis.edits.percentile_requests import P95, percentile_coverage, resized
-from gxsim.analysis.headroom.failure_cases import NodeLosses, node_losses
+from gxsim.analysis.core.arguments import accept_case_keyword, unknown_label_error
+from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.input_summary import InputSummary, missing_storage_class_notes
+from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
+from gxsim.analysis.core.parallel import Nodes, map_failures
+from gxsim.analysis.core.reschedule import is_reschedulable, pods_on_nodes, simulate_rescheduling
+from gxsim.analysis.core.result import CommandResult
+from gxsim.analysis.edits.percentile_requests import P95, percentile_coverage, resize_to_p95
+from gxsim.analysis.headroom.failure_cases import FailureCases, select_failure_cases
 from gxsim.analysis.headroom.free_capacity import (
     DEFAULT_SEARCH,
-    Room,
-    RoomsAfterLosses,
-    Search,
-    admitted,
-    plain_pod,
-    room,
+    Capacity,
+    CapacityAfterFailures,
+    SearchOptions,
+    count_capacity,
+    count_quota_capacity,
+    plain_pod_template,
 )
-from gxsim.analysis.headroom.peak import AUTOSCALERS, Peak, peak
+from gxsim.analysis.headroom.peak import AUTOSCALERS, Peak, scale_to_peak
 from gxsim.analysis.headroom.preemption import evict_preemptible_pods
 from gxsim.analysis.headroom.request_advice import REQUESTS_AND_USAGE, request_advice
-from gxsim.analysis.headroom.requested_increment import median_pod, pod_of, replica_of, requested_objects, tenant_of
-from gxsim.analysis.headroom.shapes import Offer, offer, replacements, shape_table
-from gxsim.analysis.headroom.tenant import own_tenant, with_lacking_classes
-from gxsim.analysis.placement.image_places import notes_on_images
-from gxsim.analysis.placement.increments import Increment, OnePod, OneReplica, Tenant
+from gxsim.analysis.headroom.requested_increment import (
+    build_pod_increment,
+    build_replica_increment,
+    build_tenant_increment,
+    load_increment_objects,
+    median_pod,
+)
+from gxsim.analysis.headroom.shapes import CandidateNode, clone_removed_nodes, parse_candidate_node, shape_table
+from gxsim.analysis.headroom.tenant import add_missing_storage_classes, extract_tenant
+from gxsim.analysis.placement.increments import Increment, PodIncrement, ReplicaIncrement, Tenant
+from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import place
 from gxsim.analysis.placement.resource_measures import (
     REQUESTS,
     USAGE,
     VOLUMES,
-    Recount,
+    RequestRewriter,
     ResourceMeasure,
-    free,
+    compute_free_resources,
     resource_measures,
 )
 from gxsim.analysis.placement.unschedulable import INELIGIBLE_NODES
-from gxsim.analysis.placement.webhook_losses import WebhookLosses
+from gxsim.analysis.placement.webhook_failures import WebhookFailures
 from gxsim.analysis.size.feasibility import is_pinned_to_nodes
 from gxsim.errors import Argument, ScenarioError
-from gxsim.kube.controllers.admission.admission import Admission, Refused
-from gxsim.kube.scheduler import Profile
+from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
+from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.state import CPU, MEMORY, PENDING, PODS, READY, STORAGE, ClusterState
 from gxsim.kube.state.usage import UsageCoverage, has_pod_usage, usage_coverage
 from gxsim.loader.apply.storage_classes import NO_CLASS
 from gxsim.loader.case import Case
 from gxsim.loader.cost_warnings import ADMITTED_POD_S, LONG_S, warn_of_cost
-from gxsim.loader.files.fields import items_of
+from gxsim.loader.files.fields import as_list
 from gxsim.loader.nodes.typed_nodes import notes_on_types
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.table import Column, Table, TableSchema
@@ -146,7 +152,7 @@ class RequestedShare(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Headroom(Answer):
+class Headroom(CommandResult):
     """The result of ``headroom``.
 
     Attributes
@@ -176,7 +182,7 @@ class Headroom(Answer):
     shapes: Table
     autoscalers: Table = field(default_factory=lambda: AUTOSCALERS.table(()))
     requests: Table = field(default_factory=lambda: REQUESTS_AND_USAGE.table(()))
-    beginning: Beginning | None = None
+    beginning: InputSummary | None = None
     usage: UsageCoverage = UsageCoverage()
     nouns: tuple[str, str] = ("copy", "copies")
     is_of_tenant: bool = False
@@ -199,42 +205,42 @@ class _Situation:
     """
 
     name: str
-    rooms: Sequence[Room]
-    lost: Nodes = ()
+    capacities: Sequence[Capacity]
+    failed_nodes: Nodes = ()
     pending: int = 0
     pinned: int = 0  # of those, the pods that only the failed nodes can run
-    let_in: Room | None = None
+    by_quota: Capacity | None = None
 
 
 @dataclass(slots=True)
-class _Worst:
+class _WorstCase:
     """The lowest capacity by one measure over all situations of one kind, such as all N-1 failures.
 
     ``pending`` and ``max_fits`` are maxima over the ``checked`` situations. ``is_unknown`` is True if a result depends
     on an unknown disk size.
     """
 
-    room: Room = field(
-        default_factory=lambda: Room(fits=-1, by_node=np.zeros(0, np.int64), codes=np.zeros(0, np.int64))
+    capacity: Capacity = field(
+        default_factory=lambda: Capacity(fits=-1, by_node=np.zeros(0, np.int64), codes=np.zeros(0, np.int64))
     )
-    lost: tuple[int, ...] = ()
+    failed_nodes: tuple[int, ...] = ()
     pending: int = 0
     movable_pending: int = 0
-    asked: int = 0
-    most: int = 0
+    checked: int = 0
+    max_fits: int = 0
     is_unknown: bool = False
 
-    def take(self, situation: _Situation, capacity: Room) -> None:
+    def update(self, situation: _Situation, capacity: Capacity) -> None:
         """Record the *capacity* of one more *situation*, and keep it if it is the lowest so far."""
-        self.asked += 1
+        self.checked += 1
         self.pending = max(self.pending, situation.pending)
         self.movable_pending = max(self.movable_pending, situation.pending - situation.pinned)
-        self.most = max(self.most, capacity.fits)
-        if self.room.fits < 0 or capacity.fits < self.room.fits:
-            self.room, self.lost = capacity, situation.lost
+        self.max_fits = max(self.max_fits, capacity.fits)
+        if self.capacity.fits < 0 or capacity.fits < self.capacity.fits:
+            self.capacity, self.failed_nodes = capacity, situation.failed_nodes
 
 
-@takes_case
+@accept_case_keyword
 def headroom(
     paths: Input,
     *,
@@ -302,9 +308,11 @@ def headroom(
     {'now': 5, 'peak': 4, 'n-1': 2, 'n-2': 0}
     """
     is_loaded = isinstance(paths, Case)  # variables and strict then apply only to podspec and mix
-    case = case_of(paths, node_shapes, None if is_loaded else variables, scheduler, strict=strict and not is_loaded)
-    mix, quotas = items_of(mix), not ignore_quota
-    objects, notes = requested_objects(
+    case = resolve_case(
+        paths, node_shapes, None if is_loaded else variables, scheduler, strict=strict and not is_loaded
+    )
+    mix, quotas = as_list(mix), not ignore_quota
+    objects, notes = load_increment_objects(
         case, podspec=podspec, workload=workload, mix=mix, variables=variables, strict=strict
     )
     classes = (*case.cluster.storage_classes, *objects.storage_classes)
@@ -312,50 +320,57 @@ def headroom(
     if tenant and (podspec or workload or mix):
         raise ScenarioError(Argument("tenant"), "cannot be combined with a podspec, workload or mix")
     if tenant:
-        objects, size_note = own_tenant(placed, items_of(tenant))
-        objects, class_notes = with_lacking_classes(objects, placed.state.cluster)
+        objects, size_note = extract_tenant(placed, as_list(tenant))
+        objects, class_notes = add_missing_storage_classes(objects, placed.state.cluster)
         notes = (*notes, size_note, *class_notes)
         if class_notes:
             cluster = replace(case.cluster, storage_classes=(*classes, *objects.storage_classes))
             placed = place(replace(case, cluster=cluster, notes=tuple(note for note in case.notes if note != NO_CLASS)))
     if podspec:
-        increment: Increment = pod_of(objects)
+        increment: Increment = build_pod_increment(objects)
     elif mix or tenant:
-        increment = tenant_of(objects, placed.state, quotas=quotas)
+        increment = build_tenant_increment(objects, placed.state, quotas=quotas)
         notes = (*notes, *increment.notes())
     else:
-        increment = replica_of(placed.state, workload) if workload else median_pod(placed.state, namespace=namespace)
-    search = Search(profile=placed.framework.profile, most=max_limit, quotas=quotas)
-    offers = [*replacements(case.removed.nodes), *(offer(placed.state, shape) for shape in items_of(buy))]
+        increment = (
+            build_replica_increment(placed.state, workload)
+            if workload
+            else median_pod(placed.state, namespace=namespace)
+        )
+    search = SearchOptions(profile=placed.framework.profile, max_copies=max_limit, quotas=quotas)
+    offers = [
+        *clone_removed_nodes(case.removed.nodes),
+        *(parse_candidate_node(placed.state, shape) for shape in as_list(buy)),
+    ]
     notes = (*notes, *notes_on_types(node for _, node in offers))
-    answer = headroom_of(placed.state, increment, placed.case.model, search, label=by, offers=offers, usage=usage)
+    answer = compute_headroom(placed.state, increment, placed.case.model, search, label=by, offers=offers, usage=usage)
     with_copy = _with_copy(placed.state, increment)
-    new_volumes = notes_on_new_volumes(placed.case.cluster, with_copy)
-    initial = with_missing_kinds(placed.beginning, placed.state, at_peak=True)
+    new_volumes = missing_storage_class_notes(placed.case.cluster, with_copy)
+    initial = add_missing_kind_notes(placed.beginning, placed.state, at_peak=True)
     initial = initial.with_external_controllers(placed.state, ())
     if stranded := _stranded_pods(placed.state):
-        nodes = listed([placed.state.nodes[node].name for node in _nodes_of(placed.state, stranded)])
+        nodes = listed([placed.state.nodes[node].name for node in _host_nodes(placed.state, stranded)])
         subject = f"{counted(len(stranded), 'pod')} of {nodes}"
         reason = "not Ready; rescheduled first"
         notes = (*notes, Note(category=ASSUMED, subject=subject, reason=reason, first=True))
     return replace(answer, beginning=initial.with_notes((*notes, *new_volumes, *notes_on_images(with_copy))))
 
 
-def without_stranded(state: ClusterState, profile: Profile) -> ClusterState:
+def reschedule_stranded_pods(state: ClusterState, profile: SchedulerProfile) -> ClusterState:
     """Return *state* with the pods of NotReady nodes rescheduled onto the other nodes."""
     stranded = _stranded_pods(state)
     if not stranded:
         return state
-    return simulate_rescheduling(state, _nodes_of(state, stranded), profile, moving=stranded).state
+    return simulate_rescheduling(state, _host_nodes(state, stranded), profile, moving=stranded).state
 
 
 def _stranded_pods(state: ClusterState) -> list[int]:
     """Return the indices of the pods on NotReady nodes that will be evicted and rescheduled."""
     not_ready = np.flatnonzero(state.node_exists & (state.node_ready != READY)).tolist()
-    return [pod for pod in pods_on(state, not_ready) if is_reschedulable(state, pod, not_ready)]
+    return [pod for pod in pods_on_nodes(state, not_ready) if is_reschedulable(state, pod, not_ready)]
 
 
-def _nodes_of(state: ClusterState, pods: list[int]) -> list[int]:
+def _host_nodes(state: ClusterState, pods: list[int]) -> list[int]:
     return sorted(set(state.pod_node[pods].tolist()))
 
 
@@ -364,19 +379,19 @@ def _with_copy(state: ClusterState, increment: Increment) -> ClusterState:
     them.
     """
     trial = state.copy()
-    with suppress(Refused):
-        increment.create(trial, Admission(trial), 1, Recount(REQUESTS))
+    with suppress(AdmissionError):
+        increment.create(trial, Admission(trial), 1, RequestRewriter(REQUESTS))
     return trial
 
 
-def headroom_of(
+def compute_headroom(
     state: ClusterState,
     increment: Increment,
     model: Model | None = None,
-    search: Search = DEFAULT_SEARCH,
+    search: SearchOptions = DEFAULT_SEARCH,
     *,
     label: str = "",
-    offers: Sequence[Offer] = (),
+    offers: Sequence[CandidateNode] = (),
     usage: bool = False,
 ) -> Headroom:
     """Compute the headroom of *state* for *increment*, in every situation and by every measure.
@@ -385,32 +400,32 @@ def headroom_of(
     measure ``p95``. Raises ScenarioError if no node has *label*.
     """
     model = model or Model()
-    state = without_stranded(state, search.profile)
-    measures, profile, at_peak = resource_measures(model), search.profile, peak(state, search.profile)
-    worst: dict[tuple[str, str], _Worst] = {}
-    template = plain_pod(increment, profile)
+    state = reschedule_stranded_pods(state, search.profile)
+    measures, profile, at_peak = resource_measures(model), search.profile, scale_to_peak(state, search.profile)
+    worst: dict[tuple[str, str], _WorstCase] = {}
+    template = plain_pod_template(increment, profile)
     if template is not None and search.quotas and Admission(state).quotas.get(template.namespace):
-        _warn_of_quota(state, increment, search)
+        _warn_if_quota_check_slow(state, increment, search)
     coverage = usage_coverage(state, model.usage)
     if coverage.is_unknown:  # the result would only repeat that by requests
         measures = tuple(measure for measure in measures if measure.name != USAGE)
-    losses = node_losses(state, model, WebhookLosses(state, model, increment, profile))
+    losses = select_failure_cases(state, model, WebhookFailures(state, model, increment, profile))
     has_no_disk_size = ~has_disk_size(state)
-    for situation in situations(state, increment, measures, search, at_peak=at_peak, losses=losses):
-        for measure, capacity in zip(measures, situation.rooms, strict=True):
+    for situation in evaluate_situations(state, increment, measures, search, at_peak=at_peak, losses=losses):
+        for measure, capacity in zip(measures, situation.capacities, strict=True):
             recorded = _record(worst, measure.name, situation, capacity)
-            if measure.name == VOLUMES and recorded.lacks(state.resources[STORAGE], has_no_disk_size):
+            if measure.name == VOLUMES and recorded.is_short_of(state.resources[STORAGE], has_no_disk_size):
                 worst[VOLUMES, situation.name].is_unknown = True
-        if situation.let_in is not None:
-            worst.setdefault((QUOTA, situation.name), _Worst()).take(situation, situation.let_in)
+        if situation.by_quota is not None:
+            worst.setdefault((QUOTA, situation.name), _WorstCase()).update(situation, situation.by_quota)
     p95 = percentile_coverage(state, model) if usage else None
     if p95 and p95.known:
         for situation in _with_percentile_requests(state, increment, model, search=search, losses=losses):
-            _record(worst, P95, situation, situation.rooms[0])
+            _record(worst, P95, situation, situation.capacities[0])
     for situation in _with_preemption(state, increment, search=search, losses=losses[:1]):
-        _record(worst, PREEMPTION, situation, situation.rooms[0])
-    now = worst[REQUESTS.name, "now"].room
-    violations = {node: now.against(node) for node in np.flatnonzero(state.node_exists).tolist()}
+        _record(worst, PREEMPTION, situation, situation.capacities[0])
+    now = worst[REQUESTS.name, "now"].capacity
+    violations = {node: now.violations_on(node) for node in np.flatnonzero(state.node_exists).tolist()}
     candidates = [
         node
         for node, reasons in violations.items()
@@ -430,7 +445,7 @@ def headroom_of(
         nouns=_nouns(increment),
         is_of_tenant=isinstance(increment, Tenant),
         p95=p95,
-        is_default_pod=isinstance(increment, OnePod) and bool(increment.size),
+        is_default_pod=isinstance(increment, PodIncrement) and bool(increment.size),
         pods_without_requests=int(np.count_nonzero(~requests.any(axis=1))),
         requested=_requested_share(state, model, candidates),
         violations={state.nodes[node].name: reasons for node, reasons in violations.items()},
@@ -449,38 +464,40 @@ def _requested_share(state: ClusterState, model: Model, candidates: list[int]) -
     return RequestedShare(state.resources[resource], float(shares[resource]), nodes)
 
 
-def _record(worst: dict[tuple[str, str], _Worst], measure: str, situation: _Situation, capacity: Room) -> Room:
+def _record(
+    worst: dict[tuple[str, str], _WorstCase], measure: str, situation: _Situation, capacity: Capacity
+) -> Capacity:
     """Add *capacity* to *worst* and return it, capped by the current headroom where a gain is only apparent.
 
     A node failure may free capacity by preempting large pods, but copies have to fit before it happens. Nor is it a
     gain if the scheduler happens to choose the node to which a volume is attached.
     """
     if situation.name != "now":
-        current = worst[measure, "now"].room
-        if capacity.fits > current.fits and (situation.lost or current.is_unattached):
+        current = worst[measure, "now"].capacity
+        if capacity.fits > current.fits and (situation.failed_nodes or current.has_multi_attach_error):
             capacity = current
-    worst.setdefault((measure, situation.name), _Worst()).take(situation, capacity)
+    worst.setdefault((measure, situation.name), _WorstCase()).update(situation, capacity)
     return capacity
 
 
 def _nouns(increment: Increment) -> tuple[str, str]:
     """Return the singular and plural name of one copy, such as ``replica of Deployment shop/web``."""
-    if isinstance(increment, OnePod) and increment.size:
+    if isinstance(increment, PodIncrement) and increment.size:
         return f"pod {increment.size}", f"pods {increment.size}"
     if isinstance(increment, Tenant):
         return f"copy of {increment.name}", f"copies of {increment.name}"
-    noun, link = ("replica", "of") if isinstance(increment, OneReplica) else ("pod", "like")
+    noun, link = ("replica", "of") if isinstance(increment, ReplicaIncrement) else ("pod", "like")
     return f"{noun} {link} {increment.name}", f"{noun}s {link} {increment.name}"
 
 
-def situations(
+def evaluate_situations(
     state: ClusterState,
     increment: Increment,
     measures: Sequence[ResourceMeasure],
-    search: Search,
+    search: SearchOptions,
     *,
     at_peak: Peak,
-    losses: Sequence[NodeLosses],
+    losses: Sequence[FailureCases],
 ) -> Iterator[_Situation]:
     """Yield the capacity by each measure now, at peak, and after each failure in *losses* that leaves scheduling
     intact.
@@ -494,73 +511,79 @@ def situations(
         ("peak", at_peak.state, grown, at_peak.pending),
     ):
         capacities = [
-            room(variant, copy_unit, measure, search if (name, measure) == ("now", REQUESTS) else count_only)
+            count_capacity(variant, copy_unit, measure, search if (name, measure) == ("now", REQUESTS) else count_only)
             for measure in measures
         ]
-        by_quota = admitted(variant, copy_unit, most=search.most) if search.quotas else None
-        yield _Situation(name=name, rooms=capacities, pending=pending, let_in=by_quota)
-    yield from _after_each_loss(state, increment, measures, search=count_only, losses=losses)
+        by_quota = count_quota_capacity(variant, copy_unit, max_copies=search.max_copies) if search.quotas else None
+        yield _Situation(name=name, capacities=capacities, pending=pending, by_quota=by_quota)
+    yield from _evaluate_failures(state, increment, measures, search=count_only, losses=losses)
 
 
 def _with_percentile_requests(
-    state: ClusterState, increment: Increment, model: Model, *, search: Search, losses: Sequence[NodeLosses]
+    state: ClusterState, increment: Increment, model: Model, *, search: SearchOptions, losses: Sequence[FailureCases]
 ) -> Iterator[_Situation]:
     """Yield the capacity now and after each failure in *losses*, with all pods requesting their p95 usage."""
-    resized_state, measure, pending = resized(state, model, search.profile)
+    resized_state, measure, pending = resize_to_p95(state, model, search.profile)
     count_only = replace(search, by_node=False)
-    yield _Situation(name="now", rooms=[room(resized_state, increment, measure, count_only)], pending=pending)
-    for situation in _after_each_loss(resized_state, increment, [measure], search=count_only, losses=losses):
+    yield _Situation(
+        name="now", capacities=[count_capacity(resized_state, increment, measure, count_only)], pending=pending
+    )
+    for situation in _evaluate_failures(resized_state, increment, [measure], search=count_only, losses=losses):
         yield replace(situation, pending=situation.pending + pending)
 
 
 def _with_preemption(
-    state: ClusterState, increment: Increment, *, search: Search, losses: Sequence[NodeLosses]
+    state: ClusterState, increment: Increment, *, search: SearchOptions, losses: Sequence[FailureCases]
 ) -> Iterator[_Situation]:
     """Yield the headroom now and after each of *losses* if the copies preempt every pod that they may."""
     if (cleared := evict_preemptible_pods(state, increment, search.profile)) is None:
         return
     count_only = replace(search, by_node=False)
-    now = room(cleared, increment, REQUESTS, count_only)
-    if not now.is_unattached:  # free capacity does not attach a volume
-        yield _Situation(name="now", rooms=[now])
-        yield from _after_each_loss(cleared, increment, [REQUESTS], search=count_only, losses=losses)
+    now = count_capacity(cleared, increment, REQUESTS, count_only)
+    if not now.has_multi_attach_error:  # free capacity does not attach a volume
+        yield _Situation(name="now", capacities=[now])
+        yield from _evaluate_failures(cleared, increment, [REQUESTS], search=count_only, losses=losses)
 
 
-def _after_each_loss(
+def _evaluate_failures(
     state: ClusterState,
     increment: Increment,
     measures: Sequence[ResourceMeasure],
     *,
-    search: Search,
-    losses: Sequence[NodeLosses],
+    search: SearchOptions,
+    losses: Sequence[FailureCases],
 ) -> Iterator[_Situation]:
     """Yield the capacity by each measure after each failure in *losses* that leaves scheduling intact."""
-    names = {failed_nodes: cases.name for cases in losses for failed_nodes in cases.scheduling}
-    capacities = RoomsAfterLosses(state, increment, measures, search)
+    names = {failed_nodes: cases.name for cases in losses for failed_nodes in cases.schedulable}
+    capacities = CapacityAfterFailures(state, increment, measures, search)
 
     def evaluate(failed_nodes: Nodes) -> _Situation:
         rescheduled = simulate_rescheduling(state, failed_nodes, search.profile)
         unplaced = (decision.pod for decision in rescheduled.pending)
         return _Situation(
             name=names[failed_nodes],
-            rooms=capacities.after(rescheduled),
-            lost=failed_nodes,
+            capacities=capacities.after(rescheduled),
+            failed_nodes=failed_nodes,
             pending=len(rescheduled.pending),
             pinned=sum(is_pinned_to_nodes(rescheduled.state, pod, failed_nodes) for pod in unplaced),
         )
 
-    yield from for_each_loss(evaluate, list(names))
+    yield from map_failures(evaluate, list(names))
 
 
-def _warn_of_quota(state: ClusterState, increment: Increment, search: Search) -> None:
+def _warn_if_quota_check_slow(state: ClusterState, increment: Increment, search: SearchOptions) -> None:
     """Warn if so many plain pods fit that checking a large quota for each will be slow."""
-    fits = room(state, increment, REQUESTS, replace(search, quotas=False)).fits
-    if fits * ADMITTED_POD_S >= LONG_S and (by_quota := admitted(state, increment)) is not None and by_quota.limited:
+    fits = count_capacity(state, increment, REQUESTS, replace(search, quotas=False)).fits
+    if (
+        fits * ADMITTED_POD_S >= LONG_S
+        and (by_quota := count_quota_capacity(state, increment)) is not None
+        and by_quota.limited
+    ):
         warn_of_cost(f"checking quotas for up to {fits:,} copies", fits * ADMITTED_POD_S)
 
 
 def _fits_table(
-    state: ClusterState, worst: Mapping[tuple[str, str], _Worst], losses: Sequence[NodeLosses], *, has_p95: bool
+    state: ClusterState, worst: Mapping[tuple[str, str], _WorstCase], losses: Sequence[FailureCases], *, has_p95: bool
 ) -> Table:
     """Build the ``headroom`` table from the *worst* result for each (measure, situation)."""
     by_situation = {cases.name: cases for cases in losses}
@@ -576,24 +599,26 @@ def _fits_table(
         for measure in measures:
             row = _fits_row(state, worst.get((measure, situation)))
             if situation in by_situation:
-                row |= _after_losses(state, row, by_situation[situation])
+                row |= _failure_cells(state, row, by_situation[situation])
             if measure in (USAGE, P95) and (measure, "now") not in worst:
                 row |= {"fits": None, "worst_loss": "", "binds": "", "pending": rows[-1]["pending"]}
             rows.append({"counting": measure, "situation": situation, **row})
     return FITS.table(rows)
 
 
-def _fits_row(state: ClusterState, outcome: _Worst | None) -> dict[str, Any]:
+def _fits_row(state: ClusterState, outcome: _WorstCase | None) -> dict[str, Any]:
     """Build the cells of a ``FITS`` row, assuming that scheduling works. *outcome* is None if nothing was computed."""
-    worst = outcome or _Worst()
-    denial = worst.room.denial
+    worst = outcome or _WorstCase()
+    denial = worst.capacity.denial
     quota = denial.exceeded_quota if denial else ""
     row = {
-        "fits": worst.room.fits if outcome else None,
-        "limited": worst.room.limited,
-        "worst_loss": "any" if worst.asked > 1 and worst.room.fits == worst.most else _names(state, worst.lost),
+        "fits": worst.capacity.fits if outcome else None,
+        "limited": worst.capacity.limited,
+        "worst_loss": "any"
+        if worst.checked > 1 and worst.capacity.fits == worst.max_fits
+        else _join_node_names(state, worst.failed_nodes),
         "pending": worst.pending,
-        "binds": worst.room.binds,
+        "binds": worst.capacity.limited_by,
         "quota": quota,
         "quota_resources": ", ".join(denial.resources) if denial and quota else "",
         "losses_asked": 1,
@@ -607,23 +632,23 @@ def _fits_row(state: ClusterState, outcome: _Worst | None) -> dict[str, Any]:
     return row | {"fits": None, "worst_loss": "", "binds": ""} if worst.is_unknown else row
 
 
-def _after_losses(state: ClusterState, row: Mapping[str, Any], failures: NodeLosses) -> dict[str, Any]:
+def _failure_cells(state: ClusterState, row: Mapping[str, Any], failures: FailureCases) -> dict[str, Any]:
     """Return the cells to add to the N-1 or N-2 *row* for its *failures*.
 
     If one of them takes down the control plane or a webhook, no copy fits and the row's result moves to ``other_…``.
     """
     counts = {
-        "losses_asked": len(failures.scheduling) + len(failures.stopping) + len(failures.refusing),
+        "losses_asked": len(failures.schedulable) + len(failures.control_plane_down) + len(failures.webhook_down),
         "losses": math.comb(int(np.count_nonzero(state.node_exists)), failures.size),
-        "losses_of_control_plane": len(failures.stopping),
-        "losses_of_webhooks": len(failures.refusing),
+        "losses_of_control_plane": len(failures.control_plane_down),
+        "losses_of_webhooks": len(failures.webhook_down),
     }
     if not failures.why:
         return counts
     return counts | {
         "fits": 0,
         "limited": False,
-        "worst_loss": _names(state, (failures.stopping or failures.refusing)[0]),
+        "worst_loss": _join_node_names(state, (failures.control_plane_down or failures.webhook_down)[0]),
         "binds": failures.why,
         "quota": "",
         "quota_resources": "",
@@ -633,11 +658,11 @@ def _after_losses(state: ClusterState, row: Mapping[str, Any], failures: NodeLos
     }
 
 
-def _names(state: ClusterState, nodes: tuple[int, ...]) -> str:
+def _join_node_names(state: ClusterState, nodes: tuple[int, ...]) -> str:
     return ", ".join(state.nodes[node].name for node in nodes)
 
 
-def _node_table(state: ClusterState, measures: Sequence[ResourceMeasure], now: Room, model: Model) -> Table:
+def _node_table(state: ClusterState, measures: Sequence[ResourceMeasure], now: Capacity, model: Model) -> Table:
     """Build the table of free capacity per node by each measure, in millicores and bytes.
 
     Capacity by usage is None for a node on which no pod has known usage. *now* is the current capacity by requests.
@@ -646,7 +671,7 @@ def _node_table(state: ClusterState, measures: Sequence[ResourceMeasure], now: R
     unknown = set(state.pod_node[bound].tolist()) - set(
         state.pod_node[bound & has_pod_usage(state, model.usage)].tolist()
     )
-    free_amounts = {measure.name: free(state, measure) for measure in measures}
+    free_amounts = {measure.name: compute_free_resources(state, measure) for measure in measures}
     has_size, rows = has_disk_size(state), []
     for node in np.flatnonzero(state.node_exists).tolist():
         row: dict[str, Any] = {"node": state.nodes[node].name}
@@ -657,16 +682,16 @@ def _node_table(state: ClusterState, measures: Sequence[ResourceMeasure], now: R
         row["disk_bytes"] = int(free_amounts[VOLUMES][node, STORAGE]) if has_size[node] else None
         row["pods"] = int(free_amounts["requests"][node, PODS])
         row["takes"] = int(now.by_node[node])
-        row["binds"] = "; ".join(map(str, now.against(node)))
+        row["binds"] = "; ".join(map(str, now.violations_on(node)))
         rows.append(row)
     return FREE_ON_NODES.table(rows)
 
 
-def _domain_table(state: ClusterState, now: Room, label: str) -> Table:
+def _domain_table(state: ClusterState, now: Capacity, label: str) -> Table:
     """Build the table of free capacity and new pods per value of the node *label* (by default the zone or region)."""
     label = label or next((key for key in DOMAIN_LABELS if any(key in node.labels for node in state.nodes)), "")
     if label and not any(label in node.labels for node in state.nodes):
-        raise no_label(Argument("by"), label, state.nodes)
+        raise unknown_label_error(Argument("by"), label, state.nodes)
     free_amounts = state.allocatable - state.requested
     rows = []
     for value in sorted({node.labels[label] for node in state.nodes if label in node.labels}):

@@ -6,29 +6,29 @@ from collections.abc import Iterator
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.controllers.admission.observed_mutations import refused_template
+from gxsim.kube.controllers.admission.observed_admission import find_observed_denial
 from gxsim.kube.controllers.workloads.stateful_set import ORDINAL_LABELS
-from gxsim.kube.scheduler import Profile
-from gxsim.kube.scheduler.free_volumes import could_serve
-from gxsim.kube.scheduler.observed_failures import RefusedBefore
+from gxsim.kube.scheduler import SchedulerProfile
+from gxsim.kube.scheduler.free_volumes import can_bind
+from gxsim.kube.scheduler.observed_failures import ObservedRejections
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, Owner
-from gxsim.kube.state.control_plane import Promises
+from gxsim.kube.state.control_plane import NodeReservations
 from gxsim.model.k8s.cluster import Claim
 from gxsim.model.k8s.pod import PodAffinityTerm, PodTemplate
 
 
-def stands_for_all(state: ClusterState, pod: int, profile: Profile) -> bool:
+def is_representative(state: ClusterState, pod: int, profile: SchedulerProfile) -> bool:
     """Return True if every later copy would be scheduled like *pod*, the first copy, which has no node yet."""
     template, row = state.templates[state.pod_template[pod]], int(state.pod_owner[pod])
-    promises = state.records.take(Promises)
-    if promises.nominated or promises.assumed or state.records.take(RefusedBefore).requested:
+    promises = state.records.get_or_create(NodeReservations)
+    if promises.nominated or promises.assumed or state.records.get_or_create(ObservedRejections).requested:
         return False
     if template.scheduling_gates or template.ephemeral_volumes:
         return False
     if row == NO_OWNER:
         return not template.claims
     owner = state.owners[row]
-    if owner.role_templates or refused_template(state, row):
+    if owner.role_templates or find_observed_denial(state, row):
         return False
     if owner.kind != "StatefulSet":
         return owner.kind == "ReplicaSet" and not template.claims
@@ -36,10 +36,10 @@ def stands_for_all(state: ClusterState, pod: int, profile: Profile) -> bool:
     return (
         owner.current_template is None
         and all(ordinal < first for ordinal in (*owner.pod_templates, *owner.role_labels))
-        and not _may_tell_ordinals_apart(state, template, profile)
+        and not _may_depend_on_ordinal(state, template, profile)
         and len(template.claims) == len(owner.workload.claim_templates)  # no PVC is shared
-        and all(_gets_new_volume(state, pvc) for pvc in _claims(state, template))
-        and not _has_claims_after(state, owner, first)
+        and all(_is_freshly_provisioned(state, pvc) for pvc in _pvcs(state, template))
+        and not _has_pvcs_above(state, owner, first)
     )
 
 
@@ -58,7 +58,7 @@ def attachable_copies(state: ClusterState, template: PodTemplate) -> NDArray[np.
     return np.floor(np.maximum(limits - attached, 0) / len(template.claims))
 
 
-def _may_tell_ordinals_apart(state: ClusterState, template: PodTemplate, profile: Profile) -> bool:
+def _may_depend_on_ordinal(state: ClusterState, template: PodTemplate, profile: SchedulerProfile) -> bool:
     """Return True if a scheduler filter may read the labels that differ between the pods of a StatefulSet."""
     spreads = (*template.topology_spread_constraints, *profile.default_spread)
     terms = [term for other in state.templates for term in other.pod_anti_affinity.required]
@@ -72,11 +72,11 @@ def _label_keys(term: PodAffinityTerm) -> Iterator[str]:
     yield from (requirement.key for requirement in (term.selector.requirements if term.selector else ()))
 
 
-def _claims(state: ClusterState, template: PodTemplate) -> list[Claim]:
+def _pvcs(state: ClusterState, template: PodTemplate) -> list[Claim]:
     return [state.storage.claims[key] for key in template.claim_keys]
 
 
-def _gets_new_volume(state: ClusterState, pvc: Claim) -> bool:
+def _is_freshly_provisioned(state: ClusterState, pvc: Claim) -> bool:
     """Return True if *pvc* gets a newly provisioned PV, without using up a free PV or limited storage capacity.
 
     The PV must also have no node affinity, so that the PVC's name does not decide which nodes can use it.
@@ -86,13 +86,13 @@ def _gets_new_volume(state: ClusterState, pvc: Claim) -> bool:
     return (
         not (pvc.uid or pvc.selected_node or pvc.lost or pvc.deleting)
         and (volume.is_new and volume.node_affinity is None if volume else not pvc.volume)
-        and all(reserved is volume for reserved in storage.volumes_of(pvc.key))
-        and not any(could_serve(free, pvc) for free in storage.unclaimed.values())
+        and all(reserved is volume for reserved in storage.volumes_for_claim(pvc.key))
+        and not any(can_bind(free, pvc) for free in storage.unclaimed.values())
         and all(capacity.storage_class != pvc.storage_class for capacity in state.cluster.csi_storage_capacities)
     )
 
 
-def _has_claims_after(state: ClusterState, stateful_set: Owner, ordinal: int) -> bool:
+def _has_pvcs_above(state: ClusterState, stateful_set: Owner, ordinal: int) -> bool:
     """Return True if *stateful_set* has a leftover PVC or a reserved PV for an ordinal above *ordinal*."""
     namespace, name = stateful_set.namespace, stateful_set.name
     prefixes = tuple(f"{namespace}/{pvc.name}-{name}-" for pvc in stateful_set.workload.claim_templates)

@@ -8,17 +8,17 @@ from dataclasses import dataclass, replace
 import numpy as np
 
 from gxsim.analysis.core.reschedule import pending_reason
-from gxsim.analysis.placement.increments import pod_makers
-from gxsim.kube.controllers.admission.admission import Admission, Refused
+from gxsim.analysis.placement.increments import find_pod_creators
+from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.admission.pod_control import NewPod
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
 from gxsim.kube.controllers.volume.immediate_claims import bind_immediately
-from gxsim.kube.controllers.workloads.deployment import resolve
+from gxsim.kube.controllers.workloads.deployment import resolve_int_or_percent
 from gxsim.kube.controllers.workloads.missing_pods import next_pod
-from gxsim.kube.scheduler import DEFAULT_PROFILE, Framework, Profile, trial_state
-from gxsim.kube.state import NO_OWNER, ClusterState, roots
+from gxsim.kube.scheduler import DEFAULT_PROFILE, Framework, SchedulerProfile, trial_state
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.model.k8s.hpa import Autoscaler
+from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 
 AUTOSCALERS = TableSchema(
     "autoscalers",
@@ -47,29 +47,29 @@ class Peak:
     autoscalers: Table
 
 
-def peak(state: ClusterState, profile: Profile = DEFAULT_PROFILE) -> Peak:
+def scale_to_peak(state: ClusterState, profile: SchedulerProfile = DEFAULT_PROFILE) -> Peak:
     """Return a copy of *state* at peak. A Deployment surges by ``maxSurge`` on top of the replicas from its HPA."""
-    growth = _Growth(trial_state(state), profile)
-    scaled = dict(autoscaled(state))
-    wanted = {row: hpa.most - state.owners[row].replicas for row, hpa in scaled.items()}
+    growth = _ScaleUp(trial_state(state), profile)
+    scaled = dict(find_autoscaled_workloads(state))
+    wanted = {row: hpa.max_replicas - state.owners[row].replicas for row, hpa in scaled.items()}
     growth.add(wanted)
     rows = [
         {
             "autoscaler": f"{hpa.target[1]}/{hpa.name}",
             "workload": f"{hpa.target[0]} {hpa.target[2]}",
             "replicas": growth.bound_before[row],
-            "max_replicas": hpa.most,
+            "max_replicas": hpa.max_replicas,
             "fit": growth.bound_before[row] + growth.added[row],
             "limited_by": growth.stopped.get(row, ""),
         }
         for row, hpa in scaled.items()
     ]
-    growth.add(dict(_for_a_time(state, growth.added)))
+    growth.add(dict(_count_temporary_pods(state, growth.added)))
     table = AUTOSCALERS.table(sorted(rows, key=lambda row: (not row["limited_by"], row["autoscaler"])))
-    return Peak(state=growth.state, pending=growth.lacking, autoscalers=table)
+    return Peak(state=growth.state, pending=growth.unplaced, autoscalers=table)
 
 
-def autoscaled(state: ClusterState) -> Iterator[tuple[int, Autoscaler]]:
+def find_autoscaled_workloads(state: ClusterState) -> Iterator[tuple[int, HorizontalPodAutoscaler]]:
     """Yield the owner index and HPA of each autoscaled workload, except those scaled to 0.
 
     If the HPA targets an unknown kind, the largest workload owned by that target is used.
@@ -80,39 +80,39 @@ def autoscaled(state: ClusterState) -> Iterator[tuple[int, Autoscaler]]:
             rows |= dict.fromkeys((owner.workload.full_key, owner.workload.owner_key), row)
     for hpa in state.cluster.autoscalers:
         row = rows.get(hpa.target, NO_OWNER)
-        if row != NO_OWNER and (state.owners[row].replicas or not hpa.least):
+        if row != NO_OWNER and (state.owners[row].replicas or not hpa.min_replicas):
             yield row, hpa
 
 
-def _for_a_time(state: ClusterState, added: Counter[int]) -> Iterator[tuple[int, int]]:
+def _count_temporary_pods(state: ClusterState, added: Counter[int]) -> Iterator[tuple[int, int]]:
     """Yield the owner index and count of each workload's temporary pods: rollout surge, or Job pods not yet running.
 
     *added* holds the replicas that HPAs have already added, by owner index.
     """
-    active = Counter(roots(state)[state.pod_active].tolist())
+    active = Counter(pod_top_owners(state)[state.pod_active].tolist())
     for row, owner in enumerate(state.owners):
         workload = owner.workload
         if owner.deleted or owner.parent != NO_OWNER:
             continue
         if owner.kind == "Deployment" and workload.update_strategy == "RollingUpdate" and owner.replicas:
-            yield row, resolve(workload.max_surge, owner.replicas + added[row], math.ceil)
+            yield row, resolve_int_or_percent(workload.max_surge, owner.replicas + added[row], math.ceil)
         elif owner.kind in ("Job", "CronJob") and not (workload.finished or (workload.cron or workload).suspend):
             yield row, workload.parallelism - active[row]
 
 
-class _Growth:
+class _ScaleUp:
     """Adds pods to the workloads of a state.
 
     By owner index, ``added`` counts the new pods and ``stopped`` says why the next one failed.
     """
 
-    def __init__(self, state: ClusterState, profile: Profile):
+    def __init__(self, state: ClusterState, profile: SchedulerProfile):
         self.state, self.admission = state, Admission(state)
         self.framework = Framework(state, replace(profile, preemption=False))
         self.holders = VolumeHolders(state, np.flatnonzero(state.pod_active & (state.pod_node >= 0)).tolist())
-        self.makers = pod_makers(state)
-        self.bound_before = Counter(roots(state)[state.pod_active & (state.pod_node >= 0)].tolist())
-        self.added, self.stopped, self.lacking = Counter[int](), dict[int, str](), 0
+        self.makers = find_pod_creators(state)
+        self.bound_before = Counter(pod_top_owners(state)[state.pod_active & (state.pod_node >= 0)].tolist())
+        self.added, self.stopped, self.unplaced = Counter[int](), dict[int, str](), 0
 
     def add(self, wanted: dict[int, int]) -> None:
         """Add the *wanted* number of pods to each workload (by owner index), highest priority first.
@@ -126,7 +126,7 @@ class _Growth:
             for row in [row for row in remaining if priority[row] == highest]:
                 if problem := self._place(self._next_pod(row)):
                     self.stopped[row] = problem
-                    self.lacking += remaining.pop(row)
+                    self.unplaced += remaining.pop(row)
                     continue
                 self.added[row] += 1
                 remaining[row] -= 1
@@ -150,7 +150,7 @@ class _Growth:
             row = self.admission.create_pod(
                 self.state, pod.name, pod.template, now=0.0, owner=pod.owner, ordinal=pod.ordinal
             )
-        except Refused as rejection:
+        except AdmissionError as rejection:
             return rejection.denial.problem
         if pod.claims or pod.template.ephemeral_volumes:
             bind_immediately(self.state)

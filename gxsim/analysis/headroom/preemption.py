@@ -6,15 +6,15 @@ import numpy as np
 
 from gxsim.analysis.core.reschedule import recreate
 from gxsim.analysis.placement.increments import Increment
-from gxsim.analysis.placement.resource_measures import REQUESTS, Recount
-from gxsim.kube.controllers.admission.admission import Admission, Refused
-from gxsim.kube.scheduler import Profile, trial_state
+from gxsim.analysis.placement.resource_measures import REQUESTS, RequestRewriter
+from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
+from gxsim.kube.scheduler import SchedulerProfile, trial_state
 from gxsim.kube.state import PENDING, ClusterState
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.model.k8s.pod import PodTemplate
 
 
-def evict_preemptible_pods(state: ClusterState, increment: Increment, profile: Profile) -> ClusterState | None:
+def evict_preemptible_pods(state: ClusterState, increment: Increment, profile: SchedulerProfile) -> ClusterState | None:
     """Return a copy of *state* in which the pods that *increment* may preempt are Pending, or None if there are none.
 
     The victims' replacements still count against quotas. PDBs do not prevent preemption, and the scheduler does not
@@ -39,8 +39,8 @@ def _admitted_templates(state: ClusterState, increment: Increment) -> list[PodTe
     admission = Admission(trial)
     admission.quotas.clear()
     try:
-        pods = increment.create(trial, admission, 1, Recount(REQUESTS))
-    except Refused:
+        pods = increment.create(trial, admission, 1, RequestRewriter(REQUESTS))
+    except AdmissionError:
         return []
     return [trial.templates[row] for row in np.unique(trial.pod_template[pods]).tolist()]
 

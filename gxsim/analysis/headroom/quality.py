@@ -7,26 +7,26 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.core.parallel import Nodes, for_each_loss
-from gxsim.analysis.core.reschedule import MOST_LOSSES, losses, simulate_rescheduling
-from gxsim.analysis.headroom.free_capacity import RoomsAfterLosses, Search, room
+from gxsim.analysis.core.parallel import Nodes, map_failures
+from gxsim.analysis.core.reschedule import MAX_NODE_SETS, choose_node_sets, simulate_rescheduling
+from gxsim.analysis.headroom.free_capacity import CapacityAfterFailures, SearchOptions, count_capacity
 from gxsim.analysis.headroom.requested_increment import median_pod
-from gxsim.analysis.placement.increments import OnePod
+from gxsim.analysis.placement.increments import PodIncrement
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.placement.resource_measures import REQUESTS
-from gxsim.kube.scheduler import Profile
-from gxsim.kube.scheduler.skews import skews_of
-from gxsim.kube.state import CPU, MEMORY, NO_OWNER, PENDING, ClusterState, owner_name, roots
-from gxsim.model.k8s.cluster import WITH_REPLICAS
+from gxsim.kube.scheduler import SchedulerProfile
+from gxsim.kube.scheduler.skews import measure_skews
+from gxsim.kube.state import CPU, MEMORY, NO_OWNER, PENDING, ClusterState, owner_name, pod_top_owners
+from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import ConsensusGroup, Model
-from gxsim.simulation.raft.members import nodes_of_voters
+from gxsim.simulation.raft.members import live_voter_nodes
 from gxsim.util.kernels.quorum import tolerated_nodes
 
 LOWER, HIGHER, NEITHER = "lower", "higher", "neither"
 
 # For each metric, the better direction and its label, including the unit.
-FIGURES: Mapping[str, tuple[str, str]] = {
+METRICS: Mapping[str, tuple[str, str]] = {
     "nodes": (NEITHER, "Nodes"),
     "pods": (NEITHER, "Pods"),
     "pending": (LOWER, "Pods Pending"),
@@ -50,59 +50,61 @@ FIGURES: Mapping[str, tuple[str, str]] = {
     "lost_n2": (LOWER, "double losses that leave pods Pending"),
 }
 # Metrics of a simulated hour after each single-node failure, summed over all failures.
-CLOCK_FIGURES: Mapping[str, tuple[str, str]] = {
+SIMULATED_METRICS: Mapping[str, tuple[str, str]] = {
     "clock_quorum_lost": (LOWER, "single losses that cost a majority"),
     "clock_services_lost": (LOWER, "Services lost for good, over single losses"),
     "clock_pods_short": (LOWER, "pods short after an hour, over single losses"),
 }
 # Metrics of the distance to the optimal placement. Smaller requests let more nodes be emptied, which is not a
 # regression.
-DISTANCE_FIGURES: Mapping[str, tuple[str, str]] = {
+OPTIMALITY_METRICS: Mapping[str, tuple[str, str]] = {
     "nodes_above_best": (NEITHER, "nodes in use beyond the best placement, at most"),
     "pending_above_best": (LOWER, "pods Pending beyond the best placement, at most"),
 }
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Quality:
+class PlacementQuality:
     """The ``metrics`` of a placement, by the names in ``METRICS``.
 
     ``quorum`` is the number of node failures that each consensus group tolerates. ``pending`` is the number of Pending
     pods after each checked failure.
     """
 
-    figures: Mapping[str, float]
+    metrics: Mapping[str, float]
     quorum: Mapping[str, int]
     pending: Mapping[Nodes, int]
 
 
-def quality(placed: Placed, typical: OnePod | None = None, *, most_losses: int = MOST_LOSSES) -> Quality:
+def measure_quality(
+    placed: Placed, typical: PodIncrement | None = None, *, max_failures: int = MAX_NODE_SETS
+) -> PlacementQuality:
     """Compute all metrics of *placed*. Headroom is counted in *typical* pods, by default of the median size.
 
     If there are more than *max_failures* failures of one size, only the largest are checked.
     """
     state, profile = placed.state, placed.framework.profile
     typical = typical or median_pod(state)
-    survival, pending = _survival(state, typical, profile, most_losses)
+    survival, pending = _measure_resilience(state, typical, profile, max_failures)
     metrics: dict[str, float] = {
         "nodes": int(np.count_nonzero(state.node_exists)),
         "pods": int(np.count_nonzero(state.pod_active)),
         "pending": int(np.count_nonzero(state.pod_active & (state.pod_node == PENDING))),
         "refused": sum(placed.refused().columns["missing"]),
-        **_shares(state),
+        **_utilisation_metrics(state),
         "fragmentation_percent": fragmentation_percent(state),
         "memory_fragmentation_percent": fragmentation_percent(state, MEMORY),
         "gpu_fragmentation_percent": gpu_fragmentation_percent(state),
         "spread_violations": sum(skew > max_skew for _, skew, max_skew in skews(state)),
-        "replicas_together": _together(state),
-        "on_one_node": _on_one_node(state),
+        "replicas_together": _count_colocated_replicas(state),
+        "on_one_node": _count_single_node_workloads(state),
         "guarded": sum(
-            _is_guarded(state.templates[state.pod_template[pod]]) for pod in np.flatnonzero(state.pod_active)
+            _has_hard_spread_rule(state.templates[state.pod_template[pod]]) for pod in np.flatnonzero(state.pod_active)
         ),
         **survival,
     }
     groups = quorum_tolerance(state, placed.case.model)
-    return Quality(figures={name: round(metrics[name], 6) for name in FIGURES}, quorum=groups, pending=pending)
+    return PlacementQuality(metrics={name: round(metrics[name], 6) for name in METRICS}, quorum=groups, pending=pending)
 
 
 def quorum_tolerance(state: ClusterState, model: Model) -> Mapping[str, int]:
@@ -114,12 +116,12 @@ def quorum_tolerance(state: ClusterState, model: Model) -> Mapping[str, int]:
 
 def _tolerance(state: ClusterState, group: ConsensusGroup) -> int | None:
     """Return how many node failures *group* tolerates in the worst case, or None if it has no voters."""
-    nodes, voters = nodes_of_voters(state, group)
+    nodes, voters = live_voter_nodes(state, group)
     by_node = np.bincount(np.array([node for node in nodes if node != PENDING], np.int64), minlength=len(state.nodes))
     return int(tolerated_nodes(by_node, voters, nodes.count(PENDING))) if voters else None
 
 
-def _shares(state: ClusterState) -> dict[str, float]:
+def _utilisation_metrics(state: ClusterState) -> dict[str, float]:
     """Return the requested percentage of CPU and memory, overall and on the fullest node, and the imbalance.
 
     The imbalance is the standard deviation of the percentage over the nodes.
@@ -172,11 +174,11 @@ def _stranded_percent(state: ClusterState, pods: NDArray[np.intp], resource: int
 
 def skews(state: ClusterState) -> Iterator[tuple[PodTemplate, int, int]]:
     """Yield (pod template, current skew, maxSkew) for each topology spread constraint of a template that has pods."""
-    for pod, constraint, skew in skews_of(state):
+    for pod, constraint, skew in measure_skews(state):
         yield state.templates[state.pod_template[pod]], skew, constraint.max_skew
 
 
-def _together(state: ClusterState) -> int:
+def _count_colocated_replicas(state: ClusterState) -> int:
     """Count the pods that share a node with an earlier replica of their workload.
 
     DaemonSet and bare pods are excluded.
@@ -189,15 +191,15 @@ def _together(state: ClusterState) -> int:
     return sum(count - 1 for count in replicas_per_node.values())
 
 
-def _on_one_node(state: ClusterState) -> int:
+def _count_single_node_workloads(state: ClusterState) -> int:
     """Count the replicated workloads whose pods all run on a single node."""
     pods = np.flatnonzero(state.pod_active & (state.pod_node != PENDING) & (state.pod_owner != NO_OWNER))
-    places = set(zip(roots(state)[pods].tolist(), state.pod_node[pods].tolist(), strict=True))
+    places = set(zip(pod_top_owners(state)[pods].tolist(), state.pod_node[pods].tolist(), strict=True))
     nodes = Counter(owner for owner, _ in places)
-    return sum(count == 1 and state.owners[owner].kind in WITH_REPLICAS for owner, count in nodes.items())
+    return sum(count == 1 and state.owners[owner].kind in SCALABLE_KINDS for owner, count in nodes.items())
 
 
-def _is_guarded(template: PodTemplate) -> bool:
+def _has_hard_spread_rule(template: PodTemplate) -> bool:
     """Return True if *template* has a required anti-affinity or a DoNotSchedule topology spread constraint."""
     spreads = template.topology_spread_constraints
     return bool(template.pod_anti_affinity.required) or any(
@@ -205,20 +207,20 @@ def _is_guarded(template: PodTemplate) -> bool:
     )
 
 
-def _survival(
-    state: ClusterState, typical: OnePod, profile: Profile, max_failures: int
+def _measure_resilience(
+    state: ClusterState, typical: PodIncrement, profile: SchedulerProfile, max_failures: int
 ) -> tuple[dict[str, float], dict[Nodes, int]]:
     """Return the headroom, N-1 and N-2 metrics, and the number of Pending pods after each checked failure."""
-    search = Search(profile=profile)
-    now = room(state, typical, REQUESTS, search).fits
-    capacities = RoomsAfterLosses(state, typical, [REQUESTS], search)
+    search = SearchOptions(profile=profile)
+    now = count_capacity(state, typical, REQUESTS, search).fits
+    capacities = CapacityAfterFailures(state, typical, [REQUESTS], search)
 
     def evaluate(failed_nodes: Nodes) -> tuple[int, int]:
         rescheduled = simulate_rescheduling(state, failed_nodes, profile)
         return len(rescheduled.pending), capacities.after(rescheduled)[0].fits if len(failed_nodes) == 1 else now
 
-    failures = [*losses(state, 1, max_failures), *losses(state, 2, max_failures)]
-    outcomes = for_each_loss(evaluate, failures)
+    failures = [*choose_node_sets(state, 1, max_failures), *choose_node_sets(state, 2, max_failures)]
+    outcomes = map_failures(evaluate, failures)
     pending = {failed_nodes: count for failed_nodes, (count, _) in zip(failures, outcomes, strict=True)}
     metrics: dict[str, float] = {"headroom": now, "headroom_n1": min([now, *(fits for _, fits in outcomes)])}
     for size in (1, 2):

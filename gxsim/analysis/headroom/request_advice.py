@@ -6,15 +6,15 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.kube.state import CPU, MEMORY, ClusterState, workload_of
+from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
 from gxsim.kube.state.usage import PodUsage
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.metrics import Usage
 
 # Assumed thresholds. No advice is given for a smaller difference over all pods of a workload, or for a request of at
 # most twice the usage.
-LEAST = {"cpu_milli": 100, "memory_bytes": 128 * 2**20}
-TOO_HIGH = 2
+MIN_DIFFERENCE = {"cpu_milli": 100, "memory_bytes": 128 * 2**20}
+MAX_REQUEST_TO_USAGE = 2
 RAISE, LOWER = "raise", "lower"
 RESOURCES = {"cpu_milli": (CPU, "cpu", "CPU"), "memory_bytes": (MEMORY, "memory", "memory")}
 REQUESTS_AND_USAGE = TableSchema(
@@ -49,13 +49,17 @@ def request_advice(state: ClusterState, configured: Sequence[Usage]) -> Table:
     """Build the ``usage`` table, with a row for each workload whose usage is measured or *configured* in a Model."""
     usage, by_workload = PodUsage(configured), defaultdict[str, list[int]](list)
     for pod in np.flatnonzero(state.pod_active & state.pod_running).tolist():
-        by_workload[workload_of(state, pod)].append(pod)
-    rows = [_row(state, usage, name, pods) for name, pods in by_workload.items() if usage.of_workload(state, name)]
+        by_workload[pod_workload_key(state, pod)].append(pod)
+    rows = [
+        _build_usage_row(state, usage, name, pods)
+        for name, pods in by_workload.items()
+        if usage.for_workload(state, name)
+    ]
     allocatable = np.maximum(state.allocatable[state.node_exists].sum(axis=0), 1)
 
     def rank(row: dict[str, Any]) -> tuple[bool, float, str]:
         shares = (
-            row["pods"] * abs(row[f"requests_{amount}"] - needed(row, amount)) / allocatable[resource]
+            row["pods"] * abs(row[f"requests_{amount}"] - reference_usage(row, amount)) / allocatable[resource]
             for amount, (resource, name, _) in RESOURCES.items()
             if row[f"{name}_advice"]
         )
@@ -64,7 +68,7 @@ def request_advice(state: ClusterState, configured: Sequence[Usage]) -> Table:
     return REQUESTS_AND_USAGE.table(sorted(rows, key=rank))
 
 
-def needed(row: Mapping[str, Any], amount: str) -> int:
+def reference_usage(row: Mapping[str, Any], amount: str) -> int:
     """Return the usage that a request is compared with: the 95th percentile if known, otherwise the highest of any pod.
 
     *row* is a row of the ``usage`` table, and *amount* is ``cpu_milli`` or ``memory_bytes``.
@@ -72,21 +76,21 @@ def needed(row: Mapping[str, Any], amount: str) -> int:
     return int(row[f"usage_{amount}"] if row[f"p95_{amount}"] is None else row[f"p95_{amount}"])
 
 
-def _row(state: ClusterState, usage: PodUsage, workload: str, pods: Sequence[int]) -> dict[str, Any]:
+def _build_usage_row(state: ClusterState, usage: PodUsage, workload: str, pods: Sequence[int]) -> dict[str, Any]:
     """Build the ``usage`` row of *workload* from its running *pods*."""
-    entries = [entry for pod in pods if (entry := usage.of_pod(state, pod))]
+    entries = [entry for pod in pods if (entry := usage.for_pod(state, pod))]
     requests = state.template_requests[state.pod_template[pods]].max(axis=0)
     row: dict[str, Any] = {"workload": workload, "pods": len(pods), "source": entries[0].source}
-    p95 = usage.p95_of(state, workload)
+    p95 = usage.p95_for_workload(state, workload)
     for amount, (resource, name, _) in RESOURCES.items():
         row[f"usage_{amount}"] = max(getattr(entry, amount) for entry in entries)
         row[f"p95_{amount}"] = p95 and getattr(p95, amount)
-        requested, used = int(requests[resource]), needed(row, amount)
-        if len(pods) * abs(used - requested) < LEAST[amount]:
+        requested, used = int(requests[resource]), reference_usage(row, amount)
+        if len(pods) * abs(used - requested) < MIN_DIFFERENCE[amount]:
             advice = ""
         elif used > requested:
             advice = RAISE
         else:
-            advice = LOWER if requested > TOO_HIGH * used else ""
+            advice = LOWER if requested > MAX_REQUEST_TO_USAGE * used else ""
         row |= {f"requests_{amount}": requested, f"{name}_advice": advice}
     return row

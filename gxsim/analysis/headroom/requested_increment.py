@@ -7,16 +7,22 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.placement.increments import OneMember, OnePod, OneReplica, Tenant, pod_makers
+from gxsim.analysis.placement.increments import (
+    PodIncrement,
+    ReplicaIncrement,
+    StatefulSetIncrement,
+    Tenant,
+    find_pod_creators,
+)
 from gxsim.errors import Argument, ScenarioError
-from gxsim.kube.state import CPU, MEMORY, NO_OWNER, ClusterState, roots
-from gxsim.loader.case import Case, admitted_objects
-from gxsim.loader.files.documents import Document, read
-from gxsim.loader.files.fields import unknown_name
-from gxsim.loader.files.problems import refuse_left_out
+from gxsim.kube.state import CPU, MEMORY, NO_OWNER, ClusterState, pod_top_owners
+from gxsim.loader.case import Case, admit_manifests
+from gxsim.loader.files.documents import Document, read_documents
+from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.files.problems import raise_if_any_left_out
 from gxsim.loader.objects.objects import WORKLOADS
-from gxsim.loader.scenario.kinds import bundled
-from gxsim.loader.scenario.targets import choose, targets
+from gxsim.loader.scenario.kinds import bundled_folder
+from gxsim.loader.scenario.targets import list_targets, match_one
 from gxsim.model.base.notes import Note
 from gxsim.model.k8s.cluster import Cluster, PriorityClass
 from gxsim.model.k8s.pod import Container, PodTemplate
@@ -26,7 +32,7 @@ from gxsim.util.units import human_bytes, human_cpu
 SMALL_POD = 100, 200 * 2**20
 
 
-def requested_objects(
+def load_increment_objects(
     case: Case,
     *,
     podspec: str | Path | None = None,
@@ -47,16 +53,16 @@ def requested_objects(
     paths, notes = [podspec] if podspec else mix, list[Note]()
     if not paths:
         return Cluster(), ()
-    documents = read([_bundled_path(path) for path in paths], None, variables, notes)
-    objects, admission = admitted_objects(case, map(_with_pod, documents) if podspec else documents, strict=strict)
+    documents = read_documents([_bundled_path(path) for path in paths], None, variables, notes)
+    objects, admission = admit_manifests(case, map(_extract_pod, documents) if podspec else documents, strict=strict)
     notes += admission
     if not objects.workloads and not objects.pods:
-        refuse_left_out(notes)
+        raise_if_any_left_out(notes)
         raise ScenarioError(" ".join(map(str, paths)), "contains no workload or pod")
     return objects, tuple(notes)
 
 
-def _with_pod(document: Document) -> Document:
+def _extract_pod(document: Document) -> Document:
     """Convert an object of an unknown kind that has a pod template into a Pod. Return other documents unchanged."""
     value = document.value if isinstance(document.value, dict) else {}
     spec = value.get("spec")
@@ -71,7 +77,7 @@ def _with_pod(document: Document) -> Document:
     return document.with_value(pod)
 
 
-def pod_of(cluster: Cluster) -> OnePod | OneMember:
+def build_pod_increment(cluster: Cluster) -> PodIncrement | StatefulSetIncrement:
     """Build an increment from the only Pod or workload in *cluster*.
 
     Raises ScenarioError unless there is exactly one.
@@ -82,11 +88,11 @@ def pod_of(cluster: Cluster) -> OnePod | OneMember:
         raise ScenarioError(Argument("podspec"), f"expected one Pod or workload, found {len(pods)}")
     name, template = pods[0]
     if cluster.workloads and cluster.workloads[0].claim_templates:
-        return OneMember(name=name, workload=cluster.workloads[0], claims=cluster.claims)
-    return OnePod(name=name, single=template, claims=cluster.claims)
+        return StatefulSetIncrement(name=name, workload=cluster.workloads[0], claims=cluster.claims)
+    return PodIncrement(name=name, single=template, claims=cluster.claims)
 
 
-def median_pod(*states: ClusterState, namespace: str = "") -> OnePod:
+def median_pod(*states: ClusterState, namespace: str = "") -> PodIncrement:
     """Return a pod with the median non-zero requests of the first of *states* that has any, or else a small pod.
 
     DaemonSet pods count only if no other pod has requests. With a *namespace*, its pods are preferred and its quotas
@@ -98,8 +104,8 @@ def median_pod(*states: ClusterState, namespace: str = "") -> OnePod:
         requests = state.template_requests[state.pod_template[pods]]
         size = _median_request(requests[:, CPU]), _median_request(requests[:, MEMORY])
         if any(size):
-            return _plain_pod(f"a pod of the median size {where}", *size, default, namespace=namespace)
-    return _plain_pod("a small pod, as no pod has requests", *SMALL_POD, default, namespace=namespace)
+            return _build_plain_pod(f"a pod of the median size {where}", *size, default, namespace=namespace)
+    return _build_plain_pod("a small pod, as no pod has requests", *SMALL_POD, default, namespace=namespace)
 
 
 def _samples(states: Sequence[ClusterState], namespace: str) -> Iterator[tuple[ClusterState, NDArray[np.bool_], str]]:
@@ -109,7 +115,7 @@ def _samples(states: Sequence[ClusterState], namespace: str) -> Iterator[tuple[C
         yield state, state.pod_active & in_namespace[state.pod_template], f"in {namespace}"
     for state in states:
         daemon_sets = [row for row, owner in enumerate(state.owners) if owner.kind == "DaemonSet"]
-        yield state, state.pod_active & ~np.isin(roots(state), daemon_sets), "here"
+        yield state, state.pod_active & ~np.isin(pod_top_owners(state), daemon_sets), "here"
     for state in states:
         yield state, state.pod_active, "here"
 
@@ -119,7 +125,9 @@ def _median_request(amounts: NDArray[np.integer]) -> int:
     return int(np.median(amounts[amounts > 0])) if amounts.any() else 0
 
 
-def _plain_pod(name: str, cpu: int, memory: int, priority: PriorityClass | None, *, namespace: str) -> OnePod:
+def _build_plain_pod(
+    name: str, cpu: int, memory: int, priority: PriorityClass | None, *, namespace: str
+) -> PodIncrement:
     """Build an increment of one pod that requests *cpu* millicores and *memory* bytes."""
     requests = {"cpu": cpu, "memory": memory}
     limits = {name: amount for name, amount in requests.items() if amount and namespace}  # a quota may require limits
@@ -133,10 +141,10 @@ def _plain_pod(name: str, cpu: int, memory: int, priority: PriorityClass | None,
     size = f"{human_cpu(cpu)}, {human_bytes(memory)}"
     unit = "" if cpu < 1000 else " CPU"  # millicores need no label
     short = f"of {human_cpu(cpu)}{unit}/{human_bytes(memory)}" + (f" in {namespace}" if namespace else "")
-    return OnePod(name=f"{name} ({size})", single=template, size=short)
+    return PodIncrement(name=f"{name} ({size})", single=template, size=short)
 
 
-def replica_of(state: ClusterState, name: str) -> OneReplica:
+def build_replica_increment(state: ClusterState, name: str) -> ReplicaIncrement:
     """Build an increment of one more replica of the workload ``[namespace/][kind/]name``.
 
     Raises ScenarioError if the workload does not exist or is a DaemonSet.
@@ -145,12 +153,12 @@ def replica_of(state: ClusterState, name: str) -> OneReplica:
     controller = state.owners[owner]
     if controller.kind == "DaemonSet":
         raise ScenarioError(name, "a DaemonSet runs one pod per node and cannot be scaled")
-    return OneReplica(
+    return ReplicaIncrement(
         name=f"{controller.kind} {controller.key}",
         kind=controller.kind,
         namespace=controller.namespace,
         workload=controller.name,
-        maker=pod_makers(state)[owner],
+        maker=find_pod_creators(state)[owner],
     )
 
 
@@ -159,21 +167,23 @@ def find_workload(state: ClusterState, name: str) -> int:
 
     Raises ScenarioError if there is no such workload.
     """
-    known = [target for target in targets(state) if target.owners and state.owners[target.owners[0]].parent == NO_OWNER]
-    target = choose(name, known)
+    known = [
+        target for target in list_targets(state) if target.owners and state.owners[target.owners[0]].parent == NO_OWNER
+    ]
+    target = match_one(name, known)
     if target is None:
-        names = [target.written for target in known]
-        raise ScenarioError(name, f"no such workload; {unknown_name(name, names)}")
+        names = [target.qualified_name for target in known]
+        raise ScenarioError(name, f"no such workload; {suggest_name(name, names)}")
     return target.owners[0]
 
 
 def _bundled_path(path: str | Path) -> str | Path:
     """Return *path*, or the bundled file or folder of that name if *path* does not exist."""
-    inside = bundled() / path
+    inside = bundled_folder() / path
     return inside if not Path(path).exists() and inside.exists() else path
 
 
-def tenant_of(cluster: Cluster, state: ClusterState, *, quotas: bool = True) -> Tenant:
+def build_tenant_increment(cluster: Cluster, state: ClusterState, *, quotas: bool = True) -> Tenant:
     """Build an increment that copies the workloads, bare pods, namespaces and quotas of *cluster* into *state*."""
     namespaces = sorted(
         {workload.namespace for workload in cluster.workloads} | {pod.template.namespace for pod in cluster.pods}

@@ -19,58 +19,63 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.core.arguments import check_namespace, seconds, select_nodes
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.arguments import check_namespace, parse_seconds, select_nodes
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.core.failures import BEGIN_S
-from gxsim.analysis.core.input_summary import Beginning, OneRun, beginning
-from gxsim.analysis.core.missing_kinds import has_preempted, with_missing_kinds
-from gxsim.analysis.core.runner import Start
-from gxsim.analysis.core.seeds import check_runs, further_runs
+from gxsim.analysis.core.input_summary import InputSummary, SingleRun, summarise_input
+from gxsim.analysis.core.missing_kinds import add_missing_kind_notes, has_preempted
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.core.seeds import check_runs, start_extra_runs
 from gxsim.analysis.lose.immediate_impact import ImmediateImpact, find_immediate_impact
-from gxsim.analysis.lose.result import SERVICES_AFTER_LOSS, LossAnswer, loss_figures
-from gxsim.analysis.outage.failed_jobs import failed_jobs, failed_pods, hurt_jobs, jobs_after
-from gxsim.analysis.outage.loss import PlayedLoss, faults_of, horizon_s
-from gxsim.analysis.outage.loss_reasons import OutageReasons
-from gxsim.analysis.outage.lost_data import LostData
-from gxsim.analysis.outage.missing_pods import missing_pods
-from gxsim.analysis.outage.out_of_memory import out_of_memory
-from gxsim.analysis.outage.quorum_loss import (
-    LOST_MAJORITIES,
-    LOST_VOTERS,
-    callers_of_groups,
-    lost_majorities,
-    lost_voters,
-    with_hanging_volumes,
+from gxsim.analysis.lose.result import SERVICES_AFTER_LOSS, LossAnswer, extract_metrics
+from gxsim.analysis.outage.failed_jobs import (
+    failed_jobs_table,
+    failed_pods_table,
+    find_affected_jobs,
+    scoped_job_tables,
 )
-from gxsim.analysis.outage.roles import back_earlier
-from gxsim.analysis.outage.webhook_refusals import refused_by_webhooks
-from gxsim.analysis.placement.restart_tables import not_restartable
+from gxsim.analysis.outage.lost_data import LostData
+from gxsim.analysis.outage.missing_pods import missing_pods_table
+from gxsim.analysis.outage.out_of_memory import out_of_memory_table
+from gxsim.analysis.outage.outage_reasons import OutageReasons
+from gxsim.analysis.outage.quorum_loss import (
+    LOST_QUORUMS,
+    LOST_VOTERS,
+    find_group_clients,
+    find_workloads_with_hung_volumes,
+    lost_quorums_table,
+    lost_voters_table,
+)
+from gxsim.analysis.outage.roles import failover_remarks as back_earlier
+from gxsim.analysis.outage.simulated_failure import SimulatedFailure, build_target_faults, failure_horizon_s
+from gxsim.analysis.outage.webhook_rejections import webhook_rejections_table
+from gxsim.analysis.placement.restart_tables import build_not_restartable_table
 from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import Fix, parse_fixes
 from gxsim.analysis.scenario.result import Result
 from gxsim.errors import Argument, ScenarioError
-from gxsim.kube.state import NO_OWNER, ClusterState, kind_of, roots, workload_of
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.selection import (
     ONLY_WITH_SERVICE,
-    ever,
-    lasting_services,
+    all_member_pods,
+    long_running_services,
     pods_on_unknown_nodes,
     services_of_pods,
     workloads_without_service,
 )
 from gxsim.loader.case import Case
-from gxsim.loader.files.fields import items_of
+from gxsim.loader.files.fields import as_list
 from gxsim.loader.scenario.targets import find_target
 from gxsim.loader.snapshot.missing_nodes import MissingNodes
 from gxsim.model.base.notes import (
     ABOUT_ATTACHMENTS,
     ABOUT_CONTROL_PLANE,
-    ABOUT_NODE_LOSS,
+    ABOUT_CONTROL_PLANE_NODES,
+    ABOUT_NODE_FAILURE,
     ABOUT_OUTAGES,
     ABOUT_PULLS,
     ABOUT_RUN_TIMES,
-    ABOUT_SERVERS,
     ASSUMED,
     LEFT_OUT,
     NOT_MODELLED,
@@ -80,7 +85,7 @@ from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.export_command import SNAPSHOT
 from gxsim.model.k8s.names import is_in_namespace, split_key
 from gxsim.model.k8s.node import PLATFORM_LABELS
-from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series, since
+from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series, series_since
 from gxsim.simulation.dependencies.graph import (
     CHANNEL,
     CONTROL_PLANE,
@@ -95,22 +100,22 @@ from gxsim.simulation.dependencies.graph import (
 )
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, called_or_dependent, find_outages
-from gxsim.simulation.dependencies.root_cause import FirstCauses
-from gxsim.simulation.dependencies.states import DEGRADED, is_selector
+from gxsim.simulation.dependencies.propagation import DEGRADED, is_selector
+from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
 from gxsim.simulation.results.health import outage_table
 from gxsim.simulation.results.lags import lag_table
 from gxsim.simulation.results.pod_reasons import PodReasons
-from gxsim.simulation.results.ranges import Figures, range_table
+from gxsim.simulation.results.ranges import RunMetrics, range_table
 from gxsim.simulation.results.recovery_order import RETURNS, returns_table
 from gxsim.simulation.results.scalings import SCALINGS, scaling_table
-from gxsim.simulation.results.scope import concerns
+from gxsim.simulation.results.scope import is_in_scope
 from gxsim.simulation.results.services import service_table
-from gxsim.util.units import clock_s, listed
+from gxsim.util.units import listed, parse_time_of_day_s
 
 DAY_S = 86_400.0
-WITH_PODS = (OutageKind.SERVICE, OutageKind.WORKLOAD)
-OF_NO_NAMESPACE = (PATH, ENTRY, CHANNEL, DNS.kind)
+KINDS_WITH_PODS = (OutageKind.SERVICE, OutageKind.WORKLOAD)
+CLUSTER_SCOPED_KINDS = (PATH, ENTRY, CHANNEL, DNS.kind)
 WORKLOADS_WITHOUT_SERVICE = TableSchema(
     "workloads_without_service",
     "Ready pods and downtime of the workloads that no Service selects",
@@ -129,7 +134,7 @@ WORKLOADS_WITHOUT_SERVICE = TableSchema(
 
 
 def lose(
-    case: Case | Start | str | Path | Sequence[str | Path],
+    case: Case | SimulationStart | str | Path | Sequence[str | Path],
     targets: str | Sequence[str] = (),
     *,
     selector: str = "",
@@ -189,28 +194,28 @@ def lose(
     False
     """
     check_runs(runs)
-    failure_s = None if duration_s is None else seconds("duration_s", duration_s)
+    failure_s = None if duration_s is None else parse_seconds("duration_s", duration_s)
     if failure_s is not None and failure_s <= 0:
         raise ScenarioError(Argument("duration_s"), "expected a duration above 0, such as 1h")
 
     start = None
-    if isinstance(case, Start):  # lets several failures share one initial state
+    if isinstance(case, SimulationStart):  # lets several failures share one initial state
         start, case = case, case.case
     missing_nodes = MissingNodes.REJECT if changes or at or selector else MissingNodes.PLACEHOLDERS
-    case = case_of(case, missing_nodes=missing_nodes).with_seed(seed)
+    case = resolve_case(case, missing_nodes=missing_nodes).with_seed(seed)
     if case.cluster.has_placeholder_nodes:
-        return find_immediate_impact(case, items_of(targets), namespace)
+        return find_immediate_impact(case, as_list(targets), namespace)
     fixes = parse_fixes(changes, case.cluster, namespace)
     fixed_case = apply_fixes(case, fixes)
     if selector:
-        targets = [*items_of(targets), *(f"node/{name}" for name in select_nodes(fixed_case.cluster.nodes, selector))]
+        targets = [*as_list(targets), *(f"node/{name}" for name in select_nodes(fixed_case.cluster.nodes, selector))]
 
-    simulate = partial(_played, targets=targets, duration_s=failure_s, at=at, namespace=namespace)
-    with further_runs(partial(_measured, simulate, fixed_case), case.scenario.seed, runs) as extra_runs:
+    simulate = partial(_simulate_failure, targets=targets, duration_s=failure_s, at=at, namespace=namespace)
+    with start_extra_runs(partial(_measure_seed, simulate, fixed_case), case.scenario.seed, runs) as extra_runs:
         failure = simulate(start if start and start.case is fixed_case else fixed_case)
-        result = _Answer(failure).answer()
-        result = replace(result, at=at, advice=_advice(result, failure, case, fixes, advise))
-        by_seed = {case.scenario.seed: (loss_figures(result), result.is_outage)} if runs > 1 else {}
+        result = _ResultBuilder(failure).build()
+        result = replace(result, at=at, advice=_prepare_advice(result, failure, case, fixes, advise))
+        by_seed = {case.scenario.seed: (extract_metrics(result), result.is_outage)} if runs > 1 else {}
         for run_seed, measured in extra_runs:
             by_seed[run_seed] = measured
             if progress:
@@ -221,36 +226,38 @@ def lose(
         outage_runs = sum(is_outage for _, is_outage in by_seed.values())
         return replace(result, runs=runs, ranges=ranges, outage_runs=outage_runs)
     has_recovery_times = any(row["none_to_s"] is not None for row in (*result.lost, *result.lost_workloads))
-    one_run = OneRun(case.scenario.seed, "lose") if has_recovery_times else None
+    one_run = SingleRun(case.scenario.seed, "lose") if has_recovery_times else None
     return replace(result, beginning=replace(result.beginning, one_run=one_run))
 
 
-def _advice(result: LossAnswer, failure: PlayedLoss, case: Case, fixes: list[Fix], advise: bool | None) -> AdviceTables:
+def _prepare_advice(
+    result: LossAnswer, failure: SimulatedFailure, case: Case, fixes: list[Fix], advise: bool | None
+) -> AdviceTables:
     """Set up the lazy search for fixes. It is disabled if pods are the target, since no fix prevents that."""
     return AdviceTables(
         case=case,
         made=fixes,
-        loss=failure.future.loss,
+        loss=failure.run.loss,
         health=failure.health,
         from_s=failure.lost_s,
-        advise=False if failure.failed else advise,
+        advise=False if failure.failed_pods else advise,
         namespace=failure.namespace,
         left_out=result.anyway,
-        is_of_zones=any(target.kind in ("Zone", "Region") for target in failure.targets),
+        is_zonal=any(target.kind in ("Zone", "Region") for target in failure.targets),
     )
 
 
-def _measured(simulate: Callable[[Case], PlayedLoss], case: Case, seed: int) -> tuple[Figures, bool]:
+def _measure_seed(simulate: Callable[[Case], SimulatedFailure], case: Case, seed: int) -> tuple[RunMetrics, bool]:
     """Simulate the failure with *seed*. Return the run's metrics and whether it has an outage."""
-    result = _Answer(simulate(case.with_seed(seed))).answer()
-    return loss_figures(result), result.is_outage
+    result = _ResultBuilder(simulate(case.with_seed(seed))).build()
+    return extract_metrics(result), result.is_outage
 
 
-def _played(
-    case: Case | Start, *, targets: str | Sequence[str], duration_s: float | None, at: str, namespace: str
-) -> PlayedLoss:
+def _simulate_failure(
+    case: Case | SimulationStart, *, targets: str | Sequence[str], duration_s: float | None, at: str, namespace: str
+) -> SimulatedFailure:
     """Resolve the names in *targets* and simulate their failure. Raise ScenarioError if nothing can fail."""
-    start = case if isinstance(case, Start) else Start(case)
+    start = case if isinstance(case, SimulationStart) else SimulationStart(case)
     case = start.case
     if not start.state.nodes:
         raise ScenarioError("lose", f"the input has no node; save the cluster with {SNAPSHOT}")
@@ -259,37 +266,37 @@ def _played(
         raise ScenarioError("lose", f"the input has no pods; save the cluster with {SNAPSHOT}")
     check_namespace(case, namespace)
     with case.located():
-        names, domains = dict.fromkeys(items_of(targets)), case.model.failure_domains
+        names, domains = dict.fromkeys(as_list(targets)), case.model.failure_domains
         resolved = tuple(dict.fromkeys(find_target(start.state, name, namespace, domains=domains) for name in names))
     if not resolved:
         raise ScenarioError("lose", "name a node, a zone, a workload or a Service, or select nodes with -l")
-    return PlayedLoss(start, resolved, begin_s(case, at), duration_s, namespace)
+    return SimulatedFailure(start, resolved, failure_start_s(case, at), duration_s, namespace)
 
 
-def begin_s(case: Case, at: str) -> float:
+def failure_start_s(case: Case, at: str) -> float:
     """Return the simulation time at which the clock next shows *at* (UTC), or ``BEGIN_S`` if *at* is empty."""
     if not at:
         return BEGIN_S
     try:
-        time_s = clock_s(at)
+        time_s = parse_time_of_day_s(at)
     except ValueError:
         raise ScenarioError(Argument("at"), f"expected a time of day (UTC) such as 22:10, got {at!r}") from None
     wait_s = (time_s - case.began_unix_s) % DAY_S
     return max(BEGIN_S, wait_s)
 
 
-def loss_run(result: LossAnswer | ImmediateImpact) -> Result:
+def rerun_as_scenario(result: LossAnswer | ImmediateImpact) -> Result:
     """Repeat the failure as a full run, which has the tables for the HTML report, and keep the advice of *result*."""
     from gxsim.analysis.scenario.simulate import simulate  # deferred for a faster start-up
 
     if isinstance(result, ImmediateImpact):
         raise ScenarioError("lose", "a report needs the Nodes; add the output of kubectl get nodes -o json")
-    run = simulate(loss_case(result), runs=result.runs)
+    run = simulate(build_failure_case(result), runs=result.runs)
     # ChainMap expects mutable mappings, but this one is only read.
     return replace(run, advice=result.advice, tables=ChainMap(result.advice, run.tables))  # type: ignore[arg-type]
 
 
-def loss_case(result: LossAnswer) -> Case:
+def build_failure_case(result: LossAnswer) -> Case:
     """Return a Case whose Scenario injects the same failure as *result*, for ``simulate``."""
     domain_kinds = ("Zone", "Region")
     names = listed(
@@ -302,23 +309,23 @@ def loss_case(result: LossAnswer) -> Case:
         result.case.scenario,
         name=f"lose-{result.targets[0].name}",
         question=f"What happens if {names} fail{'s' if len(result.targets) == 1 else ''}?",
-        faults=faults_of(result.state, result.targets, result.lost_s, result.duration_s),
-        horizon_s=horizon_s(result.lost_s, result.duration_s),
+        faults=build_target_faults(result.state, result.targets, result.lost_s, result.duration_s),
+        horizon_s=failure_horizon_s(result.lost_s, result.duration_s),
         expect=(),
         data_plane=(),
     )
     return replace(result.case, scenario=scenario)
 
 
-class _Answer:
+class _ResultBuilder:
     """Build the ``LossAnswer`` for one simulated failure.
 
     Several methods take a mapping from the name of a Service or workload to the rows of its pods.
     """
 
-    def __init__(self, failure: PlayedLoss):
-        self.loss, self.state, self.timeline = failure, failure.state, failure.timeline
-        self.data = LostData(failure)
+    def __init__(self, failure: SimulatedFailure):
+        self.failure, self.state, self.timeline = failure, failure.state, failure.timeline
+        self.data_loss = LostData(failure)
         self.all_outages = find_outages(
             failure.health,
             lambda: self._baseline,
@@ -328,20 +335,22 @@ class _Answer:
         )
         self.new_outages = [outage for outage in self.all_outages if not outage.is_preexisting]
         self.directly_down = {
-            outage.name for outage in self.new_outages if outage.is_direct and outage.kind in WITH_PODS
+            outage.name for outage in self.new_outages if outage.is_direct and outage.kind in KINDS_WITH_PODS
         }
-        self.reasons = OutageReasons(failure, self.data)
+        self.reasons = OutageReasons(failure, self.data_loss)
 
-    def answer(self) -> LossAnswer:
+    def build(self) -> LossAnswer:
         """Run all analyses of the failure and collect their results."""
-        state, case, lost_s = self.state, self.loss.start.case, self.loss.lost_s
-        service_pods, workload_pods = self._members(state)
-        service_series = [since(series, lost_s) for series in self.loss.health.services if series.name in service_pods]
-        workload_series = [since(series, lost_s) for series in ready_series(self.timeline, workload_pods)]
-        summary = self._beginning()
+        state, case, lost_s = self.state, self.failure.start.case, self.failure.lost_s
+        service_pods, workload_pods = self._group_pods(state)
+        service_series = [
+            series_since(series, lost_s) for series in self.failure.health.services if series.name in service_pods
+        ]
+        workload_series = [series_since(series, lost_s) for series in ready_series(self.timeline, workload_pods)]
+        summary = self._summarise_input()
 
         unready = summary.unready_services if lost_s == BEGIN_S else ()
-        starting = self._starting(
+        starting = self._credit_interrupted_startups(
             [
                 series
                 for series in (*service_series, *workload_series)
@@ -356,178 +365,190 @@ class _Answer:
             if series.answering_at_start and not series.answering.all() and series.name not in self.directly_down
         )
 
-        outages, listed_vertices = self._reported_outages(), set(called_or_dependent(self.loss.health))
+        outages, listed_vertices = self._reported_outages(), set(called_or_dependent(self.failure.health))
         failing = outage_table(
-            self.loss.health, (outage for outage in outages if outage.vertex in listed_vertices), lost_s
+            self.failure.health, (outage for outage in outages if outage.vertex in listed_vertices), lost_s
         )
         services = self._services_table(service_series, service_pods)
-        workloads = self._workloads(workload_series, workload_pods)
-        majorities = lost_majorities(self.loss.health, lost_s, lambda: self._baseline)
-        jobs, cron_jobs = jobs_after(self.loss, self.loss.future)
-        unknown, as_placed = self._on_unknown_nodes({*service_pods, *workload_pods})
-        down_at_end = self._down_at_end(services, service_pods) | self._down_at_end(workloads, workload_pods)
-        missing = missing_pods(self.loss, down_at_end)
+        workloads = self._workloads_table(workload_series, workload_pods)
+        majorities = lost_quorums_table(self.failure.health, lost_s, lambda: self._baseline)
+        jobs, cron_jobs = scoped_job_tables(self.failure, self.failure.run)
+        unknown, as_placed = self._find_on_unknown_nodes({*service_pods, *workload_pods})
+        down_at_end = self._workloads_down_at_end(services, service_pods) | self._workloads_down_at_end(
+            workloads, workload_pods
+        )
+        missing = missing_pods_table(self.failure, down_at_end)
         # Connections to these Services do not depend on when the control plane detects the failure.
         fixed_or_headless = {
             service.key for service in state.cluster.services if service.selector is None or service.headless
         }
         return LossAnswer(
-            health=self.loss.health,
+            health=self.failure.health,
             outages=tuple(outage for outage in outages if outage.is_certain),
             on_unknown_nodes=unknown,
             down_as_placed=tuple(row["service"] for row in as_placed),
             outages_as_placed=as_placed,
             case=case,
-            state=self.loss.start.state,
-            targets=self.loss.targets,
-            namespace=self.loss.namespace,
-            lost_s=self.loss.lost_s,
-            duration_s=self.loss.duration_s,
+            state=self.failure.start.state,
+            targets=self.failure.targets,
+            namespace=self.failure.namespace,
+            lost_s=self.failure.lost_s,
+            duration_s=self.failure.duration_s,
             services=services,
             workloads=workloads,
-            lost_majorities=LOST_MAJORITIES.table(
-                row for row in majorities.rows() if self._is_asked_for(row["workload"])
+            lost_majorities=LOST_QUORUMS.table(row for row in majorities.rows() if self._is_in_scope(row["workload"])),
+            lost_voters=self._lost_voters_table(),
+            hanging=tuple(
+                filter(self._is_in_scope, find_workloads_with_hung_volumes(self.failure.start.state, majorities))
             ),
-            lost_voters=self._lost_voters(),
-            hanging=tuple(filter(self._is_asked_for, with_hanging_volumes(self.loss.start.state, majorities))),
-            failed_jobs=failed_jobs(self.loss),
-            failed_pods=failed_pods(self.timeline, float(np.nextafter(self.loss.lost_s, 0.0)), self.loss.namespace),
+            failed_jobs=failed_jobs_table(self.failure),
+            failed_pods=failed_pods_table(
+                self.timeline, float(np.nextafter(self.failure.lost_s, 0.0)), self.failure.namespace
+            ),
             jobs=jobs,
             cron_jobs=cron_jobs,
             scalings=SCALINGS.table(
                 row
                 for row in scaling_table(self.timeline).typed_rows()
-                if row["time_s"] >= self.loss.lost_s and self._is_asked_for(row["workload"])
+                if row["time_s"] >= self.failure.lost_s and self._is_in_scope(row["workload"])
             ),
-            hurt_jobs=hurt_jobs(self.loss, jobs, cron_jobs),
+            hurt_jobs=find_affected_jobs(self.failure, jobs, cron_jobs),
             played_s=self.timeline.horizon_s,
-            out_of_memory=out_of_memory(self.loss),
-            refused_by_webhooks=refused_by_webhooks(self.loss),
+            out_of_memory=out_of_memory_table(self.failure),
+            refused_by_webhooks=webhook_rejections_table(self.failure),
             missing_pods=missing,
-            not_restartable=not_restartable(case, self.loss.start.state, self.loss.restarts),
-            refused_connections=self._newly_refused(),
-            node_losses=self.loss.future.tables["node_losses"],
-            pods=self.loss.future.tables["pods"].where(lambda row: self._is_asked_for(row["workload"])),
-            volumes=self.data.local_volumes(),
-            host_paths=self.data.host_paths(),
-            required_paths=self.data.required_paths(),
-            unknown_copies=self.data.unknown_copies(),
-            cluster_state_lost=self.data.has_cluster_state(),
-            unknown_volumes=len(self.data.unknown_claims),
-            empty_dirs=self._starting_empty(missing),
-            emptied=len(self.data.emptied),
-            control_plane_down=self._control_plane_down(),
+            not_restartable=build_not_restartable_table(case, self.failure.start.state, self.failure.restart_checks),
+            refused_connections=self._newly_denied_connections(),
+            node_losses=self.failure.run.tables["node_losses"],
+            pods=self.failure.run.tables["pods"].where(lambda row: self._is_in_scope(row["workload"])),
+            volumes=self.data_loss.local_volumes_table(),
+            host_paths=self.data_loss.host_paths_table(),
+            required_paths=self.data_loss.required_paths_by_workload(),
+            unknown_copies=self.data_loss.systems_with_unknown_replicas(),
+            cluster_state_lost=self.data_loss.is_cluster_state_lost(),
+            unknown_volumes=len(self.data_loss.pvcs_without_pv),
+            empty_dirs=self._empty_dirs_table(missing),
+            emptied=len(self.data_loss.cleared_empty_dirs),
+            control_plane_down=self._is_control_plane_down(),
             failing={
-                series.name: _failing(series)
+                series.name: _count_dead_endpoints(series)
                 for series in service_series
                 if series.name not in fixed_or_headless and series.answering.min() > 0
             },
             anyway=down_in_baseline,
             failing_objects=failing,
-            callers_of_groups=callers_of_groups(self.loss.health),
-            afterwards=self._afterwards(failing, workloads, workload_pods),
-            outlasting=self._outlasting(failing, services),
-            returns=self._returns(),
-            lags=lag_table(self.loss.health).where(lambda row: self._is_asked_for(row["workload"])),
-            degraded=self._degraded(service_pods, failing),
-            contending=self.loss.contending(),
-            partly_evicted=self.loss.is_partly_evicted(),
-            on_new_nodes=self._on_new_nodes(services, service_pods) | self._on_new_nodes(workloads, workload_pods),
-            beginning=summary.with_run(self.loss.health, has_outage=len(failing) > 0),
-            stopped=tuple(self._stopped()),
+            callers_of_groups=find_group_clients(self.failure.health),
+            afterwards=self._reasons_after_repair(failing, workloads, workload_pods),
+            outlasting=self._reasons_after_endpoint_recovery(failing, services),
+            returns=self._recovery_order_table(),
+            lags=lag_table(self.failure.health).where(lambda row: self._is_in_scope(row["workload"])),
+            degraded=self._find_degraded(service_pods, failing),
+            contending=self.failure.find_contending(),
+            partly_evicted=self.failure.is_partly_evicted(),
+            on_new_nodes=self._find_waiting_for_nodes(services, service_pods)
+            | self._find_waiting_for_nodes(workloads, workload_pods),
+            beginning=summary.with_run(self.failure.health, has_outage=len(failing) > 0),
+            stopped=tuple(self._find_scaled_to_zero()),
             starting=frozenset(starting),
         )
 
     def _services_table(self, series: list[ServiceSeries], service_pods: Mapping[str, list[int]]) -> Table:
         """Tabulate the endpoints and downtime of each Service, with the cause of the downtime."""
-        rows = list(service_table(series, self.timeline.horizon_s, self.loss.health).rows())
+        rows = list(service_table(series, self.timeline.horizon_s, self.failure.health).rows())
         down = {row["service"] for row in rows if row["none_s"]}
-        failover_remarks = back_earlier(self.state, down, self.loss.still_answering())
+        failover_remarks = back_earlier(self.state, down, self.failure.surviving_pods())
         explained = []
         for row in rows:
-            why = self.reasons.why(service_pods[row["service"]], row)
-            explained.append({**row, "why": _with_remark(why, failover_remarks.get(row["service"], ""))})
+            why = self.reasons.explain(service_pods[row["service"]], row)
+            explained.append({**row, "why": _append_remark(why, failover_remarks.get(row["service"], ""))})
         return SERVICES_AFTER_LOSS.table(explained)
 
-    def _down_at_end(self, table: Table, pods_by_name: Mapping[str, list[int]]) -> set[str]:
+    def _workloads_down_at_end(self, table: Table, pods_by_name: Mapping[str, list[int]]) -> set[str]:
         """Return the workloads behind the rows of *table* that are still down when the run ends."""
         name_column = next(iter(table.columns))
         down = (row[name_column] for row in table.rows() if row["none_s"] and row["none_to_s"] is None)
-        return {workload_of(self.state, pod) for name in down for pod in pods_by_name[name]}
+        return {pod_workload_key(self.state, pod) for name in down for pod in pods_by_name[name]}
 
-    def _starting_empty(self, missing: Table) -> Table:
+    def _empty_dirs_table(self, missing: Table) -> Table:
         """Build the table ``empty_dirs``, leaving out workloads whose affected pods are all permanently *missing*."""
         never_replaced = Counter[str]()
         for row in missing.rows():
             if row["for_good"]:
                 never_replaced[row["workload"]] += row["pods"]
-        restarting = Counter(workload_of(self.state, pod) for pod in self.loss.there) - never_replaced
-        return self.data.empty_dirs().where(lambda row: row["workload"] in restarting)
+        restarting = (
+            Counter(pod_workload_key(self.state, pod) for pod in self.failure.pods_on_failed_nodes) - never_replaced
+        )
+        return self.data_loss.empty_dirs_table().where(lambda row: row["workload"] in restarting)
 
-    def _newly_refused(self) -> Table | None:
+    def _newly_denied_connections(self) -> Table | None:
         """Tabulate the connections that NetworkPolicies deny only because of the failure; None without policies."""
-        if not self.loss.health.refusals:
+        if not self.failure.health.denials:
             return None
-        from gxsim.analysis.scenario.refused_connections import (
-            refused_connections,  # deferred: most runs have no policy
+        from gxsim.analysis.scenario.denied_connections import (
+            denied_connections_table,  # deferred: most runs have no policy
         )
 
-        case, connection_key = self.loss.start.case, itemgetter("kind", "caller", "target", "port", "is_certain")
-        denied = refused_connections(case, self.loss.health)[0].where(
+        case, connection_key = self.failure.start.case, itemgetter("kind", "caller", "target", "port", "is_certain")
+        denied = denied_connections_table(case, self.failure.health)[0].where(
             lambda row: (
-                row["from_s"] >= self.loss.lost_s and any(map(self._is_asked_for, (row["caller"], row["target"])))
+                row["from_s"] >= self.failure.lost_s and any(map(self._is_in_scope, (row["caller"], row["target"])))
             )
         )
         in_baseline = (
-            set(map(connection_key, refused_connections(case, self._baseline)[0].rows())) if len(denied) else set()
+            set(map(connection_key, denied_connections_table(case, self._baseline)[0].rows())) if len(denied) else set()
         )
         return denied.where(lambda row: connection_key(row) not in in_baseline)
 
-    def _afterwards(self, failing: Table, workloads: Table, workload_pods: Mapping[str, list[int]]) -> dict[str, str]:
+    def _reasons_after_repair(
+        self, failing: Table, workloads: Table, workload_pods: Mapping[str, list[int]]
+    ) -> dict[str, str]:
         """Explain, by name, why dependent objects and workloads without a Service stay down after the repair."""
         reasons = {
             row["object"]: brief_text(
-                self.reasons.lacks_afterwards(Vertex(row["kind"], *split_key(row["object"])), row)
+                self.reasons.root_cause_after_repair(Vertex(row["kind"], *split_key(row["object"])), row)
             )
             for row in failing.rows()
-            if not row["by_itself"] and row["kind"] not in OF_NO_NAMESPACE
+            if not row["by_itself"] and row["kind"] not in CLUSTER_SCOPED_KINDS
         }
         down = (row for row in workloads.rows() if row["none_s"])
         reasons |= {
-            row["workload"]: brief_text(self.reasons.afterwards(workload_pods[row["workload"]], row)) for row in down
+            row["workload"]: brief_text(self.reasons.explain_after_repair(workload_pods[row["workload"]], row))
+            for row in down
         }
         return {name: reason for name, reason in reasons.items() if reason}
 
-    def _outlasting(self, failing: Table, services: Table) -> dict[str, str]:
+    def _reasons_after_endpoint_recovery(self, failing: Table, services: Table) -> dict[str, str]:
         """Explain, by name, why Services stay down after they have regained a ready endpoint."""
         recovered_s = {row["service"]: row["none_to_s"] for row in services.rows() if row["none_to_s"] is not None}
         reasons = {
             row["object"]: brief_text(
-                self.reasons.lacks_with_endpoint(service_vertex(row["object"]), recovered_s[row["object"]])
+                self.reasons.root_cause_despite_endpoint(service_vertex(row["object"]), recovered_s[row["object"]])
             )
             for row in failing.rows()
             if row["kind"] == SERVICE and row["by_itself"] and row["object"] in recovered_s
         }
         return {name: reason for name, reason in reasons.items() if reason}
 
-    def _returns(self) -> Table:
+    def _recovery_order_table(self) -> Table:
         """Tabulate the order of recovery. Objects with pods are left out if it is unknown which pods were affected."""
-        rows = list(returns_table(self.loss.health, PodReasons(self.timeline, self.loss.health)).typed_rows())
-        if self.loss.hidden.any() and len(self.loss.nodes) < len(self.state.nodes):
+        rows = list(returns_table(self.failure.health, PodReasons(self.timeline, self.failure.health)).typed_rows())
+        if self.failure.on_unknown_node.any() and len(self.failure.nodes) < len(self.state.nodes):
             rows = [row for row in rows if row["kind"] in (NODE, CONTROL_PLANE.kind)]
-        return RETURNS.table(row for row in rows if "/" not in row["object"] or self._is_asked_for(row["object"]))
+        return RETURNS.table(row for row in rows if "/" not in row["object"] or self._is_in_scope(row["object"]))
 
     def _reported_outages(self) -> list[Outage]:
         """Return the new outages in the requested namespace, except those that depend on pods with unknown nodes."""
-        health, namespace = self.loss.health, self.loss.namespace
+        health, namespace = self.failure.health, self.failure.namespace
         outages = [
-            outage for outage in self.new_outages if concerns(namespace, outage.vertex.kind, outage.name, health.model)
+            outage
+            for outage in self.new_outages
+            if is_in_scope(namespace, outage.vertex.kind, outage.name, health.model)
         ]
-        if not self.loss.hidden.any():
+        if not self.failure.on_unknown_node.any():
             return outages
-        unknown = set(map(service_vertex, services_of_pods(self.state, self.loss.hidden)))
-        workloads = {health.own.pod_workloads[pod] for pod in np.flatnonzero(self.loss.hidden)}
-        causes = FirstCauses(health)
+        unknown = set(map(service_vertex, services_of_pods(self.state, self.failure.on_unknown_node)))
+        workloads = {health.intrinsic.pod_workloads[pod] for pod in np.flatnonzero(self.failure.on_unknown_node)}
+        causes = RootCauseFinder(health)
         return [
             outage
             for outage in outages
@@ -535,16 +556,16 @@ class _Answer:
             and unknown.isdisjoint(link.vertex for link in causes.chain(outage.vertex, outage.start_s))
         ]
 
-    def _degraded(self, services: Collection[str], failing: Table) -> dict[str, str]:
+    def _find_degraded(self, services: Collection[str], failing: Table) -> dict[str, str]:
         """Map each of *services* that stays up but loses an optional dependency to the name of that dependency."""
-        health, degraded = self.loss.health, dict[str, str]()
-        causes = FirstCauses(health)
+        health, degraded = self.failure.health, dict[str, str]()
+        causes = RootCauseFinder(health)
         down = set(failing.columns["object"])
         for name in services:
             if name in down:
                 continue
-            times_s, states = health.states.by_needs(service_vertex(name))
-            degraded_at_s = times_s[(states == DEGRADED) & (times_s >= self.loss.lost_s)]
+            times_s, states = health.states.from_dependencies(service_vertex(name))
+            degraded_at_s = times_s[(states == DEGRADED) & (times_s >= self.failure.lost_s)]
             if not len(degraded_at_s):
                 continue
             dependencies = (link.dependency for link in causes.chain(service_vertex(name), degraded_at_s[0]))
@@ -555,101 +576,107 @@ class _Answer:
                 degraded[name] = lacking.key
         return degraded
 
-    def _beginning(self) -> Beginning:
+    def _summarise_input(self) -> InputSummary:
         """Summarise the input, keeping only the notes that matter to this failure."""
-        summary = beginning(self.loss.start.case, self.loss.start.state)
+        summary = summarise_input(self.failure.start.case, self.failure.start.state)
         topics = {"", *ABOUT_OUTAGES}
-        if self.loss.nodes:
-            topics.add(ABOUT_NODE_LOSS)
-        if self.loss.lost_s > BEGIN_S:
+        if self.failure.nodes:
+            topics.add(ABOUT_NODE_FAILURE)
+        if self.failure.lost_s > BEGIN_S:
             topics.add(ABOUT_RUN_TIMES)
-        if self._control_plane_down():
+        if self._is_control_plane_down():
             topics.add(ABOUT_CONTROL_PLANE)
-        if not self.data.is_taken_to_attach(self.loss.there):
+        if not self.data_loss.is_attachment_assumed(self.failure.pods_on_failed_nodes):
             topics.discard(ABOUT_ATTACHMENTS)
-        if self.loss.start.roles.nodes.intersection(self.loss.nodes):
-            topics.add(ABOUT_SERVERS)
+        if self.failure.start.roles.nodes.intersection(self.failure.nodes):
+            topics.add(ABOUT_CONTROL_PLANE_NODES)
         topics.discard(ABOUT_PULLS)  # image pulls matter only for displaced workloads
 
-        owners = roots(self.state)[self.loss.there].tolist()
+        owners = pod_top_owners(self.state)[self.failure.pods_on_failed_nodes].tolist()
         displaced = {self.state.owners[owner].subject for owner in owners if owner != NO_OWNER}
         notes = [
             note
             for note in summary.notes
             if note.about in topics or (note.about == ABOUT_PULLS and note.subject in displaced)
         ]
-        summary = replace(summary, notes=(*notes, *self._kept_wal(), *dict.fromkeys(self._other_platforms())))
+        summary = replace(summary, notes=(*notes, *self._retained_wal_notes(), *dict.fromkeys(self._platform_notes())))
         preempts = has_preempted(self.timeline)
-        return with_missing_kinds(summary, self.state, placed=self.loss.moved, preempts=preempts, interrupts=True)
+        return add_missing_kind_notes(
+            summary, self.state, placed=self.failure.rescheduled, preempts=preempts, interrupts=True
+        )
 
-    def _kept_wal(self) -> Iterator[Note]:
+    def _retained_wal_notes(self) -> Iterator[Note]:
         """Yield notes on database primaries whose volume fills with WAL after the run, because a standby stays down."""
-        start = self.loss.start
-        if start.case.model.stores and self.loss.duration_s is None:
-            from gxsim.simulation.storage import kept_wal  # the growth model is slow to import
+        start = self.failure.start
+        if start.case.model.stores and self.failure.duration_s is None:
+            from gxsim.simulation.storage import retained_wal  # the growth model is slow to import
 
-            yield from kept_wal.kept_wal_notes(start.state, self.state, start.case.model, end_s=self.timeline.horizon_s)
+            yield from retained_wal.retained_wal_notes(
+                start.state, self.state, start.case.model, end_s=self.timeline.horizon_s
+            )
 
-    def _other_platforms(self) -> Iterator[Note]:
+    def _platform_notes(self) -> Iterator[Note]:
         """Yield notes on workloads that move to an OS or architecture on which none of their pods ran before."""
-        state, root = self.state, roots(self.state)
-        ready_pods = np.flatnonzero(self.loss.ready).tolist()
+        state, root = self.state, pod_top_owners(self.state)
+        ready_pods = np.flatnonzero(self.failure.ready).tolist()
         for key in PLATFORM_LABELS:
             platforms = [node.labels.get(key, "") for node in state.nodes]
             proven = {(int(root[pod]), platforms[state.pod_node[pod]]) for pod in ready_pods}
-            for pod, fate in self.loss.moved.items():
+            for pod, fate in self.failure.rescheduled.items():
                 old, new = platforms[state.pod_node[pod]], platforms[state.node_index[fate["successor_node"]]]
                 if old and new and (int(root[pod]), new) not in proven:
                     reason = f"its image runs on {new} as well as on {old}"
                     yield Note(category=ASSUMED, subject=state.owners[root[pod]].subject, reason=reason)
 
-    def _members(self, state: ClusterState) -> tuple[dict[str, list[int]], dict[str, list[int]]]:
+    def _group_pods(self, state: ClusterState) -> tuple[dict[str, list[int]], dict[str, list[int]]]:
         """Return the pod rows of each Service, and of each workload that no Service selects.
 
         For a node failure, objects with pods on unknown nodes are left out, because the effect on them is unknown.
         """
-        services = {name: ever(periods) for name, periods in lasting_services(state).items()}
+        services = {name: all_member_pods(periods) for name, periods in long_running_services(state).items()}
         workloads = workloads_without_service(state)
-        if self.loss.nodes and (unknown := pods_on_unknown_nodes(state)).any():
+        if self.failure.nodes and (unknown := pods_on_unknown_nodes(state)).any():
             services, workloads = (
                 {name: pods for name, pods in pods_by_name.items() if not unknown[pods].any()}
                 for pods_by_name in (services, workloads)
             )
-        return self.loss.of_namespace(services), self.loss.of_namespace(workloads)
+        return self.failure.filter_by_namespace(services), self.failure.filter_by_namespace(workloads)
 
-    def _on_unknown_nodes(self, known: Collection[str]) -> tuple[tuple[str, ...], tuple[dict[str, Any], ...]]:
+    def _find_on_unknown_nodes(self, known: Collection[str]) -> tuple[tuple[str, ...], tuple[dict[str, Any], ...]]:
         """Return the Services and workloads that are not among the *known* ones because their nodes are unknown.
 
         Also return the downtime rows of those that go down if their pods run where gxsim places them.
         """
-        if not self.loss.hidden.any():
+        if not self.failure.on_unknown_node.any():
             return (), ()
-        pods_by_name = {name: ever(periods) for name, periods in lasting_services(self.state).items()}
-        pods_by_name = self.loss.of_namespace({**workloads_without_service(self.state), **pods_by_name})
+        pods_by_name = {name: all_member_pods(periods) for name, periods in long_running_services(self.state).items()}
+        pods_by_name = self.failure.filter_by_namespace({**workloads_without_service(self.state), **pods_by_name})
         pods_by_name = {name: pods for name, pods in pods_by_name.items() if name not in known}
-        after_failure = (since(series, self.loss.lost_s) for series in ready_series(self.timeline, pods_by_name))
+        after_failure = (
+            series_since(series, self.failure.lost_s) for series in ready_series(self.timeline, pods_by_name)
+        )
         down = {
             series.name: series
             for series in after_failure
             if series.name in self.directly_down and not series.answering.all()
         }
-        table = service_table([down[name] for name in sorted(down)], self.timeline.horizon_s, self.loss.health)
+        table = service_table([down[name] for name in sorted(down)], self.timeline.horizon_s, self.failure.health)
         return (*sorted(down), *sorted(pods_by_name.keys() - down)), tuple(table.rows())
 
-    def _stopped(self) -> Iterator[str]:
+    def _find_scaled_to_zero(self) -> Iterator[str]:
         """Yield the workloads without a Service that had a ready pod until a manifest scaled them to 0."""
-        state = self.loss.start.state
-        owners_with_pods = set(roots(state)[state.pod_active].tolist())
+        state = self.failure.start.state
+        owners_with_pods = set(pod_top_owners(state)[state.pod_active].tolist())
         for row, owner in enumerate(state.owners):
             name = owner.key
-            if owner.parent != NO_OWNER or row in owners_with_pods or name not in self.loss.start.case.ran_before:
+            if owner.parent != NO_OWNER or row in owners_with_pods or name not in self.failure.start.case.ran_before:
                 continue
             if owner.kind not in ONLY_WITH_SERVICE and not any(
                 service.selects(owner.template) for service in state.cluster.services
             ):
                 yield name
 
-    def _starting(self, unready: Sequence[ServiceSeries]) -> dict[str, ServiceSeries]:
+    def _credit_interrupted_startups(self, unready: Sequence[ServiceSeries]) -> dict[str, ServiceSeries]:
         """Return the series of the *unready* objects whose start-up the failure interrupts, by name.
 
         Each is credited with the endpoints that it reaches in the baseline, so that it counts as an outage.
@@ -657,33 +684,35 @@ class _Answer:
         interrupted = {series.name: series for series in unready if series.name in self.directly_down}
         if not interrupted:
             return {}
-        service_pods, workload_pods = self._members(self._baseline.timeline.state)
+        service_pods, workload_pods = self._group_pods(self._baseline.timeline.state)
         pods = {name: rows for name, rows in (workload_pods | service_pods).items() if name in interrupted}
         return {
             series.name: replace(interrupted[series.name], answering_at_start=int(series.answering.max()))
             for series in ready_series(self._baseline.timeline, pods)
         }
 
-    def _on_new_nodes(self, table: Table, pods_by_name: Mapping[str, list[int]]) -> frozenset[str]:
+    def _find_waiting_for_nodes(self, table: Table, pods_by_name: Mapping[str, list[int]]) -> frozenset[str]:
         """Return the names in *table* that stay down only until a per-pod node starts, as on Fargate."""
         name_column = next(iter(table.columns))
         still_down = (
             row[name_column]
             for row in table.rows()
-            if row["none_s"] and (row["none_to_s"] or np.inf) >= self.loss.ends_s
+            if row["none_s"] and (row["none_to_s"] or np.inf) >= self.failure.ends_s
         )
         return frozenset(
             name
             for name in still_down
-            if self.loss.get_own_nodes([pod for pod in pods_by_name[name] if self.loss.ready[pod]])
+            if self.failure.is_waiting_for_own_nodes([pod for pod in pods_by_name[name] if self.failure.ready[pod]])
         )
 
-    def _workloads(self, workload_series: Sequence[ServiceSeries], workload_pods: Mapping[str, list[int]]) -> Table:
+    def _workloads_table(
+        self, workload_series: Sequence[ServiceSeries], workload_pods: Mapping[str, list[int]]
+    ) -> Table:
         """Tabulate the ready pods and downtime of each workload that no Service selects."""
         rows = []
         downtimes = service_table(list(workload_series), self.timeline.horizon_s).rows()
         for series, row in zip(workload_series, downtimes, strict=True):
-            kind = kind_of(self.state, workload_pods[series.name][0])
+            kind = pod_workload_kind(self.state, workload_pods[series.name][0])
             rows.append(
                 {
                     "workload": series.name,
@@ -693,36 +722,36 @@ class _Answer:
                     "none_s": row["none_s"],
                     "none_from_s": row["none_from_s"],
                     "none_to_s": row["none_to_s"],
-                    "why": self.reasons.why(workload_pods[series.name], row) or "",
+                    "why": self.reasons.explain(workload_pods[series.name], row) or "",
                 }
             )
         return WORKLOADS_WITHOUT_SERVICE.table(rows)
 
-    def _is_asked_for(self, name: str) -> bool:
-        return is_in_namespace(name, self.loss.namespace)
+    def _is_in_scope(self, name: str) -> bool:
+        return is_in_namespace(name, self.failure.namespace)
 
-    def _lost_voters(self) -> Table:
+    def _lost_voters_table(self) -> Table:
         """Tabulate the members that lose their Raft log because of the failure."""
-        voters = lost_voters(self.loss.health, self.loss.lost_s)
-        in_baseline = lost_voters(self._baseline, self.loss.lost_s).columns["pod"] if len(voters) else ()
+        voters = lost_voters_table(self.failure.health, self.failure.lost_s)
+        in_baseline = lost_voters_table(self._baseline, self.failure.lost_s).columns["pod"] if len(voters) else ()
         return LOST_VOTERS.table(
-            row for row in voters.rows() if row["pod"] not in in_baseline and self._is_asked_for(row["pod"])
+            row for row in voters.rows() if row["pod"] not in in_baseline and self._is_in_scope(row["pod"])
         )
 
     @cached_property
     def _baseline(self) -> Health:
-        return Health(self.loss.quiet.timeline, self.loss.start.case.model)
+        return Health(self.failure.baseline.timeline, self.failure.start.case.model)
 
-    def _control_plane_down(self) -> bool:
+    def _is_control_plane_down(self) -> bool:
         return any(outage.kind is OutageKind.CONTROL_PLANE for outage in self.all_outages)
 
 
-def _with_remark(why: Reason | None, remark: str) -> Reason | str:
+def _append_remark(why: Reason | None, remark: str) -> Reason | str:
     if why is None or not remark:
         return why or remark
     return why.also(Reason(ReasonCode.VERBATIM, details={"message": remark}))
 
 
-def _failing(series: ServiceSeries) -> tuple[int, int]:
+def _count_dead_endpoints(series: ServiceSeries) -> tuple[int, int]:
     """Return the number of dead endpoints that still receive connections when the failure begins, and the total."""
     return int(series.believed[0] - series.answering[0]), int(series.believed[0])

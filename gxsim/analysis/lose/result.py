@@ -8,12 +8,12 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from gxsim.analysis.core.failures import BEGIN_S
-from gxsim.analysis.core.input_summary import Beginning
-from gxsim.analysis.core.result import Answer
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
-from gxsim.loader.scenario.targets import Target
+from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.base.table import Column, Table
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, NODE, SERVICE
@@ -24,7 +24,7 @@ from gxsim.simulation.results.ranges import (
     DATA_LEFT,
     DEGRADED,
     DOWN,
-    FAILS_FOR_GOOD,
+    FAILS_PERMANENTLY,
     HANGS,
     JOB,
     LAST_BACK,
@@ -34,11 +34,11 @@ from gxsim.simulation.results.ranges import (
     REFUSED,
     REFUSED_FOR,
     WORKLOAD,
-    Figure,
-    Figures,
-    figures_of,
-    harm,
+    MetricKey,
+    RunMetrics,
+    flag_metric,
 )
+from gxsim.simulation.results.ranges import extract_metrics as figures_of
 from gxsim.simulation.results.services import SERVICES
 from gxsim.util.units import listed
 
@@ -47,7 +47,7 @@ SERVICES_AFTER_LOSS = replace(SERVICES, columns=(*SERVICES.columns, WHY), given_
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class LossAnswer(Answer):
+class LossAnswer(CommandResult):
     """The result of ``lose``. All times are in seconds since the start of the simulation.
 
     With several ``runs``, the fields describe the first one. ``ranges`` and ``outage_runs`` cover all of them.
@@ -55,7 +55,7 @@ class LossAnswer(Answer):
 
     case: Case
     state: ClusterState  # at time 0
-    targets: tuple[Target, ...]
+    targets: tuple[ObjectTarget, ...]
     namespace: str  # limits the result; empty for all namespaces
     lost_s: float  # when the failure begins
     duration_s: float | None  # None means until repair
@@ -100,7 +100,7 @@ class LossAnswer(Answer):
     contending: tuple[str, ...]  # workloads that compete for capacity which suffices for only some of them
     partly_evicted: bool  # evictions stopped after only some of the failed nodes were emptied
     on_new_nodes: frozenset[str]  # Services and workloads that only wait for a per-pod node, as on Fargate
-    beginning: Beginning
+    beginning: InputSummary
     health: Health  # the status of every object over time, with the Timeline
     stopped: tuple[str, ...]  # workloads without a Service that the manifests scale to 0
     starting: frozenset[str]  # Services and workloads whose start-up the failure interrupts
@@ -136,22 +136,22 @@ class LossAnswer(Answer):
     @property
     def taken_down(self) -> tuple[str, ...]:
         """The Services and workloads that the manifests applied to the snapshot take down before the failure."""
-        named = [name for name in (*self.beginning.taken_down, *self.stopped) if self._is_asked_for(name)]
+        named = [name for name in (*self.beginning.taken_down, *self.stopped) if self._is_in_scope(name)]
         unready = [row["workload"] for row in self.workloads.rows() if not row["ready_before"]]
         return (*named, *(name for name in unready if name in self.case.ran_before))
 
-    def _is_asked_for(self, name: str) -> bool:
+    def _is_in_scope(self, name: str) -> bool:
         return is_in_namespace(name, self.namespace)
 
     @property
     def lost(self) -> list[dict[str, Any]]:
         """The rows of the Services that lose their last ready endpoint, longest downtime first."""
-        return _without_endpoint(self.services, (*self.anyway, *self.unready_before))
+        return _rows_with_downtime(self.services, (*self.anyway, *self.unready_before))
 
     @property
     def lost_workloads(self) -> list[dict[str, Any]]:
         """The rows of the workloads without a Service that lose their last ready pod, longest downtime first."""
-        return _without_endpoint(self.workloads, self.anyway)
+        return _rows_with_downtime(self.workloads, self.anyway)
 
     @property
     def without_majority(self) -> list[dict[str, Any]]:
@@ -165,7 +165,7 @@ class LossAnswer(Answer):
         without_endpoint, missing = {row["service"] for row in self.lost}, dict[str, list[str]]()
         for outage in self.outages:
             for pod, steps in self.health.unreplicated_pods.get(outage.vertex, {}).items():
-                if outage.name not in without_endpoint and any(self.health.intervals_of(steps, self.lost_s)):
+                if outage.name not in without_endpoint and any(self.health.unhealthy_intervals(steps, self.lost_s)):
                     missing.setdefault(outage.name, []).append(pod)
         return missing
 
@@ -197,36 +197,36 @@ class LossAnswer(Answer):
         return f"<Loss of {listed([target.name for target in self.targets])}; without a ready endpoint: {names}>"
 
 
-def _without_endpoint(table: Table, excluded: Sequence[str]) -> list[dict[str, Any]]:
+def _rows_with_downtime(table: Table, excluded: Sequence[str]) -> list[dict[str, Any]]:
     """Return the rows with downtime, except for the *excluded* names, longest downtime first."""
     name_column = next(iter(table.columns))
     rows = [row for row in table.rows() if row["none_s"] > 0 and row[name_column] not in excluded]
     return sorted(rows, key=lambda row: (row["none_to_s"] is not None, -round(row["none_s"] / 60), row[name_column]))
 
 
-def loss_figures(result: LossAnswer) -> Figures:
+def extract_metrics(result: LossAnswer) -> RunMetrics:
     """Extract the metrics of one run for the table ``ranges``."""
-    metrics = figures_of(result.tables) | dict.fromkeys(_harms(result), 1.0)
+    metrics = figures_of(result.tables) | dict.fromkeys(_damage_flags(result), 1.0)
     for row in result.refused_by_webhooks.rows():
         if row["created_s"] is not None:
-            metrics[Figure(WORKLOAD, row["workload"], REFUSED_FOR)] = row["created_s"] - row["refused_from_s"]
+            metrics[MetricKey(WORKLOAD, row["workload"], REFUSED_FOR)] = row["created_s"] - row["refused_from_s"]
     for row in result.returns.rows():
         if row["after_s"] is not None and row["kind"] != NODE:
-            last_recovery = Figure(row["kind"], ALL, LAST_BACK)
+            last_recovery = MetricKey(row["kind"], ALL, LAST_BACK)
             metrics[last_recovery] = max(row["after_s"], metrics.get(last_recovery, row["after_s"]))
     return metrics
 
 
-def _harms(result: LossAnswer) -> Iterator[Figure]:
+def _damage_flags(result: LossAnswer) -> Iterator[MetricKey]:
     """Yield a metric for each kind of damage that either occurs in a run or does not, such as an OOM kill."""
-    yield from (harm(GROUP, name, LOST_VOTER) for name in result.lost_voters.columns["group"])
-    yield from (harm(WORKLOAD, name, OUT_OF_MEMORY) for name in result.out_of_memory.columns["workload"])
-    yield from (harm(WORKLOAD, name, REFUSED) for name in result.refused_by_webhooks.columns["workload"])
-    yield from (harm(JOB, name, FAILS_FOR_GOOD) for name in result.failed_jobs.columns["job"])
-    yield from (harm(POD, name, FAILS_FOR_GOOD) for name in result.failed_pods.columns["pod"])
-    yield from (harm(WORKLOAD, name, HANGS) for name in result.hanging)
-    yield from (harm(SERVICE, name, DEGRADED) for name in result.degraded)
+    yield from (flag_metric(GROUP, name, LOST_VOTER) for name in result.lost_voters.columns["group"])
+    yield from (flag_metric(WORKLOAD, name, OUT_OF_MEMORY) for name in result.out_of_memory.columns["workload"])
+    yield from (flag_metric(WORKLOAD, name, REFUSED) for name in result.refused_by_webhooks.columns["workload"])
+    yield from (flag_metric(JOB, name, FAILS_PERMANENTLY) for name in result.failed_jobs.columns["job"])
+    yield from (flag_metric(POD, name, FAILS_PERMANENTLY) for name in result.failed_pods.columns["pod"])
+    yield from (flag_metric(WORKLOAD, name, HANGS) for name in result.hanging)
+    yield from (flag_metric(SERVICE, name, DEGRADED) for name in result.degraded)
     for table in (result.empty_dirs, result.host_paths):
-        yield from (harm(WORKLOAD, name, DATA_LEFT) for name in table.columns["workload"])
+        yield from (flag_metric(WORKLOAD, name, DATA_LEFT) for name in table.columns["workload"])
     if result.control_plane_down:
-        yield harm(CONTROL_PLANE.kind, CONTROL_PLANE.key, DOWN)
+        yield flag_metric(CONTROL_PLANE.kind, CONTROL_PLANE.key, DOWN)

@@ -6,7 +6,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.binpacking.layout import NODES, Layout
+from gxsim.analysis.binpacking.layout import NODES, PodLayout
 from gxsim.analysis.binpacking.patterns import Ints
 from gxsim.analysis.core.reschedule import recreate
 from gxsim.kube.scheduler import Framework, trial_state
@@ -15,8 +15,8 @@ from gxsim.kube.scheduler.plugins.priority_sort import sorted_queue
 from gxsim.kube.state import PENDING
 
 Mask = NDArray[np.bool_]
-Choice = Callable[[Mask], int]  # picks one of the feasible nodes, or PENDING for none
-MOST_DETOURS = 20  # temporary moves that break a deadlock between pods that need each other's capacity
+NodeChooser = Callable[[Mask], int]  # picks one of the feasible nodes, or PENDING for none
+MAX_DETOURS = 20  # temporary moves that break a deadlock between pods that need each other's capacity
 
 
 class Move(NamedTuple):
@@ -27,7 +27,7 @@ class Move(NamedTuple):
     target: int
 
 
-class Plan(NamedTuple):
+class MovePlan(NamedTuple):
     """A sequence of ``moves``, the resulting node of each pod (``places``), and the goal's ``metric`` there.
 
     The nodes in ``cordoned`` stay cordoned throughout. If ``is_steered``, all nodes except the target are also cordoned
@@ -36,12 +36,12 @@ class Plan(NamedTuple):
 
     moves: list[Move]
     places: Ints
-    figure: int
-    closed: list[int]
+    metric: int
+    cordoned: list[int]
     is_steered: bool = False
 
 
-def only(node: int) -> Choice:
+def choose_node(node: int) -> NodeChooser:
     """Return a chooser that always picks *node*."""
     return lambda _: node
 
@@ -53,58 +53,58 @@ class Mover:
     pods' requests and the capacity available to them. A search may lower ``free``.
     """
 
-    def __init__(self, layout: Layout, places: Ints | None = None):
-        self.layout, self.state, self.rows = layout, trial_state(layout.waiting.state), [*layout.rows]
+    def __init__(self, layout: PodLayout, places: Ints | None = None):
+        self.layout, self.state, self.rows = layout, trial_state(layout.problem.state), [*layout.rows]
         self.places = (layout.places if places is None else places).copy()
         self.used, self.moves = layout.used(self.places), list[Move]()
-        self.closed, self.free = np.zeros(len(layout.may_go), bool), layout.waiting.free
+        self.cordoned, self.free = np.zeros(len(layout.removable), bool), layout.problem.free
         if len(pods := np.flatnonzero(self.places != PENDING)):
             self.state.bind_all([self.rows[pod] for pod in pods.tolist()], self.places[pods].tolist())
-        self.framework = Framework(self.state, layout.waiting.profile)
+        self.framework = Framework(self.state, layout.problem.profile)
 
-    def close(self, node: int) -> None:
+    def cordon(self, node: int) -> None:
         """Cordon *node*."""
-        self.closed[node] = True
-        if not self.layout.waiting.state.unschedulable[node]:
+        self.cordoned[node] = True
+        if not self.layout.problem.state.unschedulable[node]:
             self.state.cordon(node)
             self.state.taint(node, CORDON)
 
-    def reopen(self, node: int) -> None:
+    def uncordon(self, node: int) -> None:
         """Undo ``cordon``. A node that was cordoned in the input stays so."""
-        self.closed[node] = False
-        if not self.layout.waiting.state.unschedulable[node]:
+        self.cordoned[node] = False
+        if not self.layout.problem.state.unschedulable[node]:
             self.state.uncordon(node)
             self.state.untaint(node, CORDON.key, CORDON.effect)
 
     def allowed(self, pod: int) -> Mask:
         """Return a mask of the other uncordoned nodes that would accept *pod* if they had no movable pods."""
-        allowed = self.layout.waiting.groups[self.layout.group[pod]].allowed & ~self.closed
+        allowed = self.layout.problem.groups[self.layout.group[pod]].allowed & ~self.cordoned
         if self.places[pod] != PENDING:
             allowed[self.places[pod]] = False
         return allowed
 
-    def with_room(self, pod: int) -> Mask:
+    def with_capacity(self, pod: int) -> Mask:
         """Return a mask of the allowed nodes that currently have capacity for *pod*."""
         nodes, free, requests = self.allowed(pod), self.free, self.layout.requests[pod]
         for resource in requests.nonzero()[0].tolist():
             nodes &= self.used[:, resource] + requests[resource] <= free[:, resource]
         return nodes
 
-    def move(self, pod: int, choose: Choice) -> bool:
+    def move(self, pod: int, choose: NodeChooser) -> bool:
         """Evict *pod* and bind its replacement to the node that *choose* picks.
 
         If that fails, change nothing and return False.
         """
-        source, nodes = int(self.places[pod]), self.with_room(pod)
+        source, nodes = int(self.places[pod]), self.with_capacity(pod)
         if not nodes.any():
             return False
-        self.lift(pod)
+        self.evict(pod)
         nodes &= self.framework.feasible(self.rows[pod])
         target = choose(nodes) if nodes.any() else PENDING
         if target == PENDING or not nodes[target]:
-            self.put(pod, source, is_back=True)
+            self.bind(pod, source, is_back=True)
             return False
-        self.put(pod, target)
+        self.bind(pod, target)
         if source != PENDING:
             self.moves.append(Move(pod, source, target))
         return True
@@ -113,23 +113,23 @@ class Mover:
         """Revert all moves after the first *moves* ones."""
         while len(self.moves) > moves:
             pod, source, _ = self.moves.pop()
-            self.lift(pod)
-            self.put(pod, source, is_back=True)
+            self.evict(pod)
+            self.bind(pod, source, is_back=True)
 
-    def lift(self, pod: int) -> None:
+    def evict(self, pod: int) -> None:
         """Evict *pod*, leaving its replacement Pending."""
         if self.places[pod] != PENDING:
             self.used[self.places[pod]] -= self.layout.requests[pod]
             self.rows[pod], self.places[pod] = recreate(self.state, self.rows[pod]), PENDING
 
-    def put(self, pod: int, node: int, *, is_back: bool = False) -> None:
+    def bind(self, pod: int, node: int, *, is_back: bool = False) -> None:
         """Bind the Pending *pod* to *node*. If it returns to its old node (*is_back*), volume binding is skipped."""
         if node != PENDING:
             (self.state.bind if is_back else self.framework.bind)(self.rows[pod], node)
             self.used[node] += self.layout.requests[pod]
             self.places[pod] = node
 
-    def scheduled(self, pod: int) -> Choice:
+    def scheduler_choice(self, pod: int) -> NodeChooser:
         """Return a chooser that picks the node which the scheduler would pick for *pod*."""
         return lambda _: self.framework.decide(self.rows[pod]).node
 
@@ -140,13 +140,15 @@ class Mover:
             set[int](),
         )
         for pod in (pods[row] for row in sorted_queue(self.state, pods)) if pods else ():
-            if (group := self.layout.group[pod]) not in failed_groups and not self.move(pod, self.scheduled(pod)):
+            if (group := self.layout.group[pod]) not in failed_groups and not self.move(
+                pod, self.scheduler_choice(pod)
+            ):
                 failed_groups.add(group)
 
 
-def plan_to(
-    layout: Layout, goal: str, targets: Mapping[int, int], *, is_steered: bool = True, is_whole: bool = False
-) -> Plan:
+def plan_moves(
+    layout: PodLayout, goal: str, targets: Mapping[int, int], *, is_steered: bool = True, is_whole: bool = False
+) -> MovePlan:
     """Order the moves of pods to their *targets* feasibly, and return the prefix with the best metric for *goal*.
 
     Pending pods are scheduled as soon as they fit. Unless *is_steered*, the scheduler also picks the node of each moved
@@ -156,34 +158,34 @@ def plan_to(
     mover, places = Mover(layout), layout.places.copy()
     places[[*targets]] = [*targets.values()]
     for node in np.flatnonzero(layout.emptied(places)).tolist() if goal == NODES else ():
-        mover.close(node)
+        mover.cordon(node)
 
-    def plan() -> Plan:
-        metric = layout.figure(goal, mover.places, mover.used)
-        cordoned = np.flatnonzero(mover.closed & layout.emptied(mover.places)).tolist()
-        return Plan([*mover.moves], mover.places.copy(), metric, cordoned, is_steered)
+    def plan() -> MovePlan:
+        metric = layout.metric(goal, mover.places, mover.used)
+        cordoned = np.flatnonzero(mover.cordoned & layout.emptied(mover.places)).tolist()
+        return MovePlan([*mover.moves], mover.places.copy(), metric, cordoned, is_steered)
 
     mover.place_pending()
     initial = best = plan()
     detours = set[int]()
 
-    def try_move(pod: int, choose: Choice) -> bool:
+    def try_move(pod: int, choose: NodeChooser) -> bool:
         nonlocal best
         if is_done := mover.move(pod, choose):
             mover.place_pending()
-            if layout.figure(goal, mover.places, mover.used) < best.figure:
+            if layout.metric(goal, mover.places, mover.used) < best.metric:
                 best = plan()
         return is_done
 
-    def to_target(pod: int) -> Choice:
-        return only(targets[pod]) if is_steered else mover.scheduled(pod)
+    def to_target(pod: int) -> NodeChooser:
+        return choose_node(targets[pod]) if is_steered else mover.scheduler_choice(pod)
 
     remaining = [pod for pod, node in targets.items() if layout.places[pod] not in (PENDING, node)]
     while remaining:
         attempted, remaining = remaining, [pod for pod in remaining if not try_move(pod, to_target(pod))]
         if len(remaining) == len(attempted):
-            others = (pod for pod in remaining if is_steered and pod not in detours and len(detours) < MOST_DETOURS)
-            if (pod := next((pod for pod in others if try_move(pod, mover.scheduled(pod))), None)) is None:
+            others = (pod for pod in remaining if is_steered and pod not in detours and len(detours) < MAX_DETOURS)
+            if (pod := next((pod for pod in others if try_move(pod, mover.scheduler_choice(pod))), None)) is None:
                 break
             detours.add(pod)
             remaining = [pod for pod in remaining if mover.places[pod] != targets[pod]]
@@ -192,13 +194,16 @@ def plan_to(
     return best
 
 
-def passes_filters(layout: Layout, places: Ints) -> bool:
+def is_reachable(layout: PodLayout, places: Ints) -> bool:
     """Return True if all pods can reach *places* in some order, provided that they may all be evicted at once."""
     mover, remaining = Mover(layout), np.flatnonzero(places != layout.places).tolist()
     for pod in remaining:
-        mover.lift(pod)
+        mover.evict(pod)
     while remaining:
-        attempted, remaining = remaining, [pod for pod in remaining if not mover.move(pod, only(int(places[pod])))]
+        attempted, remaining = (
+            remaining,
+            [pod for pod in remaining if not mover.move(pod, choose_node(int(places[pod])))],
+        )
         if len(remaining) == len(attempted):
             return False
     return True

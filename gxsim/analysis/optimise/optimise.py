@@ -11,34 +11,34 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.binpacking.layout import GOALS, LOAD, NODES, PENDING_PODS, Layout
+from gxsim.analysis.binpacking.layout import GOALS, LOAD, NODES, PENDING_PODS, PodLayout
 from gxsim.analysis.binpacking.patterns import Ints
 from gxsim.analysis.core.case import Input
 from gxsim.analysis.core.failures import BEGIN_S
-from gxsim.analysis.core.input_summary import Beginning
-from gxsim.analysis.core.reschedule import simulate_rescheduling, single_losses
-from gxsim.analysis.core.result import Answer
-from gxsim.analysis.core.runner import Start
-from gxsim.analysis.optimise.affinity_patches import Patches, patches_for
-from gxsim.analysis.optimise.mover import Mover, Plan
-from gxsim.analysis.optimise.optimum import Optimum, optimum
-from gxsim.analysis.optimise.simulate_moves import Played, played
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.reschedule import choose_single_nodes, simulate_rescheduling
+from gxsim.analysis.core.result import CommandResult
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.optimise.affinity_patches import AffinityPatches, build_affinity_patches
+from gxsim.analysis.optimise.mover import MovePlan, Mover
+from gxsim.analysis.optimise.optimum import Optimum, find_optimum
+from gxsim.analysis.optimise.simulate_moves import MoveSimulation, simulate_plan
 from gxsim.analysis.placement.cost import COST
-from gxsim.analysis.placement.movable import Movable, movable
+from gxsim.analysis.placement.movable import MovablePods, find_movable_pods
 from gxsim.analysis.placement.place import Placed, place
 from gxsim.analysis.placement.scale_down import has_local_volume
 from gxsim.errors import Argument, ScenarioError
-from gxsim.kube.state import CPU, MEMORY, PENDING, ClusterState, workload_of
-from gxsim.kube.state.usage import Overuse, overuse
-from gxsim.loader.files.fields import unknown_name
-from gxsim.loader.nodes.prices import checked_price, per_month
+from gxsim.kube.state import CPU, MEMORY, PENDING, ClusterState, pod_workload_key
+from gxsim.kube.state.usage import Overuse, find_worst_overuse
+from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.nodes.prices import checked_price, monthly_cost
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.units import listed
 
-MOST_PLANS = 4  # simulated; each pins the workloads whose move failed in an earlier one
+MAX_PLANS = 4  # simulated; each pins the workloads whose move failed in an earlier one
 GIVEN_BY = ("gxsim optimise",)
 GOALS_TABLE = TableSchema(
     "goals",
@@ -112,7 +112,7 @@ BEST_PLACEMENT = TableSchema(
 )
 
 
-class WorstLoss(NamedTuple):
+class WorstFailure(NamedTuple):
     """The worst single-node failure after the moves: its ``node``, its ``pending`` pods, and the count ``before``."""
 
     node: str
@@ -121,7 +121,7 @@ class WorstLoss(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Optimised(Answer):
+class Optimised(CommandResult):
     """The result of ``optimise``.
 
     Attributes
@@ -146,17 +146,17 @@ class Optimised(Answer):
     node_loads: Table
     staying: Table
     best_placement: Table
-    beginning: Beginning
+    beginning: InputSummary
     goal: str
     are_steered: bool = False
     took_s: float = 0.0
     failure: str = ""
     together: tuple[str, ...] = ()
-    worst_loss: WorstLoss | None = None
+    worst_loss: WorstFailure | None = None
     overuse: Overuse | None = None  # after the moves
     has_spread_over_nodes: bool = False
     has_affinity: bool = False  # whether any pod has a required pod affinity
-    patches: Patches | None = None  # only with ``patches=True``
+    patches: AffinityPatches | None = None  # only with ``patches=True``
 
 
 @collector_paused()
@@ -205,31 +205,31 @@ def optimise(
     1
     """
     if goal and goal not in GOALS:
-        raise ScenarioError(Argument("goal", goal), f"no such goal; {unknown_name(goal, GOALS)}")
+        raise ScenarioError(Argument("goal", goal), f"no such goal; {suggest_name(goal, GOALS)}")
     placed = place(paths, node_shapes=node_shapes, scheduler=scheduler, variables=variables, strict=strict)
     if not placed.state.pod_active.any():
         raise ScenarioError("optimise", "the input has no pods; give manifests or a snapshot")
-    start, held, bounds = Start(placed.case, state=placed.state), dict[str, str](), dict[str, int]()
-    for _ in range(MOST_PLANS):
-        pods = movable(start, held)
-        optima = {name: optimum(pods.layout, name) for name in GOALS}
+    start, held, bounds = SimulationStart(placed.case, state=placed.state), dict[str, str](), dict[str, int]()
+    for _ in range(MAX_PLANS):
+        pods = find_movable_pods(start, held)
+        optima = {name: find_optimum(pods.layout, name) for name in GOALS}
         # another order might move the pinned pods
         bounds = bounds or {name: result.bound for name, result in optima.items()}
         optima = {name: result._replace(bound=min(result.bound, bounds[name])) for name, result in optima.items()}
-        chosen = goal or _first_with_gain(optima)
+        chosen = goal or _choose_goal(optima)
         plan = optima[chosen].plan
-        run = played(start, plan, pods.rows) if plan.moves else Played()
+        run = simulate_plan(start, plan, pods.rows) if plan.moves else MoveSimulation()
         if run.failure and not plan.is_steered:  # the scheduler still counts Terminating pods
-            run = played(start, plan := plan._replace(is_steered=True), pods.rows)
+            run = simulate_plan(start, plan := plan._replace(is_steered=True), pods.rows)
         if not run.failure:
             break
-        held[workload_of(placed.state, pods.rows[plan.moves[len(run.turns) - 1].pod])] = run.failure
-    optima[chosen] = optima[chosen]._replace(plan=_as_played(pods.layout, chosen, plan, run))
-    answer = _answer(placed, pods, optima, chosen, run)
-    return replace(answer, patches=_patches(placed, pods, optima[chosen])) if patches else answer
+        held[pod_workload_key(placed.state, pods.rows[plan.moves[len(run.turns) - 1].pod])] = run.failure
+    optima[chosen] = optima[chosen]._replace(plan=_confirm_plan(pods.layout, chosen, plan, run))
+    answer = _build_result(placed, pods, optima, chosen, run)
+    return replace(answer, patches=_find_best_patches(placed, pods, optima[chosen])) if patches else answer
 
 
-def _patches(placed: Placed, pods: Movable, result: Optimum) -> Patches:
+def _find_best_patches(placed: Placed, pods: MovablePods, result: Optimum) -> AffinityPatches:
     """Return the first patches that reach the best placement, or else the best ones.
 
     Without an improvement, return none.
@@ -238,24 +238,24 @@ def _patches(placed: Placed, pods: Movable, result: Optimum) -> Patches:
     placements = []
     if result.best < result.now:
         placements.append(result.places)
-    if result.best < result.plan.figure < result.now:
+    if result.best < result.plan.metric < result.now:
         placements.append(result.plan.places)
     for confine, places in product((False, True) if result.goal == NODES else (True,), placements):
-        tried = patches_for(placed, pods, result.goal, places, confine=confine)
+        tried = build_affinity_patches(placed, pods, result.goal, places, confine=confine)
         best = min(best or tried, tried, key=lambda patches: inf if patches.figure is None else patches.figure)
         if best.figure == result.best:
             break
     if best is None:
-        return Patches([], result.now)
+        return AffinityPatches([], result.now)
     return best if best.figure is not None and best.figure < result.now else best._replace(patches=[])
 
 
-def _first_with_gain(optima: Mapping[str, Optimum]) -> str:
+def _choose_goal(optima: Mapping[str, Optimum]) -> str:
     """Return the first goal, in order of urgency, that moves can improve. Default to the goal ``nodes``."""
     return next((goal for goal in (PENDING_PODS, NODES, LOAD) if optima[goal].plan.moves), NODES)
 
 
-def _as_played(layout: Layout, goal: str, plan: Plan, run: Played) -> Plan:
+def _confirm_plan(layout: PodLayout, goal: str, plan: MovePlan, run: MoveSimulation) -> MovePlan:
     """Correct *plan* by its simulation *run*: drop a failed move and all later ones, or use the actual Pending count.
 
     In the simulation, other Pending pods may take the freed capacity.
@@ -264,37 +264,42 @@ def _as_played(layout: Layout, goal: str, plan: Plan, run: Played) -> Plan:
         moves, places = plan.moves[: len(run.turns) - 1], layout.places.copy()
         for move in moves:
             places[move.pod] = move.target
-        return plan._replace(moves=moves, places=places, figure=layout.figure(goal, places))
+        return plan._replace(moves=moves, places=places, metric=layout.metric(goal, places))
     if goal == PENDING_PODS and 0 < len(plan.moves) == len(run.turns):
-        return plan._replace(figure=max(plan.figure, run.pending))
+        return plan._replace(metric=max(plan.metric, run.pending))
     return plan
 
 
-def _answer(placed: Placed, pods: Movable, optima: Mapping[str, Optimum], goal: str, run: Played) -> Optimised:
+def _build_result(
+    placed: Placed, pods: MovablePods, optima: Mapping[str, Optimum], goal: str, run: MoveSimulation
+) -> Optimised:
     """Build the result from the *optima* of all goals and the simulated moves for *goal*."""
     state, layout, plan = placed.state, pods.layout, optima[goal].plan
     best = sorted(zip(map(state.pod_key, pods.rows), optima[goal].places.tolist(), strict=True))
     staying = sorted((state.pod_key(pod), int(state.pod_node[pod]), why) for pod, why in pods.staying.items())
-    rules = (rule for group in layout.waiting.groups for rule in group.template.topology_spread_constraints)
+    rules = (rule for group in layout.problem.groups for rule in group.template.topology_spread_constraints)
     return Optimised(
         goals=GOALS_TABLE.table(map(_goal_row, optima.values())),
         planned_moves=PLANNED_MOVES.table(_move_rows(state, pods.rows, plan, run)),
         disrupted=run.disrupted,
         node_loads=NODE_LOADS.table(_node_rows(layout, plan.places)),
-        staying=STAYING.table({"pod": pod, "node": _name(state, node), "why": why} for pod, node, why in staying),
-        best_placement=BEST_PLACEMENT.table({"pod": pod, "node": _name(state, node)} for pod, node in best),
+        staying=STAYING.table({"pod": pod, "node": _node_name(state, node), "why": why} for pod, node, why in staying),
+        best_placement=BEST_PLACEMENT.table({"pod": pod, "node": _node_name(state, node)} for pod, node in best),
         beginning=placed.beginning.with_notes(_notes_on_requests(state, [pods.rows[move.pod] for move in plan.moves])),
         goal=goal,
         are_steered=plan.is_steered,
         took_s=run.took_s,
         failure=run.failure,
         together=tuple(
-            sorted(_on_one_node(state, pods.rows, plan.places) - _on_one_node(state, pods.rows, layout.places))
+            sorted(
+                _find_colocated_workloads(state, pods.rows, plan.places)
+                - _find_colocated_workloads(state, pods.rows, layout.places)
+            )
         ),
-        overuse=overuse(state, placed.case.model.usage, _nodes_at(state, pods.rows, plan.places))
+        overuse=find_worst_overuse(state, placed.case.model.usage, _nodes_at(state, pods.rows, plan.places))
         if plan.moves
         else None,
-        worst_loss=_worse_loss(layout, plan, goal) if plan.moves else None,
+        worst_loss=_find_worse_failure(layout, plan, goal) if plan.moves else None,
         has_affinity=any(template.pod_affinity.required for template in state.templates),
         has_spread_over_nodes=any(
             (rule.when_unsatisfiable, rule.topology_key) == ("DoNotSchedule", HOSTNAME)
@@ -315,12 +320,12 @@ def _notes_on_requests(state: ClusterState, pods: Sequence[int]) -> Iterator[Not
         for pod, template, owner in entries
         if any(template.requests.get(name, 0) != amount for name, amount in owner.template.requests.items())
     )
-    if names := sorted({workload_of(state, pod) for pod in differing}):
+    if names := sorted({pod_workload_key(state, pod) for pod in differing}):
         reason = "set by a webhook, not by a resize"
         yield Note(category=ASSUMED, subject=f"requests of {listed(names, 3)}", reason=reason, first=True)
 
 
-def _name(state: ClusterState, node: int) -> str:
+def _node_name(state: ClusterState, node: int) -> str:
     return "" if node == PENDING else state.nodes[node].name
 
 
@@ -329,7 +334,7 @@ def _goal_row(result: Optimum) -> dict[str, Any]:
     return {
         "goal": result.goal,
         "now": result.now,
-        "reached": plan.figure,
+        "reached": plan.metric,
         "moves": len(plan.moves),
         "fewest_moves": min(result.fewest_moves, len(plan.moves)),
         "best": result.best,
@@ -338,7 +343,9 @@ def _goal_row(result: Optimum) -> dict[str, Any]:
     }
 
 
-def _move_rows(state: ClusterState, rows: Sequence[int], plan: Plan, run: Played) -> Iterator[dict[str, Any]]:
+def _move_rows(
+    state: ClusterState, rows: Sequence[int], plan: MovePlan, run: MoveSimulation
+) -> Iterator[dict[str, Any]]:
     """Yield a ``PLANNED_MOVES`` row for each move. *rows* maps the layout's pods to their indices in *state*."""
     for number, move in enumerate(plan.moves):
         pod, turn = rows[move.pod], run.turns[number] if number < len(run.turns) else None
@@ -346,7 +353,7 @@ def _move_rows(state: ClusterState, rows: Sequence[int], plan: Plan, run: Played
         yield {
             "step": number + 1,
             "pod": state.pod_key(pod),
-            "workload": workload_of(state, pod),
+            "workload": pod_workload_key(state, pod),
             "from_node": state.nodes[move.source].name,
             "to_node": state.nodes[move.target].name,
             "evicted_s": None if evicted_s is None else evicted_s - BEGIN_S,
@@ -355,14 +362,14 @@ def _move_rows(state: ClusterState, rows: Sequence[int], plan: Plan, run: Played
         }
 
 
-def _node_rows(layout: Layout, places: Ints) -> Iterator[dict[str, Any]]:
+def _node_rows(layout: PodLayout, places: Ints) -> Iterator[dict[str, Any]]:
     """Yield a ``NODE_LOADS`` row for each node, comparing the current placement with *places*."""
-    state, emptied = layout.waiting.state, layout.emptied(places)
+    state, emptied = layout.problem.state, layout.emptied(places)
     requested = (
         state.requested[:, [CPU, MEMORY]] + layout.used(placement)[:, [CPU, MEMORY]]
         for placement in (layout.places, places)
     )
-    before, after = ((100 * amounts / layout.offered).tolist() for amounts in requested)
+    before, after = ((100 * amounts / layout.allocatable).tolist() for amounts in requested)
     for row in np.flatnonzero(state.node_exists).tolist():
         price = checked_price(state.nodes[row])
         yield {
@@ -372,7 +379,7 @@ def _node_rows(layout: Layout, places: Ints) -> Iterator[dict[str, Any]]:
             "new_cpu_percent": after[row][0],
             "memory_percent": before[row][1],
             "new_memory_percent": after[row][1],
-            "cost_per_month": per_month([price]),
+            "cost_per_month": monthly_cost([price]),
             "currency": price.currency if price else "",
         }
 
@@ -384,15 +391,15 @@ def _nodes_at(state: ClusterState, rows: Sequence[int], places: Ints) -> Ints:
     return nodes
 
 
-def _on_one_node(state: ClusterState, rows: Sequence[int], places: Ints) -> set[str]:
+def _find_colocated_workloads(state: ClusterState, rows: Sequence[int], places: Ints) -> set[str]:
     """Return the workloads that have several pods, all on one node, once the pods *rows* are at *places*."""
     nodes, nodes_by_workload = _nodes_at(state, rows, places), defaultdict[str, list[int]](list)
     for pod in np.flatnonzero(state.pod_active & (nodes != PENDING)).tolist():
-        nodes_by_workload[workload_of(state, pod)].append(int(nodes[pod]))
+        nodes_by_workload[pod_workload_key(state, pod)].append(int(nodes[pod]))
     return {name for name, hosts in nodes_by_workload.items() if len(hosts) > 1 and len(set(hosts)) == 1}
 
 
-def _worse_loss(layout: Layout, plan: Plan, goal: str) -> WorstLoss | None:
+def _find_worse_failure(layout: PodLayout, plan: MovePlan, goal: str) -> WorstFailure | None:
     """Return the worst single-node failure after *plan*, or None unless it leaves more pods Pending than before.
 
     For the goal ``nodes``, the emptied nodes are removed first.
@@ -404,7 +411,7 @@ def _worse_loss(layout: Layout, plan: Plan, goal: str) -> WorstLoss | None:
             state.delete(pod)
         for node in removed:
             state.remove_node(node)
-        failures = (simulate_rescheduling(state, nodes, layout.waiting.profile) for nodes in single_losses(state))
+        failures = (simulate_rescheduling(state, nodes, layout.problem.profile) for nodes in choose_single_nodes(state))
         return max(
             ((len(failure.pending), state.nodes[failure.nodes[0]].name) for failure in failures),
             key=itemgetter(0),
@@ -417,4 +424,4 @@ def _worse_loss(layout: Layout, plan: Plan, goal: str) -> WorstLoss | None:
     if not pending:
         return None
     before, _ = find_worst(layout.places, [])
-    return WorstLoss(node, pending, before) if pending > before else None
+    return WorstFailure(node, pending, before) if pending > before else None

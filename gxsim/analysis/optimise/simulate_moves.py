@@ -5,19 +5,19 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from gxsim.analysis.core.failures import BEGIN_S
-from gxsim.analysis.core.runner import Start, simulation
-from gxsim.analysis.optimise.mover import Plan
-from gxsim.analysis.outage.outages import Outages
+from gxsim.analysis.core.runner import SimulationStart, create_simulation
+from gxsim.analysis.optimise.mover import MovePlan
+from gxsim.analysis.outage.outages import RunOutages
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.simulation.dependencies.endpoints import since
+from gxsim.simulation.dependencies.endpoints import series_since
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.eviction_plan import Moves, Order, Turn
+from gxsim.simulation.eviction_plan import EvictionPlan, MoveOutcome, PlannedMove
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
 
-MOVES_BY_NODES = 10_000  # each move cordons every node; this keeps a run to a few seconds
-FEWEST_PLAYED = 10
+MAX_MOVES_TIMES_NODES = 10_000  # each move cordons every node; this keeps a run to a few seconds
+MIN_SIMULATED_MOVES = 10
 DISRUPTED = TableSchema(
     "disrupted",
     "What has fewer ready pods during the simulated moves",
@@ -32,13 +32,13 @@ DISRUPTED = TableSchema(
 )
 
 
-class Played(NamedTuple):
+class MoveSimulation(NamedTuple):
     """The simulated moves (``turns``), their total duration, and the pods still ``pending``.
 
     The last move may have failed.
     """
 
-    turns: Sequence[Turn] = ()
+    turns: Sequence[MoveOutcome] = ()
     took_s: float = 0.0
     pending: int = 0
     disrupted: Table = DISRUPTED.table(())
@@ -49,29 +49,29 @@ class Played(NamedTuple):
         return self.turns[-1].failure if self.turns else ""
 
 
-def played(start: Start, plan: Plan, rows: Sequence[int]) -> Played:
+def simulate_plan(start: SimulationStart, plan: MovePlan, rows: Sequence[int]) -> MoveSimulation:
     """Simulate *plan* from *start*, or only its first moves if it is long.
 
     *rows* maps the layout's pods to pod indices.
     """
-    state, max_moves = start.state.copy(), max(FEWEST_PLAYED, MOVES_BY_NODES // len(start.state.nodes))
-    orders = [Order(rows[move.pod], move.target) for move in plan.moves[:max_moves]]
-    run = simulation(start, state, Streams(start.seed), (), follows_load=False)
-    operator = Moves(run=run, orders=orders, closed=plan.closed, steers=plan.is_steered)
+    state, max_moves = start.state.copy(), max(MIN_SIMULATED_MOVES, MAX_MOVES_TIMES_NODES // len(start.state.nodes))
+    orders = [PlannedMove(rows[move.pod], move.target) for move in plan.moves[:max_moves]]
+    run = create_simulation(start, state, Streams(start.seed), (), follows_load=False)
+    operator = EvictionPlan(run=run, orders=orders, closed=plan.cordoned, steers=plan.is_steered)
     operator.begin(BEGIN_S)
-    with step(SIMULATE, "moves", lambda: len(operator.turns) / len(orders)):
+    with step(SIMULATE, "moves", lambda: len(operator.outcomes) / len(orders)):
         timeline = run.run(math.inf, is_over=lambda _: operator.over_s is not None)
     assert operator.over_s is not None
-    disrupted = _disrupted(Outages(Health(timeline, start.case.model), BEGIN_S))
+    disrupted = _build_disrupted_table(RunOutages(Health(timeline, start.case.model), BEGIN_S))
     pending = sum(not state.templates[state.pod_template[pod]].scheduling_gates for pod in state.pending_pods())
-    return Played(operator.turns, operator.over_s - BEGIN_S, pending, disrupted)
+    return MoveSimulation(operator.outcomes, operator.over_s - BEGIN_S, pending, disrupted)
 
 
-def _disrupted(outages: Outages) -> Table:
+def _build_disrupted_table(outages: RunOutages) -> Table:
     """Build the table of everything that had fewer ready pods during the moves, longest downtime first."""
     rows = []
     for subject, full_series in outages.series.items():
-        series, without_s = since(full_series, BEGIN_S), outages.lasting_s.get(subject, 0.0)
+        series, without_s = series_since(full_series, BEGIN_S), outages.downtime_s.get(subject, 0.0)
         if series.answering.min() < series.answering_at_start:
             row: dict[str, object] = {
                 "kind": "Service" if subject.kind == SERVICE else subject.kind,

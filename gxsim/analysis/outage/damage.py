@@ -12,20 +12,20 @@ from gxsim.analysis.core.failures import Failure, FailureKind
 from gxsim.analysis.core.missing_kinds import has_preempted
 from gxsim.analysis.core.tables import RunTables
 from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.outage.roles import back_earlier
-from gxsim.model.k8s.cluster import WITH_REPLICAS
+from gxsim.analysis.outage.roles import failover_remarks
+from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.names import is_in_namespace
-from gxsim.simulation.dependencies.endpoints import since
+from gxsim.simulation.dependencies.endpoints import series_since
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, GROUP, PATH, SERVICE, Graph, Vertex, service_vertex
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.dependencies.outages import CALLED_KINDS, Outage, OutageKind, judged_groups
-from gxsim.simulation.dependencies.states import FAILS, STATES, failing_by_policies, failing_without
+from gxsim.simulation.dependencies.outages import CALLED_KINDS, Outage, OutageKind, evaluated_groups
+from gxsim.simulation.dependencies.propagation import FAILS, STATES, find_down_by_policy, propagate_failure
 from gxsim.simulation.reasons.causes import CauseCounts
 from gxsim.simulation.results.health import dependent_counts, outage_table
-from gxsim.simulation.results.nodes import KINDS_OF_LOAD, capacity
-from gxsim.simulation.results.scope import concerns
+from gxsim.simulation.results.nodes import KINDS_OF_LOAD, allocatable_resources
+from gxsim.simulation.results.scope import is_in_scope
 from gxsim.simulation.results.services import service_table
-from gxsim.simulation.results.workloads import answering_by_owner
+from gxsim.simulation.results.workloads import count_serving_by_owner
 
 ONE_NODE, TWO_NODES, ZONES, REGIONS = "1 node", "2 nodes", "zone", "region"  # values of the column ``loss``
 QUORUM_KINDS = (GROUP, CONTROL_PLANE.kind)
@@ -34,7 +34,7 @@ MAX_ELECTION_S = 60.0
 FULL_PERCENT = 100.0
 
 
-class Method(StrEnum):
+class EvaluationMethod(StrEnum):
     """How the damage of a failure was determined."""
 
     SIMULATED = "simulated"
@@ -63,7 +63,7 @@ class Damage:
 
     failure: Failure
     nodes: tuple[str, ...]
-    method: Method
+    method: EvaluationMethod
     outages: tuple[AnyOutage, ...]
     may_fail: tuple[str, ...] = ()
     pods_short: int = 0
@@ -77,7 +77,7 @@ class Damage:
         return self.failure.kind.value if self._is_domain else size_label(len(self.nodes))
 
     @property
-    def lost(self) -> str:
+    def label(self) -> str:
         """The value of the column ``lost``."""
         return f"{self.failure.name} ({len(self.nodes)})" if self._is_domain else self.failure.name
 
@@ -129,7 +129,7 @@ class Damage:
             self.pods_short,
         )
 
-    def beyond(self, singles: Mapping[str, "Damage"]) -> tuple[AnyOutage, ...]:
+    def added_outages(self, singles: Mapping[str, "Damage"]) -> tuple[AnyOutage, ...]:
         """Return the outages that none of its nodes causes alone, or only temporarily. *singles* is keyed by node."""
         single_outages = [outage for node in self.nodes if node in singles for outage in singles[node].outages]
         known = {(outage.vertex, False) for outage in single_outages}
@@ -144,7 +144,7 @@ def size_label(size: int) -> str:
     return ONE_NODE if size == 1 else f"{size} nodes"
 
 
-def worst_first(damages: Iterable[Damage]) -> list[Damage]:
+def sort_worst_first(damages: Iterable[Damage]) -> list[Damage]:
     """Sort by criticality and then by severity, keeping the order of equal ones."""
     return sorted(damages, key=lambda damage: (damage.criticality, damage.severity), reverse=True)
 
@@ -153,7 +153,7 @@ def simulate_damage(sweep: FailureSweep, failure: Failure, namespace: str = "") 
     """Simulate *failure* and measure its damage to *namespace*, or to the whole cluster."""
     health, case = sweep.simulate(failure), sweep.start.case
     outages = sweep.find_outages(health, include_at_risk=True, include_preexisting=True)
-    outages = [outage for outage in outages if concerns(namespace, outage.vertex.kind, outage.name, case.model)]
+    outages = [outage for outage in outages if is_in_scope(namespace, outage.vertex.kind, outage.name, case.model)]
     caused = [outage for outage in outages if not outage.is_preexisting]
     down_before = [outage for outage in outages if outage.is_preexisting and outage.start_s == sweep.begin_s]
     explained = (outage for outage in caused if outage.vertex.kind not in QUORUM_KINDS)
@@ -163,7 +163,7 @@ def simulate_damage(sweep: FailureSweep, failure: Failure, namespace: str = "") 
     return Damage(
         failure=failure,
         nodes=_node_names(sweep, failure),
-        method=Method.SIMULATED,
+        method=EvaluationMethod.SIMULATED,
         outages=_rank((outage for outage in caused if outage.is_certain), dependent_counts(causes.typed_rows())),
         may_fail=tuple(outage.name for outage in caused if outage.kind == OutageKind.SERVICE and not outage.is_certain),
         pods_short=_count_missing_pods(tables, namespace),
@@ -186,7 +186,7 @@ def screen_damage(sweep: FailureSweep, failure: Failure, singles: Mapping[int, D
     down, at_risk = screen.added_outages(failure) if single_damages else (impact.down, impact.at_risk)
 
     def in_scope(vertices: Iterable[Vertex]) -> Iterator[Vertex]:
-        return (vertex for vertex in vertices if concerns(namespace, vertex.kind, vertex.key, model))
+        return (vertex for vertex in vertices if is_in_scope(namespace, vertex.kind, vertex.key, model))
 
     outages: dict[Vertex, AnyOutage] = {vertex: ScreenedOutage(vertex) for vertex in in_scope(down)}
     inherited = (outage for damage in single_damages for outage in damage.outages)
@@ -196,17 +196,17 @@ def screen_damage(sweep: FailureSweep, failure: Failure, singles: Mapping[int, D
     return Damage(
         failure=failure,
         nodes=_node_names(sweep, failure),
-        method=Method.INCONCLUSIVE if screen.may_hide_outages(failure.nodes) else Method.SCREENED,
+        method=EvaluationMethod.INCONCLUSIVE if screen.may_hide_outages(failure.nodes) else EvaluationMethod.SCREENED,
         outages=_rank(outages.values(), Counter()),
         may_fail=tuple(sorted(name for name in may_fail if service_vertex(name) not in outages)),
     )
 
 
-def with_callers(graph: Graph, services: Iterable[str]) -> list[str]:
+def add_failing_callers(graph: Graph, services: Iterable[str]) -> list[str]:
     """Return *services*, the Services that fail without them, and those that NetworkPolicies break."""
     names = sorted(services)
-    states = failing_without(graph, set(map(service_vertex, names))) if names else {}
-    callers = [vertex for vertex, state in states.items() if state == FAILS] + failing_by_policies(graph)
+    states = propagate_failure(graph, set(map(service_vertex, names))) if names else {}
+    callers = [vertex for vertex, state in states.items() if state == FAILS] + find_down_by_policy(graph)
     return list(dict.fromkeys((*names, *sorted(vertex.key for vertex in callers if vertex.kind == SERVICE))))
 
 
@@ -224,7 +224,7 @@ def _rank(outages: Iterable[AnyOutage], dependents: Counter[str]) -> tuple[AnyOu
     def order(outage: AnyOutage) -> tuple[int, bool, int, int, str]:
         vertex = outage.vertex
         group = leading_kinds.index(vertex.kind) if vertex.kind in leading_kinds else len(leading_kinds)
-        return group, not outage.is_permanent, -dependents[vertex.written], -round(outage.observed_s), vertex.key
+        return group, not outage.is_permanent, -dependents[vertex.qualified_name], -round(outage.observed_s), vertex.key
 
     unsafe = (
         outage for outage in outages if outage.vertex.kind in leading_kinds or outage.vertex.kind not in CALLED_KINDS
@@ -239,7 +239,7 @@ def _outage_metrics(health: Health, outages: Sequence[Outage]) -> dict[str, Any]
     longest = max(caused, key=lambda outage: (outage.observed_s, outage.is_direct), default=None)
     quorums = {outage.name for outage in outages if outage.kind == OutageKind.QUORUM and outage.is_permanent}
     return {
-        "quorum_lost": ", ".join(name for name, _ in judged_groups(health) if name in quorums) if quorums else "",
+        "quorum_lost": ", ".join(name for name, _ in evaluated_groups(health) if name in quorums) if quorums else "",
         "services_lost": sum(outage.is_permanent for outage in services),
         "services_interrupted": len(services),
         "longest_outage_s": longest.observed_s if longest else 0.0,
@@ -253,14 +253,18 @@ def _endpoint_metrics(
     """Compute the cells of the table ``survival`` on role failover, webhooks and detection time."""
     state = sweep.start.state
     changed = (series for series in health.services if len(series.times_s) > 1 or series.undetected[0])
-    rows = list(service_table([since(series, sweep.begin_s) for series in changed], health.timeline.horizon_s).rows())
+    rows = list(
+        service_table([series_since(series, sweep.begin_s) for series in changed], health.timeline.horizon_s).rows()
+    )
     without_endpoint = [row["service"] for row in rows if row["none_s"] > 0]
     down = {outage.name for outage in caused if outage.kind == OutageKind.SERVICE}
     surviving = state.pod_active & state.pod_ready & ~np.isin(state.pod_node, failure.nodes)
     undetected_s = (row["undetected_s"] for row in rows if is_in_namespace(row["service"], namespace))
     return {
-        "back_earlier": tuple(back_earlier(state, [name for name in without_endpoint if name in down], surviving)),
-        "lost_webhooks": tuple(dict.fromkeys(webhook.name for webhook in state.cluster.webhooks_of(without_endpoint))),
+        "back_earlier": tuple(failover_remarks(state, [name for name in without_endpoint if name in down], surviving)),
+        "lost_webhooks": tuple(
+            dict.fromkeys(webhook.name for webhook in state.cluster.webhooks_calling(without_endpoint))
+        ),
         "undetected_s": max(undetected_s, default=0.0),
     }
 
@@ -269,8 +273,8 @@ def _count_missing_pods(tables: RunTables, namespace: str) -> int:
     """Count how many fewer pods are serving at the end than at the start, summed over workloads."""
     return sum(
         max(at_start - at_end, 0)
-        for owner, at_start, at_end in zip(tables.state.owners, *answering_by_owner(tables.timeline), strict=True)
-        if owner.kind in WITH_REPLICAS and not owner.deleted and namespace in ("", owner.namespace)
+        for owner, at_start, at_end in zip(tables.state.owners, *count_serving_by_owner(tables.timeline), strict=True)
+        if owner.kind in SCALABLE_KINDS and not owner.deleted and namespace in ("", owner.namespace)
     )
 
 
@@ -278,7 +282,7 @@ def _pod_metrics(tables: RunTables, begin_s: float, namespace: str) -> dict[str,
     """Count the pods that never recover, by cause. DaemonSet pods and pods that were Pending before do not count."""
     by_cause = Counter[str]()
     for row in tables["unrecovered"].rows():
-        if row["kind"] in WITH_REPLICAS and row["since_s"] >= begin_s and is_in_namespace(row["workload"], namespace):
+        if row["kind"] in SCALABLE_KINDS and row["since_s"] >= begin_s and is_in_namespace(row["workload"], namespace):
             by_cause[row["cause"]] += row["pods"]
     return {
         "pods_pending": by_cause["nothing fits"] + by_cause["missing claim"],
@@ -293,7 +297,7 @@ def _node_metrics(tables: RunTables, failure: Failure) -> dict[str, Any]:
     metrics, overloads = dict[str, Any](), []
     for load in KINDS_OF_LOAD:
         nodes = remaining[tables.load.has_usage[-1, remaining]] if load == "usage" else remaining
-        amounts, allocatable = tables.load.loads[load][-1, nodes, :2], capacity(tables.state)[nodes, :2]
+        amounts, allocatable = tables.load.loads[load][-1, nodes, :2], allocatable_resources(tables.state)[nodes, :2]
         percent = np.divide(100.0 * amounts, allocatable, out=np.zeros(amounts.shape), where=allocatable != 0)
         is_unknown = load == "usage" and not len(nodes)
         metrics[f"{load}_percent"] = None if is_unknown else float(percent.max(initial=0.0))

@@ -7,8 +7,8 @@ from operator import itemgetter
 import numpy as np
 
 from gxsim.analysis.core.failures import BEGIN_S
-from gxsim.analysis.core.runner import Future, play
-from gxsim.analysis.outage.loss import PlayedLoss
+from gxsim.analysis.core.runner import CompletedRun, simulate_failures
+from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_FAILED, PHASE_RUNNING, ClusterState, Event
 from gxsim.kube.state.selection import one_off_pods
 from gxsim.kube.state.timeline import Timeline
@@ -19,7 +19,7 @@ from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.k8s.pod import OwnerReference
 from gxsim.simulation.results.cron_jobs import job_tables
 
-JOB_ENDS = {  # the Job field behind each reason of the condition Failed
+JOB_FAILURE_FIELDS = {  # the Job field behind each reason of the condition Failed
     "BackoffLimitExceeded": "backoffLimit",
     "DeadlineExceeded": "activeDeadlineSeconds",
     "PodFailurePolicy": "podFailurePolicy",
@@ -50,7 +50,7 @@ FAILED_PODS = TableSchema(
 )
 
 
-def job_ends(events: Iterable[Event]) -> Iterator[Event]:
+def job_failure_events(events: Iterable[Event]) -> Iterator[Event]:
     """Iterate over the first Event of each Job that marks its permanent failure, with the failure's reason.
 
     FailureTarget counts too, because the condition Failed is not set while a pod is Terminating on a failed node.
@@ -58,20 +58,22 @@ def job_ends(events: Iterable[Event]) -> Iterator[Event]:
     by_job: dict[str, Event] = {}
     for event in events:
         reason = event.related if event.reason == FAILURE_TARGET else event.reason
-        if event.kind == "Job" and reason in JOB_ENDS:
+        if event.kind == "Job" and reason in JOB_FAILURE_FIELDS:
             by_job.setdefault(event.name, event._replace(reason=reason))
     return iter(by_job.values())
 
 
-def failed_jobs(failure: PlayedLoss) -> Table:
+def failed_jobs_table(failure: SimulatedFailure) -> Table:
     """Tabulate the Jobs that fail permanently after the failure but not in the baseline."""
-    certain, possible = _ends_after(failure, failure.future), _possible_ends(failure)
-    in_baseline = {event.name for event in job_ends(failure.quiet.timeline.events)} if certain or possible else set()
+    certain, possible = _find_job_failures(failure, failure.run), _find_possible_job_failures(failure)
+    in_baseline = (
+        {event.name for event in job_failure_events(failure.baseline.timeline.events)} if certain or possible else set()
+    )
     return FAILED_JOBS.table(
         {
             "job": name,
             "failed_s": event.time_s,
-            "decided_by": JOB_ENDS[event.reason],
+            "decided_by": JOB_FAILURE_FIELDS[event.reason],
             "still_runs": True if name in certain else None,
         }
         for name, event in sorted({**possible, **certain}.items(), key=itemgetter(0))
@@ -79,13 +81,13 @@ def failed_jobs(failure: PlayedLoss) -> Table:
     )
 
 
-def _ends_after(failure: PlayedLoss, run: Future) -> dict[str, Event]:
+def _find_job_failures(failure: SimulatedFailure, run: CompletedRun) -> dict[str, Event]:
     """Map each Job that fails permanently in *run*, once the failure has begun, to its Event."""
-    events = [event for event in job_ends(run.timeline.events) if event.time_s >= failure.lost_s]
+    events = [event for event in job_failure_events(run.timeline.events) if event.time_s >= failure.lost_s]
     return {event.name: event for event in events if is_in_namespace(event.name, failure.namespace)}
 
 
-def _possible_ends(failure: PlayedLoss) -> dict[str, Event]:
+def _find_possible_job_failures(failure: SimulatedFailure) -> dict[str, Event]:
     """Find the Jobs with an unknown run time that fail if they still run when a delayed failure begins.
 
     They are simulated as endless, so a missed deadline means nothing and is ignored. A CronJob's Jobs are reported
@@ -96,14 +98,14 @@ def _possible_ends(failure: PlayedLoss) -> dict[str, Event]:
         note.about == ABOUT_RUN_TIMES and note.category == UNKNOWN for note in notes
     ):
         return {}
-    run = next(play(failure.start.with_endless_jobs(), (), [failure.future.loss]))
-    events, owners = _ends_after(failure, run), run.state.owners
+    run = next(simulate_failures(failure.start.with_endless_jobs(), (), [failure.run.loss]))
+    events, owners = _find_job_failures(failure, run), run.state.owners
     jobs = {owner.key: owner for owner in owners if owner.kind == "Job"}
     top_owners = {name: job if job.parent == NO_OWNER else owners[job.parent] for name, job in jobs.items()}
     return {top_owners[name].key: event for name, event in events.items() if event.reason != "DeadlineExceeded"}
 
 
-def jobs_after(failure: PlayedLoss, run: Future) -> list[Table]:
+def scoped_job_tables(failure: SimulatedFailure, run: CompletedRun) -> list[Table]:
     """Build the tables ``jobs`` and ``cron_jobs`` of *run*, limited to the failure's namespace."""
     case = failure.start.case
     return [
@@ -114,14 +116,14 @@ def jobs_after(failure: PlayedLoss, run: Future) -> list[Table]:
     ]
 
 
-def hurt_jobs(failure: PlayedLoss, jobs: Table, cron_jobs: Table) -> frozenset[str]:
+def find_affected_jobs(failure: SimulatedFailure, jobs: Table, cron_jobs: Table) -> frozenset[str]:
     """Return the names of the CronJobs and standalone Jobs whose problems differ from those in the baseline."""
-    problems = _setbacks(jobs, cron_jobs)
-    in_baseline = _setbacks(*jobs_after(failure, failure.quiet)) if problems else {}
+    problems = _count_job_problems(jobs, cron_jobs)
+    in_baseline = _count_job_problems(*scoped_job_tables(failure, failure.baseline)) if problems else {}
     return frozenset(name for name in problems if problems[name] != in_baseline.get(name))
 
 
-def _setbacks(jobs: Table, cron_jobs: Table) -> dict[str, Counter[tuple[str, str]]]:
+def _count_job_problems(jobs: Table, cron_jobs: Table) -> dict[str, Counter[tuple[str, str]]]:
     """Count failures, skipped starts and late starts by (outcome, reason), per CronJob or standalone Job."""
     problems = defaultdict[str, Counter[tuple[str, str]]](Counter)
     for job in jobs.rows():
@@ -134,35 +136,39 @@ def _setbacks(jobs: Table, cron_jobs: Table) -> dict[str, Counter[tuple[str, str
     return problems
 
 
-def failed_pods(timeline: Timeline, lost_s: float, namespace: str = "") -> Table:
+def failed_pods_table(timeline: Timeline, lost_s: float, namespace: str = "") -> Table:
     """Tabulate the run-to-completion pods that ran at *lost_s* and are failed, deleted or cut off at the end."""
     state = timeline.state
     was_running = (timeline.at("pod_phase", lost_s) == PHASE_RUNNING) & (timeline.at("pod_terminating", lost_s) == 0)
     on_failed_node = (state.pod_node != PENDING) & (state.node_down[state.pod_node] > 0)
     has_ended = (state.pod_phase == PHASE_FAILED) | state.pod_terminating | on_failed_node
     failed = [
-        pod for pod in np.flatnonzero(one_off_pods(state) & was_running & has_ended).tolist() if not returns(state, pod)
+        pod
+        for pod in np.flatnonzero(one_off_pods(state) & was_running & has_ended).tolist()
+        if not is_recreated_with_node(state, pod)
     ]
     rows = []
     for pod in sorted(failed, key=state.pod_key):
         if is_in_namespace(state.pod_key(pod), namespace):
-            owner = _reference(state, pod)
+            owner = _owner_reference(state, pod)
             kind = owner.kind if owner else ""
-            rows.append({"pod": state.pod_key(pod), "controller": controller(state, pod), "controller_kind": kind})
+            rows.append(
+                {"pod": state.pod_key(pod), "controller": describe_controller(state, pod), "controller_kind": kind}
+            )
     return FAILED_PODS.table(rows)
 
 
-def controller(state: ClusterState, pod: int) -> str:
+def describe_controller(state: ClusterState, pod: int) -> str:
     """Describe the controller of an input pod, such as ``Workflow ci/build``; empty if it has none."""
-    owner = _reference(state, pod)
+    owner = _owner_reference(state, pod)
     return f"{owner.kind} {state.templates[state.pod_template[pod]].namespace}/{owner.name}" if owner else ""
 
 
-def returns(state: ClusterState, pod: int) -> bool:
+def is_recreated_with_node(state: ClusterState, pod: int) -> bool:
     """Return True if the pod's controller recreates it when its node recovers."""
-    owner = _reference(state, pod)
+    owner = _owner_reference(state, pod)
     return owner is not None and owner.returns_with_node
 
 
-def _reference(state: ClusterState, pod: int) -> OwnerReference | None:
+def _owner_reference(state: ClusterState, pod: int) -> OwnerReference | None:
     return state.cluster.pods[pod].owner if pod < len(state.cluster.pods) else None

@@ -16,22 +16,30 @@ import numpy as np
 
 from gxsim.analysis.core.failures import Failure, FailureKind
 from gxsim.analysis.core.parallel import Nodes
-from gxsim.analysis.core.reschedule import is_reschedulable, pods_on
+from gxsim.analysis.core.reschedule import is_reschedulable, pods_on_nodes
 from gxsim.analysis.core.reschedule_precheck import ReschedulePrecheck
-from gxsim.analysis.core.runner import has_far_links
+from gxsim.analysis.core.runner import has_slow_links
 from gxsim.kube.state import MEMORY, PENDING, ClusterState
 from gxsim.kube.state.selection import pods_on_unknown_nodes
 from gxsim.kube.state.usage import has_pod_usage, host_usage, pod_usage
 from gxsim.loader.case import Case
-from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, NODE, WEBHOOK, Dependency, Vertex, grouped
+from gxsim.simulation.dependencies.graph import (
+    CONTROL_PLANE,
+    GROUP,
+    NODE,
+    WEBHOOK,
+    Dependency,
+    Vertex,
+    split_into_groups,
+)
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import outage_candidates
+from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, propagate_failure
 from gxsim.simulation.dependencies.single_points import SinglePoints
-from gxsim.simulation.dependencies.states import FAILS, MAY_FAIL, failing_without
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 
 
-class Risk(IntEnum):
+class FailureRisk(IntEnum):
     """Why a failure is worth simulating. Higher values go first."""
 
     NONE = 0
@@ -42,7 +50,7 @@ class Risk(IntEnum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Impact:
+class GraphImpact:
     """The effect of a failure on the graph. ``down`` and ``at_risk`` hold the objects that ``find_outages`` reports."""
 
     down: frozenset[Vertex]
@@ -81,7 +89,7 @@ class FailureScreen:
         self._graph = self._baseline.graph
         self._control_plane_nodes = control_plane_roles(state, case.model).nodes
         self._reported = set(outage_candidates(self._baseline))
-        self._before = {vertex: self._baseline.states.of(vertex).at(begin_s) for vertex in self._graph.vertices}
+        self._before = {vertex: self._baseline.states.overall(vertex).at(begin_s) for vertex in self._graph.vertices}
         self._down_before = {vertex for vertex, status in self._before.items() if status == FAILS}
         self._pod_nodes: list[int] = np.where(pods_on_unknown_nodes(state), PENDING, state.pod_node).tolist()
         self._replicas = list(self._list_replicas())
@@ -89,12 +97,12 @@ class FailureScreen:
         for replicas in self._replicas:
             for node in replicas.per_node:
                 self._on_node[node].append(replicas)
-        self._impacts: dict[frozenset[_Replicas], Impact] = {}
+        self._impacts: dict[frozenset[_Replicas], GraphImpact] = {}
 
-    def impact(self, nodes: Nodes) -> Impact:
+    def impact(self, nodes: Nodes) -> GraphImpact:
         """Return what goes down when *nodes* fail, leaving out what is down already."""
         failed = frozenset(
-            replicas for replicas in self._touched(nodes) if replicas.count_on(nodes) > replicas.spare >= 0
+            replicas for replicas in self._replicas_on(nodes) if replicas.count_on(nodes) > replicas.spare >= 0
         )
         if failed not in self._impacts:
             self._impacts[failed] = self._propagate(failed)
@@ -104,7 +112,7 @@ class FailureScreen:
         """Return what is down and what is at risk. For a set of nodes, leave out what one of them causes alone."""
         impact = self.impact(failure.nodes)
         down, at_risk = impact.down, impact.at_risk
-        for single in self._impacts_alone(failure):
+        for single in self._single_node_impacts(failure):
             down, at_risk = down - single.down, at_risk - single.at_risk
         return down, at_risk
 
@@ -114,7 +122,7 @@ class FailureScreen:
 
     def may_hide_outages(self, nodes: Nodes) -> bool:
         """Return True if the failure may cause outages in ways that the graph does not model."""
-        unsteady = (replicas for replicas in self._touched(nodes) if replicas.unsteady)
+        unsteady = (replicas for replicas in self._replicas_on(nodes) if replicas.unsteady)
         return (
             self._control_plane_nodes.issuperset(nodes)
             or not self._sensitive_nodes.isdisjoint(nodes)
@@ -122,19 +130,19 @@ class FailureScreen:
             or self._capacity.may_evict_others(nodes)
         )
 
-    def risk(self, failure: Failure) -> Risk:
+    def risk(self, failure: Failure) -> FailureRisk:
         """Return the strongest reason to simulate *failure*."""
         if any(self.added_outages(failure)):
-            return Risk.OUTAGE
-        impact, single_impacts = self.impact(failure.nodes), self._impacts_alone(failure)
+            return FailureRisk.OUTAGE
+        impact, single_impacts = self.impact(failure.nodes), self._single_node_impacts(failure)
         if self.may_hide_outages(failure.nodes) or (impact.has_dependents and not single_impacts):
-            return Risk.HIDDEN_OUTAGE
+            return FailureRisk.HIDDEN_OUTAGE
         blockers = impact.broken & self._start_dependencies
         if any(single.down and blockers - single.broken for single in single_impacts):
-            return Risk.LONGER_OUTAGE
+            return FailureRisk.LONGER_OUTAGE
         if self._capacity.all_pods_fit(failure.nodes):
-            return Risk.NONE
-        return Risk.LONGER_OUTAGE if impact.down else Risk.PENDING_PODS
+            return FailureRisk.NONE
+        return FailureRisk.LONGER_OUTAGE if impact.down else FailureRisk.PENDING_PODS
 
     def candidate_pairs(self) -> set[Nodes]:
         """Return every pair of nodes whose impact can exceed that of its two nodes alone.
@@ -155,29 +163,31 @@ class FailureScreen:
                 pairs.update(product(broken_by[first], broken_by[second]))
         return {tuple(sorted(pair)) for pair in pairs if pair[0] != pair[1]}
 
-    def _touched(self, nodes: Nodes) -> set[_Replicas]:
+    def _replicas_on(self, nodes: Nodes) -> set[_Replicas]:
         """Return the replica groups that have a pod on any of *nodes*."""
         return {replicas for node in nodes for replicas in self._on_node[node]}
 
-    def _impacts_alone(self, failure: Failure) -> list[Impact]:
+    def _single_node_impacts(self, failure: Failure) -> list[GraphImpact]:
         """Return the impact of each node on its own if *failure* is a set of nodes, otherwise nothing."""
         return [self.impact((node,)) for node in failure.nodes] if failure.kind == FailureKind.NODES else []
 
-    def _propagate(self, failed: Collection[_Replicas]) -> Impact:
+    def _propagate(self, failed: Collection[_Replicas]) -> GraphImpact:
         """Compute the impact on the graph when the *failed* replica groups go down."""
         subjects = [replicas.subject for replicas in failed if not replicas.is_data]
         vertices = {subject for subject in subjects if isinstance(subject, Vertex)}
         cut = [subject for subject in subjects if isinstance(subject, Dependency)]
-        has_dependents = bool(cut) or any(not vertices.issuperset(self._graph.needed_by(vertex)) for vertex in vertices)
-        states = failing_without(self._graph, vertices, cut=cut, down=self._down_before) if has_dependents else {}
+        has_dependents = bool(cut) or any(
+            not vertices.issuperset(self._graph.direct_dependents(vertex)) for vertex in vertices
+        )
+        states = propagate_failure(self._graph, vertices, cut=cut, down=self._down_before) if has_dependents else {}
         dependents = {vertex for vertex in states.keys() - vertices if vertex in self._graph.workloads}
         states |= {replicas.subject: FAILS for replicas in failed if isinstance(replicas.subject, Vertex)}
         worse = {
             vertex for vertex, status in states.items() if status >= MAY_FAIL and status > self._before.get(vertex, 0)
         }
         reported = worse & self._reported
-        reported |= {workload for workload in worse & dependents if not self._graph.selecting(workload)}
-        return Impact(
+        reported |= {workload for workload in worse & dependents if not self._graph.services_selecting(workload)}
+        return GraphImpact(
             down=frozenset(vertex for vertex in reported if states[vertex] == FAILS),
             at_risk=frozenset(vertex for vertex in reported if states[vertex] == MAY_FAIL),
             broken=frozenset((*worse, *cut)),
@@ -186,8 +196,8 @@ class FailureScreen:
 
     def _list_replicas(self) -> Iterator[_Replicas]:
         """Yield the replica group of every object or dependency that a node failure can break."""
-        state, intrinsic = self._state, self._baseline.own
-        times_s, changed, _ = intrinsic.answering
+        state, intrinsic = self._state, self._baseline.intrinsic
+        times_s, changed, _ = intrinsic.serving_changes
         unready = np.flatnonzero(state.pod_active & ~state.pod_ready & (state.pod_node != PENDING))
         unsteady_pods = {*changed[times_s > self._begin_s].tolist(), *unready.tolist()}
         members = SinglePoints(state, self._case.model).members
@@ -200,8 +210,8 @@ class FailureScreen:
             for pod in pods if subject in self._graph.unreplicated else ():
                 if state.pod_names[pod] in self._graph.unreplicated[vertex]:
                     yield _Replicas(subject, self._count_per_node([pod]), spare=0, is_data=True)
-        for node in self._graph.of_kind(NODE):  # etcd, API servers and entry points depend on nodes directly
-            if self._graph.needed_by(node) and node.name in state.node_index:
+        for node in self._graph.vertices_by_kind(NODE):  # etcd, API servers and entry points depend on nodes directly
+            if self._graph.direct_dependents(node) and node.name in state.node_index:
                 yield _Replicas(node, Counter([state.node_index[node.name]]), spare=0)
 
     def _count_per_node(self, pods: Collection[int]) -> Counter[int]:
@@ -214,10 +224,10 @@ class FailureScreen:
     def _list_alternatives(self) -> Iterator[Collection[Vertex | Dependency]]:
         """Yield each set of dependencies or backends of which one is enough."""
         for vertex in self._graph.vertices:
-            for group in grouped(self._graph.needs(vertex)):
+            for group in split_into_groups(self._graph.direct_dependencies(vertex)):
                 if len(group) > 1:
                     yield [*group, *(dependency.target for dependency in group)]
-        yield from (denied.reached for denied in self._graph.restrictions.refused.values())
+        yield from (denied.reachable_backends for denied in self._graph.restrictions.denied.values())
 
     @cached_property
     def _capacity(self) -> "_CapacityBounds":
@@ -226,19 +236,19 @@ class FailureScreen:
     @cached_property
     def _start_dependencies(self) -> set[Vertex]:
         """The objects without which some replacement pod cannot start."""
-        targets = (dependency.target for dependency in self._graph.dependencies if dependency.holds_start)
-        return {CONTROL_PLANE, *self._graph.of_kind(WEBHOOK), *targets}
+        targets = (dependency.target for dependency in self._graph.dependencies if dependency.blocks_startup)
+        return {CONTROL_PLANE, *self._graph.vertices_by_kind(WEBHOOK), *targets}
 
     @cached_property
     def _sensitive_nodes(self) -> set[int]:
         """The nodes of replicas that are not interchangeable, because of NetworkPolicies, latency or leadership."""
         graph = self._graph
-        denied = graph.restrictions.refused.keys() - graph.restrictions.removed
+        denied = graph.restrictions.denied.keys() - graph.restrictions.removed
         vertices = {vertex for dependency in denied for vertex in (dependency.source, dependency.target)}
-        if self._state.cluster.network_policies or has_far_links(self._case.model):
-            vertices.update(graph.of_kind(GROUP))
+        if self._state.cluster.network_policies or has_slow_links(self._case.model):
+            vertices.update(graph.vertices_by_kind(GROUP))
         nodes = {node for replicas in self._replicas if replicas.subject in vertices for node in replicas.per_node}
-        return nodes | self._control_plane_nodes if graph.needed_by(CONTROL_PLANE) else nodes
+        return nodes | self._control_plane_nodes if graph.direct_dependents(CONTROL_PLANE) else nodes
 
 
 class _Displaced(NamedTuple):
@@ -286,7 +296,7 @@ class _CapacityBounds:
     def _displaced(self, node: int) -> _Displaced:
         """Summarise the priority and memory of the pods that a failure of *node* displaces."""
         if node not in self._by_node:
-            pods = [pod for pod in pods_on(self._state, (node,)) if is_reschedulable(self._state, pod, (node,))]
+            pods = [pod for pod in pods_on_nodes(self._state, (node,)) if is_reschedulable(self._state, pod, (node,))]
             self._by_node[node] = _Displaced(
                 can_preempt=bool(self._can_preempt[pods].any()),
                 used_bytes=int(self._used[pods].sum()),

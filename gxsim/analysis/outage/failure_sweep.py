@@ -10,19 +10,19 @@ import numpy as np
 
 from gxsim.analysis.core.failures import BEGIN_S, Failure, FailureKind, fail_nodes
 from gxsim.analysis.core.parallel import parallel_map
-from gxsim.analysis.core.reschedule import losses
-from gxsim.analysis.core.runner import Loss, Start, play
-from gxsim.analysis.outage import loss
-from gxsim.analysis.outage.failure_screen import FailureScreen, Risk
+from gxsim.analysis.core.reschedule import choose_node_sets
+from gxsim.analysis.core.runner import RunSpec, SimulationStart, simulate_failures
+from gxsim.analysis.outage import simulated_failure
+from gxsim.analysis.outage.failure_screen import FailureRisk, FailureScreen
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.selection import one_off_pods
-from gxsim.loader.scenario.targets import Target
+from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.k8s.names import split_key
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, find_outages
-from gxsim.simulation.dependencies.workloads import TO_AN_END
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.engine.components import ETCD
 
 Result = TypeVar("Result")
@@ -30,7 +30,7 @@ MAX_EXHAUSTIVE = 64  # up to this many failures of one kind are all simulated, w
 MAX_ENUMERATED = 5_000  # sets of nodes that are screened one by one: all pairs of 100 nodes
 
 
-class Budget(NamedTuple):
+class SimulationLimit(NamedTuple):
     """A cap on simulations. Their cost grows with the cluster, so it is given in pods times runs."""
 
     pod_runs: int
@@ -62,7 +62,7 @@ class FailureSweep:
 
     def __init__(
         self,
-        start: Start,
+        start: SimulationStart,
         *,
         duration_s: float | None = None,
         horizon_s: float | None = None,
@@ -87,10 +87,10 @@ class FailureSweep:
         """The time at which each failure begins."""
         if self._warm_up_s == BEGIN_S:
             return BEGIN_S
-        times_s, pods, _ = self.baseline.own.answering
+        times_s, pods, _ = self.baseline.intrinsic.serving_changes
         is_early = (times_s > 0) & (times_s <= self._warm_up_s) & ~one_off_pods(self.baseline.timeline.state)[pods]
-        kinds = {self.baseline.own.pod_workloads[pod].kind for pod in pods[is_early].tolist()}
-        return self._warm_up_s if kinds.difference(TO_AN_END) else BEGIN_S
+        kinds = {self.baseline.intrinsic.pod_workloads[pod].kind for pod in pods[is_early].tolist()}
+        return self._warm_up_s if kinds.difference(BATCH_KINDS) else BEGIN_S
 
     @cached_property
     def screen(self) -> FailureScreen:
@@ -105,7 +105,7 @@ class FailureSweep:
         state = self.start.state
         count = math.comb(int(np.count_nonzero(state.node_exists)), size)
         is_enumerated = size == 1 or count <= MAX_ENUMERATED
-        node_sets = {tuple(sorted(nodes)) for nodes in losses(state, size, count if is_enumerated else limit)}
+        node_sets = {tuple(sorted(nodes)) for nodes in choose_node_sets(state, size, count if is_enumerated else limit)}
         if size == 2 and not is_enumerated:
             node_sets |= self.screen.candidate_pairs()
         return [fail_nodes(state, nodes) for nodes in sorted(node_sets)]
@@ -117,7 +117,7 @@ class FailureSweep:
         flagged = [failure for failure in failures if any(self.screen.added_outages(failure))]
         if len(flagged) >= limit:  # spares the capacity bounds of the others
             return self.rank(flagged)[:limit]
-        wanted = [failure for failure in failures if not skip_harmless or self.screen.risk(failure) > Risk.NONE]
+        wanted = [failure for failure in failures if not skip_harmless or self.screen.risk(failure) > FailureRisk.NONE]
         return self.rank(wanted)[:limit]
 
     def rank(self, failures: Sequence[Failure]) -> list[Failure]:
@@ -140,7 +140,7 @@ class FailureSweep:
     def run(self, faults: Sequence[Fault], horizon_s: float) -> Health:
         """Simulate arbitrary *faults* from the same initial state."""
         gc.collect(1)  # the previous run is full of reference cycles, and the collector may be paused
-        run = next(play(self.start, (), [Loss(faults=tuple(faults), horizon_s=horizon_s)]))
+        run = next(simulate_failures(self.start, (), [RunSpec(faults=tuple(faults), horizon_s=horizon_s)]))
         return Health(run.timeline, self.start.case.model)
 
     def find_outages(self, health: Health, **options: Any) -> list[Outage]:
@@ -168,7 +168,11 @@ class FailureSweep:
 
     def _end_s(self, begin_s: float) -> float:
         """Return the horizon of a run whose failure begins at *begin_s*."""
-        return loss.horizon_s(begin_s, self.duration_s) if self._horizon_s is None else self._horizon_s
+        return (
+            simulated_failure.failure_horizon_s(begin_s, self.duration_s)
+            if self._horizon_s is None
+            else self._horizon_s
+        )
 
 
 def build_faults(state: ClusterState, failure: Failure, at_s: float, duration_s: float | None) -> tuple[Fault, ...]:
@@ -181,8 +185,8 @@ def build_faults(state: ClusterState, failure: Failure, at_s: float, duration_s:
     if failure.kind == FailureKind.CRASH_LOOP:
         namespace, name = split_key(state.pod_key(failure.pods[0]))
         return (fault(kind="PodChaos", action="crash-loop", selector=FaultSelector(pods={namespace: (name,)})),)
-    target = Target(kind=failure.kind, name=failure.name, nodes=failure.nodes, pods=failure.pods)
-    return loss.faults_of(state, [target], at_s, duration_s)
+    target = ObjectTarget(kind=failure.kind, name=failure.name, nodes=failure.nodes, pods=failure.pods)
+    return simulated_failure.build_target_faults(state, [target], at_s, duration_s)
 
 
 def _run_key(failure: Failure) -> Hashable:

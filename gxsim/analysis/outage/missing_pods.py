@@ -5,20 +5,20 @@ from collections.abc import Collection, Mapping
 from functools import cached_property
 from typing import Any
 
-from gxsim.analysis.connectivity.one_connection import Written
-from gxsim.analysis.outage.loss import RECOVERY_S, PlayedLoss
-from gxsim.analysis.placement.admission_denials import denied_field, lasting_denial, refusal_with_place
+from gxsim.analysis.connectivity.connection import SourceLocations
+from gxsim.analysis.outage.simulated_failure import RECOVERY_S, SimulatedFailure
+from gxsim.analysis.placement.admission_denials import describe_denial, find_permanent_denial, locate_denial
 from gxsim.analysis.placement.replacement_fit import KUBELET
-from gxsim.analysis.placement.restart_tables import why_stopped
-from gxsim.analysis.placement.restarts import ADMISSION, SCHEDULER, VOLUME, Obstacle
+from gxsim.analysis.placement.restart_tables import describe_restart_obstacle
+from gxsim.analysis.placement.restarts import ADMISSION, SCHEDULER, VOLUME, RestartObstacle
 from gxsim.analysis.placement.unschedulable import why_no_node_fits
 from gxsim.kube.controllers.admission.admission import Admission
-from gxsim.kube.state import NO_OWNER, workload_of
+from gxsim.kube.state import NO_OWNER, pod_workload_key
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.denial import QUOTA_EXCEEDED, WEBHOOK
 from gxsim.model.k8s.names import is_in_namespace, split_key
 from gxsim.simulation.dependencies.graph import group_vertex
-from gxsim.simulation.dependencies.outages import judged_groups
+from gxsim.simulation.dependencies.outages import evaluated_groups
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
 from gxsim.simulation.reasons.causes import ADMISSION_CAUSES
 from gxsim.simulation.results.pod_reasons import owner_blocker
@@ -39,10 +39,10 @@ MISSING_PODS = TableSchema(
     given_by=("gxsim lose",),
 )
 # Repairing the failure does not resolve these causes.
-LASTING = (Cause.ADMISSION, Cause.QUOTA, Cause.BARE_POD, Cause.DATA_LOST, Cause.GATED, Cause.CONFIGURATION)
+PERMANENT_CAUSES = (Cause.ADMISSION, Cause.QUOTA, Cause.BARE_POD, Cause.DATA_LOST, Cause.GATED, Cause.CONFIGURATION)
 # These are permanent only if they persist after the repair.
-WITHOUT_PLACE = (Cause.UNSCHEDULABLE, Cause.MISSING_PVC, Cause.IMAGE_NEVER_PULLED, Cause.LOCAL_IMAGE)
-OF_STAGES = {
+PLACEMENT_CAUSES = (Cause.UNSCHEDULABLE, Cause.MISSING_PVC, Cause.IMAGE_NEVER_PULLED, Cause.LOCAL_IMAGE)
+CAUSE_BY_STAGE = {
     ADMISSION: Cause.ADMISSION,
     SCHEDULER: Cause.UNSCHEDULABLE,
     VOLUME: Cause.VOLUME,
@@ -50,26 +50,26 @@ OF_STAGES = {
 }
 
 
-def missing_pods(failure: PlayedLoss, down: Collection[str]) -> Table:
+def missing_pods_table(failure: SimulatedFailure, down: Collection[str]) -> Table:
     """Tabulate the pods that are not replaced, by workload and cause.
 
     *down* names the workloads that, or whose Service, are down at the end of the run.
     """
-    return MISSING_PODS.table(_Missing(failure).rows(down))
+    return MISSING_PODS.table(_MissingPodFinder(failure).rows(down))
 
 
-class _Missing:
+class _MissingPodFinder:
     """Build the table ``missing_pods``. In its methods, *unrecovered* is a row of the table of that name."""
 
-    def __init__(self, failure: PlayedLoss):
-        self.loss, self.state = failure, failure.state
+    def __init__(self, failure: SimulatedFailure):
+        self.failure, self.state = failure, failure.state
         owners = enumerate(self.state.owners)
         self.owners = {(owner.kind, owner.key): row for row, owner in owners if owner.parent == NO_OWNER}
 
     def rows(self, down: Collection[str]) -> list[dict[str, Any]]:
         """Return one row per workload and cause, permanently missing pods first."""
-        failure, is_repaired = self.loss, self.loss.duration_s is not None
-        on_unknown_nodes = {workload_of(self.state, pod) for pod in failure.hidden.nonzero()[0].tolist()}
+        failure, is_repaired = self.failure, self.failure.duration_s is not None
+        on_unknown_nodes = {pod_workload_key(self.state, pod) for pod in failure.on_unknown_node.nonzero()[0].tolist()}
         unrecovered_rows = failure.unrecovered_after(RECOVERY_S)
         groups: dict[tuple[str, str, str], dict[str, Any]] = {}
         for unrecovered in unrecovered_rows:
@@ -78,11 +78,11 @@ class _Missing:
                 continue
             if name in on_unknown_nodes or not is_in_namespace(name, failure.namespace):
                 continue
-            reason, obstacle = self._replacement_blocker(unrecovered), self._obstacle(unrecovered)
+            reason, obstacle = self._replacement_blocker(unrecovered), self._preexisting_obstacle(unrecovered)
             cause, denial = (reason.cause, reason.denial) if reason else (unrecovered["cause"], None)
             if obstacle and not denial:
-                cause = OF_STAGES[obstacle.stage]
-            if not (is_repaired or obstacle or cause in (*LASTING, *ADMISSION_CAUSES, *WITHOUT_PLACE)):
+                cause = CAUSE_BY_STAGE[obstacle.stage]
+            if not (is_repaired or obstacle or cause in (*PERMANENT_CAUSES, *ADMISSION_CAUSES, *PLACEMENT_CAUSES)):
                 continue
             key = name, unrecovered["kind"], cause
             if key not in groups:
@@ -90,42 +90,46 @@ class _Missing:
                     "workload": name,
                     "kind": unrecovered["kind"],
                     "pods": 0,
-                    "for_good": bool(obstacle) or cause in LASTING or (is_repaired and cause in WITHOUT_PLACE),
+                    "for_good": bool(obstacle)
+                    or cause in PERMANENT_CAUSES
+                    or (is_repaired and cause in PLACEMENT_CAUSES),
                     "cause": cause,
-                    "why": why_stopped(self._written, obstacle) if obstacle else self._why(unrecovered, reason),
-                    "leaves": self._quorums.get(name, ""),
+                    "why": describe_restart_obstacle(self._written, obstacle)
+                    if obstacle
+                    else self._explain(unrecovered, reason),
+                    "leaves": self._quorum_warnings.get(name, ""),
                     "is_outage": name in down and (cause == unrecovered["cause"] or not (denial or obstacle)),
                 }
             groups[key]["pods"] += count
         if not groups:
             return []
-        worse_than_baseline = _counts(unrecovered_rows) - _counts(failure.unrecovered_anyway)
+        worse_than_baseline = _count_by_workload(unrecovered_rows) - _count_by_workload(failure.unrecovered_in_baseline)
         rows = (row for row in groups.values() if row["workload"] in worse_than_baseline)
         return sorted(rows, key=lambda row: (not row["for_good"], not row["leaves"], row["workload"]))
 
-    def _obstacle(self, unrecovered: Mapping[str, Any]) -> Obstacle | None:
+    def _preexisting_obstacle(self, unrecovered: Mapping[str, Any]) -> RestartObstacle | None:
         """Return what would have blocked the replacement even before the failure.
 
         Return None if nothing would, or if the original pod has not been deleted.
         """
         workload, pod = unrecovered["workload"], self._pods.get((unrecovered["workload"], unrecovered["pod"]))
-        if pod is not None and pod < len(self.loss.start.state.pod_names) and not self.state.pod_terminating[pod]:
+        if pod is not None and pod < len(self.failure.start.state.pod_names) and not self.state.pod_terminating[pod]:
             return None
         by_pod = self._obstacles.get(workload, {})
         is_named = unrecovered["kind"] == "StatefulSet" and pod is not None
         return by_pod.get(unrecovered["pod"]) if is_named else next(iter(by_pod.values()), None)
 
     @cached_property
-    def _obstacles(self) -> dict[str, dict[str, Obstacle]]:
+    def _obstacles(self) -> dict[str, dict[str, RestartObstacle]]:
         """The obstacles to recreating pods before the failure, by workload and pod name.
 
         Webhook and quota denials are left to the run, which shows whether a webhook responds and how much quota is
         freed.
         """
-        state, obstacles = self.loss.start.state, defaultdict[str, dict[str, Obstacle]](dict)
-        for pod, obstacle in self.loss.restarts.obstacles.items():
+        state, obstacles = self.failure.start.state, defaultdict[str, dict[str, RestartObstacle]](dict)
+        for pod, obstacle in self.failure.restart_checks.obstacles.items():
             if obstacle.stops and not (obstacle.denial and obstacle.denial.rule in (WEBHOOK, QUOTA_EXCEEDED)):
-                obstacles[workload_of(state, pod)][state.pod_names[pod]] = obstacle
+                obstacles[pod_workload_key(state, pod)][state.pod_names[pod]] = obstacle
         return obstacles
 
     def _replacement_blocker(self, unrecovered: Mapping[str, Any]) -> Reason | None:
@@ -137,7 +141,7 @@ class _Missing:
         if (
             unrecovered["cause"] in ADMISSION_CAUSES
             and owner != NO_OWNER
-            and (rejection := self.loss.causes.refused(owner))
+            and (rejection := self.failure.pod_reasons.last_rejection(owner))
         ):
             return rejection
         pod = self._pods.get((unrecovered["workload"], unrecovered["pod"]))
@@ -145,20 +149,22 @@ class _Missing:
             if owner == NO_OWNER and (bare := owner_blocker(self.state, pod)):
                 return bare
             controller = int(self.state.pod_owner[pod])
-            if controller != NO_OWNER and (denial := lasting_denial(self.state, self._admission, controller)):
+            if controller != NO_OWNER and (denial := find_permanent_denial(self.state, self._admission, controller)):
                 return Reason(ReasonCode.REJECTED_BY_ADMISSION, details={"message": str(denial), "denial": denial})
         return None
 
-    def _why(self, unrecovered: Mapping[str, Any], reason: Reason | None) -> Reason | str:
+    def _explain(self, unrecovered: Mapping[str, Any], reason: Reason | None) -> Reason | str:
         """Explain a missing pod, naming the rejected field or the scheduling constraint where there is one."""
         if reason and reason.denial:
             namespace, name = split_key(unrecovered["workload"])
-            field = denied_field(self.state.cluster, reason.denial, (unrecovered["kind"], namespace, name))
-            return refusal_with_place(self._written, reason.denial, field)
+            field = locate_denial(self.state.cluster, reason.denial, (unrecovered["kind"], namespace, name))
+            return describe_denial(self._written, reason.denial, field)
         pod = self._pods.get((unrecovered["workload"], unrecovered["pod"]))
         if unrecovered["cause"] == Cause.UNSCHEDULABLE and pod is not None:
-            failed_nodes = [self.state.nodes[node].name for node in self.loss.nodes if self.loss.duration_s is None]
-            return why_no_node_fits(self.state, self.loss.start.case.profile, pod, failed_nodes)
+            failed_nodes = [
+                self.state.nodes[node].name for node in self.failure.nodes if self.failure.duration_s is None
+            ]
+            return why_no_node_fits(self.state, self.failure.start.case.profile, pod, failed_nodes)
         return reason or unrecovered["why"]
 
     @cached_property
@@ -166,28 +172,28 @@ class _Missing:
         return Admission(self.state)
 
     @cached_property
-    def _written(self) -> Written:
-        return Written(self.loss.start.case)
+    def _written(self) -> SourceLocations:
+        return SourceLocations(self.failure.start.case)
 
     @cached_property
     def _pods(self) -> dict[tuple[str, str], int]:
         """The rows of the pods that exist at the end, by workload and pod name."""
         pods = self.state.pod_exists.nonzero()[0].tolist()
-        return {(workload_of(self.state, pod), self.state.pod_names[pod]): pod for pod in pods}
+        return {(pod_workload_key(self.state, pod), self.state.pod_names[pod]): pod for pod in pods}
 
     @cached_property
-    def _quorums(self) -> dict[str, str]:
+    def _quorum_warnings(self) -> dict[str, str]:
         """A description of each consensus group that ends with no member to spare, by the workloads of its members."""
-        health, warnings = self.loss.health, dict[str, str]()
-        for name, votes in judged_groups(health):
-            if (up := int(votes.up[-1])) <= votes.needed and up < votes.members:
-                status = "has no member to spare" if up == votes.needed else "has lost quorum"
-                workloads = (workload_of(self.state, pod) for pod in health.own.pods(group_vertex(name)))
+        health, warnings = self.failure.health, dict[str, str]()
+        for name, votes in evaluated_groups(health):
+            if (up := int(votes.up[-1])) <= votes.quorum and up < votes.members:
+                status = "has no member to spare" if up == votes.quorum else "has lost quorum"
+                workloads = (pod_workload_key(self.state, pod) for pod in health.intrinsic.pods(group_vertex(name)))
                 warnings |= dict.fromkeys(workloads, f"{name} {status} ({up} of {votes.members} voters left)")
         return warnings
 
 
-def _counts(rows: Collection[Mapping[str, Any]]) -> Counter[str]:
+def _count_by_workload(rows: Collection[Mapping[str, Any]]) -> Counter[str]:
     counts = Counter[str]()
     for row in rows:
         counts[row["workload"]] += row["pods"]

@@ -1,6 +1,6 @@
 """Find the pods that are OOMKilled or evicted under memory pressure after a failure has displaced other pods."""
 
-from gxsim.analysis.outage.loss import PlayedLoss
+from gxsim.analysis.outage.simulated_failure import SimulatedFailure
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.simulation.results.events import memory_events
@@ -19,10 +19,10 @@ OUT_OF_MEMORY = TableSchema(
 )
 
 
-def out_of_memory(failure: PlayedLoss) -> Table:
+def out_of_memory_table(failure: SimulatedFailure) -> Table:
     """Tabulate the OOM kills and memory evictions that the baseline does not have, by node and workload."""
     events_by_workload = memory_events(failure.timeline, failure.lost_s)
-    in_baseline = memory_events(failure.quiet.timeline, failure.lost_s) if events_by_workload else {}
+    in_baseline = memory_events(failure.baseline.timeline, failure.lost_s) if events_by_workload else {}
     return OUT_OF_MEMORY.table(
         {
             "node": node,

@@ -10,40 +10,40 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.core.runner import Loss, Start, play
-from gxsim.kube.state import NO_OWNER, PENDING, root_of, roots
-from gxsim.kube.state.selection import ever, lasting_services, workloads_without_service
-from gxsim.loader.scenario.targets import Target
+from gxsim.analysis.core.runner import RunSpec, SimulationStart, simulate_failures
+from gxsim.kube.state import NO_OWNER, PENDING, pod_top_owner, pod_top_owners
+from gxsim.kube.state.selection import all_member_pods, long_running_services, workloads_without_service
+from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.k8s.names import split_key
 from gxsim.model.spec.dependencies import ALIVE, READY
-from gxsim.model.spec.fault import Effect, Fault
+from gxsim.model.spec.fault import Fault, FaultEffect
 from gxsim.simulation.dependencies import graph
-from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series, since
+from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series, series_since
 from gxsim.simulation.dependencies.graph import SERVICE, Dependency, Vertex, group_vertex
-from gxsim.simulation.dependencies.health import Health, Interval
-from gxsim.simulation.dependencies.outages import Baseline, Outage, api_status, find_outages, judged_groups
-from gxsim.simulation.dependencies.root_cause import FirstCauses
-from gxsim.simulation.dependencies.states import FAILS
+from gxsim.simulation.dependencies.health import Health, HealthInterval
+from gxsim.simulation.dependencies.outages import Baseline, Outage, api_status, evaluated_groups, find_outages
+from gxsim.simulation.dependencies.propagation import FAILS
+from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 from gxsim.simulation.results.health import dependent_counts, failing_table
-from gxsim.simulation.results.services import spent
+from gxsim.simulation.results.services import time_in_condition
 from gxsim.util.kernels.intervals import at, durations
 
-WORKLOAD, MAJORITY, CONTROL_PLANE = "workload", "majority", "control plane"
-CHANCE_S = 30.0  # assumed: random timing alone can change a downtime by this much
-FEWER_S = 120.0  # assumed: event order alone can leave a workload with fewer pods for this long
+WORKLOAD, QUORUM, CONTROL_PLANE = "workload", "majority", "control plane"
+DOWNTIME_NOISE_S = 30.0  # assumed: random timing alone can change a downtime by this much
+REPLICA_NOISE_S = 120.0  # assumed: event order alone can leave a workload with fewer pods for this long
 
 
-class Subject(NamedTuple):
+class OutageSubject(NamedTuple):
     """Something that can have an outage: a Service, a workload without one, a quorum or the control plane."""
 
     kind: str
     name: str
 
 
-API = Subject(CONTROL_PLANE, "the control plane")
+API = OutageSubject(CONTROL_PLANE, "the control plane")
 
 
-class Outages:
+class RunOutages:
     """The outages in one run from *from_s* on.
 
     ``pods`` maps each subject to its pod rows, and ``series`` to its serving pods over time. The series of a quorum is
@@ -53,16 +53,20 @@ class Outages:
     def __init__(self, health: Health, from_s: float, baseline: Baseline = None):
         self.baseline = baseline
         self.health, self.timeline, self.state, self.from_s = health, health.timeline, health.timeline.state, from_s
-        services = {name: ever(periods) for name, periods in lasting_services(self.state).items()}
+        services = {name: all_member_pods(periods) for name, periods in long_running_services(self.state).items()}
         workloads = workloads_without_service(self.state)
-        self.pods = {Subject(SERVICE, name): pods for name, pods in services.items()}
-        self.pods |= {Subject(WORKLOAD, name): pods for name, pods in workloads.items()}
-        self.series = {Subject(SERVICE, series.name): series for series in health.services if series.name in services}
-        self.series |= {Subject(WORKLOAD, series.name): series for series in ready_series(self.timeline, workloads)}
-        for name, votes in judged_groups(health):
-            has_quorum = (votes.up >= votes.needed).astype(np.int64)
-            subject = Subject(MAJORITY, name)
-            self.pods[subject] = list(health.own.pods(group_vertex(name)))
+        self.pods = {OutageSubject(SERVICE, name): pods for name, pods in services.items()}
+        self.pods |= {OutageSubject(WORKLOAD, name): pods for name, pods in workloads.items()}
+        self.series = {
+            OutageSubject(SERVICE, series.name): series for series in health.services if series.name in services
+        }
+        self.series |= {
+            OutageSubject(WORKLOAD, series.name): series for series in ready_series(self.timeline, workloads)
+        }
+        for name, votes in evaluated_groups(health):
+            has_quorum = (votes.up >= votes.quorum).astype(np.int64)
+            subject = OutageSubject(QUORUM, name)
+            self.pods[subject] = list(health.intrinsic.pods(group_vertex(name)))
             self.series[subject] = ServiceSeries(
                 name=name,
                 answering_at_start=int(has_quorum[0]),
@@ -72,12 +76,14 @@ class Outages:
             )
 
     @classmethod
-    def played(cls, start: Start, loss: Loss, from_s: float, actions: Sequence[Fault] = ()) -> Outages:
+    def simulate(
+        cls, start: SimulationStart, loss: RunSpec, from_s: float, actions: Sequence[Fault] = ()
+    ) -> RunOutages:
         """Simulate *spec* with the operator's *actions*. Raise ScenarioError if a target does not exist."""
-        return cls(Health(next(play(start, actions, [loss])).timeline, start.case.model), from_s)
+        return cls(Health(next(simulate_failures(start, actions, [loss])).timeline, start.case.model), from_s)
 
     @cached_property
-    def by_subject(self) -> dict[Subject, Outage]:
+    def by_subject(self) -> dict[OutageSubject, Outage]:
         """The outage of each subject that has one, new or pre-existing."""
         subjects = {self._vertex(subject): subject for subject in self.series}
         outages = find_outages(
@@ -86,51 +92,53 @@ class Outages:
         return {subjects[outage.vertex]: outage for outage in outages}
 
     @cached_property
-    def lasting_s(self) -> dict[Subject, float]:
+    def downtime_s(self) -> dict[OutageSubject, float]:
         """Downtime per affected subject, longest first; inf if it never recovers."""
         downtimes_s = ((subject, outage.downtime_s) for subject, outage in self.by_subject.items())
         return dict(sorted(downtimes_s, key=lambda entry: (-np.round(entry[1] / 60), entry[0])))
 
-    def down_s(self, subject: Subject, from_s: float) -> float:
+    def downtime_after_s(self, subject: OutageSubject, from_s: float) -> float:
         """Return the downtime of *subject* after *from_s*; inf if it never recovers."""
         outage = self.by_subject.get(subject)
-        return self._downtime_s(outage.intervals if outage else (), from_s)
+        return self._sum_downtime_s(outage.intervals if outage else (), from_s)
 
     @property
-    def without_api_s(self) -> float:
+    def api_downtime_s(self) -> float:
         """Downtime of the Kubernetes API; inf if it never recovers."""
-        return self._downtime_s(self.health.intervals_of(api_status(self.health)), self.from_s)
+        return self._sum_downtime_s(self.health.unhealthy_intervals(api_status(self.health)), self.from_s)
 
     @property
-    def without_controllers_s(self) -> float:
+    def controller_downtime_s(self) -> float:
         """Time without controllers or scheduler, including leader elections; inf if they never recover."""
-        return self._downtime_s(self.health.intervals_of(self.health.own(graph.CONTROL_PLANE)), self.from_s)
+        return self._sum_downtime_s(
+            self.health.unhealthy_intervals(self.health.intrinsic(graph.CONTROL_PLANE)), self.from_s
+        )
 
-    def _downtime_s(self, intervals: Iterable[Interval], from_s: float) -> float:
+    def _sum_downtime_s(self, intervals: Iterable[HealthInterval], from_s: float) -> float:
         """Sum the parts of *intervals* after *from_s*; inf if the last one reaches the end of the run."""
         remaining = [interval for interval in intervals if interval.to_s > from_s]
         if remaining and remaining[-1].to_s >= self.timeline.horizon_s:
             return inf
         return sum((interval.to_s - max(interval.from_s, from_s) for interval in remaining), 0.0)
 
-    def worked_before(self, subject: Subject) -> bool:
+    def was_up_before(self, subject: OutageSubject) -> bool:
         """Return True if *subject* was up just before ``from_s``."""
-        return subject in self.series and since(self.series[subject], self.from_s).answering_at_start > 0
+        return subject in self.series and series_since(self.series[subject], self.from_s).answering_at_start > 0
 
-    def is_desired(self, subject: Subject) -> bool:
+    def is_desired(self, subject: OutageSubject) -> bool:
         """Return False if all workloads of *subject* are deleted or scaled to 0 by the end of the run."""
-        rows = {root_of(self.state, pod) for pod in self.pods[subject]}
+        rows = {pod_top_owner(self.state, pod) for pod in self.pods[subject]}
         owners = [self.state.owners[row] for row in rows - {NO_OWNER}]
         return NO_OWNER in rows or any(
             not owner.deleted and (owner.replicas or owner.kind == "DaemonSet") for owner in owners
         )
 
-    def workloads(self, subject: Subject) -> list[tuple[str, str, str]]:
+    def workloads(self, subject: OutageSubject) -> list[tuple[str, str, str]]:
         """Return the (kind, namespace, name) of each workload that owns pods of *subject*."""
-        rows = dict.fromkeys(root_of(self.state, pod) for pod in self.pods.get(subject, ()))
+        rows = dict.fromkeys(pod_top_owner(self.state, pod) for pod in self.pods.get(subject, ()))
         return [self.state.owners[row].full_key for row in rows if row != NO_OWNER]
 
-    def is_implied(self, subject: Subject) -> bool:
+    def is_implied(self, subject: OutageSubject) -> bool:
         """Return True if another subject reports the same outage better.
 
         A quorum is implied by a Service or workload that is down and has all its members. A Service or workload is
@@ -138,23 +146,23 @@ class Outages:
         group.
         """
         subject_pods = set(self.pods[subject])
-        if subject.kind == MAJORITY:
+        if subject.kind == QUORUM:
             direct = (other for other, outage in self.by_subject.items() if outage.is_direct)
-            return any(subject_pods <= set(self.pods[other]) for other in direct if other.kind != MAJORITY)
+            return any(subject_pods <= set(self.pods[other]) for other in direct if other.kind != QUORUM)
         if subject in self.by_subject and not self.by_subject[subject].is_direct:
-            return any(subject_pods & set(self.pods[other]) for other in self.by_subject if other.kind == MAJORITY)
-        workloads = {root_of(self.state, pod) for pod in subject_pods}
-        groups = (pods for other, pods in self.pods.items() if other.kind == MAJORITY)
+            return any(subject_pods & set(self.pods[other]) for other in self.by_subject if other.kind == QUORUM)
+        workloads = {pod_top_owner(self.state, pod) for pod in subject_pods}
+        groups = (pods for other, pods in self.pods.items() if other.kind == QUORUM)
         return any(
-            subject_pods < set(pods) and workloads < {root_of(self.state, pod) for pod in pods} for pods in groups
+            subject_pods < set(pods) and workloads < {pod_top_owner(self.state, pod) for pod in pods} for pods in groups
         )
 
-    def first_causes(self, subjects: Sequence[Subject]) -> dict[Subject, Subject]:
+    def find_root_causes(self, subjects: Sequence[OutageSubject]) -> dict[OutageSubject, OutageSubject]:
         """Map each of *subjects* that is down only because of another to that root cause.
 
         Either it has endpoints and lacks a dependency, or a probe of one fails at the start and middle of its outage.
         """
-        finder, root_causes = FirstCauses(self.health), dict[Subject, Subject]()
+        finder, root_causes = RootCauseFinder(self.health), dict[OutageSubject, OutageSubject]()
         by_vertex = {self._vertex(subject): subject for subject in subjects}
         for subject in subjects:
             if (outage := self.by_subject.get(subject)) and not outage.is_direct:
@@ -162,16 +170,16 @@ class Outages:
                 if root := next((by_vertex[link.vertex] for link in links if link.vertex in by_vertex), None):
                     root_causes[subject] = root
                 continue
-            series, pods = since(self.series[subject], self.from_s), set(self.pods[subject])
-            _, begin_s, end_s = spent(series, series.answering == 0, self.timeline.horizon_s)
-            workloads = {self.health.own.pod_workloads[pod] for pod in pods}
+            series, pods = series_since(self.series[subject], self.from_s), set(self.pods[subject])
+            _, begin_s, end_s = time_in_condition(series, series.answering == 0, self.timeline.horizon_s)
+            workloads = {self.health.intrinsic.pod_workloads[pod] for pod in pods}
             if begin_s is None or len(workloads) != 1:
                 continue
             times_s = begin_s, (begin_s + (end_s or self.timeline.horizon_s)) / 2
             unmet = (
                 dependency
-                for dependency in self.health.graph.needs(*workloads)
-                if self._stops_pods(dependency, times_s)
+                for dependency in self.health.graph.direct_dependencies(*workloads)
+                if self._keeps_pods_unready(dependency, times_s)
             )
             chains = (reversed(finder.chain(dependency.target, begin_s)) for dependency in unmet)
             others = (by_vertex.get(reason.vertex) for chain in chains for reason in chain)
@@ -180,7 +188,7 @@ class Outages:
         resolved = {subject: root_causes.get(cause, cause) for subject, cause in root_causes.items()}
         return {subject: cause for subject, cause in resolved.items() if cause not in root_causes}
 
-    def _stops_pods(self, dependency: Dependency, times_s: Sequence[float]) -> bool:
+    def _keeps_pods_unready(self, dependency: Dependency, times_s: Sequence[float]) -> bool:
         """Return True if the failed *dependency* keeps all pods of its source unready at each of *times_s*."""
         if (
             not dependency.is_certain
@@ -188,23 +196,27 @@ class Outages:
             or (dependency.kind not in (READY, ALIVE) and dependency.ends_after_s is None)
         ):
             return False
-        target, allowed_s = self.health.states.of(dependency.target), dependency.older_than_s or 0.0
+        target, allowed_s = self.health.states.overall(dependency.target), dependency.older_than_s or 0.0
         return all(target.at(time_s) == FAILS and target.since_s(time_s) + allowed_s <= time_s for time_s in times_s)
 
-    def by_dependents(self, subjects: Sequence[Subject], root_causes: Mapping[Subject, Subject]) -> list[Subject]:
+    def sort_by_dependents(
+        self, subjects: Sequence[OutageSubject], root_causes: Mapping[OutageSubject, OutageSubject]
+    ) -> list[OutageSubject]:
         """Sort *subjects* by how many objects fail because of each, most first. Those with a root cause come last."""
         counts = dependent_counts(failing_table(self.health, self.from_s).typed_rows() if subjects[1:] else ())
-        counts |= Counter(self._vertex(cause).written for cause in root_causes.values())
-        return sorted(subjects, key=lambda subject: (subject in root_causes, -counts[self._vertex(subject).written]))
+        counts |= Counter(self._vertex(cause).qualified_name for cause in root_causes.values())
+        return sorted(
+            subjects, key=lambda subject: (subject in root_causes, -counts[self._vertex(subject).qualified_name])
+        )
 
-    def _vertex(self, subject: Subject) -> Vertex:
-        if subject.kind == MAJORITY:
+    def _vertex(self, subject: OutageSubject) -> Vertex:
+        if subject.kind == QUORUM:
             return group_vertex(subject.name)
         if subject.kind == WORKLOAD:
-            return self.health.own.pod_workloads[self.pods[subject][0]]
+            return self.health.intrinsic.pod_workloads[self.pods[subject][0]]
         return Vertex(SERVICE, *split_key(subject.name))
 
-    def nodes_before(self, subject: Subject) -> dict[int, int]:
+    def nodes_before(self, subject: OutageSubject) -> dict[int, int]:
         """Map each scheduled pod of *subject* to its node just before ``from_s``, as rows."""
         return {pod: node for pod in self.pods.get(subject, ()) if (node := self._nodes_before[pod]) != PENDING}
 
@@ -216,34 +228,34 @@ class Outages:
         )
         return list(np.where((exists > 0) & (terminating == 0), nodes, PENDING).tolist())
 
-    def hit_nodes(self, *effects: Effect) -> set[int]:
+    def faulted_nodes(self, *effects: FaultEffect) -> set[int]:
         """Return the rows of the nodes that a fault with one of *effects* targets."""
         names = (name for event in self.timeline.fault_events if event.effect in effects for name in event.targets)
         return {self.state.node_index[name] for name in names if name in self.state.node_index}
 
-    def worse_than(self, other: Outages) -> list[str]:
+    def worse_than(self, other: RunOutages) -> list[str]:
         """Return the names of what is down for longer than in *other*, or now stays down from before the failure."""
         names = []
-        for subject, down_s in self.lasting_s.items():
-            allowed_s = other.lasting_s[subject] + CHANCE_S if subject in other.lasting_s else 0.0
-            fails_earlier = down_s == inf and other.worked_before(subject) and not self.worked_before(subject)
+        for subject, down_s in self.downtime_s.items():
+            allowed_s = other.downtime_s[subject] + DOWNTIME_NOISE_S if subject in other.downtime_s else 0.0
+            fails_earlier = down_s == inf and other.was_up_before(subject) and not self.was_up_before(subject)
             if down_s > allowed_s or fails_earlier:
                 names.append(subject.name)
         return names
 
-    def fewer_than(self, other: Outages) -> list[str]:
+    def fewer_pods_than(self, other: RunOutages) -> list[str]:
         """List what has fewer ready pods than in *other*, at its minimum or for longer than ``REPLICA_NOISE_S``."""
         names = []
         for subject in (subject for subject in self.series if subject in other.series):
-            new, old = (since(outages.series[subject], self.from_s) for outages in (self, other))
+            new, old = (series_since(outages.series[subject], self.from_s) for outages in (self, other))
             times_s = np.union1d(new.times_s, old.times_s)
             has_fewer = at(new.times_s, new.answering, times_s) < at(old.times_s, old.answering, times_s)
             fewer_s = durations(times_s, self.timeline.horizon_s)[has_fewer].sum()
-            if new.answering.min() < old.answering.min() or fewer_s > FEWER_S:
+            if new.answering.min() < old.answering.min() or fewer_s > REPLICA_NOISE_S:
                 names.append(subject.name)
         return names
 
-    def unready(self, workload: Target) -> list[int]:
+    def unready_pods(self, workload: ObjectTarget) -> list[int]:
         """Return the rows of the pods of *workload* that are not serving just before ``from_s``."""
         before_s, state = float(np.nextafter(self.from_s, 0.0)), self.state
         exists, terminating, serving = (
@@ -251,5 +263,5 @@ class Outages:
         )
         key = workload.kind, workload.namespace, workload.name
         rows = [row for row, owner in enumerate(state.owners) if owner.workload.full_key == key]
-        in_workload = np.isin(roots(state), rows)
+        in_workload = np.isin(pod_top_owners(state), rows)
         return np.flatnonzero(in_workload & exists & ~terminating & ~serving).tolist()

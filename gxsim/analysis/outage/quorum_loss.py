@@ -7,19 +7,19 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.kube.state import PENDING, ClusterState, workload_of
+from gxsim.kube.state import PENDING, ClusterState, pod_workload_key
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.simulation.dependencies.endpoints import ServiceSeries, since
+from gxsim.simulation.dependencies.endpoints import ServiceSeries, series_since
 from gxsim.simulation.dependencies.graph import FROM_MODEL, GROUP, group_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.intrinsic_health import Votes
-from gxsim.simulation.dependencies.outages import Baseline, find_outages, judged_stores
-from gxsim.simulation.dependencies.stores import claims_on, stores
+from gxsim.simulation.dependencies.outages import Baseline, evaluated_stores, find_outages
+from gxsim.simulation.dependencies.quorum_stores import find_backed_pvcs, find_quorum_stores
 from gxsim.simulation.raft.lost_voters import VOTER_LOST, voter_logs
 from gxsim.simulation.raft.members import member_pods
-from gxsim.simulation.raft.voter_names import voter_of
+from gxsim.simulation.raft.voter_names import voter_name_for_pod
 
-LOST_MAJORITIES = TableSchema(
+LOST_QUORUMS = TableSchema(
     "lost_majorities",
     "Datastores that lose quorum",
     (
@@ -51,19 +51,19 @@ LOST_VOTERS = TableSchema(
 )
 
 
-def lost_majorities(health: Health, lost_s: float, baseline: Baseline = None) -> Table:
+def lost_quorums_table(health: Health, lost_s: float, baseline: Baseline = None) -> Table:
     """Tabulate the datastores that lose quorum through a failure at *lost_s*."""
     rows = []
-    for store, group in judged_stores(health):
+    for store, group in evaluated_stores(health):
         for outage in find_outages(health, baseline, from_s=lost_s, vertices=[group_vertex(group)]):
-            votes = health.own.votes(outage.vertex)
+            votes = health.intrinsic.votes(outage.vertex)
             rows.append(
                 {
                     "workload": store.name,
                     "store": store.kind,
                     "members": votes.members,
-                    "needed": votes.needed,
-                    "fewest_ready": int(_since(votes, lost_s).answering.min()),
+                    "needed": votes.quorum,
+                    "fewest_ready": int(_voter_series(votes, lost_s).answering.min()),
                     "none_s": outage.observed_s,
                     "none_from_s": outage.start_s,
                     "none_to_s": outage.end_s,
@@ -71,14 +71,14 @@ def lost_majorities(health: Health, lost_s: float, baseline: Baseline = None) ->
                     "group": group,
                 }
             )
-    return LOST_MAJORITIES.table(rows)
+    return LOST_QUORUMS.table(rows)
 
 
-def callers_of_groups(health: Health) -> frozenset[str]:
+def find_group_clients(health: Health) -> frozenset[str]:
     """Return the qualified names of non-members that the Model declares dependent on a consensus group."""
-    pods = health.own.pods
+    pods = health.intrinsic.pods
     return frozenset(
-        dependency.source.written
+        dependency.source.qualified_name
         for dependency in health.graph.dependencies
         if dependency.target.kind == GROUP
         and dependency.origin == FROM_MODEL
@@ -86,47 +86,48 @@ def callers_of_groups(health: Health) -> frozenset[str]:
     )
 
 
-def _since(votes: Votes, time_s: float) -> ServiceSeries:
+def _voter_series(votes: Votes, time_s: float) -> ServiceSeries:
     """Return the number of voters that are up from *time_s* on, in the form of a Service's endpoint series."""
     up = votes.up
     whole = ServiceSeries(name="", answering_at_start=int(up[0]), times_s=votes.times_s, believed=up, answering=up)
-    return since(whole, time_s)
+    return series_since(whole, time_s)
 
 
-def has_waiting_voter(health: Health) -> bool:
+def has_pending_voter(health: Health) -> bool:
     """Return True if a member is Pending at the end, so that it is unknown whether it will find its Raft log."""
     state = health.timeline.state
     waiting = state.pod_active & (state.pod_node == PENDING)
-    groups = (group for group in health.own.groups.values() if group.namespace and not group.rejoins_empty)
+    groups = (group for group in health.intrinsic.groups.values() if group.namespace and not group.rejoins_empty)
     return any((member_pods(state, group) & waiting).any() for group in groups)
 
 
-def lost_voters(health: Health, lost_s: float) -> Table:
+def lost_voters_table(health: Health, lost_s: float) -> Table:
     """Tabulate the members that restart without their Raft log at or after *lost_s*."""
     state, rows = health.timeline.state, dict[tuple[str, str], dict[str, Any]]()
     messages = {
         (event.related, event.name): event.message for event in health.timeline.events if event.reason == VOTER_LOST
     }
-    for group in health.own.groups.values():
+    for group in health.intrinsic.groups.values():
         for pod, from_s in voter_logs(state, group).lost_s.items():
             key = state.pod_key(pod)
             row = {"group": group.name, "pod": key, "from_s": from_s, "why": messages[group.name, key]}
-            rows.setdefault((group.name, voter_of(state, pod)), row)
+            rows.setdefault((group.name, voter_name_for_pod(state, pod)), row)
     return LOST_VOTERS.table(row for row in rows.values() if row["from_s"] >= lost_s)
 
 
-def with_hanging_volumes(state: ClusterState, lost_quorums: Table) -> list[str]:
+def find_workloads_with_hung_volumes(state: ClusterState, lost_quorums: Table) -> list[str]:
     """Return the names of the workloads with a volume on a storage system that appears in the table *lost_quorums*.
 
     Their I/O hangs in reality, but the simulation still counts them as ready.
     """
     without_quorum = set(lost_quorums.columns["workload"])
-    hung_pvcs = claims_on(
-        state, (store for store in (stores(state) if without_quorum else ()) if store.name in without_quorum)
+    hung_pvcs = find_backed_pvcs(
+        state,
+        (store for store in (find_quorum_stores(state) if without_quorum else ()) if store.name in without_quorum),
     )
     names = set()
     for pod in np.flatnonzero(state.pod_active).tolist() if hung_pvcs else ():
         template = state.templates[state.pod_template[pod]]
-        if any(key in hung_pvcs for key in template.lasting_claim_keys):
-            names.add(workload_of(state, pod))
+        if any(key in hung_pvcs for key in template.persistent_claim_keys):
+            names.add(pod_workload_key(state, pod))
     return sorted(names)

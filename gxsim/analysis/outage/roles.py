@@ -10,30 +10,30 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.controllers.common.names import CONTROLLER_LABELS
-from gxsim.kube.state import NO_OWNER, ClusterState, roots
-from gxsim.kube.state.selection import selected
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
+from gxsim.kube.state.selection import service_pod_mask
 from gxsim.loader.scenario.targets import top_controller
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.selectors import LabelSelector
 
 
-def back_earlier(state: ClusterState, services: Collection[str], remaining: NDArray[np.bool_]) -> dict[str, str]:
+def failover_remarks(state: ClusterState, services: Collection[str], remaining: NDArray[np.bool_]) -> dict[str, str]:
     """Map each of *services* that could fail over to a pod in the mask *remaining* to a remark that says so."""
     remarks = {}
     for service in state.cluster.services:
         name = service.key
-        if name in services and _stand_ins(state, service, remaining).any():
+        if name in services and _failover_candidates(state, service, remaining).any():
             condition = "its role label moves to" if service.selector else "its endpoints point to"
             remarks[name] = f"recovers sooner if {condition} another pod of the workload"
     return remarks
 
 
-def _stand_ins(state: ClusterState, service: Service, remaining: NDArray[np.bool_]) -> NDArray[np.bool_]:
+def _failover_candidates(state: ClusterState, service: Service, remaining: NDArray[np.bool_]) -> NDArray[np.bool_]:
     """Return a mask of the *remaining* pods that would join *service* if given its role label or its endpoints."""
-    members = selected(state, service)
+    members = service_pod_mask(state, service)
     if service.selector is None:
-        return remaining & ~members & _of_same_controller(state, np.flatnonzero(members).tolist())
-    return with_role(state, service.selector, members, remaining & ~members)
+        return remaining & ~members & _same_controller_mask(state, np.flatnonzero(members).tolist())
+    return role_candidates(state, service.selector, members, remaining & ~members)
 
 
 def role_keys(state: ClusterState, selector: LabelSelector, pods: Iterable[int]) -> set[str]:
@@ -52,7 +52,7 @@ def role_keys(state: ClusterState, selector: LabelSelector, pods: Iterable[int])
     return roles
 
 
-def with_role(
+def role_candidates(
     state: ClusterState, selector: LabelSelector, holders: NDArray[np.bool_], others: NDArray[np.bool_]
 ) -> NDArray[np.bool_]:
     """Return a mask of the *others* that share a controller with *holders* and match *selector* except for the role."""
@@ -66,15 +66,15 @@ def with_role(
     matches = np.array([without_role.matches(template.labels) for template in state.templates], bool)[
         state.pod_template
     ]
-    return others & matches & _of_same_controller(state, pods)
+    return others & matches & _same_controller_mask(state, pods)
 
 
-def _of_same_controller(state: ClusterState, pods: Iterable[int]) -> NDArray[np.bool_]:
+def _same_controller_mask(state: ClusterState, pods: Iterable[int]) -> NDArray[np.bool_]:
     """Return a mask of all pods that share a top-level controller with *pods*.
 
     An operator may own several workloads.
     """
-    top = roots(state)
+    top = pod_top_owners(state)
     controllers = {index: top_controller(state.owners[index]) for index in np.unique(top).tolist() if index != NO_OWNER}
     same = {controllers[top[pod]] for pod in pods if top[pod] != NO_OWNER}
     return np.isin(top, [index for index, controller in controllers.items() if controller in same])

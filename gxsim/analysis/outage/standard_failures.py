@@ -6,16 +6,16 @@ import numpy as np
 
 from gxsim.analysis.core.failures import Failure, FailureKind, node_failures, zone_failures
 from gxsim.analysis.outage.failure_sweep import build_faults
-from gxsim.analysis.outage.loss import horizon_s
-from gxsim.kube.state import ClusterState, kind_of, workload_of
+from gxsim.analysis.outage.simulated_failure import failure_horizon_s
+from gxsim.kube.state import ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.spec.fault import Fault
 from gxsim.simulation.engine.components import COMPONENTS, REGISTRY
 
 WARM_UP_S = 600.0  # for pods to become Ready, and for alert rules to fill their ranges
 DURATION_S = 3600.0
-HORIZON_S = horizon_s(WARM_UP_S, DURATION_S)
-JOBS = ("Job", "CronJob")  # their pods end by themselves
+HORIZON_S = failure_horizon_s(WARM_UP_S, DURATION_S)
+JOB_KINDS = ("Job", "CronJob")  # their pods end by themselves
 KINDS = (FailureKind.NODE, FailureKind.ZONE, FailureKind.CRASH_LOOP, FailureKind.ALL_PODS, FailureKind.COMPONENT)
 COMPONENT_FAILURES = tuple(Failure(FailureKind.COMPONENT, name) for name in COMPONENTS if name != REGISTRY)
 
@@ -24,7 +24,9 @@ def standard_failures(state: ClusterState, namespace: str = "") -> list[Failure]
     """List the standard failures. A *namespace* limits them to its workloads and the nodes and zones they run in."""
     running = np.flatnonzero(state.pod_active & state.pod_running & ~state.pod_static).tolist()
     pods = [
-        pod for pod in running if is_in_namespace(state.pod_key(pod), namespace) and kind_of(state, pod) not in JOBS
+        pod
+        for pod in running
+        if is_in_namespace(state.pod_key(pod), namespace) and pod_workload_kind(state, pod) not in JOB_KINDS
     ]
     nodes = set(np.flatnonzero(state.node_down == 0).tolist())
     if namespace:
@@ -47,7 +49,7 @@ def _workload_failures(state: ClusterState, pods: list[int]) -> Iterator[Failure
     """
     by_workload = dict[tuple[str, str], list[int]]()
     for pod in pods:
-        by_workload.setdefault((workload_of(state, pod), kind_of(state, pod)), []).append(pod)
+        by_workload.setdefault((pod_workload_key(state, pod), pod_workload_kind(state, pod)), []).append(pod)
     for (name, kind), replicas in sorted(by_workload.items()):
         if kind == "StatefulSet":
             yield from (Failure(FailureKind.CRASH_LOOP, state.pod_key(pod), pods=(pod,)) for pod in replicas)

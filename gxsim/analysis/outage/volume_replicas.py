@@ -9,26 +9,26 @@ import numpy as np
 
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.cluster import Volume
-from gxsim.model.k8s.volume_drivers import StorageSystem, storage_system
+from gxsim.model.k8s.volume_drivers import StorageSystem, find_storage_system
 
 
-def only_nodes(
+def find_sole_replica_nodes(
     state: ClusterState, volumes: Collection[Volume], failed_nodes: Collection[int]
 ) -> dict[str, list[int] | None]:
     """Map the name of each volume on in-cluster storage to the *failed_nodes* that hold all its replicas.
 
     The list is empty if a replica survives. The value is None if the input does not show it.
     """
-    systems = {volume.name: storage_system(volume) for volume in volumes}
-    hosts = {system: set(_hosts(state, system)) for system in set(systems.values()) if system}
+    systems = {volume.name: find_storage_system(volume) for volume in volumes}
+    hosts = {system: set(_storage_nodes(state, system)) for system in set(systems.values()) if system}
     return {
-        volume.name: _only_nodes(state, volume, system, hosts[system], failed_nodes)
+        volume.name: _sole_replica_nodes(state, volume, system, hosts[system], failed_nodes)
         for volume in volumes
         if (system := systems[volume.name])
     }
 
 
-def _only_nodes(
+def _sole_replica_nodes(
     state: ClusterState, volume: Volume, system: StorageSystem, hosts: set[int], failed_nodes: Collection[int]
 ) -> list[int] | None:
     """Decide ``find_sole_replica_nodes`` for one *volume*, whose *system* stores data on the nodes *hosts*."""
@@ -37,9 +37,9 @@ def _only_nodes(
         return []
     if failed_hosts == hosts:
         return sorted(failed_hosts)
-    parameters = _parameters(state, volume)
+    parameters = _volume_parameters(state, volume)
     if parameters.get("dataLocality") == "strict-local":  # longhorn.io/docs: one copy, on the node of the pod
-        users = set(_users(state, volume))
+        users = set(_consumer_nodes(state, volume))
         return sorted(users & failed_hosts) if users else None
     if parameters.get("replicaSoftAntiAffinity") == "enabled":  # Longhorn may then put all copies on one node
         return None
@@ -47,7 +47,7 @@ def _only_nodes(
     return [] if min(replicas, len(hosts)) > len(failed_hosts) else None
 
 
-def _hosts(state: ClusterState, system: StorageSystem) -> Iterator[int]:
+def _storage_nodes(state: ClusterState, system: StorageSystem) -> Iterator[int]:
     """Yield the rows of the nodes whose disks *system* uses.
 
     Without its pods, assume all nodes unless it may be external.
@@ -60,7 +60,7 @@ def _hosts(state: ClusterState, system: StorageSystem) -> Iterator[int]:
     yield from nodes or (() if system.elsewhere else range(len(state.nodes)))
 
 
-def _parameters(state: ClusterState, volume: Volume) -> Mapping[str, str]:
+def _volume_parameters(state: ClusterState, volume: Volume) -> Mapping[str, str]:
     """Merge the StorageClass parameters with the volume's attributes, where Longhorn and Mayastor record them."""
     attributes = (volume.spec.get("csi") or {}).get("volumeAttributes") or {}
     classes = (
@@ -71,7 +71,7 @@ def _parameters(state: ClusterState, volume: Volume) -> Mapping[str, str]:
     return {**next(classes, {}), **attributes}
 
 
-def _users(state: ClusterState, volume: Volume) -> Iterator[int]:
+def _consumer_nodes(state: ClusterState, volume: Volume) -> Iterator[int]:
     """Yield the node row of each pod that uses *volume*."""
     for pod in np.flatnonzero(state.pod_active & (state.pod_node >= 0)).tolist():
         template = state.templates[state.pod_template[pod]]

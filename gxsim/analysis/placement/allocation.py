@@ -7,7 +7,7 @@ import numpy as np
 from gxsim.analysis.core.case import Input
 from gxsim.analysis.placement.place import Placed, place
 from gxsim.analysis.placement.resource_measures import USAGE, resource_measures
-from gxsim.kube.state import CPU, MEMORY, PENDING, STORAGE, workload_of
+from gxsim.kube.state import CPU, MEMORY, PENDING, STORAGE, pod_workload_key
 from gxsim.kube.state.usage import has_pod_usage
 from gxsim.model.base.table import Column, Table, TableSchema
 
@@ -26,7 +26,7 @@ ALLOCATION = TableSchema(
     ),
     given_by=("gxsim.allocation()",),
 )
-THE_NODE = "(the node itself)"
+NODE_ITSELF = "(the node itself)"
 
 
 def allocation(placed: Placed | Input) -> Table:
@@ -56,13 +56,13 @@ def allocation(placed: Placed | Input) -> Table:
     for measure in resource_measures(placed.case.model):
         pods, unknown = Counter[tuple[int, str]](), Counter[tuple[int, str]]()
         taken: dict[tuple[int, str], np.ndarray] = {}
-        for node, overhead in measure.of_nodes(state).items():
-            taken[node, THE_NODE] = state.vector(overhead)
-        adjustments = measure.of_pods(state, bound)
+        for node, overhead in measure.node_overhead(state).items():
+            taken[node, NODE_ITSELF] = state.vector(overhead)
+        adjustments = measure.pod_adjustments(state, bound)
         for pod in bound:
             template = state.templates[state.pod_template[pod]]
             key = (int(state.pod_node[pod]), template.namespace)
-            amounts = state.vector(measure.amounts(state, template, workload_of(state, pod)))
+            amounts = state.vector(measure.amounts(state, template, pod_workload_key(state, pod)))
             taken[key] = taken.get(key, 0) + amounts + state.vector(adjustments.get(pod, {}))
             pods[key] += 1
             unknown[key] += measure.name == USAGE and not has_usage[pod]

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Any
 
-from gxsim.loader.nodes.prices import checked_price, per_month
+from gxsim.loader.nodes.prices import checked_price, monthly_cost
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.node import Node
 
@@ -30,13 +30,13 @@ def cost_table(old: Sequence[Node], new: Sequence[Node]) -> Table:
     before, after = ({node.name for node in nodes} for nodes in (old, new))
     added, removed = [node for node in new if node.name not in before], [node for node in old if node.name not in after]
     parts = {BEFORE: old, ADDED: added, REMOVED: removed, AFTER: new}
-    return COST.table({"which": which, **cost_of(nodes)} for which, nodes in parts.items())
+    return COST.table({"which": which, **summarise_cost(nodes)} for which, nodes in parts.items())
 
 
-def cost_of(nodes: Sequence[Node]) -> dict[str, Any]:
+def summarise_cost(nodes: Sequence[Node]) -> dict[str, Any]:
     """Return the cells of a ``cost`` row for *nodes*. The cost is None if a price is missing or currencies differ."""
     prices = [*map(checked_price, nodes)]
-    amount = per_month(prices)
+    amount = monthly_cost(prices)
     return {
         "nodes": len(nodes),
         "without_price": prices.count(None),

@@ -5,15 +5,15 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import Protocol
 
-from gxsim.analysis.placement.resource_measures import Recount
-from gxsim.kube.controllers.admission.admission import Admission, Refused
-from gxsim.kube.controllers.admission.observed_mutations import admitted
+from gxsim.analysis.placement.resource_measures import RequestRewriter
+from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
+from gxsim.kube.controllers.admission.observed_admission import apply_observed_mutations
 from gxsim.kube.controllers.admission.pod_control import NewPod
 from gxsim.kube.controllers.common.names import revision_name
 from gxsim.kube.controllers.volume.immediate_claims import bind_immediately
-from gxsim.kube.controllers.workloads.cron_job import job_of
+from gxsim.kube.controllers.workloads.cron_job import build_job
 from gxsim.kube.controllers.workloads.missing_pods import missing_pods, next_pod
-from gxsim.kube.controllers.workloads.replica_set import replica_set_of
+from gxsim.kube.controllers.workloads.replica_set import build_replica_set
 from gxsim.kube.state import NO_OWNER, ClusterState, Owner
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import Claim, Cluster, Workload
@@ -29,7 +29,7 @@ class Increment(Protocol):
     @property
     def single(self) -> PodTemplate | None: ...
 
-    def create(self, state: ClusterState, admission: Admission, number: int, recount: Recount) -> list[int]:
+    def create(self, state: ClusterState, admission: Admission, number: int, recount: RequestRewriter) -> list[int]:
         """Create the pods of copy *number* (from 1) in *state*, and return their indices. The pods are still Pending.
 
         Raises Refused if admission rejects one, for example because a quota is used up.
@@ -38,7 +38,7 @@ class Increment(Protocol):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class OnePod:
+class PodIncrement:
     """A bare pod. All copies share the same PVCs (``claims``).
 
     ``size`` describes the requests of a pod that has no manifest.
@@ -49,17 +49,19 @@ class OnePod:
     claims: tuple[Claim, ...] = ()
     size: str = ""
 
-    def create(self, state: ClusterState, admission: Admission, number: int, recount: Recount) -> list[int]:
+    def create(self, state: ClusterState, admission: Admission, number: int, recount: RequestRewriter) -> list[int]:
         for pvc in self.claims:
-            _create_claim(state, admission, pvc)
+            _ensure_pvc(state, admission, pvc)
         template = recount.template(state, self.single, f"{self.single.namespace}/{self.name}")
         return [
-            _with_volumes(state, admission, admission.create_pod(state, f"{self.name}-{number}", template, now=0.0))
+            _provision_ephemeral_volumes(
+                state, admission, admission.create_pod(state, f"{self.name}-{number}", template, now=0.0)
+            )
         ]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class OneReplica:
+class ReplicaIncrement:
     """One more replica of an existing workload. A StatefulSet replica gets its own PVCs.
 
     ``maker`` is the index of the owner that creates its pods. If it is unset, it is looked up for each copy.
@@ -72,18 +74,20 @@ class OneReplica:
     maker: int = NO_OWNER
     single: PodTemplate | None = None
 
-    def create(self, state: ClusterState, admission: Admission, number: int, recount: Recount) -> list[int]:
+    def create(self, state: ClusterState, admission: Admission, number: int, recount: RequestRewriter) -> list[int]:
         key, owner = (self.kind, self.namespace, self.workload), self.maker
         if owner == NO_OWNER:
-            owner = pod_makers(state)[next(row for row, owner in enumerate(state.owners) if owner.full_key == key)]
+            owner = find_pod_creators(state)[
+                next(row for row, owner in enumerate(state.owners) if owner.full_key == key)
+            ]
         controller = state.owners[owner]
         highest = (controller.ordinals or [controller.workload.first_ordinal - 1])[-1]
         pod = next_pod(state, owner, highest + number if controller.kind == "StatefulSet" else -1)
-        return [_create(state, admission, pod, recount, f"{self.namespace}/{self.workload}")]
+        return [_create_pod(state, admission, pod, recount, f"{self.namespace}/{self.workload}")]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class OneMember:
+class StatefulSetIncrement:
     """The next pod of a StatefulSet that is not in the cluster. It has its own PVCs, plus the shared ``claims``."""
 
     name: str
@@ -91,18 +95,18 @@ class OneMember:
     claims: tuple[Claim, ...] = ()
     single: PodTemplate | None = None
 
-    def create(self, state: ClusterState, admission: Admission, number: int, recount: Recount) -> list[int]:
+    def create(self, state: ClusterState, admission: Admission, number: int, recount: RequestRewriter) -> list[int]:
         for pvc in self.claims:
-            _create_claim(state, admission, pvc)
+            _ensure_pvc(state, admission, pvc)
         # an existing StatefulSet of that name owns those PVCs
         workload = replace(self.workload, name=f"{self.workload.name}-new")
         rows = (row for row in reversed(range(len(state.owners))) if state.owners[row].full_key == workload.full_key)
         owner = next(rows, None)
-        pod = next_pod(state, state.own(Owner.of(workload)) if owner is None else owner, number - 1)
-        return [_create(state, admission, pod, recount, self.workload.key)]
+        pod = next_pod(state, state.add_owner(Owner.from_workload(workload)) if owner is None else owner, number - 1)
+        return [_create_pod(state, admission, pod, recount, self.workload.key)]
 
 
-def pod_makers(state: ClusterState) -> list[int]:
+def find_pod_creators(state: ClusterState) -> list[int]:
     """Return, for each owner, the index of the owner that creates its next pod.
 
     This is the current ReplicaSet for a Deployment, and otherwise the owner itself.
@@ -126,10 +130,10 @@ class Tenant:
     quotas: bool = True  # whether the tenant's own quotas apply
     single: PodTemplate | None = None
 
-    def create(self, state: ClusterState, admission: Admission, number: int, recount: Recount) -> list[int]:
+    def create(self, state: ClusterState, admission: Admission, number: int, recount: RequestRewriter) -> list[int]:
         """Create the namespaces, quotas, PVCs and pods of copy *number*, and return the indices of the Pending pods."""
-        names = {namespace: self._namespace(namespace, number) for namespace in self._namespaces()}
-        has_quotas = self.quotas and recount.counting.real
+        names = {namespace: self._copy_namespace(namespace, number) for namespace in self._namespaces()}
+        has_quotas = self.quotas and recount.measure.is_enforced
         for namespace, new_name in names.items():
             # The pods already have the defaults of the original namespace's LimitRanges.
             admission.limit_ranges.setdefault(new_name, admission.limit_ranges.get(namespace, []))
@@ -140,13 +144,15 @@ class Tenant:
             new_name = names[metadata.get("namespace") or "default"]
             admission.set_quota(new_name, metadata["name"], (quota.get("spec") or {}).get("hard") or {})
         for pvc in self.cluster.claims:
-            _create_claim(state, admission, replace(pvc, namespace=names[pvc.namespace], volume="", bound=False))
+            _ensure_pvc(state, admission, replace(pvc, namespace=names[pvc.namespace], volume="", bound=False))
         rows = []
         for workload in self.cluster.workloads:
-            rows += _pods_of(state, admission, _renamed(workload, names), recount, workload.key)
+            rows += _create_workload_pods(state, admission, _move_workload(workload, names), recount, workload.key)
         for pod in self.cluster.pods:
-            template = recount.template(state, _moved(pod.template, names), pod.key)
-            rows.append(_with_volumes(state, admission, admission.create_pod(state, pod.name, template, now=0.0)))
+            template = recount.template(state, _move_template(pod.template, names), pod.key)
+            rows.append(
+                _provision_ephemeral_volumes(state, admission, admission.create_pod(state, pod.name, template, now=0.0))
+            )
         return rows
 
     def notes(self) -> Iterator[Note]:
@@ -157,7 +163,7 @@ class Tenant:
 
     def at_peak(self) -> "Tenant":
         """Return the tenant with every autoscaled workload at its HPA's maxReplicas."""
-        max_replicas = {hpa.target: hpa.most for hpa in self.cluster.autoscalers}
+        max_replicas = {hpa.target: hpa.max_replicas for hpa in self.cluster.autoscalers}
         workloads = tuple(
             replace(workload, replicas=max_replicas.get(workload.full_key, workload.replicas))
             if workload.replicas
@@ -173,12 +179,12 @@ class Tenant:
         quotas = {quota["metadata"].get("namespace") or "default" for quota in self.cluster.quotas}
         return named | quotas | {pvc.namespace for pvc in self.cluster.claims} | set(self.cluster.namespaces)
 
-    def _namespace(self, name: str, number: int) -> str:
+    def _copy_namespace(self, name: str, number: int) -> str:
         """Return the name that the namespace *name* has in copy *number*."""
         return name if number == 1 and name not in self.taken else f"{name}-{number}"
 
 
-def _create_claim(state: ClusterState, admission: Admission, pvc: Claim) -> None:
+def _ensure_pvc(state: ClusterState, admission: Admission, pvc: Claim) -> None:
     """Create *pvc* unless it exists, using the default StorageClass if it names none."""
     if pvc.key not in state.storage.claims:
         default = next(
@@ -187,17 +193,19 @@ def _create_claim(state: ClusterState, admission: Admission, pvc: Claim) -> None
         admission.create_claim(state, replace(pvc, storage_class=pvc.storage_class or default))
 
 
-def _pods_of(state: ClusterState, admission: Admission, workload: Workload, recount: Recount, name: str) -> list[int]:
+def _create_workload_pods(
+    state: ClusterState, admission: Admission, workload: Workload, recount: RequestRewriter, name: str
+) -> list[int]:
     """Add *workload* to *state*, create its pods and return their indices. They are measured as the workload *name*."""
-    owner = state.own(Owner.of(workload))
+    owner = state.add_owner(Owner.from_workload(workload))
     if workload.kind == "Deployment":
-        owner = state.own(replica_set_of(state, owner, workload.template, 0.0, replicas=workload.replicas))
+        owner = state.add_owner(build_replica_set(state, owner, workload.template, 0.0, replicas=workload.replicas))
     elif workload.kind == "CronJob":
-        owner = state.own(job_of(state, owner, workload.name, 0.0))
-    return [_create(state, admission, pod, recount, name) for pod in missing_pods(state, owner)]
+        owner = state.add_owner(build_job(state, owner, workload.name, 0.0))
+    return [_create_pod(state, admission, pod, recount, name) for pod in missing_pods(state, owner)]
 
 
-def _create(state: ClusterState, admission: Admission, pod: NewPod, recount: Recount, workload: str) -> int:
+def _create_pod(state: ClusterState, admission: Admission, pod: NewPod, recount: RequestRewriter, workload: str) -> int:
     """Create *pod* and its PVCs, and return its index. It is measured as *workload* (``namespace/name``).
 
     Raises Refused if admission rejects it.
@@ -206,35 +214,35 @@ def _create(state: ClusterState, admission: Admission, pod: NewPod, recount: Rec
         admission.create_claim(state, pvc)
     if pod.claims:
         bind_immediately(state)
-    template = recount.template(state, admitted(state, pod.owner, pod.template), workload)
+    template = recount.template(state, apply_observed_mutations(state, pod.owner, pod.template), workload)
     row = admission.create_pod(state, pod.name, template, now=0.0, owner=pod.owner, ordinal=pod.ordinal)
-    return _with_volumes(state, admission, row)
+    return _provision_ephemeral_volumes(state, admission, row)
 
 
-def _with_volumes(state: ClusterState, admission: Admission, pod: int) -> int:
+def _provision_ephemeral_volumes(state: ClusterState, admission: Admission, pod: int) -> int:
     """Create the PVCs of the ephemeral volumes of *pod*, bind those with Immediate binding, and return *pod*.
 
     Raises Refused if admission rejects a PVC.
     """
     if state.templates[state.pod_template[pod]].ephemeral_claims:
-        if rejected := admission.try_claims(state, pod, 0.0):
-            raise Refused(rejected[1])
+        if rejected := admission.create_missing_claims(state, pod, 0.0):
+            raise AdmissionError(rejected[1])
         bind_immediately(state)
     return pod
 
 
-def _renamed(workload: Workload, names: dict[str, str]) -> Workload:
+def _move_workload(workload: Workload, names: dict[str, str]) -> Workload:
     namespace = names[workload.namespace]
-    return replace(workload, namespace=namespace, template=_moved(workload.template, names))
+    return replace(workload, namespace=namespace, template=_move_template(workload.template, names))
 
 
-def _moved(template: PodTemplate, names: dict[str, str]) -> PodTemplate:
+def _move_template(template: PodTemplate, names: dict[str, str]) -> PodTemplate:
     """Return *template* with its namespace, and those in its affinity terms, renamed according to *names*."""
-    return _moved_by(template, tuple(sorted(names.items())))
+    return _move_template_cached(template, tuple(sorted(names.items())))
 
 
 @lru_cache(maxsize=1 << 12)  # every measure and failure needs the same copies, which then share cached results
-def _moved_by(template: PodTemplate, renamed: tuple[tuple[str, str], ...]) -> PodTemplate:
+def _move_template_cached(template: PodTemplate, renamed: tuple[tuple[str, str], ...]) -> PodTemplate:
     names = dict(renamed)
 
     def rename_namespaces(affinity: PodAffinity) -> PodAffinity:

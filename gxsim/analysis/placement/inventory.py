@@ -5,15 +5,25 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.placement.cost import COST, cost_of
+from gxsim.analysis.placement.cost import COST, summarise_cost
 from gxsim.analysis.placement.place import NODE_REQUESTS, PODS_PLACED, Placed
-from gxsim.kube.state import CPU, MEMORY, NO_OWNER, PENDING, PODS, READY, ClusterState, kind_of, workload_of
-from gxsim.kube.state.selection import selected
+from gxsim.kube.state import (
+    CPU,
+    MEMORY,
+    NO_OWNER,
+    PENDING,
+    PODS,
+    READY,
+    ClusterState,
+    pod_workload_key,
+    pod_workload_kind,
+)
+from gxsim.kube.state.selection import service_pod_mask
 from gxsim.kube.state.usage import PodUsage
 from gxsim.kube.state.volume_nodes import volume_nodes
 from gxsim.loader.nodes.machine_types import machine_type_of
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.model.k8s.cluster import WITH_REPLICAS
+from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.volume_drivers import ZONE
 
 GIVEN_BY = ("gxsim.cluster",)
@@ -95,7 +105,7 @@ def node_table(placed: Placed) -> Table:
     """Build the ``nodes`` table with the status, requests, free capacity and cost of each node."""
     state, rows = placed.state, []
     for index, (node, row) in enumerate(zip(state.nodes, placed.nodes().rows(), strict=True)):
-        cost = cost_of([node])
+        cost = summarise_cost([node])
         rows.append(
             row
             | {
@@ -119,7 +129,7 @@ def pod_table(placed: Placed) -> Table:
     state, usage = placed.state, PodUsage(placed.case.model.usage)
     pods = {state.pod_key(pod): pod for pod in np.flatnonzero(state.pod_exists).tolist()}
     return ALL_PODS.table(
-        row | {"ready": bool(state.pod_ready[pods[row["pod"]]])} | _amounts(state, usage, [pods[row["pod"]]])
+        row | {"ready": bool(state.pod_ready[pods[row["pod"]]])} | _sum_resources(state, usage, [pods[row["pod"]]])
         for row in placed.pods().rows()
     )
 
@@ -131,17 +141,17 @@ def workload_table(placed: Placed) -> Table:
     replicas = {(owner.key, owner.kind): owner.replicas for owner in top_owners}
     by_workload = defaultdict[tuple[str, str], list[int]](list, {key: [] for key in replicas})
     for pod in np.flatnonzero(state.pod_active).tolist():
-        by_workload[workload_of(state, pod), kind_of(state, pod)].append(pod)
+        by_workload[pod_workload_key(state, pod), pod_workload_kind(state, pod)].append(pod)
     return WORKLOADS.table(
         {
             "workload": name,
             "kind": kind,
-            "replicas": replicas.get((name, kind)) if kind in WITH_REPLICAS else None,
+            "replicas": replicas.get((name, kind)) if kind in SCALABLE_KINDS else None,
             "pods": len(pods),
             "ready": int(state.pod_ready[pods].sum()),
             "pending": int((state.pod_node[pods] == PENDING).sum()),
             "nodes": _count_nodes(state, pods),
-            **_amounts(state, usage, pods),
+            **_sum_resources(state, usage, pods),
         }
         for (name, kind), pods in sorted(by_workload.items())
     )
@@ -151,12 +161,12 @@ def service_table(placed: Placed) -> Table:
     """Build the ``services`` table with the endpoints of each Service."""
     state, rows = placed.state, []
     for service in sorted(state.cluster.services, key=lambda service: service.key):
-        pods = np.flatnonzero(selected(state, service) & state.pod_active).tolist()
+        pods = np.flatnonzero(service_pod_mask(state, service) & state.pod_active).tolist()
         ready = [pod for pod in pods if state.pod_ready[pod]]
         rows.append(
             {
                 "service": service.key,
-                "workloads": ", ".join(sorted({workload_of(state, pod) for pod in pods})),
+                "workloads": ", ".join(sorted({pod_workload_key(state, pod) for pod in pods})),
                 "endpoints": len(pods),
                 "ready_endpoints": len(ready),
                 "nodes": _count_nodes(state, ready),
@@ -193,13 +203,13 @@ def _count_nodes(state: ClusterState, pods: list[int]) -> int:
     return len(set(state.pod_node[pods].tolist()) - {PENDING})
 
 
-def _amounts(state: ClusterState, usage: PodUsage, pods: list[int]) -> dict[str, Any]:
+def _sum_resources(state: ClusterState, usage: PodUsage, pods: list[int]) -> dict[str, Any]:
     """Return the total requests and usage of *pods* as ``AMOUNTS`` cells.
 
     Usage is None unless known for all running pods.
     """
     requests = state.template_requests[state.pod_template[pods]].sum(axis=0)
-    entries = [usage.of_pod(state, pod) for pod in pods if state.pod_running[pod]]
+    entries = [usage.for_pod(state, pod) for pod in pods if state.pod_running[pod]]
     known = [entry for entry in entries if entry]
     is_known = bool(known) and len(known) == len(entries)
     return {

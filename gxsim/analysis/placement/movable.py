@@ -7,17 +7,17 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.binpacking.groups import is_meant, waiting_in
-from gxsim.analysis.binpacking.layout import Layout
-from gxsim.analysis.core.entry_nodes import entry_nodes
-from gxsim.analysis.core.eviction import eviction_blocker
+from gxsim.analysis.binpacking.groups import build_packing_problem, term_selects
+from gxsim.analysis.binpacking.layout import PodLayout
+from gxsim.analysis.core.entry_nodes import find_entry_nodes
+from gxsim.analysis.core.pdb_eviction import eviction_blocker
 from gxsim.analysis.core.reschedule import Disruption, belongs_to_node, recreate, rescheduling_blocker
-from gxsim.analysis.core.runner import Start
-from gxsim.analysis.placement.scale_down import DO_NOT_DISRUPT, SAFE
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.placement.scale_down import DO_NOT_DISRUPT, SAFE_TO_EVICT
 from gxsim.kube.scheduler import trial_state
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugins.node_unschedulable import CORDON
-from gxsim.kube.state import PENDING, PHASE_RUNNING, READY, ClusterState, kind_of, workload_of
+from gxsim.kube.state import PENDING, PHASE_RUNNING, READY, ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.volume_nodes import disk_nodes
 from gxsim.model.k8s.pod import PodTemplate, is_tolerated
 from gxsim.model.k8s.volume_drivers import is_exclusive
@@ -26,24 +26,24 @@ from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.reasons import Reason, ReasonCode
 
 
-class Movable(NamedTuple):
+class MovablePods(NamedTuple):
     """The ``layout`` of the movable and Pending pods, and their pod indices (``rows``) in the original state.
 
     ``staying`` maps each other pod's index to why it cannot move. DaemonSet and static pods are omitted.
     """
 
-    layout: Layout
+    layout: PodLayout
     rows: list[int]
     staying: dict[int, Reason]
 
 
-def movable(start: Start, held: Mapping[str, str] | None = None) -> Movable:
+def find_movable_pods(start: SimulationStart, held: Mapping[str, str] | None = None) -> MovablePods:
     """Split the pods of *start* into movable and immovable ones. Terminating pods are treated as deleted.
 
     *held* maps further workloads that must not move to the reason.
     """
     state, profile = start.state, start.case.profile
-    staying = _staying(state, _MoveBlockers(state, held or {}))
+    staying = _find_immovable_pods(state, _MoveBlockers(state, held or {}))
     trial, nodes, rows = trial_state(state), dict[int, int](), dict[int, int]()
     for pod in np.flatnonzero(state.pod_exists & state.pod_terminating & (state.pod_phase <= PHASE_RUNNING)).tolist():
         trial.delete(pod)
@@ -54,41 +54,41 @@ def movable(start: Start, held: Mapping[str, str] | None = None) -> Movable:
         elif node == PENDING or not (pod in staying or belongs_to_node(state, pod)):
             row = pod if node == PENDING else recreate(trial, pod)
             nodes[row], rows[row] = node, pod
-    problem = waiting_in(trial, profile)
+    problem = build_packing_problem(trial, profile)
     groups = [group._replace(allowed=group.allowed & (state.node_ready == READY)) for group in problem.groups]
-    removable = nodes_that_may_go(state, start.case.model, staying)
-    layout = Layout(problem._replace(groups=groups), nodes, removable)
-    return Movable(layout, [rows[row] for row in layout.rows], staying)
+    removable = find_removable_nodes(state, start.case.model, staying)
+    layout = PodLayout(problem._replace(groups=groups), nodes, removable)
+    return MovablePods(layout, [rows[row] for row in layout.rows], staying)
 
 
-def _staying(state: ClusterState, blockers: "_MoveBlockers") -> dict[int, Reason]:
+def _find_immovable_pods(state: ClusterState, blockers: "_MoveBlockers") -> dict[int, Reason]:
     """Return why each immovable pod must stay, by pod index.
 
     A pod also stays if the required pod affinity of a staying pod depends on it.
     """
     pods = np.flatnonzero(state.pod_active).tolist()
     node_pods = {pod for pod in pods if state.pod_node[pod] != PENDING and belongs_to_node(state, pod)}
-    staying = {pod: why for pod in pods if pod not in node_pods and (why := blockers.of(pod))}
+    staying = {pod: why for pod in pods if pod not in node_pods and (why := blockers.find(pod))}
     fixed = sorted(node_pods | {pod for pod in staying if state.pod_node[pod] != PENDING})
     for pod in fixed:  # grows during the loop
-        for neighbours in _neighbours(state, pod):
+        for neighbours in _find_affinity_partners(state, pod):
             if neighbours and not any(other in staying or other in node_pods for other in neighbours):
                 staying[neighbours[0]] = Reason(ReasonCode.REQUIRED_BY_AFFINITY, state.pod_key(pod))
                 fixed.append(neighbours[0])
     return staying
 
 
-def _neighbours(state: ClusterState, pod: int) -> Iterator[list[int]]:
+def _find_affinity_partners(state: ClusterState, pod: int) -> Iterator[list[int]]:
     """Yield, for each required pod affinity term of *pod*, the other pods in its topology domain that satisfy it."""
     pod_template = state.templates[state.pod_template[pod]]
     for term in pod_template.pod_affinity.required:
         codes = NodeTable(state).topology(term.topology_key).codes
         is_near = state.pod_active & (state.pod_node != PENDING) & (codes[state.pod_node] == codes[state.pod_node[pod]])
         near = ((other, state.templates[state.pod_template[other]]) for other in np.flatnonzero(is_near).tolist())
-        yield [other for other, template in near if other != pod and is_meant(state, term, pod_template, template)]
+        yield [other for other, template in near if other != pod and term_selects(state, term, pod_template, template)]
 
 
-def nodes_that_may_go(state: ClusterState, model: Model, staying: Iterable[int]) -> NDArray[np.bool_]:
+def find_removable_nodes(state: ClusterState, model: Model, staying: Iterable[int]) -> NDArray[np.bool_]:
     """Return a mask of the nodes that could be removed once they are empty.
 
     Such a node is Ready, is neither a control-plane node nor an entry point, and holds no bound local PV and none of
@@ -96,7 +96,7 @@ def nodes_that_may_go(state: ClusterState, model: Model, staying: Iterable[int])
     """
     removable: NDArray[np.bool_] = state.node_exists & (state.node_ready == READY)
     removable[sorted(control_plane_roles(state, model).nodes)] = False
-    removable[[state.node_index[name] for name in entry_nodes(model) if name in state.node_index]] = False
+    removable[[state.node_index[name] for name in find_entry_nodes(model) if name in state.node_index]] = False
     removable[[node for pod in staying if (node := int(state.pod_node[pod])) != PENDING]] = False
     removable[[node for pv in state.storage.volumes.values() if pv.claim for node in disk_nodes(state, pv)]] = False
     return removable
@@ -109,9 +109,11 @@ class _MoveBlockers:
         self.state, self.held = state, held
         running = state.pod_template[state.pod_active & (state.pod_node != PENDING)].tolist()
         templates = (state.templates[row] for row in running)
-        self._users = Counter((template.namespace, name) for template in templates for name in template.lasting_claims)
+        self._users = Counter(
+            (template.namespace, name) for template in templates for name in template.persistent_claims
+        )
 
-    def of(self, pod: int) -> Reason | None:
+    def find(self, pod: int) -> Reason | None:
         """Return why *pod* cannot be moved or, if it is Pending, scheduled. Return None if it can."""
         state = self.state
         template, node = state.templates[state.pod_template[pod]], int(state.pod_node[pod])
@@ -121,20 +123,20 @@ class _MoveBlockers:
             return blocker
         if state.node_ready[node] != READY:
             return Reason(ReasonCode.NODE_NOT_READY, state.nodes[node].name)
-        if kind_of(state, pod) in ("Job", "CronJob"):
+        if pod_workload_kind(state, pod) in ("Job", "CronJob"):
             return Reason(ReasonCode.RUNS_TO_COMPLETION)
-        if template.annotations.get(SAFE) == "false" or template.annotations.get(DO_NOT_DISRUPT) == "true":
+        if template.annotations.get(SAFE_TO_EVICT) == "false" or template.annotations.get(DO_NOT_DISRUPT) == "true":
             return Reason(ReasonCode.EVICTION_ANNOTATION)
         if is_tolerated(CORDON, template.tolerations):
             return Reason(ReasonCode.TOLERATES_CORDON)
         if blocker := eviction_blocker(state, pod) or self._shared_pvc(template):
             return blocker
-        failure = self.held.get(workload_of(state, pod))
+        failure = self.held.get(pod_workload_key(state, pod))
         return Reason(ReasonCode.MOVE_FAILED, details={"failure": failure}) if failure else None
 
     def _shared_pvc(self, template: PodTemplate) -> Reason | None:
         """Return a reason if *template* shares a PVC with another pod and only one node can mount it."""
-        for name in template.lasting_claims:
+        for name in template.persistent_claims:
             pvc = self.state.storage.claims.get(f"{template.namespace}/{name}")
             if pvc and self._users[template.namespace, name] > 1 and is_exclusive(pvc):
                 return Reason(ReasonCode.SHARED_PVC, name)

@@ -6,25 +6,30 @@ from pathlib import Path
 
 import numpy as np
 
-from gxsim.analysis.core.arguments import takes_case
-from gxsim.analysis.core.case import Input, case_of
-from gxsim.analysis.core.input_summary import Beginning, beginning, overfull_nodes, refused_pods
+from gxsim.analysis.core.arguments import accept_case_keyword
+from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.initial_state import build_initial_state, tie_breaker
+from gxsim.analysis.core.input_summary import (
+    InputSummary,
+    find_overcommitted_nodes,
+    rejected_pods_table,
+    summarise_input,
+)
 from gxsim.analysis.core.reschedule import pending_reason
-from gxsim.analysis.core.result import Answer, by_name
-from gxsim.analysis.core.start import started, tie_breaker
+from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
 from gxsim.kube.scheduler import Framework
-from gxsim.kube.state import CPU, MEMORY, PENDING, PHASE_RUNNING, ClusterState, kind_of, workload_of
+from gxsim.kube.state import CPU, MEMORY, PENDING, PHASE_RUNNING, ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.loader.case import Case
-from gxsim.loader.files.fields import items_of
+from gxsim.loader.files.fields import as_list
 from gxsim.loader.nodes.node_shape import EXAMPLE
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
-from gxsim.simulation.results.nodes import capacity
+from gxsim.simulation.results.nodes import allocatable_resources
 from gxsim.util.rng import Streams
 
-TO_AN_END = ("CronJob", "Job")
+BATCH_KINDS = ("CronJob", "Job")
 PODS_PLACED = TableSchema(
     "placement",
     "Each pod and its node",
@@ -54,7 +59,7 @@ NODE_REQUESTS = TableSchema(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Placed(Answer):
+class Placed(CommandResult):
     """A cluster with its pods on the nodes that the scheduler, a snapshot or a Placement gives them."""
 
     case: Case
@@ -63,7 +68,7 @@ class Placed(Answer):
 
     @property
     def tables(self) -> Mapping[str, Table]:
-        return by_name(self.pods(), self.nodes(), self.refused())
+        return tables_by_name(self.pods(), self.nodes(), self.refused())
 
     @property
     def waiting(self) -> int:
@@ -73,7 +78,7 @@ class Placed(Answer):
     @property
     def overfull(self) -> dict[str, str]:
         """The nodes that a configured Placement overcommits, each with the resources that it lacks."""
-        return overfull_nodes(self.case, self.state)
+        return find_overcommitted_nodes(self.case, self.state)
 
     def waiting_in(self, namespace: str) -> int:
         """Count the Pending or rejected pods in *namespace*, or in all namespaces if it is empty."""
@@ -107,8 +112,8 @@ class Placed(Answer):
             rows.append(
                 {
                     "pod": state.pod_key(pod),
-                    "workload": workload_of(state, pod),
-                    "kind": kind_of(state, pod),
+                    "workload": pod_workload_key(state, pod),
+                    "kind": pod_workload_kind(state, pod),
                     "node": state.nodes[node].name if node != PENDING else "",
                     "why": (pending_reason(self.framework.decide(pod)) or "") if node == PENDING else "",
                     "terminating": bool(is_terminating[pod]),
@@ -119,7 +124,7 @@ class Placed(Answer):
     def nodes(self) -> Table:
         """Build a table of each node with its pod count, requests and allocatable resources."""
         state = self.state
-        allocatable = capacity(state)
+        allocatable = allocatable_resources(state)
         bound = state.pod_exists & (state.pod_phase <= PHASE_RUNNING) & (state.pod_node != PENDING)
         pods = np.bincount(state.pod_node[bound], minlength=len(state.nodes))
         return NODE_REQUESTS.table(
@@ -136,12 +141,12 @@ class Placed(Answer):
 
     def refused(self) -> Table:
         """Build a table of the workloads whose pods admission rejected, with the API server's message."""
-        return refused_pods(self.state)
+        return rejected_pods_table(self.state)
 
     @property
-    def beginning(self) -> Beginning:
+    def beginning(self) -> InputSummary:
         """The origin of the initial placement, with notes on the input."""
-        return beginning(self.case, self.state)
+        return summarise_input(self.case, self.state)
 
     def unplaced(self, namespace: str = "") -> dict[str, int]:
         """Count the unfinished Jobs and the CronJobs by kind, in *namespace* if given.
@@ -149,11 +154,11 @@ class Placed(Answer):
         ``place`` creates no pods for them.
         """
         workloads = [workload for workload in self.state.cluster.workloads if namespace in ("", workload.namespace)]
-        kinds = [workload.kind for workload in workloads if workload.kind in TO_AN_END and not workload.finished]
+        kinds = [workload.kind for workload in workloads if workload.kind in BATCH_KINDS and not workload.finished]
         return {kind: kinds.count(kind) for kind in sorted(set(kinds))}
 
 
-@takes_case
+@accept_case_keyword
 def place(
     paths: Input,
     shapes: str | Sequence[str] = (),
@@ -203,7 +208,7 @@ def place(
     >>> list(placed.nodes().columns["pods"])
     [2, 2, 1]
     """
-    case = case_of(paths, [*items_of(shapes), *items_of(node_shapes)], variables, scheduler, strict=strict)
+    case = resolve_case(paths, [*as_list(shapes), *as_list(node_shapes)], variables, scheduler, strict=strict)
     if not (case.cluster.nodes or case.removed.nodes):
         where = case.document.file if case.document else " ".join(case.scenario.manifests)
         raise ScenarioError(where, "the input has no node; add some, for example ", EXAMPLE)
@@ -216,5 +221,5 @@ def place_case(case: Case) -> Placed:
     Every command starts from this placement, or builds its own with the same tie-breaking.
     """
     ties = tie_breaker(case, Streams(case.scenario.seed))
-    state, framework = started(case, case.placement, ties)
+    state, framework = build_initial_state(case, case.placement, ties)
     return Placed(case=case, state=state, framework=framework)

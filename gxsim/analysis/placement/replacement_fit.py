@@ -7,10 +7,10 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.controllers.admission.node_name import rejection
-from gxsim.kube.controllers.volume.ephemeral_claims import lacking_claims
+from gxsim.kube.controllers.admission.node_name import kubelet_rejection_reason
+from gxsim.kube.controllers.volume.ephemeral_claims import missing_ephemeral_claims
 from gxsim.kube.controllers.volume.immediate_claims import bind_immediately
-from gxsim.kube.scheduler import Framework, Profile, trial_state
+from gxsim.kube.scheduler import Framework, SchedulerProfile, trial_state
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.pod import PodTemplate
@@ -19,7 +19,7 @@ from gxsim.simulation.reasons import Reason
 KUBELET = "kubelet"  # used as the plugin name when the template sets nodeName
 
 
-class NoPlace(NamedTuple):
+class SchedulingFailure(NamedTuple):
     """The scheduler's or kubelet's ``message``, and the ``plugin`` that rejects the pod's current node."""
 
     message: str
@@ -27,14 +27,14 @@ class NoPlace(NamedTuple):
     constraint: Constraint | None = None
 
 
-class SuccessorPlaces:
+class ReplacementFit:
     """Tries to schedule replacement pods in one copy of a state. Each pod is restored before the next is tried."""
 
-    def __init__(self, state: ClusterState, profile: Profile):
+    def __init__(self, state: ClusterState, profile: SchedulerProfile):
         self._state = trial_state(state)
         self._framework = Framework(self._state, profile)
 
-    def without_room_in_place(self, pods: Sequence[int], template: PodTemplate) -> list[int]:
+    def find_not_fitting_in_place(self, pods: Sequence[int], template: PodTemplate) -> list[int]:
         """Return those of *pods* whose current node may not accept a replacement made from *template*.
 
         All *pods* have the same owner. The node affinity of a DaemonSet pod is ignored, so that one template serves for
@@ -50,7 +50,7 @@ class SuccessorPlaces:
         state.delete(replacement)
         return [pod for pod, does_fit in zip(pods, fits, strict=True) if not does_fit]
 
-    def fitting(self, pod: int) -> NDArray[np.bool_]:
+    def feasible_nodes(self, pod: int) -> NDArray[np.bool_]:
         """Return a mask of the nodes on which one more pod like *pod* passes the scheduler's filters."""
         state = self._state
         template = replace(state.templates[state.pod_template[pod]], ephemeral_volumes=())
@@ -59,7 +59,7 @@ class SuccessorPlaces:
         state.delete(replacement)
         return fits
 
-    def refusal(self, pod: int, template: PodTemplate) -> NoPlace | None:
+    def find_failure(self, pod: int, template: PodTemplate) -> SchedulingFailure | None:
         """Return why no node accepts a replacement of *pod* made from *template*, or None if one does, even by
         preemption.
 
@@ -68,32 +68,36 @@ class SuccessorPlaces:
         state = self._state
         node, owner, ordinal = (int(column[pod]) for column in (state.pod_node, state.pod_owner, state.pod_ordinal))
         state.delete(pod, keep_claims=True)
-        failure = self._of_kubelet(template) if template.node_name else self._of_scheduler(pod, template)
+        failure = self._check_kubelet(template) if template.node_name else self._check_scheduler(pod, template)
         old_template = state.templates[state.pod_template[pod]]
         state.bind(state.create(state.pod_names[pod], old_template, owner=owner, ordinal=ordinal, draw_key=0), node)
         return failure
 
-    def _of_kubelet(self, template: PodTemplate) -> NoPlace | None:
+    def _check_kubelet(self, template: PodTemplate) -> SchedulingFailure | None:
         node = self._state.node_index.get(template.node_name)
-        reason = "there is no such node" if node is None else rejection(self._state, template, node)
-        return NoPlace(f"its nodeName {template.node_name} rejects the pod: {reason}", KUBELET) if reason else None
+        reason = "there is no such node" if node is None else kubelet_rejection_reason(self._state, template, node)
+        return (
+            SchedulingFailure(f"its nodeName {template.node_name} rejects the pod: {reason}", KUBELET)
+            if reason
+            else None
+        )
 
-    def _of_scheduler(self, pod: int, template: PodTemplate) -> NoPlace | None:
+    def _check_scheduler(self, pod: int, template: PodTemplate) -> SchedulingFailure | None:
         state = self._state
         name, owner = f"{state.pod_names[pod]}-successor", int(state.pod_owner[pod])
         replacement = state.create(name, template, owner=owner, draw_key=0)
         if template.ephemeral_volumes:
-            for pvc in lacking_claims(state, replacement):
+            for pvc in missing_ephemeral_claims(state, replacement):
                 state.storage.put_claim(pvc)
             bind_immediately(state)
         decision = self._framework.decide(replacement)
         state.delete(replacement)
         if decision.diagnosis is None or self._framework.preempt(replacement, decision):
             return None
-        rejection = decision.diagnosis.blocking.refusal(int(state.pod_node[pod]))
+        rejection = decision.diagnosis.blocking.rejection_for(int(state.pod_node[pod]))
         message = Reason.unschedulable(decision.diagnosis.fit_error).text(brief=True)
         return (
-            NoPlace(message, rejection.plugin, rejection.violations[0].constraint)
+            SchedulingFailure(message, rejection.plugin, rejection.violations[0].constraint)
             if rejection
-            else NoPlace(message, "")
+            else SchedulingFailure(message, "")
         )

@@ -1,13 +1,13 @@
 """Report the pods that could not be recreated, as tables and as text."""
 
-from gxsim.analysis.connectivity.one_connection import Written
-from gxsim.analysis.placement.admission_denials import field_name, refusal_with_place, with_place
-from gxsim.analysis.placement.restarts import Obstacle, Restarts, workload_key
-from gxsim.analysis.rbac.pod_groups import Place
-from gxsim.kube.state import ClusterState, kind_of, workload_of
+from gxsim.analysis.connectivity.connection import SourceLocations
+from gxsim.analysis.placement.admission_denials import describe_denial, format_field_path, with_source_location
+from gxsim.analysis.placement.restarts import RestartChecks, RestartObstacle, workload_key
+from gxsim.analysis.rbac.pod_groups import ObjectField
+from gxsim.kube.state import ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.model.k8s.cluster import WITH_REPLICAS
+from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.names import is_in_namespace
 
 POD = Column("pod", str, "Namespace and name of the running pod", "Pod")
@@ -42,57 +42,59 @@ RESTART_UNKNOWN = TableSchema(
 )
 
 
-def not_restartable(case: Case, state: ClusterState, restarts: Restarts, namespace: str = "") -> Table:
+def build_not_restartable_table(case: Case, state: ClusterState, restarts: RestartChecks, namespace: str = "") -> Table:
     """Build the ``not_restartable`` table, restricted to *namespace* if it is given."""
     pods = sorted(
         (pod for pod in restarts.obstacles if is_in_namespace(state.pod_key(pod), namespace)), key=state.pod_key
     )
     if not pods:
         return NOT_RESTARTABLE.table(())
-    written, rows = Written(case), []
-    places = {place: written.field_place(*place) for place in {restarts.obstacles[pod].place for pod in pods}}
+    written, rows = SourceLocations(case), []
+    places = {place: written.field_location(*place) for place in {restarts.obstacles[pod].place for pod in pods}}
     for pod in pods:
         obstacle = restarts.obstacles[pod]
         file, _, line = places[obstacle.place].rpartition(":")
         rows.append(
-            {"pod": state.pod_key(pod), "workload": workload_of(state, pod), "kind": kind_of(state, pod)}
+            {"pod": state.pod_key(pod), "workload": pod_workload_key(state, pod), "kind": pod_workload_kind(state, pod)}
             | {"node": state.nodes[state.pod_node[pod]].name, "stage": obstacle.stage, "stops": obstacle.stops}
-            | {"reason": obstacle.reason, "field": field_of(obstacle.place), "file": file}
+            | {"reason": obstacle.reason, "field": format_object_field(obstacle.place), "file": file}
             | {"line": int(line) if line else None}
         )
     return NOT_RESTARTABLE.table(rows)
 
 
-def restart_unknown(state: ClusterState, restarts: Restarts, namespace: str = "") -> Table:
+def build_restart_unknown_table(state: ClusterState, restarts: RestartChecks, namespace: str = "") -> Table:
     """Build the ``restart_unknown`` table, restricted to *namespace* if it is given."""
     names = {state.pod_key(pod): pod for pod in restarts.unknown}
     return RESTART_UNKNOWN.table(
-        {"pod": name, "workload": workload_of(state, pod), "kind": unknown.kind, "needs": unknown.subject}
+        {"pod": name, "workload": pod_workload_key(state, pod), "kind": unknown.kind, "needs": unknown.subject}
         for name, pod in sorted(names.items())
         if is_in_namespace(name, namespace)
         for unknown in restarts.unknown[pod]
     )
 
 
-def field_of(place: Place) -> str:
+def format_object_field(place: ObjectField) -> str:
     """Format a field with its object, such as ``spec.hard of ResourceQuota shop/team``."""
     subject = f"{place.key[0]} {'/'.join(filter(None, place.key[1:]))}"
-    return f"{field_name(place.path)} of {subject}" if place.path else subject
+    return f"{format_field_path(place.path)} of {subject}" if place.path else subject
 
 
-def why_stopped(written: Written, obstacle: Obstacle) -> str:
+def describe_restart_obstacle(written: SourceLocations, obstacle: RestartObstacle) -> str:
     """Describe *obstacle* with its source, as in ``quota team rejects new pods (spec.hard in quota.yaml:7)``."""
     if obstacle.denial:
-        return refusal_with_place(written, obstacle.denial, obstacle.place)
-    return with_place(written, obstacle.reason, obstacle.place)
+        return describe_denial(written, obstacle.denial, obstacle.place)
+    return with_source_location(written, obstacle.reason, obstacle.place)
 
 
-def never_replaced(case: Case, state: ClusterState, restarts: Restarts, namespace: str = "") -> dict[str, str]:
+def find_irreplaceable_workloads(
+    case: Case, state: ClusterState, restarts: RestartChecks, namespace: str = ""
+) -> dict[str, str]:
     """Return why the Ready pods of each replicated workload could not be replaced, by ``namespace/name``."""
-    first: dict[str, Obstacle] = {}
+    first: dict[str, RestartObstacle] = {}
     for pod, obstacle in sorted(restarts.obstacles.items()):
         kind, workload_namespace, name = workload_key(state, pod)
-        if obstacle.stops and state.pod_ready[pod] and kind in WITH_REPLICAS and namespace in ("", workload_namespace):
+        if obstacle.stops and state.pod_ready[pod] and kind in SCALABLE_KINDS and namespace in ("", workload_namespace):
             first.setdefault(f"{workload_namespace}/{name}", obstacle)
-    written = Written(case)
-    return {name: why_stopped(written, obstacle) for name, obstacle in sorted(first.items())}
+    written = SourceLocations(case)
+    return {name: describe_restart_obstacle(written, obstacle) for name, obstacle in sorted(first.items())}

@@ -9,21 +9,21 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.placement.admission_denials import denied_field, in_template, shown_denial
-from gxsim.analysis.placement.replacement_fit import KUBELET, NoPlace, SuccessorPlaces
-from gxsim.analysis.placement.unschedulable import new_node
-from gxsim.analysis.rbac.pod_groups import Place
+from gxsim.analysis.placement.admission_denials import find_observed_denial, locate_denial, locate_in_pod_spec
+from gxsim.analysis.placement.replacement_fit import KUBELET, ReplacementFit, SchedulingFailure
+from gxsim.analysis.placement.unschedulable import explain_node_autoscaling
+from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
-from gxsim.kube.apiserver.pod_references import is_missing, lacking_objects, missing_configuration
+from gxsim.kube.apiserver.pod_references import find_absent_references, is_missing, missing_configuration
 from gxsim.kube.apiserver.pod_security_enforcement import runtime_class
-from gxsim.kube.controllers.admission.admission import Admission, Refused, unanswered
+from gxsim.kube.controllers.admission.admission import Admission, AdmissionError, unavailable_webhook_denial
 from gxsim.kube.controllers.admission.pod_control import NewPod
 from gxsim.kube.controllers.workloads.missing_pods import next_pod
-from gxsim.kube.state import NO_OWNER, ORIGIN_PLACEMENT, PHASE_RUNNING, ClusterState, root_of
-from gxsim.kube.state.selection import one_off_pods, selected
+from gxsim.kube.state import NO_OWNER, ORIGIN_PLACEMENT, PHASE_RUNNING, ClusterState, pod_top_owner
+from gxsim.kube.state.selection import one_off_pods, service_pod_mask
 from gxsim.loader.apply.required_objects import reference_path
 from gxsim.loader.case import Case
-from gxsim.loader.objects.node_autoscalers import autoscaler_of
+from gxsim.loader.objects.node_autoscalers import detect_node_autoscaler
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.pod import Pod, PodTemplate
@@ -33,7 +33,7 @@ from gxsim.simulation.results.pod_reasons import volume_blocker
 
 # the stages of a restart, along with KUBELET
 CONTROLLER, ADMISSION, SCHEDULER, VOLUME = "controller", "admission", "scheduler", "volume"
-CLAIM = "PersistentVolumeClaim"
+PVC = "PersistentVolumeClaim"
 VOLUME_PLUGINS = ("VolumeBinding", "VolumeZone", "VolumeRestrictions", "NodeVolumeLimits")
 NODE_FIELDS = {"NodeUnschedulable": "unschedulable", "TaintToleration": "taints"}  # by the plugin that reads them
 POD_FIELDS = {
@@ -47,7 +47,7 @@ POD_FIELDS = {
 
 
 @dataclass(frozen=True, slots=True)
-class Obstacle:
+class RestartObstacle:
     """A problem that a replacement pod meets at one ``stage``, with the ``place`` of the field that causes it.
 
     If ``stops`` is False, it is only a warning. ``denial`` is set for admission, and ``constraint`` for a volume that
@@ -56,13 +56,13 @@ class Obstacle:
 
     stage: str
     reason: str
-    place: Place
+    place: ObjectField
     stops: bool = True
     denial: Denial | None = None
     constraint: Constraint | None = None
 
 
-class Unknown(NamedTuple):
+class UnknownRequirement(NamedTuple):
     """Something that a replacement pod needs but the input does not show: its ``kind`` and a description."""
 
     kind: str
@@ -70,17 +70,17 @@ class Unknown(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Restarts:
+class RestartChecks:
     """The result of checking the ``running`` pods: the first obstacle and the unknown requirements, by pod index."""
 
     running: Sequence[int] = ()
-    obstacles: dict[int, Obstacle] = field(default_factory=dict)
-    unknown: dict[int, Sequence[Unknown]] = field(default_factory=dict)
+    obstacles: dict[int, RestartObstacle] = field(default_factory=dict)
+    unknown: dict[int, Sequence[UnknownRequirement]] = field(default_factory=dict)
 
 
-def judge_restarts(
-    case: Case, state: ClusterState, pods: Iterable[int] | None = None, *, of_placement: bool = False
-) -> Restarts:
+def check_restarts(
+    case: Case, state: ClusterState, pods: Iterable[int] | None = None, *, include_placement: bool = False
+) -> RestartChecks:
     """Check whether *pods* (by default all) could be recreated. *state* is the initial state and is not modified.
 
     Only pods that the snapshot shows as running are checked. Pods that gxsim created from manifests have just passed
@@ -95,21 +95,21 @@ def judge_restarts(
         for pod in rows
         if is_running[pod] and snapshot_pods[pod].node_name and not state.node_down[state.pod_node[pod]]
     ]
-    running = [pod for pod in running if not _is_only_written(snapshot_pods[pod])]
-    if of_placement:
+    running = [pod for pod in running if not _is_manifest_only(snapshot_pods[pod])]
+    if include_placement:
         given = is_running & (state.pod_origin == ORIGIN_PLACEMENT) & (state.pod_owner != NO_OWNER)
         running += [pod for pod in np.flatnonzero(given).tolist() if not state.node_down[state.pod_node[pod]]]
-    return _Judge(case, state, Restarts(running)).judge() if running else Restarts()
+    return _RestartChecker(case, state, RestartChecks(running)).check_all() if running else RestartChecks()
 
 
-def _is_only_written(pod: Pod) -> bool:
+def _is_manifest_only(pod: Pod) -> bool:
     """Return True if *pod* comes from a manifest, not from an API server, even if gxsim has started it."""
     return not pod.uid and (has_no_status(pod) or (pod.placed and pod.owner is None))
 
 
 def workload_key(state: ClusterState, pod: int) -> Key:
     """Return the kind, namespace and name of the workload of *pod*, or of the pod itself if it is bare."""
-    root = root_of(state, pod)
+    root = pod_top_owner(state, pod)
     return _pod_key(state, pod) if root == NO_OWNER else state.owners[root].full_key
 
 
@@ -117,19 +117,19 @@ def _pod_key(state: ClusterState, pod: int) -> Key:
     return "Pod", state.templates[state.pod_template[pod]].namespace, state.pod_names[pod]
 
 
-class _Judge:
+class _RestartChecker:
     """Takes each pod's replacement through controller, admission, scheduler and kubelet, and records the results."""
 
-    def __init__(self, case: Case, state: ClusterState, restarts: Restarts):
+    def __init__(self, case: Case, state: ClusterState, restarts: RestartChecks):
         self.state, self.cluster, self.restarts = state, state.cluster, restarts
-        self.admission, self.places = Admission(state), SuccessorPlaces(state, case.profile)
+        self.admission, self.places = Admission(state), ReplacementFit(state, case.profile)
         self.scheduler_name = case.profile.scheduler_name
         self.claims = {pvc.key for pvc in state.cluster.claims if not pvc.assumed}
-        self.pods_of = defaultdict[int, list[int]](list)
+        self.pods_by_owner = defaultdict[int, list[int]](list)
         for pod in np.flatnonzero(state.pod_exists).tolist():
-            self.pods_of[state.pod_owner.item(pod)].append(pod)
+            self.pods_by_owner[state.pod_owner.item(pod)].append(pod)
 
-    def judge(self) -> Restarts:
+    def check_all(self) -> RestartChecks:
         """Check all running pods.
 
         Pods of one owner have identical replacements and are checked together, except in a StatefulSet.
@@ -138,40 +138,46 @@ class _Judge:
         for pod in self.restarts.running:
             owner, ordinal = state.pod_owner.item(pod), state.pod_ordinal.item(pod)
             if owner == NO_OWNER:
-                self._judge_bare(pod)
+                self._check_bare_pod(pod)
             elif state.owners[owner].kind != "StatefulSet":
                 groups[owner, -1].append(pod)
             elif ordinal in state.owners[owner].ordinals:  # other ordinals are not recreated
                 groups[owner, ordinal].append(pod)
         for pods in groups.values():
-            self._judge_alike(pods)
+            self._check_group(pods)
         return self.restarts
 
-    def _judge_bare(self, pod: int) -> None:
+    def _check_bare_pod(self, pod: int) -> None:
         """Record a warning for a bare pod, unless it is a static pod or a one-off pod that needs no replacement."""
         if not (self.state.pod_static[pod] or self._one_off[pod]):
-            place = Place(_pod_key(self.state, pod), ("metadata", "ownerReferences"))
-            self.restarts.obstacles[pod] = Obstacle(CONTROLLER, "no controller replaces a bare pod", place, stops=False)
+            place = ObjectField(_pod_key(self.state, pod), ("metadata", "ownerReferences"))
+            self.restarts.obstacles[pod] = RestartObstacle(
+                CONTROLLER, "no controller replaces a bare pod", place, stops=False
+            )
 
-    def _judge_alike(self, pods: list[int]) -> None:
+    def _check_group(self, pods: list[int]) -> None:
         """Check *pods*, which have identical replacements, against admission, scheduler and kubelet in that order.
 
         Each pod keeps the first obstacle that stops it.
         """
         obstacles, key = self.restarts.obstacles, workload_key(self.state, pods[0])
-        replacement = self._successor(pods[0])
-        stored = self.admission.stored(self.state, replacement.template, replacement.owner)
-        obstacles |= self._refused(pods, replacement, stored, key)
+        replacement = self._build_replacement(pods[0])
+        stored = self.admission.mutate(self.state, replacement.template, replacement.owner)
+        obstacles |= self._check_admission(pods, replacement, stored, key)
         admitted = [pod for pod in pods if pod not in obstacles]
-        unknowns = self._placement_doubts(stored)
-        unknowns += [Unknown("new volume", f"a volume for the new PVC {pvc.key}") for pvc in replacement.claims]
+        unknowns = self._scheduling_unknowns(stored)
+        unknowns += [
+            UnknownRequirement("new volume", f"a volume for the new PVC {pvc.key}") for pvc in replacement.claims
+        ]
         if admitted and not unknowns:
-            unplaced = dict(self._unplaced(admitted, stored, key))
+            unplaced = dict(self._check_scheduling(admitted, stored, key))
             if self.cluster.pods_of_absent_nodes and any(obstacle.stage == SCHEDULER for obstacle in unplaced.values()):
-                unknowns.append(Unknown("Node", "a node; none of the input fits, and it lacks others"))
+                unknowns.append(UnknownRequirement("Node", "a node; none of the input fits, and it lacks others"))
                 unplaced = {pod: obstacle for pod, obstacle in unplaced.items() if obstacle.stage != SCHEDULER}
             obstacles |= unplaced
-        if final_obstacle := self._at_start(stored, key, pods[0]) or self._warning(stored, key, pods[0]):
+        if final_obstacle := self._check_container_start(stored, key, pods[0]) or self._find_warning(
+            stored, key, pods[0]
+        ):
             for pod in admitted:
                 if pod not in obstacles or (final_obstacle.stops and not obstacles[pod].stops):
                     obstacles[pod] = final_obstacle
@@ -181,47 +187,52 @@ class _Judge:
         if unknown := [*dict.fromkeys((*missing, *unknowns))]:
             self.restarts.unknown.update(dict.fromkeys(pods, unknown))
 
-    def _successor(self, pod: int) -> NewPod:
+    def _build_replacement(self, pod: int) -> NewPod:
         """Return the pod that the controller would create to replace *pod*."""
         owner = self.state.pod_owner.item(pod)
-        others = self.pods_of[owner]
+        others = self.pods_by_owner[owner]
         if self.state.owners[owner].current_template is not None:  # the revision depends on the remaining pods
             others = [other for other in others if other != pod]
         return next_pod(self.state, owner, self.state.pod_ordinal.item(pod), others)
 
     # ---- admission ----------------------------------------------------------------------------------------------
 
-    def _refused(
+    def _check_admission(
         self, pods: list[int], replacement: NewPod, stored: PodTemplate, key: Key
-    ) -> Iterator[tuple[int, Obstacle]]:
+    ) -> Iterator[tuple[int, RestartObstacle]]:
         """Yield each of *pods* whose *replacement* admission would reject, with the obstacle.
 
         *stored* is the replacement's template after mutating admission, and *key* identifies the workload.
         """
         state, by_template = self.state, dict[int, Denial | None]()
-        pvc_denial, observed_denial = self._refused_claim(replacement), shown_denial(state, replacement.owner)
+        pvc_denial, observed_denial = (
+            self._check_pvc_admission(replacement),
+            find_observed_denial(state, replacement.owner),
+        )
         webhooks = [
             (webhook, ready)
             for webhook in self.cluster.webhooks
             if len(ready := self._ready_endpoints[webhook.service]) < 2
             and webhook.matches(stored.namespace, stored.labels, self.cluster.namespaces)
         ]
-        places: dict[Denial, Place] = {}
+        places: dict[Denial, ObjectField] = {}
         for pod in pods:
             if (template := state.pod_template.item(pod)) not in by_template:
-                by_template[template] = self.admission.refusal_in_place_of(state, pod, stored)
-            webhook_denials = (unanswered(webhook, has_endpoint=False) for webhook, ready in webhooks if ready <= {pod})
+                by_template[template] = self.admission.replacement_denial(state, pod, stored)
+            webhook_denials = (
+                unavailable_webhook_denial(webhook, has_endpoint=False) for webhook, ready in webhooks if ready <= {pod}
+            )
             if denial := pvc_denial or by_template[template] or next(webhook_denials, None) or observed_denial:
                 if denial not in places:
-                    places[denial] = denied_field(self.cluster, denial, key, stored)
-                yield pod, Obstacle(ADMISSION, denial.problem, places[denial], denial=denial)
+                    places[denial] = locate_denial(self.cluster, denial, key, stored)
+                yield pod, RestartObstacle(ADMISSION, denial.problem, places[denial], denial=denial)
 
-    def _refused_claim(self, replacement: NewPod) -> Denial | None:
+    def _check_pvc_admission(self, replacement: NewPod) -> Denial | None:
         """Return why admission would reject a new PVC of *replacement*, or None."""
         try:
             for pvc in replacement.claims:
                 self.admission.check_claim(self.state, pvc)
-        except Refused as rejection:
+        except AdmissionError as rejection:
             return rejection.denial
         return None
 
@@ -231,99 +242,113 @@ class _Judge:
         state, called = self.state, {webhook.service for webhook in self.cluster.webhooks}
         ready = state.pod_active & state.pod_ready
         services = (service for service in self.cluster.services if service.key in called)
-        return {service.key: set(np.flatnonzero(selected(state, service) & ready).tolist()) for service in services}
+        return {
+            service.key: set(np.flatnonzero(service_pod_mask(state, service) & ready).tolist()) for service in services
+        }
 
     # ---- scheduler and volumes ----------------------------------------------------------------------------------
 
-    def _unplaced(self, pods: list[int], stored: PodTemplate, key: Key) -> Iterator[tuple[int, Obstacle]]:
+    def _check_scheduling(
+        self, pods: list[int], stored: PodTemplate, key: Key
+    ) -> Iterator[tuple[int, RestartObstacle]]:
         """Yield each of *pods* whose replacement, made from the template *stored*, would fit on no node, with the
         obstacle.
         """
         is_daemon = self.state.owners[self.state.pod_owner[pods[0]]].kind == "DaemonSet"
-        for pod in self.places.without_room_in_place(pods, stored):
+        for pod in self.places.find_not_fitting_in_place(pods, stored):
             template = (
-                replace(stored, node_affinity=self._successor(pod).template.node_affinity) if is_daemon else stored
+                replace(stored, node_affinity=self._build_replacement(pod).template.node_affinity)
+                if is_daemon
+                else stored
             )
-            if failure := self.places.refusal(pod, template):
-                yield pod, self._without_place(pod, template, key, failure)
+            if failure := self.places.find_failure(pod, template):
+                yield pod, self._build_scheduling_obstacle(pod, template, key, failure)
 
-    def _without_place(self, pod: int, stored: PodTemplate, key: Key, failure: NoPlace) -> Obstacle:
+    def _build_scheduling_obstacle(
+        self, pod: int, stored: PodTemplate, key: Key, failure: SchedulingFailure
+    ) -> RestartObstacle:
         """Convert a scheduling *failure* into an obstacle that points to the field which rules out the current node of
         *pod*.
         """
         message, plugin = failure.message, failure.plugin
-        place = in_template(key, POD_FIELDS.get(plugin, "nodeSelector" if stored.node_selector else "affinity"))
+        place = locate_in_pod_spec(key, POD_FIELDS.get(plugin, "nodeSelector" if stored.node_selector else "affinity"))
         if plugin in VOLUME_PLUGINS:
-            return self._without_volume(stored, message) or Obstacle(
+            return self._find_broken_pvc(stored, message) or RestartObstacle(
                 VOLUME, message, place, constraint=failure.constraint
             )
         if plugin in NODE_FIELDS:
-            place = Place(("Node", "", self.state.nodes[self.state.pod_node[pod]].name), ("spec", NODE_FIELDS[plugin]))
-        if self._autoscaler and new_node(self.state, pod) and not volume_blocker(self.state, pod):
-            return Obstacle(SCHEDULER, f"{message}; it waits for {self._autoscaler} to add a node", place, stops=False)
-        return Obstacle(KUBELET if plugin == KUBELET else SCHEDULER, message, place)
+            place = ObjectField(
+                ("Node", "", self.state.nodes[self.state.pod_node[pod]].name), ("spec", NODE_FIELDS[plugin])
+            )
+        if self._autoscaler and explain_node_autoscaling(self.state, pod) and not volume_blocker(self.state, pod):
+            return RestartObstacle(
+                SCHEDULER, f"{message}; it waits for {self._autoscaler} to add a node", place, stops=False
+            )
+        return RestartObstacle(KUBELET if plugin == KUBELET else SCHEDULER, message, place)
 
-    def _without_volume(self, stored: PodTemplate, message: str) -> Obstacle | None:
+    def _find_broken_pvc(self, stored: PodTemplate, message: str) -> RestartObstacle | None:
         """Return an obstacle for a PVC of *stored* that is Lost or being deleted, or None if there is none."""
         pvcs = map(self.state.storage.claims.get, stored.claim_keys)
         pvc = next((pvc for pvc in pvcs if pvc and (pvc.lost or pvc.deleting)), None)
         if pvc is None:
             return None
         path = ("spec", "volumeName") if pvc.lost else ("metadata", "deletionTimestamp")
-        return Obstacle(VOLUME, message, Place((CLAIM, pvc.namespace, pvc.name), path))
+        return RestartObstacle(VOLUME, message, ObjectField((PVC, pvc.namespace, pvc.name), path))
 
     # ---- kubelet ------------------------------------------------------------------------------------------------
 
-    def _at_start(self, stored: PodTemplate, key: Key, pod: int) -> Obstacle | None:
+    def _check_container_start(self, stored: PodTemplate, key: Key, pod: int) -> RestartObstacle | None:
         """Return why the replacement's containers would not start or become Ready, or None.
 
         A suspected readiness problem is ignored if the running *pod* has it too, because that pod disproves it.
         """
         if missing := missing_configuration(self.cluster, stored):
-            return Obstacle(KUBELET, missing.message, in_template(key, *reference_path(stored, missing)))
+            return RestartObstacle(KUBELET, missing.message, locate_in_pod_spec(key, *reference_path(stored, missing)))
         why = stored.why_never_ready
         if why and why != self.state.templates[self.state.pod_template[pod]].why_never_ready:
-            return Obstacle(KUBELET, why, in_template(key, "containers"))
+            return RestartObstacle(KUBELET, why, locate_in_pod_spec(key, "containers"))
         return None
 
-    def _warning(self, stored: PodTemplate, key: Key, pod: int) -> Obstacle | None:
+    def _find_warning(self, stored: PodTemplate, key: Key, pod: int) -> RestartObstacle | None:
         """Return a warning if the replacement would start with an empty PVC or without its image pull secret."""
         namespace, owner = stored.namespace, self.state.owners[self.state.pod_owner[pod]]
         pvc_names = (f"{pvc.name}-{self.state.pod_names[pod]}" for pvc in owner.workload.claim_templates)
-        for name in pvc_names if self.cluster.lists(CLAIM, namespace) else ():
+        for name in pvc_names if self.cluster.has_exported(PVC, namespace) else ():
             if f"{namespace}/{name}" not in self.claims:
                 reason = f'persistentvolumeclaim "{name}" not found; the StatefulSet creates an empty one'
-                return Obstacle(VOLUME, reason, Place(key, ("spec", "volumeClaimTemplates")), stops=False)
+                return RestartObstacle(VOLUME, reason, ObjectField(key, ("spec", "volumeClaimTemplates")), stops=False)
         references = (stored.manifest.get("spec") or {}).get("imagePullSecrets") or ()
         for index, reference in enumerate(references if ("Secret", namespace) in self.cluster.whole_lists else ()):
             if (name := reference.get("name")) and ("Secret", namespace, name) not in self.cluster.configurations:
                 reason = f'image pull secret "{name}" not found; a private image is not pulled'
-                return Obstacle(KUBELET, reason, in_template(key, "imagePullSecrets", index), stops=False)
+                return RestartObstacle(KUBELET, reason, locate_in_pod_spec(key, "imagePullSecrets", index), stops=False)
         return None
 
     # ---- objects missing from the input -------------------------------------------------------------------------
 
-    def _unknown_objects(self, stored: PodTemplate) -> Iterator[Unknown]:
+    def _unknown_objects(self, stored: PodTemplate) -> Iterator[UnknownRequirement]:
         """Yield the objects that *stored* refers to and whose existence the input neither confirms nor rules out."""
         cluster, namespace = self.cluster, stored.namespace
         unconfirmed = (
-            reference for reference in lacking_objects(cluster, stored) if not is_missing(cluster, reference)
+            reference for reference in find_absent_references(cluster, stored) if not is_missing(cluster, reference)
         )
-        yield from (Unknown(reference.kind, reference.subject) for reference in unconfirmed)
-        if not cluster.lists(CLAIM, namespace):
-            keys = (f"{namespace}/{name}" for name in stored.lasting_claims)
-            yield from (Unknown(CLAIM, f"{CLAIM} {key}") for key in keys if key not in self.claims)
+        yield from (UnknownRequirement(reference.kind, reference.subject) for reference in unconfirmed)
+        if not cluster.has_exported(PVC, namespace):
+            keys = (f"{namespace}/{name}" for name in stored.persistent_claims)
+            yield from (UnknownRequirement(PVC, f"{PVC} {key}") for key in keys if key not in self.claims)
         name, known = stored.priority_class_name, self.admission.priority_classes
         if name and name not in SYSTEM_PRIORITIES and not SYSTEM_PRIORITIES.keys() <= known:
-            yield Unknown("PriorityClass", f"PriorityClass {name}")
+            yield UnknownRequirement("PriorityClass", f"PriorityClass {name}")
         if stored.manifest and cluster.runtime_classes is None and (name := runtime_class(stored)):
-            yield Unknown("RuntimeClass", f"RuntimeClass {name}")
+            yield UnknownRequirement("RuntimeClass", f"RuntimeClass {name}")
 
-    def _placement_doubts(self, stored: PodTemplate) -> list[Unknown]:
+    def _scheduling_unknowns(self, stored: PodTemplate) -> list[UnknownRequirement]:
         """Return the scheduling gates and custom scheduler that make it unknown whether the replacement gets a node."""
-        unknowns = [Unknown("scheduling gate", f"scheduling gate {gate}") for gate in stored.scheduling_gates]
+        unknowns = [
+            UnknownRequirement("scheduling gate", f"scheduling gate {gate}") for gate in stored.scheduling_gates
+        ]
         if stored.scheduler_name != self.scheduler_name:
-            unknowns.append(Unknown("scheduler", f"scheduler {stored.scheduler_name}"))
+            unknowns.append(UnknownRequirement("scheduler", f"scheduler {stored.scheduler_name}"))
         return unknowns
 
     @cached_property
@@ -332,4 +357,4 @@ class _Judge:
 
     @cached_property
     def _autoscaler(self) -> str:
-        return autoscaler_of(self.cluster)
+        return detect_node_autoscaler(self.cluster)

@@ -6,25 +6,25 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.core.runner import Start
+from gxsim.analysis.core.runner import SimulationStart
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
-from gxsim.kube.state import CPU, PENDING, READY, ClusterState, workload_of
+from gxsim.kube.state import CPU, PENDING, READY, ClusterState, pod_workload_key
 from gxsim.kube.state.usage import pod_usage
 from gxsim.model.spec.model import Model
 from gxsim.util.units import human_cpu, listed
 
 
-def without_volume(before: Start, after: Start) -> str:
+def describe_new_attach_errors(before: SimulationStart, after: SimulationStart) -> str:
     """Describe the workloads with more Multi-Attach errors *after* a change than *before*. Empty if there are none."""
-    if names := sorted(_unattached(after.state) - _unattached(before.state)):
+    if names := sorted(_count_unattached_pods(after.state) - _count_unattached_pods(before.state)):
         return f"a new pod of {listed(names, 2)} does not become Ready because its volume is attached to another node"
     return ""
 
 
-def _unattached(state: ClusterState) -> Counter[str]:
+def _count_unattached_pods(state: ClusterState) -> Counter[str]:
     """Count, by workload, the scheduled pods whose volume is attached to another node."""
-    pods, holders = _bound(state).tolist(), VolumeHolders(state, ())
-    return Counter(workload_of(state, pod) for pod in pods if holders.take(pod) is not None)
+    pods, holders = _bound_pods(state).tolist(), VolumeHolders(state, ())
+    return Counter(pod_workload_key(state, pod) for pod in pods if holders.take(pod) is not None)
 
 
 def find_cpu_shortages(
@@ -36,10 +36,10 @@ def find_cpu_shortages(
     """
     old, new = _CpuUse(before, model, nodes), _CpuUse(after, model, nodes)
     if nodes is None and new.is_short and not old.is_short:
-        yield f"the pods use {human_cpu(new.used.sum())} CPU, and the nodes have {human_cpu(new.offered.sum())}"
+        yield f"the pods use {human_cpu(new.used.sum())} CPU, and the nodes have {human_cpu(new.allocatable.sum())}"
     if names := new.slowed_workloads - old.slowed_workloads:
-        node = next(after.pod_node[pod] for pod in new.slowed_pods if workload_of(after, pod) in names)
-        used, allocatable = human_cpu(new.used[node]), human_cpu(new.offered[node])
+        node = next(after.pod_node[pod] for pod in new.slowed_pods if pod_workload_key(after, pod) in names)
+        used, allocatable = human_cpu(new.used[node]), human_cpu(new.allocatable[node])
         yield f"the pods on {after.nodes[node].name} use {used} CPU, and it has {allocatable}"
 
 
@@ -47,16 +47,16 @@ class _CpuUse:
     """Known CPU usage and allocatable CPU of each Ready node, in millicores."""
 
     def __init__(self, state: ClusterState, model: Model, only_nodes: Sequence[int] | None):
-        is_up, pods = state.node_exists & (state.node_ready == READY), _bound(state)
+        is_up, pods = state.node_exists & (state.node_ready == READY), _bound_pods(state)
         if only_nodes is not None:
             pods = pods[np.isin(state.pod_node[pods], only_nodes)]
         nodes, usage = state.pod_node[pods], pod_usage(state, model.usage, pods.tolist())[:, 0]
         self.used = np.bincount(nodes, usage, len(state.nodes)) * is_up
-        self.offered = state.allocatable[:, CPU] * is_up
-        self.is_short = self.used.sum() > self.offered.sum()
-        self.slowed_pods = pods[(self.used > self.offered)[nodes]].tolist()
-        self.slowed_workloads = Counter(workload_of(state, pod) for pod in self.slowed_pods)
+        self.allocatable = state.allocatable[:, CPU] * is_up
+        self.is_short = self.used.sum() > self.allocatable.sum()
+        self.slowed_pods = pods[(self.used > self.allocatable)[nodes]].tolist()
+        self.slowed_workloads = Counter(pod_workload_key(state, pod) for pod in self.slowed_pods)
 
 
-def _bound(state: ClusterState) -> NDArray[np.intp]:
+def _bound_pods(state: ClusterState) -> NDArray[np.intp]:
     return np.flatnonzero(state.pod_active & (state.pod_node != PENDING))

@@ -3,11 +3,19 @@
 from collections import defaultdict
 from collections.abc import Collection, Iterable
 
-from gxsim.kube.scheduler import Framework, Profile
-from gxsim.kube.scheduler.status import Refusal
+from gxsim.kube.scheduler import Framework, SchedulerProfile
+from gxsim.kube.scheduler.status import Rejection
 from gxsim.kube.state import ClusterState
-from gxsim.loader.objects.node_autoscalers import FARGATE_SCHEDULER, autoscaler_of
-from gxsim.model.k8s.denial import INVALID, LIMIT_RANGE, POD_SECURITY, QUOTA_EXCEEDED, QUOTA_UNSTATED, WEBHOOK, Denial
+from gxsim.loader.objects.node_autoscalers import FARGATE_SCHEDULER, detect_node_autoscaler
+from gxsim.model.k8s.denial import (
+    INVALID,
+    LIMIT_RANGE,
+    POD_SECURITY,
+    QUOTA_EXCEEDED,
+    QUOTA_UNSPECIFIED,
+    WEBHOOK,
+    Denial,
+)
 from gxsim.model.k8s.fit_error import NODE_AFFINITY_CONSTRAINTS, Constraint, Violation, count_violations
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.simulation.reasons import Reason, ReasonCode
@@ -30,14 +38,14 @@ CONSTRAINT_CODES = {
 }
 DENIAL_CODES = {
     QUOTA_EXCEEDED: ReasonCode.QUOTA_EXCEEDED,
-    QUOTA_UNSTATED: ReasonCode.QUOTA_NEEDS_RESOURCES,
+    QUOTA_UNSPECIFIED: ReasonCode.QUOTA_NEEDS_RESOURCES,
     WEBHOOK: ReasonCode.WEBHOOK_UNAVAILABLE,
     INVALID: ReasonCode.INVALID_WITH_DEFAULTS,
     LIMIT_RANGE: ReasonCode.LIMIT_RANGE_VIOLATED,
 }
 
 
-def who_refuses(denial: Denial) -> Reason:
+def explain_denial(denial: Denial) -> Reason:
     """Summarise an admission error by naming the quota, webhook or other rule behind it."""
     code = DENIAL_CODES.get(denial.rule, ReasonCode.API_SERVER_REJECTS)
     if denial.rule == POD_SECURITY and denial.advice:
@@ -46,11 +54,11 @@ def who_refuses(denial: Denial) -> Reason:
     return Reason(code, denial.rule_name, {"kind": kind, "denial": denial})
 
 
-def new_node(state: ClusterState, pod: int) -> Reason | None:
+def explain_node_autoscaling(state: ClusterState, pod: int) -> Reason | None:
     """Return a reason if Fargate or a node autoscaler could start a node for the pod."""
-    if gets_own_node(state, pod):
+    if is_fargate_pod(state, pod):
         return Reason(ReasonCode.FARGATE_STARTS_NODE)
-    autoscaler, template = autoscaler_of(state.cluster), state.templates[state.pod_template[pod]]
+    autoscaler, template = detect_node_autoscaler(state.cluster), state.templates[state.pod_template[pod]]
     terms = template.node_affinity.terms if template.node_affinity else ()
     names = {expression.key for term in terms for expression in term.expressions} | template.node_selector.keys()
     if not autoscaler or HOSTNAME in names or any(term.fields for term in terms):
@@ -58,7 +66,7 @@ def new_node(state: ClusterState, pod: int) -> Reason | None:
     return Reason(ReasonCode.AUTOSCALER_MAY_ADD_NODE, autoscaler)
 
 
-def gets_own_node(state: ClusterState, pod: int) -> bool:
+def is_fargate_pod(state: ClusterState, pod: int) -> bool:
     """Return True if *pod* runs on Fargate, which starts a dedicated node for each pod."""
     return state.templates[state.pod_template[pod]].scheduler_name == FARGATE_SCHEDULER
 
@@ -69,7 +77,7 @@ def limiting_reason(groups: Iterable[tuple[Iterable[Violation], int]]) -> Reason
     return Reason(ReasonCode.LIMITED_BY_NODES, details={"counts": tuple(counts)}) if counts else None
 
 
-def why_no_node_fits(state: ClusterState, profile: Profile, pod: int, failed_nodes: Collection[str]) -> Reason:
+def why_no_node_fits(state: ClusterState, profile: SchedulerProfile, pod: int, failed_nodes: Collection[str]) -> Reason:
     """Group the nodes that have not failed by the constraint that really keeps the pod off them."""
     groups = defaultdict[Reason, list[str]](list)
     for node, rejection in Framework(state, profile).decide(pod).blockers.items():
@@ -82,7 +90,7 @@ def why_no_node_fits(state: ClusterState, profile: Profile, pod: int, failed_nod
     return Reason(code, details={"noun": "other node" if failed_nodes else "node", "reasons": reasons})
 
 
-def _node_reason(rejection: Refusal) -> Reason:
+def _node_reason(rejection: Rejection) -> Reason:
     """Convert the scheduler's *rejection* of one node into a reason by which nodes can be grouped."""
     constraint, names = rejection.violations[0]
     if constraint is Constraint.TAINT:

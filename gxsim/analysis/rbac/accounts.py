@@ -3,32 +3,32 @@
 from collections import defaultdict
 from collections.abc import Iterator
 
-from gxsim.analysis.rbac.authorizer import account_of
-from gxsim.loader.scenario.targets import Target
+from gxsim.analysis.rbac.authorizer import service_account_for
+from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.k8s.rbac import ACCOUNT, Subject
+from gxsim.model.k8s.rbac import ACCOUNT, RbacSubject
 
 _ENDED = ("Succeeded", "Failed")
 
 
-def workloads_by_account(cluster: Cluster) -> dict[Subject, list[Target]]:
+def workloads_by_account(cluster: Cluster) -> dict[RbacSubject, list[ObjectTarget]]:
     """Map each ServiceAccount to the top-level workloads and bare pods that use it or will use it."""
     owners = {workload.full_key: workload.owner for workload in cluster.workloads}
-    accounts: dict[Subject, dict[Target, None]] = defaultdict(dict)
+    accounts: dict[RbacSubject, dict[ObjectTarget, None]] = defaultdict(dict)
     for kind, name, template in _running(cluster):
         key, seen = (kind, template.namespace, name), set()
         while key not in seen and (owner := owners.get(key)) and (owner.kind, key[1], owner.name) in owners:
             seen.add(key)
             key = (owner.kind, key[1], owner.name)
-        accounts[account_of(template)][Target(kind=key[0], namespace=key[1], name=key[2])] = None
-    return {account: sorted(targets, key=lambda target: target.written) for account, targets in accounts.items()}
+        accounts[service_account_for(template)][ObjectTarget(kind=key[0], namespace=key[1], name=key[2])] = None
+    return {account: sorted(targets, key=lambda target: target.qualified_name) for account, targets in accounts.items()}
 
 
-def stated_accounts(cluster: Cluster) -> set[Subject]:
+def known_accounts(cluster: Cluster) -> set[RbacSubject]:
     """Return the ServiceAccounts in the input, plus ``default`` in every namespace."""
     keys = (*cluster.accounts, *((namespace, "default") for namespace in cluster.namespaces))
-    return {Subject(ACCOUNT, name, namespace) for namespace, name in keys}
+    return {RbacSubject(ACCOUNT, name, namespace) for namespace, name in keys}
 
 
 def _running(cluster: Cluster) -> Iterator[tuple[str, str, PodTemplate]]:

@@ -4,7 +4,7 @@ from enum import Enum
 from fnmatch import fnmatchcase
 from functools import lru_cache
 
-from gxsim.analysis.rbac.pod_groups import PodGroup
+from gxsim.analysis.rbac.pod_groups import WorkloadPods
 from gxsim.kube.decode.pods import MIRROR
 
 
@@ -41,7 +41,7 @@ IMAGES = {
 }
 
 
-def classify_add_on(group: PodGroup) -> AddOn | None:
+def classify_add_on(group: WorkloadPods) -> AddOn | None:
     """Return the kind of add-on that the pods belong to, or None for an application.
 
     Jobs and bare pods often borrow an add-on's image for its CLI, and applications run log shippers as sidecars.

@@ -9,8 +9,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import cache, cached_property
 
-from gxsim.loader.case import only_namespaces
-from gxsim.loader.objects.rbac import BOOTSTRAP_VERSION, bootstrap_policy, roles_and_bindings
+from gxsim.loader.case import partial_snapshot_namespaces
+from gxsim.loader.objects.rbac import BOOTSTRAP_VERSION, bootstrap_policy, parse_roles_and_bindings
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import RUNNING_KINDS, Cluster
 from gxsim.model.k8s.pod import PodTemplate
@@ -22,17 +22,17 @@ from gxsim.model.k8s.rbac import (
     MASTERS,
     RBAC_KINDS,
     USER,
+    AccessRequest,
     Binding,
     Key,
-    Request,
+    RbacRule,
+    RbacSubject,
     Role,
-    Rule,
-    Subject,
-    subject_of_user,
+    parse_user_name,
 )
 
 
-def aggregated(roles: Iterable[Role]) -> list[Role]:
+def aggregate_roles(roles: Iterable[Role]) -> list[Role]:
     """Return *roles* with each aggregated ClusterRole given the rules of all roles that it selects, transitively.
 
     Its own rules stay only if it gains none, because the controller then applies nothing. Roles that select each other
@@ -50,7 +50,7 @@ def aggregated(roles: Iterable[Role]) -> list[Role]:
         for name, role in by_name.items()
         if role.aggregates
     }
-    reached = {name: _reached(name, selected) for name in selected}
+    reached = {name: _transitive_selection(name, selected) for name in selected}
     replaced = {
         name for name, others in reached.items() if name not in others and any(by_name[other].rules for other in others)
     }
@@ -62,7 +62,7 @@ def aggregated(roles: Iterable[Role]) -> list[Role]:
     return [settled(role) if role.kind == "ClusterRole" and role.aggregates else role for role in roles]
 
 
-def _reached(name: str, selected: Mapping[str, list[str]]) -> dict[str, None]:
+def _transitive_selection(name: str, selected: Mapping[str, list[str]]) -> dict[str, None]:
     """Return the names of the roles that *name* selects, directly or transitively, in the controller's order."""
     reached: dict[str, None] = {}
     waiting = selected[name][::-1]
@@ -80,9 +80,9 @@ _URLS = ""  # index key for the rules with non-resource URLs
 class Grant:
     """One rule that a binding gives to one of its subjects."""
 
-    subject: Subject
+    subject: RbacSubject
     binding: Binding
-    rule: Rule
+    rule: RbacRule
 
     @property
     def namespace(self) -> str:
@@ -94,12 +94,12 @@ class Grant:
         """Whether every cluster has this binding for this subject."""
         return (self.binding.full_key, self.subject) in _bootstrap_subjects()
 
-    def allows(self, request: Request) -> bool:
-        return _holds_for(self.binding, request) and self.rule.allows(request)
+    def allows(self, request: AccessRequest) -> bool:
+        return _is_in_scope(self.binding, request) and self.rule.allows(request)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Decision:
+class AuthorizationDecision:
     """The authorizer's answer to one request.
 
     ``grants`` allow it, one per binding; system:masters needs none. A denial is uncertain if the input may lack objects
@@ -125,11 +125,11 @@ class Permissions:
         self.is_of_snapshot = bool(cluster.exported_kinds & RUNNING_KINDS) or any(obj.is_live for obj in objects)
         self._only_namespaces = _only_namespaces(objects, cluster)
         self.notes = tuple(notes)
-        roles = aggregated(obj for obj in objects if isinstance(obj, Role))
+        roles = aggregate_roles(obj for obj in objects if isinstance(obj, Role))
         self.roles: Mapping[Key, Role] = {role.full_key: role for role in roles}
         self.bindings = sorted((obj for obj in objects if isinstance(obj, Binding)), key=lambda obj: obj.full_key)
         self.missing = self.missing_in(None)
-        self._by_name: dict[tuple[str, bool], list[tuple[int, Subject]]] = defaultdict(list)
+        self._by_name: dict[tuple[str, bool], list[tuple[int, RbacSubject]]] = defaultdict(list)
         self._by_role: dict[Key, list[int]] = defaultdict(list)
         for row, binding in enumerate(self.bindings):
             self._by_role[binding.role_key].append(row)
@@ -157,68 +157,71 @@ class Permissions:
         return tuple(filter(lacks, RBAC_KINDS))
 
     @property
-    def subjects(self) -> list[Subject]:
+    def subjects(self) -> list[RbacSubject]:
         """The subjects that any binding names, sorted."""
         return sorted({subject for binding in self.bindings for subject in binding.subjects})
 
     @cached_property
-    def own_grants(self) -> Mapping[Subject, list[Grant]]:
+    def direct_grants(self) -> Mapping[RbacSubject, list[Grant]]:
         """The grants of each subject from bindings that name it directly, rather than through a group."""
-        grants = defaultdict[Subject, list[Grant]](list)
+        grants = defaultdict[RbacSubject, list[Grant]](list)
         for binding in self.bindings:
             for named in dict.fromkeys(binding.subjects):
-                subject = subject_of_user(named.name) if named.kind == USER else named
-                grants[subject] += [Grant(named, binding, rule) for rule in self.rules_of(binding)]
+                subject = parse_user_name(named.name) if named.kind == USER else named
+                grants[subject] += [Grant(named, binding, rule) for rule in self.bound_rules(binding)]
         return dict(sorted(grants.items()))
 
-    def rules_of(self, binding: Binding) -> tuple[Rule, ...]:
+    def bound_rules(self, binding: Binding) -> tuple[RbacRule, ...]:
         """Return the rules of the role of *binding*; none if the role does not exist."""
         role = self.roles.get(binding.role_key)
         return role.rules if role else ()
 
-    def bindings_of(self, user: str, groups: Iterable[str]) -> list[tuple[Binding, Subject]]:
+    def find_bindings(self, user: str, groups: Iterable[str]) -> list[tuple[Binding, RbacSubject]]:
         """List the bindings that name *user* or one of *groups*, each with the first subject that matches."""
-        rows: dict[int, Subject] = {}
+        rows: dict[int, RbacSubject] = {}
         for name in ((user, False), *((group, True) for group in groups)):
             for row, subject in self._by_name.get(name, ()):
                 rows.setdefault(row, subject)
         return [(self.bindings[row], rows[row]) for row in sorted(rows)]
 
-    def decide(self, user: str, groups: Iterable[str], request: Request) -> Decision:
+    def decide(self, user: str, groups: Iterable[str], request: AccessRequest) -> AuthorizationDecision:
         """Authorize *request* for a *user* in exactly these *groups*. ``Subject.groups`` has the implied ones."""
         groups = tuple(groups)
-        bound = [pair for pair in self.bindings_of(user, groups) if _holds_for(pair[0], request)]
+        bound = [pair for pair in self.find_bindings(user, groups) if _is_in_scope(pair[0], request)]
         grants = tuple(
             Grant(subject, binding, rule)
             for binding, subject in bound
-            if (rule := _first_rule(self.rules_of(binding), request))
+            if (rule := _first_rule(self.bound_rules(binding), request))
         )
         allowed = bool(grants) or MASTERS in groups
-        return Decision(
+        return AuthorizationDecision(
             allowed=allowed,
             is_certain=allowed or not self.missing_in(request.namespace),
             grants=grants,
             without_role=tuple(binding for binding, _ in bound if binding.role_key not in self.roles),
         )
 
-    def who_may(self, request: Request, *, in_any_namespace: bool = False) -> list[Grant]:
+    def who_may(self, request: AccessRequest, *, in_any_namespace: bool = False) -> list[Grant]:
         """List a grant for each subject of each binding that allows *request*. Groups are not expanded.
 
         With *in_any_namespace*, the RoleBindings of all namespaces count, whatever the request's namespace.
         """
         return self._granting(request, lambda rules: _first_rule(rules, request), in_any_namespace)
 
-    def who_may_some(self, request: Request, *, in_any_namespace: bool = False) -> list[Grant]:
+    def who_may_by_name(self, request: AccessRequest, *, in_any_namespace: bool = False) -> list[Grant]:
         """List the grants that allow *request* only for specific resourceNames, like ``who_may`` otherwise."""
 
-        def limited_rule(rules: tuple[Rule, ...]) -> Rule | None:
+        def limited_rule(rules: tuple[RbacRule, ...]) -> RbacRule | None:
             limited = (r for r in rules if r.resource_names and r.allows(replace(request, name=r.resource_names[0])))
             return None if _first_rule(rules, request) else next(limited, None)
 
         return self._granting(request, limited_rule, in_any_namespace)
 
     def _granting(
-        self, request: Request, rule_among: Callable[[tuple[Rule, ...]], Rule | None], in_any_namespace: bool
+        self,
+        request: AccessRequest,
+        rule_among: Callable[[tuple[RbacRule, ...]], RbacRule | None],
+        in_any_namespace: bool,
     ) -> list[Grant]:
         """List a grant for each subject bound to a role in whose rules *rule_among* finds one for *request*."""
         patterns = (_URLS,) if request.url else request.patterns
@@ -228,17 +231,17 @@ class Permissions:
         return [
             Grant(subject, binding, rules[binding.role_key])
             for binding in bindings
-            if _holds_for(binding, request) or (in_any_namespace and not request.url)
+            if _is_in_scope(binding, request) or (in_any_namespace and not request.url)
             for subject in binding.subjects
         ]
 
-    def grants(self, subject: Subject, groups: Iterable[str] | None = None) -> list[Grant]:
+    def grants(self, subject: RbacSubject, groups: Iterable[str] | None = None) -> list[Grant]:
         """List the grants of *subject* in any namespace, including those of *groups* (default: its implied ones)."""
-        bound = self.bindings_of(subject.user, subject.groups if groups is None else groups)
+        bound = self.find_bindings(subject.user, subject.groups if groups is None else groups)
         return [
             Grant(named, binding, rule)
             for binding, named in bound
-            for rule in self.rules_of(binding)
+            for rule in self.bound_rules(binding)
             if not (rule.urls and binding.namespace)
         ]
 
@@ -266,22 +269,22 @@ class Permissions:
         return roles
 
 
-def permissions_of(cluster: Cluster) -> Permissions:
+def load_permissions(cluster: Cluster) -> Permissions:
     """Read the roles and bindings of *cluster*, adding the built-in ones that the input lacks.
 
     If a snapshot has any built-in object of a kind, it is assumed to have all of that kind.
     """
-    objects, notes = roles_and_bindings(cluster.access_objects)
+    objects, notes = parse_roles_and_bindings(cluster.access_objects)
     built_in = {obj.full_key: obj for obj in bootstrap_policy()}
     exported = {obj.kind for obj in objects if obj.is_live and obj.full_key in built_in}
     lacking = {key: obj for key, obj in built_in.items() if obj.kind not in exported}
     return Permissions((lacking | {obj.full_key: obj for obj in objects}).values(), cluster, notes)
 
 
-def account_of(template: PodTemplate) -> Subject:
+def service_account_for(template: PodTemplate) -> RbacSubject:
     """Return the ServiceAccount that the pods of *template* use."""
     spec = template.manifest.get("spec") or {}
-    return Subject(
+    return RbacSubject(
         ACCOUNT, spec.get("serviceAccountName") or spec.get("serviceAccount") or "default", template.namespace
     )
 
@@ -289,21 +292,21 @@ def account_of(template: PodTemplate) -> Subject:
 def _only_namespaces(objects: Iterable[Role | Binding], cluster: Cluster) -> Collection[str]:
     """Return the namespaces to which a snapshot's Roles and RoleBindings are limited; empty if it covers all."""
     shown = {obj.namespace for obj in objects if obj.is_live and obj.namespace}
-    if namespaces := only_namespaces(cluster):
+    if namespaces := partial_snapshot_namespaces(cluster):
         return namespaces if shown.issubset(namespaces) else ()
     return shown if len(shown) == 1 and "Pod" not in cluster.exported_kinds and "kube-system" not in shown else ()
 
 
-def _holds_for(binding: Binding, request: Request) -> bool:
+def _is_in_scope(binding: Binding, request: AccessRequest) -> bool:
     return not binding.namespace or (binding.namespace == request.namespace and not request.url)
 
 
-def _first_rule(rules: Iterable[Rule], request: Request) -> Rule | None:
+def _first_rule(rules: Iterable[RbacRule], request: AccessRequest) -> RbacRule | None:
     return next((rule for rule in rules if rule.allows(request)), None)
 
 
 @cache
-def _bootstrap_subjects() -> frozenset[tuple[Key, Subject]]:
+def _bootstrap_subjects() -> frozenset[tuple[Key, RbacSubject]]:
     bindings = (obj for obj in bootstrap_policy() if isinstance(obj, Binding))
     return frozenset((binding.full_key, subject) for binding in bindings for subject in binding.subjects)
 
@@ -315,7 +318,7 @@ DIFFERENCES = (ACCOUNT_NAMESPACE, NAME, API_GROUP, NAMESPACE, SUBRESOURCE, VERB)
 
 
 def nearest_grants(
-    permissions: Permissions, subject: Subject, groups: Iterable[str], request: Request
+    permissions: Permissions, subject: RbacSubject, groups: Iterable[str], request: AccessRequest
 ) -> list[tuple[str, Grant]]:
     """List the grants that miss the denied *request* in exactly one respect, each with the name of that respect."""
     near = [
@@ -329,7 +332,7 @@ def nearest_grants(
     return sorted(near, key=lambda pair: DIFFERENCES.index(pair[0]))
 
 
-def _variants(request: Request, grant: Grant) -> Iterator[tuple[str, Request]]:
+def _variants(request: AccessRequest, grant: Grant) -> Iterator[tuple[str, AccessRequest]]:
     """Yield copies of *request* in which one attribute at a time is set to match *grant*, with its name."""
     rule = grant.rule
     yield from ((VERB, replace(request, verb=verb)) for verb in rule.verbs[:1])
@@ -339,9 +342,11 @@ def _variants(request: Request, grant: Grant) -> Iterator[tuple[str, Request]]:
     yield from ((NAME, replace(request, name=name)) for name in rule.resource_names[:1])
     if ANY not in rule.resources:
         yield from ((API_GROUP, replace(request, group=group)) for group in rule.api_groups[:1])
-    yield from ((SUBRESOURCE, replace(request, subresource=part)) for part in _parts(rule, request.resource))
+    yield from (
+        (SUBRESOURCE, replace(request, subresource=part)) for part in _named_subresources(rule, request.resource)
+    )
 
 
-def _parts(rule: Rule, plural: str) -> list[str]:
+def _named_subresources(rule: RbacRule, plural: str) -> list[str]:
     """List the subresources of *plural* that *rule* names. An empty string stands for the resource itself."""
     return [part for name, _, part in (resource.partition("/") for resource in rule.resources) if name == plural]

@@ -17,30 +17,30 @@ from itertools import chain, product
 from typing import NamedTuple
 
 from gxsim.analysis.rbac import privileges
-from gxsim.analysis.rbac.accounts import stated_accounts
+from gxsim.analysis.rbac.accounts import known_accounts
 from gxsim.analysis.rbac.authorizer import Grant, Permissions
 from gxsim.analysis.rbac.host_access import HostAccess
-from gxsim.analysis.rbac.named_objects import REVISION, MadeObjects
-from gxsim.analysis.rbac.pod_groups import SYSTEM_NAMESPACE, Place, PodGroup
+from gxsim.analysis.rbac.named_objects import REVISION, WorkloadObjectIndex
+from gxsim.analysis.rbac.pod_groups import SYSTEM_NAMESPACE, ObjectField, WorkloadPods
 from gxsim.analysis.rbac.privileges import (
-    Holder,
-    Holders,
+    CombinedGrants,
+    GrantIndex,
+    combine_grants,
     common_names,
     covers,
-    holds_for_cluster,
+    grant_fields,
+    is_cluster_wide,
     is_shipped,
-    places_of,
-    together,
 )
-from gxsim.analysis.rbac.self_grants import SelfGrants
-from gxsim.kube.apiserver.pod_security import standard_of
+from gxsim.analysis.rbac.self_grants import SelfGrantClosure
+from gxsim.kube.apiserver.pod_security import standard_from_labels
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.model.k8s.rbac import ACCOUNT, GROUP, MASTERS, USER, Key, Subject, subject_of_user
+from gxsim.model.k8s.rbac import ACCOUNT, GROUP, MASTERS, USER, Key, RbacSubject, parse_user_name
 from gxsim.util.units import listed
 
 Vertex = Hashable
 # the target that the grants reach together, a phrase on how, and the grants
-Use = tuple[Vertex, str, tuple[Grant, ...]]
+GrantUse = tuple[Vertex, str, tuple[Grant, ...]]
 ADMIN, ANY_NODE = "cluster-admin", "any node"
 # Vertex tags that pair with a namespace ("" for all): any ServiceAccount, any running pod, a new pod, any token Secret,
 # and every permission there.
@@ -51,13 +51,13 @@ _SCOPED = (ACCOUNTS, BOUND, PODS, NEW_POD, SECRETS, OWNER)
 NODE, KUBELET, HOST = "node", "kubelet", "host"
 # Tags that pair with a set of nodes: any one of them, and the pods that may run on them.
 ONE_OF, GUESTS = "one of", "guests"
-CONTROLLER_MANAGER = Subject(USER, "system:kube-controller-manager")
+CONTROLLER_MANAGER = RbacSubject(USER, "system:kube-controller-manager")
 _ANY_ACCOUNT = ", with any ServiceAccount there,"
 STEP_COST = 1000  # per step, so that dependence on placement (cost 1) only breaks ties
-MOST_TRIALS = 40  # candidates tried in the search for the best fix
+MAX_TRIALS = 40  # candidates tried in the search for the best fix
 
 
-class Cut(NamedTuple):
+class EscalationFix(NamedTuple):
     """A fix that removes steps: follow *advice* at *place*.
 
     Of equally effective fixes, the lowest *rank* is proposed.
@@ -65,50 +65,50 @@ class Cut(NamedTuple):
 
     rank: int
     advice: str
-    place: Place
+    place: ObjectField
 
 
-class Step(NamedTuple):
+class EscalationStep(NamedTuple):
     """An edge to *target*. One without a *sentence* only connects vertices, and is not shown.
 
-    *places* are the fields that allow it, and any of *cuts* removes it. *by_placement* means that it needs a pod on a
+    *places* are the fields that allow it, and any of *fixes* removes it. *by_placement* means that it needs a pod on a
     node that gxsim chose. The steps *before* it obtain the credentials of subjects that take it together.
     """
 
     target: Vertex
     sentence: str = ""
-    places: tuple[Place, ...] = ()
-    cuts: tuple[Cut, ...] = ()
+    places: tuple[ObjectField, ...] = ()
+    fixes: tuple[EscalationFix, ...] = ()
     by_placement: bool = False
-    before: tuple["Step", ...] = ()
+    before: tuple["EscalationStep", ...] = ()
 
     @property
-    def in_order(self) -> tuple["Step", ...]:
+    def in_order(self) -> tuple["EscalationStep", ...]:
         """The preparatory steps, followed by this one."""
         return *self.before, self._replace(before=())
 
 
-Edges = Mapping[Vertex, list[tuple[Vertex, Step]]]
+Edges = Mapping[Vertex, list[tuple[Vertex, EscalationStep]]]
 
 
-class Path(NamedTuple):
+class EscalationPath(NamedTuple):
     """The *steps* from a pod of *group* to cluster-admin."""
 
-    group: PodGroup
-    steps: tuple[Step, ...]
+    group: WorkloadPods
+    steps: tuple[EscalationStep, ...]
 
     @property
     def by_placement(self) -> bool:
         return any(step.by_placement for step in self.steps)
 
     @property
-    def sentences(self) -> list[Step]:
+    def visible_steps(self) -> list[EscalationStep]:
         """The steps that are shown to the user."""
         return [step for step in self.steps if step.sentence]
 
 
 @dataclass(frozen=True, kw_only=True)
-class Escalation:
+class EscalationGraph:
     """The privilege escalation graph of one *cluster*.
 
     *control_plane_nodes* are node names. *token_secrets* maps the (namespace, name) of each token Secret to its
@@ -119,36 +119,36 @@ class Escalation:
 
     cluster: Cluster
     permissions: Permissions
-    groups: Sequence[PodGroup]
-    servers: Collection[str] = ()
-    token_secrets: Mapping[tuple[str, str], Subject]
+    groups: Sequence[WorkloadPods]
+    control_plane_nodes: Collection[str] = ()
+    token_secrets: Mapping[tuple[str, str], RbacSubject]
     has_old_tokens: bool = False
     secrets: Collection[tuple[str, str]] = ()
-    possible_nodes: Mapping[PodGroup, frozenset[str]]
-    scheduled_among: Mapping[PodGroup, frozenset[str]]
+    possible_nodes: Mapping[WorkloadPods, frozenset[str]]
+    scheduled_among: Mapping[WorkloadPods, frozenset[str]]
 
     @cached_property
-    def paths(self) -> dict[Key, Path]:
+    def paths(self) -> dict[Key, EscalationPath]:
         """The shortest path of each workload that has one."""
-        first, paths = self._first_steps(), dict[Key, Path]()
+        first, paths = self._first_steps(), dict[Key, EscalationPath]()
         for group in (group for group in self.groups if group in first):
             steps = [first[group]]
             while steps[-1].target != ADMIN:
                 steps.append(first[steps[-1].target])
-            path = Path(group, tuple(dict.fromkeys(part for step in steps for part in step.in_order)))
+            path = EscalationPath(group, tuple(dict.fromkeys(part for step in steps for part in step.in_order)))
             known = paths.setdefault(group.workload, path)
-            paths[group.workload] = min(known, path, key=lambda candidate: len(candidate.sentences))
+            paths[group.workload] = min(known, path, key=lambda candidate: len(candidate.visible_steps))
         return paths
 
-    def best_cut(self, workloads: Collection[Key]) -> tuple[Cut, int] | None:
+    def find_best_fix(self, workloads: Collection[Key]) -> tuple[EscalationFix, int] | None:
         """Return the single fix that leaves the most of *workloads* without any path, and their number; None if none.
 
         A fix must lie on a workload's shortest path to help it, so the number of those paths is an upper bound.
         """
         paths = [self.paths[key] for key in workloads]
-        bounds = Counter(cut for path in paths for cut in {cut for step in path.steps for cut in step.cuts})
+        bounds = Counter(cut for path in paths for cut in {cut for step in path.steps for cut in step.fixes})
         best, best_count = None, 0
-        for cut in sorted(bounds, key=lambda cut: (-bounds[cut], cut.rank, cut.advice))[:MOST_TRIALS]:
+        for cut in sorted(bounds, key=lambda cut: (-bounds[cut], cut.rank, cut.advice))[:MAX_TRIALS]:
             if bounds[cut] <= best_count:
                 break
             first = self._first_steps(cut)
@@ -157,19 +157,19 @@ class Escalation:
                 best, best_count = cut, count
         return (best, best_count) if best else None
 
-    def reaching_any_node(self) -> list[PodGroup]:
+    def reaching_any_node(self) -> list[WorkloadPods]:
         """List the pod groups that can run a pod with host access on any node."""
         first = self._first_steps(goal=ANY_NODE)
         return [group for group in self.groups if group in first]
 
-    def _first_steps(self, fix: Cut | None = None, goal: Vertex = ADMIN) -> dict[Vertex, Step]:
+    def _first_steps(self, fix: EscalationFix | None = None, goal: Vertex = ADMIN) -> dict[Vertex, EscalationStep]:
         """Map each vertex that has a path to *goal* to its first step, with *fix* applied.
 
         This includes steps that need the credentials of several subjects.
         """
-        first, joint = self._search(fix, goal, {}), defaultdict[Vertex, list[tuple[Vertex, Step]]](list)
+        first, joint = self._search(fix, goal, {}), defaultdict[Vertex, list[tuple[Vertex, EscalationStep]]](list)
         without_path = set[Vertex]()  # whatever such a start reaches has no path either
-        for start in dict.fromkeys(self._start_of(group, fix) for group in self.groups if group not in first):
+        for start in dict.fromkeys(self._start_vertex(group, fix) for group in self.groups if group not in first):
             if start not in without_path:
                 steps, reached = self._joint_steps(start, fix)
                 without_path.update(() if goal in reached else reached)
@@ -177,29 +177,29 @@ class Escalation:
                     joint[step.target].append((start, step))
         return self._search(fix, goal, joint) if joint else first
 
-    def _start_of(self, group: PodGroup, fix: Cut | None) -> Vertex:
+    def _start_vertex(self, group: WorkloadPods, fix: EscalationFix | None) -> Vertex:
         """Return the vertex to search from for *group*.
 
         Many groups have only a token, and share that ServiceAccount.
         """
-        steps = [step for step in self._steps_from.get(group, ()) if fix not in step.cuts]
+        steps = [step for step in self._steps_from.get(group, ()) if fix not in step.fixes]
         return steps[0].target if len(steps) == 1 else group
 
-    def _joint_steps(self, start: Vertex, fix: Cut | None) -> tuple[list[Step], Collection[Vertex]]:
+    def _joint_steps(self, start: Vertex, fix: EscalationFix | None) -> tuple[list[EscalationStep], Collection[Vertex]]:
         """Search forward from *start*.
 
         Return the steps that need several subjects together, and all vertices reached.
         """
-        came_by: dict[Vertex, tuple[Vertex, Step] | None] = {start: None}
-        queue, joint = deque([start]), list[Step]()
+        came_by: dict[Vertex, tuple[Vertex, EscalationStep] | None] = {start: None}
+        queue, joint = deque([start]), list[EscalationStep]()
         while queue:
             source = queue.popleft()
             steps = self._steps_from.get(source, ())
-            for step in (step for step in steps if step.target not in came_by and fix not in step.cuts):
+            for step in (step for step in steps if step.target not in came_by and fix not in step.fixes):
                 came_by[step.target] = source, step
                 queue.append(step.target)
-            subjects = () if queue else tuple(vertex for vertex in came_by if isinstance(vertex, Subject))
-            for target, words, used in self._of_subjects(subjects, fix) if subjects[1:] else ():
+            subjects = () if queue else tuple(vertex for vertex in came_by if isinstance(vertex, RbacSubject))
+            for target, words, used in self._joint_uses(subjects, fix) if subjects[1:] else ():
                 if target not in came_by:
                     before = (earlier for subject in used for earlier in _steps_until(subject, came_by))
                     joint.append(self._step(target, words, used)._replace(before=tuple(dict.fromkeys(before))))
@@ -207,9 +207,9 @@ class Escalation:
                     queue.append(target)
         return joint, came_by
 
-    def _search(self, fix: Cut | None, goal: Vertex, joint: Edges) -> dict[Vertex, Step]:
+    def _search(self, fix: EscalationFix | None, goal: Vertex, joint: Edges) -> dict[Vertex, EscalationStep]:
         """Map each vertex to the first step of its shortest path to *goal*, using Dijkstra's algorithm backwards."""
-        first, costs = dict[Vertex, Step](), dict[Vertex, int]({goal: 0})
+        first, costs = dict[Vertex, EscalationStep](), dict[Vertex, int]({goal: 0})
         queue: list[tuple[int, int, Vertex]] = [(0, 0, goal)]
         pushed = 0
         while queue:
@@ -217,51 +217,51 @@ class Escalation:
             edges = chain(self._steps_to.get(vertex, ()), joint.get(vertex, ()))
             for source, step in edges if cost == costs[vertex] else ():
                 total = cost + _cost(step) + sum(map(_cost, step.before))
-                if total < costs.get(source, total + 1) and fix not in step.cuts:
+                if total < costs.get(source, total + 1) and fix not in step.fixes:
                     costs[source], first[source], pushed = total, step, pushed + 1
                     heapq.heappush(queue, (total, pushed, source))
         return first
 
     @cached_property
-    def _steps_to(self) -> dict[Vertex, list[tuple[Vertex, Step]]]:
+    def _steps_to(self) -> dict[Vertex, list[tuple[Vertex, EscalationStep]]]:
         """The incoming edges of each vertex, as (source, step)."""
-        steps = defaultdict[Vertex, list[tuple[Vertex, Step]]](list)
-        subject_edges = ((subject, step) for subject in self._subjects for step in self._of_subject(subject))
-        for source, step in (*subject_edges, *self._of_namespaces(), *self._of_pods(), *self._of_nodes()):
+        steps = defaultdict[Vertex, list[tuple[Vertex, EscalationStep]]](list)
+        subject_edges = ((subject, step) for subject in self._subjects for step in self._subject_steps(subject))
+        for source, step in (*subject_edges, *self._namespace_edges(), *self._pod_edges(), *self._node_edges()):
             steps[step.target].append((source, step))
         return steps
 
     @cached_property
-    def _steps_from(self) -> dict[Vertex, list[Step]]:
+    def _steps_from(self) -> dict[Vertex, list[EscalationStep]]:
         """The outgoing steps of each vertex."""
-        steps = defaultdict[Vertex, list[Step]](list)
+        steps = defaultdict[Vertex, list[EscalationStep]](list)
         for source, step in chain.from_iterable(self._steps_to.values()):
             steps[source].append(step)
         return steps
 
     @cached_property
-    def _self_grants(self) -> dict[Subject, SelfGrants]:
-        return {subject: SelfGrants(subject, self.permissions) for subject in self._subjects}
+    def _self_grants(self) -> dict[RbacSubject, SelfGrantClosure]:
+        return {subject: SelfGrantClosure(subject, self.permissions) for subject in self._subjects}
 
     @cached_property
-    def _made(self) -> MadeObjects:
-        return MadeObjects(self.cluster, self.groups)
+    def _generated_objects(self) -> WorkloadObjectIndex:
+        return WorkloadObjectIndex(self.cluster, self.groups)
 
     @cached_property
-    def _subjects(self) -> list[Subject]:
+    def _subjects(self) -> list[RbacSubject]:
         """The subjects that bindings name, pods use, or the input defines, since a group may bind any of them.
 
         Those outside kube-system come first, so that paths name the user's own where possible.
         """
         named = (
-            subject_of_user(subject.name) if subject.kind == USER else subject for subject in self.permissions.subjects
+            parse_user_name(subject.name) if subject.kind == USER else subject for subject in self.permissions.subjects
         )
         used = (group.account for group in self.groups if group.account)
-        subjects = {*named, *used, *stated_accounts(self.cluster), *self.token_secrets.values()}
+        subjects = {*named, *used, *known_accounts(self.cluster), *self.token_secrets.values()}
         return sorted(subjects, key=lambda subject: (subject.namespace == SYSTEM_NAMESPACE, subject))
 
     @cached_property
-    def _absent(self) -> Collection[Subject]:
+    def _absent_accounts(self) -> Collection[RbacSubject]:
         """The ServiceAccounts that bindings or pods name, but that a snapshot shows not to exist."""
         cluster, accounts = self.cluster, (subject for subject in self._subjects if subject.kind == ACCOUNT)
         fully_listed = (account for account in accounts if (ACCOUNT, account.namespace) in cluster.whole_lists)
@@ -274,135 +274,155 @@ class Escalation:
         names = {*self.cluster.namespaces, *(subject.namespace for subject in self._subjects), SYSTEM_NAMESPACE}
         return sorted(names - {""})
 
-    def _is_guarded(self, namespace: str) -> bool:
+    def _enforces_pod_security(self, namespace: str) -> bool:
         """Return True if *namespace* enforces a Pod Security level, which rejects pods with host access."""
-        return standard_of(self.cluster.namespaces.get(namespace, {})).rank > 0
+        return standard_from_labels(self.cluster.namespaces.get(namespace, {})).rank > 0
 
-    def _of_namespaces(self) -> Iterator[tuple[Vertex, Step]]:
+    def _namespace_edges(self) -> Iterator[tuple[Vertex, EscalationStep]]:
         """Yield (source, step) for the edges from namespace-wide capabilities and from token Secrets."""
         for namespace in self._namespaces:
-            yield from (((kind, ""), Step((kind, namespace))) for kind in _SCOPED)
-            yield (NEW_POD, namespace), Step((ACCOUNTS, namespace))
-            yield (OWNER, namespace), Step((BOUND, namespace))
-            place = Place(("Namespace", "", namespace))
-            if self._is_guarded(namespace):
+            yield from (((kind, ""), EscalationStep((kind, namespace))) for kind in _SCOPED)
+            yield (NEW_POD, namespace), EscalationStep((ACCOUNTS, namespace))
+            yield (OWNER, namespace), EscalationStep((BOUND, namespace))
+            place = ObjectField(("Namespace", "", namespace))
+            if self._enforces_pod_security(namespace):
                 sentence = f"this allows disabling Pod Security in {namespace} and running a privileged pod on any node"
-                yield (OWNER, namespace), Step(ANY_NODE, sentence, (place,))
+                yield (OWNER, namespace), EscalationStep(ANY_NODE, sentence, (place,))
             else:
                 sentence = f"{namespace} enforces no Pod Security, so a privileged pod can run on any node"
-                cut = Cut(1, f"enforce Pod Security baseline in namespace {namespace}", place)
+                cut = EscalationFix(1, f"enforce Pod Security baseline in namespace {namespace}", place)
                 cuts = () if namespace == SYSTEM_NAMESPACE else (cut,)
-                yield (NEW_POD, namespace), Step(ANY_NODE, sentence, (place,), cuts)
-                yield (OWNER, namespace), Step(ANY_NODE, sentence, (place,))
+                yield (NEW_POD, namespace), EscalationStep(ANY_NODE, sentence, (place,), cuts)
+                yield (OWNER, namespace), EscalationStep(ANY_NODE, sentence, (place,))
             if self.has_old_tokens:
                 yield (
                     (SECRETS, namespace),
-                    Step((ACCOUNTS, namespace), "before 1.24, every ServiceAccount has a token Secret"),
+                    EscalationStep((ACCOUNTS, namespace), "before 1.24, every ServiceAccount has a token Secret"),
                 )
         for account in (subject for subject in self._subjects if subject.kind == ACCOUNT):
-            yield (BOUND, account.namespace), Step(account)
-            if account not in self._absent:
-                yield (ACCOUNTS, account.namespace), Step(account)
+            yield (BOUND, account.namespace), EscalationStep(account)
+            if account not in self._absent_accounts:
+                yield (ACCOUNTS, account.namespace), EscalationStep(account)
         for (namespace, name), account in self.token_secrets.items():
             sentence = f"Secret {namespace}/{name} has the token of {account}"
-            place = Place(("Secret", namespace, name))
-            cut = Cut(1, f"delete Secret {namespace}/{name}", place)
-            yield (SECRETS, namespace), Step((SECRETS, namespace, name))
-            yield (SECRETS, namespace, name), Step(account, sentence, (place,), (cut,))
+            place = ObjectField(("Secret", namespace, name))
+            cut = EscalationFix(1, f"delete Secret {namespace}/{name}", place)
+            yield (SECRETS, namespace), EscalationStep((SECRETS, namespace, name))
+            yield (SECRETS, namespace, name), EscalationStep(account, sentence, (place,), (cut,))
 
-    def _of_pods(self) -> Iterator[tuple[Vertex, Step]]:
+    def _pod_edges(self) -> Iterator[tuple[Vertex, EscalationStep]]:
         """Yield (source, step) for the edges to pods, and from pods to their tokens, Secrets and nodes."""
-        for key in self._made.workloads:
-            yield (TEMPLATE, key), Step((NEW_POD, key[1]), places=(Place(key),))
+        for key in self._generated_objects.workloads:
+            yield (TEMPLATE, key), EscalationStep((NEW_POD, key[1]), places=(ObjectField(key),))
         for group in self.groups:
             subject, is_user_workload = f"{group.workload[0]} {group.name}", not group.is_shipped
             if group.pods or not self.cluster.nodes or self.possible_nodes.get(group):
-                yield (PODS, group.namespace), Step(group)
+                yield (PODS, group.namespace), EscalationStep(group)
             if group.has_token:
                 places = group.token_places
-                cut = Cut(3, f"stop mounting the ServiceAccount token in {subject}", places[0])
+                cut = EscalationFix(3, f"stop mounting the ServiceAccount token in {subject}", places[0])
                 sentence = f"{subject} mounts the token of {group.account}"
-                yield group, Step(group.account, sentence, places, (cut,) if is_user_workload else ())
+                yield group, EscalationStep(group.account, sentence, places, (cut,) if is_user_workload else ())
             for name in sorted(name for name in group.secrets if (group.namespace, name) in self.token_secrets):
                 sentence = f"{subject} uses Secret {group.namespace}/{name}"
-                yield group, Step((SECRETS, group.namespace, name), sentence, (Place(group.source, group.spec_path),))
-            if group.access and (group.pods or group.access.through or not self._is_guarded(group.namespace)):
+                yield (
+                    group,
+                    EscalationStep(
+                        (SECRETS, group.namespace, name), sentence, (ObjectField(group.source, group.spec_path),)
+                    ),
+                )
+            if group.access and (
+                group.pods or group.access.through or not self._enforces_pod_security(group.namespace)
+            ):
                 places = _access_places(group, group.access)
-                cut = Cut(2, f"remove host access from {subject}", places[0])
+                cut = EscalationFix(2, f"remove host access from {subject}", places[0])
                 sentence = f"in {subject}, {group.access.how}"
-                yield group, Step((HOST, group), sentence, places, (cut,) if is_user_workload else ())
+                yield group, EscalationStep((HOST, group), sentence, places, (cut,) if is_user_workload else ())
             if nodes := self.possible_nodes.get(group):
                 sentence = f"the selectors and tolerations of {subject} allow its pods on that node"
-                yield (GUESTS, nodes), Step(group, sentence, (Place(group.source),))
-                yield (HOST, group), Step((ONE_OF, nodes))
+                yield (GUESTS, nodes), EscalationStep(group, sentence, (ObjectField(group.source),))
+                yield (HOST, group), EscalationStep((ONE_OF, nodes))
             among = self.scheduled_among.get(group, frozenset())
             for node, is_real in group.nodes.items():
                 is_chosen = not is_real and group.workload[0] != "DaemonSet" and among != {node}
-                yield (KUBELET, node), Step(group, f"node {node} runs {subject}", (Place(group.source),), (), is_chosen)
+                yield (
+                    (KUBELET, node),
+                    EscalationStep(group, f"node {node} runs {subject}", (ObjectField(group.source),), (), is_chosen),
+                )
                 if group.access:
-                    is_always_on_control_plane = node in among and all(name in self.servers for name in among)
-                    yield (HOST, group), Step((NODE, node), by_placement=is_chosen and not is_always_on_control_plane)
+                    is_always_on_control_plane = node in among and all(
+                        name in self.control_plane_nodes for name in among
+                    )
+                    yield (
+                        (HOST, group),
+                        EscalationStep((NODE, node), by_placement=is_chosen and not is_always_on_control_plane),
+                    )
 
-    def _of_nodes(self) -> Iterator[tuple[Vertex, Step]]:
+    def _node_edges(self) -> Iterator[tuple[Vertex, EscalationStep]]:
         """Yield (source, step) for the edges from nodes to their pods and to cluster-admin."""
-        yield ANY_NODE, Step((PODS, ""))
+        yield ANY_NODE, EscalationStep((PODS, ""))
         for nodes in dict.fromkeys(self.possible_nodes.values()):
             for name in sorted(nodes):
-                place = Place(("Node", "", name))
-                yield (ONE_OF, nodes), Step((NODE, name), f"its pods can be scheduled on node {name}", (place,))
-                yield (KUBELET, name), Step((GUESTS, nodes))
+                place = ObjectField(("Node", "", name))
+                yield (
+                    (ONE_OF, nodes),
+                    EscalationStep((NODE, name), f"its pods can be scheduled on node {name}", (place,)),
+                )
+                yield (KUBELET, name), EscalationStep((GUESTS, nodes))
         for name in (node.name for node in self.cluster.nodes):
-            yield (NODE, name), Step((KUBELET, name))
-            if name in self.servers:
-                yield ANY_NODE, Step((NODE, name))
+            yield (NODE, name), EscalationStep((KUBELET, name))
+            if name in self.control_plane_nodes:
+                yield ANY_NODE, EscalationStep((NODE, name))
                 sentence = f"node {name} is a control-plane node and holds its credentials"
-                yield (NODE, name), Step(ADMIN, sentence, (Place(("Node", "", name)),))
+                yield (NODE, name), EscalationStep(ADMIN, sentence, (ObjectField(("Node", "", name)),))
 
-    def _of_subject(self, subject: Subject) -> Iterator[Step]:
+    def _subject_steps(self, subject: RbacSubject) -> Iterator[EscalationStep]:
         """Yield the steps that *subject* can take with its own grants."""
         holder = self._self_grants[subject].holder
-        for uses in (self._to_roles, self._to_identities, self._to_secrets, self._to_pods, self._of_several_requests):
+        for uses in (self._to_roles, self._to_identities, self._to_secrets, self._to_pods, self._multi_request_uses):
             for target, words, used in uses(holder):
                 yield self._step(target, words, {subject: used})
 
-    def _of_subjects(
-        self, subjects: Iterable[Subject], fix: Cut | None
-    ) -> Iterator[tuple[Vertex, str, Mapping[Subject, Sequence[Grant]]]]:
+    def _joint_uses(
+        self, subjects: Iterable[RbacSubject], fix: EscalationFix | None
+    ) -> Iterator[tuple[Vertex, str, Mapping[RbacSubject, Sequence[Grant]]]]:
         """Yield the uses that need several of *subjects*, with the grants of each, once *fix* is applied."""
         holders = {subject: self._self_grants[subject].holder for subject in subjects if subject in self._self_grants}
         owners = {id(grant): subject for subject, holder in holders.items() for grant in holder.grants}
 
         def is_kept(grant: Grant) -> bool:
-            _, needed = self._self_grants[owners[id(grant)]].origin_of([grant])
+            _, needed = self._self_grants[owners[id(grant)]].trace([grant])
             return fix is None or all(
-                is_shipped(source_grant) or _without(source_grant) != fix for source_grant in needed
+                is_shipped(source_grant) or _unbind_fix(source_grant) != fix for source_grant in needed
             )
 
-        for target, words, grants in self._of_several_requests(Holders(holders.values(), is_kept)):
-            used = defaultdict[Subject, list[Grant]](list)
+        for target, words, grants in self._multi_request_uses(CombinedGrants(holders.values(), is_kept)):
+            used = defaultdict[RbacSubject, list[Grant]](list)
             for grant in grants:
                 used[owners[id(grant)]].append(grant)
             if len(used) > 1:
                 yield target, words, used
 
-    def _step(self, target: Vertex, words: str, used: Mapping[Subject, Sequence[Grant]]) -> Step:
+    def _step(self, target: Vertex, words: str, used: Mapping[RbacSubject, Sequence[Grant]]) -> EscalationStep:
         """Build the step to *target* that subjects take with the grants *used*. *words* describe what they can do."""
         origins = {
-            subject: self._self_grants[subject].origin_of(subject_grants) for subject, subject_grants in used.items()
+            subject: self._self_grants[subject].trace(subject_grants) for subject, subject_grants in used.items()
         }
         first = [text for texts, _ in origins.values() for text in texts]
         pairs = [(grant, subject) for subject, (_, grants) in origins.items() for grant in grants]
-        bindings = listed([*dict.fromkeys(_binding_of(*pair) for pair in pairs)])
-        places = tuple(place for grant, _ in pairs for place in places_of(grant))
-        cuts = tuple(_without(grant) for grant, _ in pairs if not is_shipped(grant))
+        bindings = listed([*dict.fromkeys(_describe_binding(*pair) for pair in pairs)])
+        places = tuple(place for grant, _ in pairs for place in grant_fields(grant))
+        cuts = tuple(_unbind_fix(grant) for grant, _ in pairs if not is_shipped(grant))
         who = listed([*map(str, used)])
         if len(used) > 1:
             who += " together"
         if first:
-            return Step(target, f"{who} {listed(first)} through {bindings}, and then {words.rstrip(',')}", places, cuts)
-        return Step(target, f"{who} {words} through {bindings}", places, cuts)
+            return EscalationStep(
+                target, f"{who} {listed(first)} through {bindings}, and then {words.rstrip(',')}", places, cuts
+            )
+        return EscalationStep(target, f"{who} {words} through {bindings}", places, cuts)
 
-    def _of_several_requests(self, holder: Holder | Holders) -> Iterator[Use]:
+    def _multi_request_uses(self, holder: GrantIndex | CombinedGrants) -> Iterator[GrantUse]:
         """Yield the uses that take several requests, which need not be made as the same subject."""
         for approval, request in product(holder.approvals(), holder.may(privileges.REQUEST_CERTIFICATES)):
             words = f"can issue itself a certificate as {CONTROLLER_MANAGER.name}"
@@ -413,15 +433,15 @@ class Escalation:
         yield from self._to_new_accounts(holder)
         yield from self._to_nodes(holder)
 
-    def _to_roles(self, holder: Holder) -> Iterator[Use]:
+    def _to_roles(self, holder: GrantIndex) -> Iterator[GrantUse]:
         """Yield the uses of grants that give every permission in the cluster or in a namespace."""
         for grant in holder.may(*privileges.EVERYTHING.actions):
-            if holds_for_cluster(grant):
+            if is_cluster_wide(grant):
                 yield ADMIN, "is cluster-admin", (grant,)
             else:
-                yield (OWNER, grant.namespace), f"can do everything {_in(grant.namespace)}", (grant,)
+                yield (OWNER, grant.namespace), f"can do everything {_scope_phrase(grant.namespace)}", (grant,)
 
-    def _to_identities(self, holder: Holder) -> Iterator[Use]:
+    def _to_identities(self, holder: GrantIndex) -> Iterator[GrantUse]:
         """Yield the uses of grants that obtain another subject's credentials, by impersonation or token creation."""
         ways = (
             (privileges.AS_ACCOUNT, BOUND, "impersonate"),
@@ -430,38 +450,48 @@ class Escalation:
         for action, which, words in ways:
             for grant in holder.may(action):
                 if not grant.rule.resource_names:
-                    yield (which, grant.namespace), f"can {words} any ServiceAccount {_in(grant.namespace)}", (grant,)
+                    yield (
+                        (which, grant.namespace),
+                        f"can {words} any ServiceAccount {_scope_phrase(grant.namespace)}",
+                        (grant,),
+                    )
                 for account in (
                     candidate for name in grant.rule.resource_names for candidate in self._accounts_named[name]
                 ):
-                    if grant.namespace in ("", account.namespace) and (which == BOUND or account not in self._absent):
+                    if grant.namespace in ("", account.namespace) and (
+                        which == BOUND or account not in self._absent_accounts
+                    ):
                         yield account, f"can {words} {account}", (grant,)
         for grant in holder.may(privileges.AS_USER):
-            for user in self._named(USER, grant):
+            for user in self._covered_subjects(USER, grant):
                 yield user, f"can impersonate {user}", (grant,)
         # A group can be impersonated only together with a user or a ServiceAccount.
-        for _, grants in together(
+        for _, grants in combine_grants(
             holder.may(privileges.AS_GROUP), holder.may(privileges.AS_USER, privileges.AS_ACCOUNT)
         ):
             if covers(grants[0], [MASTERS]):
                 yield ADMIN, f"can impersonate the group {MASTERS}", grants
             else:
-                yield from ((group, f"can impersonate {group}", grants) for group in self._named(GROUP, grants[0]))
+                yield from (
+                    (group, f"can impersonate {group}", grants) for group in self._covered_subjects(GROUP, grants[0])
+                )
 
-    def _to_secrets(self, holder: Holder) -> Iterator[Use]:
+    def _to_secrets(self, holder: GrantIndex) -> Iterator[GrantUse]:
         """Yield the uses of grants that read a token Secret."""
         for grant in holder.may(privileges.SEE_SECRETS):
             if not grant.rule.resource_names:
-                yield (SECRETS, grant.namespace), f"can read Secrets {_in(grant.namespace)}", (grant,)
+                yield (SECRETS, grant.namespace), f"can read Secrets {_scope_phrase(grant.namespace)}", (grant,)
             for namespace, name in self.token_secrets if grant.rule.resource_names else ():
                 if grant.namespace in ("", namespace) and covers(grant, [name]):
                     yield (SECRETS, namespace, name), f"can read Secret {namespace}/{name}", (grant,)
 
-    def _new_secrets(self, holder: Holder | Holders) -> Iterator[tuple[str, Use]]:
+    def _new_secrets(self, holder: GrantIndex | CombinedGrants) -> Iterator[tuple[str, GrantUse]]:
         """Yield (namespace, use) for creating and reading a Secret into which the control plane writes a token."""
-        for namespace, grants in together(holder.may(privileges.SEE_SECRETS), holder.may(privileges.CREATE_SECRETS)):
+        for namespace, grants in combine_grants(
+            holder.may(privileges.SEE_SECRETS), holder.may(privileges.CREATE_SECRETS)
+        ):
             if (names := common_names(grants)) is None:
-                words = f"can create and read a token Secret of any ServiceAccount {_in(namespace)}"
+                words = f"can create and read a token Secret of any ServiceAccount {_scope_phrase(namespace)}"
                 yield namespace, ((ACCOUNTS, namespace), words, grants)
             for secret_namespace, name in product([namespace] if namespace else self._namespaces, sorted(names or ())):
                 words = (
@@ -473,19 +503,19 @@ class Escalation:
                     if delete.namespace in ("", secret_namespace) and covers(delete, [name]):
                         yield secret_namespace, ((ACCOUNTS, secret_namespace), words, (*grants, delete))
 
-    def _to_new_accounts(self, holder: Holder | Holders) -> Iterator[Use]:
+    def _to_new_accounts(self, holder: GrantIndex | CombinedGrants) -> Iterator[GrantUse]:
         """Yield the uses of grants that create a ServiceAccount which a binding already names, and obtain its token."""
-        for create in holder.may(privileges.CREATE_ACCOUNTS) if self._absent else ():
+        for create in holder.may(privileges.CREATE_ACCOUNTS) if self._absent_accounts else ():
             uses = (*self._new_pods(holder), *self._revisions(holder), *self._new_secrets(holder))
             ways = [(namespace, "", grants) for namespace, (_, _, grants) in uses]
             for grant in holder.may(*privileges.TOKENS.actions):
                 ways += [(grant.namespace, name, (grant,)) for name in grant.rule.resource_names or [""]]
-            for account, (namespace, name, grants) in product(self._absent, ways):
+            for account, (namespace, name, grants) in product(self._absent_accounts, ways):
                 is_in_scope = {namespace, create.namespace} <= {"", account.namespace}
                 if is_in_scope and name in ("", account.name) and covers(create, [account.name]):
                     yield account, f"can create {account} and get its token", (create, *grants)
 
-    def _to_pods(self, holder: Holder) -> Iterator[Use]:
+    def _to_pods(self, holder: GrantIndex) -> Iterator[GrantUse]:
         """Yield the uses of grants that give control of a new or running pod."""
         for _, (target, words, grants) in self._new_pods(holder):
             yield target, f"{words}{_ANY_ACCOUNT}", grants
@@ -493,9 +523,13 @@ class Escalation:
             yield (NEW_POD, ""), "can rewrite any new pod with a mutating webhook", (grant,)
         for grant in holder.may(*privileges.EXEC.actions):
             if not grant.rule.resource_names:
-                yield (PODS, grant.namespace), f"can exec into or change any pod {_in(grant.namespace)}", (grant,)
+                yield (
+                    (PODS, grant.namespace),
+                    f"can exec into or change any pod {_scope_phrase(grant.namespace)}",
+                    (grant,),
+                )
             for name in grant.rule.resource_names:
-                for group, pod in self._made.pods(grant.namespace, name):
+                for group, pod in self._generated_objects.pods(grant.namespace, name):
                     yield group, f"can exec into or change {pod}", (grant,)
         for grant in holder.may(*privileges.NODE_PROXY.actions):
             if not grant.rule.resource_names:
@@ -503,7 +537,7 @@ class Escalation:
             for name in grant.rule.resource_names:
                 yield (KUBELET, name), f"can run commands in the pods of node {name} through nodes/proxy", (grant,)
 
-    def _to_nodes(self, holder: Holder | Holders) -> Iterator[Use]:
+    def _to_nodes(self, holder: GrantIndex | CombinedGrants) -> Iterator[GrantUse]:
         """Yield the uses of grants that get a new pod with host access past Pod Security."""
         labels, volumes = holder.may(*privileges.LABELS.actions), holder.may(*privileges.VOLUMES.actions)
         if not (labels or volumes):
@@ -516,74 +550,81 @@ class Escalation:
                 names = [namespace or grant.namespace] if namespace or grant.namespace else self._namespaces
                 if grant.namespace in ("", names[0]) and covers(grant, names):
                     yield ANY_NODE, "can disable Pod Security in a namespace and create pods there", (grant, *pods)
-            for pvc_namespace, grants in together(volumes, holder.may(privileges.CREATE_CLAIMS)):
+            for pvc_namespace, grants in combine_grants(volumes, holder.may(privileges.CREATE_PVCS)):
                 if not namespace or pvc_namespace in ("", namespace):
                     yield ANY_NODE, "can mount any node's disk in a pod as a PersistentVolume", (*grants, *pods)
 
-    def _new_pods(self, holder: Holder | Holders) -> Iterator[tuple[str, Use]]:
+    def _new_pods(self, holder: GrantIndex | CombinedGrants) -> Iterator[tuple[str, GrantUse]]:
         """Yield (namespace, use) for each single request that controls the spec of a new pod."""
         for grant in holder.may(*privileges.CREATE_PODS.actions):
-            yield grant.namespace, ((NEW_POD, grant.namespace), f"can create pods {_in(grant.namespace)}", (grant,))
-        for kind, action in privileges.CHANGED.items():
+            yield (
+                grant.namespace,
+                ((NEW_POD, grant.namespace), f"can create pods {_scope_phrase(grant.namespace)}", (grant,)),
+            )
+        for kind, action in privileges.UPDATE_WORKLOAD.items():
             for grant in holder.may(action):
-                for key, words in self._made.objects(kind, grant.namespace, grant.rule.resource_names):
+                for key, words in self._generated_objects.objects(kind, grant.namespace, grant.rule.resource_names):
                     yield key[1], ((TEMPLATE, key), f"can change the pods of {words}", (grant,))
 
-    def _revisions(self, holder: Holder | Holders) -> Iterator[tuple[str, Use]]:
+    def _revisions(self, holder: GrantIndex | CombinedGrants) -> Iterator[tuple[str, GrantUse]]:
         """Yield (namespace, use) for each way to make a StatefulSet use a forged ControllerRevision."""
         creates = holder.may(privileges.CREATE_REVISIONS)
-        for namespace, grants in together(creates, holder.may(privileges.DELETE_REVISIONS)):
+        for namespace, grants in combine_grants(creates, holder.may(privileges.DELETE_REVISIONS)):
             names = common_names(grants)
-            for key, words in self._made.objects(REVISION, namespace, sorted(names or ())) if names != set() else ():
+            for key, words in (
+                self._generated_objects.objects(REVISION, namespace, sorted(names or ())) if names != set() else ()
+            ):
                 yield key[1], ((TEMPLATE, key), f"can replace {words} and so change its pods", grants)
-        for namespace, grants in together(creates, holder.may(privileges.NAME_REVISION)):
-            for key, words in self._made.objects("StatefulSet", namespace, grants[1].rule.resource_names):
+        for namespace, grants in combine_grants(creates, holder.may(privileges.NAME_REVISION)):
+            for key, words in self._generated_objects.objects("StatefulSet", namespace, grants[1].rule.resource_names):
                 yield key[1], ((TEMPLATE, key), f"can give {words} a {REVISION} and so change its pods", grants)
 
-    def _named(self, kind: str, grant: Grant) -> Iterable[Subject]:
+    def _covered_subjects(self, kind: str, grant: Grant) -> Iterable[RbacSubject]:
         """Yield the known users or groups, depending on *kind*, that the resourceNames of *grant* cover."""
         return (subject for subject in self._subjects if subject.kind == kind and covers(grant, [subject.name]))
 
     @cached_property
-    def _accounts_named(self) -> Mapping[str, list[Subject]]:
+    def _accounts_named(self) -> Mapping[str, list[RbacSubject]]:
         accounts = defaultdict(list)
         for subject in (subject for subject in self._subjects if subject.kind == ACCOUNT):
             accounts[subject.name].append(subject)
         return accounts
 
 
-def _cost(step: Step) -> int:
+def _cost(step: EscalationStep) -> int:
     return STEP_COST * bool(step.sentence) + step.by_placement
 
 
-def _steps_until(vertex: Vertex, came_by: Mapping[Vertex, tuple[Vertex, Step] | None]) -> list[Step]:
+def _steps_until(
+    vertex: Vertex, came_by: Mapping[Vertex, tuple[Vertex, EscalationStep] | None]
+) -> list[EscalationStep]:
     """Reconstruct the steps from the start of a search to *vertex*. *came_by* maps each vertex to (source, step)."""
-    steps = list[Step]()
+    steps = list[EscalationStep]()
     while edge := came_by[vertex]:
         vertex, step = edge
         steps[:0] = step.in_order
     return steps
 
 
-def _access_places(group: PodGroup, access: HostAccess) -> tuple[Place, ...]:
+def _access_places(group: WorkloadPods, access: HostAccess) -> tuple[ObjectField, ...]:
     """Return the field that gives *group* host access, followed by the PV and PVC if it goes through them."""
-    field = Place(group.source, (*group.spec_path, *access.path))
+    field = ObjectField(group.source, (*group.spec_path, *access.path))
     if not access.through:
         return (field,)
-    volume = Place(("PersistentVolume", "", access.through.volume))
-    return field, volume, Place(("PersistentVolumeClaim", group.namespace, access.through.claim))
+    volume = ObjectField(("PersistentVolume", "", access.through.volume))
+    return field, volume, ObjectField(("PersistentVolumeClaim", group.namespace, access.through.claim))
 
 
-def _in(namespace: str) -> str:
+def _scope_phrase(namespace: str) -> str:
     return f"in {namespace or 'all namespaces'}"
 
 
-def _binding_of(grant: Grant, subject: Subject) -> str:
+def _describe_binding(grant: Grant, subject: RbacSubject) -> str:
     """Describe the binding of *grant*, and the group through which it applies to *subject*, if any."""
     is_member = grant.subject.kind == GROUP and grant.subject != subject
     return f"{grant.binding} for {grant.subject.name}" if is_member else str(grant.binding)
 
 
-def _without(grant: Grant) -> Cut:
+def _unbind_fix(grant: Grant) -> EscalationFix:
     """Return the fix that removes the subject of *grant* from its binding."""
-    return Cut(0, f"remove {grant.subject} from {grant.binding}", places_of(grant)[-1])
+    return EscalationFix(0, f"remove {grant.subject} from {grant.binding}", grant_fields(grant)[-1])

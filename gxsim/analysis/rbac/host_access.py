@@ -61,7 +61,7 @@ class HostAccess(NamedTuple):
     through: NodeFolder | None = None
 
 
-def host_access(spec: Object, claimed: Iterable[tuple[str, NodeFolder]] = ()) -> HostAccess | None:
+def find_host_access(spec: Object, claimed: Iterable[tuple[str, NodeFolder]] = ()) -> HostAccess | None:
     """Return the first field of the pod *spec* that gives control of the node, or None.
 
     *claimed* pairs volume names with the host folders behind the pod's PVCs. Finished init containers do not count, nor
@@ -74,13 +74,13 @@ def host_access(spec: Object, claimed: Iterable[tuple[str, NodeFolder]] = ()) ->
         *((volume.get("name"), NodeFolder(volume["hostPath"].get("path") or "")) for volume in host_volumes),
         *claimed,
     ]
-    for path, container in lasting_containers(spec):
+    for path, container in running_containers(spec):
         for access in chain(_by_privilege(spec, container, path), _by_mount(spec, container, path, folders=folders)):
             return access
     return None
 
 
-def lasting_containers(spec: Object) -> Iterator[tuple[FieldPath, Object]]:
+def running_containers(spec: Object) -> Iterator[tuple[FieldPath, Object]]:
     """Yield (path, container) for the containers that keep running after startup, including sidecars."""
     for group in ("containers", "initContainers", "ephemeralContainers"):
         for index, container in enumerate(spec.get(group) or ()):
@@ -88,7 +88,7 @@ def lasting_containers(spec: Object) -> Iterator[tuple[FieldPath, Object]]:
                 yield (group, index), container
 
 
-def _context(spec: Object, container: Object) -> Object:
+def _security_context(spec: Object, container: Object) -> Object:
     """Return the effective securityContext of *container*, merged over that of the pod."""
     overrides = {key: value for key, value in (container.get("securityContext") or {}).items() if value is not None}
     return {**(spec.get("securityContext") or {}), **overrides}
@@ -101,7 +101,7 @@ def _may_be_root(context: Object) -> bool:
 def _by_privilege(spec: Object, container: Object, path: FieldPath) -> Iterator[HostAccess]:
     """Yield the host access that privileged mode, a Windows host process or a capability gives *container*."""
     name, container_context = f"container {container.get('name')}", container.get("securityContext") or {}
-    context = _context(spec, container)
+    context = _security_context(spec, container)
     if container_context.get("privileged"):
         yield HostAccess(f"{name} is privileged", (*path, "securityContext", "privileged"))
     if (context.get("windowsOptions") or {}).get("hostProcess"):
@@ -124,8 +124,10 @@ def _by_mount(
     for (name, source), (index, mount) in product(folders, enumerate(container.get("volumeMounts") or ())):
         if mount.get("name") != name:
             continue
-        folder = _normal(f"{source.folder}/{mount.get('subPath') or ''}")
-        if who := _who_gets_node(_context(spec, container), folder, is_read_only=bool(mount.get("readOnly"))):
+        folder = _normalise_path(f"{source.folder}/{mount.get('subPath') or ''}")
+        if who := _dangerous_identity(
+            _security_context(spec, container), folder, is_read_only=bool(mount.get("readOnly"))
+        ):
             how = f"container {container.get('name')} {who} and mounts {folder} of the node"
             if source.claim:
                 yield HostAccess(f"{how} as PersistentVolume {source.volume}", (*path, "volumeMounts", index), source)
@@ -133,7 +135,7 @@ def _by_mount(
                 yield HostAccess(how, ("volumes", names.index(name), "hostPath", "path"))
 
 
-def _who_gets_node(context: Object, folder: str, *, is_read_only: bool) -> str:
+def _dangerous_identity(context: Object, folder: str, *, is_read_only: bool) -> str:
     """Return a clause on the identity that lets a container take over the node through *folder*; empty if it cannot."""
     if _may_be_root(context):
         paths = (*SOCKETS, *READ_PATHS) if is_read_only else (*SOCKETS, *READ_PATHS, *WRITE_PATHS)
@@ -146,7 +148,7 @@ def _who_gets_node(context: Object, folder: str, *, is_read_only: bool) -> str:
 
 def is_sensitive(folder: str) -> bool:
     """Return True if mounting the host *folder* can give control of the node. An empty path cannot."""
-    return bool(folder) and _contains(_normal(folder), (*SOCKETS, *READ_PATHS, *WRITE_PATHS))
+    return bool(folder) and _contains(_normalise_path(folder), (*SOCKETS, *READ_PATHS, *WRITE_PATHS))
 
 
 def _contains(folder: str, paths: Iterable[str]) -> bool:
@@ -155,7 +157,7 @@ def _contains(folder: str, paths: Iterable[str]) -> bool:
     return any(f"{path}/".startswith(start) for path in paths)
 
 
-def _normal(path: str) -> str:
+def _normalise_path(path: str) -> str:
     """Normalise *path*, and rewrite /var/run to /run, to which it links."""
     path = posixpath.normpath(f"/{path.lstrip('/')}")
     return path.removeprefix("/var") if f"{path}/".startswith("/var/run/") else path

@@ -8,7 +8,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from gxsim.analysis.rbac.pod_groups import PodGroup
+from gxsim.analysis.rbac.pod_groups import WorkloadPods
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.rbac import Key
 
@@ -22,32 +22,35 @@ _POD_ENDINGS = {
     "Job": rf"(-\d+)?{_RANDOM}",
     **dict.fromkeys(("DaemonSet", REPLICA_SET, "ReplicationController"), _RANDOM),
 }
-IF_NAMED_SO = " (if its controller chose that name)"
+GENERATED_NAME_CAVEAT = " (if its controller chose that name)"
 
 
-class Made(NamedTuple):
+class WorkloadObject(NamedTuple):
     """An object that is the *workload* or is generated from it. *words* name it in a sentence."""
 
     workload: Key
     words: str
 
 
-class MadeObjects:
+class WorkloadObjectIndex:
     """A name index of the objects that determine pod specs, and of the pod *groups*.
 
     ``workloads`` has those in the input, plus those known only from their pods' owner references.
     """
 
-    def __init__(self, cluster: Cluster, groups: Sequence[PodGroup]):
+    def __init__(self, cluster: Cluster, groups: Sequence[WorkloadPods]):
         self._workloads = {workload.full_key: workload for workload in cluster.workloads}
-        self._first = defaultdict[str, dict[str, Made]](dict)
-        self._named = defaultdict[tuple[str, str], list[Made]](list)
+        self._first = defaultdict[str, dict[str, WorkloadObject]](dict)
+        self._named = defaultdict[tuple[str, str], list[WorkloadObject]](list)
         self._hashed = defaultdict[tuple[str, str], list[Key]](list)
-        self._of_pod, self._of_workload = defaultdict[str, list[PodGroup]](list), defaultdict[str, list[PodGroup]](list)
+        self._groups_by_pod, self._groups_by_workload = (
+            defaultdict[str, list[WorkloadPods]](list),
+            defaultdict[str, list[WorkloadPods]](list),
+        )
         for group in groups:
-            self._of_workload[group.workload[2]].append(group)
+            self._groups_by_workload[group.workload[2]].append(group)
             for name in group.pods:
-                self._of_pod[name].append(group)
+                self._groups_by_pod[name].append(group)
         owners = {(pod.owner.kind, pod.template.namespace, pod.owner.name) for pod in cluster.pods if pod.owner}
         self.workloads = sorted({*self._workloads, *owners})
         for key in self.workloads:
@@ -63,16 +66,16 @@ class MadeObjects:
 
     def _add(self, key: Key, owner: Key | None) -> None:
         kind, namespace, name = key
-        made = Made(owner if owner and owner in self._workloads else key, f"{kind} {namespace}/{name}")
+        made = WorkloadObject(owner if owner and owner in self._workloads else key, f"{kind} {namespace}/{name}")
         self._first[kind].setdefault(namespace, made)
         self._named[kind, name].append(made)
 
     def _add_hashed(self, kind: str, owner: Key) -> None:
         """Register an object of *kind* that *owner* generates, and whose name ends in an unknown hash."""
-        self._first[kind].setdefault(owner[1], Made(owner, f"the {kind} of {owner[0]} {owner[1]}/{owner[2]}"))
+        self._first[kind].setdefault(owner[1], WorkloadObject(owner, f"the {kind} of {owner[0]} {owner[1]}/{owner[2]}"))
         self._hashed[kind, owner[2]].append(owner)
 
-    def objects(self, kind: str, namespace: str, names: Sequence[str]) -> list[Made]:
+    def objects(self, kind: str, namespace: str, names: Sequence[str]) -> list[WorkloadObject]:
         """List the objects of *kind* in *namespace* (empty for all) with one of *names*.
 
         Without names, one object per namespace is returned.
@@ -83,20 +86,20 @@ class MadeObjects:
         named = (made for name in names for made in self._with_name(kind, name))
         return [made for made in named if namespace in ("", made.workload[1])]
 
-    def _with_name(self, kind: str, name: str) -> Iterator[Made]:
+    def _with_name(self, kind: str, name: str) -> Iterator[WorkloadObject]:
         yield from self._named.get((kind, name), ())
         start = name.rpartition("-")[0]
         for owner in self._hashed.get((kind, start), ()) if re.fullmatch(_HASH, name[len(start) :]) else ():
-            yield Made(owner, f"{kind} {owner[1]}/{name}{IF_NAMED_SO}")
+            yield WorkloadObject(owner, f"{kind} {owner[1]}/{name}{GENERATED_NAME_CAVEAT}")
 
-    def pods(self, namespace: str, name: str) -> Iterator[tuple[PodGroup, str]]:
+    def pods(self, namespace: str, name: str) -> Iterator[tuple[WorkloadPods, str]]:
         """Yield (group, phrase) for the groups in *namespace* (empty for all) that may have a pod called *name*."""
-        groups = dict.fromkeys(self._of_pod.get(name, ()), "")
+        groups = dict.fromkeys(self._groups_by_pod.get(name, ()), "")
         for start in (name[: dash.start()] for dash in re.finditer("-", name)):
-            for group in self._of_workload.get(start, ()):
+            for group in self._groups_by_workload.get(start, ()):
                 workload = self._workloads.get(group.workload)
                 if workload and may_have_pod(workload, name):
-                    groups.setdefault(group, "" if workload.kind == "StatefulSet" else IF_NAMED_SO)
+                    groups.setdefault(group, "" if workload.kind == "StatefulSet" else GENERATED_NAME_CAVEAT)
         in_scope = ((group, caveat) for group, caveat in groups.items() if namespace in ("", group.namespace))
         return ((group, f"pod {group.namespace}/{name}{caveat}") for group, caveat in in_scope)
 

@@ -7,39 +7,39 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.rbac.authorizer import account_of
+from gxsim.analysis.rbac.authorizer import service_account_for
 from gxsim.analysis.rbac.host_access import (
     FieldPath,
     HostAccess,
     NodeFolder,
-    host_access,
+    find_host_access,
     is_sensitive,
-    lasting_containers,
+    running_containers,
 )
 from gxsim.kube.decode.pods import MIRROR
-from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, roots
+from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owners
 from gxsim.kube.state.columns import ORIGIN_SNAPSHOT
 from gxsim.kube.state.storage import Storage
 from gxsim.loader.apply.pod_security import template_path
 from gxsim.loader.objects.pod_owners import HASH_LABEL, REVISION_LABEL
 from gxsim.model.k8s.cluster import Claim, Volume
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.k8s.rbac import ACCOUNT, Key, Subject
+from gxsim.model.k8s.rbac import ACCOUNT, Key, RbacSubject
 
 Object = Mapping[str, Any]
-Claimed = tuple[tuple[str, NodeFolder], ...]  # (volume name, host folder) for the PVCs of a pod
+ClaimedFolders = tuple[tuple[str, NodeFolder], ...]  # (volume name, host folder) for the PVCs of a pod
 SYSTEM_NAMESPACE = "kube-system"
 # Labels that the add-on managers of GKE, AKS, EKS, K3s and RKE2 put on what they install.
-SHIPPED_LABELS = (
+SYSTEM_LABELS = (
     *("addonmanager.kubernetes.io/mode", "kubernetes.io/cluster-service", "kubernetes.azure.com/managedby"),
     *("eks.amazonaws.com/component", "svccontroller.k3s.cattle.io/svcname", "kubernetes.io/bootstrapping"),
 )
 # K3s labels the user's manifests and charts like its own, so only the names identify its components.
-SHIPPED_NAMES = (
+SYSTEM_NAMES = (
     *("coredns", "kube-dns", "kube-proxy", "local-path-provisioner", "metrics-server", "traefik", "kindnet"),
     *("aws-node", "konnectivity-agent", "helm-install-traefik", "helm-install-traefik-crd"),
 )
-SHIPPED_PREFIXES = ("rke2-", "helm-install-rke2-", "svclb-")
+SYSTEM_PREFIXES = ("rke2-", "helm-install-rke2-", "svclb-")
 # Static pods, whose names end with the node name.
 STATIC_PREFIXES = (
     *("etcd-", "kube-apiserver-", "kube-controller-manager-", "kube-scheduler-", "kube-proxy-"),
@@ -47,7 +47,7 @@ STATIC_PREFIXES = (
 )
 
 
-class Place(NamedTuple):
+class ObjectField(NamedTuple):
     """A field, identified by the *key* of its object and its *path* in it."""
 
     key: Key
@@ -55,7 +55,7 @@ class Place(NamedTuple):
 
 
 @dataclass(kw_only=True, eq=False)
-class PodGroup:
+class WorkloadPods:
     """Pods of one *workload* (or a bare pod) with the same security traits. *source* has their *template*.
 
     *nodes* maps their node names to whether a snapshot shows them there, and *pods* lists their names. *account* is
@@ -65,7 +65,7 @@ class PodGroup:
     workload: Key
     source: Key
     template: PodTemplate
-    account: Subject | None
+    account: RbacSubject | None
     has_token: bool
     secrets: frozenset[str]
     access: HostAccess | None
@@ -87,10 +87,10 @@ class PodGroup:
         return *template_path(self.source[0]), "spec"
 
     @property
-    def token_places(self) -> tuple[Place, ...]:
+    def token_places(self) -> tuple[ObjectField, ...]:
         """The fields and objects that give the pods their token: the pod spec, the workload and the ServiceAccount."""
-        places = (Place(self.source, (*self.spec_path, "serviceAccountName")), Place(self.workload))
-        return (*places, Place((ACCOUNT, self.namespace, self.account.name))) if self.account else places
+        places = (ObjectField(self.source, (*self.spec_path, "serviceAccountName")), ObjectField(self.workload))
+        return (*places, ObjectField((ACCOUNT, self.namespace, self.account.name))) if self.account else places
 
     @property
     def traits(self) -> tuple[object, ...]:
@@ -104,7 +104,7 @@ class PodGroup:
         selector = tuple(sorted(template.node_selector.items()))
         return template.node_name, selector, template.node_affinity, template.tolerations, template.pod_affinity
 
-    def is_like(self, other: "PodGroup") -> bool:
+    def is_like(self, other: "WorkloadPods") -> bool:
         """Return True if *other* has the same traits and container names."""
         mine, others = (
             [container.name for container in (*template.init_containers, *template.containers)]
@@ -113,16 +113,16 @@ class PodGroup:
         return self.traits == other.traits and mine == others
 
 
-def pod_groups(state: ClusterState, accounts: Mapping[Key, Object]) -> list[PodGroup]:
+def group_pods(state: ClusterState, accounts: Mapping[Key, Object]) -> list[WorkloadPods]:
     """Build one group per workload template, and more for pods that differ from it, as after sidecar injection.
 
     *accounts* are the ServiceAccount objects of the input, by key.
     """
     known = {workload.full_key: workload for workload in state.cluster.workloads}
-    groups: dict[Key, list[PodGroup]] = {}
+    groups: dict[Key, list[WorkloadPods]] = {}
     folders = _node_folders(state.storage)
 
-    def find_or_add_group(workload: Key, source: Key, template: PodTemplate, claimed: Claimed) -> PodGroup:
+    def find_or_add_group(workload: Key, source: Key, template: PodTemplate, claimed: ClaimedFolders) -> WorkloadPods:
         labels = known[workload].labels if workload in known else {}
         new = _group(workload, source, template, labels=labels, accounts=accounts, claimed=claimed)
         others = groups.setdefault(workload, [])
@@ -133,13 +133,13 @@ def pod_groups(state: ClusterState, accounts: Mapping[Key, Object]) -> list[PodG
 
     for key, workload in known.items():
         if workload.owner_key not in known and not workload.finished:
-            find_or_add_group(key, key, workload.template, _claimed(workload.template, "", folders))
-    alike: dict[object, PodGroup] = {}
+            find_or_add_group(key, key, workload.template, _claimed_folders(workload.template, "", folders))
+    alike: dict[object, WorkloadPods] = {}
     for workload_key, name, template, node, is_real in active_pods(state):
         spec = template.manifest.get("spec") or {}
         revision = [template.labels.get(label) for label in (REVISION_LABEL, HASH_LABEL)]
         shape = (workload_key, *revision, spec.get("serviceAccountName"), len(spec), len(template.containers))
-        claimed = _claimed(template, name, folders)
+        claimed = _claimed_folders(template, name, folders)
         if (shape, claimed) not in alike:
             alike[shape, claimed] = find_or_add_group(
                 workload_key, ("Pod", template.namespace, name), template, claimed
@@ -157,7 +157,7 @@ def active_pods(state: ClusterState) -> Iterator[tuple[Key, str, PodTemplate, st
     The node name is empty for a Pending pod.
     """
     rows, chosen = np.flatnonzero(state.pod_active), {pod.key for pod in state.cluster.pods if pod.placed}
-    columns = rows, roots(state)[rows], state.pod_template[rows], state.pod_node[rows], state.pod_origin[rows]
+    columns = rows, pod_top_owners(state)[rows], state.pod_template[rows], state.pod_node[rows], state.pod_origin[rows]
     for row, root, template_row, node, origin in zip(*(column.tolist() for column in columns), strict=True):
         template, name = state.templates[template_row], state.pod_names[row]
         workload = ("Pod", template.namespace, name) if root == NO_OWNER else state.owners[root].full_key
@@ -169,33 +169,33 @@ def _node_folders(storage: Storage) -> dict[str, list[NodeFolder]]:
     """Map each PVC key to the sensitive host folders behind it. An unbound PVC gets all that it could bind."""
     free = defaultdict[str | None, list[Volume]](list)
     for volume in storage.unclaimed.values():
-        if is_sensitive(_folder_of(volume)):
+        if is_sensitive(_host_path(volume)):
             free[volume.storage_class].append(volume)
 
     def candidate_volumes(claim: Claim) -> Sequence[Volume]:
         if claim.volume:
             return [storage.volumes[claim.volume]] if claim.volume in storage.volumes else []
-        return storage.volumes_of(claim.key) or free[claim.storage_class or ""]
+        return storage.volumes_for_claim(claim.key) or free[claim.storage_class or ""]
 
     folders = defaultdict[str, list[NodeFolder]](list)
     for key, claim in storage.claims.items():
-        for volume in (volume for volume in candidate_volumes(claim) if is_sensitive(_folder_of(volume))):
-            folders[key].append(NodeFolder(_folder_of(volume), claim.name, volume.name))
+        for volume in (volume for volume in candidate_volumes(claim) if is_sensitive(_host_path(volume))):
+            folders[key].append(NodeFolder(_host_path(volume), claim.name, volume.name))
     return dict(folders)
 
 
-def _folder_of(volume: Volume) -> str:
+def _host_path(volume: Volume) -> str:
     """Return the host path of a hostPath or local PV, and an empty string for other types."""
     return str((volume.spec.get("hostPath") or volume.spec.get("local") or {}).get("path") or "")
 
 
-def _claimed(template: PodTemplate, pod: str, folders: Mapping[str, list[NodeFolder]]) -> Claimed:
+def _claimed_folders(template: PodTemplate, pod: str, folders: Mapping[str, list[NodeFolder]]) -> ClaimedFolders:
     """Return the host *folders* behind the PVCs of *pod*, including StatefulSet and ephemeral volume claims."""
     if not folders:
         return ()
     spec = template.manifest.get("spec") or {}
     written = {volume.get("name"): volume.get("persistentVolumeClaim") or {} for volume in spec.get("volumes") or ()}
-    mounts = (mount for _, container in lasting_containers(spec) for mount in container.get("volumeMounts") or ())
+    mounts = (mount for _, container in running_containers(spec) for mount in container.get("volumeMounts") or ())
     return tuple(
         (name, folder)
         for name in dict.fromkeys(str(mount.get("name")) for mount in mounts)
@@ -211,18 +211,18 @@ def _group(
     *,
     labels: Mapping[str, str],
     accounts: Mapping[Key, Object],
-    claimed: Claimed,
-) -> PodGroup:
+    claimed: ClaimedFolders,
+) -> WorkloadPods:
     spec, is_static = template.manifest.get("spec") or {}, MIRROR in template.annotations
-    account = account_of(template)
-    return PodGroup(
+    account = service_account_for(template)
+    return WorkloadPods(
         workload=workload,
         source=source,
         template=template,
         account=None if is_static else account,
         has_token=not is_static and _has_token(spec, accounts.get((ACCOUNT, account.namespace, account.name), {})),
         secrets=frozenset(_secrets(spec)),
-        access=host_access(spec, claimed),
+        access=find_host_access(spec, claimed),
         is_shipped=_is_shipped(workload, template, labels),
     )
 
@@ -249,7 +249,7 @@ def _projections(spec: Object) -> Iterator[Object]:
 def _secrets(spec: Object) -> Iterator[str]:
     """Yield the names of the Secrets that a pod mounts or has in its environment."""
     references = [source.get("secret") for source in (*(spec.get("volumes") or ()), *_projections(spec))]
-    for _, container in lasting_containers(spec):
+    for _, container in running_containers(spec):
         references += [source.get("secretRef") for source in container.get("envFrom") or ()]
         references += [(variable.get("valueFrom") or {}).get("secretKeyRef") for variable in container.get("env") or ()]
     return (str(reference.get("secretName") or reference.get("name")) for reference in references if reference)
@@ -262,6 +262,6 @@ def _is_shipped(workload: Key, template: PodTemplate, labels: Mapping[str, str])
         return namespace.startswith("openshift-")
     is_kubeadm_manifest = kind == "Pod" and template.labels.get("tier") == "control-plane"
     is_static = is_kubeadm_manifest or MIRROR in template.annotations
-    prefixes = (*SHIPPED_PREFIXES, *STATIC_PREFIXES) if is_static else SHIPPED_PREFIXES
-    is_labelled = any(label in labels or label in template.labels for label in SHIPPED_LABELS)
-    return is_labelled or name in SHIPPED_NAMES or name.startswith(prefixes)
+    prefixes = (*SYSTEM_PREFIXES, *STATIC_PREFIXES) if is_static else SYSTEM_PREFIXES
+    is_labelled = any(label in labels or label in template.labels for label in SYSTEM_LABELS)
+    return is_labelled or name in SYSTEM_NAMES or name.startswith(prefixes)

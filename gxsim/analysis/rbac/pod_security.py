@@ -3,43 +3,45 @@
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from gxsim.analysis.rbac.pod_groups import Place, PodGroup
-from gxsim.kube.apiserver.pod_security import PodViolation, Standard
+from gxsim.analysis.rbac.pod_groups import ObjectField, WorkloadPods
+from gxsim.kube.apiserver.pod_security import PodSecurityStandard, PodViolation
 from gxsim.kube.apiserver.pod_security_checks import BASELINE, RESTRICTED
-from gxsim.kube.apiserver.pod_security_enforcement import NOTHING_SHOWN, enforced_in, remaining_violations
+from gxsim.kube.apiserver.pod_security_enforcement import NO_OBSERVATIONS, enforced_standard, remaining_violations
 from gxsim.loader.apply.pod_security import template_path
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.rbac import Key
 
 
-class Failed(NamedTuple):
+class FailedCheck(NamedTuple):
     """A *violation* by the pods of *group*. It *is_rejected* if their namespace enforces the check."""
 
-    group: PodGroup
+    group: WorkloadPods
     violation: PodViolation
-    is_refused: bool
+    is_rejected: bool
 
     @property
-    def place(self) -> Place:
+    def place(self) -> ObjectField:
         source = self.group.source
-        return Place(source, (*template_path(source[0]), *self.violation.fixes[0].steps))
+        return ObjectField(source, (*template_path(source[0]), *self.violation.fixes[0].steps))
 
 
-def failures_by_workload(cluster: Cluster, groups: Iterable[PodGroup], server_minor: int) -> list[list[Failed]]:
+def failures_by_workload(
+    cluster: Cluster, groups: Iterable[WorkloadPods], server_minor: int
+) -> list[list[FailedCheck]]:
     """List the distinct failed checks of each workload that has any. Only its first pod group can be rejected.
 
     Baseline is evaluated separately, because restricted replaces some of its checks with stricter ones.
     """
-    workloads: dict[Key, dict[str, Failed]] = {}
+    workloads: dict[Key, dict[str, FailedCheck]] = {}
     for group in groups:
         is_first, failures = group.workload not in workloads, workloads.setdefault(group.workload, {})
         if is_first and group.account:  # static pods bypass admission
-            shown = cluster.pod_security.get(group.namespace, NOTHING_SHOWN)
+            shown = cluster.pod_security.get(group.namespace, NO_OBSERVATIONS)
             enforced = remaining_violations(
-                group.template, enforced_in(cluster, group.namespace), shown, group.workload
+                group.template, enforced_standard(cluster, group.namespace), shown, group.workload
             )
-            failures |= {violation.reason: Failed(group, violation, True) for violation in enforced}
+            failures |= {violation.reason: FailedCheck(group, violation, True) for violation in enforced}
         for level in (BASELINE, RESTRICTED):
-            for violation in Standard(level).violations(group.template.manifest, server_minor):
-                failures.setdefault(violation.reason, Failed(group, violation, False))
+            for violation in PodSecurityStandard(level).violations(group.template.manifest, server_minor):
+                failures.setdefault(violation.reason, FailedCheck(group, violation, False))
     return [[*failures.values()] for failures in workloads.values() if failures]

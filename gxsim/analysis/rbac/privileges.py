@@ -11,7 +11,7 @@ from itertools import product
 from typing import NamedTuple
 
 from gxsim.analysis.rbac.authorizer import Grant
-from gxsim.analysis.rbac.pod_groups import SYSTEM_NAMESPACE, Place
+from gxsim.analysis.rbac.pod_groups import SYSTEM_NAMESPACE, ObjectField
 from gxsim.loader.objects.rbac import bootstrap_policy
 from gxsim.model.k8s.rbac import (
     ACCOUNT,
@@ -24,10 +24,10 @@ from gxsim.model.k8s.rbac import (
     RBAC_KINDS,
     ROLE_KINDS,
     UNAUTHENTICATED,
+    AccessRequest,
     Key,
-    Request,
-    Rule,
-    Subject,
+    RbacRule,
+    RbacSubject,
 )
 from gxsim.util.units import listed
 
@@ -36,154 +36,158 @@ CREATE, CHANGE, READ = ("create",), ("update", "patch"), ("get", "list", "watch"
 CONNECT = ("create", "get")  # a WebSocket connection starts with GET
 CLIENT_SIGNERS = ("kubernetes.io/kube-apiserver-client", "kubernetes.io/*")
 # Name prefixes of the bindings, users and groups of Kubernetes and its distributions.
-SHIPPED = ("system:", "kubeadm:", "eks:", "k3s-", "rke2-", "kube-apiserver", "gce:", "aks-")
-SHIPPED_ADMINS = ("helm-kube-system-",)  # the Jobs that install the charts of K3s and RKE2 are cluster-admin
+SYSTEM_NAME_PREFIXES = ("system:", "kubeadm:", "eks:", "k3s-", "rke2-", "kube-apiserver", "gce:", "aks-")
+SYSTEM_ADMIN_PREFIXES = ("helm-kube-system-",)  # the Jobs that install the charts of K3s and RKE2 are cluster-admin
 
 
-class Action(NamedTuple):
+class RbacAction(NamedTuple):
     """Any of *verbs* on a *resource*. If it *is_cluster_scoped*, a RoleBinding cannot allow it."""
 
     verbs: tuple[str, ...]
     group: str
     resource: str
-    is_of_cluster: bool = False
+    is_cluster_scoped: bool = False
 
 
-class Power(NamedTuple):
+class Privilege(NamedTuple):
     """A risky capability that any of *actions* gives. *words* describe it after "can"."""
 
     name: str
     words: str
-    actions: tuple[Action, ...]
+    actions: tuple[RbacAction, ...]
 
 
-class Holding(NamedTuple):
+class HeldPrivilege(NamedTuple):
     """A *privilege* that a subject holds through a *grant*."""
 
-    power: Power
+    privilege: Privilege
     grant: Grant
 
 
 # By kind, the workloads whose pod template is mutable. That of a Job is not (validatePodTemplateUpdate in kubernetes
 # pkg/apis/batch/validation).
-CHANGED = {
-    "Deployment": Action(CHANGE, "apps", "deployments"),
-    "StatefulSet": Action(CHANGE, "apps", "statefulsets"),
-    "DaemonSet": Action(CHANGE, "apps", "daemonsets"),
-    "ReplicaSet": Action(CHANGE, "apps", "replicasets"),
-    "ReplicationController": Action(CHANGE, "", "replicationcontrollers"),
-    "CronJob": Action(CHANGE, "batch", "cronjobs"),
+UPDATE_WORKLOAD = {
+    "Deployment": RbacAction(CHANGE, "apps", "deployments"),
+    "StatefulSet": RbacAction(CHANGE, "apps", "statefulsets"),
+    "DaemonSet": RbacAction(CHANGE, "apps", "daemonsets"),
+    "ReplicaSet": RbacAction(CHANGE, "apps", "replicasets"),
+    "ReplicationController": RbacAction(CHANGE, "", "replicationcontrollers"),
+    "CronJob": RbacAction(CHANGE, "batch", "cronjobs"),
 }
-_CREATED = (Action(CREATE, "", "pods"), Action(CREATE, "batch", "jobs"))
-MUTATE = Action(CREATE + CHANGE, ADMISSION, "mutatingwebhookconfigurations", True)
-AS_USER, AS_GROUP = (Action(("impersonate",), "", resource, True) for resource in ("users", "groups"))
-AS_ACCOUNT = Action(("impersonate",), "", "serviceaccounts")
+_CREATED = (RbacAction(CREATE, "", "pods"), RbacAction(CREATE, "batch", "jobs"))
+MUTATE = RbacAction(CREATE + CHANGE, ADMISSION, "mutatingwebhookconfigurations", True)
+AS_USER, AS_GROUP = (RbacAction(("impersonate",), "", resource, True) for resource in ("users", "groups"))
+AS_ACCOUNT = RbacAction(("impersonate",), "", "serviceaccounts")
 # Keyed by RBAC kind.
 CREATE_RBAC, CHANGE_RBAC = (
-    {kind: Action(verbs, RBAC, f"{kind.lower()}s", kind.startswith("Cluster")) for kind in RBAC_KINDS}
+    {kind: RbacAction(verbs, RBAC, f"{kind.lower()}s", kind.startswith("Cluster")) for kind in RBAC_KINDS}
     for verbs in (CREATE, CHANGE)
 )
 ESCALATE_ROLES = {kind: CREATE_RBAC[kind]._replace(verbs=("escalate",)) for kind in ROLE_KINDS}
-BIND_ROLES = {kind: Action(("bind",), RBAC, f"{kind.lower()}s") for kind in ROLE_KINDS}
+BIND_ROLES = {kind: RbacAction(("bind",), RBAC, f"{kind.lower()}s") for kind in ROLE_KINDS}
 # Actions that lead somewhere only in combination with a privilege.
-CREATE_SECRETS, CREATE_CLAIMS = Action(CREATE, "", "secrets"), Action(CREATE, "", "persistentvolumeclaims")
-CREATE_ACCOUNTS = Action(CREATE, "", "serviceaccounts")
-DELETE_SECRETS = Action(("delete",), "", "secrets")
+CREATE_SECRETS, CREATE_PVCS = RbacAction(CREATE, "", "secrets"), RbacAction(CREATE, "", "persistentvolumeclaims")
+CREATE_ACCOUNTS = RbacAction(CREATE, "", "serviceaccounts")
+DELETE_SECRETS = RbacAction(("delete",), "", "secrets")
 # The data of a ControllerRevision is immutable (ValidateControllerRevisionUpdate), but another one can replace it: a
 # StatefulSet creates pods from the revision that its status names (ApplyRevision, newVersionedStatefulSetPod).
-CREATE_REVISIONS, DELETE_REVISIONS = (Action((verb,), "apps", "controllerrevisions") for verb in ("create", "delete"))
-NAME_REVISION = Action(CHANGE, "apps", "statefulsets/status")
-SEE_SECRETS = Action((*READ, "patch"), "", "secrets")  # the response to a patch is the whole object
-REQUEST_CERTIFICATES = Action(CREATE, CERTIFICATES, "certificatesigningrequests", True)
-SIGN_FOR_CLIENTS = Action(("approve",), CERTIFICATES, "signers", True)
+CREATE_REVISIONS, DELETE_REVISIONS = (
+    RbacAction((verb,), "apps", "controllerrevisions") for verb in ("create", "delete")
+)
+NAME_REVISION = RbacAction(CHANGE, "apps", "statefulsets/status")
+SEE_SECRETS = RbacAction((*READ, "patch"), "", "secrets")  # the response to a patch is the whole object
+REQUEST_CERTIFICATES = RbacAction(CREATE, CERTIFICATES, "certificatesigningrequests", True)
+SIGN_FOR_CLIENTS = RbacAction(("approve",), CERTIFICATES, "signers", True)
 
-EVERYTHING = Power("everything", "do everything", (Action((ANY,), ANY, ANY),))
-ESCALATE = Power("escalate", "escalate roles", tuple(ESCALATE_ROLES.values()))
-BIND = Power("bind", "bind roles beyond its own", tuple(BIND_ROLES.values()))
-IMPERSONATE = Power("impersonate", "impersonate others", (AS_USER, AS_GROUP, AS_ACCOUNT))
-APPROVE = Power(
+EVERYTHING = Privilege("everything", "do everything", (RbacAction((ANY,), ANY, ANY),))
+ESCALATE = Privilege("escalate", "escalate roles", tuple(ESCALATE_ROLES.values()))
+BIND = Privilege("bind", "bind roles beyond its own", tuple(BIND_ROLES.values()))
+IMPERSONATE = Privilege("impersonate", "impersonate others", (AS_USER, AS_GROUP, AS_ACCOUNT))
+APPROVE = Privilege(
     "certificates",
     "approve client certificates",
-    (Action(CHANGE, CERTIFICATES, "certificatesigningrequests/approval", True),),
+    (RbacAction(CHANGE, CERTIFICATES, "certificatesigningrequests/approval", True),),
 )
-TOKENS = Power("tokens", "create ServiceAccount tokens", (Action(CREATE, "", "serviceaccounts/token"),))
-NODE_PROXY = Power("nodes/proxy", "run commands through kubelets", (Action(CONNECT, "", "nodes/proxy", True),))
-CREATE_PODS = Power(
+TOKENS = Privilege("tokens", "create ServiceAccount tokens", (RbacAction(CREATE, "", "serviceaccounts/token"),))
+NODE_PROXY = Privilege("nodes/proxy", "run commands through kubelets", (RbacAction(CONNECT, "", "nodes/proxy", True),))
+CREATE_PODS = Privilege(
     "create-pods",
     "create pods or workloads",
-    (*_CREATED, *(action._replace(verbs=CREATE) for action in CHANGED.values())),
+    (*_CREATED, *(action._replace(verbs=CREATE) for action in UPDATE_WORKLOAD.values())),
 )
-CHANGE_PODS = Power("change-workloads", "change workloads", tuple(CHANGED.values()))
-EXEC = Power(
+CHANGE_PODS = Privilege("change-workloads", "change workloads", tuple(UPDATE_WORKLOAD.values()))
+EXEC = Privilege(
     "exec",
     "exec into or change pods",
     (
-        *(Action(CONNECT, "", resource) for resource in ("pods/exec", "pods/attach")),
-        *(Action(CHANGE, "", resource) for resource in ("pods/ephemeralcontainers", "pods")),  # can change the image
+        *(RbacAction(CONNECT, "", resource) for resource in ("pods/exec", "pods/attach")),
+        *(
+            RbacAction(CHANGE, "", resource) for resource in ("pods/ephemeralcontainers", "pods")
+        ),  # can change the image
     ),
 )
-SECRETS = Power("secrets", "read Secrets", (Action(READ, "", "secrets"),))
-WEBHOOKS = Power(
+SECRETS = Privilege("secrets", "read Secrets", (RbacAction(READ, "", "secrets"),))
+WEBHOOKS = Privilege(
     "webhooks", "change admission webhooks", (MUTATE, MUTATE._replace(resource="validatingwebhookconfigurations"))
 )
-VOLUMES = Power("volumes", "create PersistentVolumes", (Action(CREATE, "", "persistentvolumes", True),))
-LABELS = Power("namespaces", "relabel namespaces", (Action(CHANGE, "", "namespaces"),))
-WILDCARD = Power("wildcard", "use a wildcard", ())
+VOLUMES = Privilege("volumes", "create PersistentVolumes", (RbacAction(CREATE, "", "persistentvolumes", True),))
+LABELS = Privilege("namespaces", "relabel namespaces", (RbacAction(CHANGE, "", "namespaces"),))
+WILDCARD = Privilege("wildcard", "use a wildcard", ())
 # Worst first.
-POWERS = (
+PRIVILEGES = (
     *(EVERYTHING, ESCALATE, BIND, IMPERSONATE, APPROVE, TOKENS, NODE_PROXY, CREATE_PODS, CHANGE_PODS, EXEC, SECRETS),
     *(WEBHOOKS, VOLUMES, LABELS, WILDCARD),
 )
 _ACTIONS = (
-    *(action for privilege in POWERS for action in privilege.actions),
+    *(action for privilege in PRIVILEGES for action in privilege.actions),
     *(*CREATE_RBAC.values(), *CHANGE_RBAC.values()),
-    *(CREATE_SECRETS, DELETE_SECRETS, SEE_SECRETS, CREATE_CLAIMS, REQUEST_CERTIFICATES, SIGN_FOR_CLIENTS),
+    *(CREATE_SECRETS, DELETE_SECRETS, SEE_SECRETS, CREATE_PVCS, REQUEST_CERTIFICATES, SIGN_FOR_CLIENTS),
     *(CREATE_ACCOUNTS, CREATE_REVISIONS, DELETE_REVISIONS, NAME_REVISION),
 )
 
 
-class Holder:
+class GrantIndex:
     """The *grants* of one subject, indexed by the actions that they allow."""
 
     def __init__(self, grants: Iterable[Grant]):
         self.grants = list(grants)
-        self._by_action = defaultdict[Action, list[Grant]](list)
+        self._by_action = defaultdict[RbacAction, list[Grant]](list)
         for grant in self.grants:
             applied = (action for action in _named_creations(grant.rule) if self._may_apply(grant, action))
-            for action in dict.fromkeys((*_actions_of(grant.rule), *applied)):
-                if not action.is_of_cluster or holds_for_cluster(grant):
+            for action in dict.fromkeys((*_allowed_actions(grant.rule), *applied)):
+                if not action.is_cluster_scoped or is_cluster_wide(grant):
                     self._by_action[action].append(grant)
 
-    def _may_apply(self, grant: Grant, action: Action) -> bool:
+    def _may_apply(self, grant: Grant, action: RbacAction) -> bool:
         """Return True if an object that *grant* names can be created by server-side apply, which is a patch by name.
 
         Source: kubernetes.io/docs/reference/access-authn-authz/rbac, "Referring to resources".
         """
-        request = Request(verb="patch", group=action.group, resource=action.resource)
+        request = AccessRequest(verb="patch", group=action.group, resource=action.resource)
         patches = [replace(request, name=name) for name in grant.rule.resource_names]
         in_scope = (other for other in self.grants if not grant.namespace or other.namespace in ("", grant.namespace))
         return any(other.rule.allows(patch) for other in in_scope for patch in patches)
 
-    def may(self, *actions: Action) -> list[Grant]:
+    def may(self, *actions: RbacAction) -> list[Grant]:
         """List the grants that allow any of *actions*, at least for some resourceNames."""
         return [*{id(grant): grant for action in actions for grant in self._by_action.get(action, ())}.values()]
 
     def approvals(self) -> list[tuple[Grant, ...]]:
         """List the pairs of grants that together allow approving a client certificate."""
-        return [grants for _, grants in together(self.may(*APPROVE.actions), self.signers())]
+        return [grants for _, grants in combine_grants(self.may(*APPROVE.actions), self.signers())]
 
     def signers(self) -> list[Grant]:
         """List the grants that allow approval for the client certificate signer."""
         return [grant for grant in self.may(SIGN_FOR_CLIENTS) if covers(grant, CLIENT_SIGNERS)]
 
-    def holdings(self) -> list[Holding]:
+    def privileges(self) -> list[HeldPrivilege]:
         """List the subject's privileges, worst first, omitting those implied by full access in the same scope.
 
         Reading Secrets by resourceName is recommended practice, and does not count.
         """
         everywhere = {grant.namespace for grant in self.may(*EVERYTHING.actions)}
         holdings = []
-        for privilege in POWERS:
+        for privilege in PRIVILEGES:
             if privilege is WILDCARD:
                 grants = [grant for grant in self.grants if _has_wildcard(grant.rule)]
             else:
@@ -193,20 +197,20 @@ class Holder:
                 is_named_secret = privilege is SECRETS and grant.rule.resource_names
                 lacks_signer = privilege is APPROVE and not self.signers()
                 if not (is_implied or is_named_secret or lacks_signer):
-                    holdings.append(Holding(privilege, grant))
+                    holdings.append(HeldPrivilege(privilege, grant))
         return holdings
 
 
-class Holders:
+class CombinedGrants:
     """The grants of several subjects whose credentials one caller has. Each request is made as one of them.
 
     Only grants for which *is_kept* returns True count.
     """
 
-    def __init__(self, holders: Iterable[Holder], is_kept: Callable[[Grant], bool]):
+    def __init__(self, holders: Iterable[GrantIndex], is_kept: Callable[[Grant], bool]):
         self._holders, self._is_kept = list(holders), is_kept
 
-    def may(self, *actions: Action) -> list[Grant]:
+    def may(self, *actions: RbacAction) -> list[Grant]:
         """List the grants that allow any of *actions* to any of the subjects."""
         return [grant for holder in self._holders for grant in holder.may(*actions) if self._is_kept(grant)]
 
@@ -215,7 +219,7 @@ class Holders:
         return [grants for holder in self._holders for grants in holder.approvals() if all(map(self._is_kept, grants))]
 
 
-def together(*choices: Iterable[Grant]) -> Iterator[tuple[str, tuple[Grant, ...]]]:
+def combine_grants(*choices: Iterable[Grant]) -> Iterator[tuple[str, tuple[Grant, ...]]]:
     """Yield each combination of one grant per choice that applies in a common namespace, with that namespace.
 
     The namespace is empty if all the grants are cluster-wide.
@@ -237,52 +241,52 @@ def common_names(grants: Iterable[Grant]) -> set[str] | None:
     return set.intersection(*names) if names else None
 
 
-def holds_for_cluster(grant: Grant) -> bool:
+def is_cluster_wide(grant: Grant) -> bool:
     """Return True if *grant* also applies to cluster-scoped objects."""
     return grant.binding.kind == "ClusterRoleBinding"
 
 
 @lru_cache(maxsize=4096)
-def _named_creations(rule: Rule) -> tuple[Action, ...]:
+def _named_creations(rule: RbacRule) -> tuple[RbacAction, ...]:
     """Return the create actions that *rule* allows only for its resourceNames."""
     creations = (action for action in _ACTIONS if action.verbs == CREATE and "/" not in action.resource)
     return tuple(
         action
         for action in (creations if rule.resource_names else ())
         if rule.allows(
-            Request(verb="create", group=action.group, resource=action.resource, name=rule.resource_names[0])
+            AccessRequest(verb="create", group=action.group, resource=action.resource, name=rule.resource_names[0])
         )
     )
 
 
 @lru_cache(maxsize=4096)
-def _actions_of(rule: Rule) -> tuple[Action, ...]:
+def _allowed_actions(rule: RbacRule) -> tuple[RbacAction, ...]:
     """Return the actions that *rule* allows. A POST has no name, so a rule with resourceNames cannot allow it."""
     name = next(iter(rule.resource_names), "")
 
-    def allows(verb: str, action: Action) -> bool:
+    def allows(verb: str, action: RbacAction) -> bool:
         resource, _, subresource = action.resource.partition("/")
         asked = "" if verb in ("create", ANY) and not subresource else name
         return rule.allows(
-            Request(verb=verb, group=action.group, resource=resource, subresource=subresource, name=asked)
+            AccessRequest(verb=verb, group=action.group, resource=resource, subresource=subresource, name=asked)
         )
 
     return tuple(action for action in _ACTIONS if any(allows(verb, action) for verb in action.verbs))
 
 
-def _has_wildcard(rule: Rule) -> bool:
+def _has_wildcard(rule: RbacRule) -> bool:
     return bool(rule.resources) and ANY in (*rule.verbs, *rule.api_groups, *rule.resources)
 
 
-def scope_of(holdings: Iterable[Holding]) -> str:
+def describe_scope(holdings: Iterable[HeldPrivilege]) -> str:
     """Describe the combined scope of *holdings* of one privilege, such as ``in shop (only web)``."""
     holdings = list(holdings)
-    privilege, grants = holdings[0].power, [holding.grant for holding in holdings]
+    privilege, grants = holdings[0].privilege, [holding.grant for holding in holdings]
     grants = [grant for grant in grants if not grant.namespace and not grant.rule.resource_names] or grants
     namespaces = sorted({grant.namespace for grant in grants})
     is_named = all(grant.rule.resource_names for grant in grants)
     names = sorted({name for grant in grants for name in grant.rule.resource_names})
-    is_cluster_scoped = all(action.is_of_cluster for action in privilege.actions)
+    is_cluster_scoped = all(action.is_cluster_scoped for action in privilege.actions)
     if namespaces[0]:
         where = f"in {listed(namespaces)}"
     elif is_cluster_scoped or privilege in (LABELS, IMPERSONATE, BIND, ESCALATE):
@@ -292,10 +296,10 @@ def scope_of(holdings: Iterable[Holding]) -> str:
     return " ".join(filter(None, (where, f"(only {listed(names, 3)})" if is_named else "")))
 
 
-def phrase_of(holdings: Iterable[Holding]) -> str:
+def describe_privilege(holdings: Iterable[HeldPrivilege]) -> str:
     """Describe *holdings* of one privilege as a predicate, such as ``can read Secrets in shop``."""
     holdings = list(holdings)
-    privilege, scope = holdings[0].power, scope_of(holdings)
+    privilege, scope = holdings[0].privilege, describe_scope(holdings)
     if privilege is EVERYTHING and not all(holding.grant.namespace for holding in holdings):
         return "is cluster-admin"
     if privilege is WILDCARD:
@@ -303,12 +307,12 @@ def phrase_of(holdings: Iterable[Holding]) -> str:
     return f"can {privilege.words} {scope}".rstrip()
 
 
-def places_of(grant: Grant) -> tuple[Place, ...]:
+def grant_fields(grant: Grant) -> tuple[ObjectField, ...]:
     """Return the location of the rule of *grant* (unless its role is built in), then of the subject in its binding."""
     binding = grant.binding
     role = (*binding.role_key[:2], grant.rule.role or binding.role_name)
-    subject = Place(binding.full_key, ("subjects", binding.subjects.index(grant.subject)))
-    return (subject,) if role in _built_in() else (Place(role, ("rules", grant.rule.index)), subject)
+    subject = ObjectField(binding.full_key, ("subjects", binding.subjects.index(grant.subject)))
+    return (subject,) if role in _built_in() else (ObjectField(role, ("rules", grant.rule.index)), subject)
 
 
 @cache
@@ -316,7 +320,7 @@ def _built_in() -> frozenset[Key]:
     return frozenset(obj.full_key for obj in bootstrap_policy())
 
 
-def is_broad(subject: Subject) -> bool:
+def is_broad(subject: RbacSubject) -> bool:
     """Return True if *subject* stands for arbitrary callers: anonymous, authenticated or all ServiceAccounts.
 
     The group of all ServiceAccounts in one namespace counts too.
@@ -329,16 +333,16 @@ def is_broad(subject: Subject) -> bool:
 def makes_account_admin(grant: Grant) -> bool:
     """Return True if *grant* makes a ServiceAccount cluster-admin."""
     is_service_account = grant.subject.kind == ACCOUNT or grant.subject.name.startswith(ACCOUNT_PREFIX)
-    return is_service_account and holds_for_cluster(grant) and EVERYTHING.actions[0] in _actions_of(grant.rule)
+    return is_service_account and is_cluster_wide(grant) and EVERYTHING.actions[0] in _allowed_actions(grant.rule)
 
 
 def is_shipped(grant: Grant) -> bool:
     """Return True if Kubernetes or its distribution creates *grant* for one of its components, judging by names."""
     subject = grant.subject
     is_system_subject = subject.namespace == SYSTEM_NAMESPACE or (
-        not subject.namespace and subject.name.startswith(SHIPPED)
+        not subject.namespace and subject.name.startswith(SYSTEM_NAME_PREFIXES)
     )
-    prefixes = SHIPPED_ADMINS if makes_account_admin(grant) else SHIPPED
+    prefixes = SYSTEM_ADMIN_PREFIXES if makes_account_admin(grant) else SYSTEM_NAME_PREFIXES
     return (
         is_system_subject and not is_broad(subject) and grant.binding.name.startswith(prefixes)
     ) or grant.is_built_in

@@ -5,10 +5,10 @@ from dataclasses import dataclass
 from functools import cache
 
 from gxsim.kube.apiserver.kinds import KINDS
-from gxsim.kube.decode.structs import Fields, fields_of
+from gxsim.kube.decode.structs import Fields, decode_struct
 from gxsim.loader.objects.rbac import bootstrap_policy
 from gxsim.loader.scenario.targets import KINDS as TARGETS
-from gxsim.model.k8s.rbac import ANY, Role, Rule, Written
+from gxsim.model.k8s.rbac import ANY, RawObject, RbacRule, Role
 
 # kubernetes.io/docs/reference/access-authn-authz/authorization, "Request verbs and authorization"
 VERBS = (
@@ -54,11 +54,11 @@ _SHORT_NAMES = {  # in addition to those in TARGETS
 }
 # Subresources that the bootstrap policy does not name (kubernetes pkg/registry/core/rest/storage_core.go).
 _SUBRESOURCES = {"pods": ("ephemeralcontainers", "resize", "binding"), "nodes": ("checkpoint",)}
-_OF_ANY = ("status", "scale", "finalizers")
+_COMMON_SUBRESOURCES = ("status", "scale", "finalizers")
 
 
 @dataclass(frozen=True, slots=True)
-class Resource:
+class ApiResource:
     """An API resource with its alternative *names*. ``is_served`` is False if only RBAC rules mention it."""
 
     plural: str
@@ -84,12 +84,15 @@ class _Definition(Fields):
     scope: str = "Namespaced"
 
 
-def resources_of(objects: Iterable[Written], rules: Sequence[Rule]) -> list[Resource]:
+def list_resources(objects: Iterable[RawObject], rules: Sequence[RbacRule]) -> list[ApiResource]:
     """List all resources in lookup order: built in, defined by the CRDs in *objects*, then named by *rules*.
 
     A rule with several API groups does not say which has the resource, so it counts only if nothing else does.
     """
-    known = {(resource.plural, resource.group): resource for resource in (*_of_kubernetes(), *_defined(objects))}
+    known = {
+        (resource.plural, resource.group): resource
+        for resource in (*_built_in_resources(), *_custom_resources(objects))
+    }
     for is_certain in (True, False):
         plurals = {plural for plural, _ in known}
         for rule in (
@@ -98,44 +101,44 @@ def resources_of(objects: Iterable[Written], rules: Sequence[Rule]) -> list[Reso
             for plural in (resource.partition("/")[0] for resource in rule.resources):
                 if plural not in (ANY, "") and (is_certain or plural not in plurals):
                     for group in (group.strip(ANY) for group in rule.api_groups):
-                        known.setdefault((plural, group), Resource(plural, group, True, _singular(plural), False))
+                        known.setdefault((plural, group), ApiResource(plural, group, True, _singular(plural), False))
     return list(known.values())
 
 
-def subresources_of(plural: str, rules: Iterable[Rule]) -> list[str]:
+def list_subresources(plural: str, rules: Iterable[RbacRule]) -> list[str]:
     """List the possible subresources of *plural*: the built-in ones, and those that *rules* name."""
     built_in = (rule for role in bootstrap_policy() if isinstance(role, Role) for rule in role.rules)
     named = (resource.partition("/") for rule in (*built_in, *rules) for resource in rule.resources)
     parts = {part for name, _, part in named if part not in ("", ANY) and (name == plural or ANY in (name, plural))}
-    return sorted({*parts, *_SUBRESOURCES.get(plural, ()), *_OF_ANY})
+    return sorted({*parts, *_SUBRESOURCES.get(plural, ()), *_COMMON_SUBRESOURCES})
 
 
 @cache
-def _of_kubernetes() -> tuple[Resource, ...]:
+def _built_in_resources() -> tuple[ApiResource, ...]:
     """Return the built-in resources. Of two with the same name, that of the core group comes first."""
     kinds = [(kind.plural, kind.group, kind.namespaced, TARGETS.get(kind.name, ())) for kind in KINDS.values()]
     kinds += [
         (entry.lstrip("/"), group, entry[0] != "/", ()) for group, text in _OTHERS.items() for entry in text.split()
     ]
     return tuple(
-        Resource(plural, group, namespaced, (*_singular(plural), *names, *_SHORT_NAMES.get(plural, ())))
+        ApiResource(plural, group, namespaced, (*_singular(plural), *names, *_SHORT_NAMES.get(plural, ())))
         for plural, group, namespaced, names in kinds
     )
 
 
-def _defined(objects: Iterable[Written]) -> Iterator[Resource]:
+def _custom_resources(objects: Iterable[RawObject]) -> Iterator[ApiResource]:
     """Yield the resources that CRDs define. If a spec is unreadable, the plural and group come from its name."""
     for obj, _ in objects:
         if obj["kind"] != "CustomResourceDefinition" or not isinstance(obj.get("metadata"), dict):
             continue
         try:
-            spec = fields_of(_Definition, obj.get("spec"))
+            spec = decode_struct(_Definition, obj.get("spec"))
         except ValueError:
             plural, _, group = str(obj["metadata"].get("name")).partition(".")
-            yield Resource(plural, group, names=_singular(plural))
+            yield ApiResource(plural, group, names=_singular(plural))
         else:
             names = (spec.names.singular, spec.names.kind.lower(), *(spec.names.short_names or ()))
-            yield Resource(spec.names.plural, spec.group, spec.scope != "Cluster", tuple(filter(None, names)))
+            yield ApiResource(spec.names.plural, spec.group, spec.scope != "Cluster", tuple(filter(None, names)))
 
 
 def _singular(plural: str) -> tuple[str]:

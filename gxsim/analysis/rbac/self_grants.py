@@ -10,17 +10,17 @@ from typing import NamedTuple
 
 from gxsim.analysis.rbac import privileges
 from gxsim.analysis.rbac.authorizer import Grant, Permissions
-from gxsim.analysis.rbac.privileges import Holder, common_names, covers, holds_for_cluster, together
-from gxsim.model.k8s.rbac import ANY, BINDING_KINDS, ROLE_KINDS, Binding, Key, Rule, Subject
+from gxsim.analysis.rbac.privileges import GrantIndex, combine_grants, common_names, covers, is_cluster_wide
+from gxsim.model.k8s.rbac import ANY, BINDING_KINDS, ROLE_KINDS, Binding, Key, RbacRule, RbacSubject
 
 CLUSTER_ROLE, ROLE = ROLE_KINDS
 CLUSTER_BINDING, BINDING = BINDING_KINDS
 ADMIN_ROLE = (CLUSTER_ROLE, "", "cluster-admin")
-ALL_RULES = (Rule(verbs=(ANY,), api_groups=(ANY,), resources=(ANY,)),)
-MOST_WAYS = 2  # per outcome; a second way shows that removing the first is not enough
+ALL_RULES = (RbacRule(verbs=(ANY,), api_groups=(ANY,), resources=(ANY,)),)
+MAX_WAYS = 2  # per outcome; a second way shows that removing the first is not enough
 
 
-class Scope(NamedTuple):
+class BindingScope(NamedTuple):
     """Where a binding of *kind* applies. A RoleBinding without a *namespace* stands for one in any namespace."""
 
     kind: str
@@ -30,58 +30,58 @@ class Scope(NamedTuple):
         return "" if self.kind == CLUSTER_BINDING else f" in {self.namespace or 'any namespace'}"
 
 
-Outcome = tuple[Scope, tuple[Rule, ...]]
+Outcome = tuple[BindingScope, tuple[RbacRule, ...]]
 
 
-class Gain(NamedTuple):
+class SelfGrant(NamedTuple):
     """The *rules* that a subject can grant itself in a *scope* by using *grants*. *words* describe how."""
 
-    scope: Scope
-    rules: tuple[Rule, ...]
+    scope: BindingScope
+    rules: tuple[RbacRule, ...]
     words: str
     grants: tuple[Grant, ...]
 
 
-class SelfGrants:
+class SelfGrantClosure:
     """The grants that *subject* has, plus those that it can give itself. ``holder`` contains both."""
 
-    def __init__(self, subject: Subject, permissions: Permissions):
+    def __init__(self, subject: RbacSubject, permissions: Permissions):
         self._subject, self._permissions = subject, permissions
-        self._gains: dict[Binding, Gain] = {}
-        self.holder = Holder(permissions.grants(subject))
+        self._by_binding: dict[Binding, SelfGrant] = {}
+        self.holder = GrantIndex(permissions.grants(subject))
         known = set[Outcome]()
-        while self_grants := self._new_gains(known):
+        while self_grants := self._new_self_grants(known):
             known.update((self_grant.scope, self_grant.rules) for self_grant in self_grants)
-            self.holder = Holder(
-                [*self.holder.grants, *(grant for self_grant in self_grants for grant in self._granted(self_grant))]
+            self.holder = GrantIndex(
+                [*self.holder.grants, *(grant for self_grant in self_grants for grant in self._as_grants(self_grant))]
             )
 
-    def origin_of(self, grants: Iterable[Grant]) -> tuple[list[str], list[Grant]]:
+    def trace(self, grants: Iterable[Grant]) -> tuple[list[str], list[Grant]]:
         """Return the self-grant steps that lead to *grants*, in words and in order, and the real grants they need."""
         words, needed = list[str](), list[Grant]()
         for grant in grants:
-            self_grant = self._gains.get(grant.binding)
-            earlier, real_grants = self.origin_of(self_grant.grants) if self_grant else ([], [grant])
+            self_grant = self._by_binding.get(grant.binding)
+            earlier, real_grants = self.trace(self_grant.grants) if self_grant else ([], [grant])
             words += [*earlier, self_grant.words] if self_grant else []
             needed += real_grants
         return [*dict.fromkeys(words)], [*dict.fromkeys(needed)]
 
-    def _granted(self, self_grant: Gain) -> list[Grant]:
+    def _as_grants(self, self_grant: SelfGrant) -> list[Grant]:
         """Turn *self_grant* into grants through a synthetic binding, whose name no real object can have."""
         kind, namespace = self_grant.scope
-        binding = Binding(kind=kind, namespace=namespace, name=f"/{len(self._gains)}", role_kind="", role_name="")
-        self._gains[binding] = self_grant
+        binding = Binding(kind=kind, namespace=namespace, name=f"/{len(self._by_binding)}", role_kind="", role_name="")
+        self._by_binding[binding] = self_grant
         return [Grant(self._subject, binding, rule) for rule in self_grant.rules]
 
-    def _new_gains(self, known: Collection[Outcome]) -> list[Gain]:
+    def _new_self_grants(self, known: Collection[Outcome]) -> list[SelfGrant]:
         """Return up to MAX_WAYS self-grants for each outcome that is not yet *known*."""
-        ways = defaultdict[Outcome, list[Gain]](list)
-        for self_grant in self._next_gains():
-            if (outcome := (self_grant.scope, self_grant.rules)) not in known and len(ways[outcome]) < MOST_WAYS:
+        ways = defaultdict[Outcome, list[SelfGrant]](list)
+        for self_grant in self._candidate_self_grants():
+            if (outcome := (self_grant.scope, self_grant.rules)) not in known and len(ways[outcome]) < MAX_WAYS:
                 ways[outcome].append(self_grant)
         return [self_grant for self_grants in ways.values() for self_grant in self_grants]
 
-    def _next_gains(self) -> Iterator[Gain]:
+    def _candidate_self_grants(self) -> Iterator[SelfGrant]:
         for kind in ROLE_KINDS:
             for bind in self._may(privileges.BIND_ROLES[kind]):
                 yield from self._by_new_binding(kind, bind)
@@ -90,22 +90,22 @@ class SelfGrants:
                 yield from self._by_own_role(kind, escalate)
                 yield from self._by_other_role(kind, escalate)
 
-    def _may(self, action: privileges.Action) -> list[Grant]:
+    def _may(self, action: privileges.RbacAction) -> list[Grant]:
         """List the grants that allow *action*, except those that allow everything, where there is nothing to gain."""
         everything = self.holder.may(*privileges.EVERYTHING.actions)
         return [grant for grant in self.holder.may(action) if grant not in everything]
 
-    def _new_bindings(self, kind: str, needed: Iterable[Grant]) -> Iterator[tuple[Scope, Grant]]:
+    def _new_bindings(self, kind: str, needed: Iterable[Grant]) -> Iterator[tuple[BindingScope, Grant]]:
         """Yield the scopes in which the subject can bind a role of *kind* while the *needed* grants apply.
 
         Each comes with the grant that allows creating the binding.
         """
         choices = [[grant] for grant in needed]
-        for namespace, grants in together(self._may(privileges.CREATE_RBAC[BINDING]), *choices):
-            yield Scope(BINDING, namespace), grants[0]
-        if kind == CLUSTER_ROLE and all(holds_for_cluster(grant) for (grant,) in choices):
+        for namespace, grants in combine_grants(self._may(privileges.CREATE_RBAC[BINDING]), *choices):
+            yield BindingScope(BINDING, namespace), grants[0]
+        if kind == CLUSTER_ROLE and all(is_cluster_wide(grant) for (grant,) in choices):
             for grant in self._may(privileges.CREATE_RBAC[CLUSTER_BINDING]):
-                yield Scope(CLUSTER_BINDING, ""), grant
+                yield BindingScope(CLUSTER_BINDING, ""), grant
 
     def _roles(self, kind: str, namespace: str, grants: Iterable[Grant]) -> list[Key]:
         """List the roles of *kind* that can be bound in *namespace* (empty for any) and that all *grants* cover by
@@ -115,56 +115,61 @@ class SelfGrants:
         keys = (key for key in self._permissions.roles if key[0] == kind and (names is None or key[2] in names))
         return [key for key in keys if not namespace or key[1] in ("", namespace)]
 
-    def _by_new_binding(self, kind: str, bind: Grant) -> Iterator[Gain]:
+    def _by_new_binding(self, kind: str, bind: Grant) -> Iterator[SelfGrant]:
         """Yield the roles that the subject can bind to itself by creating a binding."""
         for scope, create in self._new_bindings(kind, [bind]):
             keys = self._roles(kind, scope.namespace, [bind])
             for key in [ADMIN_ROLE] if ADMIN_ROLE in keys else keys:
-                role, role_scope = self._permissions.roles[key], Scope(scope.kind, key[1] or scope.namespace)
-                yield Gain(role_scope, role.rules, f"can bind {kind} {role.name} to itself{role_scope}", (bind, create))
+                role, role_scope = self._permissions.roles[key], BindingScope(scope.kind, key[1] or scope.namespace)
+                yield SelfGrant(
+                    role_scope, role.rules, f"can bind {kind} {role.name} to itself{role_scope}", (bind, create)
+                )
 
-    def _by_existing_binding(self, kind: str, bind: Grant) -> Iterator[Gain]:
+    def _by_existing_binding(self, kind: str, bind: Grant) -> Iterator[SelfGrant]:
         """Yield the roles that the subject can gain by adding itself to an existing binding."""
         for binding_kind in BINDING_KINDS:
             for change in self._may(privileges.CHANGE_RBAC[binding_kind]):
                 for binding in self._permissions.bindings:
                     is_named = covers(change, [binding.name]) and covers(bind, [binding.role_name])
                     has_kinds = (binding.kind, binding.role_kind) == (binding_kind, kind)
-                    if is_named and has_kinds and _hold_in(binding.namespace, (bind, change)):
-                        scope, rules = Scope(binding.kind, binding.namespace), self._permissions.rules_of(binding)
-                        yield Gain(scope, rules, f"can add itself to {binding}", (bind, change))
+                    if is_named and has_kinds and _all_apply_in(binding.namespace, (bind, change)):
+                        scope, rules = (
+                            BindingScope(binding.kind, binding.namespace),
+                            self._permissions.bound_rules(binding),
+                        )
+                        yield SelfGrant(scope, rules, f"can add itself to {binding}", (bind, change))
 
-    def _by_own_role(self, kind: str, escalate: Grant) -> Iterator[Gain]:
+    def _by_own_role(self, kind: str, escalate: Grant) -> Iterator[SelfGrant]:
         """Yield ways to gain all permissions by editing or creating a role that is already bound to the subject."""
-        for binding, _ in self._permissions.bindings_of(self._subject.user, self._subject.groups):
+        for binding, _ in self._permissions.find_bindings(self._subject.user, self._subject.groups):
             actions = privileges.CHANGE_RBAC if binding.role_key in self._permissions.roles else privileges.CREATE_RBAC
             for write in self._may(actions[kind]) if binding.role_kind == kind else ():
                 grants = escalate, write
-                if _hold_in(binding.role_key[1], grants) and all(
+                if _all_apply_in(binding.role_key[1], grants) and all(
                     covers(grant, [binding.role_name]) for grant in grants
                 ):
-                    scope = Scope(binding.kind, binding.namespace)
-                    yield Gain(scope, ALL_RULES, f"can add any permission to its {binding.role}", grants)
+                    scope = BindingScope(binding.kind, binding.namespace)
+                    yield SelfGrant(scope, ALL_RULES, f"can add any permission to its {binding.role}", grants)
 
-    def _by_other_role(self, kind: str, escalate: Grant) -> Iterator[Gain]:
+    def _by_other_role(self, kind: str, escalate: Grant) -> Iterator[SelfGrant]:
         """Yield ways to gain all permissions by writing a role and binding it.
 
         Binding needs the verb ``bind``, unless the role is empty at the time.
         """
         creates, changes = (self._may(actions[kind]) for actions in (privileges.CREATE_RBAC, privileges.CHANGE_RBAC))
         bind_or_change = [*self._may(privileges.BIND_ROLES[kind]), *changes]
-        for _, grants in together([escalate], creates, bind_or_change):
+        for _, grants in combine_grants([escalate], creates, bind_or_change):
             for scope, create in self._new_bindings(kind, grants) if common_names(grants) != set() else ():
                 words = f"can create a {kind} with every permission and bind it to itself{scope}"
-                yield Gain(scope, ALL_RULES, words, (*grants, create))
-        for _, grants in together([escalate], changes):
+                yield SelfGrant(scope, ALL_RULES, words, (*grants, create))
+        for _, grants in combine_grants([escalate], changes):
             for scope, create in self._new_bindings(kind, grants):
                 for _, namespace, name in self._roles(kind, scope.namespace, grants)[: 1 if kind != ROLE else None]:
-                    role_scope = Scope(scope.kind, namespace or scope.namespace)
+                    role_scope = BindingScope(scope.kind, namespace or scope.namespace)
                     words = f"can empty {kind} {name}, bind it to itself{role_scope} and add any permission"
-                    yield Gain(role_scope, ALL_RULES, words, (*grants, create))
+                    yield SelfGrant(role_scope, ALL_RULES, words, (*grants, create))
 
 
-def _hold_in(namespace: str, grants: Iterable[Grant]) -> bool:
+def _all_apply_in(namespace: str, grants: Iterable[Grant]) -> bool:
     """Return True if all *grants* apply to an object in *namespace*, which is empty for a cluster-scoped object."""
-    return all(grant.namespace in ("", namespace) if namespace else holds_for_cluster(grant) for grant in grants)
+    return all(grant.namespace in ("", namespace) if namespace else is_cluster_wide(grant) for grant in grants)

@@ -10,18 +10,18 @@ from typing import Any
 
 from gxsim.analysis.core.edit import Patch
 from gxsim.analysis.core.failures import BEGIN_S
-from gxsim.analysis.core.runner import Future, Loss, Start, node_stop, play
-from gxsim.analysis.outage.loss import LOOK_S, horizon_s
-from gxsim.analysis.outage.outages import API, MAJORITY, Outages, Subject
+from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, node_stop_fault, simulate_failures
+from gxsim.analysis.outage.outages import API, QUORUM, OutageSubject, RunOutages
+from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S, failure_horizon_s
+from gxsim.analysis.remediation.control_plane import ControlPlaneLayout
 from gxsim.analysis.remediation.describe import advice_patches, advice_row
-from gxsim.analysis.remediation.fixes import Code, Fix, FixKind, Objection, format_options
-from gxsim.analysis.remediation.more_control_plane_nodes import Servers
+from gxsim.analysis.remediation.fixes import Fix, FixKind, Objection, ObjectionCode, format_options
 from gxsim.analysis.remediation.recovery_actions import (
     RECOVERY_ACTIONS,
-    SUBJECT,
+    SUBJECT_COLUMNS,
+    find_failed_hosts,
     is_stranded,
-    lost_nodes,
-    recovery_actions,
+    recovery_actions_table,
 )
 from gxsim.analysis.remediation.search import Advice, FixSearch
 from gxsim.errors import ScenarioError
@@ -41,7 +41,7 @@ ADVICE = TableSchema(
     "advice",
     "For each outage, the smallest change that avoids or shortens it when the same faults are simulated again",
     (
-        *SUBJECT,
+        *SUBJECT_COLUMNS,
         Column("is_tried", bool, "Whether changes were tried; --advise tries them for all outages"),
         Column("workload", str, "The workload to change; empty if there is none"),
         Column("change", str, "The fix; empty if no candidate helps"),
@@ -80,23 +80,25 @@ class AdviceTables(Mapping[str, Table]):
 
     case: Case
     made: Sequence[Fix]
-    loss: Loss
+    loss: RunSpec
     health: Health
     from_s: float
     advise: bool | None
     namespace: str = ""
     left_out: Collection[str] = ()
-    is_of_zones: bool = False
+    is_zonal: bool = False
     is_upgrade: bool = False
-    replay: Callable[[Start], Future] | None = None  # for faults whose timing depends on the cluster, as in a drain
-    _made: dict[str, Table] = field(default_factory=dict, init=False)
+    replay: Callable[[SimulationStart], CompletedRun] | None = (
+        None  # for faults whose timing depends on the cluster, as in a drain
+    )
+    _cache: dict[str, Table] = field(default_factory=dict, init=False)
 
     def __getitem__(self, name: str) -> Table:
-        if name not in self._made:
+        if name not in self._cache:
             build = {ADVICE.name: self._advice, RECOVERY_ACTIONS.name: self._recovery_actions}[name]
             with step(SIMULATE, "advice"):
-                self._made[name] = build()
-        return self._made[name]
+                self._cache[name] = build()
+        return self._cache[name]
 
     def __contains__(self, name: object) -> bool:
         return name in (ADVICE.name, RECOVERY_ACTIONS.name)
@@ -108,20 +110,20 @@ class AdviceTables(Mapping[str, Table]):
         return 2
 
     @cached_property
-    def _outages(self) -> Outages:
-        return Outages(self.health, self.from_s)
+    def _outages(self) -> RunOutages:
+        return RunOutages(self.health, self.from_s)
 
     @cached_property
-    def _subjects(self) -> list[Subject]:
+    def _subjects(self) -> list[OutageSubject]:
         """The subjects that are down and get advice, longest downtime first."""
         if self.advise is False:
             return []
         outages = self._outages
         return [
             subject
-            for subject in outages.lasting_s
+            for subject in outages.downtime_s
             if subject.name not in self.left_out
-            and (is_in_namespace(subject.name, self.namespace) or (subject.kind == MAJORITY and not self.namespace))
+            and (is_in_namespace(subject.name, self.namespace) or (subject.kind == QUORUM and not self.namespace))
             and outages.is_desired(subject)
             and not outages.is_implied(subject)
         ]
@@ -138,59 +140,60 @@ class AdviceTables(Mapping[str, Table]):
 
     @cached_property
     def _search(self) -> FixSearch:
-        def rerun(start: Start) -> Health:
+        def rerun(start: SimulationStart) -> Health:
             return Health(self.replay(start).timeline, start.case.model) if self.replay else _rerun(self.loss, start)
 
-        return FixSearch(
-            self._outages, self.case, rerun, self.made, is_zonal=self.is_of_zones, is_upgrade=self.is_upgrade
-        )
+        return FixSearch(self._outages, self.case, rerun, self.made, is_zonal=self.is_zonal, is_upgrade=self.is_upgrade)
 
     @cached_property
     def results(self) -> list[tuple[dict[str, Any], list[Patch]]]:
         """The rows of ``advice``, each with its patches."""
         if self.advise is False:
             return []
-        new = [(advice_row(self._search, advice), advice_patches(self._search, advice)) for advice in self._for_new()]
-        return [*self._for_ongoing(), *new]
+        new = [
+            (advice_row(self._search, advice), advice_patches(self._search, advice))
+            for advice in self._advise_new_outages()
+        ]
+        return [*self._advise_ongoing_outages(), *new]
 
     def _advice(self) -> Table:
         return ADVICE.table(row for row, _ in self.results)
 
-    def _for_new(self) -> Iterator[Advice]:
+    def _advise_new_outages(self) -> Iterator[Advice]:
         """Advise on the outages that the faults cause."""
         search, outages = self._search, self._outages
         if not (self.is_upgrade or outages.timeline.fault_events):
             return
         failed = {outages.state.nodes[node].name for node in search.candidates.failed}
-        if outages.without_api_s and failed.intersection(Servers.of(search.start(())).names):
+        if outages.api_downtime_s and failed.intersection(ControlPlaneLayout.from_start(search.start(())).names):
             advice = search.diagnose(API)
             if self._max_trials and not advice.obstacle:
                 search.search(advice)
             yield advice
-        yield from search.advise_all(list(filter(outages.worked_before, self._subjects)), self._max_trials)
+        yield from search.advise_all(list(filter(outages.was_up_before, self._subjects)), self._max_trials)
 
-    def _for_ongoing(self) -> Iterator[tuple[dict[str, Any], list[Patch]]]:
+    def _advise_ongoing_outages(self) -> Iterator[tuple[dict[str, Any], list[Patch]]]:
         """Advise on outages that the snapshot already shows, by repairing their nodes and failing them again."""
         outages, search = self._outages, self._search
-        down = (subject for subject in self._subjects if not outages.worked_before(subject))
-        failed = {subject: rows for subject in down if (rows := lost_nodes(outages, subject))}
+        down = (subject for subject in self._subjects if not outages.was_up_before(subject))
+        failed = {subject: rows for subject in down if (rows := find_failed_hosts(outages, subject))}
         names = [outages.state.nodes[row].name for row in sorted(set[int]().union(*failed.values()))]
         repairs = [Fix.for_node(FixKind.NODE_UP, name) for name in names]
-        results = {subject: Advice(subject, outages.lasting_s[subject]) for subject in failed}
+        results = {subject: Advice(subject, outages.downtime_s[subject]) for subject in failed}
         if failed and self._max_trials:
-            spec = Loss(faults=(node_stop(names, BEGIN_S, None),), horizon_s=horizon_s(BEGIN_S, None))
+            spec = RunSpec(faults=(node_stop_fault(names, BEGIN_S, None),), horizon_s=failure_horizon_s(BEGIN_S, None))
             try:
-                before = Outages.played(search.start(tuple(repairs)), spec, BEGIN_S)
+                before = RunOutages.simulate(search.start(tuple(repairs)), spec, BEGIN_S)
             except ScenarioError as error:  # a Placement or another fix may name the pods as they are now
                 for advice in results.values():
-                    advice.obstacle = Objection(Code.INVALID, str(error))
+                    advice.obstacle = Objection(ObjectionCode.INVALID, str(error))
             else:
                 for subject, advice in results.items():
-                    code = Code.NOT_REPRODUCED if before.worked_before(subject) else Code.DOWN_BEFORE
+                    code = ObjectionCode.NOT_REPRODUCED if before.was_up_before(subject) else ObjectionCode.DOWN_BEFORE
                     advice.obstacle = Objection(code, listed(names, 2))
                 search = FixSearch(before, self.case, partial(_rerun, spec), [*self.made, *repairs])
                 reproduced = [
-                    subject for subject in before.lasting_s if subject in failed and before.worked_before(subject)
+                    subject for subject in before.downtime_s if subject in failed and before.was_up_before(subject)
                 ]
                 results |= {advice.subject: advice for advice in search.advise_all(reproduced, self._max_trials)}
         for advice in results.values():
@@ -207,15 +210,17 @@ class AdviceTables(Mapping[str, Table]):
         ongoing = [
             subject
             for subject in self._subjects
-            if not outages.worked_before(subject) and is_stranded(outages, subject)
+            if not outages.was_up_before(subject) and is_stranded(outages, subject)
         ]
         upcoming = [
             subject for subject in self._subjects if self._max_trials and self.loss.faults and subject not in ongoing
         ]
-        tables = [recovery_actions(outages, upcoming, start, self.loss)]
+        tables = [recovery_actions_table(outages, upcoming, start, self.loss)]
         if ongoing:
-            baseline = Loss(faults=(), horizon_s=LOOK_S)
-            tables.insert(0, recovery_actions(Outages.played(start(), baseline, 0.0), ongoing, start, baseline))
+            baseline = RunSpec(faults=(), horizon_s=PERMANENT_FAILURE_HORIZON_S)
+            tables.insert(
+                0, recovery_actions_table(RunOutages.simulate(start(), baseline, 0.0), ongoing, start, baseline)
+            )
         return Table.stacked(tables)
 
 
@@ -224,5 +229,5 @@ def advised_patches(advice: Mapping[str, Table]) -> list[Patch]:
     return [patch for _, patches in advice.results for patch in patches] if isinstance(advice, AdviceTables) else []
 
 
-def _rerun(spec: Loss, start: Start) -> Health:
-    return Health(next(play(start, (), [spec])).timeline, start.case.model)
+def _rerun(spec: RunSpec, start: SimulationStart) -> Health:
+    return Health(next(simulate_failures(start, (), [spec])).timeline, start.case.model)

@@ -5,10 +5,10 @@ from dataclasses import replace
 from functools import cache
 
 from gxsim.analysis.core.edit import Edit
-from gxsim.analysis.core.rollout import rolled_out
-from gxsim.analysis.core.runner import Start
-from gxsim.analysis.placement.image_places import with_images_in_place
-from gxsim.analysis.remediation.before_loss import with_nodes_up
+from gxsim.analysis.core.rollout import roll_out
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.placement.local_images import pin_local_images
+from gxsim.analysis.remediation.control_plane import ControlPlaneLayout, apply_control_plane_layout, plan_control_plane
 from gxsim.analysis.remediation.fixes import (
     CONTROL_PLANE_FIXES,
     IN_PLACE_FIXES,
@@ -21,20 +21,20 @@ from gxsim.analysis.remediation.fixes import (
     group_by_workload,
     replicated_workloads,
 )
-from gxsim.analysis.remediation.more_control_plane_nodes import Servers, chosen_servers, with_servers_on
 from gxsim.analysis.remediation.patches import EVICTION_TAINTS, build_patches
-from gxsim.analysis.remediation.volume_moves import nodes_for, with_moved_volumes
+from gxsim.analysis.remediation.rewind import restore_nodes
+from gxsim.analysis.remediation.volume_moves import find_destination_nodes, move_pod_and_volumes
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.common.names import HASH_LABEL
 from gxsim.kube.controllers.node.node_lifecycle import UNSCHEDULABLE_KEY
-from gxsim.kube.state import PENDING, kind_of, workload_of
+from gxsim.kube.state import PENDING, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.volume_nodes import pinning_volumes
-from gxsim.loader.apply.manifests import cluster_of
+from gxsim.loader.apply.manifests import build_cluster
 from gxsim.loader.case import Case
-from gxsim.loader.control_plane.nodes import ROLES
+from gxsim.loader.control_plane.nodes import CONTROL_PLANE_ROLE_LABELS
 from gxsim.loader.nodes.cloned_nodes import with_cloned_nodes
 from gxsim.loader.objects.pod_owners import workload_key
-from gxsim.loader.scenario.targets import Target, find_node, find_pods
+from gxsim.loader.scenario.targets import ObjectTarget, find_node, find_pods
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.names import split_key
@@ -43,7 +43,7 @@ from gxsim.model.k8s.pod import Pod, PodAffinityTerm, PodTemplate, Toleration
 from gxsim.model.k8s.selectors import LabelSelector, Requirement
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.placement import PlacedPods, Placement
-from gxsim.model.spec.storage import STANDBY_LABEL, store_in_force
+from gxsim.model.spec.storage import STANDBY_LABEL, find_deployed_store
 from gxsim.util.units import listed
 
 _SPREAD = "a topologySpreadConstraint on {} with maxSkew 1, DoNotSchedule and nodeTaintsPolicy Honor"
@@ -67,11 +67,11 @@ def apply_fixes(case: Case, fixes: Iterable[Fix]) -> Case:
     """Return *case* after *fixes* are rolled out, those of one workload together. Raises ScenarioError."""
     fixes = list(dict.fromkeys(fixes))
     if recovered := [fix.target.name for fix in fixes if fix.kind == FixKind.NODE_UP]:
-        case = replace(case, cluster=with_nodes_up(case.cluster, recovered))
+        case = replace(case, cluster=restore_nodes(case.cluster, recovered))
     for name in recovered:
         case = _add_note(case, f"Node {name}", "makes it Ready again, with its pods and without their replacements")
     if len(fixes) > len(recovered):
-        case = with_images_in_place(case)
+        case = pin_local_images(case)
     for fix in fixes:
         if fix.kind == FixKind.MOVE_VOLUME:
             case = _move_volume(case, fix)
@@ -96,7 +96,9 @@ def _add_capacity(case: Case, fix: Fix) -> Case:
     placement = case.placement if cluster.pods else _current_placement(case)
     node = next(node for node in cluster.nodes if node.name == fix.target.name)
     if fix.kind == FixKind.ADD_NODE:
-        worker = replace(node, labels={key: value for key, value in node.labels.items() if key not in ROLES})
+        worker = replace(
+            node, labels={key: value for key, value in node.labels.items() if key not in CONTROL_PLANE_ROLE_LABELS}
+        )
         cluster, effect = with_cloned_nodes(cluster, [worker]), "adds a worker like it"
     else:
         taints = tuple(taint for taint in node.taints if taint.key != UNSCHEDULABLE_KEY)
@@ -107,37 +109,37 @@ def _add_capacity(case: Case, fix: Fix) -> Case:
 
 def _resize_control_plane(case: Case, fix: Fix) -> Case:
     """Run the control plane on ``fix.size`` nodes. Raise ScenarioError if that is not possible."""
-    start, where = Start(case), Argument("changes", format_fix(fix, case.cluster))
-    old = Servers.of(start)
+    start, where = SimulationStart(case), Argument("changes", format_fix(fix, case.cluster))
+    old = ControlPlaneLayout.from_start(start)
     if not old.api:
         raise ScenarioError(where, "the control plane runs on none of the nodes")
     if fix.size < (size := min(len(names) for names in old if names)):
         raise ScenarioError(where, f"there are already {size} control-plane nodes; give at least that number")
-    new = chosen_servers(start, fix.size, may_move=fix.kind == FixKind.ZONAL_CONTROL_PLANE)
+    new = plan_control_plane(start, fix.size, may_move=fix.kind == FixKind.ZONAL_CONTROL_PLANE)
     if new is None:
         raise ScenarioError(where, "too few nodes are eligible: Ready, with Linux, and neither cordoned nor Spot")
     effect = f"puts it on {listed(new.api)}"
     if new.etcd:
         effect += ", with etcd" if new.etcd == new.api else f", and etcd on {listed(new.etcd)}"
-    return _add_note(replace(case, model=with_servers_on(case, old, new)), "Control plane", effect)
+    return _add_note(replace(case, model=apply_control_plane_layout(case, old, new)), "Control plane", effect)
 
 
 def _move_volume(case: Case, fix: Fix) -> Case:
     """Move a pod and its node-bound PVs to the node ``fix.argument``. Raise ScenarioError if it does not fit."""
-    state, where = Start(case).state, Argument("changes", format_fix(fix, case.cluster))
+    state, where = SimulationStart(case).state, Argument("changes", format_fix(fix, case.cluster))
     pod = find_pods(state, fix.target.key)[0]
     node, key = state.nodes[find_node(state, fix.argument)], state.pod_key(pod)
     if not pinning_volumes(state, pod):
         raise ScenarioError(where, f"no PersistentVolume of the input ties {key} to a node or zone")
-    if node.name not in (feasible := nodes_for(case, state, pod)):
+    if node.name not in (feasible := find_destination_nodes(case, state, pod)):
         raise ScenarioError(where, f"{key} does not fit on {node.name}; it fits on {listed(feasible, 4) or 'no node'}")
     if not any(other.key == key for other in case.cluster.pods):
         case = replace(case, placement=_current_placement(case, except_pod=pod))
-    case = replace(case, cluster=with_moved_volumes(case.cluster, state, pod, node))
+    case = replace(case, cluster=move_pod_and_volumes(case.cluster, state, pod, node))
     return _add_note(case, f"Pod {key}", f"puts it on {node.name}, with its volumes")
 
 
-def _fix_workload(case: Case, target: Target, fixes: Sequence[Fix]) -> Case:
+def _fix_workload(case: Case, target: ObjectTarget, fixes: Sequence[Fix]) -> Case:
     """Patch the workload *target* with all its *fixes*, and roll out the result."""
     cluster, kinds = case.cluster, list(dict.fromkeys(fix.kind for fix in fixes))
     workload = replicated_workloads(cluster)[target]
@@ -155,19 +157,19 @@ def _fix_workload(case: Case, target: Target, fixes: Sequence[Fix]) -> Case:
     patches = build_patches(cluster, workload, fixes)
     documents = Edit.from_patches("--with", patches).apply(case.objects)
     unchanged = {document for document in case.objects if document.kind not in ("PriorityClass", "RuntimeClass")}
-    patched = cluster_of(document for document in documents if document not in unchanged)
+    patched = build_cluster(document for document in documents if document not in unchanged)
     if any(patch.kind == target.kind for patch in patches) and target not in replicated_workloads(patched):
         reasons = "; ".join(note.reason for note in patched.notes)
         raise ScenarioError(Argument("changes", format_fix(fixes[0], cluster)), f"the result is invalid: {reasons}")
     cluster = _merge(cluster, patched, target, kinds)
     fixed = _add_note(replace(case, cluster=cluster), f"{target.kind} {workload.key}", effect)
     if any(other.live or other.added for other in cluster.workloads):
-        fixed = rolled_out(fixed)
+        fixed = roll_out(fixed)
     served, ran = case.served_before | fixed.served_before, case.ran_before | fixed.ran_before
     return replace(fixed, served_before=served, ran_before=ran)
 
 
-def _merge(cluster: Cluster, patched: Cluster, target: Target, kinds: Collection[FixKind]) -> Cluster:
+def _merge(cluster: Cluster, patched: Cluster, target: ObjectTarget, kinds: Collection[FixKind]) -> Cluster:
     """Put the *patched* objects into *cluster*, as manifests that are applied to a snapshot."""
     old = new = replicated_workloads(cluster)[target]
     loaded, is_running = replicated_workloads(patched).get(target, old), _is_running(cluster, old)
@@ -182,7 +184,7 @@ def _merge(cluster: Cluster, patched: Cluster, target: Target, kinds: Collection
         new = replace(new, live=old)
     workloads = [new if workload is old else workload for workload in cluster.workloads]
     if FixKind.STANDBY in kinds:
-        workloads.append(_standby(new, is_added=is_running))
+        workloads.append(_build_standby(new, is_added=is_running))
     hpas = {hpa.key: hpa for hpa in (*cluster.autoscalers, *patched.autoscalers)}
     pdbs = cluster.disruption_budgets
     for pdb in patched.disruption_budgets:
@@ -198,7 +200,7 @@ def _is_running(cluster: Cluster, workload: Workload) -> bool:
 
 def _standby_assumption(workload: Workload, model: Model) -> str:
     """Return a clause saying that a second replica must be a standby; empty if it is an ordinary replica."""
-    store = store_in_force(model.stores, workload.namespace, workload.name)
+    store = find_deployed_store(model.stores, workload.namespace, workload.name)
     if store.pods_with_data if store else not workload.claim_templates:
         return ""
     assumption = "adds a pod, assumed to be a standby with replicated data"
@@ -206,14 +208,14 @@ def _standby_assumption(workload: Workload, model: Model) -> str:
 
 
 def _current_placement(
-    case: Case, *, except_workload: Target | None = None, except_pod: int | None = None
+    case: Case, *, except_workload: ObjectTarget | None = None, except_pod: int | None = None
 ) -> Placement:
     """Pin the pods of manifests to their initial nodes, so that one new pod does not reshuffle the others."""
-    state, pods = Start(case).state, list[PlacedPods]()
+    state, pods = SimulationStart(case).state, list[PlacedPods]()
     nodes: dict[tuple[str, str], list[str]] = {}
     for pod, node in enumerate(state.pod_node.tolist()):
-        kind, (namespace, name) = kind_of(state, pod), split_key(workload_of(state, pod))
-        is_moved = pod == except_pod or Target(kind=kind, name=name, namespace=namespace) == except_workload
+        kind, (namespace, name) = pod_workload_kind(state, pod), split_key(pod_workload_key(state, pod))
+        is_moved = pod == except_pod or ObjectTarget(kind=kind, name=name, namespace=namespace) == except_workload
         if node == PENDING or not state.pod_active[pod] or is_moved:
             continue
         if kind == "Deployment":
@@ -231,7 +233,7 @@ def _is_owned_by(pod: Pod, workload: Workload) -> bool:
     return pod.template.namespace == workload.namespace and workload.selector.matches(pod.template.labels)
 
 
-def _standby(workload: Workload, *, is_added: bool) -> Workload:
+def _build_standby(workload: Workload, *, is_added: bool) -> Workload:
     """Return a Deployment that the Services of *workload* select. Its volumes are assumed to be wherever it runs."""
     template, label = workload.template, Requirement(STANDBY_LABEL, "In", (workload.name,))
     anti_affinity = PodAffinityTerm(HOSTNAME, workload.selector, namespaces=(workload.namespace,))

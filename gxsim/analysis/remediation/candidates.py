@@ -8,8 +8,9 @@ from functools import cached_property
 import numpy as np
 
 from gxsim.analysis.core.reschedule import simulate_rescheduling
-from gxsim.analysis.core.runner import Start
-from gxsim.analysis.outage.outages import MAJORITY, Outages, Subject
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.outage.outages import QUORUM, OutageSubject, RunOutages
+from gxsim.analysis.remediation.control_plane import ControlPlaneLayout, plan_control_plane
 from gxsim.analysis.remediation.fixes import (
     CONTROL_PLANE_FIXES,
     TOPOLOGY_KEYS,
@@ -18,34 +19,33 @@ from gxsim.analysis.remediation.fixes import (
     FixKind,
     replicated_workloads,
 )
-from gxsim.analysis.remediation.more_control_plane_nodes import Servers, chosen_servers
 from gxsim.analysis.remediation.patches import other_platforms
-from gxsim.analysis.remediation.volume_moves import nodes_for
+from gxsim.analysis.remediation.volume_moves import find_destination_nodes
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
-from gxsim.kube.kubelet.empty_dirs import data_directories, empty_dirs, has_lasting_data
+from gxsim.kube.kubelet.node_local_data import data_directories, empty_dirs, has_persistent_data
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
-from gxsim.kube.state import workload_of
+from gxsim.kube.state import pod_workload_key
 from gxsim.kube.state.volume_nodes import pinning_volumes
-from gxsim.loader.nodes.cloned_nodes import is_lasting
-from gxsim.loader.scenario.targets import Target
+from gxsim.loader.nodes.cloned_nodes import is_pool_taint
+from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.node import HOSTNAME, Node
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.spec.fault import Effect
-from gxsim.model.spec.storage import store_in_force
+from gxsim.model.spec.fault import FaultEffect
+from gxsim.model.spec.storage import find_deployed_store
 from gxsim.simulation.dependencies.graph import SERVICE
 
 ETCD_SIZES = (3, 5, 7)  # an even size tolerates no more failures, and more than 7 are slow (etcd.io/docs/v3.5/faq)
 
 
-class Candidates:
+class FixCandidates:
     """The fixes worth trying against the outages of *run*, which began at *start*. Some may be unsafe."""
 
-    def __init__(self, run: Outages, start: Callable[[], Start], *, is_zonal: bool, is_upgrade: bool):
+    def __init__(self, run: RunOutages, start: Callable[[], SimulationStart], *, is_zonal: bool, is_upgrade: bool):
         self.run, self.start, self.nodes = run, start, run.state.nodes
         self.workloads = replicated_workloads(run.state.cluster)
-        self.failed = run.hit_nodes(Effect.STOPS_NODES, Effect.CUTS_OFF, Effect.STOPS_COMPONENTS)
-        self.drained = run.hit_nodes(Effect.DRAINS_NODES)
+        self.failed = run.faulted_nodes(FaultEffect.STOPS_NODES, FaultEffect.CUTS_OFF, FaultEffect.STOPS_COMPONENTS)
+        self.drained = run.faulted_nodes(FaultEffect.DRAINS_NODES)
         if is_upgrade:  # each node is empty when it stops
             self.failed, self.drained = set(), set(range(len(self.nodes)))
         self.affected = self.failed | self.drained
@@ -57,15 +57,15 @@ class Candidates:
     def for_control_plane(self) -> Iterator[Fixes]:
         """Yield larger or better spread control planes, the smallest first."""
         start = self.start()
-        seen = {None, Servers.of(start)}
-        for count in ETCD_SIZES if start.etcd else (2, *ETCD_SIZES):
+        seen = {None, ControlPlaneLayout.from_start(start)}
+        for count in ETCD_SIZES if start.etcd_nodes else (2, *ETCD_SIZES):
             for kind in CONTROL_PLANE_FIXES if self.spread == FixKind.ZONE_SPREAD else [FixKind.CONTROL_PLANE]:
-                members = chosen_servers(start, count, may_move=kind == FixKind.ZONAL_CONTROL_PLANE)
+                members = plan_control_plane(start, count, may_move=kind == FixKind.ZONAL_CONTROL_PLANE)
                 if members not in seen:
                     seen.add(members)
                     yield (Fix(kind, size=count),)
 
-    def for_workload(self, subject: Subject, target: Target) -> Iterator[Fixes]:
+    def for_workload(self, subject: OutageSubject, target: ObjectTarget) -> Iterator[Fixes]:
         """Yield redundancy, then a new node, then fixes that need judgement, and last those that only mitigate."""
         workload, placement = self.workloads[target], self.run.nodes_before(subject)
         moves, is_pinned = self._volume_moves(subject), self._is_pinned(workload.template)
@@ -94,18 +94,18 @@ class Candidates:
         if moves and len(placement) == 1:
             yield moves
 
-    def selects_primary(self, subject: Subject, workload: Workload) -> bool:
+    def selects_primary(self, subject: OutageSubject, workload: Workload) -> bool:
         """Return True if *subject* is a Service for one pod of a larger StatefulSet."""
         is_single = subject.kind == SERVICE and len(self.run.nodes_before(subject)) == 1
         return is_single and workload.kind == "StatefulSet" and workload.replicas > 1
 
-    def _redundancy(self, subject: Subject, target: Target, *, can_spread: bool) -> list[Fixes]:
+    def _redundancy(self, subject: OutageSubject, target: ObjectTarget, *, can_spread: bool) -> list[Fixes]:
         """List the combinations of a second replica, a PDB and a spread constraint that apply to *target*."""
         workload, hosts = self.workloads[target], set(self.run.nodes_before(subject).values())
         pdb: list[Fixes] = [(Fix(FixKind.PDB, target),)] if hosts & self.drained else []
         spread: list[Fixes] = [(Fix(self.spread, target),)] if hosts & self.affected else []
-        store = store_in_force(self.run.health.model.stores, target.namespace, target.name)
-        if workload.replicas < 2 and subject.kind != MAJORITY and not (store and store.pods_with_data):
+        store = find_deployed_store(self.run.health.model.stores, target.namespace, target.name)
+        if workload.replicas < 2 and subject.kind != QUORUM and not (store and store.pods_with_data):
             replica = (Fix(FixKind.REPLICA, target),)
             return [replica, *(replica + fixes for fixes in pdb + spread)]
         return pdb + spread if can_spread and not self.selects_primary(subject, workload) else pdb
@@ -113,7 +113,7 @@ class Candidates:
     def _needs_standby(self, workload: Workload, pod: int) -> bool:
         """Return True if *pod* has data, and scaling up would not give a second pod its own volume."""
         state = self.run.state
-        has_data = has_lasting_data(state, pod) or data_directories(state, pod, empty_dirs(state, pod))
+        has_data = has_persistent_data(state, pod) or data_directories(state, pod, empty_dirs(state, pod))
         return bool(has_data) and not workload.claim_templates
 
     @cached_property
@@ -124,7 +124,7 @@ class Candidates:
         if not 0 < len(rows) < len(start.state.nodes):
             return set()
         result = simulate_rescheduling(start.state, rows, start.case.profile)
-        return {workload_of(result.state, decision.pod) for decision in result.pending}
+        return {pod_workload_key(result.state, decision.pod) for decision in result.pending}
 
     def new_node(self, template: PodTemplate) -> Fixes:
         """Add a copy of the largest node whose copy would take the pods, preferring an unaffected node."""
@@ -138,7 +138,7 @@ class Candidates:
         rows.sort(key=lambda row: (row in self.affected, -copies[row].allocatable.get("cpu", 0)))
         return (Fix.for_node(FixKind.ADD_NODE, self.nodes[rows[0]].name),) if rows else ()
 
-    def _access_to_nodes(self, target: Target) -> list[Fixes]:
+    def _access_to_nodes(self, target: ObjectTarget) -> list[Fixes]:
         """List the ways to use a node that only a cordon or taints rule out, one for each set of taints."""
         template, options = self.workloads[target].template, dict[Fixes, Fixes]()
         for node in (self.nodes[row] for row in sorted(allowed_nodes(template, self.nodes) - self.affected)):
@@ -155,7 +155,7 @@ class Candidates:
         is_confined = len(allowed) == 1 or (allowed <= self.affected and len(self.affected) < len(self.nodes))
         return is_confined and len(allowed) < usable
 
-    def _volume_moves(self, subject: Subject) -> Fixes:
+    def _volume_moves(self, subject: OutageSubject) -> Fixes:
         """Move half of the pods that volumes pin to the affected nodes, or the only pod."""
         placement, final = self.run.nodes_before(subject), self.run.state
         hit = (pod for pod, node in placement.items() if node in self.affected)
@@ -167,13 +167,17 @@ class Candidates:
         rows = {state.pod_key(pod): pod for pod in np.flatnonzero(state.pod_active).tolist()}
         for key in sorted(rows.keys() & pinned, reverse=True)[: max(1, len(pinned) // 2)]:
             pod, (namespace, name) = rows[key], key.split("/")
-            if feasible := nodes_for(case, state, pod, but=taken) or nodes_for(case, state, pod, but=self.affected):
-                moves.append(Fix(FixKind.MOVE_VOLUME, Target(kind="Pod", name=name, namespace=namespace), feasible[0]))
+            if feasible := find_destination_nodes(case, state, pod, but=taken) or find_destination_nodes(
+                case, state, pod, but=self.affected
+            ):
+                moves.append(
+                    Fix(FixKind.MOVE_VOLUME, ObjectTarget(kind="Pod", name=name, namespace=namespace), feasible[0])
+                )
                 taken.add(state.node_index[feasible[0]])
         return tuple(moves)
 
 
 def _untolerated_keys(template: PodTemplate, node: Node) -> list[str]:
     """Return the keys of the node's permanent taints that *template* does not tolerate."""
-    permanent = (taint for taint in node.taints if is_lasting(taint.key))
+    permanent = (taint for taint in node.taints if is_pool_taint(taint.key))
     return sorted({taint.key for taint in permanent if first_untolerated([taint], template.tolerations)})

@@ -7,8 +7,9 @@ from math import inf
 from typing import Any
 
 from gxsim.analysis.core.edit import Patch
-from gxsim.analysis.outage.outages import API, CHANCE_S
+from gxsim.analysis.outage.outages import API, DOWNTIME_NOISE_S
 from gxsim.analysis.remediation.apply import ROLLOUT_FIELDS
+from gxsim.analysis.remediation.control_plane import ControlPlaneLayout, plan_control_plane
 from gxsim.analysis.remediation.fixes import (
     CONTROL_PLANE_FIXES,
     KINDS_WITHOUT_ROLLOUT,
@@ -19,12 +20,11 @@ from gxsim.analysis.remediation.fixes import (
     format_options,
     replicated_workloads,
 )
-from gxsim.analysis.remediation.more_control_plane_nodes import Servers, chosen_servers
 from gxsim.analysis.remediation.patches import build_patches, has_unsafe_surge, hpa_patches
 from gxsim.analysis.remediation.search import Advice, FixSearch, downtime_s
-from gxsim.loader.scenario.targets import Target, place_of
+from gxsim.loader.scenario.targets import ObjectTarget, node_location
 from gxsim.model.base.table import Joined, TypedCell
-from gxsim.model.spec.storage import store_in_force
+from gxsim.model.spec.storage import find_deployed_store
 from gxsim.util.units import human_duration, listed
 
 LABELS = {
@@ -51,7 +51,7 @@ CAVEATS = {
 
 
 @dataclass(frozen=True, slots=True)
-class Change(TypedCell):
+class FixCell(TypedCell):
     """The cell ``change``: the advised *fixes*, each with its label. A replica that is a standby counts as one."""
 
     fixes: Fixes
@@ -97,10 +97,10 @@ def advice_patches(search: FixSearch, advice: Advice) -> list[Patch]:
     return [replace(patch, notes=notes) for patch in patches]
 
 
-def describe_change(search: FixSearch, fixes: Fixes) -> Change:
+def describe_change(search: FixSearch, fixes: Fixes) -> FixCell:
     """Return *fixes* as a table cell."""
     shown = tuple(fix._replace(kind=FixKind.STANDBY) if search.is_standby(fix) else fix for fix in fixes)
-    return Change(shown, tuple(_label(search, fix) for fix in fixes))
+    return FixCell(shown, tuple(_label(search, fix) for fix in fixes))
 
 
 def describe_fixes(search: FixSearch, fixes: Fixes) -> str:
@@ -127,8 +127,8 @@ def list_caveats(search: FixSearch, advice: Advice) -> list[str]:
 def _label(search: FixSearch, fix: Fix) -> str:
     """Return the short phrase for *fix* that appears in reports, such as "a second replica"."""
     if fix.kind in CONTROL_PLANE_FIXES:
-        old = Servers.of(search.start(()))
-        new = chosen_servers(search.start(()), fix.size, may_move=fix.kind == FixKind.ZONAL_CONTROL_PLANE) or old
+        old = ControlPlaneLayout.from_start(search.start(()))
+        new = plan_control_plane(search.start(()), fix.size, may_move=fix.kind == FixKind.ZONAL_CONTROL_PLANE) or old
         added, removed = sorted({*new.names} - {*old.names}), sorted({*old.names} - {*new.names})
         label = f"{fix.size} control-plane nodes{' with etcd' if new.etcd else ''}"
         if removed:
@@ -139,7 +139,7 @@ def _label(search: FixSearch, fix: Fix) -> str:
     return LABELS[fix.kind].format(name=fix.target.name, argument=fix.argument)
 
 
-def _workload_caveats(search: FixSearch, advice: Advice, target: Target) -> Iterator[str]:
+def _workload_caveats(search: FixSearch, advice: Advice, target: ObjectTarget) -> Iterator[str]:
     """Yield the preconditions and side effects of the fix for the workload *target*."""
     state, subject, workload = search.before.state, advice.subject, search.candidates.workloads[target]
     kinds = {fix.kind for fix in advice.fixes}
@@ -158,10 +158,10 @@ def _workload_caveats(search: FixSearch, advice: Advice, target: Target) -> Iter
     if advice.fixes:
         after = search.simulate(advice.fixes)
         if subject in after.by_subject and not after.by_subject[subject].is_direct:
-            cause = after.first_causes(list(after.by_subject)).get(subject)
+            cause = after.find_root_causes(list(after.by_subject)).get(subject)
             yield f"it also needs a fix for {cause.name if cause else 'a dependency'}"
     elif search.candidates.selects_primary(subject, workload):
-        store = store_in_force(search.case.model.stores, target.namespace, target.name)
+        store = find_deployed_store(search.case.model.stores, target.namespace, target.name)
         missing = "replication and failover" if store and not store.replicas else "failover"
         yield f"set up {missing} to another pod"
     if broken := search.broken_pods(subject, target):
@@ -171,7 +171,7 @@ def _workload_caveats(search: FixSearch, advice: Advice, target: Target) -> Iter
 
 def _control_plane_caveats(search: FixSearch, advice: Advice) -> Iterator[str]:
     """Yield the preconditions and side effects of a larger control plane, or why none helps."""
-    before, old = search.before, Servers.of(search.start(()))
+    before, old = search.before, ControlPlaneLayout.from_start(search.start(()))
     if not advice.fixes:
         if down := [node.name for node in before.state.nodes if node.name in old.names and not node.ready]:
             yield f"first repair {listed(down, 2)} (not Ready before the failure)"
@@ -179,17 +179,19 @@ def _control_plane_caveats(search: FixSearch, advice: Advice) -> Iterator[str]:
             yield "add nodes that are eligible for a larger control plane"
         return
     after, start = search.simulate(advice.fixes), search.start(advice.fixes)
-    shorter = (other for other, was_s in before.lasting_s.items() if downtime_s(after, other) < was_s - CHANCE_S)
+    shorter = (
+        other for other, was_s in before.downtime_s.items() if downtime_s(after, other) < was_s - DOWNTIME_NOISE_S
+    )
     if names := list(dict.fromkeys(other.name for other in shorter)):
         yield f"it also shortens the outage of {listed(names, 2)}"
     if worse := after.worse_than(before):
         yield f"it is worse for {listed(worse, 2)}"
-    if downtime_s(after, API) < (paused_s := after.without_controllers_s) < inf:
+    if downtime_s(after, API) < (paused_s := after.controller_downtime_s) < inf:
         yield f"controllers and scheduler pause for {human_duration(paused_s)}"
     if search.candidates.spread == FixKind.ZONE_SPREAD:
-        zones = Counter(place_of(node, "Zone") for node in start.state.nodes if node.name in start.etcd)
+        zones = Counter(node_location(node, "Zone") for node in start.state.nodes if node.name in start.etcd_nodes)
         for zone, count in zones.items():
-            if zone and 2 * count >= len(start.etcd) + start.etcd_outside:
+            if zone and 2 * count >= len(start.etcd_nodes) + start.external_etcd_members:
                 yield f"this only moves the risk: it then goes down with zone {zone}"
     if len(old.api) == 1:
         yield "kubelets and clients must reach all API servers, for example through a load balancer"

@@ -9,16 +9,16 @@ import numpy as np
 
 from gxsim.analysis.core.edit import Patch
 from gxsim.analysis.core.reschedule import Disruption, simulate_rescheduling
-from gxsim.analysis.outage.roles import role_keys, with_role
-from gxsim.analysis.placement.increments import OneReplica
-from gxsim.analysis.placement.resource_measures import REQUESTS, Recount
+from gxsim.analysis.outage.roles import role_candidates, role_keys
+from gxsim.analysis.placement.increments import ReplicaIncrement
+from gxsim.analysis.placement.resource_measures import REQUESTS, RequestRewriter
 from gxsim.analysis.remediation.patches import ONE_AT_A_TIME, honor_taints_patch, hpa_patches
 from gxsim.analysis.remediation.safety import check_edit, check_scale_up
-from gxsim.kube.controllers.admission.admission import Admission, Refused
-from gxsim.kube.controllers.disruption.pdb import budget_status, covering, selecting
-from gxsim.kube.controllers.volume.ephemeral_claims import trial_pod
-from gxsim.kube.scheduler import Framework, Profile
-from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, Owner, root_of, workload_of
+from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
+from gxsim.kube.controllers.disruption.pdb import compute_pdb_status, pdbs_for_labels, pdbs_for_pod
+from gxsim.kube.controllers.volume.ephemeral_claims import create_trial_pod
+from gxsim.kube.scheduler import Framework, SchedulerProfile
+from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, Owner, pod_top_owner, pod_workload_key
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.targets import KINDS, top_controller
 from gxsim.model.k8s.cluster import PodDisruptionBudget, Workload
@@ -27,7 +27,7 @@ from gxsim.model.k8s.pod import Pod
 MAX_EXTRA_REPLICAS = 100  # a PDB with minAvailable 99% allows an eviction from 100 replicas on
 
 
-class Switch(NamedTuple):
+class Switchover(NamedTuple):
     """A switchover: *pod* and *other*, both as ``namespace/name``, exchange their values of the role labels *keys*."""
 
     pod: str
@@ -35,56 +35,58 @@ class Switch(NamedTuple):
     keys: frozenset[str]
 
 
-class Remedy(NamedTuple):
+class DrainRemedy(NamedTuple):
     """Advice for a blocked drain. If it scales a *workload* (``namespace/kind/name``), *replicas* is the new count."""
 
     text: str
     workload: str = ""
     replicas: int = 0
-    switch: Switch | None = None
+    switch: Switchover | None = None
     patches: tuple[Patch, ...] = ()
 
 
-def budget_remedy(state: ClusterState, pod: int, drained_nodes: Sequence[int], profile: Profile) -> Remedy:
+def pdb_remedy(state: ClusterState, pod: int, drained_nodes: Sequence[int], profile: SchedulerProfile) -> DrainRemedy:
     """Find a safe way to evict *pod*, which a PDB blocks in *state*, while the nodes *drained_nodes* are cordoned.
 
     Repairing pods, a switchover and more replicas all come before relaxing the PDB.
     """
-    pdbs = covering(state, pod)
+    pdbs = pdbs_for_pod(state, pod)
     if len(pdbs) != 1:
-        return Remedy("keep only one of the PDBs that cover it")
-    pdb, row = pdbs[0], root_of(state, pod)
+        return DrainRemedy("keep only one of the PDBs that cover it")
+    pdb, row = pdbs[0], pod_top_owner(state, pod)
     operator = check_edit(pdb)
     edit = f"relax PDB {pdb.name} through {operator.object}" if operator else f"edit PDB {pdb.name}"
-    if failure := budget_status(state, pdb).failure:
-        return Remedy(f"{edit}: minAvailable must be an integer here, because {failure}")
+    if failure := compute_pdb_status(state, pdb).failure:
+        return DrainRemedy(f"{edit}: minAvailable must be an integer here, because {failure}")
     if not state.pod_ready[pod]:  # unhealthyPodEvictionPolicy in pkg/registry/core/pod/storage/eviction.go
         repair = "repair the pod, which is not Ready"
         if operator or pdb.unhealthy_pod_eviction_policy == "AlwaysAllow":
-            return Remedy(repair)
+            return DrainRemedy(repair)
         text = f"{repair}, or set unhealthyPodEvictionPolicy: AlwaysAllow in PDB {pdb.name}"
         return _patch_pdb(pdb, {"unhealthyPodEvictionPolicy": "AlwaysAllow"}, text)
     if row == NO_OWNER:
-        return Remedy(f"{edit} during the drain: there is no controller to scale")
+        return DrainRemedy(f"{edit} during the drain: there is no controller to scale")
     owner = state.owners[row]
-    if never_allows(pdb):
+    if is_always_blocking(pdb):
         text = f"{edit}: it allows no eviction, however many replicas there are"
-        return Remedy(text) if operator or owner.replicas < 2 else _patch_pdb(pdb, ONE_AT_A_TIME, text)
-    if remedy := _unhealthy(state, pod, pdb) or _switchover(state, pod, pdb, drained_nodes):
+        return DrainRemedy(text) if operator or owner.replicas < 2 else _patch_pdb(pdb, ONE_AT_A_TIME, text)
+    if remedy := _repair_remedy(state, pod, pdb) or _switchover_remedy(state, pod, pdb, drained_nodes):
         return remedy
     selects_role = pdb.selector and role_keys(state, pdb.selector, [pod])
     controller = top_controller(owner)
     if controller.kind not in KINDS and not selects_role:
-        return Remedy(f"follow the node maintenance guide of the operator that owns it ({controller.kind})")
+        return DrainRemedy(f"follow the node maintenance guide of the operator that owns it ({controller.kind})")
     if not selects_role and (hazard := check_scale_up(state, pod)):
-        return Remedy(f"{edit} during the drain: scaling is unsafe, because {hazard}")
-    extra, problem = _further_replicas(state, pod, row, drained_nodes, profile)
+        return DrainRemedy(f"{edit} during the drain: scaling is unsafe, because {hazard}")
+    extra, problem = _count_extra_replicas(state, pod, row, drained_nodes, profile)
     if problem:
-        return Remedy(f"{edit} during the drain: {problem}")
-    return _second_for_role(owner, extra) if selects_role else _scale_up(state, owner, owner.replicas + extra)
+        return DrainRemedy(f"{edit} during the drain: {problem}")
+    return _add_standby_remedy(owner, extra) if selects_role else _scale_up(state, owner, owner.replicas + extra)
 
 
-def spread_remedy(state: ClusterState, workload: Workload, drained_nodes: Sequence[int], profile: Profile) -> Remedy:
+def spread_remedy(
+    state: ClusterState, workload: Workload, drained_nodes: Sequence[int], profile: SchedulerProfile
+) -> DrainRemedy:
     """Advise ``nodeTaintsPolicy: Honor`` only if it lets a pod of *workload* schedule, and capacity otherwise.
 
     By default a cordoned node counts as an empty domain
@@ -94,39 +96,45 @@ def spread_remedy(state: ClusterState, workload: Workload, drained_nodes: Sequen
     if is_editable and (patch := honor_taints_patch(workload)):
         drained = simulate_rescheduling(state, drained_nodes, profile, disruption=Disruption.DRAIN)
         trial = drained.state
-        pods = (decision.pod for decision in drained.pending if workload_of(trial, decision.pod) == workload.key)
+        pods = (decision.pod for decision in drained.pending if pod_workload_key(trial, decision.pod) == workload.key)
         if (pod := next(pods, None)) is not None:
             template = trial.templates[trial.pod_template[pod]]
             rules = tuple(replace(rule, node_taints_policy="Honor") for rule in template.topology_spread_constraints)
-            probe = trial_pod(trial, "probe", replace(template, topology_spread_constraints=rules))
+            probe = create_trial_pod(trial, "probe", replace(template, topology_spread_constraints=rules))
             if Framework(trial, profile).decide(probe).scheduled:
-                return Remedy("set nodeTaintsPolicy: Honor in its topologySpreadConstraints first", patches=(patch,))
-    return Remedy("add capacity where its topologySpreadConstraints allow it first")
+                return DrainRemedy(
+                    "set nodeTaintsPolicy: Honor in its topologySpreadConstraints first", patches=(patch,)
+                )
+    return DrainRemedy("add capacity where its topologySpreadConstraints allow it first")
 
 
-def _patch_pdb(pdb: PodDisruptionBudget, spec: Mapping[str, object], text: str) -> Remedy:
+def _patch_pdb(pdb: PodDisruptionBudget, spec: Mapping[str, object], text: str) -> DrainRemedy:
     """Return a remedy that patches *spec* into the PDB."""
-    return Remedy(text, patches=(Patch("PodDisruptionBudget", pdb.namespace, pdb.name, spec, notes=(f"Fix: {text}",)),))
+    return DrainRemedy(
+        text, patches=(Patch("PodDisruptionBudget", pdb.namespace, pdb.name, spec, notes=(f"Fix: {text}",)),)
+    )
 
 
-def _unhealthy(state: ClusterState, blocked_pod: int, pdb: PodDisruptionBudget) -> Remedy | None:
+def _repair_remedy(state: ClusterState, blocked_pod: int, pdb: PodDisruptionBudget) -> DrainRemedy | None:
     """Advise repairing the unready pods that the PDB selects. Return None if that would not allow an eviction."""
     covered = np.array(
-        [pdb in selecting(state, template.namespace, template.labels) for template in state.templates], bool
+        [pdb in pdbs_for_labels(state, template.namespace, template.labels) for template in state.templates], bool
     )
     unready = np.flatnonzero(covered[state.pod_template] & state.pod_active & ~state.pod_ready).tolist()
-    status = budget_status(state, pdb)
+    status = compute_pdb_status(state, pdb)
     if status.current_healthy + len(unready) <= status.desired_healthy:
         return None
     running = [state.pod_key(pod) for pod in unready if state.pod_node[pod] != PENDING]
     if running:
-        return Remedy(f"repair {' and '.join(running[:2])} first, because the PDB counts healthy pods")
+        return DrainRemedy(f"repair {' and '.join(running[:2])} first, because the PDB counts healthy pods")
     cordoned = set(np.flatnonzero(state.unschedulable).tolist()) - {int(state.pod_node[blocked_pod])}
     action = "uncordon or add a node" if cordoned else "add a node"
-    return Remedy(f"{action} first: its PDB waits for a Pending pod")
+    return DrainRemedy(f"{action} first: its PDB waits for a Pending pod")
 
 
-def _switchover(state: ClusterState, pod: int, pdb: PodDisruptionBudget, drained_nodes: Sequence[int]) -> Remedy | None:
+def _switchover_remedy(
+    state: ClusterState, pod: int, pdb: PodDisruptionBudget, drained_nodes: Sequence[int]
+) -> DrainRemedy | None:
     """Advise moving the role that the PDB selects to another pod, if no PDB then blocks the eviction of *pod*.
 
     CloudNativePG does so once the node is cordoned (reconcileTargetPrimaryFromPods in internal/controller/replicas.go),
@@ -137,41 +145,41 @@ def _switchover(state: ClusterState, pod: int, pdb: PodDisruptionBudget, drained
     is_holder = np.arange(len(state.pod_names)) == pod
     ready = state.pod_active & state.pod_ready & ~np.isin(state.pod_node, drained_nodes)
     keys, template = role_keys(state, pdb.selector, [pod]), state.templates[state.pod_template[pod]]
-    for other in np.flatnonzero(with_role(state, pdb.selector, is_holder, ready & ~is_holder)).tolist():
-        labels = _exchanged(template.labels, state.templates[state.pod_template[other]].labels, keys)
-        new_pdbs = selecting(state, template.namespace, labels)
-        if pdb not in new_pdbs and all(budget_status(state, new_pdb).disruptions_allowed for new_pdb in new_pdbs):
-            controller = top_controller(state.owners[root_of(state, pod)])
+    for other in np.flatnonzero(role_candidates(state, pdb.selector, is_holder, ready & ~is_holder)).tolist():
+        labels = _replace_labels(template.labels, state.templates[state.pod_template[other]].labels, keys)
+        new_pdbs = pdbs_for_labels(state, template.namespace, labels)
+        if pdb not in new_pdbs and all(compute_pdb_status(state, new_pdb).disruptions_allowed for new_pdb in new_pdbs):
+            controller = top_controller(state.owners[pod_top_owner(state, pod)])
             text = (
                 f"switch over {controller.kind} {controller.name} to another pod, such as {state.pod_names[other]}: "
                 "the PDB protects the pod with this role; some operators switch over once the node is cordoned"
             )
-            return Remedy(text, switch=Switch(state.pod_key(pod), state.pod_key(other), frozenset(keys)))
+            return DrainRemedy(text, switch=Switchover(state.pod_key(pod), state.pod_key(other), frozenset(keys)))
     return None
 
 
-def switched(case: Case, switches: Sequence[Switch]) -> Case:
+def apply_switchovers(case: Case, switches: Sequence[Switchover]) -> Case:
     """Return *case* with the role labels of pods exchanged as *switches* specify."""
     pods = {pod.key: pod for pod in case.cluster.pods}
     for switch in switches:
         pod, other = pods[switch.pod], pods[switch.other]
-        pods[switch.pod] = _with_labels_of(pod, other, switch.keys)
-        pods[switch.other] = _with_labels_of(other, pod, switch.keys)
+        pods[switch.pod] = _copy_role_labels(pod, other, switch.keys)
+        pods[switch.other] = _copy_role_labels(other, pod, switch.keys)
     return replace(case, cluster=replace(case.cluster, pods=tuple(pods.values())))
 
 
-def _with_labels_of(pod: Pod, other: Pod, keys: Collection[str]) -> Pod:
-    labels = _exchanged(pod.template.labels, other.template.labels, keys)
+def _copy_role_labels(pod: Pod, other: Pod, keys: Collection[str]) -> Pod:
+    labels = _replace_labels(pod.template.labels, other.template.labels, keys)
     return replace(pod, template=replace(pod.template, labels=labels))
 
 
-def _exchanged(labels: Mapping[str, str], others: Mapping[str, str], keys: Collection[str]) -> dict[str, str]:
+def _replace_labels(labels: Mapping[str, str], others: Mapping[str, str], keys: Collection[str]) -> dict[str, str]:
     """Return *labels* with the values of *keys* taken from *others*. Keys that *others* lack are removed."""
     unchanged = {key: value for key, value in labels.items() if key not in keys}
     return unchanged | {key: others[key] for key in keys if key in others}
 
 
-def _scale_up(state: ClusterState, owner: Owner, replicas: int) -> Remedy:
+def _scale_up(state: ClusterState, owner: Owner, replicas: int) -> DrainRemedy:
     """Scale the object that decides the replica count: an HPA or the workload itself."""
     controller, patches = top_controller(owner), list(hpa_patches(state.cluster, owner.workload, replicas))
     if patches:
@@ -182,12 +190,12 @@ def _scale_up(state: ClusterState, owner: Owner, replicas: int) -> Remedy:
         patches = [Patch(controller.kind, owner.namespace, controller.name, {"replicas": replicas})]
     notes = ("Fix: more replicas, so that the PDB allows an eviction. Undo it after the drain.",)
     temporary = tuple(replace(patch, purpose="drain", notes=notes) for patch in patches)
-    return Remedy(
+    return DrainRemedy(
         f"{how}, and back after the drain", f"{owner.namespace}/{owner.kind}/{owner.name}", replicas, patches=temporary
     )
 
 
-def _second_for_role(owner: Owner, extra: int) -> Remedy:
+def _add_standby_remedy(owner: Owner, extra: int) -> DrainRemedy:
     """Advise adding *extra* pods and switching the role over.
 
     A StatefulSet may have an operator that it does not name.
@@ -195,32 +203,34 @@ def _second_for_role(owner: Owner, extra: int) -> Remedy:
     controller = top_controller(owner)
     through = " through its operator, if it has one," if controller.kind in KINDS else ""
     pods = owner.replicas + extra
-    return Remedy(f"set {controller.kind} {controller.name} to {pods} pods{through} and switch over to the new one")
+    return DrainRemedy(
+        f"set {controller.kind} {controller.name} to {pods} pods{through} and switch over to the new one"
+    )
 
 
-def never_allows(pdb: PodDisruptionBudget) -> bool:
+def is_always_blocking(pdb: PodDisruptionBudget) -> bool:
     """Return True if the PDB allows no eviction of a ready pod, whatever the number of replicas."""
     return pdb.max_unavailable in (0, "0%") or pdb.min_available == "100%"
 
 
-def _further_replicas(
-    state: ClusterState, pod: int, owner: int, drained_nodes: Sequence[int], profile: Profile
+def _count_extra_replicas(
+    state: ClusterState, pod: int, owner: int, drained_nodes: Sequence[int], profile: SchedulerProfile
 ) -> tuple[int, str]:
     """Add replicas to a copy of the state until the PDB of *pod* allows an eviction.
 
     Return how many are needed, and why that is impossible (empty if it is possible).
     """
-    trial, controller, pdb = state.copy(), state.owners[owner], covering(state, pod)[0]
+    trial, controller, pdb = state.copy(), state.owners[owner], pdbs_for_pod(state, pod)[0]
     for node in drained_nodes:
         trial.cordon(node)
     admission, framework = Admission(trial), Framework(trial, profile)
-    replica = OneReplica(
+    replica = ReplicaIncrement(
         name=controller.name, kind=controller.kind, namespace=controller.namespace, workload=controller.name
     )
     for extra in range(1, MAX_EXTRA_REPLICAS + 1):
         try:
-            [new] = replica.create(trial, admission, 1, Recount(REQUESTS))
-        except Refused:
+            [new] = replica.create(trial, admission, 1, RequestRewriter(REQUESTS))
+        except AdmissionError:
             return extra, "a ResourceQuota rejects another replica"
         trial.scale(owner, controller.replicas + extra)
         decision = framework.decide(new)
@@ -229,6 +239,6 @@ def _further_replicas(
         framework.bind(new, decision.node)
         trial.start(new, 0.0)
         trial.mark_pod_ready(new, 0.0)
-        if budget_status(trial, pdb).disruptions_allowed or pdb not in covering(trial, new):
+        if compute_pdb_status(trial, pdb).disruptions_allowed or pdb not in pdbs_for_pod(trial, new):
             return extra, ""  # or the new pod can take over the role that the PDB protects
     return MAX_EXTRA_REPLICAS, f"{MAX_EXTRA_REPLICAS} more replicas would not be enough"

@@ -6,13 +6,13 @@ from enum import Enum, StrEnum
 from typing import NamedTuple
 
 from gxsim.errors import Argument, ScenarioError
-from gxsim.loader.files.fields import items_of, unknown_name
-from gxsim.loader.scenario.targets import Target, choose
+from gxsim.loader.files.fields import as_list, suggest_name
+from gxsim.loader.scenario.targets import ObjectTarget, match_one
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.node import HOSTNAME
 
 
-class Code(Enum):
+class ObjectionCode(Enum):
     """A reason against a fix, with its text in result tables. ``{}`` stands for the object concerned."""
 
     # The fix is unsafe.
@@ -55,7 +55,7 @@ class Code(Enum):
 class Objection(NamedTuple):
     """A reason against a fix, and the object that it concerns."""
 
-    code: Code
+    code: ObjectionCode
     object: str = ""
 
     def __str__(self) -> str:
@@ -97,30 +97,30 @@ class Fix(NamedTuple):
     """
 
     kind: FixKind
-    target: Target = Target(kind="ControlPlane", name="")
+    target: ObjectTarget = ObjectTarget(kind="ControlPlane", name="")
     argument: str = ""
     size: int = 0
 
     @classmethod
     def for_node(cls, kind: FixKind, name: str) -> "Fix":
-        return cls(kind, Target(kind="Node", name=name))
+        return cls(kind, ObjectTarget(kind="Node", name=name))
 
 
 Fixes = tuple[Fix, ...]
 
 
-def replicated_workloads(cluster: Cluster) -> dict[Target, Workload]:
+def replicated_workloads(cluster: Cluster) -> dict[ObjectTarget, Workload]:
     """Return the workloads that have their own replica count and pod template."""
     return {
-        Target(kind=workload.kind, name=workload.name, namespace=workload.namespace): workload
+        ObjectTarget(kind=workload.kind, name=workload.name, namespace=workload.namespace): workload
         for workload in cluster.workloads
         if workload.kind in REPLICATED_KINDS and not (workload.kind in KINDS_WITHOUT_ROLLOUT and workload.owner)
     }
 
 
-def group_by_workload(fixes: Iterable[Fix]) -> dict[Target, list[Fix]]:
+def group_by_workload(fixes: Iterable[Fix]) -> dict[ObjectTarget, list[Fix]]:
     """Group the fixes of workloads by their target, leaving out all other fixes."""
-    groups: dict[Target, list[Fix]] = {}
+    groups: dict[ObjectTarget, list[Fix]] = {}
     for fix in dict.fromkeys(fixes):
         if fix.target.kind in REPLICATED_KINDS:
             groups.setdefault(fix.target, []).append(fix)
@@ -145,7 +145,7 @@ def format_options(fixes: Iterable[Fix], cluster: Cluster) -> str:
 
 def parse_fixes(texts: str | Sequence[str], cluster: Cluster, namespace: str = "") -> list[Fix]:
     """Parse values of ``--with``, looking for names in *namespace* first. Raises ScenarioError."""
-    return [_parse_fix(text, cluster, namespace) for text in items_of(texts)]
+    return [_parse_fix(text, cluster, namespace) for text in as_list(texts)]
 
 
 def _parse_fix(text: str, cluster: Cluster, namespace: str) -> Fix:
@@ -162,7 +162,7 @@ def _parse_fix(text: str, cluster: Cluster, namespace: str) -> Fix:
     if kind in NODE_FIXES:
         nodes = {node.name: node for node in cluster.nodes}
         if name not in nodes:
-            raise ScenarioError(where, f"there is no node {name!r}; {unknown_name(name, list(nodes))}")
+            raise ScenarioError(where, f"there is no node {name!r}; {suggest_name(name, list(nodes))}")
         if kind == FixKind.NODE_UP and nodes[name].ready:
             raise ScenarioError(where, f"{name} is Ready in the input; name a node that is not")
         if kind == FixKind.UNCORDON and not nodes[name].unschedulable:
@@ -173,17 +173,17 @@ def _parse_fix(text: str, cluster: Cluster, namespace: str) -> Fix:
         if not node:
             raise ScenarioError(where, "expected volume=POD:NODE, such as volume=shop/db-1:worker-3")
         pod_namespace, _, pod = pod.rpartition("/")
-        return Fix(kind, Target(kind="Pod", name=pod, namespace=pod_namespace or namespace), node)
+        return Fix(kind, ObjectTarget(kind="Pod", name=pod, namespace=pod_namespace or namespace), node)
     key = ""
     if kind == FixKind.TOLERATE_TAINT:
         name, _, key = name.partition(":")
         if key not in (keys := sorted({taint.key for node in cluster.nodes for taint in node.taints})):
-            hint = unknown_name(key, keys) if keys else "no node has a taint"
+            hint = suggest_name(key, keys) if keys else "no node has a taint"
             raise ScenarioError(where, f"expected taint=WORKLOAD:KEY with the key of a node's taint; {hint}")
     workloads = replicated_workloads(cluster)
     in_namespace = [target for target in workloads if target.namespace == namespace]
-    target = choose(name, in_namespace, where) or choose(name, workloads, where)
+    target = match_one(name, in_namespace, where) or match_one(name, workloads, where)
     if target is None:
-        hint = unknown_name(name, [workload.key if "/" in name else workload.name for workload in workloads.values()])
+        hint = suggest_name(name, [workload.key if "/" in name else workload.name for workload in workloads.values()])
         raise ScenarioError(where, f"there is no Deployment, StatefulSet or ReplicaSet {name!r}; {hint}")
     return Fix(kind, target, key)

@@ -55,8 +55,8 @@ def has_unsafe_surge(workload: Workload) -> bool:
 def hpa_patches(cluster: Cluster, workload: Workload, replicas: int) -> Iterator[Patch]:
     """Yield the patches that keep an HPA from scaling *workload* below *replicas*."""
     for hpa in cluster.autoscalers:
-        if hpa.target == workload.full_key and hpa.least < replicas:
-            spec = {"minReplicas": replicas, "maxReplicas": max(hpa.most, replicas)}
+        if hpa.target == workload.full_key and hpa.min_replicas < replicas:
+            spec = {"minReplicas": replicas, "maxReplicas": max(hpa.max_replicas, replicas)}
             yield Patch("HorizontalPodAutoscaler", workload.namespace, hpa.name, spec, FixKind.REPLICA)
 
 

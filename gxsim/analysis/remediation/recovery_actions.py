@@ -8,23 +8,23 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.core.runner import Loss, Start
-from gxsim.analysis.outage.outages import CHANCE_S, Outages, Subject
+from gxsim.analysis.core.runner import RunSpec, SimulationStart
+from gxsim.analysis.outage.outages import DOWNTIME_NOISE_S, OutageSubject, RunOutages
 from gxsim.analysis.placement.unschedulable import why_no_node_fits
 from gxsim.analysis.remediation.safety import check_recovery, find_backup
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.controllers.node.pod_gc import OUT_OF_SERVICE_KEY
-from gxsim.kube.state import NO_OWNER, PENDING, READY, UNKNOWN, ClusterState, kind_of, root_of
+from gxsim.kube.state import NO_OWNER, PENDING, READY, UNKNOWN, ClusterState, pod_top_owner, pod_workload_kind
 from gxsim.kube.state.columns import ORIGIN_SCHEDULER
-from gxsim.kube.state.lost_disks import lost_volumes_of
+from gxsim.kube.state.lost_disks import find_lost_volumes
 from gxsim.kube.state.volume_nodes import pinning_volumes, volume_nodes
 from gxsim.model.base.table import Column, Joined, Table, TableSchema, TypedCell
 from gxsim.model.k8s.cluster import Volume
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.model.spec.storage import Backup
-from gxsim.simulation.dependencies.endpoints import since
+from gxsim.simulation.dependencies.endpoints import series_since
 from gxsim.simulation.reasons import Reason
-from gxsim.simulation.results.services import spent
+from gxsim.simulation.results.services import time_in_condition
 from gxsim.util.units import human_duration, listed
 
 TAINT, FORCE, RESTORE = "out-of-service taint", "forced deletion", "restore"  # in order of increasing risk
@@ -40,9 +40,9 @@ RISKS = {
 }
 TAINT_VALUE = "nodeshutdown"  # the value in the Kubernetes documentation
 RETAIN = '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'
-ONE_INCIDENT_S = 60.0  # assumed: nodes that turn NotReady within this time belong to one incident
-ACTS_AFTER_S = 1.0  # the operator acts just after the control plane
-SUBJECT = (
+INCIDENT_WINDOW_S = 60.0  # assumed: nodes that turn NotReady within this time belong to one incident
+OPERATOR_DELAY_S = 1.0  # the operator acts just after the control plane
+SUBJECT_COLUMNS = (
     Column("object", str, "Namespace and name of the Service or workload, or name of the consensus group"),
     Column(
         "kind", str, "What is down: a Service, a workload without one, the majority of a group, or the control plane"
@@ -52,7 +52,7 @@ RECOVERY_ACTIONS = TableSchema(
     "recovery_actions",
     "Simulated operator actions once the failed nodes are NotReady, one row per outage and action",
     (
-        *SUBJECT,
+        *SUBJECT_COLUMNS,
         Column("action", str, "out-of-service taint, forced deletion or restore"),
         Column("nodes", str, "The NotReady nodes that host its pods"),
         Column("is_under_way", bool, "Whether the snapshot already shows this outage"),
@@ -71,7 +71,7 @@ RECOVERY_ACTIONS = TableSchema(
 
 
 @dataclass(frozen=True, slots=True)
-class Script(TypedCell):
+class RecoveryScript(TypedCell):
     """The cell ``commands``. The *safeguard* keeps the data that the *commands* would otherwise delete."""
 
     safeguard: tuple[str, ...]
@@ -81,7 +81,7 @@ class Script(TypedCell):
         return "\n".join((*self.safeguard, *self.commands))
 
 
-class Stranded(NamedTuple):
+class StrandedPods(NamedTuple):
     """The pods of an outage that are on NotReady nodes (pod row to node row), and when the last node was marked."""
 
     pods: Mapping[int, int]
@@ -95,51 +95,63 @@ class Risks(Joined):
     misfit: Reason | None = None
 
 
-def recovery_actions(before: Outages, subjects: Sequence[Subject], start_of: Callable[[], Start], spec: Loss) -> Table:
+def recovery_actions_table(
+    before: RunOutages, subjects: Sequence[OutageSubject], start_of: Callable[[], SimulationStart], spec: RunSpec
+) -> Table:
     """Simulate and tabulate the recovery actions for the *subjects* with pods on NotReady nodes.
 
     Only the incident of the first such subject is covered. *before* is the run of *spec* without any action.
     """
-    incident = {subject: stranded for subject in subjects if (stranded := _stranded(before, subject))}
+    incident = {subject: stranded for subject in subjects if (stranded := _find_stranded(before, subject))}
     first_s = next((stranded.marked_s for stranded in incident.values()), 0.0)
     incident = {
         subject: stranded
         for subject, stranded in incident.items()
-        if abs(stranded.marked_s - first_s) <= ONE_INCIDENT_S
+        if abs(stranded.marked_s - first_s) <= INCIDENT_WINDOW_S
     }
-    at_s = max((stranded.marked_s for stranded in incident.values()), default=0.0) + ACTS_AFTER_S
-    incident = {subject: stranded for subject, stranded in incident.items() if before.down_s(subject, at_s) > CHANCE_S}
+    at_s = max((stranded.marked_s for stranded in incident.values()), default=0.0) + OPERATOR_DELAY_S
+    incident = {
+        subject: stranded
+        for subject, stranded in incident.items()
+        if before.downtime_after_s(subject, at_s) > DOWNTIME_NOISE_S
+    }
     if not incident:
         return RECOVERY_ACTIONS.table(())
     start, rows = start_of(), {subject: list[dict[str, Any]]() for subject in incident}
 
-    def is_applicable(action: str, subject: Subject, stranded: Stranded) -> bool:
+    def is_applicable(action: str, subject: OutageSubject, stranded: StrandedPods) -> bool:
         """Return True if *action* is safe. A restore is the last resort, and needs a PVC."""
-        if action == RESTORE and (_best(rows[subject]) or not any(_claims(before.state, pod) for pod in stranded.pods)):
+        if action == RESTORE and (
+            _best_action(rows[subject]) or not any(_pvc_names(before.state, pod) for pod in stranded.pods)
+        ):
             return False
         return not check_recovery(before, stranded.pods, at_s, deletes_data=action == RESTORE)
 
-    def simulate(action: str, targets: Mapping[Subject, Stranded]) -> dict[Subject, dict[str, Any]]:
+    def simulate(action: str, targets: Mapping[OutageSubject, StrandedPods]) -> dict[OutageSubject, dict[str, Any]]:
         """Apply *action* to all *targets* in one run, and return the table row of each."""
-        after = Outages.played(start, spec, before.from_s, _faults(action, before, _pods(targets), at_s))
+        after = RunOutages.simulate(
+            start, spec, before.from_s, _action_faults(action, before, _merge_pods(targets), at_s)
+        )
         worse = [f"it is worse for {listed(names, 2)}"] if (names := after.worse_than(before)) else []
         results = {}
         for subject, stranded in targets.items():
-            backup = _backup(before, stranded) if action == RESTORE else None
-            risks = _risks(action, backup, is_lost=_is_lost(before.state, stranded))
-            warnings = (*risks, *_left_to_do(action, before.state, stranded), *worse)
-            misfit = _find_misfit(start, after, subject, stranded) if after.down_s(subject, at_s) == inf else None
+            backup = _slowest_backup(before, stranded) if action == RESTORE else None
+            risks = _risks(action, backup, is_lost=_is_data_destroyed(before.state, stranded))
+            warnings = (*risks, *_manual_steps(action, before.state, stranded), *worse)
+            misfit = (
+                _find_misfit(start, after, subject, stranded) if after.downtime_after_s(subject, at_s) == inf else None
+            )
             results[subject] = {
                 "object": subject.name,
                 "kind": subject.kind,
                 "action": action,
                 "nodes": Joined(tuple(_node_names(before.state, stranded.pods))),
-                "is_under_way": not spec.faults and not before.worked_before(subject),
+                "is_under_way": not spec.faults and not before.was_up_before(subject),
                 "at_s": at_s,
-                "left_s": _finite(before.down_s(subject, at_s)),
-                "left_with_action_s": _finite(after.down_s(subject, at_s)),
+                "left_s": _none_if_inf(before.downtime_after_s(subject, at_s)),
+                "left_with_action_s": _none_if_inf(after.downtime_after_s(subject, at_s)),
                 "restore_s": max(backup.restore_s) if backup else None,
-                "commands": _script(action, before.state, stranded.pods),
+                "commands": _build_script(action, before.state, stranded.pods),
                 "risk": Risks(warnings, "; ", misfit),
             }
         return results
@@ -151,23 +163,29 @@ def recovery_actions(before: Outages, subjects: Sequence[Subject], start_of: Cal
         if not targets:
             continue
         tried = simulate(action, targets)
-        helped = {subject: targets[subject] for subject, row in tried.items() if _best([*rows[subject], row]) is row}
-        if helped and _faults(action, before, _pods(helped), at_s) != _faults(action, before, _pods(targets), at_s):
+        helped = {
+            subject: targets[subject] for subject, row in tried.items() if _best_action([*rows[subject], row]) is row
+        }
+        if helped and _action_faults(action, before, _merge_pods(helped), at_s) != _action_faults(
+            action, before, _merge_pods(targets), at_s
+        ):
             # Only the commands of the helped subjects are shown, so check that these suffice.
             narrowed = simulate(action, helped)
-            if all(_best([*rows[subject], row]) is row for subject, row in narrowed.items()):
+            if all(_best_action([*rows[subject], row]) is row for subject, row in narrowed.items()):
                 tried |= narrowed
             else:
-                commands = _script(action, before.state, _pods(targets))
+                commands = _build_script(action, before.state, _merge_pods(targets))
                 tried |= {subject: tried[subject] | {"commands": commands} for subject in helped}
         for subject, row in tried.items():
             rows[subject].append(row)
     return RECOVERY_ACTIONS.table(
-        row | {"is_best": row is _best(subject_rows)} for subject_rows in rows.values() for row in subject_rows
+        row | {"is_best": row is _best_action(subject_rows)} for subject_rows in rows.values() for row in subject_rows
     )
 
 
-def _find_misfit(start: Start, after: Outages, subject: Subject, stranded: Stranded) -> Reason | None:
+def _find_misfit(
+    start: SimulationStart, after: RunOutages, subject: OutageSubject, stranded: StrandedPods
+) -> Reason | None:
     """Say why a replacement pod of *subject* is still Pending at the end of the run *after* an action."""
     pending = set(after.state.pending_pods()).intersection(after.pods.get(subject, ()))
     if not pending:
@@ -180,7 +198,7 @@ def taint_command(node: str) -> list[str]:
     return ["kubectl", "taint", "node", node, f"{OUT_OF_SERVICE_KEY}={TAINT_VALUE}:NoExecute"]
 
 
-def lost_nodes(outages: Outages, subject: Subject) -> set[int]:
+def find_failed_hosts(outages: RunOutages, subject: OutageSubject) -> set[int]:
     """Return the rows of the nodes that are NotReady in the input and that host, or pin, a pod of *subject*."""
     state, timeline, rows = outages.state, outages.timeline, set[int]()
     not_ready = {row for row, node in enumerate(state.nodes) if not node.ready}
@@ -194,69 +212,69 @@ def lost_nodes(outages: Outages, subject: Subject) -> set[int]:
     return rows
 
 
-def is_stranded(outages: Outages, subject: Subject) -> bool:
+def is_stranded(outages: RunOutages, subject: OutageSubject) -> bool:
     """Return True if a pod of *subject* is on a NotReady node at time 0."""
     timeline, pods = outages.timeline, outages.pods[subject]
     exists, nodes = (timeline.at(name, 0.0)[pods] for name in ("pod_exists", "pod_node"))
     return bool((timeline.at("node_ready", 0.0)[nodes[(exists > 0) & (nodes != PENDING)]] != READY).any())
 
 
-def _stranded(outages: Outages, subject: Subject) -> Stranded | None:
+def _find_stranded(outages: RunOutages, subject: OutageSubject) -> StrandedPods | None:
     """Find the pods of *subject* whose nodes are NotReady during its outage. Return None if there are none."""
     if subject not in outages.series:
         return None
-    timeline, series = outages.timeline, since(outages.series[subject], outages.from_s)
-    _, begin_s, end_s = spent(series, series.answering == 0, timeline.horizon_s)
+    timeline, series = outages.timeline, series_since(outages.series[subject], outages.from_s)
+    _, begin_s, end_s = time_in_condition(series, series.answering == 0, timeline.horizon_s)
     if begin_s is None:
         return None
     exists, nodes = timeline.at("pod_exists", begin_s), timeline.at("pod_node", begin_s)
     pods, marked_s = dict[int, int](), begin_s
     for pod in (pod for pod in outages.pods[subject] if exists[pod] and nodes[pod] != PENDING):
-        changed_s, changed = timeline.changes("node_ready").of(int(nodes[pod]))
+        changed_s, changed = timeline.changes("node_ready").for_row(int(nodes[pod]))
         # no change records the initial condition
         times_s, conditions = np.append(-inf, changed_s), np.append(UNKNOWN, changed)
         is_marked = (conditions != READY) & (np.append(times_s[1:], inf) > begin_s) & (times_s < (end_s or inf))
-        if is_marked.any() and root_of(outages.state, pod) != NO_OWNER:
+        if is_marked.any() and pod_top_owner(outages.state, pod) != NO_OWNER:
             pods[pod], marked_s = int(nodes[pod]), max(marked_s, float(times_s[is_marked][0]))
-    return Stranded(pods, marked_s) if pods else None
+    return StrandedPods(pods, marked_s) if pods else None
 
 
-def _pods(by_subject: Mapping[Subject, Stranded]) -> dict[int, int]:
+def _merge_pods(by_subject: Mapping[OutageSubject, StrandedPods]) -> dict[int, int]:
     """Merge the pod-to-node maps of several subjects."""
     return {pod: node for stranded in by_subject.values() for pod, node in stranded.pods.items()}
 
 
-def _script(action: str, state: ClusterState, pods: Mapping[int, int]) -> Script:
+def _build_script(action: str, state: ClusterState, pods: Mapping[int, int]) -> RecoveryScript:
     safeguard = _retain_commands(state, pods) if action == RESTORE else ()
-    return Script(tuple(safeguard), tuple(_commands(action, state, pods)))
+    return RecoveryScript(tuple(safeguard), tuple(_commands(action, state, pods)))
 
 
-def _finite(seconds: float) -> float | None:
+def _none_if_inf(seconds: float) -> float | None:
     return None if seconds == inf else seconds
 
 
-def _best(rows: Sequence[dict[str, Any]]) -> dict[str, Any] | None:
+def _best_action(rows: Sequence[dict[str, Any]]) -> dict[str, Any] | None:
     """Return the row whose action ends the outage soonest, or None if none helps.
 
     Rows come in order of risk, so a later one must win by more than ``DOWNTIME_NOISE_S``.
     """
     best, best_s = None, inf if not rows or rows[0]["left_s"] is None else rows[0]["left_s"]
     for row in (row for row in rows if row["left_with_action_s"] is not None):
-        if (left_s := row["left_with_action_s"] + (row["restore_s"] or 0.0)) < best_s - CHANCE_S:
+        if (left_s := row["left_with_action_s"] + (row["restore_s"] or 0.0)) < best_s - DOWNTIME_NOISE_S:
             best, best_s = row, left_s
     return best
 
 
-def _backup(outages: Outages, stranded: Stranded) -> Backup | None:
+def _slowest_backup(outages: RunOutages, stranded: StrandedPods) -> Backup | None:
     """Return the backup of these pods that takes longest to restore."""
-    workloads = (outages.state.owners[root_of(outages.state, pod)].workload for pod in stranded.pods)
+    workloads = (outages.state.owners[pod_top_owner(outages.state, pod)].workload for pod in stranded.pods)
     backups = (find_backup(outages.health.model, workload) for workload in workloads)
     return max(filter(None, backups), key=lambda backup: backup.restore_s[1], default=None)
 
 
-def _is_lost(state: ClusterState, stranded: Stranded) -> bool:
+def _is_data_destroyed(state: ClusterState, stranded: StrandedPods) -> bool:
     """Return True if every one of the pods has lost a volume with its disk."""
-    return all(lost_volumes_of(state, pod) for pod in stranded.pods)
+    return all(find_lost_volumes(state, pod) for pod in stranded.pods)
 
 
 def _risks(action: str, backup: Backup | None, *, is_lost: bool) -> tuple[str, ...]:
@@ -267,9 +285,9 @@ def _risks(action: str, backup: Backup | None, *, is_lost: bool) -> tuple[str, .
     return f"{risk} (up to {human_duration(backup.every_s + max(backup.copy_s))})", *others
 
 
-def _left_to_do(action: str, state: ClusterState, stranded: Stranded) -> Iterator[str]:
+def _manual_steps(action: str, state: ClusterState, stranded: StrandedPods) -> Iterator[str]:
     """Yield the manual steps that the commands of a restore do not cover."""
-    if action == RESTORE and any(kind_of(state, pod) != "StatefulSet" for pod in stranded.pods):
+    if action == RESTORE and any(pod_workload_kind(state, pod) != "StatefulSet" for pod in stranded.pods):
         yield "reapply the PVC manifests once the old PVCs are deleted"
 
 
@@ -277,21 +295,21 @@ def _node_names(state: ClusterState, pods: Mapping[int, int]) -> list[str]:
     return [state.nodes[node].name for node in sorted(set(pods.values()))]
 
 
-def _claims(state: ClusterState, pod: int) -> tuple[str, ...]:
-    return state.templates[state.pod_template[pod]].lasting_claims
+def _pvc_names(state: ClusterState, pod: int) -> tuple[str, ...]:
+    return state.templates[state.pod_template[pod]].persistent_claims
 
 
 def _volumes(state: ClusterState, pod: int) -> list[Volume | None]:
     """Return the PV of each PVC of the pod, or None for those that the input lacks."""
     namespace = state.templates[state.pod_template[pod]].namespace
-    claims = (state.storage.claims.get(f"{namespace}/{name}") for name in _claims(state, pod))
+    claims = (state.storage.claims.get(f"{namespace}/{name}") for name in _pvc_names(state, pod))
     input_volumes = {volume.name: volume for volume in state.cluster.volumes if not volume.is_new}
     return [input_volumes.get(claim.volume) if claim else None for claim in claims]
 
 
-def _taint(before: Outages, node: int, at_s: float) -> Fault:
+def _taint_fault(before: RunOutages, node: int, at_s: float) -> Fault:
     """Build the fault that keeps the out-of-service taint on *node* from *at_s* until it is Ready again."""
-    times_s, conditions = before.timeline.changes("node_ready").of(node)
+    times_s, conditions = before.timeline.changes("node_ready").for_row(node)
     ready_s, name = times_s[(times_s > at_s) & (conditions == READY)], before.state.nodes[node].name
     return Fault(
         name=f"{TAINT}/{name}",
@@ -304,12 +322,12 @@ def _taint(before: Outages, node: int, at_s: float) -> Fault:
     )
 
 
-def _faults(action: str, before: Outages, pods: Mapping[int, int], at_s: float) -> list[Fault]:
+def _action_faults(action: str, before: RunOutages, pods: Mapping[int, int], at_s: float) -> list[Fault]:
     """Build the faults that simulate *action* on *pods* (pod row to node row) at *at_s*."""
     if action == TAINT:
-        return [_taint(before, node, at_s) for node in sorted(set(pods.values()))]
+        return [_taint_fault(before, node, at_s) for node in sorted(set(pods.values()))]
     state = before.state
-    owners = (state.owners[root_of(state, pod)] for pod in pods)
+    owners = (state.owners[pod_top_owner(state, pod)] for pod in pods)
     selector = FaultSelector(
         workloads=tuple(dict.fromkeys(f"{owner.namespace}/{owner.kind}/{owner.name}" for owner in owners))
     )
@@ -321,7 +339,7 @@ def _retain_commands(state: ClusterState, pods: Mapping[int, int]) -> Iterator[s
     """Yield the commands that keep the PVs of *pods* when their PVCs are deleted."""
     for pod in pods:
         kubectl = ["kubectl", "-n", state.templates[state.pod_template[pod]].namespace]
-        for claim, volume in zip(_claims(state, pod), _volumes(state, pod), strict=True):
+        for claim, volume in zip(_pvc_names(state, pod), _volumes(state, pod), strict=True):
             if volume is None:
                 lookup = shlex.join([*kubectl, "get", "pvc", claim, "-o", "jsonpath={.spec.volumeName}"])
                 yield f"{lookup} | xargs kubectl patch pv -p {shlex.quote(RETAIN)}"
@@ -336,13 +354,13 @@ def _commands(action: str, state: ClusterState, pods: Mapping[int, int]) -> Iter
         return
     for pod, node in pods.items():
         template = state.templates[state.pod_template[pod]]
-        kubectl, claims = ["kubectl", "-n", template.namespace], _claims(state, pod) if action == RESTORE else ()
+        kubectl, claims = ["kubectl", "-n", template.namespace], _pvc_names(state, pod) if action == RESTORE else ()
         if claims:
             yield shlex.join([*kubectl, "delete", "pvc", *claims, "--wait=false"])
         names = [state.pod_names[pod]]
         # gxsim invented this pod's name
-        if state.pod_origin[pod] == ORIGIN_SCHEDULER and kind_of(state, pod) != "StatefulSet":
-            labels = state.owners[root_of(state, pod)].template.labels
+        if state.pod_origin[pod] == ORIGIN_SCHEDULER and pod_workload_kind(state, pod) != "StatefulSet":
+            labels = state.owners[pod_top_owner(state, pod)].template.labels
             selector = ",".join(f"{key}={value}" for key, value in labels.items())
             names = ["-l", selector, "--field-selector", f"spec.nodeName={state.nodes[node].name}"]
         yield shlex.join([*kubectl, "delete", "pod", *names, "--force", "--grace-period=0"])

@@ -9,18 +9,18 @@ import numpy as np
 
 from gxsim.analysis.remediation.safety import check_edit, shared_volumes
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
-from gxsim.kube.kubelet.empty_dirs import host_paths
+from gxsim.kube.kubelet.node_local_data import host_paths
 from gxsim.kube.kubelet.pod_timing import StopSignals
-from gxsim.kube.state import NO_OWNER, ClusterState, root_of
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.cluster import Workload
-from gxsim.model.spec.fault import Effect
+from gxsim.model.spec.fault import FaultEffect
 from gxsim.simulation.dependencies.graph import DNS, Vertex, service_vertex
 from gxsim.simulation.dependencies.health import Health
-from gxsim.traffic.topology.endpoints import REFUSED, Endpoints, service_endpoints
-from gxsim.traffic.topology.keepalive import keeping_of
-from gxsim.traffic.topology.routes import Plan
+from gxsim.traffic.topology.endpoints import REFUSED, EndpointHistory, service_endpoints
+from gxsim.traffic.topology.keepalive import keepalive_settings
+from gxsim.traffic.topology.routes import TrafficPlan
 from gxsim.util.units import human_duration
 
 REMEDIES = TableSchema(
@@ -39,9 +39,9 @@ REMEDIES = TableSchema(
     ),
     given_by=("gxsim paths",),
 )
-OF_ENDPOINTS = {"no_endpoint", "refused", "no_connection", "no_answer", "timed_out", "no_lookup"}
+ENDPOINT_CAUSES = {"no_endpoint", "refused", "no_connection", "no_answer", "timed_out", "no_lookup"}
 ONE_REPLICA = "one replica"
-BY_ADVICE = "see the table advice"  # that table has simulated fixes
+SEE_ADVICE = "see the table advice"  # that table has simulated fixes
 SHARED_ADDRESS = (
     "raise the limit, or let it see their own addresses by externalTrafficPolicy: Local, the PROXY protocol or "
     "X-Forwarded-For"
@@ -58,15 +58,15 @@ NO_REPLICAS = "been scaled to 0"
 KEEP_REPLICA = "keep a replica for as long as it is called"
 
 
-def remedy_table(failures: Table, plan: Plan, health: Health) -> Table:
+def remedy_table(failures: Table, plan: TrafficPlan, health: Health) -> Table:
     """Build the table ``remedies`` from the request *failures* of *plan*."""
-    endpoints = {stop.name: stop.endpoints for stop in plan.stops if stop.edge is None and not stop.within}
-    dns = next((dependency.target.key for dependency in health.graph.needs(DNS)), "")
+    endpoints = {stop.name: stop.endpoints for stop in plan.stops if stop.edge is None and not stop.is_pool}
+    dns = next((dependency.target.key for dependency in health.graph.direct_dependencies(DNS)), "")
     failed, causes = Counter[str](), defaultdict[str, set[str]](set)
     lost_in_flight = Counter[str]()
     for row in failures.rows():
         step = dns if row["cause"] == "no_lookup" else row["step"]
-        if row["cause"] in OF_ENDPOINTS and step:
+        if row["cause"] in ENDPOINT_CAUSES and step:
             failed[step] += row["failed"]
             causes[step].add(row["cause"])
         elif row["cause"] == "lost":
@@ -75,13 +75,15 @@ def remedy_table(failures: Table, plan: Plan, health: Health) -> Table:
         if service.key in failed and service.key not in endpoints:
             endpoints[service.key] = service_endpoints(health.timeline, service)
     keep_alive_steps = {
-        stop.name for index, stop in enumerate(plan.stops) if (keeping := keeping_of(plan, index)) and keeping.answer_s
+        stop.name
+        for index, stop in enumerate(plan.stops)
+        if (keeping := keepalive_settings(plan, index)) and keeping.response_timeout_s
     }
     rows = [
         {"step": step, "finding": finding, "remedy": remedy, "failed": count}
         for step, count in failed.most_common()
         if step in endpoints
-        for finding, remedy in _findings(
+        for finding, remedy in _diagnose_service(
             health, service_vertex(step), endpoints[step], causes[step], is_kept=step in keep_alive_steps
         )
     ]
@@ -89,13 +91,13 @@ def remedy_table(failures: Table, plan: Plan, health: Health) -> Table:
         {"step": step, "finding": finding, "remedy": remedy, "failed": count + failed[step]}
         for step, count in lost_in_flight.items()
         if step in endpoints
-        for finding, remedy in _short_grace(health, endpoints[step])
+        for finding, remedy in _check_grace_period(health, endpoints[step])
     ]
-    rows += _rate_limits(failures, plan)
+    rows += _rate_limit_rows(failures, plan)
     return REMEDIES.table(sorted(rows, key=itemgetter("failed"), reverse=True))
 
 
-def _rate_limits(failures: Table, plan: Plan) -> Iterator[dict[str, Any]]:
+def _rate_limit_rows(failures: Table, plan: TrafficPlan) -> Iterator[dict[str, Any]]:
     """Yield a row for each rate limit on a request path that had rate-limited requests."""
     routes, failed = {route.path.name: route for route in plan.routes}, Counter[tuple[str, float, bool]]()
     for row in (row for row in failures.rows() if row["cause"] == "rate_limited"):
@@ -104,7 +106,7 @@ def _rate_limits(failures: Table, plan: Plan) -> Iterator[dict[str, Any]]:
             limits = [*(route.path.rate_limits if step == 0 else ()), stop.station.rate_limit]
             rates = [limit.rate for limit in limits if limit]
             if rates:
-                failed[stop.name, min(rates), step in route.seeing_clients] += row["failed"]
+                failed[stop.name, min(rates), step in route.client_ip_steps] += row["failed"]
             if stop.edge is not None and stop.edge.rate_limit:
                 failed[stop.name, stop.edge.rate_limit, True] += row["failed"]
     for (name, rate, sees_users), count in failed.items():
@@ -113,10 +115,10 @@ def _rate_limits(failures: Table, plan: Plan) -> Iterator[dict[str, Any]]:
         yield {"step": name, "finding": finding, "remedy": remedy, "failed": count}
 
 
-def _short_grace(health: Health, endpoints: Endpoints) -> Iterator[tuple[str, str]]:
+def _check_grace_period(health: Health, endpoints: EndpointHistory) -> Iterator[tuple[str, str]]:
     """Yield a finding and a remedy if a pod was killed because its grace period ran out."""
     state, replicas = health.timeline.state, endpoints.replicas
-    signals_s = state.records.take(StopSignals).signal_s
+    signals_s = state.records.get_or_create(StopSignals).signal_s
     for pod, end_s in zip(replicas.pod.tolist(), replicas.end_s.tolist(), strict=True):
         grace_s = float(state.pod_grace_s[pod])
         template = state.templates[state.pod_template[pod]]
@@ -125,13 +127,13 @@ def _short_grace(health: Health, endpoints: Endpoints) -> Iterator[tuple[str, st
             finding = f"a grace period of {human_duration(grace_s)}, after which pods are killed mid-request"
             sleep = f"the preStop sleep of {human_duration(sleep_s)} plus " if sleep_s else ""
             remedy = f"raise terminationGracePeriodSeconds above {sleep}the longest request"
-            root = root_of(state, pod)
+            root = pod_top_owner(state, pod)
             yield finding, _if_editable([] if root == NO_OWNER else [state.owners[root].workload], remedy)
             return
 
 
-def _findings(
-    health: Health, service: Vertex, endpoints: Endpoints, causes: set[str], *, is_kept: bool
+def _diagnose_service(
+    health: Health, service: Vertex, endpoints: EndpointHistory, causes: set[str], *, is_kept: bool
 ) -> Iterator[tuple[str, str]]:
     """Yield (finding, remedy) pairs for a Service whose requests failed for the given *causes*.
 
@@ -157,20 +159,20 @@ def _findings(
     down_masks = [health.timeline.at("node_down", time_s)[nodes] > 0 for time_s in endpoints.times_s[is_empty].tolist()]
     if _is_scaled_to_zero(health.timeline, workloads, endpoints):
         yield NO_REPLICAS, _if_editable(workloads, KEEP_REPLICA)
-    elif _is_recreated(health, workloads) and is_empty.any() and Effect.CHANGES_OBJECTS in effects:
+    elif _is_recreated(health, workloads) and is_empty.any() and FaultEffect.CHANGES_OBJECTS in effects:
         # A rolling update runs old and new pods side by side.
         has_data = any(map(shared_volumes, workloads)) or any(host_paths(state, pod) for pod in replicas.pod.tolist())
         remedy = "" if has_data else "use RollingUpdate, which keeps pods running"
         yield "the strategy Recreate", _if_editable(workloads, remedy)
     elif is_empty.any() and (only := _only_node(state, workloads)):
-        yield f"a selector that allows only {only}", BY_ADVICE
+        yield f"a selector that allows only {only}", SEE_ADVICE
     elif is_empty.any() and len(nodes) == 1:
-        yield ONE_REPLICA, BY_ADVICE
+        yield ONE_REPLICA, SEE_ADVICE
     elif len(set(nodes.tolist())) == 1 and any(is_down.all() for is_down in down_masks):
-        yield f"all its replicas on {state.nodes[nodes[0]].name}", BY_ADVICE
-    elif causes & {"no_connection", "timed_out"} and Effect.STOPS_NODES in effects:
+        yield f"all its replicas on {state.nodes[nodes[0]].name}", SEE_ADVICE
+    elif causes & {"no_connection", "timed_out"} and FaultEffect.STOPS_NODES in effects:
         yield DEAD_CONNECTIONS if is_kept else DEAD_ENDPOINTS
-    elif "no_connection" in causes and health.own.services[service.key].external_traffic_policy == "Local":
+    elif "no_connection" in causes and health.intrinsic.services[service.key].external_traffic_policy == "Local":
         yield (
             "externalTrafficPolicy Local, so that a node without a pod gets requests until its health checks fail",
             _if_editable(
@@ -180,10 +182,10 @@ def _findings(
         )
     elif is_kept and causes & {"no_connection", "no_answer"}:
         yield DEAD_CONNECTIONS
-    if is_empty.any() and len(nodes) > 1 and Effect.DRAINS_NODES in effects and not _has_budget(health, workloads):
-        yield "no PodDisruptionBudget", BY_ADVICE
+    if is_empty.any() and len(nodes) > 1 and FaultEffect.DRAINS_NODES in effects and not _has_pdb(health, workloads):
+        yield "no PodDisruptionBudget", SEE_ADVICE
     if not any(container.readiness_probe for workload in workloads for container in workload.template.containers):
-        if "refused" in causes and _is_listed_early(endpoints):
+        if "refused" in causes and _is_endpoint_too_early(endpoints):
             yield (
                 "no readiness probe",
                 _if_editable(workloads, "add one, so that a new pod gets requests only once it answers"),
@@ -203,7 +205,7 @@ def _only_node(state: ClusterState, workloads: list[Workload]) -> str:
     return state.nodes[allowed.pop()].name if len(allowed) == 1 < len(state.nodes) else ""
 
 
-def _is_scaled_to_zero(timeline: Timeline, workloads: list[Workload], endpoints: Endpoints) -> bool:
+def _is_scaled_to_zero(timeline: Timeline, workloads: list[Workload], endpoints: EndpointHistory) -> bool:
     """Return True if a ``scale`` operation on one of *workloads* deletes all pods of *endpoints* within a second."""
 
     def has_pods(time_s: float) -> bool:
@@ -224,7 +226,7 @@ def _is_recreated(health: Health, workloads: list[Workload]) -> bool:
     return any(workload.update_strategy == "Recreate" and revisions[workload.full_key] > 1 for workload in workloads)
 
 
-def _has_budget(health: Health, workloads: list[Workload]) -> bool:
+def _has_pdb(health: Health, workloads: list[Workload]) -> bool:
     return any(
         pdb.namespace == workload.namespace and pdb.selector and pdb.selector.matches(workload.template.labels)
         for pdb in health.timeline.state.cluster.disruption_budgets
@@ -232,7 +234,7 @@ def _has_budget(health: Health, workloads: list[Workload]) -> bool:
     )
 
 
-def _is_listed_early(endpoints: Endpoints) -> bool:
+def _is_endpoint_too_early(endpoints: EndpointHistory) -> bool:
     """Return True if a pod became an endpoint while it still refused connections, and then began to serve."""
     replicas = endpoints.replicas
     for owner, begin_s in zip(replicas.owner.tolist(), replicas.begin_s.tolist(), strict=True):

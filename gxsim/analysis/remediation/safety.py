@@ -9,26 +9,26 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.outage.outages import Outages
+from gxsim.analysis.outage.outages import RunOutages
 from gxsim.analysis.remediation.fixes import (
     TOLERATION_S,
     TOPOLOGY_KEYS,
-    Code,
     Fix,
     FixKind,
     Objection,
+    ObjectionCode,
     replicated_workloads,
 )
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
-from gxsim.kube.controllers.disruption.pdb import selecting
+from gxsim.kube.controllers.disruption.pdb import pdbs_for_labels
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE_KEY
-from gxsim.kube.kubelet.empty_dirs import NOT_LASTING, data_directories, empty_dirs, host_paths
+from gxsim.kube.kubelet.node_local_data import NON_PERSISTENT_SOURCES, data_directories, empty_dirs, host_paths
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
-from gxsim.kube.state import ClusterState, kind_of, root_of
+from gxsim.kube.state import ClusterState, pod_top_owner, pod_workload_kind
 from gxsim.model.k8s.cluster import PodDisruptionBudget, Workload
-from gxsim.model.k8s.hpa import Autoscaler
+from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.spec.fault import Effect
+from gxsim.model.spec.fault import FaultEffect
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import Backup
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
@@ -39,14 +39,14 @@ def check_fixes(state: ClusterState, model: Model, fixes: Iterable[Fix], pod: in
     return next(filter(None, (hazard for fix in fixes for hazard in _hazards(state, model, fix, pod))), None)
 
 
-def check_edit(obj: Workload | PodDisruptionBudget | Autoscaler) -> Objection | None:
+def check_edit(obj: Workload | PodDisruptionBudget | HorizontalPodAutoscaler) -> Objection | None:
     """Reject an edit of an object that a controller reconciles.
 
     Any owner counts, not only a custom resource: Rook's CSI provisioners belong to the operator's own Deployment.
     """
     if isinstance(obj, Workload) and not obj.is_reconciled:
         return None
-    return Objection(Code.OPERATOR_OWNED, f"{obj.owner.kind} {obj.owner.name}") if obj.owner else None
+    return Objection(ObjectionCode.OPERATOR_OWNED, f"{obj.owner.kind} {obj.owner.name}") if obj.owner else None
 
 
 def check_scale_up(state: ClusterState, pod: int, *, allow_standby: bool = False) -> Objection | None:
@@ -54,49 +54,49 @@ def check_scale_up(state: ClusterState, pod: int, *, allow_standby: bool = False
 
     With *allow_standby*, a StatefulSet may get a pod with data of its own, to which the application has to replicate.
     """
-    workload = state.owners[root_of(state, pod)].workload
+    workload = state.owners[pod_top_owner(state, pod)].workload
     hpas = [hpa for hpa in state.cluster.autoscalers if hpa.target == workload.full_key]
     if hazard := check_edit(workload) or next(filter(None, map(check_edit, hpas)), None):
         return hazard
     is_single = workload.replicas < 2  # more replicas show that the application copes with sharing
     if is_single and (volumes := shared_volumes(workload) or host_paths(state, pod)):
-        return Objection(Code.SHARED_VOLUME, volumes[0])
+        return Objection(ObjectionCode.SHARED_VOLUME, volumes[0])
     has_data = workload.claim_templates or data_directories(state, pod, empty_dirs(state, pod))
     if has_data and not (allow_standby and workload.kind == "StatefulSet"):
-        return Objection(Code.LOCAL_DATA)
-    return Objection(Code.SINGLETON) if is_single and workload.update_strategy == "Recreate" else None
+        return Objection(ObjectionCode.LOCAL_DATA)
+    return Objection(ObjectionCode.SINGLETON) if is_single and workload.update_strategy == "Recreate" else None
 
 
-def check_recovery(run: Outages, pods: Mapping[int, int], at_s: float, *, deletes_data: bool) -> Objection | None:
+def check_recovery(run: RunOutages, pods: Mapping[int, int], at_s: float, *, deletes_data: bool) -> Objection | None:
     """Reject forcing *pods* off their nodes at *at_s* if that risks two writers, or data that no backup holds."""
     state, timeline = run.state, run.timeline
-    for node in sorted(run.hit_nodes(Effect.CUTS_OFF, Effect.STOPS_COMPONENTS) & set(pods.values())):
+    for node in sorted(run.faulted_nodes(FaultEffect.CUTS_OFF, FaultEffect.STOPS_COMPONENTS) & set(pods.values())):
         is_here = (timeline.at("pod_exists", at_s) > 0) & (timeline.at("pod_node", at_s) == node)
         has_writer = any(
-            state.templates[state.pod_template[pod]].lasting_claims or kind_of(state, pod) == "StatefulSet"
+            state.templates[state.pod_template[pod]].persistent_claims or pod_workload_kind(state, pod) == "StatefulSet"
             for pod in np.flatnonzero(is_here).tolist()
         )
         if has_writer and not timeline.at("node_down", at_s)[node]:
-            return Objection(Code.NODE_RUNNING, state.nodes[node].name)
+            return Objection(ObjectionCode.NODE_RUNNING, state.nodes[node].name)
     for pod in pods if deletes_data else ():
-        workload = state.owners[root_of(state, pod)].workload
+        workload = state.owners[pod_top_owner(state, pod)].workload
         if hazard := check_edit(workload):
             return hazard
         if find_backup(run.health.model, workload) is None:
-            return Objection(Code.NO_BACKUP, workload.key)
+            return Objection(ObjectionCode.NO_BACKUP, workload.key)
     return None
 
 
 def find_backup(model: Model, workload: Workload) -> Backup | None:
     """Return a backup of *workload* that survives the failure of its node."""
-    backups = (backup for backup in model.backups if backup.is_about(workload.namespace, workload.name))
+    backups = (backup for backup in model.backups if backup.matches_workload(workload.namespace, workload.name))
     return next((backup for backup in backups if backup.off_node), None)
 
 
 def shared_volumes(workload: Workload) -> list[str]:
     """Return the names of the persistent volumes that every replica of *workload* would write to."""
     per_pod = {claim.name for claim in workload.claim_templates}
-    persistent = (volume for volume in workload.template.volumes if NOT_LASTING.isdisjoint(volume))
+    persistent = (volume for volume in workload.template.volumes if NON_PERSISTENT_SOURCES.isdisjoint(volume))
     writable = (volume["name"] for volume in persistent if _is_writable(workload.template, volume))
     return [name for name in writable if name not in per_pod]
 
@@ -114,18 +114,18 @@ def _is_writable(template: PodTemplate, volume: Mapping[str, Any]) -> bool:
 
 def _hazards(state: ClusterState, model: Model, fix: Fix, pod: int) -> Iterator[Objection | None]:
     """Yield the outcome of each safety check on *fix*: an Objection, or None if the check passes."""
-    workload = replicated_workloads(state.cluster).get(fix.target) or state.owners[root_of(state, pod)].workload
+    workload = replicated_workloads(state.cluster).get(fix.target) or state.owners[pod_top_owner(state, pod)].workload
     if fix.kind not in (FixKind.ADD_NODE, FixKind.UNCORDON):
         yield check_edit(workload)
     if fix.kind == FixKind.REPLICA:
         yield check_scale_up(state, pod, allow_standby=True)
     if fix.kind in (FixKind.ANY_NODE, FixKind.FAST_EVICTION, *TOPOLOGY_KEYS) and host_paths(state, pod):
-        yield Objection(Code.LOCAL_DATA)
+        yield Objection(ObjectionCode.LOCAL_DATA)
     if setting := _existing_setting(state, workload, fix.kind):
-        yield Objection(Code.ALREADY_SET, setting)
+        yield Objection(ObjectionCode.ALREADY_SET, setting)
     for row in sorted(control_plane_roles(state, model).nodes):
         if _opens_node(state, workload.template, fix, row):
-            yield Objection(Code.CONTROL_PLANE_NODE, state.nodes[row].name)
+            yield Objection(ObjectionCode.CONTROL_PLANE_NODE, state.nodes[row].name)
 
 
 def _opens_node(state: ClusterState, template: PodTemplate, fix: Fix, row: int) -> bool:
@@ -144,7 +144,7 @@ def _existing_setting(state: ClusterState, workload: Workload, kind: FixKind) ->
     """Describe the setting of *workload* that a fix of *kind* would only repeat; empty if there is none."""
     template = workload.template
     if kind == FixKind.PDB:  # a pod with two PDBs cannot be evicted at all
-        for pdb in selecting(state, workload.namespace, template.labels):
+        for pdb in pdbs_for_labels(state, workload.namespace, template.labels):
             if pdb.max_unavailable in (0, 1) or pdb.selector != workload.selector or check_edit(pdb):
                 return f"PDB {pdb.name}"
     if kind == FixKind.FAST_EVICTION:

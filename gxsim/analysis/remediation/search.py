@@ -7,19 +7,27 @@ from functools import cache
 
 import numpy as np
 
-from gxsim.analysis.core.reschedule import losses, simulate_rescheduling
-from gxsim.analysis.core.runner import Loss, Start
-from gxsim.analysis.outage.outages import API, CHANCE_S, MAJORITY, Outages, Subject
+from gxsim.analysis.core.reschedule import choose_node_sets, simulate_rescheduling
+from gxsim.analysis.core.runner import RunSpec, SimulationStart
+from gxsim.analysis.outage.outages import API, DOWNTIME_NOISE_S, QUORUM, OutageSubject, RunOutages
 from gxsim.analysis.remediation.apply import apply_fixes
-from gxsim.analysis.remediation.candidates import Candidates
-from gxsim.analysis.remediation.fixes import IN_PLACE_FIXES, TOPOLOGY_KEYS, Code, Fix, Fixes, FixKind, Objection
+from gxsim.analysis.remediation.candidates import FixCandidates
+from gxsim.analysis.remediation.fixes import (
+    IN_PLACE_FIXES,
+    TOPOLOGY_KEYS,
+    Fix,
+    Fixes,
+    FixKind,
+    Objection,
+    ObjectionCode,
+)
 from gxsim.analysis.remediation.safety import check_fixes
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.pod_security_enforcement import pod_security_denial
 from gxsim.kube.datastores.catalog import keeps_data
-from gxsim.kube.state import NO_OWNER, root_of, workload_of
+from gxsim.kube.state import NO_OWNER, pod_top_owner, pod_workload_key
 from gxsim.loader.case import Case
-from gxsim.loader.scenario.targets import Target, place_of
+from gxsim.loader.scenario.targets import ObjectTarget, node_location
 from gxsim.simulation.dependencies.health import Health
 from gxsim.util.units import listed
 
@@ -36,9 +44,9 @@ class Advice:
     ``fixes`` are empty if none helps. ``rejected`` holds the other safe candidates. ``obstacle`` is why there is none.
     """
 
-    subject: Subject
+    subject: OutageSubject
     downtime_s: float
-    target: Target | None = None
+    target: ObjectTarget | None = None
     is_tried: bool = False
     fixes: Fixes = ()
     rejected: dict[Fixes, Objection] = field(default_factory=dict)
@@ -60,33 +68,35 @@ class FixSearch:
 
     def __init__(
         self,
-        before: Outages,
+        before: RunOutages,
         case: Case,
-        rerun: Callable[[Start], Health],
+        rerun: Callable[[SimulationStart], Health],
         applied: Sequence[Fix] = (),
         *,
         is_zonal: bool = False,
         is_upgrade: bool = False,
     ):
         self.before, self.case, self.applied = before, case, applied
-        self.start: Callable[[Fixes], Start] = cache(lambda fixes: Start(apply_fixes(case, [*applied, *fixes])))
-        self.simulate: Callable[[Fixes], Outages] = cache(
-            lambda fixes: Outages(rerun(self.start(fixes)), before.from_s)
+        self.start: Callable[[Fixes], SimulationStart] = cache(
+            lambda fixes: SimulationStart(apply_fixes(case, [*applied, *fixes]))
         )
-        self.candidates = Candidates(before, lambda: self.start(()), is_zonal=is_zonal, is_upgrade=is_upgrade)
+        self.simulate: Callable[[Fixes], RunOutages] = cache(
+            lambda fixes: RunOutages(rerun(self.start(fixes)), before.from_s)
+        )
+        self.candidates = FixCandidates(before, lambda: self.start(()), is_zonal=is_zonal, is_upgrade=is_upgrade)
         self._pending = cache(self._find_pending)
         self._unready = cache(self._count_unready)
         self._proposals = cache(self._propose)
 
-    def advise_all(self, subjects: Sequence[Subject], max_trials: float) -> list[Advice]:
+    def advise_all(self, subjects: Sequence[OutageSubject], max_trials: float) -> list[Advice]:
         """Return advice for each subject, by impact. The trials go to root causes and ordinary fixes first."""
-        causes = self.before.first_causes(subjects)
+        causes = self.before.find_root_causes(subjects)
         results = [
-            self.diagnose(subject, causes.get(subject)) for subject in self.before.by_dependents(subjects, causes)
+            self.diagnose(subject, causes.get(subject)) for subject in self.before.sort_by_dependents(subjects, causes)
         ]
         queue = [advice for advice in results if max_trials and not advice.obstacle]
         queue.sort(key=lambda advice: (advice.subject not in causes.values(), not self._has_ordinary_fix(advice)))
-        trials, targets = set[Fixes](), set[Target | None]()
+        trials, targets = set[Fixes](), set[ObjectTarget | None]()
         for advice in queue:
             is_free = advice.target in targets or not self._proposals(advice.subject, advice.target)[0]
             if is_free or len(trials) < max_trials:
@@ -95,19 +105,19 @@ class FixSearch:
                 targets.add(advice.target)
         return results
 
-    def diagnose(self, subject: Subject, root_cause: Subject | None = None) -> Advice:
+    def diagnose(self, subject: OutageSubject, root_cause: OutageSubject | None = None) -> Advice:
         """Find the workload to fix for the outage of *subject*, or why there is none. Nothing is simulated."""
         before = self.before
         advice = Advice(subject, downtime_s(before, subject))
         if subject == API:
             if any(before.timeline.at("node_down", event.time_s).all() for event in before.timeline.fault_events):
-                advice.obstacle = Objection(Code.ALL_NODES_DOWN)
+                advice.obstacle = Objection(ObjectionCode.ALL_NODES_DOWN)
         elif root_cause or not before.by_subject[subject].is_direct:
-            advice.obstacle = Objection(Code.DEPENDENT, root_cause.name if root_cause else "a dependency")
+            advice.obstacle = Objection(ObjectionCode.DEPENDENT, root_cause.name if root_cause else "a dependency")
         elif target := next(iter(self._pods_by_workload(subject)), None):
             advice.target, workload = target, self.candidates.workloads[target]
             if denial := pod_security_denial(before.state.cluster, workload.template, workload.full_key):
-                advice.obstacle = Objection(Code.POD_SECURITY, denial.rule_name)
+                advice.obstacle = Objection(ObjectionCode.POD_SECURITY, denial.rule_name)
         else:
             advice.obstacle = _explain_missing_workload(before, subject)
         return advice
@@ -121,7 +131,7 @@ class FixSearch:
         safe, hazard = self._proposals(subject, target)
         queue, advice.obstacle = list(safe), None if safe else hazard
         advice.is_tried = advice.obstacle is None
-        best_s = max(advice.downtime_s - CHANCE_S, advice.downtime_s / 2)
+        best_s = max(advice.downtime_s - DOWNTIME_NOISE_S, advice.downtime_s / 2)
         while queue and best_s > 0:
             fixes = queue.pop(0)
             if objection := self._evaluate(subject, target, fixes, best_s) or review(fixes):
@@ -131,26 +141,28 @@ class FixSearch:
                     queue.insert(0, retry)
                 continue
             if advice.fixes:
-                advice.rejected[advice.fixes] = Objection(Code.LESS_GAIN)
+                advice.rejected[advice.fixes] = Objection(ObjectionCode.LESS_GAIN)
             advice.fixes = fixes
             # More members never shorten the leader election that remains.
             best_s = 0.0 if subject == API else direct_downtime_s(self.simulate(fixes), subject)
 
-    def broken_pods(self, subject: Subject, target: Target) -> dict[int, int]:
+    def broken_pods(self, subject: OutageSubject, target: ObjectTarget) -> dict[int, int]:
         """Map the pods of *target* that are not Ready on unaffected nodes to those nodes."""
-        unready, placement = self.before.unready(target), self.before.nodes_before(subject)
+        unready, placement = self.before.unready_pods(target), self.before.nodes_before(subject)
         return {pod: node for pod, node in placement.items() if pod in unready and node not in self.candidates.affected}
 
-    def _pods_by_workload(self, subject: Subject) -> dict[Target, int]:
+    def _pods_by_workload(self, subject: OutageSubject) -> dict[ObjectTarget, int]:
         """Map each replicated workload behind *subject* to the row of one of its pods."""
-        state, pods = self.before.state, dict[Target, int]()
+        state, pods = self.before.state, dict[ObjectTarget, int]()
         for pod in self.before.nodes_before(subject):
-            if (row := root_of(state, pod)) != NO_OWNER:
+            if (row := pod_top_owner(state, pod)) != NO_OWNER:
                 owner = state.owners[row]
-                pods.setdefault(Target(kind=owner.kind_in_cluster, name=owner.name, namespace=owner.namespace), pod)
+                pods.setdefault(
+                    ObjectTarget(kind=owner.kind_in_cluster, name=owner.name, namespace=owner.namespace), pod
+                )
         return {target: pod for target, pod in pods.items() if target in self.candidates.workloads}
 
-    def _propose(self, subject: Subject, target: Target | None) -> tuple[list[Fixes], Objection | None]:
+    def _propose(self, subject: OutageSubject, target: ObjectTarget | None) -> tuple[list[Fixes], Objection | None]:
         """Return the safe candidates, and the objection to the first unsafe one."""
         if target is None:
             return list(self.candidates.for_control_plane()), None
@@ -162,9 +174,12 @@ class FixSearch:
     def _extra_capacity(self, fixes: Fixes, objection: Objection) -> Fixes:
         """Return a node to add if *fixes* may have failed only for lack of capacity."""
         first = fixes[0]
-        if objection.code == Code.USES_HEADROOM and first.kind != FixKind.ADD_NODE:
+        if objection.code == ObjectionCode.USES_HEADROOM and first.kind != FixKind.ADD_NODE:
             return (Fix.for_node(FixKind.ADD_NODE, objection.object),)
-        if objection.code in (Code.NOT_READY, Code.WORSE) and first.kind in (FixKind.REPLICA, FixKind.STANDBY):
+        if objection.code in (ObjectionCode.NOT_READY, ObjectionCode.WORSE) and first.kind in (
+            FixKind.REPLICA,
+            FixKind.STANDBY,
+        ):
             return self.candidates.new_node(self.candidates.workloads[first.target].template)
         return ()
 
@@ -185,44 +200,53 @@ class FixSearch:
             return bool(workload.claim_templates) or keeps_data(workload.template)
         return fix.kind == FixKind.STANDBY
 
-    def _evaluate(self, subject: Subject, target: Target | None, fixes: Fixes, best_s: float) -> Objection | None:
+    def _evaluate(
+        self, subject: OutageSubject, target: ObjectTarget | None, fixes: Fixes, best_s: float
+    ) -> Objection | None:
         """Simulate *fixes*. Return None if they cut the downtime below *best_s* without harm, else the objection."""
         try:
-            if target and self._unready(fixes, target) > len(self.before.unready(target)):
-                return Objection(Code.NOT_READY)
+            if target and self._unready(fixes, target) > len(self.before.unready_pods(target)):
+                return Objection(ObjectionCode.NOT_READY)
             after = self.simulate(fixes)
         except ScenarioError as error:  # a fault, Model or Placement may name pods that the fix replaces
             return Objection(
-                Code.REPLACES_NAMED_PODS if ".selector.pods." in str(error.path) else Code.INVALID, str(error)
+                ObjectionCode.REPLACES_NAMED_PODS if ".selector.pods." in str(error.path) else ObjectionCode.INVALID,
+                str(error),
             )
         if target and (regression := self._find_regression(after, subject, target)):
             return regression
         if direct_downtime_s(after, subject) >= best_s:
-            return Objection(Code.NO_GAIN)
+            return Objection(ObjectionCode.NO_GAIN)
         if target is None:
             return None
         return self._check_moved_risk(after, subject, fixes) or self._check_headroom(fixes, target)
 
-    def _count_unready(self, fixes: Fixes, target: Target) -> int:
+    def _count_unready(self, fixes: Fixes, target: ObjectTarget) -> int:
         """Count the pods of *target* that are not Ready when the failure begins, with a short run if possible."""
         from_s, faults = self.before.from_s, self.before.timeline.fault_events
         if faults and 0 < from_s <= faults[0].time_s:
-            return len(Outages.played(self.start(fixes), Loss(faults=(), horizon_s=from_s), from_s).unready(target))
-        return len(self.simulate(fixes).unready(target))
+            return len(
+                RunOutages.simulate(self.start(fixes), RunSpec(faults=(), horizon_s=from_s), from_s).unready_pods(
+                    target
+                )
+            )
+        return len(self.simulate(fixes).unready_pods(target))
 
-    def _find_regression(self, after: Outages, subject: Subject, target: Target) -> Objection | None:
+    def _find_regression(self, after: RunOutages, subject: OutageSubject, target: ObjectTarget) -> Objection | None:
         """Return an objection if the run *after* a fix hides broken pods, worsens an outage or blocks a drain."""
         before, drained = self.before, self.candidates.drained
-        if len(after.unready(target)) < len(before.unready(target)) and self.broken_pods(subject, target):
-            return Objection(Code.HIDES_BROKEN_PODS)  # new pods are assumed to work
-        if worse := list(dict.fromkeys(after.worse_than(before) + after.fewer_than(before))):
-            return Objection(Code.FEWER_PODS if worse == [subject.name] else Code.WORSE, listed(worse, 2))
+        if len(after.unready_pods(target)) < len(before.unready_pods(target)) and self.broken_pods(subject, target):
+            return Objection(ObjectionCode.HIDES_BROKEN_PODS)  # new pods are assumed to work
+        if worse := list(dict.fromkeys(after.worse_than(before) + after.fewer_pods_than(before))):
+            return Objection(
+                ObjectionCode.FEWER_PODS if worse == [subject.name] else ObjectionCode.WORSE, listed(worse, 2)
+            )
         is_stalled = after.timeline.horizon_s > before.timeline.horizon_s + STALLED_S
         if drained and (is_stalled or _count_not_evicted(after, drained) > _count_not_evicted(before, drained)):
-            return Objection(Code.BLOCKS_DRAIN)
+            return Objection(ObjectionCode.BLOCKS_DRAIN)
         return None
 
-    def _check_moved_risk(self, after: Outages, subject: Subject, fixes: Fixes) -> Objection | None:
+    def _check_moved_risk(self, after: RunOutages, subject: OutageSubject, fixes: Fixes) -> Objection | None:
         """Reject a fix that avoids the outage only because the pods now depend on another node or zone."""
         was_hit = self.candidates.failed.intersection(self.before.nodes_before(subject).values())
         nodes = [after.state.nodes[node] for node in after.nodes_before(subject).values()]
@@ -230,66 +254,66 @@ class FixSearch:
         if direct_downtime_s(after, subject) or not was_hit or is_last_resort:
             return None
         is_zonal = self.candidates.spread == FixKind.ZONE_SPREAD
-        domains = Counter(place_of(node, "Zone") if is_zonal else node.name for node in nodes)
-        fatal = (len(nodes) + 1) // 2 if subject.kind == MAJORITY else len(nodes)
+        domains = Counter(node_location(node, "Zone") if is_zonal else node.name for node in nodes)
+        fatal = (len(nodes) + 1) // 2 if subject.kind == QUORUM else len(nodes)
         if max(domains.values(), default=0) >= fatal:
-            return Objection(Code.MOVES_RISK, "another zone" if is_zonal else "another node")
+            return Objection(ObjectionCode.MOVES_RISK, "another zone" if is_zonal else "another node")
         return None
 
-    def _check_headroom(self, fixes: Fixes, target: Target) -> Objection | None:
+    def _check_headroom(self, fixes: Fixes, target: ObjectTarget) -> Objection | None:
         """Reject a fix after which another node's failure leaves more workloads Pending."""
         if all(fix.kind in (FixKind.ADD_NODE, *IN_PLACE_FIXES) for fix in fixes):
             return None
         before = self._pending(())
         for node, workloads in self._pending(fixes).items():
             if node in before and workloads.difference(before[node], fixed_workloads(target)):
-                return Objection(Code.USES_HEADROOM, node)
+                return Objection(ObjectionCode.USES_HEADROOM, node)
         return None
 
     def _find_pending(self, fixes: Fixes) -> dict[str, set[str]]:
         """Map each of the costliest nodes to the workloads that stay Pending if it fails after *fixes*."""
         state, pending = self.start(fixes).state, {}
-        for nodes in losses(state, 1, MAX_HEADROOM_CHECKS):
+        for nodes in choose_node_sets(state, 1, MAX_HEADROOM_CHECKS):
             result = simulate_rescheduling(state, nodes, self.case.profile)
             pending[state.nodes[nodes[0]].name] = {
-                workload_of(result.state, decision.pod) for decision in result.pending
+                pod_workload_key(result.state, decision.pod) for decision in result.pending
             }
         return pending
 
 
-def fixed_workloads(target: Target | None) -> tuple[str, ...]:
+def fixed_workloads(target: ObjectTarget | None) -> tuple[str, ...]:
     """Return the keys of the workloads to which a fix for *target* may add pods."""
     return (target.key, f"{target.key}-standby") if target else ()
 
 
-def downtime_s(run: Outages, subject: Subject) -> float:
+def downtime_s(run: RunOutages, subject: OutageSubject) -> float:
     """Return the downtime of *subject* in *run*; inf if it never recovers."""
-    return run.without_api_s if subject == API else run.lasting_s.get(subject, 0.0)
+    return run.api_downtime_s if subject == API else run.downtime_s.get(subject, 0.0)
 
 
-def direct_downtime_s(run: Outages, subject: Subject) -> float:
+def direct_downtime_s(run: RunOutages, subject: OutageSubject) -> float:
     """Return the downtime of *subject*, or 0 if only a dependency causes it, since that gets its own fix."""
     outage = run.by_subject.get(subject)
     return 0.0 if outage and not outage.is_direct else downtime_s(run, subject)
 
 
-def _count_not_evicted(run: Outages, drained: set[int]) -> int:
+def _count_not_evicted(run: RunOutages, drained: set[int]) -> int:
     """Count the initial pods that are still on the *drained* nodes at the end of *run*."""
     remains = (run.timeline.at("pod_exists", 0.0) > 0) & run.state.pod_active
     return int((remains & np.isin(run.state.pod_node, list(drained))).sum())
 
 
-def _explain_missing_workload(run: Outages, subject: Subject) -> Objection:
+def _explain_missing_workload(run: RunOutages, subject: OutageSubject) -> Objection:
     """Explain why *subject* has no replicated workload that a fix could change."""
     state, pods = run.state, [*run.nodes_before(subject), *run.pods[subject]]
     if not pods:
-        return Objection(Code.NO_PODS)
+        return Objection(ObjectionCode.NO_PODS)
     if state.pod_static[pods[0]]:
-        return Objection(Code.STATIC_POD)
-    if (row := root_of(state, pods[0])) == NO_OWNER:
-        return Objection(Code.BARE_POD)
+        return Objection(ObjectionCode.STATIC_POD)
+    if (row := pod_top_owner(state, pods[0])) == NO_OWNER:
+        return Objection(ObjectionCode.BARE_POD)
     owner = state.owners[row]
     if operator := owner.workload.operator_owner:
-        return Objection(Code.OPERATOR_OWNED, f"{operator.kind} {operator.name}")
-    codes = {"DaemonSet": Code.DAEMON_SET, "Job": Code.JOB, "CronJob": Code.JOB}
-    return Objection(codes.get(owner.kind, Code.NO_WORKLOAD))
+        return Objection(ObjectionCode.OPERATOR_OWNED, f"{operator.kind} {operator.name}")
+    codes = {"DaemonSet": ObjectionCode.DAEMON_SET, "Job": ObjectionCode.JOB, "CronJob": ObjectionCode.JOB}
+    return Objection(codes.get(owner.kind, ObjectionCode.NO_WORKLOAD))

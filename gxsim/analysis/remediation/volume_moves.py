@@ -12,7 +12,7 @@ from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm, Requirement
 
 
-def nodes_for(case: Case, start: ClusterState, pod: int, *, but: Collection[int] = ()) -> list[str]:
+def find_destination_nodes(case: Case, start: ClusterState, pod: int, *, but: Collection[int] = ()) -> list[str]:
     """List the names of the nodes that fit *pod* if its PVs move too, best score first. Skip the rows in *but*."""
     state = start.copy()
     for volume in pinning_volumes(state, pod):
@@ -25,9 +25,9 @@ def nodes_for(case: Case, start: ClusterState, pod: int, *, but: Collection[int]
     return [state.nodes[node].name for node in sorted(fitting, key=lambda node: -evaluation.total[node])]
 
 
-def with_moved_volumes(cluster: Cluster, state: ClusterState, pod: int, node: Node) -> Cluster:
+def move_pod_and_volumes(cluster: Cluster, state: ClusterState, pod: int, node: Node) -> Cluster:
     """Return *cluster* with *pod*, a row of its initial *state*, and the PVs that pin it moved to *node*."""
-    moved = {volume.name: _on(volume, node) for volume in pinning_volumes(state, pod)}
+    moved = {volume.name: _repin_volume(volume, node) for volume in pinning_volumes(state, pod)}
     claims = (
         replace(claim, selected_node=node.name) if claim.volume in moved and claim.selected_node else claim
         for claim in cluster.claims
@@ -37,7 +37,7 @@ def with_moved_volumes(cluster: Cluster, state: ClusterState, pod: int, node: No
     return replace(cluster, volumes=tuple(volumes), claims=tuple(claims), pods=tuple(pods))
 
 
-def _on(volume: Volume, node: Node) -> Volume:
+def _repin_volume(volume: Volume, node: Node) -> Volume:
     """Pin *volume* to the host or zone of *node*, using the same topology keys as before."""
     terms = volume.node_affinity.terms if volume.node_affinity else ()
     keys = dict.fromkeys(rule.key for term in terms for rule in term.expressions if rule.key in node.labels)

@@ -20,20 +20,27 @@ from msgspec import DecodeError, Meta, Struct, to_builtins
 from msgspec.json import decode
 
 from gxsim.analysis.core.failures import FailureKind, fail_nodes
-from gxsim.analysis.core.input_summary import Beginning
-from gxsim.analysis.core.reschedule import losses
-from gxsim.analysis.core.result import Answer, by_name
-from gxsim.analysis.core.runner import Start
-from gxsim.analysis.headroom.quality import HIGHER, LOWER, NEITHER, quality
-from gxsim.analysis.optimise.distance_to_best import distance_to_best
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.reschedule import choose_node_sets
+from gxsim.analysis.core.result import CommandResult, tables_by_name
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.headroom.quality import HIGHER, LOWER, NEITHER, measure_quality
+from gxsim.analysis.optimise.optimality_gap import measure_optimality_gap
 from gxsim.analysis.outage.damage import simulate_damage
 from gxsim.analysis.outage.failure_sweep import FailureSweep
 from gxsim.analysis.placement.place import Placed, place_case
-from gxsim.analysis.review.base.change import Side
-from gxsim.analysis.review.diff_rules.loss import Losses
-from gxsim.analysis.review.suite.calibration import ratio
-from gxsim.analysis.review.suite.exceptions import EXCEPTIONS, Exceptions
-from gxsim.analysis.review.suite.expectations import RULE, SCORE, Observed, Observer, ranked, read_expectation
+from gxsim.analysis.review.base.change import ClusterView
+from gxsim.analysis.review.diff_rules.failures import FailureSimulations
+from gxsim.analysis.review.suite.calibration import relative_duration
+from gxsim.analysis.review.suite.exceptions import EXCEPTIONS, ExceptionTracker
+from gxsim.analysis.review.suite.expectations import (
+    RULE,
+    SCORE,
+    ExpectationEvaluator,
+    Observation,
+    rank_observations,
+    read_expectation,
+)
 from gxsim.analysis.review.suite.suite import (
     ALL_FIGURES,
     BenchCase,
@@ -41,15 +48,15 @@ from gxsim.analysis.review.suite.suite import (
     BenchSuite,
     has_kind,
     load_case,
-    located_cases,
-    suite_of,
-    with_present_names,
+    locate_case_errors,
+    parse_suite,
+    with_current_names,
 )
-from gxsim.analysis.survive.survive import BUDGET, HORIZON_S, WARM_UP_S, list_domains
+from gxsim.analysis.survive.survive import HORIZON_S, SIMULATION_LIMIT, WARM_UP_S, list_domains
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document, read_one
-from gxsim.loader.files.fields import items_of, unknown_name
+from gxsim.loader.files.fields import as_list, suggest_name
 from gxsim.loader.files.typed_values import check_kind, read_typed
 from gxsim.model.base.notes import Note
 from gxsim.model.base.table import Column, Table, TableSchema
@@ -58,11 +65,11 @@ from gxsim.util.atomic_write import write_file
 from gxsim.version import VERSION
 
 API_VERSION, KIND = "gxsim/v1alpha1", "BenchBaseline"
-REPEATS, MOST_REPEATED = 5, 1000  # timing repeats for up to this many pods; larger cases run twice
-LEGIBLE = 300  # a baseline compresses placements with more entries
-MOST_PLACES_BYTES = 64 << 20  # decompressed size; enough for a million pods
+REPEATS, MAX_REPEATED_PODS = 5, 1000  # timing repeats for up to this many pods; larger cases run twice
+MAX_UNCOMPRESSED_ENTRIES = 300  # a baseline compresses placements with more entries
+MAX_PLACEMENT_BYTES = 64 << 20  # decompressed size; enough for a million pods
 QUORUM = "quorum"  # followed by a group's name, it names a metric
-INEXACT = 1e-6  # metrics are rounded to six decimals
+EPSILON = 1e-6  # metrics are rounded to six decimals
 
 BENCH_FIGURES = TableSchema(
     "figures",
@@ -91,15 +98,25 @@ GATE = TableSchema(
     given_by=("gxsim bench",),
 )
 
-Verdict = Literal["worse", "better", "changed", "same", "new", "gone", "broken", "accepted", "holds"]
-WORST_FIRST: tuple[Verdict, ...] = ("broken", "worse", "gone", "accepted", "changed", "better", "new", "holds", "same")
+MetricVerdict = Literal["worse", "better", "changed", "same", "new", "gone", "broken", "accepted", "holds"]
+WORST_FIRST: tuple[MetricVerdict, ...] = (
+    "broken",
+    "worse",
+    "gone",
+    "accepted",
+    "changed",
+    "better",
+    "new",
+    "holds",
+    "same",
+)
 Amount = Annotated[int, Meta(ge=0, description="a number of at least 0")] | Annotated[float, Meta(ge=0)]
-Nodes = Annotated[str, Meta(pattern=r"^([^, ]+( x[0-9]+)?(, |$))*$", description="nodes such as 'a x2, b'")]
-Places = Mapping[str, Counter[str]]  # pods per node, by pod or by workload of interchangeable pods
+NodeCountsText = Annotated[str, Meta(pattern=r"^([^, ]+( x[0-9]+)?(, |$))*$", description="nodes such as 'a x2, b'")]
+PodsPerNode = Mapping[str, Counter[str]]  # pods per node, by pod or by workload of interchangeable pods
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Measured:
+class CaseMeasurement:
     """The measurements of one case: its metrics, quorum tolerance by group, pod placement and speed.
 
     ``speed`` is None if not measured. ``beginning`` summarises the input, and ``observed`` has the value of each
@@ -109,10 +126,10 @@ class Measured:
     name: str
     figures: Mapping[str, float]
     quorum: Mapping[str, int] = field(default_factory=dict)
-    places: Places = field(default_factory=dict)
+    places: PodsPerNode = field(default_factory=dict)
     speed: float | None = None
-    beginning: Beginning | None = None
-    observed: Mapping[Expectation, Mapping[str, Observed]] = field(default_factory=dict)
+    beginning: InputSummary | None = None
+    observed: Mapping[Expectation, Mapping[str, Observation]] = field(default_factory=dict)
 
     @property
     def all_figures(self) -> dict[str, float]:
@@ -129,7 +146,7 @@ def direction_and_title(metric: str) -> tuple[str, str]:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Finding:
+class MetricComparison:
     """The comparison of one metric or expectation of one case. ``allowed`` is the tolerated regression."""
 
     case: str
@@ -137,12 +154,12 @@ class Finding:
     before: float | None = None
     now: float | None = None
     allowed: float = 0.0
-    verdict: Verdict
+    verdict: MetricVerdict
     detail: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class BenchAnswer(Answer):
+class BenchResult(CommandResult):
     """The result of ``bench``: the measurements of each case, and their comparison with the baseline.
 
     ``findings`` also has the verdicts on the suite's expectations. It is None if there is neither a baseline nor an
@@ -150,15 +167,15 @@ class BenchAnswer(Answer):
     """
 
     suite: BenchSuite
-    measured: Sequence[Measured]
-    findings: Sequence[Finding] | None
+    measured: Sequence[CaseMeasurement]
+    findings: Sequence[MetricComparison] | None
     left_out: Mapping[str, str]
     exceptions: Table = field(default_factory=lambda: EXCEPTIONS.table(()))
 
     @property
     def passed(self) -> bool:
         """Whether every expectation holds and no metric regresses by more than its tolerance."""
-        return not failed(self.findings or ())
+        return not has_failure(self.findings or ())
 
     @property
     def notes(self) -> tuple[Note, ...]:
@@ -174,12 +191,12 @@ class BenchAnswer(Answer):
         )
         gate = [] if self.findings is None else [GATE.table(map(asdict, self.findings))]
         exceptions = [self.exceptions] if len(self.exceptions) else []
-        return by_name(*gate, metrics, *exceptions)
+        return tables_by_name(*gate, metrics, *exceptions)
 
 
 def bench(
     suite: str | Path, *, baseline: str | Path | None = None, only: Sequence[str] = (), speed: bool = True
-) -> BenchAnswer:
+) -> BenchResult:
     """Place and measure the cases of a suite, and compare them with a baseline.
 
     Parameters
@@ -218,40 +235,42 @@ def bench(
     True
     """
     before = read_baseline(baseline) if baseline is not None else None
-    parsed_suite, measured = run_suite(suite, only=items_of(only), speed=speed)
+    parsed_suite, measured = run_suite(suite, only=as_list(only), speed=speed)
     findings = compare(parsed_suite, before, measured) if before is not None else None
-    exceptions = Exceptions(
+    exceptions = ExceptionTracker(
         [exception for exception in parsed_suite.exceptions if fnmatchcase(RULE, exception.rule)], Path(suite).parent
     )
-    if verdicts := [verdict for case in measured for verdict in _verdicts(case, exceptions)]:
+    if verdicts := [verdict for case in measured for verdict in _check_expectations(case, exceptions)]:
         findings = _worst_first([*verdicts, *(findings or ())])
     measured = [
         replace(case, beginning=case.beginning and case.beginning.with_notes(exceptions.notes)) for case in measured
     ]
-    return BenchAnswer(
+    return BenchResult(
         suite=parsed_suite,
         measured=measured,
         findings=findings,
-        left_out=left_out(parsed_suite, suite),
+        left_out=find_skipped_cases(parsed_suite, suite),
         exceptions=exceptions.table(),
     )
 
 
-def run_suite(path: str | Path, *, only: Sequence[str] = (), speed: bool = True) -> tuple[BenchSuite, list[Measured]]:
+def run_suite(
+    path: str | Path, *, only: Sequence[str] = (), speed: bool = True
+) -> tuple[BenchSuite, list[CaseMeasurement]]:
     """Place and measure all cases of the suite at *path*, or *only* the named ones.
 
     Optional cases with missing files are skipped. Raises ScenarioError for invalid input, or an expectation that
     matches nothing in any case.
     """
     document = read_one(path)
-    suite = suite_of(document)
+    suite = parse_suite(document)
     unknown = set(only) - {case.name for case in suite.cases}
     if unknown:
         raise ScenarioError(str(path), f"there is no case {sorted(unknown)[0]!r}")
     folder = Path(path).parent
     cases = [case for case in suite.cases if not only or case.name in only]
-    available = [case for case in cases if not (case.optional and case.absent(folder))]
-    with located_cases(document, suite):
+    available = [case for case in cases if not (case.optional and case.first_missing_file(folder))]
+    with locate_case_errors(document, suite):
         measured = [measure(case, folder, speed=speed, expect=suite.expectations) for case in available]
     if not suite.cases:
         raise document.error(("spec",), "the field 'cases' is missing; list the cases to measure")
@@ -262,39 +281,54 @@ def run_suite(path: str | Path, *, only: Sequence[str] = (), speed: bool = True)
     return suite, measured
 
 
-def left_out(suite: BenchSuite, path: str | Path) -> dict[str, str]:
+def find_skipped_cases(suite: BenchSuite, path: str | Path) -> dict[str, str]:
     """Map each optional case of the suite at *path* that lacks a file to its first missing file."""
     folder = Path(path).parent
-    return {case.name: case.absent(folder) for case in suite.cases if case.optional and case.absent(folder)}
+    return {
+        case.name: case.first_missing_file(folder)
+        for case in suite.cases
+        if case.optional and case.first_missing_file(folder)
+    }
 
 
-def measure(case: BenchCase, folder: Path, *, speed: bool = True, expect: Sequence[Expectation] = ()) -> Measured:
+def measure(
+    case: BenchCase, folder: Path, *, speed: bool = True, expect: Sequence[Expectation] = ()
+) -> CaseMeasurement:
     """Place one case and measure its metrics, its own expectations and the suite's in *expect*.
 
     The speed covers the placement only, not loading or measuring.
     """
     loaded = load_case(case, folder)
     placed = place_case(loaded)
-    placement_quality = quality(placed, most_losses=case.losses)
-    recovery_metrics = _on_clock(loaded, case.losses) if case.clock else {}
-    repeats = REPEATS if placement_quality.figures["pods"] <= MOST_REPEATED else 2
-    observer = Observer(Losses(Side(placed)), known=placement_quality, most=case.losses)
+    placement_quality = measure_quality(placed, max_failures=case.losses)
+    recovery_metrics = _recovery_metrics(loaded, case.losses) if case.clock else {}
+    repeats = REPEATS if placement_quality.metrics["pods"] <= MAX_REPEATED_PODS else 2
+    observer = ExpectationEvaluator(
+        FailureSimulations(ClusterView(placed)), known=placement_quality, max_failures=case.losses
+    )
     case_expectations = [*map(read_expectation, case.expect)]
-    if unmatched := next((expectation for expectation in case_expectations if not observer.objects(expectation)), None):
-        raise BenchCaseError.at(case, "expect", observer.why_no_object(unmatched))
+    if unmatched := next(
+        (expectation for expectation in case_expectations if not observer.matching_objects(expectation)), None
+    ):
+        raise BenchCaseError.at(case, "expect", observer.explain_no_match(unmatched))
     observed = {expectation: observer.observe(expectation) for expectation in (*expect, *case_expectations)}
-    return Measured(
+    return CaseMeasurement(
         name=case.name,
-        figures={**placement_quality.figures, **recovery_metrics, **distance_to_best(placed), **_score(case, observer)},
+        figures={
+            **placement_quality.metrics,
+            **recovery_metrics,
+            **measure_optimality_gap(placed),
+            **_score(case, observer),
+        },
         quorum=placement_quality.quorum,
-        places=places(placed),
-        speed=round(ratio(lambda: place_case(loaded), repeats), 3) if speed else None,
+        places=count_pods_per_node(placed),
+        speed=round(relative_duration(lambda: place_case(loaded), repeats), 3) if speed else None,
         beginning=placed.beginning.with_notes(observer.notes),
         observed=observed,
     )
 
 
-def _score(case: BenchCase, observer: Observer) -> dict[str, float]:
+def _score(case: BenchCase, observer: ExpectationEvaluator) -> dict[str, float]:
     """Return the score metric if *case* asks for it. Raises ScenarioError if the cluster has no score."""
     if not case.score:
         return {}
@@ -303,15 +337,17 @@ def _score(case: BenchCase, observer: Observer) -> dict[str, float]:
     return {SCORE: round(observer.score.percent, 6)}
 
 
-def _on_clock(case: Case, max_failures: int) -> dict[str, float]:
+def _recovery_metrics(case: Case, max_failures: int) -> dict[str, float]:
     """Simulate single node and region failures for an hour, and sum up the damage that remains.
 
     At most *max_failures* nodes are failed; 0 means the default budget. Services that are down before any failure do
     not count, to stay comparable with stored baselines.
     """
-    sweep = FailureSweep(Start(case), horizon_s=HORIZON_S, warm_up_s=WARM_UP_S)
+    sweep = FailureSweep(SimulationStart(case), horizon_s=HORIZON_S, warm_up_s=WARM_UP_S)
     state = sweep.start.state
-    largest = losses(state, 1, max_failures or BUDGET.limit(state))  # not the riskiest: stored baselines sum over these
+    largest = choose_node_sets(
+        state, 1, max_failures or SIMULATION_LIMIT.limit(state)
+    )  # not the riskiest: stored baselines sum over these
     regions, _ = list_domains(sweep.start, "", with_zones=False)
     failures = [fail_nodes(state, nodes) for nodes in largest] + regions.get(FailureKind.REGION, [])
     damages = list(sweep.map(simulate_damage, failures))
@@ -322,7 +358,7 @@ def _on_clock(case: Case, max_failures: int) -> dict[str, float]:
     }
 
 
-def places(placed: Placed) -> Places:
+def count_pods_per_node(placed: Placed) -> PodsPerNode:
     """Count the pods on each node: per pod for StatefulSets and bare pods, and otherwise per workload."""
     counts: dict[str, Counter[str]] = {}
     for row in placed.pods().rows():
@@ -333,12 +369,12 @@ def places(placed: Placed) -> Places:
     return dict(sorted(counts.items()))
 
 
-def _text_of_nodes(nodes: Counter[str]) -> str:
+def _format_node_counts(nodes: Counter[str]) -> str:
     """Format pod counts per node as a baseline stores them, such as ``a x2, b``."""
     return ", ".join(f"{node} x{count}" if count > 1 else node for node, count in sorted(nodes.items()))
 
 
-def _nodes_of_text(nodes: str) -> Counter[str]:
+def _parse_node_counts(nodes: str) -> Counter[str]:
     """Parse text such as ``a x2, b`` into pod counts per node."""
     counts: Counter[str] = Counter()
     for part in nodes.split(", ") if nodes else ():
@@ -347,7 +383,7 @@ def _nodes_of_text(nodes: str) -> Counter[str]:
     return counts
 
 
-def moved(before: Places, now: Places) -> dict[str, int]:
+def count_moves(before: PodsPerNode, now: PodsPerNode) -> dict[str, int]:
     """Count, per pod or workload, the pods that exist in both runs but are on different nodes."""
     moves = {}
     for key in sorted(before.keys() & now.keys()):
@@ -360,42 +396,44 @@ def moved(before: Places, now: Places) -> dict[str, int]:
 # ---- the comparison -------------------------------------------------------------------------------------------------
 
 
-def compare(suite: BenchSuite, before: Mapping[str, Measured], now: Sequence[Measured]) -> list[Finding]:
+def compare(
+    suite: BenchSuite, before: Mapping[str, CaseMeasurement], now: Sequence[CaseMeasurement]
+) -> list[MetricComparison]:
     """Compare every metric of every case with the baseline *before*, and return the results worst first."""
     tolerances = {
-        case.name: with_present_names(suite.tolerance) | with_present_names(case.tolerance) for case in suite.cases
+        case.name: with_current_names(suite.tolerance) | with_current_names(case.tolerance) for case in suite.cases
     }
-    findings: list[Finding] = []
+    findings: list[MetricComparison] = []
     for measured in now:
         known = before.get(measured.name)
         if known is None:
-            findings.append(Finding(case=measured.name, figure="case", verdict="new"))
+            findings.append(MetricComparison(case=measured.name, figure="case", verdict="new"))
             continue
         findings += _compare_case(known, measured, tolerances.get(measured.name, {}), suite.speed_percent)
     names = {case.name for case in suite.cases}
-    findings += [Finding(case=name, figure="case", verdict="gone") for name in before if name not in names]
+    findings += [MetricComparison(case=name, figure="case", verdict="gone") for name in before if name not in names]
     return _worst_first(findings)
 
 
-def _worst_first(findings: Sequence[Finding]) -> list[Finding]:
+def _worst_first(findings: Sequence[MetricComparison]) -> list[MetricComparison]:
     return sorted(findings, key=lambda finding: WORST_FIRST.index(finding.verdict))
 
 
-def _verdicts(case: Measured, exceptions: Exceptions) -> Iterator[Finding]:
+def _check_expectations(case: CaseMeasurement, exceptions: ExceptionTracker) -> Iterator[MetricComparison]:
     """Yield one result for each expectation that holds, and one for each object that violates an expectation."""
     for expectation, observed in case.observed.items():
-        ordered, failing = ranked(expectation, observed)
+        ordered, failing = rank_observations(expectation, observed)
         for name, observation in failing or ordered[:1]:
-            verdict: Verdict = "broken" if failing else "holds"
+            verdict: MetricVerdict = "broken" if failing else "holds"
             detail = f"{name}: {observation.text}"
-            if failing and (exception := exceptions.accepting(name, RULE)):
+            if failing and (exception := exceptions.find(name, RULE)):
                 verdict = "accepted"
                 detail += f"; exception until {exception.last_day}: {exception.reason}"
             value = observation.value if math.isfinite(observation.value) else None
-            yield Finding(case=case.name, figure=expectation.text, now=value, verdict=verdict, detail=detail)
+            yield MetricComparison(case=case.name, figure=expectation.text, now=value, verdict=verdict, detail=detail)
 
 
-def failed(findings: Sequence[Finding]) -> bool:
+def has_failure(findings: Sequence[MetricComparison]) -> bool:
     """Return True if an expectation is broken, a metric is worse, or a case of the baseline is missing."""
     return any(
         finding.verdict in ("broken", "worse") or (finding.verdict, finding.figure) == ("gone", "case")
@@ -404,19 +442,19 @@ def failed(findings: Sequence[Finding]) -> bool:
 
 
 def _compare_case(
-    before: Measured, now: Measured, tolerance: Mapping[str, float], speed_percent: float
-) -> list[Finding]:
+    before: CaseMeasurement, now: CaseMeasurement, tolerance: Mapping[str, float], speed_percent: float
+) -> list[MetricComparison]:
     """Compare the metrics, quorum tolerance, placement and speed of one case with its baseline."""
     findings = []
     for metric, (better, _) in ALL_FIGURES.items():
         if metric in before.figures and metric in now.figures:
             pair = (before.figures[metric], now.figures[metric])
-            findings.append(_finding(now.name, metric, *pair, better=better, allowed=tolerance.get(metric, 0.0)))
+            findings.append(_compare_metric(now.name, metric, *pair, better=better, allowed=tolerance.get(metric, 0.0)))
         elif metric in now.figures:
-            findings.append(Finding(case=now.name, figure=metric, now=now.figures[metric], verdict="new"))
+            findings.append(MetricComparison(case=now.name, figure=metric, now=now.figures[metric], verdict="new"))
         elif metric in before.figures:
             value, why = before.figures[metric], "no longer measured"
-            findings.append(Finding(case=now.name, figure=metric, before=value, verdict="gone", detail=why))
+            findings.append(MetricComparison(case=now.name, figure=metric, before=value, verdict="gone", detail=why))
     if now.figures.get("pods", 0) < before.figures.get("pods", 0):  # running fewer pods is not an improvement
         findings = [
             replace(finding, verdict="changed", detail="with fewer pods") if finding.verdict == "better" else finding
@@ -425,43 +463,50 @@ def _compare_case(
     for group in dict.fromkeys((*before.quorum, *now.quorum)):
         pair = (before.quorum.get(group, -1), now.quorum.get(group, -1))
         findings.append(
-            _finding(now.name, f"{QUORUM} {group}", *pair, better=HIGHER, allowed=tolerance.get("quorum", 0.0))
+            _compare_metric(now.name, f"{QUORUM} {group}", *pair, better=HIGHER, allowed=tolerance.get("quorum", 0.0))
         )
-    moves = moved(before.places, now.places)
+    moves = count_moves(before.places, now.places)
     allowed = tolerance.get("moved", 0.0)
     examples = ", ".join(
-        f"{key} ({_text_of_nodes(before.places[key])} → {_text_of_nodes(now.places[key])})" for key in list(moves)[:5]
+        f"{key} ({_format_node_counts(before.places[key])} → {_format_node_counts(now.places[key])})"
+        for key in list(moves)[:5]
     )
     more = f" and {len(moves) - 5} more" if len(moves) > 5 else ""
     total = sum(moves.values())
     if now.places and not before.places:
         why = "the baseline has no placement"
-        findings.append(Finding(case=now.name, figure="moved", verdict="new", detail=why))
+        findings.append(MetricComparison(case=now.name, figure="moved", verdict="new", detail=why))
     else:
-        findings.append(_finding(now.name, "moved", 0, total, better=LOWER, allowed=allowed, detail=examples + more))
+        findings.append(
+            _compare_metric(now.name, "moved", 0, total, better=LOWER, allowed=allowed, detail=examples + more)
+        )
     if before.speed is not None and now.speed is not None:
         slack = before.speed * speed_percent / 100.0
-        verdict: Verdict = "worse" if now.speed - before.speed > slack + INEXACT else "same"  # timing is noisy
+        verdict: MetricVerdict = "worse" if now.speed - before.speed > slack + EPSILON else "same"  # timing is noisy
         findings.append(
-            Finding(case=now.name, figure="speed", before=before.speed, now=now.speed, allowed=slack, verdict=verdict)
+            MetricComparison(
+                case=now.name, figure="speed", before=before.speed, now=now.speed, allowed=slack, verdict=verdict
+            )
         )
     return findings
 
 
-def _finding(
+def _compare_metric(
     case: str, metric: str, before: float, now: float, *, better: str, allowed: float, detail: str = ""
-) -> Finding:
+) -> MetricComparison:
     """Compare one metric. *better* is the direction in which it improves, and *allowed* the tolerated regression."""
     difference = now - before
-    verdict: Verdict = "same"
-    if abs(difference) > INEXACT:
+    verdict: MetricVerdict = "same"
+    if abs(difference) > EPSILON:
         if better not in (LOWER, HIGHER):
             verdict = "changed"
         elif (difference > 0) == (better == HIGHER):
             verdict = "better"
         else:
-            verdict = "worse" if abs(difference) > allowed + INEXACT else "changed"
-    return Finding(case=case, figure=metric, before=before, now=now, allowed=allowed, verdict=verdict, detail=detail)
+            verdict = "worse" if abs(difference) > allowed + EPSILON else "changed"
+    return MetricComparison(
+        case=case, figure=metric, before=before, now=now, allowed=allowed, verdict=verdict, detail=detail
+    )
 
 
 # ---- the baseline file ----------------------------------------------------------------------------------------------
@@ -473,7 +518,7 @@ class _Case(Struct, kw_only=True):
     figures: dict[str, Amount]
     quorum: dict[str, int] | None = None
     speed: Amount | None = None
-    places: dict[str, Nodes] | str | None = None
+    places: dict[str, NodeCountsText] | str | None = None
 
 
 class _Baseline(Struct, kw_only=True, rename="camel"):
@@ -490,7 +535,7 @@ def check_replaceable(path: str | Path) -> None:
         raise ScenarioError(str(path), f"is not a {KIND} and would be overwritten; name another file, or delete it")
 
 
-def write_baseline(path: str | Path, suite: BenchSuite, measured: Sequence[Measured]) -> None:
+def write_baseline(path: str | Path, suite: BenchSuite, measured: Sequence[CaseMeasurement]) -> None:
     """Write *measured* as the baseline. Raises ScenarioError if the file is not a baseline or is not writable."""
     check_replaceable(path)
     cases = {
@@ -498,7 +543,9 @@ def write_baseline(path: str | Path, suite: BenchSuite, measured: Sequence[Measu
             figures=dict(case.figures),
             quorum=dict(case.quorum),
             speed=case.speed,
-            places=_texts(case.places) if len(case.places) <= LEGIBLE else _packed(_texts(case.places)),
+            places=_format_placement(case.places)
+            if len(case.places) <= MAX_UNCOMPRESSED_ENTRIES
+            else _compress(_format_placement(case.places)),
         )
         for case in measured
     }
@@ -506,38 +553,39 @@ def write_baseline(path: str | Path, suite: BenchSuite, measured: Sequence[Measu
     write_file(Path(path), [json.dumps(baseline, indent=1).encode(), b"\n"])
 
 
-def read_baseline(path: str | Path) -> dict[str, Measured]:
+def read_baseline(path: str | Path) -> dict[str, CaseMeasurement]:
     """Read the cases of a baseline, by name. Raises ScenarioError with the file, line and field of any problem."""
     if not Path(path).exists():
         raise ScenarioError(str(path), "there is no such file; write it with gxsim bench --update")
     document = read_one(path)
     check_kind(document, KIND, API_VERSION)
     baseline = read_typed(_Baseline, document, document.value)
-    return {name: _measured(name, case, document) for name, case in baseline.cases.items()}
+    return {name: _decode_case(name, case, document) for name, case in baseline.cases.items()}
 
 
-def _measured(name: str, case: _Case, document: Document) -> Measured:
+def _decode_case(name: str, case: _Case, document: Document) -> CaseMeasurement:
     known = [*ALL_FIGURES]
-    metrics = with_present_names(case.figures)
+    metrics = with_current_names(case.figures)
     for metric in metrics:
         if metric not in known:
-            raise document.error(("cases", name, "figures", metric), f"unknown metric; {unknown_name(metric, known)}")
+            raise document.error(("cases", name, "figures", metric), f"unknown metric; {suggest_name(metric, known)}")
     texts = case.places or {}
     if isinstance(texts, str):
         try:
             texts = decode(
-                zlib.decompressobj().decompress(base64.b64decode(texts), MOST_PLACES_BYTES), type=dict[str, Nodes]
+                zlib.decompressobj().decompress(base64.b64decode(texts), MAX_PLACEMENT_BYTES),
+                type=dict[str, NodeCountsText],
             )
         except (ValueError, zlib.error, DecodeError):
             problem = "expected what gxsim bench --update writes; write it again"
             raise document.error(("cases", name, "places"), problem) from None
-    places = {key: _nodes_of_text(nodes) for key, nodes in texts.items()}
-    return Measured(name=name, figures=metrics, quorum=case.quorum or {}, places=places, speed=case.speed)
+    places = {key: _parse_node_counts(nodes) for key, nodes in texts.items()}
+    return CaseMeasurement(name=name, figures=metrics, quorum=case.quorum or {}, places=places, speed=case.speed)
 
 
-def _texts(places: Places) -> dict[str, str]:
-    return {key: _text_of_nodes(nodes) for key, nodes in places.items()}
+def _format_placement(places: PodsPerNode) -> dict[str, str]:
+    return {key: _format_node_counts(nodes) for key, nodes in places.items()}
 
 
-def _packed(texts: Mapping[str, str]) -> str:
+def _compress(texts: Mapping[str, str]) -> str:
     return base64.b64encode(zlib.compress(json.dumps(texts).encode(), 9)).decode()

@@ -9,9 +9,9 @@ from msgspec import DecodeError, Struct, to_builtins
 from msgspec.json import decode
 from msgspec.structs import replace
 
-from gxsim.analysis.review.bench import Measured
-from gxsim.analysis.review.source.repository import commit_of
-from gxsim.analysis.review.suite.suite import with_present_names
+from gxsim.analysis.review.bench import CaseMeasurement
+from gxsim.analysis.review.source.repository import find_commit
+from gxsim.analysis.review.suite.suite import with_current_names
 from gxsim.errors import Argument, ScenarioError
 from gxsim.util.atomic_write import write_file
 from gxsim.util.file_formats import BENCH_HISTORY_FORMAT
@@ -22,7 +22,7 @@ class _Header(Struct):
     format: int | None = None
 
 
-class Entry(Struct, kw_only=True, frozen=True):
+class HistoryEntry(Struct, kw_only=True, frozen=True):
     """The metrics of each case at one *commit*. Its *date* is in UTC, or None if git does not know the commit."""
 
     commit: str
@@ -33,9 +33,11 @@ class Entry(Struct, kw_only=True, frozen=True):
     cases: dict[str, dict[str, int | float]]  # integers stay integers when the file is rewritten
 
 
-def entry_of(suite: str, measured: Sequence[Measured], commit: str, *, date: str | None = None) -> Entry:
+def make_entry(
+    suite: str, measured: Sequence[CaseMeasurement], commit: str, *, date: str | None = None
+) -> HistoryEntry:
     """Build the history entry for the cases *measured* at *commit*."""
-    return Entry(commit=commit, date=date, suite=suite, cases={case.name: case.all_figures for case in measured})
+    return HistoryEntry(commit=commit, date=date, suite=suite, cases={case.name: case.all_figures for case in measured})
 
 
 def commit_and_date(folder: Path, name: str = "") -> tuple[str, str | None]:
@@ -44,7 +46,7 @@ def commit_and_date(folder: Path, name: str = "") -> tuple[str, str | None]:
     A *name* that git does not know is returned as it is, without a date. Raises ScenarioError if there is neither a
     name nor a HEAD.
     """
-    if commit := commit_of(folder, name or "HEAD"):
+    if commit := find_commit(folder, name or "HEAD"):
         return commit.hash, commit.made.astimezone(UTC).isoformat()
     if name:
         return name, None
@@ -52,36 +54,36 @@ def commit_and_date(folder: Path, name: str = "") -> tuple[str, str | None]:
     raise ScenarioError(Argument("history"), problem, Argument("commit", "NAME"))
 
 
-def read_history(path: Path, suite: str) -> list[Entry]:
+def read_history(path: Path, suite: str) -> list[HistoryEntry]:
     """Read the entries in *path*; none if it does not exist. Raises ScenarioError for a bad or foreign line."""
     try:
         lines = path.read_bytes().splitlines() if path.exists() else []
     except OSError as error:
         raise ScenarioError(str(path), f"cannot be read: {error.strerror}") from None
-    entries: list[Entry] = []
+    entries: list[HistoryEntry] = []
     for number, line in enumerate(lines, 1):
         if not line.strip():
             continue
         try:
             BENCH_HISTORY_FORMAT.check(decode(line, type=_Header).format, f"{path}:{number}")
-            entry = decode(line, type=Entry)
+            entry = decode(line, type=HistoryEntry)
         except (DecodeError, UnicodeDecodeError) as error:
             problem = f"expected a line that gxsim bench --history writes ({error}); repair it, or name another file"
             raise ScenarioError(f"{path}:{number}", problem) from None
         if entry.suite != suite:
             problem = f"belongs to suite {entry.suite!r}, not {suite!r}; name another file"
             raise ScenarioError(f"{path}:{number}", problem)
-        cases = {name: with_present_names(metrics) for name, metrics in entry.cases.items()}
+        cases = {name: with_current_names(metrics) for name, metrics in entry.cases.items()}
         entries.append(replace(entry, cases=cases))
-    return by_commit(entries)
+    return merge_by_commit(entries)
 
 
-def by_commit(entries: Sequence[Entry]) -> list[Entry]:
+def merge_by_commit(entries: Sequence[HistoryEntry]) -> list[HistoryEntry]:
     """Merge *entries* into one per commit, keeping the latest metrics of each case.
 
     They are sorted oldest first if all have a date, and otherwise keep their order.
     """
-    merged: dict[str, Entry] = {}
+    merged: dict[str, HistoryEntry] = {}
     for entry in entries:
         earlier = merged.get(entry.commit, entry)
         merged[entry.commit] = replace(entry, cases=earlier.cases | entry.cases)
@@ -89,6 +91,6 @@ def by_commit(entries: Sequence[Entry]) -> list[Entry]:
     return sorted(merged.values(), key=lambda entry: entry.date or "") if has_dates else [*merged.values()]
 
 
-def write_history(path: Path, entries: Sequence[Entry]) -> None:
+def write_history(path: Path, entries: Sequence[HistoryEntry]) -> None:
     """Overwrite *path* with *entries*. Raises ScenarioError if it is not writable."""
     write_file(path, (json.dumps(to_builtins(entry)).encode() + b"\n" for entry in entries))

@@ -6,18 +6,18 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import NamedTuple
 
-from gxsim.analysis.core.case import Input, case_of
+from gxsim.analysis.core.case import Input, resolve_case
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
-from gxsim.analysis.core.input_summary import PENDING_PODS, Beginning
-from gxsim.analysis.core.result import Answer
+from gxsim.analysis.core.input_summary import PENDING_PODS, InputSummary
+from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.placement.restart_tables import not_restartable, restart_unknown
+from gxsim.analysis.placement.restart_tables import build_not_restartable_table, build_restart_unknown_table
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.check_rules import (
     access_rules,
-    address_rules,
     database_rules,
+    dns_name_rules,
     drain_rules,
     health_rules,
     image_rules,
@@ -34,7 +34,7 @@ from gxsim.analysis.review.check_rules import (
     workload_rules,
 )
 from gxsim.analysis.review.findings import (
-    CUT,
+    CONNECTION,
     ERROR,
     NO_ENDPOINT,
     NOT_JUDGED,
@@ -43,16 +43,16 @@ from gxsim.analysis.review.findings import (
     WARNING,
     Finding,
     check_fail_on,
-    fails,
     findings_table,
+    has_failing_finding,
     worst_verdict,
 )
-from gxsim.analysis.review.suite.exceptions import Exceptions
-from gxsim.analysis.review.suite.expectation_rules import with_exceptions
-from gxsim.analysis.review.suite.suite import read_policy
+from gxsim.analysis.review.suite.exceptions import ExceptionTracker
+from gxsim.analysis.review.suite.expectation_rules import apply_exceptions
+from gxsim.analysis.review.suite.suite import read_suite_file
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState
-from gxsim.loader.apply.immutable_fields import said_once
+from gxsim.loader.apply.immutable_fields import demote_rejection_notes
 from gxsim.loader.snapshot.missing_nodes import MissingNodes
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.cluster import Workload
@@ -64,33 +64,33 @@ RULES: list[Callable[[Inspection], Iterable[Finding]]] = [
     health_rules.health_findings,
     manifest_rules.manifest_findings,
     route_rules.route_findings,
-    address_rules.address_findings,
+    dns_name_rules.dns_name_findings,
     reference_rules.reference_findings,
     network_rules.network_findings,
     workload_rules.workload_findings,
-    node_failure_rules.node_loss_findings,
+    node_failure_rules.node_failure_findings,
     node_failure_rules.spare_capacity_findings,
     database_rules.database_findings,
-    network_rules.refused_need_findings,
-    network_rules.apart_group_findings,
+    network_rules.denied_dependency_findings,
+    network_rules.partitioned_group_findings,
     restart_rules.restart_findings,
     image_rules.image_findings,
     access_rules.open_grant_findings,
     access_rules.escalation_findings,
-    access_rules.power_findings,
-    pod_security_rules.standard_findings,
-    pod_security_rules.refused_pod_findings,
+    access_rules.privilege_findings,
+    pod_security_rules.pod_security_findings,
+    pod_security_rules.rejected_pod_findings,
     selector_rules.selector_findings,
     single_point_rules.single_point_findings,
     quota_rules.quota_findings,
     drain_rules.drain_findings,
 ]
 # Order within one severity and verdict: what is broken, single points of failure, latent faults, security, hygiene.
-NAMES = (
+RULE_ORDER = (
     health_rules.NO_QUORUM,
     NO_ENDPOINT,
     database_rules.RULE,
-    CUT,
+    CONNECTION,
     manifest_rules.RULE,
     health_rules.NODE_NOT_READY,
     NOT_READY,
@@ -100,7 +100,7 @@ NAMES = (
     restart_rules.RULE,
     access_rules.OPEN_GRANT,
     access_rules.ESCALATION,
-    access_rules.POWER,
+    access_rules.PRIVILEGE,
     pod_security_rules.RULE,
     *selector_rules.NAMES,
     quota_rules.RULE,
@@ -112,7 +112,7 @@ NAMES = (
     NOT_JUDGED,
 )
 # Warnings of these rules come last: they take nothing else down, or only once a pod is compromised.
-LAST_WARNINGS = (restart_rules.RULE, *selector_rules.NAMES, access_rules.POWER, pod_security_rules.RULE)
+LAST_WARNINGS = (restart_rules.RULE, *selector_rules.NAMES, access_rules.PRIVILEGE, pod_security_rules.RULE)
 
 
 class BestCut(NamedTuple):
@@ -125,7 +125,7 @@ class BestCut(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Checked(Answer):
+class CheckResult(CommandResult):
     """The result of ``check``: the ``findings`` and their detail tables.
 
     ``workloads`` counts the user's workloads. ``lone_replicas`` are those with one ready pod and no known dependants.
@@ -148,14 +148,14 @@ class Checked(Answer):
     unknown: tuple[str, ...]
     fail_on: str
     namespace: str
-    beginning: Beginning
+    beginning: InputSummary
     obstacles: tuple[tuple[str, str], ...] = ()
     all_findings: tuple[Finding, ...] = field(default=(), repr=False)  # in the order of the table
 
     @property
     def fails(self) -> bool:
         """Whether any finding has a severity that fails under ``fail_on``."""
-        return fails(self.findings, self.fail_on)
+        return has_failing_finding(self.findings, self.fail_on)
 
 
 @collector_paused()
@@ -169,7 +169,7 @@ def check(
     strict: bool = False,
     fail_on: str = "error",
     suite: str | Path | None = None,
-) -> Checked:
+) -> CheckResult:
     """Find outages, single points of failure and latent faults, ordered by damage.
 
     Parameters
@@ -211,9 +211,9 @@ def check(
     False
     """
     check_fail_on(fail_on)
-    accepted = read_policy(suite).suite.exceptions if suite else ()
-    exceptions = Exceptions(accepted, Path(suite or "").parent)
-    case = case_of(
+    accepted = read_suite_file(suite).suite.exceptions if suite else ()
+    exceptions = ExceptionTracker(accepted, Path(suite or "").parent)
+    case = resolve_case(
         paths,
         node_shapes,
         variables,
@@ -229,9 +229,9 @@ def check(
         return not namespace or namespace_in(name) in ("", namespace)
 
     inspection = Inspection(place_case(case), case.objects)
-    findings = [with_exceptions(finding, exceptions) for rule in RULES for finding in rule(inspection)]
+    findings = [apply_exceptions(finding, exceptions) for rule in RULES for finding in rule(inspection)]
     findings = [finding for finding in findings if is_in_scope(finding.object)]
-    findings.sort(key=lambda finding: (SEVERITIES.index(finding.severity), -finding.verdict, _damage(finding)))
+    findings.sort(key=lambda finding: (SEVERITIES.index(finding.severity), -finding.verdict, _sort_key(finding)))
     user_workloads = {group.workload for group in inspection.groups if not group.is_shipped and is_in_scope(group.name)}
     notes = [
         *access_rules.access_notes(inspection),
@@ -239,42 +239,42 @@ def check(
         *restart_rules.restart_notes(inspection),
         *exceptions.notes,
     ]
-    return Checked(
+    return CheckResult(
         verdict=worst_verdict(findings),
         findings=findings_table(findings, by_rule=False),
         all_findings=tuple(findings),
         escalation_paths=access_rules.paths_table(inspection).where(lambda row: is_in_scope(row["workload"])),
-        powers=access_rules.powers_table(inspection).where(lambda row: is_in_scope(row["subject"])),
+        powers=access_rules.privileges_table(inspection).where(lambda row: is_in_scope(row["subject"])),
         pod_security=pod_security_rules.violations_table(inspection).where(lambda row: is_in_scope(row["workload"])),
         single_points=single_point_rules.single_points_table(inspection).where(lambda row: is_in_scope(row["object"])),
-        not_restartable=not_restartable(case, inspection.state, inspection.restarts, namespace),
-        restart_unknown=restart_unknown(inspection.state, inspection.restarts, namespace),
-        exceptions=exceptions.table().where(lambda row: any(fnmatchcase(rule, row["rule"]) for rule in NAMES)),
+        not_restartable=build_not_restartable_table(case, inspection.state, inspection.restarts, namespace),
+        restart_unknown=build_restart_unknown_table(inspection.state, inspection.restarts, namespace),
+        exceptions=exceptions.table().where(lambda row: any(fnmatchcase(rule, row["rule"]) for rule in RULE_ORDER)),
         best_cut=_best_cut(inspection, findings),
         workloads=len(user_workloads),
-        lone_replicas=tuple(filter(is_in_scope, single_point_rules.lone_replicas(inspection))),
+        lone_replicas=tuple(filter(is_in_scope, single_point_rules.find_single_replicas(inspection))),
         unknown=(
-            *access_rules.unknown_access(inspection),
-            *pod_security_rules.unknown_standards(inspection),
-            *single_point_rules.unknown_without_nodes(inspection),
-            *restart_rules.unknown_on_absent_nodes(inspection),
-            *restart_rules.unknown_restarts(inspection, namespace),
+            *access_rules.describe_access_gaps(inspection),
+            *pod_security_rules.describe_pod_security_gaps(inspection),
+            *single_point_rules.describe_node_gaps(inspection),
+            *restart_rules.describe_missing_nodes(inspection),
+            *restart_rules.describe_restart_gaps(inspection, namespace),
         ),
         obstacles=_obstacles(findings),
         fail_on=fail_on,
         namespace=namespace,
-        beginning=_beginning(inspection, findings).with_notes(notes),
+        beginning=_summarise_input(inspection, findings).with_notes(notes),
     )
 
 
-def _damage(finding: Finding) -> tuple[int, float]:
+def _sort_key(finding: Finding) -> tuple[int, float]:
     """Return the sort key of *finding* within its severity: the rank of its rule, then its weight."""
     if finding.severity == WARNING and finding.rule in LAST_WARNINGS:
-        return len(NAMES) + LAST_WARNINGS.index(finding.rule), -finding.weight
+        return len(RULE_ORDER) + LAST_WARNINGS.index(finding.rule), -finding.weight
     if finding.rule == database_rules.RULE and not finding.weight:  # the Service has no known caller
-        return len(NAMES), 0.0
+        return len(RULE_ORDER), 0.0
     rule = single_point_rules.RULE if finding.rule == node_failure_rules.NODE_LOSS else finding.rule
-    return NAMES.index(rule), -finding.weight
+    return RULE_ORDER.index(rule), -finding.weight
 
 
 def _obstacles(findings: Sequence[Finding]) -> tuple[tuple[str, str], ...]:
@@ -291,7 +291,7 @@ def _obstacles(findings: Sequence[Finding]) -> tuple[tuple[str, str], ...]:
 def _best_cut(inspection: Inspection, findings: Sequence[Finding]) -> BestCut | None:
     """Find the change that removes the most escalation paths among the errors in *findings*."""
     paths = (finding for finding in findings if (finding.rule, finding.severity) == (access_rules.ESCALATION, ERROR))
-    best = inspection.escalation.best_cut([finding.cause for finding in paths if finding.cause])
+    best = inspection.escalation.find_best_fix([finding.cause for finding in paths if finding.cause])
     return BestCut(best[0].advice, *inspection.locate([best[0].place]), best[1]) if best else None
 
 
@@ -302,18 +302,18 @@ def _affected_workloads(state: ClusterState, findings: Sequence[Finding]) -> lis
     return [*(owner.workload for owner in state.owners if owner.key in names), *workloads_on_nodes(state, nodes)]
 
 
-def _beginning(inspection: Inspection, findings: Sequence[Finding]) -> Beginning:
+def _summarise_input(inspection: Inspection, findings: Sequence[Finding]) -> InputSummary:
     """Summarise the input, leaving out what *findings* already report. Without nodes, Pending pods are expected."""
     beginning = inspection.placed.beginning
     if not inspection.cluster.nodes:
         count = len(beginning.pending)
         beginning = replace(beginning, pending=PENDING_PODS.table(()), unready_services=(), without_nodes=count)
-    beginning = beginning.with_needs(inspection.single_points.graph).with_external_controllers(
+    beginning = beginning.with_dependencies(inspection.single_points.graph).with_external_controllers(
         inspection.state,
         _affected_workloads(inspection.state, findings),
         affects_capacity=any(finding.rule == node_failure_rules.CAPACITY for finding in findings),
     )
-    messages = " ".join(finding.message for finding in findings if finding.rule == CUT)
+    messages = " ".join(finding.message for finding in findings if finding.rule == CONNECTION)
     unreported = tuple(denied for denied in beginning.refused_needs if denied.why not in messages)
-    notes = tuple(said_once(beginning.notes, inspection.once(manifest_rules.find_rejected)))
+    notes = tuple(demote_rejection_notes(beginning.notes, inspection.cached(manifest_rules.find_rejected)))
     return replace(beginning, notes=notes, separate_databases=(), refused_needs=unreported)

@@ -6,59 +6,70 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.core.case import Input, case_of
-from gxsim.analysis.core.input_summary import Beginning, notes_of, notes_on_new_volumes
+from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.input_summary import InputSummary, collect_notes, missing_storage_class_notes
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
-from gxsim.analysis.edits.placement_diff import Difference, difference, moves_between, pending_by_node, survival_table
+from gxsim.analysis.edits.placement_diff import (
+    Difference,
+    build_moves_table,
+    compare_placements,
+    pending_by_node,
+    survival_table,
+)
 from gxsim.analysis.edits.revisions import Revision
-from gxsim.analysis.edits.rolled_out import RolledOut
+from gxsim.analysis.edits.rollout_result import RolloutResult
 from gxsim.analysis.edits.rollouts import combine_steps, loses_control_plane
-from gxsim.analysis.review.base.change import Applied, Change, played_change
+from gxsim.analysis.review.base.change import Change, SimulatedChange, simulate_change
 from gxsim.analysis.review.base.object_changes import ObjectChange, list_object_changes
-from gxsim.analysis.review.check_rules.address_rules import new_address_findings
 from gxsim.analysis.review.check_rules.database_rules import new_database_findings
+from gxsim.analysis.review.check_rules.dns_name_rules import new_dns_name_findings
 from gxsim.analysis.review.check_rules.reference_rules import PRIORITY
-from gxsim.analysis.review.diff_rules.access_edits import concerns_access
-from gxsim.analysis.review.diff_rules.capacity import capacity_findings, crowded_nodes, headroom_findings, rooms_of
-from gxsim.analysis.review.diff_rules.connection_table import CONNECTION_CHANGES, changes_in
+from gxsim.analysis.review.diff_rules.access_edits import can_affect_access
+from gxsim.analysis.review.diff_rules.capacity import (
+    capacity_findings,
+    compare_headroom,
+    headroom_findings,
+    nodes_with_more_pending,
+)
+from gxsim.analysis.review.diff_rules.connection_table import CONNECTION_CHANGES, filter_by_namespace
 from gxsim.analysis.review.diff_rules.cost import cost_findings
+from gxsim.analysis.review.diff_rules.failures import FailureSimulations, failure_findings
 from gxsim.analysis.review.diff_rules.ignored_edits import duplicate_findings, notes_on_ignored, schema_findings
-from gxsim.analysis.review.diff_rules.loss import Losses, loss_findings
+from gxsim.analysis.review.diff_rules.image_availability import lost_image_findings
+from gxsim.analysis.review.diff_rules.pdbs_and_quotas import pdb_and_quota_findings
 from gxsim.analysis.review.diff_rules.placement import placement_findings
 from gxsim.analysis.review.diff_rules.pod_security import pod_security_findings
-from gxsim.analysis.review.diff_rules.policy import policy_findings
-from gxsim.analysis.review.diff_rules.reference import References
+from gxsim.analysis.review.diff_rules.reference import ReferenceChanges
 from gxsim.analysis.review.diff_rules.removal import removal_findings
 from gxsim.analysis.review.diff_rules.rollout import rollout_findings
 from gxsim.analysis.review.diff_rules.service import service_findings
-from gxsim.analysis.review.diff_rules.standing import standing_findings
 from gxsim.analysis.review.diff_rules.unread_fields import edited_unread_fields
-from gxsim.analysis.review.diff_rules.waiting import waiting_findings
 from gxsim.analysis.review.diff_rules.workload import workload_findings
+from gxsim.analysis.review.diff_rules.workloads_without_pods import unchecked_workload_findings
 from gxsim.analysis.review.findings import (
     FINDINGS,
     Finding,
     Key,
     check_fail_on,
-    fails,
     findings_table,
-    key_of,
-    name_of,
+    has_failing_finding,
+    parse_key,
+    qualified_name,
     rank_findings,
     worst_verdict,
 )
-from gxsim.analysis.review.source.chart_releases import Releases, chart_release
-from gxsim.analysis.review.source.drift import Drift, without_repetitions
-from gxsim.analysis.review.source.sides import Sides, named_sides, sides_in_git
-from gxsim.analysis.review.suite.exceptions import EXCEPTIONS, Exceptions
-from gxsim.analysis.review.suite.expectation_rules import EXPECTED, judge_change, with_exceptions
-from gxsim.analysis.review.suite.suite import Policy, has_policy, is_suite, read_policy
+from gxsim.analysis.review.source.chart_releases import ReleaseOptions, parse_release
+from gxsim.analysis.review.source.drift import Drift, drop_duplicate_notes
+from gxsim.analysis.review.source.sides import ChangeInputs, load_sides, load_sides_from_git
+from gxsim.analysis.review.suite.exceptions import EXCEPTIONS, ExceptionTracker
+from gxsim.analysis.review.suite.expectation_rules import EXPECTED, apply_exceptions, check_expectations
+from gxsim.analysis.review.suite.suite import SuiteFile, has_policy, is_suite, read_suite_file
 from gxsim.errors import Argument, ScenarioError
-from gxsim.loader.apply.immutable_fields import said_once
-from gxsim.loader.apply.storage_classes import as_part_of_cluster
+from gxsim.loader.apply.immutable_fields import demote_rejection_notes
+from gxsim.loader.apply.storage_classes import assume_platform_classes
 from gxsim.loader.case import Case
-from gxsim.loader.files.cache import equal_parts_read_once
-from gxsim.loader.files.fields import items_of
+from gxsim.loader.files.cache import shared_load_cache
+from gxsim.loader.files.fields import as_list
 from gxsim.loader.render.helm_capabilities import parse_api_versions
 from gxsim.model.base.notes import NO_EFFECT, Note, NoteCode
 from gxsim.model.base.table import Table
@@ -68,7 +79,7 @@ from gxsim.util.gc_tuning import collector_paused
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Review(Difference):
+class DiffResult(Difference):
     """The result of ``diff``: the difference between two clusters, with the ``findings``.
 
     ``replaced`` are the workloads whose pods get a new template, which takes ``rollout_s``. ``has_effect`` is False if
@@ -104,22 +115,22 @@ class Review(Difference):
     @property
     def fails(self) -> bool:
         """Whether any finding has a severity that fails under ``fail_on``."""
-        return fails(self.findings, self.fail_on)
+        return has_failing_finding(self.findings, self.fail_on)
 
     @property
     def namespaces(self) -> set[str]:
         """The namespaces that the change affects."""
         with_findings = set(filter(None, map(namespace_in, self.findings.columns["object"])))
-        return with_findings | super(Review, self).namespaces
+        return with_findings | super(DiffResult, self).namespaces
 
-    def of_namespaces(self, namespaces: Collection[str]) -> "Review":
+    def of_namespaces(self, namespaces: Collection[str]) -> "DiffResult":
         """Return a copy restricted to *namespaces* and cluster-scoped objects."""
-        restricted = super(Review, self).of_namespaces(namespaces)
-        assert isinstance(restricted, Review)
+        restricted = super(DiffResult, self).of_namespaces(namespaces)
+        assert isinstance(restricted, DiffResult)
         findings = self.findings.where(lambda row: namespace_in(row["object"]) in ("", *namespaces))
         kept = tuple(finding for finding in self.all_findings if namespace_in(finding.object) in ("", *namespaces))
         changes = tuple(change for change in self.object_changes if change.key[1] in ("", *namespaces))
-        connections = changes_in(self.connection_changes, namespaces)
+        connections = filter_by_namespace(self.connection_changes, namespaces)
         restricted = replace(restricted, all_findings=kept, object_changes=changes, connection_changes=connections)
         return replace(
             restricted,
@@ -129,8 +140,8 @@ class Review(Difference):
 
 
 @collector_paused()
-@equal_parts_read_once()
-@as_part_of_cluster()
+@shared_load_cache()
+@assume_platform_classes()
 def diff(
     old: Input,
     new: Input | None = None,
@@ -146,7 +157,7 @@ def diff(
     strict: bool = False,
     fail_on: str = "error",
     suite: str | Path | None = None,
-) -> Review:
+) -> DiffResult:
     """Report what a change makes worse, which pods move, and how much capacity is left.
 
     The change is rolled out on the old cluster, so untouched pods stay where they are. Kustomizations and Helm charts
@@ -197,34 +208,36 @@ def diff(
     True
     """
     check_fail_on(fail_on)
-    load = partial(case_of, node_shapes=node_shapes, scheduler=scheduler, strict=strict)
-    files, policy = [*map(Path, items_of(values))], read_policy(suite) if suite else None
-    apis = parse_api_versions(items_of(api_versions))
-    releases = Releases([chart_release(str(text)) for text in items_of(release)], release_namespace, apis)
+    load = partial(resolve_case, node_shapes=node_shapes, scheduler=scheduler, strict=strict)
+    files, policy = [*map(Path, as_list(values))], read_suite_file(suite) if suite else None
+    apis = parse_api_versions(as_list(api_versions))
+    releases = ReleaseOptions([parse_release(str(text)) for text in as_list(release)], release_namespace, apis)
     if not base:
         if new is None:
             raise ScenarioError("diff", "expected OLD and NEW, or ", Argument("base", "origin/main"))
-        return _reviewed(named_sides(old, new, load, files, variables, releases), fail_on, policy)
+        return _review(load_sides(old, new, load, files, variables, releases), fail_on, policy)
     if new is not None or isinstance(old, Case):
         raise ScenarioError(Argument("base", base), "reads the old side from git; pass the files once, without NEW")
-    with sides_in_git(base, items_of(old), load, files, variables, releases, scheduler=scheduler) as sides:
-        return _reviewed(sides, fail_on, policy)
+    with load_sides_from_git(base, as_list(old), load, files, variables, releases, scheduler=scheduler) as sides:
+        return _review(sides, fail_on, policy)
 
 
 @collector_paused()
-def diff_of_revisions(old: Revision, new: Revision) -> Review:
+def diff_revisions(old: Revision, new: Revision) -> DiffResult:
     """Compare two revisions of a notebook cluster like ``diff``, keeping their pod placements.
 
     Raises ScenarioError if neither has nodes.
     """
     steps, after = new.since(old), replace(new.placed, case=new.case)
-    rollout = RolledOut(placed=after, is_given=True)
+    rollout = RolloutResult(placed=after, is_given=True)
     if steps:
         rollout = replace(combine_steps([step.rolled_out for step in steps]), placed=after)
     before = replace(old.case, objects=tuple(old.documents))
-    sides = Sides(old=before, new=replace(new.case, objects=tuple(new.documents)), file_names=old.case.file_names)
+    sides = ChangeInputs(
+        old=before, new=replace(new.case, objects=tuple(new.documents)), file_names=old.case.file_names
+    )
     rejected = {key: update for key, update in new.refused.items() if update != old.refused.get(key)}
-    review = _reviewed(sides, "error", None, Applied(replace(old.placed, case=old.case), rollout, rejected))
+    review = _review(sides, "error", None, SimulatedChange(replace(old.placed, case=old.case), rollout, rejected))
     added = {document.file for document in new.documents} - {document.file for document in old.documents}
     applied = {file for file in added if Path(file).is_file()}  # other edits exist only in memory
     findings = tuple(
@@ -236,48 +249,52 @@ def diff_of_revisions(old: Revision, new: Revision) -> Review:
     return replace(review, findings=findings_table(findings), all_findings=findings, object_changes=changes)
 
 
-def _reviewed(sides: Sides, fail_on: str, policy: Policy | None, applied: Applied | None = None) -> Review:
+def _review(
+    sides: ChangeInputs, fail_on: str, policy: SuiteFile | None, applied: SimulatedChange | None = None
+) -> DiffResult:
     """Simulate the change between *sides*, run all rules, and apply the suite in *policy*."""
-    change = played_change(sides, applied)
-    before, after, simulations = change.old.placed, change.new.placed, Losses.of(change)
-    headroom_change = rooms_of(change)  # runs first, as the table survival reuses its node failures
-    headroom, gain = ([*headroom_findings(headroom_change)], headroom_change.gain) if headroom_change else ([], "")
+    change = simulate_change(sides, applied)
+    before, after, simulations = change.old.placed, change.new.placed, FailureSimulations.for_change(change)
+    headroom_change = compare_headroom(change)  # runs first, as the table survival reuses its node failures
+    headroom, gain = (
+        ([*headroom_findings(headroom_change)], headroom_change.increase_text) if headroom_change else ([], "")
+    )
     known = change.old.pending, change.new.pending
-    comparison = difference(before, after, change.rollout, [*change.refused.values()], pending=known)
-    moves = comparison.moves if change.restarted is change.old else moves_between(change.restarted.placed, after)
+    comparison = compare_placements(before, after, change.rollout, [*change.refused.values()], pending=known)
+    moves = comparison.moves if change.restarted is change.old else build_moves_table(change.restarted.placed, after)
     moved = _workloads_in(moves)
-    network_findings, connections, network_notes = _of_network(change)
+    network_findings, connections, network_notes = _check_network(change)
     findings, notes = _findings(
-        change, simulations, moved, _survival_beside_restart(change, comparison.survival), network_findings
+        change, simulations, moved, _survival_against_baseline(change, comparison.survival), network_findings
     )
     notes += comparison.notes_on_outages
-    references = References(change)
+    references = ReferenceChanges(change)
     findings += [*headroom, *references.findings(findings), *schema_findings(change), *duplicate_findings(sides)]
     findings += _permission_findings(change)
     findings, notes = [*findings, *network_findings], [*notes, *network_notes]
     has_effect, suite_fields = bool(findings or moved or gain or len(connections)), dict[str, Any]()
     if policy:
         affected = moved.union(*(finding.workloads for finding in findings))
-        outcome = judge_change(policy, simulations, affected, has_effect=has_effect)
-        exceptions = Exceptions(policy.suite.exceptions, Path(policy.document.file).parent)
-        findings = [with_exceptions(finding, exceptions) for finding in (*findings, *outcome.findings)]
+        outcome = check_expectations(policy, simulations, affected, has_effect=has_effect)
+        exceptions = ExceptionTracker(policy.suite.exceptions, Path(policy.document.file).parent)
+        findings = [apply_exceptions(finding, exceptions) for finding in (*findings, *outcome.findings)]
         notes += [*outcome.notes, *exceptions.notes]
         suite_fields = {"expected": outcome.expected, "exceptions": exceptions.table()}
     comparison = replace(
-        comparison, beginning=_beginning(change, [*notes, *_unused_suites(sides.new, policy)], has_effect)
+        comparison, beginning=_summarise_input(change, [*notes, *_unused_suite_notes(sides.new, policy)], has_effect)
     )
-    located = rank_findings(change.edits.located(findings))
-    return Review(
+    located = rank_findings(change.edits.locate_findings(findings))
+    return DiffResult(
         **{member.name: getattr(comparison, member.name) for member in fields(comparison)},
         connection_changes=connections,
         drift=sides.drift,
-        unjudged=tuple(_unjudged(change, {finding.cause for finding in located})),
-        lacking=tuple(dict.fromkeys(_lacking(change, [*references.lacking(findings)]))),
+        unjudged=tuple(_describe_unmodelled_edits(change, {finding.cause for finding in located})),
+        lacking=tuple(dict.fromkeys(_describe_missing_input(change, [*references.missing_objects(findings)]))),
         findings=findings_table(located),
         all_findings=tuple(located),
         object_changes=tuple(list_object_changes(change.edits)),
         fail_on=fail_on,
-        replaced=tuple(map(name_of, change.replaced)),
+        replaced=tuple(map(qualified_name, change.replaced)),
         rollout_s=change.rollout.took_s,
         has_effect=has_effect,
         gain=gain,
@@ -287,32 +304,39 @@ def _reviewed(sides: Sides, fail_on: str, policy: Policy | None, applied: Applie
 
 def _findings(
     change: Change,
-    simulations: tuple[Losses, Losses],
+    simulations: tuple[FailureSimulations, FailureSimulations],
     moved: set[Key],
     survival: Table,
     network_findings: Sequence[Finding],
 ) -> tuple[list[Finding], list[Note]]:
     """Run the static rules on the objects, then simulate the failures and the rollout that their findings point to."""
-    rules = (workload_findings, removal_findings, placement_findings, policy_findings, service_findings)
-    further = (pod_security_findings, new_database_findings, new_address_findings)
+    rules = (workload_findings, removal_findings, placement_findings, pdb_and_quota_findings, service_findings)
+    further = (pod_security_findings, new_database_findings, new_dns_name_findings)
     findings = [finding for rule in (*rules, *further) for finding in rule(change)]
     known = [*findings, *network_findings]
-    outages, notes = loss_findings(change, simulations, findings=known, moved=moved, crowded=crowded_nodes(survival))
+    outages, notes = failure_findings(
+        change, simulations, findings=known, moved=moved, crowded=nodes_with_more_pending(survival)
+    )
     costs, prices = cost_findings(change)
     others = [*rollout_findings(change, findings), *outages, *capacity_findings(change, survival), *costs]
-    return [*findings, *others, *waiting_findings(change, others), *standing_findings(change, others)], notes + prices
+    return [
+        *findings,
+        *others,
+        *unchecked_workload_findings(change, others),
+        *lost_image_findings(change, others),
+    ], notes + prices
 
 
 def _permission_findings(change: Change) -> list[Finding]:
     """Run the RBAC and escalation rules, unless no edit can affect them."""
-    if not concerns_access(change.edits):
+    if not can_affect_access(change.edits):
         return []
     from gxsim.analysis.review.diff_rules.permission import permission_findings  # start-up time
 
     return [*permission_findings(change)]
 
 
-def _of_network(change: Change) -> tuple[list[Finding], Table, list[Note]]:
+def _check_network(change: Change) -> tuple[list[Finding], Table, list[Note]]:
     """Run ``network_findings`` if either side has network policies."""
     if not (change.old.state.cluster.network_policies or change.new.state.cluster.network_policies):
         return [], CONNECTION_CHANGES.table(()), []
@@ -321,11 +345,11 @@ def _of_network(change: Change) -> tuple[list[Finding], Table, list[Note]]:
     return network_findings(change)
 
 
-def _beginning(change: Change, notes: list[Note], has_effect: bool) -> Beginning:
+def _summarise_input(change: Change, notes: list[Note], has_effect: bool) -> InputSummary:
     """Summarise the old side's input, adding *notes* and what is new on the other side."""
     sides, before, after = change.sides, change.old.placed, change.new.placed
-    notes = [*notes, *sides.notes, *said_once(notes_of(after.case), change.refused)]
-    notes += notes_on_new_volumes(before.case.cluster, after.state)
+    notes = [*notes, *sides.notes, *demote_rejection_notes(collect_notes(after.case), change.refused)]
+    notes += missing_storage_class_notes(before.case.cluster, after.state)
     if loses_control_plane(before, after):
         notes = [note for note in notes if note.code is not NoteCode.CONTROL_PLANE_CONTINUES]
     # the old side's copy of a file has the same notes
@@ -335,15 +359,15 @@ def _beginning(change: Change, notes: list[Note], has_effect: bool) -> Beginning
     staying = [databases for databases in summary.separate_databases if databases in after.beginning.separate_databases]
     summary = replace(summary, separate_databases=tuple(staying))  # new ones are findings
     if not has_effect:
-        ignored = notes_on_ignored(notes_of(sides.old), notes_of(sides.new))
+        ignored = notes_on_ignored(collect_notes(sides.old), collect_notes(sides.new))
         texts = {(note.subject, note.reason) for note in ignored}
         others = (note for note in summary.notes if (note.subject, note.reason) not in texts)
         summary = replace(summary, notes=(*others, *ignored))
-    summary = replace(summary, notes=without_repetitions(summary.notes, sides.old), file_names=sides.file_names)
-    return summary.in_documents() if sides.is_in_git else summary
+    summary = replace(summary, notes=drop_duplicate_notes(summary.notes, sides.old), file_names=sides.file_names)
+    return summary.with_portable_paths() if sides.is_in_git else summary
 
 
-def _unused_suites(case: Case, policy: Policy | None) -> Iterator[Note]:
+def _unused_suite_notes(case: Case, policy: SuiteFile | None) -> Iterator[Note]:
     """Note each suite in the input folders whose expectations are ignored because no suite was passed."""
     for file in (file for note in case.notes if note.category == NO_EFFECT and not policy for file in note.files):
         if is_suite(Path(file)) and has_policy(Path(file)):
@@ -351,7 +375,7 @@ def _unused_suites(case: Case, policy: Policy | None) -> Iterator[Note]:
             yield Note(category=NO_EFFECT, subject=file, reason=reason, files=(file,), first=True)
 
 
-def _unjudged(change: Change, causes: Collection[Key | None]) -> Iterator[str]:
+def _describe_unmodelled_edits(change: Change, causes: Collection[Key | None]) -> Iterator[str]:
     """Describe the edited objects whose kind, or a new part of which, gxsim does not model.
 
     For objects that are not among the *causes* of findings, removed parts and edited unread fields are named too.
@@ -362,28 +386,28 @@ def _unjudged(change: Change, causes: Collection[Key | None]) -> Iterator[str]:
     parts |= {(kind, name): "" for kind, name, reason in old | new if reason == KIND_NOT_MODELLED}
     gone = {(kind, name): reason.partition(":")[0] for kind, name, reason in sorted(old - new)}
     for key, edit in change.edits.items():
-        if (part := parts.get((key[0], name_of(key)), parts.get((key[0], key[2])))) is not None:
-            yield f"{key[0]} {name_of(key) or 'without a name'}{part}"
+        if (part := parts.get((key[0], qualified_name(key)), parts.get((key[0], key[2])))) is not None:
+            yield f"{key[0]} {qualified_name(key) or 'without a name'}{part}"
         elif edit.new and key not in causes:
             unread = edited_unread_fields(edit, replaces_pods=key in change.replaced)
-            what = ", ".join(unread) or gone.get((key[0], name_of(key)))
+            what = ", ".join(unread) or gone.get((key[0], qualified_name(key)))
             if what:
-                yield f"{key[0]} {name_of(key)} ({what})"
+                yield f"{key[0]} {qualified_name(key)} ({what})"
 
 
-def _lacking(change: Change, named: Sequence[str]) -> Iterator[str]:
+def _describe_missing_input(change: Change, named: Sequence[str]) -> Iterator[str]:
     """Describe what the edits depend on and the input lacks: the *named* objects, chart lookups and Job states."""
     yield from named
     yield from (
         f"the objects that chart {name} reads with lookup" for name in change.sides.sources.unrendered_upgrades()
     )
-    old, new = ([note for note in notes_of(side.placed.case) if note.missing] for side in (change.old, change.new))
+    old, new = ([note for note in collect_notes(side.placed.case) if note.missing] for side in (change.old, change.new))
     known_kinds = {kind for note in old for kind in note.missing} | {name.partition(" ")[0] for name in named}
     yield from (note.subject for note in new if known_kinds.isdisjoint(note.missing) and PRIORITY not in note.missing)
-    yield from (f"the ttlSecondsAfterFinished state of Job {name_of(key)}" for key in change.expired)
+    yield from (f"the ttlSecondsAfterFinished state of Job {qualified_name(key)}" for key in change.expired)
 
 
-def _survival_beside_restart(change: Change, survival: Table) -> Table:
+def _survival_against_baseline(change: Change, survival: Table) -> Table:
     """Rebuild the table *survival* against the restart baseline, if any failure leaves pods Pending."""
     if change.restarted is change.old or not any(survival.columns["new_pending"]):
         return survival
@@ -393,4 +417,4 @@ def _survival_beside_restart(change: Change, survival: Table) -> Table:
 
 
 def _workloads_in(moves: Table) -> set[Key]:
-    return {key_of(f"{row['kind']} {row['workload']}") for row in moves.rows()}
+    return {parse_key(f"{row['kind']} {row['workload']}") for row in moves.rows()}

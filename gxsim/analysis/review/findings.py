@@ -14,7 +14,7 @@ ERROR, WARNING, INFO, ACCEPTED = "error", "warning", "info", "accepted"
 SEVERITIES = (ERROR, WARNING, INFO, ACCEPTED)  # worst first
 FAIL_ON = {"error": (ERROR,), "warning": (ERROR, WARNING), "never": ()}  # the severities that fail the command
 CLUSTER = "cluster"  # the object of a finding about all nodes together
-CUT, NOT_JUDGED = "connection", "not-judged"  # rule IDs
+CONNECTION, NOT_JUDGED = "connection", "not-judged"  # rule IDs
 NO_ENDPOINT, NOT_READY = "no-endpoint", "not-ready"
 SELECTOR, TOPOLOGY, ALERT = "selector", "topology-key", "alert"
 CHECK, DIFF, BENCH = "check", "diff", "bench"  # commands
@@ -423,7 +423,7 @@ class Finding:
     @classmethod
     def on(cls, key: Key, rule: str, severity: str, message: str, **fields: Any) -> "Finding":
         """Return a finding on the present state of the object *key*, which is also its cause by default."""
-        name = name_of(key)
+        name = qualified_name(key)
         defaults: dict[str, Any] = {"before": "", "after": message, "summary": f"{name}: {message}", "cause": key}
         return cls(object=name, rule=rule, severity=severity, message=message, **defaults | fields)
 
@@ -448,24 +448,24 @@ class Finding:
         return derive_verdict(is_uncertain=is_warning and self.rule == NOT_JUDGED, has_warnings=is_warning)
 
 
-def name_of(key: Key) -> str:
+def qualified_name(key: Key) -> str:
     """Return ``namespace/name``, or just the name of a cluster-scoped object."""
     return "/".join(filter(None, key[1:]))
 
 
-def key_of(subject: str) -> Key:
+def parse_key(subject: str) -> Key:
     """Parse text such as ``Deployment shop/web`` into a Key."""
     kind, _, name = subject.partition(" ")
     return kind, namespace_in(subject), name.rpartition("/")[2]
 
 
-def idle_selector(key: Key, subject: str, *, summary: str, workloads: tuple[Key, ...] = ()) -> Finding:
+def unmatched_selector_finding(key: Key, subject: str, *, summary: str, workloads: tuple[Key, ...] = ()) -> Finding:
     """Build the warning that a selector of the object *key* matches no pod.
 
     *subject* names the selector in the message. *summary* names it together with its object.
     """
     return Finding(
-        object=name_of(key),
+        object=qualified_name(key),
         rule=SELECTOR,
         severity=WARNING,
         before="",
@@ -483,7 +483,7 @@ def check_fail_on(fail_on: str) -> None:
         raise ScenarioError(Argument("fail_on"), f"expected one of {', '.join(FAIL_ON)}, got {fail_on!r}")
 
 
-def fails(findings: Table, fail_on: str) -> bool:
+def has_failing_finding(findings: Table, fail_on: str) -> bool:
     """Return True if any finding has a severity that fails the command under *fail_on*."""
     return any(severity in FAIL_ON[fail_on] for severity in findings.columns["severity"])
 
@@ -516,5 +516,5 @@ def findings_table(findings: Iterable[Finding], *, by_rule: bool = True) -> Tabl
 
 def _row(finding: Finding) -> dict[str, Any]:
     row = {column.name: getattr(finding, column.name) for column in FINDINGS.columns}
-    row["cause"] = f"{finding.cause[0]} {name_of(finding.cause)}" if finding.cause else ""
+    row["cause"] = f"{finding.cause[0]} {qualified_name(finding.cause)}" if finding.cause else ""
     return row | {"message": finding.full_message, "fix": finding.remediation}

@@ -10,7 +10,7 @@ from gxsim.analysis.remediation.fixes import parse_fixes
 from gxsim.analysis.run.run import scenario_advice
 from gxsim.analysis.scenario.paths import PathsAnswer
 from gxsim.analysis.scenario.paths import paths as follow
-from gxsim.analysis.scenario.request_model import with_requests
+from gxsim.analysis.scenario.request_model import complete_request_model
 from gxsim.analysis.scenario.request_rates import Rate
 from gxsim.simulation.dependencies.graph import DNS, GROUP, PATH
 
@@ -81,18 +81,18 @@ def paths(
     )
     is_failing = len(result.tables["request_failures"]) > 0
     advice = scenario_advice(
-        with_requests(case, rate) if fixes else result.case, fixes, result.health, advise=is_failing and advise
+        complete_request_model(case, rate) if fixes else result.case, fixes, result.health, advise=is_failing and advise
     )
-    advice = replace(advice, left_out=_without_harm(result))
+    advice = replace(advice, left_out=_find_harmless(result))
     return replace(result, tables=ChainMap(advice, result.tables))  # type: ignore[arg-type]  # never written to
 
 
-def _without_harm(result: PathsAnswer) -> set[str]:
+def _find_harmless(result: PathsAnswer) -> set[str]:
     """Return the names that need no advice: objects that make no request fail, and groups out of scope."""
     failures, cluster = result.tables["request_failures"].columns, result.case.cluster
     harmful = {step for step, cause in zip(failures["step"], failures["cause"], strict=True) if cause != "denied"}
     if "no_lookup" in failures["cause"]:
-        harmful |= {dependency.target.key for dependency in result.health.graph.needs(DNS)}
+        harmful |= {dependency.target.key for dependency in result.health.graph.direct_dependencies(DNS)}
     for row in result.tables["health"].typed_rows():
         if row["kind"] == PATH and row["object"] in failures["path"]:
             harmful |= {f"{name.partition('/')[0]}/{name.rpartition('/')[2]}" for name in row["chain"].items}

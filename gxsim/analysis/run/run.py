@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.core.case import Input, load
-from gxsim.analysis.core.runner import Loss
+from gxsim.analysis.core.runner import RunSpec
 from gxsim.analysis.remediation.advice_tables import AdviceTables
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import Fix, parse_fixes
@@ -74,10 +74,10 @@ def scenario_advice(
     return AdviceTables(
         case=case,
         made=fixes,
-        loss=Loss(faults=scenario.faults, horizon_s=scenario.horizon_s),
+        loss=RunSpec(faults=scenario.faults, horizon_s=scenario.horizon_s),
         health=health,
         from_s=min((event.time_s for event in health.timeline.fault_events), default=0.0),
         advise=advise,
         namespace=namespace,
-        is_of_zones=any(fault.kind == "ZoneChaos" for fault in scenario.faults),
+        is_zonal=any(fault.kind == "ZoneChaos" for fault in scenario.faults),
     )

@@ -5,13 +5,13 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from gxsim.kube.state import PENDING, ClusterState, workload_of
+from gxsim.kube.state import PENDING, ClusterState, pod_workload_key
 from gxsim.model.k8s.node import Node
 from gxsim.util.units import counted, listed
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Subjects:
+class ScaffoldTargets:
     """The ``node`` to fail, with the ``reason`` as a sentence, and object names as ``namespace/name``.
 
     ``services`` have a ready endpoint, and those that depend most on the node come first. ``workloads`` have pods, and
@@ -25,7 +25,7 @@ class Subjects:
     stores: tuple[str, ...]
 
 
-def subjects_of(state: ClusterState) -> Subjects:
+def choose_scaffold_targets(state: ClusterState) -> ScaffoldTargets:
     """Choose the targets for a cluster with at least one node, without simulating anything.
 
     The node is the Ready one that holds all endpoints of the most Services. Ties go to the most pods with PVCs, then to
@@ -38,7 +38,7 @@ def subjects_of(state: ClusterState) -> Subjects:
         if len(nodes) == 1:
             sole_host_of[min(nodes)].append(service)
     counts = Counter(int(state.pod_node[pod]) for pod in pods)
-    stateful = [pod for pod in pods if state.templates[state.pod_template[pod]].lasting_claims]
+    stateful = [pod for pod in pods if state.templates[state.pod_template[pod]].persistent_claims]
     volumes = Counter(int(state.pod_node[pod]) for pod in stateful)
     row = min(
         (state.node_index[name] for name in sorted(state.node_index)),
@@ -48,10 +48,10 @@ def subjects_of(state: ClusterState) -> Subjects:
     reason = (
         f"all ready endpoints of {listed(sole_host_of[row], 3)}" if sole_host_of[row] else counted(counts[row], "pod")
     )
-    workloads = {pod: workload_of(state, pod) for pod in pods}
+    workloads = {pod: pod_workload_key(state, pod) for pod in pods}
     stores = {workloads[pod] for pod in stateful}
     services = sorted(nodes_by_service, key=lambda key: (row not in nodes_by_service[key], len(nodes_by_service[key])))
-    return Subjects(
+    return ScaffoldTargets(
         node=node,
         reason=f"{node.name} has {reason}.",
         services=tuple(services),

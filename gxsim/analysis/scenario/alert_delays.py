@@ -11,7 +11,7 @@ from typing import Any
 Row = Mapping[str, Any]  # a row of the table ``alerts``
 
 
-def causes_s(alert: Row) -> tuple[float, ...]:
+def cause_times_s(alert: Row) -> tuple[float, ...]:
     """Return the start times of all failures that may have caused *alert*."""
     return alert["from_s"], *alert["other_causes_from_s"]
 
@@ -32,12 +32,12 @@ def longest_bounds_s(alerts: Sequence[Row], column: str) -> tuple[float, float]:
             if not alert["other_causes"]:
                 certain_s[from_s] = min(certain_s[from_s], delay_s)
     return (
-        max((min(min_s[from_s] for from_s in causes_s(alert)) for alert in alerts), default=math.inf),
+        max((min(min_s[from_s] for from_s in cause_times_s(alert)) for alert in alerts), default=math.inf),
         max((min(certain_s[from_s], delay_s) for from_s, delay_s in max_s.items()), default=math.inf),
     )
 
 
-def with_misses(
+def include_missed_failures(
     bounds_s: tuple[float, float],
     alerts: Sequence[Row],
     *,
@@ -48,7 +48,7 @@ def with_misses(
 
     *needed_s* are the failures that certainly need one, and *may_need_s* those that might.
     """
-    possible_s = {from_s for alert in alerts for from_s in causes_s(alert)}
+    possible_s = {from_s for alert in alerts for from_s in cause_times_s(alert)}
     certain_s = {alert["from_s"] for alert in alerts if not alert["other_causes"]}
     return (
         bounds_s[0] if possible_s.issuperset(needed_s) else math.inf,
@@ -59,4 +59,4 @@ def with_misses(
 def _delays_s(alert: Row, column: str) -> dict[float, float]:
     """Map the start of each possible cause of *alert* to the delay in *column* measured from it."""
     after_s = math.inf if alert[column] is None else alert[column]
-    return {from_s: after_s + (alert["from_s"] - from_s) for from_s in causes_s(alert)}
+    return {from_s: after_s + (alert["from_s"] - from_s) for from_s in cause_times_s(alert)}

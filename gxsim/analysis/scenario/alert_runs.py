@@ -9,26 +9,26 @@ from dataclasses import replace
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from gxsim.analysis.core.runner import Loss, Start
-from gxsim.analysis.scenario.monitored import monitored_run
+from gxsim.analysis.core.runner import RunSpec, SimulationStart
+from gxsim.analysis.scenario.monitored import simulate_for_monitoring
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import PENDING
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, NO_EFFECT, Note
 from gxsim.model.prometheus.prometheus import MonitoringSetup
 from gxsim.model.spec.fault import Fault
-from gxsim.monitoring.alertmanager.time_intervals import notes_on_clock
-from gxsim.monitoring.base.run import Run
+from gxsim.monitoring.alertmanager.time_intervals import clock_notes as notes_on_clock
+from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
-from gxsim.monitoring.diagnosis.known_metrics import assumptions_of
-from gxsim.monitoring.diagnosis.outcomes import Calm, Outcome, Replays
-from gxsim.monitoring.diagnosis.watch import Watch, alerting_rules
-from gxsim.monitoring.scrape.replicas import needed_replicas, pods_of
+from gxsim.monitoring.diagnosis.known_metrics import rule_assumptions
+from gxsim.monitoring.diagnosis.observation import MonitoringObservation, alerting_rules
+from gxsim.monitoring.diagnosis.outcomes import AlertBaseline, FailureOutcome, Replays
+from gxsim.monitoring.scrape.replicas import replicas_to_simulate, workload_pods
 from gxsim.simulation.faults.injections import fault_name
 from gxsim.util.units import listed
 
 NO_RULES = "contains no alerting rules; add a rule file or PrometheusRule objects with -f"
-MOST_CAUSES = 3
-MOST_REPLAYS = 20  # runs with fewer faults, to find the cause of an alert
+MAX_LISTED_CAUSES = 3
+MAX_REPLAYS = 20  # runs with fewer faults, to find the cause of an alert
 
 
 class AbsentPrometheus(NamedTuple):
@@ -48,7 +48,7 @@ class AlertRuns:
     *version* overrides the major version of Prometheus. Raise ScenarioError if the input has no alerting rules.
     """
 
-    def __init__(self, start: Start, horizon_s: float, version: int | None = None):
+    def __init__(self, start: SimulationStart, horizon_s: float, version: int | None = None):
         if version not in (None, 2, 3):
             raise ScenarioError(Argument("prometheus_version", str(version)), "expected 2 or 3")
         self.start, self.horizon_s, self.setup = start, horizon_s, monitoring_setup(start.case, version=version)
@@ -56,24 +56,28 @@ class AlertRuns:
         self._begins_s = {fault.at_s for fault in start.case.scenario.faults}
         if not alerting_rules(self.setup):
             error = ScenarioError("the input", NO_RULES)
-            for line in _why_no_rules(self.setup):
+            for line in _explain_missing_rules(self.setup):
                 error.add_note(line)
             raise error
 
     @cached_property
-    def calm(self) -> Calm:
+    def calm(self) -> AlertBaseline:
         """The alerts of the run without faults."""
-        return Calm(Watch(self.run(()), self.setup))
+        return AlertBaseline(MonitoringObservation(self.run(()), self.setup))
 
-    def run(self, faults: Sequence[Fault]) -> Run:
+    def run(self, faults: Sequence[Fault]) -> MonitoredRun:
         """Simulate *faults* with the data plane, for monitoring to scrape."""
-        return monitored_run(self.start, Loss(faults=tuple(faults), horizon_s=self.horizon_s))
+        return simulate_for_monitoring(self.start, RunSpec(faults=tuple(faults), horizon_s=self.horizon_s))
 
-    def outcomes(self, run: Run) -> list[Outcome]:
+    def outcomes(self, run: MonitoredRun) -> list[FailureOutcome]:
         """Return which alerts fired for each failure in *run*."""
-        return self.calm.outcomes(Watch(run, self.setup), self._before) if run.timeline.fault_events else []
+        return (
+            self.calm.outcomes(MonitoringObservation(run, self.setup), self._replay_earlier_faults)
+            if run.timeline.fault_events
+            else []
+        )
 
-    def absent(self, run: Run) -> tuple[AbsentPrometheus, ...]:
+    def find_absent_prometheus(self, run: MonitoredRun) -> tuple[AbsentPrometheus, ...]:
         """Return the Prometheus instances with rules that run neither in *run* nor in the baseline."""
         with_rules, baseline = (
             [prometheus for prometheus in self.setup.prometheuses if prometheus.groups],
@@ -82,11 +86,11 @@ class AlertRuns:
         absent = [
             prometheus
             for prometheus in with_rules
-            if not any(any(needed_replicas(observed, prometheus)) for observed in (baseline, run))
+            if not any(any(replicas_to_simulate(observed, prometheus)) for observed in (baseline, run))
         ]
         state = baseline.state
         pods = (
-            [pod for pod in pods_of(baseline, prometheus.workload) if state.pod_node[pod] == PENDING]
+            [pod for pod in workload_pods(baseline, prometheus.workload) if state.pod_node[pod] == PENDING]
             for prometheus in absent
         )
         return tuple(
@@ -94,16 +98,16 @@ class AlertRuns:
             for prometheus, pending in zip(absent, pods, strict=True)
         )
 
-    def _before(self, time_s: float) -> Replays | None:
+    def _replay_earlier_faults(self, time_s: float) -> Replays | None:
         """Replay the Scenario without the faults that begin at or after *time_s*, and return what fires.
 
         Return None if no fault begins then (it may be a step of an earlier workflow), or after ``MAX_REPLAYS`` replays.
         """
-        if time_s in self._begins_s and time_s not in self._replays and len(self._replays) < MOST_REPLAYS:
+        if time_s in self._begins_s and time_s not in self._replays and len(self._replays) < MAX_REPLAYS:
             faults = self.start.case.scenario.faults
             named = (replace(fault, name=fault_name(fault, index)) for index, fault in enumerate(faults))
             earlier = [fault for fault in named if fault.at_s < time_s]
-            self._replays[time_s] = self.calm.replays(Watch(self.run(earlier), self.setup))
+            self._replays[time_s] = self.calm.replays(MonitoringObservation(self.run(earlier), self.setup))
         return self._replays.get(time_s)
 
     @property
@@ -111,14 +115,14 @@ class AlertRuns:
         """The notes on the monitoring configuration and on the series that its rules read."""
         scrape_notes = (note for replica in self.calm.watch.replicas for note in replica.scraped.notes)
         clock_notes = notes_on_clock(self.start.case, self.setup.prometheuses)
-        return [*self.setup.notes, *scrape_notes, *clock_notes, *self._notes_on_metrics()]
+        return [*self.setup.notes, *scrape_notes, *clock_notes, *self._metric_notes()]
 
-    def _notes_on_metrics(self) -> Iterator[Note]:
+    def _metric_notes(self) -> Iterator[Note]:
         """Yield one note per assumption behind the metrics that the rules read."""
         watch, metrics = self.calm.watch, dict[str, dict[str, None]]()
         for rule in watch.rules:
-            for replica in watch.replicas_of(rule)[:1]:
-                for metric, reason in assumptions_of(replica, rule):
+            for replica in watch.replicas_evaluating(rule)[:1]:
+                for metric, reason in rule_assumptions(replica, rule):
                     metrics.setdefault(reason, {})[metric] = None
         for reason, names in metrics.items():
             yield Note(category=ASSUMED, subject=listed(sorted(names), 3), reason=reason)
@@ -128,10 +132,10 @@ class AlertRuns:
         return {name: value for name, value in vars(self).items() if name != "calm"}
 
 
-def _why_no_rules(setup: MonitoringSetup) -> Iterator[str]:
+def _explain_missing_rules(setup: MonitoringSetup) -> Iterator[str]:
     """Yield lines that explain why no rule applies and how to add some. Each command gets its own line."""
     causes = [note for note in setup.notes if note.first and note.category in (LEFT_OUT, NO_EFFECT)]
-    yield from (f"{note.subject}: {note.reason}." for note in causes[:MOST_CAUSES])
+    yield from (f"{note.subject}: {note.reason}." for note in causes[:MAX_LISTED_CAUSES])
     if setup.exports:
         options = " ".join(f"-f {file}" for file in setup.exports)
         yield f"To use the cluster's rules, export them and add {options}:"

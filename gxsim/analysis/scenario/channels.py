@@ -5,18 +5,18 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.fabric.assembly import channel_of, paths_of
+from gxsim.fabric.assembly import build_channel, writing_path_windows
 from gxsim.fabric.capacity_tables import limit_table, stage_capacities
-from gxsim.fabric.channel import Channel, poisson
+from gxsim.fabric.channel import Channel, poisson_arrivals
 from gxsim.fabric.inputs import input_table
 from gxsim.fabric.saturation import saturation_sweep
 from gxsim.fabric.series import LedgerSeries, ledger_series
-from gxsim.fabric.sharing import sharing_peers
-from gxsim.fabric.submitters import through_paths
+from gxsim.fabric.sharing import share_peer_resources
+from gxsim.fabric.submitters import filter_by_path_health
 from gxsim.fabric.tables import (
     client_table,
+    latency_table,
     ledger_history,
-    ledger_table,
     pause_table,
     peer_history,
     peer_table,
@@ -26,8 +26,8 @@ from gxsim.model.base.table import Table
 from gxsim.model.spec.rates import write_rate
 from gxsim.simulation.dependencies.delays import node_delays
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.engine.raft_groups import leader_history
-from gxsim.simulation.raft.conditions import conditions
+from gxsim.simulation.engine.raft_groups import simulate_group
+from gxsim.simulation.raft.conditions import condition_changes
 from gxsim.simulation.raft.history import LeaderHistory
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
@@ -49,7 +49,7 @@ LEDGER_ASSUMPTIONS = (
 
 
 @step(SIMULATE, "ledger")
-def ledger_tables(
+def simulate_ledgers(
     case: Case,
     health: Health,
     histories: Sequence[LeaderHistory],
@@ -63,14 +63,16 @@ def ledger_tables(
     """
     timeline = health.timeline
     series, capacities, sweeps, limits = [], [], [], []
-    independent = list(channels(case, health, histories, streams))
-    for channel in sharing_peers(independent, [write_rate(case.model, channel.ledger) for channel in independent]):
+    independent = list(build_channels(case, health, histories, streams))
+    for channel in share_peer_resources(
+        independent, [write_rate(case.model, channel.ledger) for channel in independent]
+    ):
         ledger = channel.ledger
         commands = streams.take(f"ledger/{ledger.name}/commands")
         if writes_s is None or ledger.rate is not None:
-            sent_s = poisson(write_rate(case.model, ledger), timeline.horizon_s, commands)
-            paths, draws = paths_of(ledger, health), streams.take(f"ledger/{ledger.name}/paths")
-            created_s: Iterable[NDArray] = through_paths(sent_s, paths, draws)
+            sent_s = poisson_arrivals(write_rate(case.model, ledger), timeline.horizon_s, commands)
+            paths, draws = writing_path_windows(ledger, health), streams.take(f"ledger/{ledger.name}/paths")
+            created_s: Iterable[NDArray] = filter_by_path_health(sent_s, paths, draws)
         else:
             written_s = writes_s.get(ledger.outbox, np.empty(0))
             created_s = [written_s[commands.random(len(written_s)) < ledger.share]]
@@ -81,7 +83,7 @@ def ledger_tables(
         sweeps.append(saturation_sweep(channel))
     if not series:
         return (), []
-    builders = (ledger_table, ledger_history, pause_table, peer_table, peer_history, client_table)
+    builders = (latency_table, ledger_history, pause_table, peer_table, peer_history, client_table)
     inputs = input_table(case.model, [entry.ledger for entry in series])
     return tuple(series), [
         *(build(series) for build in builders),
@@ -92,7 +94,9 @@ def ledger_tables(
     ]
 
 
-def channels(case: Case, health: Health, histories: Sequence[LeaderHistory], streams: Streams) -> Iterator[Channel]:
+def build_channels(
+    case: Case, health: Health, histories: Sequence[LeaderHistory], streams: Streams
+) -> Iterator[Channel]:
     """Yield each channel whose orderers exist, with the conditions that it meets during the run.
 
     Every channel is its own Raft group. The first on a set of orderers reuses their leader history; the others hold
@@ -108,7 +112,7 @@ def channels(case: Case, health: Health, histories: Sequence[LeaderHistory], str
             continue
         if ledger.orderers in seen:
             rng = streams.take(f"consensus/{ledger.orderers}/{ledger.name}")
-            link_conditions = conditions(history.members, delays_s, timeline.degradations)
-            history = leader_history(history.members, link_conditions, timeline.horizon_s, rng)
+            link_conditions = condition_changes(history.members, delays_s, timeline.degradations)
+            history = simulate_group(history.members, link_conditions, timeline.horizon_s, rng)
         seen.add(ledger.orderers)
-        yield channel_of(ledger, history, health, delays_s)
+        yield build_channel(ledger, history, health, delays_s)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from gxsim.analysis.scenario.quorum import answers
+from gxsim.analysis.scenario.quorum import static_quorum_tables
 from gxsim.kube.state.degradation import BANDWIDTH, LOSS
 from gxsim.kube.state.timeline import Timeline
 from gxsim.loader.case import Case
@@ -16,9 +16,9 @@ from gxsim.model.base.notes import NOT_MODELLED, Note
 from gxsim.model.base.table import Table
 from gxsim.simulation.dependencies.delays import delays_by_region
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.engine.raft_groups import leader_histories
+from gxsim.simulation.engine.raft_groups import simulate_elections
 from gxsim.simulation.raft.history import LeaderHistory
-from gxsim.simulation.results.consensus import leader_table, write_gaps
+from gxsim.simulation.results.consensus import leader_table, write_gap_table
 from gxsim.traffic.results.connections import connection_table
 from gxsim.util.rng import Streams
 
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Played:
+class DataPlaneResult:
     """The results of the data plane: its tables, leader histories, traffic, ledgers and assumptions."""
 
     tables: tuple[Table, ...]
@@ -39,13 +39,13 @@ class Played:
     notes: tuple[Note, ...] = ()
 
 
-def play(case: Case, health: Health, streams: Streams, *, with_answers: bool = True) -> Played:
+def simulate_data_plane(case: Case, health: Health, streams: Streams, *, with_answers: bool = True) -> DataPlaneResult:
     """Simulate the consensus groups of *case*, and the traffic and ledgers that its Scenario asks for.
 
     *with_answers* adds the tables of ``gxsim quorum``, which do not depend on the faults.
     """
     timeline = health.timeline
-    histories, tables = consensus_tables(case, timeline, streams, with_answers=with_answers)
+    histories, tables = simulate_consensus(case, timeline, streams, with_answers=with_answers)
     connections = connection_table(timeline, case.model)
     ledgers: tuple[LedgerSeries, ...] = ()
     assumptions: tuple[str, ...] = ()
@@ -55,19 +55,19 @@ def play(case: Case, health: Health, streams: Streams, *, with_answers: bool = T
     if "traffic" in case.scenario.data_plane:
         from gxsim.traffic.run import ASSUMPTIONS as TRAFFIC_ASSUMPTIONS  # deferred for a faster start-up
 
-        traffic, request_tables = traffic_tables(case, health, streams)
+        traffic, request_tables = simulate_traffic(case, health, streams)
         tables, assumptions = [*tables, *request_tables], (*assumptions, *TRAFFIC_ASSUMPTIONS)
     if "ledger" in case.scenario.data_plane:
         from gxsim.analysis.scenario.channels import (  # deferred: most runs have no ledger
             LEDGER_ASSUMPTIONS,
-            ledger_tables,
+            simulate_ledgers,
         )
 
         writes_s = traffic.writes_s if traffic else None
-        ledgers, channel_tables = ledger_tables(case, health, histories, streams, writes_s)
+        ledgers, channel_tables = simulate_ledgers(case, health, histories, streams, writes_s)
         tables, assumptions = [*tables, *channel_tables], (*assumptions, *LEDGER_ASSUMPTIONS)
-    notes = _unplayed_faults(timeline) if ledgers else ()
-    return Played(
+    notes = _ignored_fault_notes(timeline) if ledgers else ()
+    return DataPlaneResult(
         tables=tuple(tables),
         histories=tuple(histories),
         traffic=traffic,
@@ -77,7 +77,7 @@ def play(case: Case, health: Health, streams: Streams, *, with_answers: bool = T
     )
 
 
-def _unplayed_faults(timeline: Timeline) -> tuple[Note, ...]:
+def _ignored_fault_notes(timeline: Timeline) -> tuple[Note, ...]:
     """Return a note for each packet loss or bandwidth fault, since the ledger simulation ignores these."""
     names = [
         degradation.fault
@@ -91,7 +91,7 @@ def _unplayed_faults(timeline: Timeline) -> tuple[Note, ...]:
     )
 
 
-def consensus_tables(
+def simulate_consensus(
     case: Case, timeline: Timeline, streams: Streams, *, with_answers: bool = True
 ) -> tuple[list[LeaderHistory], list[Table]]:
     """Simulate the elections of the Model's consensus groups. Return their leader histories and tables."""
@@ -100,31 +100,39 @@ def consensus_tables(
     if not groups:
         return [], []
     delays_s = delays_by_region(case.model.network, state.nodes)
-    histories = leader_histories(timeline, groups, delays_s, streams)
+    histories = simulate_elections(timeline, groups, delays_s, streams)
     return histories, [
         leader_table(histories, timeline.horizon_s, has_network=case.model.network is not None),
-        write_gaps(histories, timeline.horizon_s),
-        *(answers(case, state, [history.members for history in histories], streams) if with_answers else ()),
+        write_gap_table(histories, timeline.horizon_s),
+        *(
+            static_quorum_tables(case, state, [history.members for history in histories], streams)
+            if with_answers
+            else ()
+        ),
     ]
 
 
-def gap_tables(case: Case, timeline: Timeline, streams: Streams) -> list[Table]:
+def write_gap_tables(case: Case, timeline: Timeline, streams: Streams) -> list[Table]:
     """Build only the table ``write_gaps``, or nothing if the Model has no consensus group."""
     if not case.model.consensus_groups:
         return []
     delays_s = delays_by_region(case.model.network, timeline.state.nodes)
-    return [write_gaps(leader_histories(timeline, case.model.consensus_groups, delays_s, streams), timeline.horizon_s)]
+    return [
+        write_gap_table(
+            simulate_elections(timeline, case.model.consensus_groups, delays_s, streams), timeline.horizon_s
+        )
+    ]
 
 
-def traffic_tables(case: Case, health: Health, streams: Streams) -> tuple[Traffic, list[Table]]:
+def simulate_traffic(case: Case, health: Health, streams: Streams) -> tuple[Traffic, list[Table]]:
     """Simulate every request of the Model's users. Return the counts and the tables.
 
     Raise ScenarioError if the Model has no users or no paths.
     """
     from gxsim.traffic.results.retried import bridged_tables  # deferred: most runs have no traffic
-    from gxsim.traffic.results.tables import tables_of
+    from gxsim.traffic.results.tables import traffic_tables
     from gxsim.traffic.run import run_traffic
 
     timeline = health.timeline
     traffic = run_traffic(case.model, timeline, streams, clock_s=case.scenario.clock_s, keep_writes=True, health=health)
-    return traffic, [*tables_of(traffic, timeline.state), *bridged_tables(traffic, health)]
+    return traffic, [*traffic_tables(traffic, timeline.state), *bridged_tables(traffic, health)]

@@ -15,22 +15,27 @@ from functools import partial
 from operator import itemgetter
 from typing import Any
 
-from gxsim.analysis.scenario.alert_delays import causes_s, longest_bounds_s, soonest_bounds_s, with_misses
+from gxsim.analysis.scenario.alert_delays import (
+    cause_times_s,
+    include_missed_failures,
+    longest_bounds_s,
+    soonest_bounds_s,
+)
 from gxsim.errors import ExpectationError
-from gxsim.loader.files.fields import unknown_name
+from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.prometheus.alert_verdicts import ALWAYS, MISSES, PENDING, WITHOUT_NEED
 from gxsim.model.spec.expectation import MEASURES, NEVER, Expectation
 from gxsim.simulation.dependencies.graph import CHANNEL, PATH, SERVICE
-from gxsim.simulation.dependencies.states import FAILS, MAY_FAIL, STATES
-from gxsim.simulation.dependencies.workloads import TO_AN_END
-from gxsim.simulation.reasons.causes import ADMISSION_CAUSES, REMEDIES, text_of_cause
+from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, STATES
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS
+from gxsim.simulation.reasons.causes import ADMISSION_CAUSES, REMEDIES, format_cause
 from gxsim.simulation.results.jobs import COMPLETE, FAILED, RUNNING, WAITING, has_failed
 from gxsim.simulation.results.nodes import GIVE_DISK_SIZE
 from gxsim.simulation.results.ranges import NOT_RECOVERED
-from gxsim.simulation.results.scope import Scope
+from gxsim.simulation.results.scope import NamespaceScope
 from gxsim.util.kernels.intervals import total_duration_s
 from gxsim.util.units import human_duration, listed
 
@@ -39,12 +44,12 @@ Span = tuple[float, float]
 NOTHING_SENT = "no such request was sent; give the users in the Model a rate above 0"
 
 
-class NotKnown(Exception):
+class NotMeasurable(Exception):
     """The input or the run does not determine a measure. The message says what is missing."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Verdict:
+class ExpectationResult:
     """The outcome of one expectation. An unknown value never holds, and ``why_unknown`` says what is missing.
 
     ``may_fail_s`` has the time at risk of each object that would violate the expectation if that time counted as
@@ -69,13 +74,13 @@ class Verdict:
         return {"duration": human_duration, "percent": "{:.1f}%".format}.get(unit, "{:g}".format)(self.observed)
 
 
-def judge(
+def evaluate_expectations(
     expectations: tuple[Expectation, ...],
     tables: Tables,
-    scope: Scope | None = None,
+    scope: NamespaceScope | None = None,
     *,
     measures: Container[str] = MEASURES,
-) -> tuple[Verdict, ...]:
+) -> tuple[ExpectationResult, ...]:
     """Evaluate each expectation against *tables*. Raise ScenarioError if one matches no object.
 
     Expectations that are not among *measures*, or that match nothing in *scope*, are skipped. One that holds for the
@@ -86,37 +91,39 @@ def judge(
         if expectation.measure not in measures:
             continue
         try:
-            verdict = _verdict(tables, expectation)
+            verdict = _evaluate(tables, expectation)
         except LookupError as error:
             raise ExpectationError(f"expect[{position}]", f"{expectation.text}: ", str(error.args[0])) from None
         if scope is None or not scope.namespace:
             verdicts.append(verdict)
             continue
         with suppress(LookupError):
-            scoped_verdict = _verdict(_of_scope(tables, scope, expectation), expectation)
+            scoped_verdict = _evaluate(_scoped_tables(tables, scope, expectation), expectation)
             verdicts.append(verdict if verdict.holds and not scoped_verdict.holds else scoped_verdict)
     return tuple(verdicts)
 
 
-def _of_scope(tables: Tables, scope: Scope, expectation: Expectation) -> Tables:
+def _scoped_tables(tables: Tables, scope: NamespaceScope, expectation: Expectation) -> Tables:
     """Limit *tables* to *scope*. The total row of all paths stays only if *expectation* names it."""
-    scoped = scope.tables(tables)
+    scoped = scope.filter_tables(tables)
     if expectation.measure == "answered" and expectation.argument != "all":
         scoped["paths"] = scoped["paths"].where(lambda row: row["path"] != "all")
     return scoped
 
 
-def _verdict(tables: Tables, expectation: Expectation) -> Verdict:
+def _evaluate(tables: Tables, expectation: Expectation) -> ExpectationResult:
     """Evaluate one expectation. Raise LookupError if it matches no object."""
     try:
         observed = MEASURERS[expectation.measure](tables, expectation)
-        _need_an_end(tables, expectation, observed)
-    except NotKnown as reason:
-        return Verdict(expectation=expectation, observed=UNKNOWN, holds=False, why_unknown=str(reason))
+        _require_outage_ended(tables, expectation, observed)
+    except NotMeasurable as reason:
+        return ExpectationResult(expectation=expectation, observed=UNKNOWN, holds=False, why_unknown=str(reason))
     holds = expectation.holds(observed)
-    may_fail_s = _may_fail_s(tables, expectation, observed) if holds and expectation.measure in AT_WORST else {}
+    may_fail_s = _at_risk_s(tables, expectation, observed) if holds and expectation.measure in WORST_CASES else {}
     run_s = _assumed_run_s(tables, expectation)
-    return Verdict(expectation=expectation, observed=observed, holds=holds, may_fail_s=may_fail_s, assumed_run_s=run_s)
+    return ExpectationResult(
+        expectation=expectation, observed=observed, holds=holds, may_fail_s=may_fail_s, assumed_run_s=run_s
+    )
 
 
 def observe(tables: Tables, measure: str, argument: str) -> tuple[float | None, str]:
@@ -128,27 +135,27 @@ def observe(tables: Tables, measure: str, argument: str) -> tuple[float | None, 
     value = None
     try:
         value = float(MEASURERS[measure](tables, bound))
-        _need_an_end(tables, bound, value)
-    except NotKnown as reason:
+        _require_outage_ended(tables, bound, value)
+    except NotMeasurable as reason:
         return value, str(reason)
-    if measure in AT_WORST and (names := _may_fail_s(tables, replace(bound, comparison="==", value=value), value)):
-        return value, may_fail_remark([*names])
+    if measure in WORST_CASES and (names := _at_risk_s(tables, replace(bound, comparison="==", value=value), value)):
+        return value, at_risk_remark([*names])
     return value, ""
 
 
-def may_fail_remark(names: Sequence[str]) -> str:
+def at_risk_remark(names: Sequence[str]) -> str:
     """Return the caveat that a measure leaves out the time in which the named objects are only at risk."""
     return f"time at risk is not counted for {listed(names, 3)}"
 
 
-def _need_an_end(tables: Tables, expectation: Expectation, observed: float | str) -> None:
+def _require_outage_ended(tables: Tables, expectation: Expectation, observed: float | str) -> None:
     """Raise NotMeasurable if an outage stays below its bound only because the run ends first."""
-    if expectation.measure in LASTING and expectation.comparison in ("<", "<=") and expectation.holds(observed):
-        ongoing = dict.fromkeys(LASTING[expectation.measure](tables))
+    if expectation.measure in ONGOING_AT_END and expectation.comparison in ("<", "<=") and expectation.holds(observed):
+        ongoing = dict.fromkeys(ONGOING_AT_END[expectation.measure](tables))
         if names := [name for name in ongoing if fnmatchcase(name, expectation.argument)]:
-            state = _STILL.get(expectation.measure, "down")
+            state = _ONGOING_PHRASES.get(expectation.measure, "down")
             is_down = f"{listed(names, 3)} {'are' if names[1:] else 'is'} still {state} at the end of the run"
-            raise NotKnown(f"{is_down}; increase the horizon")
+            raise NotMeasurable(f"{is_down}; increase the horizon")
 
 
 def _without_endpoint_at_end(tables: Tables) -> Iterator[str]:
@@ -183,9 +190,9 @@ def _without_quorum_at_end(tables: Tables) -> Iterator[str]:
     return (group for group, has_quorum in last.items() if not has_quorum)
 
 
-def _may_fail_s(tables: Tables, expectation: Expectation, observed: float) -> dict[str, float]:
+def _at_risk_s(tables: Tables, expectation: Expectation, observed: float) -> dict[str, float]:
     """Return the time at risk of each object that would violate *expectation* if it were down then, longest first."""
-    kinds, at_worst = AT_WORST[expectation.measure]
+    kinds, at_worst = WORST_CASES[expectation.measure]
     spans = defaultdict[str, list[Span]](list)
     for row in tables["health"].rows():
         if (
@@ -202,29 +209,31 @@ def _may_fail_s(tables: Tables, expectation: Expectation, observed: float) -> di
     return dict(sorted(may_fail_s.items(), key=lambda entry: (-entry[1], entry[0])))
 
 
-def _own(tables: Tables, expectation: Expectation) -> float | None:
+def _try_measure(tables: Tables, expectation: Expectation) -> float | None:
     """Measure the single object that *expectation* names, or return None if that is not possible."""
     try:
         return float(MEASURERS[expectation.measure](tables, expectation))
-    except (LookupError, NotKnown):
+    except (LookupError, NotMeasurable):
         return None
 
 
-def _longer_s(tables: Tables, expectation: Expectation, spans: Sequence[Span], observed_s: float) -> float:
+def _worst_case_downtime_s(tables: Tables, expectation: Expectation, spans: Sequence[Span], observed_s: float) -> float:
     """Return the worst downtime if the object is also down during *spans*."""
-    downtime_s = _own(tables, expectation)
+    downtime_s = _try_measure(tables, expectation)
     return observed_s if downtime_s is None else max(observed_s, downtime_s + total_duration_s(spans))
 
 
-def _fewer_answered(tables: Tables, expectation: Expectation, spans: Sequence[Span], observed: float) -> float:
+def _worst_case_success_percent(
+    tables: Tables, expectation: Expectation, spans: Sequence[Span], observed: float
+) -> float:
     """Return the worst success percentage if the path also fails during *spans*, at an even request rate."""
-    percent, horizon_s = _own(tables, expectation), _horizon_s(tables)
+    percent, horizon_s = _try_measure(tables, expectation), _horizon_s(tables)
     return (
         observed if percent is None else min(observed, max(0.0, percent - 100.0 * total_duration_s(spans) / horizon_s))
     )
 
 
-def _with_failing_jobs(tables: Tables, expectation: Expectation, spans: Sequence[Span], observed: float) -> float:
+def _worst_case_jobs(tables: Tables, expectation: Expectation, spans: Sequence[Span], observed: float) -> float:
     """Return the worst value of a Job measure if all Jobs that ran during *spans* fail."""
 
     def at_worst(job: dict[str, Any]) -> dict[str, Any]:
@@ -233,57 +242,59 @@ def _with_failing_jobs(tables: Tables, expectation: Expectation, spans: Sequence
         return job | {"outcome": FAILED} if ran else job
 
     jobs = tables["jobs"].schema.table(map(at_worst, tables["jobs"].rows()))
-    value = _own({"jobs": jobs, "cron_jobs": tables["cron_jobs"]}, expectation)
+    value = _try_measure({"jobs": jobs, "cron_jobs": tables["cron_jobs"]}, expectation)
     worse = min if expectation.measure == "succeeded" else max
     return observed if value is None else worse(observed, value)
 
 
-def _longer_without_success_s(
+def _worst_case_without_success_s(
     tables: Tables, expectation: Expectation, spans: Sequence[Span], observed_s: float
 ) -> float:
     """Return the longest time without a successful Job if the CronJob fails throughout *spans*."""
     return max(observed_s, *(to_s - from_s for from_s, to_s in spans))
 
 
-def _known(value: float | None, why_unknown: str) -> float:
+def _require_known(value: float | None, why_unknown: str) -> float:
     """Return *value*, or raise NotMeasurable if it is None."""
     if value is None:
-        raise NotKnown(why_unknown)
+        raise NotMeasurable(why_unknown)
     return value
 
 
-def _need_disk_sizes(nodes: Iterable[Mapping[str, Any]]) -> None:
+def _require_disk_sizes(nodes: Iterable[Mapping[str, Any]]) -> None:
     """Raise NotMeasurable if any of the *nodes* rows has no disk size."""
     if names := list(dict.fromkeys(row["node"] for row in nodes if row["allocatable_disk_bytes"] is None)):
-        raise NotKnown(f"the disk size of {listed(names, 3)} is unknown; {GIVE_DISK_SIZE}")
+        raise NotMeasurable(f"the disk size of {listed(names, 3)} is unknown; {GIVE_DISK_SIZE}")
 
 
-def _matching(table: Table, column: str, expectation: Expectation, *, noun: str = "") -> list[dict[str, Any]]:
+def _matching_rows(table: Table, column: str, expectation: Expectation, *, noun: str = "") -> list[dict[str, Any]]:
     """Return the rows whose *column* matches the expectation's pattern. Raise LookupError if there is none."""
     rows = [row for row in table.rows() if fnmatchcase(str(row[column]), expectation.argument)]
     if not rows:
         names = sorted({str(value) for value in table.columns[column]})
-        raise LookupError(f"no {noun or column} matches; {unknown_name(expectation.argument, names)}")
+        raise LookupError(f"no {noun or column} matches; {suggest_name(expectation.argument, names)}")
     return rows
 
 
-def _worst(table: str, by: str, column: str, worst: Callable = max) -> Callable[[Tables, Expectation], float]:
+def _worst_value_measure(
+    table: str, by: str, column: str, worst: Callable = max
+) -> Callable[[Tables, Expectation], float]:
     """Build a measure: the *worst* value of *column* among the rows of *table* whose column *by* matches."""
 
     def measure(tables: Tables, expectation: Expectation) -> float:
-        return float(worst(row[column] for row in _matching(tables[table], by, expectation)))
+        return float(worst(row[column] for row in _matching_rows(tables[table], by, expectation)))
 
     return measure
 
 
-def _outage(column: str) -> Callable[[Tables, Expectation], float]:
+def _downtime_measure(column: str) -> Callable[[Tables, Expectation], float]:
     """Build a measure that returns the longest time in *column* among the matching Services.
 
     It is unknown if one of them never had a ready endpoint, unless the others already decide the outcome.
     """
 
     def measure(tables: Tables, expectation: Expectation) -> float:
-        rows = _matching(tables["services"], "service", expectation)
+        rows = _matching_rows(tables["services"], "service", expectation)
         longest_s = float(max(row[column] for row in rows))
         never_served = [row["service"] for row in rows if math.isnan(row["availability_percent"]) and not row[column]]
         is_decided = expectation.holds(longest_s) == expectation.holds(math.inf)
@@ -291,13 +302,13 @@ def _outage(column: str) -> Callable[[Tables, Expectation], float]:
             is_decided = longest_s > float(expectation.value)
         if never_served and not (longest_s and is_decided):
             names = listed(never_served, 3)
-            raise NotKnown(f"no ready endpoint at {names} for the whole run, so there is no outage to measure")
+            raise NotMeasurable(f"no ready endpoint at {names} for the whole run, so there is no outage to measure")
         return longest_s
 
     return measure
 
 
-def _outcomes(*names: str) -> Callable[[Tables, Expectation], float]:
+def _outcome_count_measure(*names: str) -> Callable[[Tables, Expectation], float]:
     """Build a measure that counts the affected pods with one of the given outcomes."""
 
     def measure(tables: Tables, _: Expectation) -> float:
@@ -306,89 +317,89 @@ def _outcomes(*names: str) -> Callable[[Tables, Expectation], float]:
     return measure
 
 
-def _quorum_lost(tables: Tables, expectation: Expectation) -> float:
+def _time_without_quorum_s(tables: Tables, expectation: Expectation) -> float:
     """Return the longest total time without quorum among the matching groups."""
-    rows = _matching(tables["quorum"], "group", expectation)
+    rows = _matching_rows(tables["quorum"], "group", expectation)
     lost: dict[str, float] = {}
     for row in rows:
         lost[row["group"]] = lost.get(row["group"], 0.0) + (0.0 if row["quorum"] else row["to_s"] - row["from_s"])
     return max(lost.values())
 
 
-def _quorum(tables: Tables, expectation: Expectation) -> str:
+def _quorum_status(tables: Tables, expectation: Expectation) -> str:
     """Return "kept" if no matching group ever loses quorum, otherwise "lost"."""
-    return "kept" if _quorum_lost(tables, expectation) == 0 else "lost"
+    return "kept" if _time_without_quorum_s(tables, expectation) == 0 else "lost"
 
 
-def _write_gap(tables: Tables, expectation: Expectation) -> float:
+def _longest_write_gap_s(tables: Tables, expectation: Expectation) -> float:
     """Return the longest pause in writes among the matching groups."""
-    _matching(tables["leaders"], "group", expectation)
+    _matching_rows(tables["leaders"], "group", expectation)
     gaps = [row for row in tables["write_gaps"].rows() if fnmatchcase(row["group"], expectation.argument)]
     return max((row["gap_s"] for row in gaps), default=0.0)
 
 
-def _commit(tables: Tables, expectation: Expectation) -> float:
+def _slowest_commit_s(tables: Tables, expectation: Expectation) -> float:
     """Return the slowest commit latency among the matching groups; inf if none commits."""
-    rows = _matching(tables["leaders"], "group", expectation)
+    rows = _matching_rows(tables["leaders"], "group", expectation)
     commits_s = [row["slowest_commit_s"] for row in rows if row["slowest_commit_s"] is not None]
     has_leader = any(row["leader"] for row in rows)
-    for group in _matching(tables["consensus_groups"], "group", expectation) if has_leader else ():
+    for group in _matching_rows(tables["consensus_groups"], "group", expectation) if has_leader else ():
         lacking = "the delay between the nodes is unknown; set network in a Model"
-        _known(group["most_commit_s"], lacking if group["members"] > 1 else "the disk latency is unknown")
+        _require_known(group["most_commit_s"], lacking if group["members"] > 1 else "the disk latency is unknown")
     return max(commits_s, default=float("inf"))
 
 
-def _elections(tables: Tables, expectation: Expectation) -> float:
+def _count_elections(tables: Tables, expectation: Expectation) -> float:
     """Return the largest number of leader terms after the first among the matching groups."""
-    groups = [row["group"] for row in _matching(tables["leaders"], "group", expectation) if row["leader"]]
+    groups = [row["group"] for row in _matching_rows(tables["leaders"], "group", expectation) if row["leader"]]
     return float(max((groups.count(group) - 1 for group in set(groups)), default=0))
 
 
-def _without(tables: Tables, expectation: Expectation) -> float:
+def _longest_missing_pod_s(tables: Tables, expectation: Expectation) -> float:
     """Return the longest time for which a matching workload lacks one of its pods."""
     rows = [row for row in tables["pods"].rows() if fnmatchcase(row["workload"], expectation.argument)]
     never_up = (row for row in _never_up(tables) if fnmatchcase(row["workload"], expectation.argument))
     waits_s = [_horizon_s(tables) - row["since_s"] for row in never_up]
     if not rows and not waits_s:
-        _matching(tables["workloads"], "workload", expectation)
+        _matching_rows(tables["workloads"], "workload", expectation)
     return float(max((*waits_s, *(row["without_s"] for row in rows)), default=0.0))
 
 
-def _ready(tables: Tables, expectation: Expectation) -> float:
+def _count_ready(tables: Tables, expectation: Expectation) -> float:
     """Count the pods of the matching workloads that are serving at the end."""
-    return float(sum(row["answering_end"] for row in _matching(tables["workloads"], "workload", expectation)))
+    return float(sum(row["answering_end"] for row in _matching_rows(tables["workloads"], "workload", expectation)))
 
 
-def _not_ready(tables: Tables, expectation: Expectation) -> float:
+def _count_not_ready(tables: Tables, expectation: Expectation) -> float:
     """Count the desired pods of the matching workloads that are not serving at the end."""
-    rows = _matching(tables["workloads"], "workload", expectation)
+    rows = _matching_rows(tables["workloads"], "workload", expectation)
     return float(sum(max(row["desired"] - row["answering_end"], 0) for row in rows))
 
 
-def _not_ready_for(tables: Tables, expectation: Expectation) -> float:
+def _count_not_ready_by_cause(tables: Tables, expectation: Expectation) -> float:
     """Count the pods that are not serving at the end for a matching cause, by its table name or display name."""
-    names = {name: cause for cause in REMEDIES for name in (cause, text_of_cause(cause))}
+    names = {name: cause for cause in REMEDIES for name in (cause, format_cause(cause))}
     causes = {cause for name, cause in names.items() if fnmatchcase(name, expectation.argument)}
     if not causes:
-        raise LookupError(f"no cause matches; {unknown_name(expectation.argument, sorted(names))}")
+        raise LookupError(f"no cause matches; {suggest_name(expectation.argument, sorted(names))}")
     return float(sum(row["pods"] for row in tables["unrecovered"].rows() if row["cause"] in causes))
 
 
-def _targets_down(tables: Tables, expectation: Expectation) -> float:
+def _count_targets_down(tables: Tables, expectation: Expectation) -> float:
     """Count the scrape targets of the matching Prometheus jobs that are down at the end."""
     if not tables.get("scrape_targets"):
-        raise NotKnown("no Prometheus has a target; add its configuration or ServiceMonitors with -f")
-    return float(sum(not row["is_up"] for row in _matching(tables["scrape_targets"], "job", expectation)))
+        raise NotMeasurable("no Prometheus has a target; add its configuration or ServiceMonitors with -f")
+    return float(sum(not row["is_up"] for row in _matching_rows(tables["scrape_targets"], "job", expectation)))
 
 
-def _stuck(tables: Tables, _: Expectation) -> float:
+def _count_stuck_pods(tables: Tables, _: Expectation) -> float:
     """Count the pods that were never replaced or never came up. Rejected pods count under ``missing`` instead."""
     stuck = _unreplaced(tables)
     for row in _never_up(tables):
         if row["cause"] not in (*ADMISSION_CAUSES, "starting"):
             stuck[row["workload"], row["kind"]] += row["never_up"]
     for row in tables["workloads"].rows():
-        if row["kind"] in (*TO_AN_END, "Pod"):  # the table unrecovered omits run-to-completion pods
+        if row["kind"] in (*BATCH_KINDS, "Pod"):  # the table unrecovered omits run-to-completion pods
             key = row["workload"], row["kind"]
             stuck[key] = max(stuck[key], row["pending"])
     return float(stuck.total())
@@ -413,20 +424,22 @@ def _never_up(tables: Tables) -> Iterator[dict[str, Any]]:
             yield row | {"never_up": pods}
 
 
-def _stuck_rollouts(tables: Tables, expectation: Expectation) -> float:
+def _count_stuck_rollouts(tables: Tables, expectation: Expectation) -> float:
     """Count the matching workloads whose rollout is stuck."""
-    return float(sum(bool(row["stuck_rollout"]) for row in _matching(tables["workloads"], "workload", expectation)))
+    return float(
+        sum(bool(row["stuck_rollout"]) for row in _matching_rows(tables["workloads"], "workload", expectation))
+    )
 
 
-def _refused_claims(tables: Tables, _: Expectation) -> float:
+def _count_rejected_pvcs(tables: Tables, _: Expectation) -> float:
     """Count the PVCs whose creation was rejected."""
     events = (row for row in tables["events"].rows() if row["kind"] == "PersistentVolumeClaim")
     return float(len({row["object"] for row in events if row["reason"] == "FailedCreate"}))
 
 
-def _data_lost(tables: Tables, expectation: Expectation) -> float:
+def _count_lost_volumes(tables: Tables, expectation: Expectation) -> float:
     """Count the destroyed volumes of the matching workloads."""
-    workloads = {row["workload"] for row in _matching(tables["workloads"], "workload", expectation)}
+    workloads = {row["workload"] for row in _matching_rows(tables["workloads"], "workload", expectation)}
     lost = (f"{namespace_in(row['claim'])}/{row['workload']}" for row in tables["volumes"].rows() if row["lost"])
     return float(sum(workload in workloads for workload in lost))
 
@@ -435,31 +448,31 @@ def _horizon_s(tables: Tables) -> float:
     return float(max(tables["nodes"].columns["time_s"]))
 
 
-def _detected(tables: Tables, expectation: Expectation) -> float:
+def _longest_detection_s(tables: Tables, expectation: Expectation) -> float:
     """Return the longest time until the failure of a matching node is detected; inf if one never is."""
-    rows = _matching(tables["node_losses"], "node", expectation)
+    rows = _matching_rows(tables["node_losses"], "node", expectation)
     return max(float("inf") if row["noticed_s"] is None else row["noticed_s"] - row["lost_s"] for row in rows)
 
 
-def _p99(tables: Tables, expectation: Expectation) -> float:
+def _p99_latency_s(tables: Tables, expectation: Expectation) -> float:
     """Return the worst p99 latency of ``PATH`` or ``PATH/POPULATION``; inf if a queue grows without bound."""
     from gxsim.traffic.results.tables import is_endless  # deferred: most runs have no traffic
 
-    paths = list(_played(tables, "paths", "traffic").rows())
+    paths = list(_data_plane_table(tables, "paths", "traffic").rows())
     path, _, population = expectation.argument.rpartition("/")
     if not path or any(row["path"] == expectation.argument for row in paths):  # a name may have a slash
         path, population = expectation.argument, ""
     rows = [row for row in paths if row["path"] == path and fnmatchcase(row["population"], population or "*")]
     if not rows:
         names = sorted({f"{row['path']}/{row['population']}" for row in paths})
-        raise LookupError(f"no path/users matches; {unknown_name(expectation.argument, names)}")
+        raise LookupError(f"no path/users matches; {suggest_name(expectation.argument, names)}")
     if any(row["answered"] and is_endless(row, "p99") for row in rows):
         return float("inf")
     p99_s = max((row["observed_p99_s"] for row in rows if row["observed_p99_s"] is not None), default=None)
-    return _known(p99_s, "no request succeeded, so there is no latency to measure")
+    return _require_known(p99_s, "no request succeeded, so there is no latency to measure")
 
 
-def _requests(tables: Tables, expectation: Expectation) -> float:
+def _max_requested_percent(tables: Tables, expectation: Expectation) -> float:
     """Return the highest percentage of a node's allocatable cpu, memory or disk that is requested."""
     resource = expectation.argument
     amounts = {"cpu": "most_requests_cpu_milli", "memory": "most_requests_memory_bytes", "disk": "volumes_bytes"}
@@ -467,14 +480,14 @@ def _requests(tables: Tables, expectation: Expectation) -> float:
     if resource not in amounts:
         raise LookupError(f"unknown resource {resource!r}; expected cpu, memory or disk")
     if resource == "disk":
-        _need_disk_sizes(tables["nodes"].rows())
+        _require_disk_sizes(tables["nodes"].rows())
     rows = [row for row in tables["nodes"].rows() if row[offers[resource]]]
     return max((100.0 * row[amounts[resource]] / row[offers[resource]] for row in rows), default=0.0)
 
 
-def _full(tables: Tables, expectation: Expectation) -> float:
+def _longest_full_disk_s(tables: Tables, expectation: Expectation) -> float:
     """Return the longest total time for which the disk of a matching node is full."""
-    nodes = _matching(tables["nodes"], "node", expectation)
+    nodes = _matching_rows(tables["nodes"], "node", expectation)
     spans = {
         (row["node"], row["from_s"], float("inf") if row["to_s"] is None else row["to_s"])
         for row in tables["full_disks"].rows()
@@ -483,14 +496,14 @@ def _full(tables: Tables, expectation: Expectation) -> float:
     spent: dict[str, float] = {}
     for node, from_s, to_s in spans:
         spent[node] = spent.get(node, 0.0) + to_s - from_s
-    _need_disk_sizes(row for row in nodes if row["node"] not in spent)  # a fault fills a disk of any size
+    _require_disk_sizes(row for row in nodes if row["node"] not in spent)  # a fault fills a disk of any size
     return max(spent.values(), default=0.0)
 
 
-def _answered(tables: Tables, expectation: Expectation) -> float:
+def _success_percent(tables: Tables, expectation: Expectation) -> float:
     """Return the lowest percentage of successful requests among the matching paths."""
     sums: dict[str, tuple[float, float]] = {}
-    rows = _matching(_played(tables, "paths", "traffic"), "path", expectation)
+    rows = _matching_rows(_data_plane_table(tables, "paths", "traffic"), "path", expectation)
     several = len({row["population"] for row in rows}) > 1
     for row in rows:
         if several and row["population"] != "all":
@@ -498,19 +511,19 @@ def _answered(tables: Tables, expectation: Expectation) -> float:
         answered, sent = sums.get(row["path"], (0.0, 0.0))
         sums[row["path"]] = answered + row["answered"], sent + row["sent"]
     shares = (100.0 * answered / sent for answered, sent in sums.values() if sent)
-    return _known(min(shares, default=None), NOTHING_SENT)
+    return _require_known(min(shares, default=None), NOTHING_SENT)
 
 
-def _attempts(tables: Tables, expectation: Expectation) -> float:
+def _attempts_per_request(tables: Tables, expectation: Expectation) -> float:
     """Return the highest mean number of attempts per request among the matching populations."""
-    rows = _matching(_played(tables, "paths", "traffic"), "population", expectation)
+    rows = _matching_rows(_data_plane_table(tables, "paths", "traffic"), "population", expectation)
     attempts = (row["attempts"] / row["sent"] for row in rows if row["attempts"] is not None and row["sent"])
-    return _known(max(attempts, default=None), NOTHING_SENT)
+    return _require_known(max(attempts, default=None), NOTHING_SENT)
 
 
-def _stood_still(tables: Tables, expectation: Expectation) -> float:
+def _channel_stall_s(tables: Tables, expectation: Expectation) -> float:
     """Return the longest total time without commits among the matching channels."""
-    channels = _matching(_played(tables, "ledger_clients", "ledger"), "channel", expectation)
+    channels = _matching_rows(_data_plane_table(tables, "ledger_clients", "ledger"), "channel", expectation)
     pauses = list(tables["ledger_pauses"].rows())
     return max(
         float(sum(pause["to_s"] - pause["from_s"] for pause in pauses if pause["channel"] == row["channel"]))
@@ -518,19 +531,19 @@ def _stood_still(tables: Tables, expectation: Expectation) -> float:
     )
 
 
-def _commit_p99(tables: Tables, expectation: Expectation) -> float:
+def _commit_p99_s(tables: Tables, expectation: Expectation) -> float:
     """Return the worst p99 from submission to commit among the matching channels; inf if one has no commit."""
-    rows = _matching(_played(tables, "ledger_latency", "ledger"), "channel", expectation)
+    rows = _matching_rows(_data_plane_table(tables, "ledger_latency", "ledger"), "channel", expectation)
     latencies_s = [row["observed_p99_s"] for row in rows if row["latency"] == "submitted_to_committed"]
     return max(float("inf") if value is None else value for value in latencies_s)
 
 
-def _of_channel(table: str, column: str) -> Callable[[Tables, Expectation], float]:
+def _channel_measure(table: str, column: str) -> Callable[[Tables, Expectation], float]:
     """Build a measure that returns the largest value of *column* in a ledger *table* among the matching channels."""
 
     def measure(tables: Tables, expectation: Expectation) -> float:
-        _played(tables, table, "ledger")
-        return _worst(table, "channel", column)(tables, expectation)
+        _data_plane_table(tables, table, "ledger")
+        return _worst_value_measure(table, "channel", column)(tables, expectation)
 
     return measure
 
@@ -542,34 +555,36 @@ def _jobs_by_owner(tables: Tables, expectation: Expectation) -> dict[str, list[d
         jobs.setdefault(job["cron_job"] or job["job"], []).append(job)
     matching = {name: rows for name, rows in jobs.items() if fnmatchcase(name, expectation.argument)}
     if not matching:
-        raise LookupError(f"no CronJob or unfinished Job matches; {unknown_name(expectation.argument, sorted(jobs))}")
+        raise LookupError(f"no CronJob or unfinished Job matches; {suggest_name(expectation.argument, sorted(jobs))}")
     return matching
 
 
 def _cron_jobs(tables: Tables, expectation: Expectation) -> list[dict[str, Any]]:
     """Return the matching rows of ``cron_jobs``. Raise LookupError if there is none."""
-    return _matching(tables["cron_jobs"], "cron_job", expectation, noun="CronJob")
+    return _matching_rows(tables["cron_jobs"], "cron_job", expectation, noun="CronJob")
 
 
-def _succeeded(tables: Tables, expectation: Expectation) -> float:
+def _count_succeeded_jobs(tables: Tables, expectation: Expectation) -> float:
     """Return the fewest completed Jobs of any matching CronJob or standalone Job."""
     owners = _jobs_by_owner(tables, expectation).values()
     return float(min(sum(job["outcome"] == COMPLETE for job in jobs) for jobs in owners))
 
 
-def _failed(tables: Tables, expectation: Expectation) -> float:
+def _count_failed_jobs(tables: Tables, expectation: Expectation) -> float:
     """Return the most failed Jobs of any matching CronJob or standalone Job."""
     return float(max(sum(map(has_failed, jobs)) for jobs in _jobs_by_owner(tables, expectation).values()))
 
 
-def _completed_after(tables: Tables, expectation: Expectation) -> float:
+def _longest_job_s(tables: Tables, expectation: Expectation) -> float:
     """Return the longest run time of the matching Jobs; inf if one fails or an owner completes none.
 
     A Job that is still running at the end counts with its time so far.
     """
     owners = _jobs_by_owner(tables, expectation).values()
     jobs = [job for jobs in owners for job in jobs]
-    if not _succeeded(tables, expectation) or any(job["outcome"] not in (COMPLETE, RUNNING, WAITING) for job in jobs):
+    if not _count_succeeded_jobs(tables, expectation) or any(
+        job["outcome"] not in (COMPLETE, RUNNING, WAITING) for job in jobs
+    ):
         return float("inf")
     return float(max(job["took_s"] for job in jobs))
 
@@ -589,7 +604,7 @@ def _assumed_run_s(tables: Tables, expectation: Expectation) -> dict[str, float]
     return {name: time_s for name, time_s in run_s.items() if time_s is not None}
 
 
-def _played(tables: Tables, name: str, plane: str) -> Table:
+def _data_plane_table(tables: Tables, name: str, plane: str) -> Table:
     """Return a table of the data plane. Raise LookupError if the Scenario did not ask for that *plane*."""
     if name not in tables:
         raise LookupError(f"needs dataPlane: [{plane}]")
@@ -601,7 +616,7 @@ def _ageing_at_end(tables: Tables) -> Iterator[str]:
     return (row["channel"] for row in tables["projections"].rows() if row["oldest_s"] and row["to_s"] is None)
 
 
-LASTING: dict[str, Callable[[Tables], Iterator[str]]] = {  # by measure: the objects whose outage has not ended
+ONGOING_AT_END: dict[str, Callable[[Tables], Iterator[str]]] = {  # by measure: the objects whose outage has not ended
     "unavailable": _failing_at_end,
     "no_endpoint": _without_endpoint_at_end,
     "degraded": partial(_in_last_interval, "state", "degraded"),
@@ -610,28 +625,28 @@ LASTING: dict[str, Callable[[Tables], Iterator[str]]] = {  # by measure: the obj
     "projection_age": _ageing_at_end,
     **dict.fromkeys(("quorum_lost", "write_gap"), _without_quorum_at_end),
 }
-_STILL = {
+_ONGOING_PHRASES = {
     "projection_age": "without an event",
     "degraded": "short of endpoints",
     "undetected": "sending traffic to dead endpoints",
 }
-AT_WORST: dict[str, tuple[Sequence[str], Callable[[Tables, Expectation, Sequence[Span], float], float]]] = {
+WORST_CASES: dict[str, tuple[Sequence[str], Callable[[Tables, Expectation, Sequence[Span], float], float]]] = {
     # by measure: the kinds of objects that it covers, and its value if one of them is down whenever it is at risk
-    "unavailable": ((SERVICE,), _longer_s),
-    "stood_still": ((CHANNEL,), _longer_s),
-    "answered": ((PATH,), _fewer_answered),
-    "without_success": (TO_AN_END, _longer_without_success_s),
-    **dict.fromkeys(("succeeded", "failed", "completed_after"), (TO_AN_END, _with_failing_jobs)),
+    "unavailable": ((SERVICE,), _worst_case_downtime_s),
+    "stood_still": ((CHANNEL,), _worst_case_downtime_s),
+    "answered": ((PATH,), _worst_case_success_percent),
+    "without_success": (BATCH_KINDS, _worst_case_without_success_s),
+    **dict.fromkeys(("succeeded", "failed", "completed_after"), (BATCH_KINDS, _worst_case_jobs)),
 }
 
 
-def _fires(tables: Tables, expectation: Expectation) -> float:
+def _alert_delay_s(tables: Tables, expectation: Expectation) -> float:
     """Return the time from a failure until a matching alert fires; inf if it does not.
 
     For an upper bound this is the worst of all failures, otherwise the soonest. An alert that also fires without a
     failure never signals one, yet it violates "never fires", so it counts as 0 there.
     """
-    rules, is_upper_bound = _matching(tables["alert_rules"], "alert", expectation), _is_upper_bound(expectation)
+    rules, is_upper_bound = _matching_rows(tables["alert_rules"], "alert", expectation), _is_upper_bound(expectation)
     if not is_upper_bound and any(row["verdict"] in (WITHOUT_NEED, ALWAYS) for row in rules):
         return 0.0
     alerts, silent = (
@@ -639,17 +654,21 @@ def _fires(tables: Tables, expectation: Expectation) -> float:
         for name in ("alerts", "silent_rules")
     )
     if not alerts and (unknown := [row for row in rules if row["verdict"] == UNKNOWN]):
-        raise NotKnown(f"{unknown[0]['alert']} reads metrics that are {unknown[0]['why']}")
+        raise NotMeasurable(f"{unknown[0]['alert']} reads metrics that are {unknown[0]['why']}")
     if not is_upper_bound:
-        _need_causes(expectation, soonest_bounds_s(alerts, "fires_after_s"), alerts)
+        _require_certain_cause(expectation, soonest_bounds_s(alerts, "fires_after_s"), alerts)
         return _soonest_s(alerts, "fires_after_s", silent)
-    bounds_s = with_misses(longest_bounds_s(alerts, "fires_after_s"), alerts, needed_s=_missed_s(silent))
-    _need_causes(expectation, bounds_s, alerts)
+    bounds_s = include_missed_failures(longest_bounds_s(alerts, "fires_after_s"), alerts, needed_s=_missed_s(silent))
+    _require_certain_cause(expectation, bounds_s, alerts)
     is_missed = _missed_s(silent) - {row["from_s"] for row in alerts}
-    return math.inf if is_missed else _if_sure(_longest_delay_s(alerts, "fires_after_s"), tables, "prometheus_doubt")
+    return (
+        math.inf
+        if is_missed
+        else _require_no_doubt(_longest_delay_s(alerts, "fires_after_s"), tables, "prometheus_doubt")
+    )
 
 
-def _need_causes(expectation: Expectation, bounds_s: Span, alerts: Iterable[Mapping[str, Any]]) -> None:
+def _require_certain_cause(expectation: Expectation, bounds_s: Span, alerts: Iterable[Mapping[str, Any]]) -> None:
     """Raise NotMeasurable if the outcome depends on which failure caused an alert. *bounds_s* spans the options."""
     if not (ambiguous := next((row for row in alerts if row["other_causes"]), None)):
         return
@@ -657,14 +676,14 @@ def _need_causes(expectation: Expectation, bounds_s: Span, alerts: Iterable[Mapp
     is_between = isinstance(expectation.value, int | float) and min_s < expectation.value < max_s
     if is_between or expectation.holds(min_s) != expectation.holds(max_s):
         causes = f"the {ambiguous['failure']} or to the {ambiguous['other_causes'][-1]}"
-        raise NotKnown(f"{ambiguous['alert']} may be due to {causes}; simulate them in separate Scenarios")
+        raise NotMeasurable(f"{ambiguous['alert']} may be due to {causes}; simulate them in separate Scenarios")
 
 
-def _if_sure(delay_s: float, tables: Tables, *doubts: str) -> float:
+def _require_no_doubt(delay_s: float, tables: Tables, *doubts: str) -> float:
     """Return *delay_s*. Raise NotMeasurable if it is finite and a failure has text in one of the columns *doubts*."""
     doubt = next((text for name in doubts for text in tables["alert_failures"].columns[name] if text), "")
     if doubt and math.isfinite(delay_s):
-        raise NotKnown(doubt)
+        raise NotMeasurable(doubt)
     return delay_s
 
 
@@ -673,25 +692,27 @@ def _missed_s(silent: Iterable[Mapping[str, Any]]) -> set[float]:
     return {row["from_s"] for row in silent if row["cause"] in MISSES or row["corrected_after_s"] is not None}
 
 
-def _notified(tables: Tables, expectation: Expectation) -> float:
+def _notification_delay_s(tables: Tables, expectation: Expectation) -> float:
     """Return the time from a failure until a matching receiver is notified.
 
     A harmful failure of which nobody is notified counts as inf for every receiver.
     """
     alerts, silent = list(tables["alerts"].rows()), list(tables["silent_rules"].rows())
     if unknown := next((row for row in alerts if row["notifications"] is None), None):
-        raise NotKnown(unknown["why_not"])
-    _matching(tables["receivers"], "receiver", expectation)
+        raise NotMeasurable(unknown["why_not"])
+    _matching_rows(tables["receivers"], "receiver", expectation)
     rows = [row for row in alerts if fnmatchcase(row["receiver"], expectation.argument)]
     if not _is_upper_bound(expectation):
-        _need_causes(expectation, soonest_bounds_s(rows, "notified_after_s"), rows)
+        _require_certain_cause(expectation, soonest_bounds_s(rows, "notified_after_s"), rows)
         return _soonest_s(rows, "notified_after_s", silent)
     missed_s = _missed_s(silent)
-    _need_causes(expectation, _notified_bounds_s(tables, rows, missed_s), alerts)
+    _require_certain_cause(expectation, _notified_bounds_s(tables, rows, missed_s), alerts)
     unsent = (row for row in tables["alert_failures"].rows() if row["notified_after_s"] is None)
     if any(row["alerts"] or row["services"] or row["from_s"] in missed_s for row in unsent):
         return math.inf
-    return _if_sure(_longest_delay_s(rows, "notified_after_s"), tables, "prometheus_doubt", "alertmanager_doubt")
+    return _require_no_doubt(
+        _longest_delay_s(rows, "notified_after_s"), tables, "prometheus_doubt", "alertmanager_doubt"
+    )
 
 
 def _notified_bounds_s(tables: Tables, routed: Sequence[Mapping[str, Any]], missed_s: set[float]) -> Span:
@@ -701,11 +722,11 @@ def _notified_bounds_s(tables: Tables, routed: Sequence[Mapping[str, Any]], miss
     key = itemgetter("from_s", "labels", "fires_after_s")
     sent_keys = set(map(key, sent))
     outages_s = {row["from_s"] for row in tables["alert_failures"].rows() if row["services"]}
-    return with_misses(
+    return include_missed_failures(
         longest_bounds_s([row for row in routed if row["failure"]], "notified_after_s"),
         sent,
         needed_s=missed_s | outages_s | {row["from_s"] for row in alerts if not row["other_causes"]},
-        may_need_s=(from_s for row in alerts if key(row) not in sent_keys for from_s in causes_s(row)),
+        may_need_s=(from_s for row in alerts if key(row) not in sent_keys for from_s in cause_times_s(row)),
     )
 
 
@@ -713,7 +734,7 @@ def _soonest_s(alerts: Iterable[Mapping[str, Any]], column: str, silent: Iterabl
     """Return the shortest time in *column*. Raise NotMeasurable if there is none but a *silent* rule is pending."""
     soonest_s = min((row[column] for row in alerts if row[column] is not None), default=math.inf)
     if math.isinf(soonest_s) and (pending := [row["alert"] for row in silent if row["cause"] == PENDING]):
-        raise NotKnown(f"{pending[0]} is still pending at the end of the run; increase the horizon")
+        raise NotMeasurable(f"{pending[0]} is still pending at the end of the run; increase the horizon")
     return float(soonest_s)
 
 
@@ -731,54 +752,54 @@ def _longest_delay_s(alerts: Iterable[Mapping[str, Any]], column: str) -> float:
 
 
 MEASURERS: dict[str, Callable[[Tables, Expectation], Any]] = {
-    "quorum": _quorum,
-    "fires": _fires,
-    "notified": _notified,
-    "quorum_lost": _quorum_lost,
-    "tolerates_members": _worst("quorum", "group", "tolerates_members", min),
-    "tolerates_nodes": _worst("quorum", "group", "tolerates_nodes", min),
-    "members": _worst("consensus_groups", "group", "members", min),
-    "write_gap": _write_gap,
-    "commit": _commit,
-    "elections": _elections,
-    "unavailable": _outage("failing_s"),
-    "no_endpoint": _outage("none_s"),
-    "degraded": _worst("services", "service", "degraded_s"),
-    "undetected": _worst("services", "service", "undetected_s"),
-    "fewest": _worst("services", "service", "fewest_answering", min),
-    "p99": _p99,
-    "detected": _detected,
-    "without": _without,
-    "ready": _ready,
-    "not_ready": _not_ready,
-    "not_ready_for": _not_ready_for,
-    "restarts": _worst("workloads", "workload", "restarts"),
-    "targets_down": _targets_down,
-    "moved": _outcomes("moved"),
-    "in_place": _outcomes("back in place", "recreated in place"),
-    "stuck": _stuck,
+    "quorum": _quorum_status,
+    "fires": _alert_delay_s,
+    "notified": _notification_delay_s,
+    "quorum_lost": _time_without_quorum_s,
+    "tolerates_members": _worst_value_measure("quorum", "group", "tolerates_members", min),
+    "tolerates_nodes": _worst_value_measure("quorum", "group", "tolerates_nodes", min),
+    "members": _worst_value_measure("consensus_groups", "group", "members", min),
+    "write_gap": _longest_write_gap_s,
+    "commit": _slowest_commit_s,
+    "elections": _count_elections,
+    "unavailable": _downtime_measure("failing_s"),
+    "no_endpoint": _downtime_measure("none_s"),
+    "degraded": _worst_value_measure("services", "service", "degraded_s"),
+    "undetected": _worst_value_measure("services", "service", "undetected_s"),
+    "fewest": _worst_value_measure("services", "service", "fewest_answering", min),
+    "p99": _p99_latency_s,
+    "detected": _longest_detection_s,
+    "without": _longest_missing_pod_s,
+    "ready": _count_ready,
+    "not_ready": _count_not_ready,
+    "not_ready_for": _count_not_ready_by_cause,
+    "restarts": _worst_value_measure("workloads", "workload", "restarts"),
+    "targets_down": _count_targets_down,
+    "moved": _outcome_count_measure("moved"),
+    "in_place": _outcome_count_measure("back in place", "recreated in place"),
+    "stuck": _count_stuck_pods,
     "pending": lambda tables, _: float(sum(tables["workloads"].columns["pending"])),
     "missing": lambda tables, _: float(sum(tables["workloads"].columns["missing"])),
-    "refused_claims": _refused_claims,
-    "stuck_rollouts": _stuck_rollouts,
-    "succeeded": _succeeded,
-    "failed": _failed,
+    "refused_claims": _count_rejected_pvcs,
+    "stuck_rollouts": _count_stuck_rollouts,
+    "succeeded": _count_succeeded_jobs,
+    "failed": _count_failed_jobs,
     "missed": lambda tables, expectation: float(max(row["skipped"] for row in _cron_jobs(tables, expectation))),
     "without_success": lambda tables, expectation: max(
         row["without_success_s"] for row in _cron_jobs(tables, expectation)
     ),
-    "completed_after": _completed_after,
-    "full": _full,
-    "answered": _answered,
-    "attempts": _attempts,
-    "stood_still": _stood_still,
-    "outbox": _of_channel("ledger", "most_outbox"),
-    "projector_lag": _of_channel("ledger", "projector_lag_s"),
-    "projection_age": _worst("projections", "channel", "oldest_s"),
-    "commit_p99": _commit_p99,
-    "applied_twice": _of_channel("ledger_clients", "applied_twice"),
+    "completed_after": _longest_job_s,
+    "full": _longest_full_disk_s,
+    "answered": _success_percent,
+    "attempts": _attempts_per_request,
+    "stood_still": _channel_stall_s,
+    "outbox": _channel_measure("ledger", "most_outbox"),
+    "projector_lag": _channel_measure("ledger", "projector_lag_s"),
+    "projection_age": _worst_value_measure("projections", "channel", "oldest_s"),
+    "commit_p99": _commit_p99_s,
+    "applied_twice": _channel_measure("ledger_clients", "applied_twice"),
     "volumes_lost": lambda tables, _: float(sum(tables["volumes"].columns["lost"])),
-    "data_lost": _data_lost,
+    "data_lost": _count_lost_volumes,
     "volumes_unreachable": lambda tables, _: float(sum(s > 0 for s in tables["volumes"].columns["unreachable_s"])),
-    "requests": _requests,
+    "requests": _max_requested_percent,
 }

@@ -8,7 +8,7 @@ from gxsim.loader.objects import ingress_annotations as names
 from gxsim.loader.objects.ingresses import F5_CONTROLLER
 from gxsim.model.base.notes import ABOUT_PATHS, ASSUMED, NO_EFFECT, NOT_MODELLED, Note
 from gxsim.model.spec.request_paths import CallRetries, Path, PodRateLimit, Station, Upstream
-from gxsim.simulation.dependencies.entry_points import Entry
+from gxsim.simulation.dependencies.entry_points import EntryPoint
 from gxsim.util.kernels.upstream import ERROR, HTTP_500, HTTP_503, NON_IDEMPOTENT, TIMEOUT
 from gxsim.util.units import listed
 
@@ -26,26 +26,26 @@ DEFAULTS = {
 DEFAULT_CONDITIONS = "error timeout"
 # The proxy_next_upstream conditions that can occur. A simulated pod returns 500 if one of its calls fails, and 503 if
 # it is overloaded.
-PLAYED = {
+SIMULATED_CONDITIONS = {
     "error": ERROR,
     "timeout": TIMEOUT,
     "http_500": HTTP_500,
     "http_503": HTTP_503,
     "non_idempotent": NON_IDEMPOTENT,
 }
-OF_STATION = (names.NEXT_UPSTREAM, names.TRIES, names.TRY_FOR, names.READ_TIMEOUT, names.SERVICE_UPSTREAM)
+STATION_ANNOTATIONS = (names.NEXT_UPSTREAM, names.TRIES, names.TRY_FOR, names.READ_TIMEOUT, names.SERVICE_UPSTREAM)
 TRUE = ("1", "t", "T", "true", "True", "TRUE")  # strconv.ParseBool
-MOST_BURST, MOST_ATTEMPTS = 1_000_000_000, 100  # the limits of these Model fields
+MAX_BURST, MAX_ATTEMPTS = 1_000_000_000, 100  # the limits of these Model fields
 WHOLE_NUMBER = re.compile("[0-9]{1,9}")
 
 
-class Proxy:
+class IngressProxy:
     """How the ingress controller of *entry* limits and forwards requests.
 
     *is_shared* means that other Services call the same backend.
     """
 
-    def __init__(self, entry: Entry, *, is_shared: bool):
+    def __init__(self, entry: EntryPoint, *, is_shared: bool):
         self.entry, self.is_shared, self.is_nginx = entry, is_shared, entry.product == "nginx"
         self.ingress = entry.route.name if entry.route else ""
         self.annotations = dict(entry.route.annotations) if entry.route else {}
@@ -56,12 +56,14 @@ class Proxy:
             name: self.annotations[_key(name)] for name in names.NAMES if is_read and _key(name) in self.annotations
         }
         self.conditions = (self.values.get(names.NEXT_UPSTREAM) or DEFAULT_CONDITIONS).split()
-        self.next_upstream = tuple(PLAYED[word] for word in PLAYED if word in self.conditions)
+        self.next_upstream = tuple(
+            SIMULATED_CONDITIONS[word] for word in SIMULATED_CONDITIONS if word in self.conditions
+        )
         tries_again = self.is_nginx and not is_shared and self.next_upstream and "off" not in self.conditions
         self.tries = self._number(names.TRIES) if tries_again else 1
         self.calls_service = self.values.get(names.SERVICE_UPSTREAM) in TRUE
 
-    def applied_to_path(self, path: Path, *, client_address: bool | None) -> Path:
+    def configure_path(self, path: Path, *, client_address: bool | None) -> Path:
         """Return *path* with the proxy's connect timeout and rate limits.
 
         *client_address* says whether the proxy sees the clients' own addresses; None leaves that to the traffic policy.
@@ -72,7 +74,7 @@ class Proxy:
         for name, period_s in ((names.RPS, 1), (names.RPM, 60)):
             if count := self._number(name):
                 # One zone for each Ingress and period, with nodelay (buildRateLimit in template.go).
-                burst = min(count * self._positive(names.BURST_MULTIPLIER), MOST_BURST)
+                burst = min(count * self._positive(names.BURST_MULTIPLIER), MAX_BURST)
                 limit = PodRateLimit(
                     rate=count * 1000 // period_s / 1000,  # nginx counts in thousandths of a request
                     burst=burst,
@@ -84,7 +86,7 @@ class Proxy:
                 limits.append(limit)
         return replace(path, connect_timeout_s=float(self._positive(names.CONNECT_TIMEOUT)), rate_limits=tuple(limits))
 
-    def applied_to_station(self, station: Station) -> Station:
+    def configure_station(self, station: Station) -> Station:
         """Return the backend's *station* with the proxy's retry policy, which then applies to all its callers."""
         source = f"{self.entry.proxy} calls its {'Service' if self.calls_service else 'pods'}"
         if self.is_shared:
@@ -96,7 +98,7 @@ class Proxy:
             # The documentation says that nothing is retried, but balance() in balancer.lua allows another try for any
             # peer. It goes to the cluster IP again, and kube-proxy picks a pod afresh.
             retries = CallRetries(
-                attempts=min(self.tries - 1, MOST_ATTEMPTS) if self.tries else MOST_ATTEMPTS,
+                attempts=min(self.tries - 1, MAX_ATTEMPTS) if self.tries else MAX_ATTEMPTS,
                 timeout_s=read_timeout_s,
                 after_errors=HTTP_500 in self.next_upstream,
                 writes=NON_IDEMPOTENT in self.next_upstream,
@@ -135,13 +137,13 @@ class Proxy:
         followed = {_key(name) for name in self.values}
         others = [key.partition("/")[2] for key in self.annotations if key not in followed]
         reason = "may change which requests fail" if self.entry.proxy else "the input has no Service of its controller"
-        for left_out, why in ((others, reason), self._left_out_of_station(has_station=has_station)):
+        for left_out, why in ((others, reason), self._ignored_settings(has_station=has_station)):
             if left_out:
                 yield _note(NOT_MODELLED, f"{listed(left_out, 4)} of Ingress {self.ingress}", why)
 
-    def _left_out_of_station(self, *, has_station: bool) -> tuple[list[str], str]:
+    def _ignored_settings(self, *, has_station: bool) -> tuple[list[str], str]:
         """Return the annotations or retry conditions that the backend's station does not simulate, and why."""
-        configured = [name for name in OF_STATION if name in self.values]
+        configured = [name for name in STATION_ANNOTATIONS if name in self.values]
         if has_station:
             return configured, f"the Model configures the station of {self.entry.service}"
         if self.is_shared:
@@ -152,7 +154,7 @@ class Proxy:
         if self.calls_service and (self._number(names.TRY_FOR) or not {ERROR, TIMEOUT} <= set(self.next_upstream)):
             configured = [name for name in configured if name in (names.NEXT_UPSTREAM, names.TRY_FOR)]
             return configured, "with service-upstream every error and timeout is retried"
-        unsupported = [word for word in self.conditions if word not in PLAYED]
+        unsupported = [word for word in self.conditions if word not in SIMULATED_CONDITIONS]
         return unsupported, f"in {names.NEXT_UPSTREAM}; failing pods are assumed to return 500 or 503"
 
     def _number(self, name: str) -> int:

@@ -8,35 +8,35 @@ from functools import partial
 from pathlib import Path
 
 from gxsim.analysis.core.case import Input, load
-from gxsim.analysis.core.input_summary import Beginning
-from gxsim.analysis.core.result import Answer, by_name
-from gxsim.analysis.core.runner import Loss, play
-from gxsim.analysis.core.seeds import first_with_ranges
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.result import CommandResult, tables_by_name
+from gxsim.analysis.core.runner import RunSpec, simulate_failures
+from gxsim.analysis.core.seeds import simulate_with_ranges
 from gxsim.analysis.core.tables import RunTables
-from gxsim.analysis.scenario.channels import channels
-from gxsim.analysis.scenario.data_plane import consensus_tables
+from gxsim.analysis.scenario.channels import build_channels
+from gxsim.analysis.scenario.data_plane import simulate_consensus
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.errors import Argument, ScenarioError
 from gxsim.fabric.caliper import CaliperReport, read_report
-from gxsim.fabric.caliper_fit import Fit, fit_report
+from gxsim.fabric.caliper_fit import CaliperFit, fit_report
 from gxsim.fabric.saturation import DURATION_S, saturation_sweep
 from gxsim.loader.case import Case
-from gxsim.loader.files.fields import items_of
+from gxsim.loader.files.fields import as_list
 from gxsim.loader.files.size_limits import check_commands
 from gxsim.model.base.table import Table
 from gxsim.model.spec.ledger import ANEW, ENVELOPE, GATEWAY, LOST, PERSISTENT
 from gxsim.simulation.dependencies.graph import CHANNEL
-from gxsim.simulation.results.ranges import Figures
-from gxsim.simulation.results.scope import Scope, scope_of
-from gxsim.traffic.results.request_ranges import channel_figures
+from gxsim.simulation.results.ranges import RunMetrics
+from gxsim.simulation.results.scope import NamespaceScope, resolve_scope
+from gxsim.traffic.results.request_ranges import channel_metrics
 
 MEASURED_S = 60.0  # length of the baseline run that determines a channel's resources for a fit
 NO_ORDERER = "the input has no orderer of its ledgers; add the Fabric manifests"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class LedgerAnswer(Answer):
+class LedgerAnswer(CommandResult):
     """The result of ``ledger``: the ledger tables of ``result``, and the load test in ``saturation``.
 
     With several ``runs``, these describe the first, and ``ranges`` covers all. ``fit`` holds the costs fitted to a
@@ -47,10 +47,10 @@ class LedgerAnswer(Answer):
     saturation: Table
     ranges: Table | None = None
     runs: int = 1
-    fit: Fit | None = None
+    fit: CaliperFit | None = None
 
     @property
-    def beginning(self) -> Beginning | None:
+    def beginning(self) -> InputSummary | None:
         """The summary of the input."""
         return self.result.beginning
 
@@ -58,8 +58,8 @@ class LedgerAnswer(Answer):
     def tables(self) -> Mapping[str, Table]:
         ledger_tables = {name: table for name, table in self.result.tables.items() if name.startswith("ledger")}
         by_graph = {name: self.result.tables[name] for name in ("failing", "health")}
-        ranges = {} if self.ranges is None else by_name(self.ranges)
-        fitted = {} if self.fit is None else by_name(*self.fit.tables)
+        ranges = {} if self.ranges is None else tables_by_name(self.ranges)
+        fitted = {} if self.fit is None else tables_by_name(*self.fit.tables)
         return ledger_tables | {self.saturation.name: self.saturation} | by_graph | ranges | fitted
 
 
@@ -118,15 +118,15 @@ def ledger(
     >>> result.tables["ledger_clients"].columns["channel"]
     ['mainnet']
     """
-    for rate in items_of(rates):
+    for rate in as_list(rates):
         check_commands(rate, DURATION_S)
     if fit is None and (fit_round or fit_channel):
         argument = Argument("fit_round" if fit_round else "fit_channel")
         raise ScenarioError(argument, "only applies when fitting a Caliper report; add ", Argument("fit", "REPORT"))
     report = None if fit is None else read_report(fit)
     case = load(case)
-    _check("resubmission", resubmission, (LOST, ENVELOPE, ANEW))
-    _check("broadcast", broadcast, (GATEWAY, PERSISTENT))
+    _check_choice("resubmission", resubmission, (LOST, ENVELOPE, ANEW))
+    _check_choice("broadcast", broadcast, (GATEWAY, PERSISTENT))
     name = case.document.file if case.document else case.scenario.name
     if not case.model.ledgers:
         raise ScenarioError(name, "its Model has no ledger; add a channel under spec.ledgers")
@@ -144,27 +144,33 @@ def ledger(
         case, scenario=replace(case.scenario, data_plane=data_plane), model=replace(case.model, ledgers=ledgers)
     )
     case = case.with_seed(seed)
-    scope, fitted = scope_of(case, namespace), None
+    scope, fitted = resolve_scope(case, namespace), None
     scope.check_has_any(CHANNEL, [channel.name for channel in ledgers])
     if report is not None:
-        case, fitted = _fitted(case, name, report, round_name=fit_round, channel_name=fit_channel)
+        case, fitted = _fit_costs(case, name, report, round_name=fit_round, channel_name=fit_channel)
         scope.check_has_any(CHANNEL, [fitted.channel])
-    simulate_once = partial(_run, case, name, scope=scope)
-    result, ranges = first_with_ranges(simulate_once, _figures, seed=case.scenario.seed, runs=runs, progress=progress)
-    result = replace(result, beginning=result.beginning and result.beginning.of_runs(runs, result.seed, "ledger"))
+    simulate_once = partial(_simulate_seed, case, name, scope=scope)
+    result, ranges = simulate_with_ranges(
+        simulate_once, _extract_metrics, seed=case.scenario.seed, runs=runs, progress=progress
+    )
+    result = replace(
+        result, beginning=result.beginning and result.beginning.with_run_count(runs, result.seed, "ledger")
+    )
     saturation = result.tables["ledger_saturation"]
     if rates:
-        saturation = Table.stacked([saturation_sweep(series.channel, items_of(rates)) for series in result.ledgers])
+        saturation = Table.stacked([saturation_sweep(series.channel, as_list(rates)) for series in result.ledgers])
     return LedgerAnswer(result=result, saturation=saturation, ranges=ranges, runs=runs, fit=fitted)
 
 
-def _fitted(case: Case, name: str, report: CaliperReport, *, round_name: str, channel_name: str) -> tuple[Case, Fit]:
+def _fit_costs(
+    case: Case, name: str, report: CaliperReport, *, round_name: str, channel_name: str
+) -> tuple[Case, CaliperFit]:
     """Fit a channel's ``costs.scale`` to *report* on a run without faults. Return the updated Case and the fit."""
     case.check_names(*case.scenario.data_plane)
     with case.located():
-        run = next(play(case, (), [Loss(faults=(), horizon_s=MEASURED_S)]))
-        histories, _ = consensus_tables(case, run.timeline, run.streams)
-        measured = list(channels(case, RunTables(case, run.timeline).health, histories, run.streams))
+        run = next(simulate_failures(case, (), [RunSpec(faults=(), horizon_s=MEASURED_S)]))
+        histories, _ = simulate_consensus(case, run.timeline, run.streams)
+        measured = list(build_channels(case, RunTables(case, run.timeline).health, histories, run.streams))
     if not measured:
         raise ScenarioError(name, NO_ORDERER)
     fit = fit_report(report, measured, case.model, round_name=round_name, channel_name=channel_name)
@@ -177,7 +183,9 @@ def _fitted(case: Case, name: str, report: CaliperReport, *, round_name: str, ch
     return replace(case, model=replace(case.model, ledgers=ledgers)), fit
 
 
-def _run(case: Case, name: str, seed: int | None, *, scope: Scope, progress: Callable[[float], None] | None) -> Result:
+def _simulate_seed(
+    case: Case, name: str, seed: int | None, *, scope: NamespaceScope, progress: Callable[[float], None] | None
+) -> Result:
     """Simulate one *seed* and keep the channels in *scope*. *name* identifies the input in errors."""
     result = simulate(case, seed=seed)
     ledgers = tuple(series for series in result.ledgers if scope.has(series.name, CHANNEL))
@@ -185,13 +193,13 @@ def _run(case: Case, name: str, seed: int | None, *, scope: Scope, progress: Cal
         raise ScenarioError(name, NO_ORDERER)
     if progress:
         progress(1.0)
-    return replace(result, ledgers=ledgers, tables=scope.tables(result.tables))
+    return replace(result, ledgers=ledgers, tables=scope.filter_tables(result.tables))
 
 
-def _figures(result: Result) -> Figures:
-    return channel_figures(result.tables)
+def _extract_metrics(result: Result) -> RunMetrics:
+    return channel_metrics(result.tables)
 
 
-def _check(argument: str, value: str, choices: tuple[str, ...]) -> None:
+def _check_choice(argument: str, value: str, choices: tuple[str, ...]) -> None:
     if value and value not in choices:
         raise ScenarioError(Argument(argument), f"expected {', '.join(choices[:-1])} or {choices[-1]}, got {value!r}")

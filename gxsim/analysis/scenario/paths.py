@@ -11,28 +11,28 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from gxsim.analysis.core.case import Input, load
-from gxsim.analysis.core.result import Answer, by_name
-from gxsim.analysis.core.seeds import first_with_ranges
+from gxsim.analysis.core.result import CommandResult, tables_by_name
+from gxsim.analysis.core.seeds import simulate_with_ranges
 from gxsim.analysis.remediation.request_remedies import remedy_table
-from gxsim.analysis.scenario.request_model import with_requests
+from gxsim.analysis.scenario.request_model import complete_request_model
 from gxsim.analysis.scenario.request_rates import Rate
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.errors import Argument, ScenarioError
 from gxsim.model.base.table import Table
 from gxsim.simulation.dependencies.graph import PATH
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.results.ranges import Figures
-from gxsim.simulation.results.scope import Scope, scope_of
-from gxsim.traffic.results.request_failures import Failures
-from gxsim.traffic.results.request_ranges import path_figures
+from gxsim.simulation.results.ranges import RunMetrics
+from gxsim.simulation.results.scope import NamespaceScope, resolve_scope
+from gxsim.traffic.results.request_failures import RequestFailures
+from gxsim.traffic.results.request_ranges import path_metrics
 from gxsim.traffic.results.retried import bridged_tables
-from gxsim.traffic.results.saturation import capacity_of
-from gxsim.traffic.results.tables import compared_table, sweep_table, tables_of
+from gxsim.traffic.results.saturation import measure_capacity
+from gxsim.traffic.results.tables import delay_comparison_table, load_latency_table, traffic_tables
 from gxsim.traffic.run import Traffic, load_curve, run_traffic
 from gxsim.util.rng import Streams
 
 if TYPE_CHECKING:
-    from gxsim.analysis.core.input_summary import Beginning
+    from gxsim.analysis.core.input_summary import InputSummary
     from gxsim.kube.state.timeline import FaultEvent, Timeline
     from gxsim.loader.case import Case
     from gxsim.model.spec.model import Model
@@ -41,7 +41,7 @@ DELAYS = ("distance", "links")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PathsAnswer(Answer):
+class PathsAnswer(CommandResult):
     """The result of ``paths``: ``tables`` on the requests, and the ``traffic`` that they were computed from.
 
     With several ``runs``, the tables describe the first, and the table ``ranges`` covers all.
@@ -51,11 +51,11 @@ class PathsAnswer(Answer):
     tables: Mapping[str, Table] = field()
     traffic: Traffic
     health: Health = field(repr=False)
-    failures: Failures = field(repr=False)
+    failures: RequestFailures = field(repr=False)
     fault_events: tuple[FaultEvent, ...] = field(repr=False)
-    beginning: Beginning | None
+    beginning: InputSummary | None
     runs: int = 1
-    scope: Scope = field(default_factory=Scope, repr=False)
+    scope: NamespaceScope = field(default_factory=NamespaceScope, repr=False)
 
 
 def paths(
@@ -73,26 +73,28 @@ def paths(
 
     See ``gxsim.paths`` for the parameters.
     """
-    case = with_requests(load(case).with_seed(seed), rate)
+    case = complete_request_model(load(case).with_seed(seed), rate)
     case.check_names("traffic")
-    scope = scope_of(case, namespace)
+    scope = resolve_scope(case, namespace)
     scope.check_has_any(PATH, [path.name for path in case.model.paths if path.share])
-    simulate_once = partial(_run, case, scope=scope, delays=delays, load_sweep=load_sweep)
-    first, ranges = first_with_ranges(simulate_once, _figures, seed=case.scenario.seed, runs=runs, progress=progress)
-    tables = first.tables if ranges is None else {**first.tables, **by_name(ranges)}
-    summary = first.beginning and first.beginning.of_runs(runs, case.scenario.seed, "paths")
+    simulate_once = partial(_simulate_seed, case, scope=scope, delays=delays, load_sweep=load_sweep)
+    first, ranges = simulate_with_ranges(
+        simulate_once, _extract_metrics, seed=case.scenario.seed, runs=runs, progress=progress
+    )
+    tables = first.tables if ranges is None else {**first.tables, **tables_by_name(ranges)}
+    summary = first.beginning and first.beginning.with_run_count(runs, case.scenario.seed, "paths")
     return dataclasses.replace(first, tables=tables, beginning=summary, runs=runs)
 
 
-def _figures(result: PathsAnswer) -> Figures:
-    return path_figures(result.tables)
+def _extract_metrics(result: PathsAnswer) -> RunMetrics:
+    return path_metrics(result.tables)
 
 
-def _run(
+def _simulate_seed(
     case: Case,
     seed: int | None,
     *,
-    scope: Scope,
+    scope: NamespaceScope,
     delays: str,
     load_sweep: bool,
     progress: Callable[[float], None] | None,
@@ -115,24 +117,24 @@ def _run(
                 Streams(result.seed),
                 health=health,
                 clock_s=case.scenario.clock_s,
-                progress=_part(progress, len(runs), len(models), timeline.horizon_s),
+                progress=_run_progress(progress, len(runs), len(models), timeline.horizon_s),
             )
-    unscoped, runs = runs[names[0]], {name: _of_scope(run, scope) for name, run in runs.items()}
+    unscoped, runs = runs[names[0]], {name: _scoped_traffic(run, scope) for name, run in runs.items()}
     traffic = runs[names[0]]
     scope = dataclasses.replace(scope, visited={stop.name for stop in traffic.plan.visited_stops})
-    tables = tables_of(unscoped, result.state, shown=traffic)
+    tables = traffic_tables(unscoped, result.state, shown=traffic)
     tables += [result.tables[name] for name in ("connections", "scalings") if len(result.tables.get(name, ()))]
     tables += [result.tables["failing"], result.tables["health"], *bridged_tables(traffic, health)]
-    failures = Failures(traffic)
+    failures = RequestFailures(traffic)
     failed = failures.table()
     tables += [failed, remedy_table(failed, traffic.plan, health)]
     if len(runs) > 1:
-        tables.append(compared_table(runs))
+        tables.append(delay_comparison_table(runs))
     if load_sweep:
         tables.append(sweep_load(timeline, result.seed, unscoped))
     return PathsAnswer(
         case=case,
-        tables=scope.tables(by_name(*tables)),
+        tables=scope.filter_tables(tables_by_name(*tables)),
         health=health,
         scope=scope,
         traffic=traffic,
@@ -142,23 +144,25 @@ def _run(
     )
 
 
-def _of_scope(traffic: Traffic, scope: Scope) -> Traffic:
+def _scoped_traffic(traffic: Traffic, scope: NamespaceScope) -> Traffic:
     """Limit *traffic* to the request paths in *scope*."""
     numbers = [number for number, route in enumerate(traffic.plan.routes) if scope.has(route.path.name, PATH)]
-    return traffic if len(numbers) == len(traffic.plan.routes) else traffic.of_routes(numbers)
+    return traffic if len(numbers) == len(traffic.plan.routes) else traffic.select_routes(numbers)
 
 
 def sweep_load(timeline: Timeline, seed: int, traffic: Traffic) -> Table:
     """Tabulate latency as the load grows to saturation, on the cluster as it is before the first fault."""
-    capacity = capacity_of(traffic)
+    capacity = measure_capacity(traffic)
     rate = float(capacity.saturation_rate[capacity.bottleneck])
     later = np.flatnonzero(traffic.slots.phase != traffic.slots.phase[0])
     baseline_s = float(traffic.slots.edges_s[later[0]]) if len(later) else traffic.horizon_s
-    curve = load_curve(traffic.plan.model, timeline, seed, rate=capacity.rate, saturation_rate=rate, calm_s=baseline_s)
-    return sweep_table(curve, rate)
+    curve = load_curve(
+        traffic.plan.model, timeline, seed, rate=capacity.rate, saturation_rate=rate, baseline_s=baseline_s
+    )
+    return load_latency_table(curve, rate)
 
 
-def _part(
+def _run_progress(
     progress: Callable[[float], None] | None, done: int, runs: int, horizon_s: float
 ) -> Callable[[float], None] | None:
     """Adapt *progress* to take simulated seconds of one of *runs* runs, of which *done* have finished."""

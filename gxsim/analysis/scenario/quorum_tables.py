@@ -8,20 +8,20 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.simulation.raft.failover import TRIALS, failover
+from gxsim.simulation.raft.failover import TRIALS, simulate_failover
 from gxsim.simulation.raft.members import Members
-from gxsim.simulation.raft.profiles import TIMERS, Profile, profile_of
-from gxsim.simulation.raft.subsets import Subsets, member_subsets, node_subsets, without_failure
-from gxsim.simulation.results.consensus import commit_is_known
+from gxsim.simulation.raft.profiles import TIMERS, RaftProfile, group_profile
+from gxsim.simulation.raft.subsets import FailureSubsets, member_subsets, node_subsets, without_failure
+from gxsim.simulation.results.consensus import is_commit_latency_known
 from gxsim.util.kernels.commit import commit_latency
-from gxsim.util.kernels.pairs import Pairs, among
+from gxsim.util.kernels.pairs import PairMatrix, submatrix
 from gxsim.util.kernels.quorum import majority
 from gxsim.util.rng import Streams
 
-MOST_LISTED = 10  # 1 024 subsets
+MAX_SUBSET_MEMBERS = 10  # 1 024 subsets
 MODELLED = "as modelled"
 NO_DELAY = " and no delay between nodes"
-COMPARED = 500  # elections per compared network, which gives the mean to 1%
+COMPARISON_TRIALS = 500  # elections per compared network, which gives the mean to 1%
 
 GROUP = Column("group", str, "Name of the consensus group", "Group")
 LEAST_COMMIT = Column(
@@ -58,7 +58,7 @@ CONSENSUS_GROUPS = TableSchema(
 )
 QUORUM_SUBSETS = TableSchema(
     "quorum_subsets",
-    f"Quorum after each combination of member or node failures, in groups of up to {MOST_LISTED} members or nodes",
+    f"Quorum after each combination of member or node failures, in groups of up to {MAX_SUBSET_MEMBERS} members or nodes",
     (
         GROUP,
         Column("losing", str, "What fails: members or nodes"),
@@ -126,7 +126,7 @@ class DetectedGroup(NamedTuple):
 
 def group_table(
     groups: Sequence[Members],
-    delays_s: Pairs,
+    delays_s: PairMatrix,
     streams: Streams,
     detected: Sequence[DetectedGroup] = (),
     *,
@@ -138,13 +138,13 @@ def group_table(
     """
     rows = []
     for members in groups:
-        profile, between_s = profile_of(members.group), _between(members, delays_s)
-        commit_s, forwarded_s = _commit(profile, between_s, members.up[0])
-        failovers = _failovers(
+        profile, between_s = group_profile(members.group), _member_delays_s(members, delays_s)
+        commit_s, forwarded_s = _commit_latencies_s(profile, between_s, members.up[0])
+        failovers = _failover_stats(
             members, profile, between_s, streams, f"consensus/{members.group.name}/failover", trials=TRIALS
         )
-        min_commit_s, max_commit_s = _range(commit_s)
-        is_known = commit_is_known(members, has_network=has_network)
+        min_commit_s, max_commit_s = _finite_range(commit_s)
+        is_known = is_commit_latency_known(members, has_network=has_network)
         rows.append(
             {
                 "group": members.group.name,
@@ -154,7 +154,7 @@ def group_table(
                 **_tolerance_columns(members.node[0], members.up[0]),
                 "least_commit_s": _if_known(min_commit_s, is_known),
                 "most_commit_s": _if_known(max_commit_s, is_known),
-                "forwarded_s": _if_known(_range(forwarded_s)[1], is_known),
+                "forwarded_s": _if_known(_finite_range(forwarded_s)[1], is_known),
                 "mean_gap_s": failovers.mean_gap_s,
                 "p99_gap_s": failovers.p99_gap_s,
                 "assumes": _assumptions(profile, has_network),
@@ -174,7 +174,7 @@ def _tolerance_columns(node: NDArray, up: NDArray) -> dict[str, int]:
         "members": len(up),
         "up": int(up.sum()),
         "needed": int(majority(len(up))),
-        "nodes": len(_nodes(node)),
+        "nodes": len(_member_nodes(node)),
         "tolerates_members": int(intact.tolerates_members[0]),
         "tolerates_nodes": int(intact.tolerates_nodes[0]),
     }
@@ -189,23 +189,25 @@ def subset_table(groups: Sequence[Members], node_names: Sequence[str], detected:
     placements = [(members.group.name, members.names, members.node[0], members.up[0]) for members in groups]
     placements += [(group.name, group.members, group.node, group.up) for group in detected]
     for name, member_names, node, up in placements:
-        labels = [node_names[row] for row in _nodes(node)]
+        labels = [node_names[row] for row in _member_nodes(node)]
         for what, count, enumerate_all in (
             ("members", len(node), member_subsets),
             ("nodes", len(labels), node_subsets),
         ):
-            if count <= MOST_LISTED:
+            if count <= MAX_SUBSET_MEMBERS:
                 subsets = _subset_rows(what, enumerate_all(node, up), member_names, labels)
                 rows += [{"group": name, "losing": what, **row} for row in subsets]
     return QUORUM_SUBSETS.table(rows)
 
 
-def latency_table(groups: Sequence[Members], delays_s: Pairs, *, has_network: bool = True) -> Table:
+def latency_table(groups: Sequence[Members], delays_s: PairMatrix, *, has_network: bool = True) -> Table:
     """Tabulate the commit latency with each member as leader, for direct and for forwarded writes."""
     rows = []
     for members in groups:
-        latencies_s = _commit(profile_of(members.group), _between(members, delays_s), members.up[0])
-        is_known = commit_is_known(members, has_network=has_network)
+        latencies_s = _commit_latencies_s(
+            group_profile(members.group), _member_delays_s(members, delays_s), members.up[0]
+        )
+        is_known = is_commit_latency_known(members, has_network=has_network)
         rows += [
             {
                 "group": members.group.name,
@@ -219,7 +221,7 @@ def latency_table(groups: Sequence[Members], delays_s: Pairs, *, has_network: bo
 
 
 def round_trip_table(
-    groups: Sequence[Members], networks: Mapping[str, Pairs], streams: Streams, *, has_network: bool = True
+    groups: Sequence[Members], networks: Mapping[str, PairMatrix], streams: Streams, *, has_network: bool = True
 ) -> Table:
     """Tabulate commit latency and failover time under each of the *networks*, given as one-way node delays.
 
@@ -227,15 +229,15 @@ def round_trip_table(
     """
     rows = []
     for members in groups:
-        if len(_nodes(members.node[0])) < 2:
+        if len(_member_nodes(members.node[0])) < 2:
             continue
-        profile = profile_of(members.group)
+        profile = group_profile(members.group)
         for name, delays_s in networks.items():
-            between_s = _between(members, delays_s)
-            commit_s, forwarded_s = _commit(profile, between_s, members.up[0])
+            between_s = _member_delays_s(members, delays_s)
+            commit_s, forwarded_s = _commit_latencies_s(profile, between_s, members.up[0])
             stream = f"consensus/{members.group.name}/round trips/{name}"
-            failovers = _failovers(members, profile, between_s, streams, stream, trials=COMPARED)
-            min_commit_s, max_commit_s = _range(commit_s)
+            failovers = _failover_stats(members, profile, between_s, streams, stream, trials=COMPARISON_TRIALS)
+            min_commit_s, max_commit_s = _finite_range(commit_s)
             is_known = has_network or name != MODELLED
             rows.append(
                 {
@@ -244,7 +246,7 @@ def round_trip_table(
                     "round_trip_s": _if_known(float((between_s + between_s.T).max()), is_known),
                     "least_commit_s": _if_known(min_commit_s, is_known),
                     "most_commit_s": _if_known(max_commit_s, is_known),
-                    "forwarded_s": _if_known(_range(forwarded_s)[1], is_known),
+                    "forwarded_s": _if_known(_finite_range(forwarded_s)[1], is_known),
                     "mean_gap_s": failovers.mean_gap_s,
                     "more_than_one_term": failovers.more_than_one_term,
                 }
@@ -252,7 +254,7 @@ def round_trip_table(
     return ROUND_TRIPS.table(rows)
 
 
-def failover_table(groups: Sequence[Members], delays_s: Pairs, streams: Streams, *, trials: int) -> Table:
+def failover_table(groups: Sequence[Members], delays_s: PairMatrix, streams: Streams, *, trials: int) -> Table:
     """Tabulate the time without a leader, and without writes, after a leader fails, for several sets of timers.
 
     Times are inf if the group cannot elect another leader. Single-member groups are left out.
@@ -261,9 +263,11 @@ def failover_table(groups: Sequence[Members], delays_s: Pairs, streams: Streams,
     for members in groups:
         if len(members.names) < 2:
             continue
-        for name, profile in {MODELLED: profile_of(members.group), **TIMERS}.items():
+        for name, profile in {MODELLED: group_profile(members.group), **TIMERS}.items():
             stream = f"consensus/{members.group.name}/failover/{name}"
-            failovers = _failovers(members, profile, _between(members, delays_s), streams, stream, trials=trials)
+            failovers = _failover_stats(
+                members, profile, _member_delays_s(members, delays_s), streams, stream, trials=trials
+            )
             rows.append(
                 {
                     "group": members.group.name,
@@ -285,18 +289,18 @@ def _if_known(time_s: float, is_known: bool) -> float | None:
     return time_s if is_known or time_s == np.inf else None
 
 
-def _assumptions(profile: Profile, has_network: bool) -> str:
+def _assumptions(profile: RaftProfile, has_network: bool) -> str:
     """Describe the assumed disk latency, and the absence of network delays if the Model has none."""
     disk = f"{1000 * profile.persist_s:.3g}ms for a write to disk"
     return disk if has_network else disk + NO_DELAY
 
 
-def _between(members: Members, delays_s: Pairs) -> NDArray:
+def _member_delays_s(members: Members, delays_s: PairMatrix) -> NDArray:
     """Return the matrix of one-way delays between the members at time 0."""
-    return among(delays_s, np.maximum(members.node[0], 0))
+    return submatrix(delays_s, np.maximum(members.node[0], 0))
 
 
-class _Figures(NamedTuple):
+class _FailoverStats(NamedTuple):
     """Statistics over many simulated failovers: the write gap, and the time until a new leader is elected."""
 
     mean_gap_s: float
@@ -307,29 +311,31 @@ class _Figures(NamedTuple):
     p99_s: float
 
 
-def _failovers(
-    members: Members, profile: Profile, between_s: NDArray, streams: Streams, stream: str, *, trials: int
-) -> _Figures:
+def _failover_stats(
+    members: Members, profile: RaftProfile, between_s: NDArray, streams: Streams, stream: str, *, trials: int
+) -> _FailoverStats:
     """Simulate *trials* failovers of a group. Each member that is up is the failed leader equally often."""
     up, delays_s = tuple(members.up[0].tolist()), tuple(map(tuple, between_s.tolist()))
-    return _figures(profile, up, delays_s, stream_key=(streams.seed, streams.replication, stream), trials=trials)
+    return _simulate_failovers(
+        profile, up, delays_s, stream_key=(streams.seed, streams.replication, stream), trials=trials
+    )
 
 
 @lru_cache(maxsize=1024)  # independent of faults, so all runs of a cluster and seed share the result
-def _figures(
-    profile: Profile,
+def _simulate_failovers(
+    profile: RaftProfile,
     up: tuple[bool, ...],
     delays_s: tuple[tuple[float, ...], ...],
     *,
     stream_key: tuple[int, int, str],
     trials: int,
-) -> _Figures:
+) -> _FailoverStats:
     """Simulate *trials* failovers from hashable arguments. *stream_key* is (seed, replication, stream name)."""
     seed, replication, stream = stream_key
     leaders, down = np.flatnonzero(up).tolist(), np.flatnonzero(np.logical_not(up)).tolist()
     rng = Streams(seed, replication).take(stream)
-    failovers = failover(profile, np.array(delays_s), leaders, rng, down=down, trials=trials)
-    return _Figures(
+    failovers = simulate_failover(profile, np.array(delays_s), leaders, rng, down=down, trials=trials)
+    return _FailoverStats(
         mean_gap_s=float(failovers.write_gap_s.mean()),
         p99_gap_s=_quantile(failovers.write_gap_s, 0.99),
         more_than_one_term=float(np.mean(failovers.terms > 1)),
@@ -339,12 +345,12 @@ def _figures(
     )
 
 
-def _nodes(node: NDArray) -> NDArray:
+def _member_nodes(node: NDArray) -> NDArray:
     """Return the distinct node rows of the members that are scheduled."""
     return np.unique(node[node >= 0])
 
 
-def _commit(profile: Profile, between_s: NDArray, up: NDArray) -> tuple[NDArray, NDArray]:
+def _commit_latencies_s(profile: RaftProfile, between_s: NDArray, up: NDArray) -> tuple[NDArray, NDArray]:
     """Return the direct and the forwarded commit latency with each member as leader; inf if that member is down."""
     commit_s = commit_latency(
         between_s, up, persist_s=profile.persist_s, leader_writes_first=profile.leader_writes_first
@@ -352,7 +358,7 @@ def _commit(profile: Profile, between_s: NDArray, up: NDArray) -> tuple[NDArray,
     return commit_s, commit_s + ((between_s + between_s.T) * up).max(axis=1)
 
 
-def _range(commit_s: NDArray) -> tuple[float, float]:
+def _finite_range(commit_s: NDArray) -> tuple[float, float]:
     """Return the minimum and maximum of the finite latencies, or inf twice if there is none."""
     finite_s = commit_s[np.isfinite(commit_s)]
     return (float(finite_s.min()), float(finite_s.max())) if len(finite_s) else (np.inf, np.inf)
@@ -363,7 +369,9 @@ def _quantile(values_s: NDArray, p: float) -> float:
     return float(np.quantile(values_s, p, method="higher"))
 
 
-def _subset_rows(what: str, subsets: Subsets, names: Sequence[str], nodes: Sequence[str]) -> list[dict[str, Any]]:
+def _subset_rows(
+    what: str, subsets: FailureSubsets, names: Sequence[str], nodes: Sequence[str]
+) -> list[dict[str, Any]]:
     """Build one row per subset of failed members or nodes, as *what* specifies."""
     lost, labels = (subsets.lost, names) if what == "members" else (subsets.nodes_lost, nodes)
     return [

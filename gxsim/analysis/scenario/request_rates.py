@@ -6,20 +6,20 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from gxsim.errors import Argument, ScenarioError
-from gxsim.model.spec.users import MOST_CLIENTS, Population
+from gxsim.model.spec.users import MAX_CLIENTS, Population
 
 Rate = float | str | Sequence[float | str] | Mapping[str, float] | None
 RATE = Argument("rate")
 
 
-class Rates(NamedTuple):
+class RequestRates(NamedTuple):
     """Requests per second: the *total* (None if not given), and the rates of individual Services or paths by name."""
 
     total: float | None
     named: Mapping[str, float]
 
 
-def rates_of(rate: Rate) -> Rates:
+def parse_rates(rate: Rate) -> RequestRates:
     """Parse a number, ``namespace/service=NUMBER``, a list of these, or a mapping. Raise ScenarioError if invalid."""
     if rate is None:
         texts = []
@@ -42,7 +42,7 @@ def rates_of(rate: Rate) -> Rates:
             )
         if values.setdefault(name, value) != value:
             raise ScenarioError(RATE, f"{name or 'the total rate'} is given twice; keep one")
-    return Rates(values.pop("", None), values)
+    return RequestRates(values.pop("", None), values)
 
 
 def path_rates(defaults: Sequence[float], named: Mapping[int, float], total: float | None) -> list[float]:
@@ -60,21 +60,21 @@ def path_rates(defaults: Sequence[float], named: Mapping[int, float], total: flo
     return rates
 
 
-def scaled(populations: Sequence[Population], total: float) -> tuple[Population, ...]:
+def scale_populations(populations: Sequence[Population], total: float) -> tuple[Population, ...]:
     """Scale *populations* to *total* requests per second, by adding users rather than making each busier."""
     configured = sum(population.rate for population in populations)
     if math.isclose(configured, total):
         return tuple(populations)
     if not configured:
         raise ScenarioError(RATE, "the populations in the Model have no rate to scale; set their rates")
-    return tuple(_times(population, total / configured) for population in populations)
+    return tuple(_scale_population(population, total / configured) for population in populations)
 
 
-def _times(population: Population, factor: float) -> Population:
+def _scale_population(population: Population, factor: float) -> Population:
     """Multiply the rate, clients and trace of *population* by *factor*. Raise ScenarioError for recorded requests."""
     trace = population.trace
     if trace is not None and not trace.rates:
         raise ScenarioError(RATE, f"{population.name} sends recorded requests; change the speed of its trace instead")
     trace = trace and replace(trace, rates=tuple(rate * factor for rate in trace.rates))
-    clients = min(max(1, round(population.clients * factor)), MOST_CLIENTS)
+    clients = min(max(1, round(population.clients * factor)), MAX_CLIENTS)
     return replace(population, rate=population.rate * factor, clients=clients, trace=trace)

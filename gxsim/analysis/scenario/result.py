@@ -6,11 +6,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from gxsim.analysis.core.result import Answer
+from gxsim.analysis.core.result import CommandResult
 
 if TYPE_CHECKING:
-    from gxsim.analysis.core.input_summary import Beginning
-    from gxsim.analysis.scenario.expectations import Verdict
+    from gxsim.analysis.core.input_summary import InputSummary
+    from gxsim.analysis.scenario.expectations import ExpectationResult
     from gxsim.fabric.series import LedgerSeries
     from gxsim.kube.state import ClusterState
     from gxsim.kube.state.timeline import Timeline
@@ -25,7 +25,7 @@ SCHEMA_VERSION = 1
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Result(Answer):
+class Result(CommandResult):
     """The result of ``run`` or ``simulate``.
 
     Attributes
@@ -68,10 +68,10 @@ class Result(Answer):
     histories: tuple[LeaderHistory, ...] = ()
     traffic: Traffic | None = None
     ledgers: tuple[LedgerSeries, ...] = ()
-    verdicts: tuple[Verdict, ...]
+    verdicts: tuple[ExpectationResult, ...]
     assumptions: tuple[str, ...]
     provenance: Mapping[str, Any] = field(default_factory=dict)
-    beginning: Beginning | None = None
+    beginning: InputSummary | None = None
     runs: int = 1
     failed_seeds: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
     command: tuple[str, ...] = ()

@@ -5,20 +5,20 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.binpacking.kinds import Survive, names_nodes
+from gxsim.analysis.binpacking.kinds import FailureTolerance, selects_nodes_by_name
 from gxsim.analysis.core.failures import zone_failures
 from gxsim.analysis.core.reschedule import (
     Disruption,
-    losses,
+    choose_node_sets,
     pending_reason,
-    pods_on,
+    pods_on_nodes,
     rescheduling_blocker,
     simulate_rescheduling,
 )
 from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
-from gxsim.kube.scheduler import Framework, Profile
-from gxsim.kube.state import ORIGIN_SNAPSHOT, PENDING, ClusterState, workload_of
+from gxsim.kube.scheduler import Framework, SchedulerProfile
+from gxsim.kube.state import ORIGIN_SNAPSHOT, PENDING, ClusterState, pod_workload_key
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.results.pod_reasons import owner_blocker, volume_blocker
@@ -33,7 +33,7 @@ class Shortage(NamedTuple):
     """
 
     state: ClusterState
-    profile: Profile
+    profile: SchedulerProfile
     pods: list[int]
     lost: str = ""
     zone: str = ""
@@ -42,7 +42,7 @@ class Shortage(NamedTuple):
     @property
     def workload(self) -> str:
         """The workload of the first Pending pod."""
-        return workload_of(self.state, self.pods[0])
+        return pod_workload_key(self.state, self.pods[0])
 
     @property
     def reason(self) -> Reason | None:
@@ -56,13 +56,13 @@ class Shortage(NamedTuple):
         return reason.fit_error.constraints if reason and reason.fit_error else frozenset()
 
 
-def losses_of(state: ClusterState, survive: Survive) -> Iterator[tuple[Nodes, str]]:
+def enumerate_failures(state: ClusterState, survive: FailureTolerance) -> Iterator[tuple[Nodes, str]]:
     """Yield the node indices of each failure to *survive*, with the zone name for a zone failure and "" otherwise."""
     if survive.zone:
         yield from ((zone.nodes, zone.name) for zone in zone_failures(state, include_only_zone=True))
     if survive.nodes:
         everything = tuple(np.flatnonzero(state.node_exists).tolist())
-        yield from ((nodes, "") for nodes in losses(state, survive.nodes) or [everything])
+        yield from ((nodes, "") for nodes in choose_node_sets(state, survive.nodes) or [everything])
 
 
 def is_pinned_to_nodes(state: ClusterState, pod: int, failed_nodes: Collection[int], *, is_zone: bool = False) -> bool:
@@ -76,10 +76,10 @@ def is_pinned_to_nodes(state: ClusterState, pod: int, failed_nodes: Collection[i
     if blocker and (is_zone or blocker.code is not ReasonCode.ZONAL_VOLUME or volume_blocker(state, pod, ())):
         return True
     others = (node for row, node in enumerate(state.nodes) if state.node_exists[row] and row not in failed_nodes)
-    return names_nodes(template) and not any(selects_node(template, node) for node in others)
+    return selects_nodes_by_name(template) and not any(selects_node(template, node) for node in others)
 
 
-def unattached_pods(state: ClusterState) -> list[int]:
+def find_unattached_pods(state: ClusterState) -> list[int]:
     """Return the indices of the scheduled pods that cannot start because their volume is attached to another node.
 
     Pods that a snapshot shows as running are known to have their volumes.
@@ -92,19 +92,23 @@ def unattached_pods(state: ClusterState) -> list[int]:
     return [pod for pod in others if holders.take(pod) is not None]
 
 
-def shortage_of(state: ClusterState, profile: Profile, survive: Survive, ignored: Collection[str]) -> Shortage | None:
+def find_shortage(
+    state: ClusterState, profile: SchedulerProfile, survive: FailureTolerance, ignored: Collection[str]
+) -> Shortage | None:
     """Return the first situation in which pods of *state* are Pending: now, or after a failure to *survive*.
 
     Return None if all pods always fit. Pods in *ignored* (``namespace/name``) may be Pending now.
     """
     if pods := [pod for pod in state.pending_pods() if state.pod_key(pod) not in ignored]:
         return Shortage(state, profile, pods)
-    for nodes, zone in losses_of(state, survive):
-        moving = [pod for pod in pods_on(state, nodes) if not is_pinned_to_nodes(state, pod, nodes, is_zone=bool(zone))]
+    for nodes, zone in enumerate_failures(state, survive):
+        moving = [
+            pod for pod in pods_on_nodes(state, nodes) if not is_pinned_to_nodes(state, pod, nodes, is_zone=bool(zone))
+        ]
         # No number of nodes helps against a Terminating pod's anti-affinity, so sizing assumes that the pod is gone.
         rescheduled = simulate_rescheduling(state, nodes, profile, moving=moving, disruption=Disruption.DRAIN)
         if pods := [decision.pod for decision in rescheduled.pending]:
             failure = f"zone {zone}" if zone else " and ".join(state.nodes[node].name for node in nodes)
-            pinned = sum(not owner_blocker(state, pod) for pod in set(pods_on(state, nodes)).difference(moving))
+            pinned = sum(not owner_blocker(state, pod) for pod in set(pods_on_nodes(state, nodes)).difference(moving))
             return Shortage(rescheduled.state, profile, pods, failure, zone, pinned)
     return None

@@ -6,32 +6,32 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.binpacking.groups import Waiting
-from gxsim.analysis.binpacking.kinds import Kinds, Survive
-from gxsim.analysis.binpacking.mixes import Mixes
+from gxsim.analysis.binpacking.groups import PackingProblem
+from gxsim.analysis.binpacking.kinds import FailureTolerance, MixChecker
+from gxsim.analysis.binpacking.mixes import MixSolver
 from gxsim.analysis.binpacking.patterns import Floats, Ints
 from gxsim.analysis.size.repacking import (
-    MOST_PACKINGS,
-    alike_nodes,
-    further_nodes,
-    packing_after_losses,
-    waiting_without,
+    MAX_PACKINGS,
+    extra_node_steps,
+    find_resilient_packing,
+    group_equivalent_nodes,
+    remove_nodes_from_problem,
 )
 from gxsim.kube.scheduler import trial_state
 from gxsim.kube.state import ClusterState
 
-MOST_REFUTED = 4  # node sets proven infeasible; each may tighten the bound
-ROUNDING = 1 + 1e-9  # relative tolerance for sums of costs
+MAX_REFUTED_MIXES = 4  # node sets proven infeasible; each may tighten the bound
+COST_ROUNDING = 1 + 1e-9  # relative tolerance for sums of costs
 
 
 class Packing(NamedTuple):
     """A ``state`` in which every pod passed the scheduler's filters on some node other than the ``removed`` ones."""
 
     state: ClusterState
-    gone: list[int]
+    removed: list[int]
 
 
-class FewestNodes:
+class ConsolidationSearch:
     """Searches for the most valuable set of nodes that a packing of the pods of *probe* can do without.
 
     *costs* has one entry for each of the first nodes of *probe*, and only *candidates* may be removed. ``removed``
@@ -40,31 +40,51 @@ class FewestNodes:
     """
 
     def __init__(
-        self, probe: Waiting, candidates: Collection[int], costs: Floats, survive: Survive, *, cordons: bool = False
+        self,
+        probe: PackingProblem,
+        candidates: Collection[int],
+        costs: Floats,
+        survive: FailureTolerance,
+        *,
+        cordons: bool = False,
     ):
         self.probe, self.costs, self.cordons, removable = probe, costs, cordons, set(candidates)
         existing = np.flatnonzero(probe.state.node_exists[: len(costs)]).tolist()
-        self._alike = alike_nodes(probe, existing, [(costs[node], node in removable) for node in existing])
-        firsts, self._all = [nodes[0] for nodes in self._alike], np.array([len(nodes) for nodes in self._alike])
-        self._kinds, min_counts = Kinds(probe, firsts, survive), self._all * [node not in removable for node in firsts]
+        self._nodes_by_kind = group_equivalent_nodes(
+            probe, existing, [(costs[node], node in removable) for node in existing]
+        )
+        firsts, self._total_counts = (
+            [nodes[0] for nodes in self._nodes_by_kind],
+            np.array([len(nodes) for nodes in self._nodes_by_kind]),
+        )
+        self._kinds, min_counts = (
+            MixChecker(probe, firsts, survive),
+            self._total_counts * [node not in removable for node in firsts],
+        )
         sizes, zones = np.ones(len(firsts)), self._kinds.zones
-        self._mixes = Mixes(costs=costs[firsts], least=min_counts, most=self._all, sizes=sizes, zones=zones)
-        self._trivial_bound = float(costs[self._gone(min_counts)].sum())
-        self._cheapest(by_patterns=False)
+        self._mixes = MixSolver(
+            costs=costs[firsts], min_counts=min_counts, max_counts=self._total_counts, sizes=sizes, zones=zones
+        )
+        self._trivial_bound = float(costs[self._removed_nodes(min_counts)].sum())
+        self._solve_cheapest(by_patterns=False)
 
     def checked_bound(self, saved: float) -> float:
         """Return ``bound``, or the cost of all removable nodes if a plan that has *saved* more refutes it."""
-        return self._trivial_bound if saved > self.bound * ROUNDING else max(self.bound, saved)
+        return self._trivial_bound if saved > self.bound * COST_ROUNDING else max(self.bound, saved)
 
-    def packing(self, saved: float) -> Packing | None:
+    def find_packing(self, saved: float) -> Packing | None:
         """Return a packing that saves more than *saved*, or None if none is found. This may tighten ``bound``."""
-        saved *= ROUNDING
-        for _ in range(MOST_REFUTED):
-            if self.bound <= saved or (min_counts := self._cheapest(by_patterns=True)) is None or self._kinds.is_open:
+        saved *= COST_ROUNDING
+        for _ in range(MAX_REFUTED_MIXES):
+            if (
+                self.bound <= saved
+                or (min_counts := self._solve_cheapest(by_patterns=True)) is None
+                or self._kinds.is_inconclusive
+            ):
                 break
-            for kept in islice(self._to_pack(min_counts, saved), MOST_PACKINGS):
-                if isinstance(state := self._packing(kept), ClusterState):
-                    return Packing(state, self._gone(kept))
+            for kept in islice(self._candidate_mixes(min_counts, saved), MAX_PACKINGS):
+                if isinstance(state := self._try_packing(kept), ClusterState):
+                    return Packing(state, self._removed_nodes(kept))
                 # running pods may violate their constraints
                 if state is False and (kept == min_counts).all() and not self.cordons:
                     self._mixes.exclude(min_counts)
@@ -73,44 +93,46 @@ class FewestNodes:
                 break
         return None
 
-    def _cheapest(self, *, by_patterns: bool) -> Ints | None:
+    def _solve_cheapest(self, *, by_patterns: bool) -> Ints | None:
         """Return the cheapest node counts per kind to keep, and update ``removed`` and ``bound`` to match."""
         kept = self._kinds.cheapest(self._mixes, by_patterns=by_patterns)
-        self.gone = [] if kept is None else self._gone(kept)
+        self.removed = [] if kept is None else self._removed_nodes(kept)
         # A program that even rules out keeping every node is stricter than the running cluster, so it bounds nothing.
         is_bound = kept is not None and self._mixes.is_exact
-        self.bound = float(self.costs[self.gone].sum()) if is_bound else self._trivial_bound
+        self.bound = float(self.costs[self.removed].sum()) if is_bound else self._trivial_bound
         return kept
 
-    def _gone(self, kept: Ints) -> list[int]:
+    def _removed_nodes(self, kept: Ints) -> list[int]:
         """Return the indices of the nodes that are removed if the first *kept* nodes of each kind stay."""
-        return sorted(node for nodes, count in zip(self._alike, kept.tolist(), strict=True) for node in nodes[count:])
+        return sorted(
+            node for nodes, count in zip(self._nodes_by_kind, kept.tolist(), strict=True) for node in nodes[count:]
+        )
 
-    def _to_pack(self, min_counts: Ints, saved: float) -> Iterator[Ints]:
+    def _candidate_mixes(self, min_counts: Ints, saved: float) -> Iterator[Ints]:
         """Yield *min_counts* and ever larger mixes, adding kinds in turn, as long as they save more than *saved*."""
-        spare = self._all - min_counts
+        spare = self._total_counts - min_counts
         kinds = [kind for turn in range(spare.max()) for kind in np.flatnonzero(spare > turn).tolist()]
-        for extra in further_nodes(int(min_counts.sum())):
+        for extra in extra_node_steps(int(min_counts.sum())):
             kept = min_counts + np.bincount(np.array(kinds[:extra], np.intp), minlength=len(min_counts))
-            if self.costs[self._gone(kept)].sum() > saved and not self._kinds.leaves_pods(kept):
+            if self.costs[self._removed_nodes(kept)].sum() > saved and not self._kinds.is_unlikely_to_pack(kept):
                 yield kept
 
-    def _packing(self, kept: Ints) -> ClusterState | bool:
+    def _try_packing(self, kept: Ints) -> ClusterState | bool:
         """Try to pack all pods onto the *kept* nodes per kind.
 
         Return the state, False if impossible, or True if inconclusive.
         """
         state, node_kinds = trial_state(self.probe.state), np.full(len(self.probe.free), -1)
-        for kind, nodes in enumerate(self._alike):
+        for kind, nodes in enumerate(self._nodes_by_kind):
             node_kinds[nodes[: kept[kind]]] = kind
         for pod in set(state.pending_pods()).difference(*(group.pods for group in self.probe.groups)):
             state.delete(pod)  # no node is planned for it
         problem, is_kept = self.probe._replace(state=state), node_kinds >= 0
         if self.cordons:
             groups = [group._replace(allowed=group.allowed & is_kept) for group in problem.groups]
-            return self._kinds.packing(
+            return self._kinds.find_packing(
                 problem._replace(groups=groups, free=problem.free * is_kept[:, None]), node_kinds
             )
-        return packing_after_losses(
-            waiting_without(problem, np.flatnonzero(~is_kept).tolist()), self._kinds, node_kinds
+        return find_resilient_packing(
+            remove_nodes_from_problem(problem, np.flatnonzero(~is_kept).tolist()), self._kinds, node_kinds
         )

@@ -8,43 +8,43 @@ from functools import cached_property
 from typing import Any
 
 from gxsim.analysis.core.reschedule import pending_reason
-from gxsim.analysis.headroom.headroom import without_stranded
-from gxsim.analysis.headroom.peak import Peak, peak
-from gxsim.analysis.placement.place import TO_AN_END, Placed
-from gxsim.kube.controllers.admission.admission import Admission, Refused
+from gxsim.analysis.headroom.headroom import reschedule_stranded_pods
+from gxsim.analysis.headroom.peak import Peak, scale_to_peak
+from gxsim.analysis.placement.place import BATCH_KINDS, Placed
+from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.volume.immediate_claims import bind_immediately
 from gxsim.kube.scheduler import Framework, trial_state
-from gxsim.kube.state import NO_OWNER, roots
+from gxsim.kube.state import NO_OWNER, pod_top_owners
 from gxsim.simulation.reasons import brief_text
 from gxsim.util.units import counted
 
 
-class LaterPods:
+class FuturePods:
     """Whether pods that will be created later fit beside the pods of a placement."""
 
     def __init__(self, placed: Placed):
         self._profile = placed.case.profile
-        self._state = without_stranded(placed.state, self._profile)
+        self._state = reschedule_stranded_pods(placed.state, self._profile)
 
     @cached_property
     def peak(self) -> Peak:
-        return peak(self._state, self._profile)
+        return scale_to_peak(self._state, self._profile)
 
     @cached_property
-    def refusals(self) -> dict[str, str]:
+    def pending_reasons(self) -> dict[str, str]:
         """The reason why one pod of each idle Job, CronJob and Deployment would not fit, or an empty string if it
         would.
         """
         state, reasons = trial_state(self._state), dict[str, str]()
         admission, framework = Admission(state), Framework(state, replace(self._profile, preemption=False))
-        running = set(roots(state)[state.pod_active].tolist())
+        running = set(pod_top_owners(state)[state.pod_active].tolist())
         for row, owner in enumerate(state.owners):
             is_idle = row not in running and owner.parent == NO_OWNER and not owner.deleted
-            if not is_idle or owner.kind not in (*TO_AN_END, "Deployment") or owner.workload.finished:
+            if not is_idle or owner.kind not in (*BATCH_KINDS, "Deployment") or owner.workload.finished:
                 continue
             try:
                 pod = admission.create_pod(state, f"{owner.name}-later", owner.template, now=0.0, owner=row)
-            except Refused:  # different nodes would not change this
+            except AdmissionError:  # different nodes would not change this
                 continue
             if owner.template.ephemeral_volumes:
                 bind_immediately(state)
@@ -53,33 +53,37 @@ class LaterPods:
             state.delete(pod)
         return reasons
 
-    def harms(self, changed: LaterPods) -> Iterator[str]:
+    def describe_regressions(self, changed: FuturePods) -> Iterator[str]:
         """Describe each future pod or HPA maximum that fits in this cluster but not in the *changed* one."""
-        for name, why in changed.refusals.items():
-            if why and self.refusals.get(name) == "":
+        for name, why in changed.pending_reasons.items():
+            if why and self.pending_reasons.get(name) == "":
                 yield f"the next pod of {name} fits no node ({why})"
-        yield from self.lost_maxima(changed)
+        yield from self.describe_capped_hpas(changed)
 
-    def lost_maxima(self, changed: LaterPods) -> list[str]:
+    def describe_capped_hpas(self, changed: FuturePods) -> list[str]:
         """Describe each HPA that can reach its maxReplicas in this cluster but not in the *changed* one."""
-        return [_fewer(old, new) for old, new in self._with_less_room(changed) if not old["limited_by"]]
+        return [
+            _describe_hpa_regression(old, new)
+            for old, new in self._hpas_with_less_capacity(changed)
+            if not old["limited_by"]
+        ]
 
-    def caveats(self, changed: LaterPods) -> Iterator[str]:
+    def caveats(self, changed: FuturePods) -> Iterator[str]:
         """Describe a minor regression in the *changed* cluster: an HPA with less capacity, or more Pending pods at
         peak.
         """
-        if rows := self._with_less_room(changed):
-            yield _fewer(*rows[0]) + (f" ({len(rows)} HPAs are affected)" if rows[1:] else "")
+        if rows := self._hpas_with_less_capacity(changed):
+            yield _describe_hpa_regression(*rows[0]) + (f" ({len(rows)} HPAs are affected)" if rows[1:] else "")
         elif (increase := changed.peak.pending - self.peak.pending) > 0:
             yield f"if all rollouts and Jobs run at once, no node fits {counted(increase, 'more pod')}"
 
-    def _with_less_room(self, changed: LaterPods) -> list[tuple[dict[str, Any], dict[str, Any]]]:
+    def _hpas_with_less_capacity(self, changed: FuturePods) -> list[tuple[dict[str, Any], dict[str, Any]]]:
         """Return the old and new table row of each HPA for which fewer pods fit in the *changed* cluster."""
         old = {row["autoscaler"]: row for row in self.peak.autoscalers.rows()}
         pairs = ((old.get(row["autoscaler"], row), row) for row in changed.peak.autoscalers.rows())
         return [(old_row, row) for old_row, row in pairs if row["fit"] < old_row["fit"]]
 
 
-def _fewer(old: dict[str, Any], new: dict[str, Any]) -> str:
+def _describe_hpa_regression(old: dict[str, Any], new: dict[str, Any]) -> str:
     capacity = f"{new['fit']} of its {new['max_replicas']} pods instead of {old['fit']}"
     return f"HPA {new['autoscaler']} has capacity for {capacity}"

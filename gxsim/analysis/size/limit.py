@@ -8,30 +8,30 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.binpacking.kinds import Survive
-from gxsim.analysis.core.entry_nodes import entry_nodes
-from gxsim.analysis.core.reschedule import belongs_to_node, pods_on, recreate
-from gxsim.analysis.headroom.headroom import without_stranded
+from gxsim.analysis.binpacking.kinds import FailureTolerance
+from gxsim.analysis.core.entry_nodes import find_entry_nodes
+from gxsim.analysis.core.reschedule import belongs_to_node, pods_on_nodes, recreate
+from gxsim.analysis.headroom.headroom import reschedule_stranded_pods
 from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.size.feasibility import Shortage, shortage_of
-from gxsim.analysis.size.fewer_nodes import can_be_emptied
-from gxsim.analysis.size.pools import Pools
+from gxsim.analysis.size.feasibility import Shortage, find_shortage
+from gxsim.analysis.size.node_removal_search import can_be_emptied
+from gxsim.analysis.size.pools import NodePools
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE_KEY
-from gxsim.kube.scheduler import Framework, Profile, place, trial_state
+from gxsim.kube.scheduler import Framework, SchedulerProfile, place, trial_state
 from gxsim.kube.scheduler.plugins.node_resources_fit import NodeResourcesFit
-from gxsim.kube.scheduler.registry import filters_of
-from gxsim.kube.state import CPU, MEMORY, ClusterState, workload_of
+from gxsim.kube.scheduler.registry import enabled_filters
+from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
 from gxsim.model.k8s.fit_error import Violation
 from gxsim.model.spec.model import Model
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 
 RESOURCE, RULE, LOSS, STAYING = "resource", "rule", "loss", "nodes that stay"
-MOST_ASKED = 20  # one Pending pod of each is examined
-FEWER_SHARE = 0.01  # of a large mix, whose size is only searched to this precision
-OF_NODES = ("NodeAffinity", "TaintToleration")  # decide which nodes are intended for a pod
+MAX_CHECKED_OWNERS = 20  # one Pending pod of each is examined
+REMOVED_FRACTION = 0.01  # of a large mix, whose size is only searched to this precision
+NODE_SELECTION_FILTERS = ("NodeAffinity", "TaintToleration")  # decide which nodes are intended for a pod
 
 
-class Limit(NamedTuple):
+class SizeLimit(NamedTuple):
     """The reason why fewer nodes are not enough. ``kind`` is one of:
 
     - ``RESOURCE``: a pod of ``workload`` lacks the resource ``name``, of which ``share`` is requested on the ``nodes``
@@ -49,42 +49,44 @@ class Limit(NamedTuple):
     nodes: int = 0
 
 
-class Fewer(NamedTuple):
+class LimitFinder(NamedTuple):
     """Finds the limit for a ``state`` that has enough nodes to ``survive`` a failure.
 
     Pods in ``ignored`` may be Pending.
     """
 
     state: ClusterState
-    profile: Profile
-    survive: Survive
-    left_out: Collection[str]
+    profile: SchedulerProfile
+    survive: FailureTolerance
+    ignored: Collection[str]
 
-    def limit_of_mix(self, pools: Pools, counts: Sequence[int]) -> Limit | None:
+    def for_mix(self, pools: NodePools, counts: Sequence[int]) -> SizeLimit | None:
         """Find the limit of the mix *counts* by removing nodes of its most common pool.
 
         Return None if it is unknown.
         """
         fewer = [*counts]
         commonest = max(reversed(range(len(fewer))), key=fewer.__getitem__)
-        fewer[commonest] = max(0, fewer[commonest] - max(1, int(FEWER_SHARE * sum(fewer))))
+        fewer[commonest] = max(0, fewer[commonest] - max(1, int(REMOVED_FRACTION * sum(fewer))))
         if not sum(fewer) + pools.present:
             return None
-        return self._limit_in(without_stranded(place_case(pools.case(fewer)).state, self.profile))
+        return self._limit_in(reschedule_stranded_pods(place_case(pools.case(fewer)).state, self.profile))
 
-    def limit_of_rest(self, model: Model) -> Limit | None:
+    def for_remaining_nodes(self, model: Model) -> SizeLimit | None:
         """Find the limit of the nodes that remain after a removal, by also removing the emptiest one that can be
         emptied.
         """
         state = self.state
         load = (state.requested / np.maximum(state.allocatable, 1))[:, [CPU, MEMORY]].max(axis=1)
-        staying = control_plane_roles(state, model).nodes | {state.node_index.get(name) for name in entry_nodes(model)}
+        staying = control_plane_roles(state, model).nodes | {
+            state.node_index.get(name) for name in find_entry_nodes(model)
+        }
         workers = [node for node in np.flatnonzero(state.node_exists).tolist() if node not in staying]
         node = next((node for node in sorted(workers, key=load.__getitem__) if can_be_emptied(state, node)), None)
         if node is None:
-            return Limit(STAYING)
+            return SizeLimit(STAYING)
         trial, moved = trial_state(state), list[int]()
-        for pod in pods_on(state, [node]):
+        for pod in pods_on_nodes(state, [node]):
             if belongs_to_node(state, pod):
                 trial.delete(pod)
             else:
@@ -95,48 +97,50 @@ class Fewer(NamedTuple):
         place(trial, moved, profile=self.profile)
         return self._limit_in(trial)
 
-    def limit_of(self, shortage: Shortage) -> Limit | None:
+    def for_shortage(self, shortage: Shortage) -> SizeLimit | None:
         """Find the cause of *shortage*.
 
         A scheduling rule takes precedence over a resource, as larger nodes would not fix it.
         """
         state = shortage.state
-        is_surviving = nodes_left(state)
+        is_surviving = surviving_nodes(state)
         if not is_surviving.any():
-            return Limit(LOSS)
-        pods = [*{int(state.pod_owner[pod]): pod for pod in shortage.pods}.values()][:MOST_ASKED]
-        rules = tuple(name for name in filters_of(self.profile) if name != NodeResourcesFit.name)
+            return SizeLimit(LOSS)
+        pods = [*{int(state.pod_owner[pod]): pod for pod in shortage.pods}.values()][:MAX_CHECKED_OWNERS]
+        rules = tuple(name for name in enabled_filters(self.profile) if name != NodeResourcesFit.name)
         without_resources = Framework(state, replace(self.profile, filters=rules))
         for pod in pods:
             if not (without_resources.feasible(pod) & is_surviving).any():
-                return _rule(without_resources, pod, is_surviving)
+                return _rule_limit(without_resources, pod, is_surviving)
         diagnosis = Framework(state, self.profile).explain(pods[0]).diagnosis
-        rejections = map(diagnosis.refusal, np.flatnonzero(without_resources.feasible(pods[0]) & is_surviving).tolist())
+        rejections = map(
+            diagnosis.rejection_for, np.flatnonzero(without_resources.feasible(pods[0]) & is_surviving).tolist()
+        )
         lacking = Counter(name for rejection in rejections if rejection for name in rejection.lacking)
-        return self._resource(lacking, workload_of(state, pods[0])) if lacking else None
+        return self._resource_limit(lacking, pod_workload_key(state, pods[0])) if lacking else None
 
-    def _limit_in(self, fewer: ClusterState) -> Limit | None:
+    def _limit_in(self, fewer: ClusterState) -> SizeLimit | None:
         """Return the limit that shows in the reduced state *fewer*, or None if all pods still fit there."""
-        shortage = shortage_of(fewer, self.profile, self.survive, self.left_out)
-        return self.limit_of(shortage) if shortage else None
+        shortage = find_shortage(fewer, self.profile, self.survive, self.ignored)
+        return self.for_shortage(shortage) if shortage else None
 
-    def _resource(self, lacking: Counter[str], workload: str) -> Limit:
+    def _resource_limit(self, lacking: Counter[str], workload: str) -> SizeLimit:
         """Build the limit for the resource that is *lacking* on the most nodes.
 
         Ties go to the most heavily requested.
         """
         state, intended = self.state, self.state.node_exists
         workload_pods = (
-            pod for pod in np.flatnonzero(state.pod_active).tolist() if workload_of(state, pod) == workload
+            pod for pod in np.flatnonzero(state.pod_active).tolist() if pod_workload_key(state, pod) == workload
         )
         if (pod := next(workload_pods, None)) is not None and not belongs_to_node(state, pod):
-            intended = intended & Framework(state, replace(self.profile, filters=OF_NODES)).feasible(pod)
+            intended = intended & Framework(state, replace(self.profile, filters=NODE_SELECTION_FILTERS)).feasible(pod)
         shares = dict(zip(state.resources, requested_shares(state, intended).tolist(), strict=True))
         name = max(lacking, key=lambda name: (lacking[name], shares.get(name, 0.0)))
-        return Limit(RESOURCE, name, workload, share=shares.get(name, 0.0), nodes=int(np.count_nonzero(intended)))
+        return SizeLimit(RESOURCE, name, workload, share=shares.get(name, 0.0), nodes=int(np.count_nonzero(intended)))
 
 
-def nodes_left(state: ClusterState) -> NDArray[np.bool_]:
+def surviving_nodes(state: ClusterState) -> NDArray[np.bool_]:
     """Return a mask of the nodes that exist and are not unreachable."""
     is_reached = [all(taint.key != UNREACHABLE_KEY for taint in taints) for taints in state.taints]
     return state.node_exists & np.array(is_reached, bool)
@@ -147,17 +151,20 @@ def requested_shares(state: ClusterState, nodes: NDArray[np.bool_]) -> NDArray[n
     return np.asarray(state.requested[nodes].sum(axis=0) / np.maximum(state.allocatable[nodes].sum(axis=0), 1))
 
 
-def _rule(framework: Framework, pod: int, is_surviving: NDArray[np.bool_]) -> Limit | None:
+def _rule_limit(framework: Framework, pod: int, is_surviving: NDArray[np.bool_]) -> SizeLimit | None:
     """Build the limit from the most common reason why the surviving nodes reject *pod*.
 
     Reasons from nodes that are intended for the pod take precedence.
     """
     diagnosis = framework.explain(pod).diagnosis
-    rejections = Counter(filter(None, map(diagnosis.refusal, np.flatnonzero(is_surviving).tolist())))
+    rejections = Counter(filter(None, map(diagnosis.rejection_for, np.flatnonzero(is_surviving).tolist())))
     if not rejections:
         return None
     top = max(
         rejections,
-        key=lambda rejection: (rejection.plugin not in (*OF_NODES, "NodeUnschedulable"), rejections[rejection]),
+        key=lambda rejection: (
+            rejection.plugin not in (*NODE_SELECTION_FILTERS, "NodeUnschedulable"),
+            rejections[rejection],
+        ),
     )
-    return Limit(RULE, top.plugin, workload_of(framework.state, pod), top.violations[0])
+    return SizeLimit(RULE, top.plugin, pod_workload_key(framework.state, pod), top.violations[0])

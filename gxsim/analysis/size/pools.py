@@ -11,28 +11,28 @@ from typing import NamedTuple
 from gxsim.analysis.headroom.shapes import new_node_like
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.selection import shown_namespaces
+from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.kube.state.volume_nodes import disk_nodes
-from gxsim.loader.apply.missing_claims import with_missing_storage
+from gxsim.loader.apply.missing_pvcs import with_missing_storage
 from gxsim.loader.apply.storage_classes import NO_CLASS
 from gxsim.loader.case import Case
-from gxsim.loader.control_plane.nodes import ROLES
+from gxsim.loader.control_plane.nodes import CONTROL_PLANE_ROLE_LABELS
 from gxsim.loader.files.csv_tables import read_table
-from gxsim.loader.files.size_limits import MOST_NODES
+from gxsim.loader.files.size_limits import MAX_NODES
 from gxsim.loader.nodes.csi_nodes import labels_of_zone
 from gxsim.loader.nodes.machine_types import machine_type_of
-from gxsim.loader.nodes.node_shape import TYPE, nodes_of_shape, written_fields
-from gxsim.loader.nodes.prices import in_one_currency
-from gxsim.loader.nodes.typed_nodes import Present, notes_on_types, without_types
+from gxsim.loader.nodes.node_shape import TYPE, build_nodes, split_shape
+from gxsim.loader.nodes.prices import assume_common_currency
+from gxsim.loader.nodes.typed_nodes import ExistingNode, notes_on_types, resolve_machine_type
 from gxsim.loader.snapshot.missing_nodes import unbind
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, Note
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.model.k8s.node import HOSTNAME, ZONE_LABELS, Node, labels_of_twin, zone_of
+from gxsim.model.k8s.node import HOSTNAME, ZONE_LABELS, Node, labels_for_clone, zone_of
 from gxsim.model.k8s.volume_drivers import ZONE
 from gxsim.util.units import counted, human_cpu, listed
 
-ZONES = ("a", "b", "c")  # assumed if zones matter and the input names none
-MOST_OWN = 5  # offered from the cluster's workers if the user gives no shape
+DEFAULT_ZONES = ("a", "b", "c")  # assumed if zones matter and the input names none
+MAX_EXISTING_SHAPES = 5  # offered from the cluster's workers if the user gives no shape
 # Maps each column of a shapes file, which are those of gxsim's machine type table, to a field of a node shape.
 COLUMNS = {
     "type": "name={}",
@@ -46,12 +46,12 @@ COLUMNS = {
     "zone": "zone={}",
     "max_nodes": "max={}",
 }
-NEEDED = (*COLUMNS,)[:3]
+REQUIRED_COLUMNS = (*COLUMNS,)[:3]
 _TEXT_COLUMNS = ("type", "arch", "zone", "currency", "price_date")
 _TOPOLOGY_KEY = re.compile(r"(topology|failure-domain)\..*/(zone|region)")  # such as topology.ebs.csi.aws.com/zone
 
 
-class Pool(NamedTuple):
+class NodePool(NamedTuple):
     """Up to ``max_nodes`` nodes like ``node``. ``label`` is its display name, and ``shape`` its ``--node-shape`` value.
 
     ``like`` names the existing node that they are cloned from, if any.
@@ -60,7 +60,7 @@ class Pool(NamedTuple):
     label: str
     shape: str
     node: Node
-    most: int
+    max_nodes: int
     like: str = ""
 
     @property
@@ -68,26 +68,26 @@ class Pool(NamedTuple):
         return zone_of(self.node)
 
 
-def shapes_with(file: str | Path, named: Sequence[str]) -> tuple[list[str], list[Note]]:
+def load_shapes(file: str | Path, named: Sequence[str]) -> tuple[list[str], list[Note]]:
     """Resolve the *named* shapes against a CSV *file* of machine types, or return all its rows if none is named.
 
     Also return notes on prices and skipped rows. Fields after a type name override those in the file. Raises
     ScenarioError for an invalid file.
     """
-    rows, shapes, used = _rows_in(file), list[str](), list[dict[str, str]]()
-    unknown = [] if named else [row for row in rows if not (row[NEEDED[1]] or row[NEEDED[2]])]
+    rows, shapes, used = _read_shape_rows(file), list[str](), list[dict[str, str]]()
+    unknown = [] if named else [row for row in rows if not (row[REQUIRED_COLUMNS[1]] or row[REQUIRED_COLUMNS[2]])]
     for text in named:
         name, _, rest = text.partition(",")
-        fields = dict(written_fields(rest)) if rest else {}
+        fields = dict(split_shape(rest)) if rest else {}
         matches = [row for row in rows if row["type"].lower() == name.strip().lower().removeprefix(f"{TYPE}=")]
         matches = [row for row in matches if row["zone"] in ("", fields.get("zone", row["zone"]))] or matches[:1]
-        shapes += [_shape_of(row, fields) for row in matches] or [text]
+        shapes += [_row_to_shape(row, fields) for row in matches] or [text]
         used += matches
     if not named:
         used = [row for row in rows if row not in unknown]
-        shapes = [_shape_of(row, {}) for row in used]
+        shapes = [_row_to_shape(row, {}) for row in used]
     if not shapes:
-        raise ScenarioError(str(file), f"has no row with {listed(NEEDED)}")
+        raise ScenarioError(str(file), f"has no row with {listed(REQUIRED_COLUMNS)}")
     notes = list[Note]()
     if unknown:
         reason = f"{file} gives no allocatable resources for {listed([row['type'] for row in unknown], 3)}"
@@ -97,13 +97,13 @@ def shapes_with(file: str | Path, named: Sequence[str]) -> tuple[list[str], list
     return shapes, notes
 
 
-def _rows_in(file: str | Path) -> list[dict[str, str]]:
+def _read_shape_rows(file: str | Path) -> list[dict[str, str]]:
     """Read the non-empty rows of a shapes *file*. Each row has its file and line under ``where``."""
     numeric = [name for name in COLUMNS if name not in _TEXT_COLUMNS]
     table = read_table(Path(file), numeric)
     table.reject_total_row("type")
-    columns = {name: table.texts(name, optional=name not in NEEDED) for name in _TEXT_COLUMNS}
-    columns |= {name: table.amounts(name, optional=name not in NEEDED) for name in numeric}
+    columns = {name: table.texts(name, optional=name not in REQUIRED_COLUMNS) for name in _TEXT_COLUMNS}
+    columns |= {name: table.amounts(name, optional=name not in REQUIRED_COLUMNS) for name in numeric}
     rows = []
     for index, (line, _) in enumerate(table.rows):
         # a comma separates a shape's fields
@@ -113,29 +113,29 @@ def _rows_in(file: str | Path) -> list[dict[str, str]]:
     return rows
 
 
-def _shape_of(row: Mapping[str, str], overrides: Mapping[str, str]) -> str:
+def _row_to_shape(row: Mapping[str, str], overrides: Mapping[str, str]) -> str:
     """Convert a *row* of a shapes file into a node shape, with *overrides* applied.
 
     Raises ScenarioError if it is invalid.
     """
-    if empty := [name for name in NEEDED if not row[name]]:
+    if empty := [name for name in REQUIRED_COLUMNS if not row[name]]:
         raise ScenarioError(row["where"], f"{empty[0]} is empty")
     cells = {**row, "price_per_hour": row["price_per_hour"] and row["price_per_hour"] + row["currency"]}
-    fields = dict(written_fields(",".join(form.format(cells[name]) for name, form in COLUMNS.items() if cells[name])))
+    fields = dict(split_shape(",".join(form.format(cells[name]) for name, form in COLUMNS.items() if cells[name])))
     try:
-        [*_pools(_written(fields), (), ())]
+        [*_parse_pools(_format_shape(fields), (), ())]
     except ScenarioError as error:
         raise ScenarioError(row["where"], *error.args[1:]) from None
-    return _written(fields | dict(overrides))
+    return _format_shape(fields | dict(overrides))
 
 
-def _written(fields: Mapping[str, str]) -> str:
+def _format_shape(fields: Mapping[str, str]) -> str:
     return ",".join(f"{name}={value}" if value else name for name, value in fields.items())
 
 
-def pools_of(
+def build_pools(
     shapes: Sequence[str], cluster: Cluster, *, needs_zones: bool, keeps_nodes: bool = True
-) -> tuple[list[Pool], list[Note]]:
+) -> tuple[list[NodePool], list[Note]]:
     """Build a pool for each of *shapes* in its zone, or in every zone of *cluster*, and notes on the assumptions.
 
     Without shapes, the most common workers are offered. If *needs_zones* and no zone is named, three are assumed,
@@ -143,21 +143,21 @@ def pools_of(
     """
     present = cluster.nodes
     zones = sorted({*map(zone_of, present)} - {""})
-    zones = zones or sorted({fields["zone"] for fields in map(dict, map(written_fields, shapes)) if "zone" in fields})
+    zones = zones or sorted({fields["zone"] for fields in map(dict, map(split_shape, shapes)) if "zone" in fields})
     are_assumed = needs_zones and not (zones or (present and keeps_nodes))
-    zones = [*ZONES] if are_assumed else zones
-    pools = [pool for shape in shapes or _own_shapes(cluster) for pool in _pools(shape, present, zones)]
+    zones = [*DEFAULT_ZONES] if are_assumed else zones
+    pools = [pool for shape in shapes or _existing_shapes(cluster) for pool in _parse_pools(shape, present, zones)]
     pools = [*{pool.shape: pool for pool in pools}.values()]
-    if not any(pool.most for pool in pools):
+    if not any(pool.max_nodes for pool in pools):
         raise ScenarioError("size", "every shape has max=0, so no node can be added")
     assumed = Note(category=ASSUMED, subject="zones", reason="a, b and c; set zone= in a shape", first=True)
-    priced, notes = in_one_currency([pool.node for pool in pools])
+    priced, notes = assume_common_currency([pool.node for pool in pools])
     pools = [pool._replace(node=node) for pool, node in zip(pools, priced, strict=True)]
     if are_assumed and any(pool.zone for pool in pools):
         notes.append(assumed)
-    pools = _with_own_labels(pools, _selected_labels(cluster))
+    pools = _disambiguate_labels(pools, _selected_labels(cluster))
     keys = _topology_keys(cluster)
-    pools = [_with_topology(pool, present, keys) for pool in _with_own_names(pools)]
+    pools = [_with_topology(pool, present, keys) for pool in _assign_node_names(pools)]
     return pools, [*notes, *notes_on_types(pool.node for pool in pools)]
 
 
@@ -173,7 +173,7 @@ def _topology_keys(cluster: Cluster) -> list[str]:
     return sorted(filter(_TOPOLOGY_KEY.fullmatch, keys - {ZONE}))
 
 
-def _with_topology(pool: Pool, present: Sequence[Node], keys: Sequence[str]) -> Pool:
+def _with_topology(pool: NodePool, present: Sequence[Node], keys: Sequence[str]) -> NodePool:
     """Return *pool* with the labels *keys* copied from the *present* nodes of its zone.
 
     In a real cluster, the cloud provider and its CSI drivers set these labels.
@@ -188,21 +188,21 @@ def _with_topology(pool: Pool, present: Sequence[Node], keys: Sequence[str]) -> 
     return pool._replace(shape=shape, node=replace(pool.node, labels={**pool.node.labels, **labels}))
 
 
-def _with_own_labels(pools: Sequence[Pool], selected: Sequence[str]) -> list[Pool]:
+def _disambiguate_labels(pools: Sequence[NodePool], selected: Sequence[str]) -> list[NodePool]:
     """Make the display names of *pools* unique by appending the shape fields in which they differ.
 
     A shape keeps one name across zones, even if its price differs. So do clones of nodes that have the same taints and
     *selected* labels.
     """
     by_label = defaultdict[str, list[tuple[str, object, dict[str, str]]]](list)
-    fields = [{**dict(written_fields(pool.shape)), "name": "", "zone": ""} for pool in pools]
+    fields = [{**dict(split_shape(pool.shape)), "name": "", "zone": ""} for pool in pools]
     kinds = [
         (pool.node.taints, *map(pool.node.labels.get, selected)) if pool.like else {**pool_fields, "price": ""}
         for pool, pool_fields in zip(pools, fields, strict=True)
     ]
     for pool, kind, pool_fields in zip(pools, kinds, fields, strict=True):
         by_label[pool.label].append((pool.zone, kind, pool_fields))
-    result = list[Pool]()
+    result = list[NodePool]()
     for pool, kind, pool_fields in zip(pools, kinds, fields, strict=True):
         others = [other for zone, other_kind, other in by_label[pool.label] if zone == pool.zone or other_kind != kind]
         differing = {
@@ -210,7 +210,7 @@ def _with_own_labels(pools: Sequence[Pool], selected: Sequence[str]) -> list[Poo
         }
         if any(other.keys() - {"price"} != pool_fields.keys() - {"price"} for other in others) or len(differing) > 1:
             differing.pop("price", None)  # the result shows the price separately
-        result.append(pool._replace(label=f"{pool.label},{_written(differing)}") if differing else pool)
+        result.append(pool._replace(label=f"{pool.label},{_format_shape(differing)}") if differing else pool)
     return result
 
 
@@ -227,30 +227,32 @@ def _selected_keys(cluster: Cluster) -> set[str]:
     return selector_keys | {expression.key for term in terms for expression in term.expressions}
 
 
-def _own_shapes(cluster: Cluster) -> list[str]:
+def _existing_shapes(cluster: Cluster) -> list[str]:
     """Return a ``like=NODE`` shape for each of the most common worker shapes, in each zone that has it.
 
     Workers count as different shapes if they differ in a label that pods select.
     """
     selected = _selected_labels(cluster)
-    workers = [node for node in cluster.nodes if node.labels.keys().isdisjoint(ROLES) or not node.taints]
+    workers = [
+        node for node in cluster.nodes if node.labels.keys().isdisjoint(CONTROL_PLANE_ROLE_LABELS) or not node.taints
+    ]
     workers = workers or [*cluster.nodes]
-    workers.sort(key=lambda node: not node.labels.keys().isdisjoint(ROLES))
+    workers.sort(key=lambda node: not node.labels.keys().isdisjoint(CONTROL_PLANE_ROLE_LABELS))
     shapes = [
         (*sorted(node.allocatable.items()), new_node_like(node).taints, *map(node.labels.get, selected))
         for node in workers
     ]
-    common = {shape for shape, _ in Counter(shapes).most_common(MOST_OWN)}
+    common = {shape for shape, _ in Counter(shapes).most_common(MAX_EXISTING_SHAPES)}
     firsts = {(shape, zone_of(node)): node for shape, node in [*zip(shapes, workers, strict=True)][::-1]}
     return sorted(f"like={node.name}" for (shape, _), node in firsts.items() if shape in common)
 
 
-def _pools(shape: str, present: Sequence[Node], zones: Sequence[str]) -> Iterator[Pool]:
+def _parse_pools(shape: str, present: Sequence[Node], zones: Sequence[str]) -> Iterator[NodePool]:
     """Yield the pools for one *shape*: one per zone in *zones*, or a single one if the shape sets a zone or clones a
     node.
     """
-    where, fields = Argument("shape", shape), dict(written_fields(shape))
-    max_nodes = fields.pop("max", None) or fields.pop("count", None) or str(MOST_NODES)
+    where, fields = Argument("shape", shape), dict(split_shape(shape))
+    max_nodes = fields.pop("max", None) or fields.pop("count", None) or str(MAX_NODES)
     if not max_nodes.isdecimal():
         raise ScenarioError(where, f"expected a number of nodes such as max=10, got {max_nodes!r}")
     by_name = {node.name: node for node in present}
@@ -259,32 +261,32 @@ def _pools(shape: str, present: Sequence[Node], zones: Sequence[str]) -> Iterato
         raise ScenarioError(where, "a copy of a node takes only max; for other fields give cpu and memory, or a type")
     is_single = is_copy or "zone" in fields or not zones
     for zone in [""] if is_single else zones:
-        text = _written(fields | {"zone": zone} if zone else fields)
+        text = _format_shape(fields | {"zone": zone} if zone else fields)
         try:
-            plain = without_types(Argument("shape", text), [*map(Present.of, present)])[0]
-            expanded_fields = {name: value for name, value in written_fields(plain) if name != "count"}
+            plain = resolve_machine_type(Argument("shape", text), [*map(ExistingNode.from_node, present)])[0]
+            expanded_fields = {name: value for name, value in split_shape(plain) if name != "count"}
             if (like := expanded_fields.get("like", "").removeprefix("node/")) and like not in by_name:
                 raise ScenarioError(where, f"there is no node {like!r}")
-            node = new_node_like(by_name[like]) if like else nodes_of_shape(plain)[0]
+            node = new_node_like(by_name[like]) if like else build_nodes(plain)[0]
         except ScenarioError as error:
             raise ScenarioError(where, *error.args[1:]) from None
-        label = machine_type_of(node.labels) or fields.get("name") or (f"like {like}" if like else _cpu(node))
-        yield Pool(
+        label = machine_type_of(node.labels) or fields.get("name") or (f"like {like}" if like else _cpu_label(node))
+        yield NodePool(
             label,
             ",".join(f"{name}={value}" for name, value in expanded_fields.items()),
             node,
-            min(int(max_nodes), MOST_NODES),
+            min(int(max_nodes), MAX_NODES),
             like,
         )
 
 
-def _cpu(node: Node) -> str:
+def _cpu_label(node: Node) -> str:
     return f"cpu={human_cpu(node.allocatable['cpu'])}"
 
 
-def _with_own_names(pools: Sequence[Pool]) -> list[Pool]:
+def _assign_node_names(pools: Sequence[NodePool]) -> list[NodePool]:
     """Give the node of each pool a unique name prefix, the one that ``--node-shape`` would give it."""
-    result, taken = list[Pool](), Counter[str]()
+    result, taken = list[NodePool](), Counter[str]()
     for pool in pools:
         if pool.like:
             stem = f"{pool.like}-twin"
@@ -295,14 +297,14 @@ def _with_own_names(pools: Sequence[Pool]) -> list[Pool]:
         taken[stem] += 1
         if taken[stem] > 1:
             stem += str(taken[stem])
-        fields = ",".join(f"{name}={value}" for name, value in written_fields(pool.shape) if name != "name")
+        fields = ",".join(f"{name}={value}" for name, value in split_shape(pool.shape) if name != "name")
         shape = pool.shape if pool.like else f"{fields.removeprefix(f'{TYPE}=')},name={stem}"
         result.append(pool._replace(shape=shape, node=_renamed(pool.node, stem)))
     return result
 
 
 def _renamed(node: Node, name: str) -> Node:
-    return replace(node, name=name, labels=labels_of_twin(node.labels, node.name, name))
+    return replace(node, name=name, labels=labels_for_clone(node.labels, node.name, name))
 
 
 def with_network_disks(case: Case, state: ClusterState) -> Case:
@@ -321,7 +323,7 @@ def with_network_disks(case: Case, state: ClusterState) -> Case:
     return replace(case, cluster=replace(cluster, claims=tuple(pvcs.values()), volumes=tuple(volumes.values())))
 
 
-def without_nodes(case: Case) -> Case:
+def strip_nodes(case: Case) -> Case:
     """Return *case* without any node and with its pods unscheduled. Local PVs are dropped, to be provisioned again."""
     cluster, state = case.cluster, ClusterState(case.cluster)
     local = {volume.name for volume in cluster.volumes if disk_nodes(state, volume)}
@@ -332,7 +334,7 @@ def without_nodes(case: Case) -> Case:
     cluster = replace(
         cluster,
         nodes=(),
-        shown_namespaces=shown_namespaces(cluster),
+        shown_namespaces=namespaces_with_known_pods(cluster),
         pods=tuple(pod for pod in pods if pod),
         claims=tuple(pvcs),
         volumes=tuple(volume for volume in cluster.volumes if volume.name not in local),
@@ -344,10 +346,10 @@ def without_nodes(case: Case) -> Case:
     return replace(case, cluster=cluster, placement=None, notes=(*case.notes, *notes))
 
 
-class Pools:
+class NodePools:
     """Builds variants of a Case with additional nodes from ``pools``. The ``present`` existing nodes come first."""
 
-    def __init__(self, case: Case, pools: Sequence[Pool]):
+    def __init__(self, case: Case, pools: Sequence[NodePool]):
         self.pools, self.present = pools, len(case.cluster.nodes)
         given = {csi.name: csi for csi in case.cluster.csi_nodes}
         cloned_csi_nodes = [replace(given[pool.like], name=pool.node.name) for pool in pools if pool.like in given]

@@ -4,23 +4,23 @@ from collections.abc import Collection, Hashable, Sequence
 
 import numpy as np
 
-from gxsim.analysis.binpacking.groups import Waiting, waiting_in
-from gxsim.analysis.binpacking.kinds import MOST_KINDS, Kinds, tied_pods
+from gxsim.analysis.binpacking.groups import PackingProblem, build_packing_problem
+from gxsim.analysis.binpacking.kinds import MAX_KINDS, MixChecker, is_pinned
 from gxsim.analysis.binpacking.patterns import Ints
+from gxsim.analysis.core.initial_state import build_unscheduled_state
 from gxsim.analysis.core.reschedule import Disruption, belongs_to_node, is_reschedulable, recreate
-from gxsim.analysis.core.start import unscheduled
 from gxsim.kube.scheduler import place, trial_state
 from gxsim.kube.state import PENDING, ClusterState
 from gxsim.loader.case import Case
 from gxsim.model.k8s.node import zone_of
 
 
-def unbound(case: Case, ignored: Collection[str] = ()) -> ClusterState:
+def unbind_movable_pods(case: Case, ignored: Collection[str] = ()) -> ClusterState:
     """Return the state of *case* in which only the pods that cannot move have a node.
 
     Pending pods in *ignored* are deleted.
     """
-    state = unscheduled(case)
+    state = build_unscheduled_state(case)
     for pod in np.flatnonzero(state.pod_active).tolist():
         node = int(state.pod_node[pod])
         if node == PENDING and state.pod_key(pod) in ignored:
@@ -31,7 +31,9 @@ def unbound(case: Case, ignored: Collection[str] = ()) -> ClusterState:
     return state
 
 
-def waiting_without(problem: Waiting, nodes: Sequence[int], *, is_zone: bool = False) -> Waiting:
+def remove_nodes_from_problem(
+    problem: PackingProblem, nodes: Sequence[int], *, is_zone: bool = False
+) -> PackingProblem:
     """Return *problem* without *nodes*, their pods, and the Pending pods that are pinned to them.
 
     *is_zone* means that the nodes may make up a whole zone, which also pins pods with a network disk.
@@ -41,16 +43,18 @@ def waiting_without(problem: Waiting, nodes: Sequence[int], *, is_zone: bool = F
     state = trial_state(problem.state)
     is_surviving = state.node_exists & ~np.isin(np.arange(len(state.nodes)), nodes)
     unplaceable = (group for group in problem.groups if not (group.allowed & is_surviving).any())
-    pinned = [group for group in unplaceable if tied_pods(state, group, to_zone=is_zone)]
+    pinned = [group for group in unplaceable if is_pinned(state, group, to_zone=is_zone)]
     bound_pods = np.flatnonzero(state.pod_exists & np.isin(state.pod_node, nodes)).tolist()
     for pod in (*bound_pods, *(pod for group in pinned for pod in group.pods)):
         state.delete(pod)
     for node in nodes:
         state.remove_node(node)
-    return waiting_in(state, problem.profile)
+    return build_packing_problem(state, problem.profile)
 
 
-def alike_nodes(problem: Waiting, nodes: Sequence[int], tags: Sequence[Hashable] | None = None) -> list[list[int]]:
+def group_equivalent_nodes(
+    problem: PackingProblem, nodes: Sequence[int], tags: Sequence[Hashable] | None = None
+) -> list[list[int]]:
     """Group *nodes* into kinds with the same free capacity, allowed pods, zone and entry in *tags*."""
     allowed = np.array([*{group.allowed.tobytes(): group.allowed for group in problem.groups}.values()])
     kinds = dict[Hashable, list[int]]()
@@ -60,22 +64,22 @@ def alike_nodes(problem: Waiting, nodes: Sequence[int], tags: Sequence[Hashable]
     return [*kinds.values()]
 
 
-MOST_PACKINGS = 4  # attempts on ever more nodes, starting with the cheapest mix
+MAX_PACKINGS = 4  # attempts on ever more nodes, starting with the cheapest mix
 
 
-def further_nodes(nodes: int) -> list[int]:
+def extra_node_steps(nodes: int) -> list[int]:
     """Return the numbers of extra nodes with which to retry a packing on *nodes* nodes, in increasing order."""
     return [extra * max(1, nodes // 500) for extra in (0, 1, 2, 3, 5, 8, 13, 21)]
 
 
-def packing_after_losses(problem: Waiting, kinds: Kinds, node_kinds: Ints) -> ClusterState | bool:
+def find_resilient_packing(problem: PackingProblem, kinds: MixChecker, node_kinds: Ints) -> ClusterState | bool:
     """Find a packing of *problem*, provided that one also exists after each failure to survive.
 
     *node_kinds* gives each node's kind, or -1. Return the packed state, False if no such packing exists, or True if the
     search is inconclusive.
     """
     counts, state, is_inconclusive = np.bincount(node_kinds[node_kinds >= 0], minlength=len(kinds.zones)), None, False
-    for surviving in kinds.distinct_remainders(counts):
+    for surviving in kinds.distinct_survivors(counts):
         failed_nodes = [
             int(node)
             for kind, count in enumerate(counts - surviving)
@@ -83,18 +87,18 @@ def packing_after_losses(problem: Waiting, kinds: Kinds, node_kinds: Ints) -> Cl
         ]
         if state and not failed_nodes:
             continue
-        restricted = _sparing(problem, failed_nodes) if kinds.is_local or not failed_nodes else None
+        restricted = _avoid_nodes(problem, failed_nodes) if kinds.is_node_local or not failed_nodes else None
         surviving_kinds = np.where(np.isin(np.arange(len(node_kinds)), failed_nodes), -1, node_kinds)
-        remaining = restricted or waiting_without(problem, failed_nodes, is_zone=kinds.survive.zone)
-        if (result := kinds.packing(remaining, surviving_kinds)) is False:
+        remaining = restricted or remove_nodes_from_problem(problem, failed_nodes, is_zone=kinds.survive.zone)
+        if (result := kinds.find_packing(remaining, surviving_kinds)) is False:
             return False
         is_inconclusive |= result is True
         state = result if restricted and isinstance(result, ClusterState) else state
-    is_sampled = kinds.survive.nodes and np.count_nonzero(counts) > MOST_KINDS
+    is_sampled = kinds.survive.nodes and np.count_nonzero(counts) > MAX_KINDS
     return True if is_inconclusive or is_sampled or state is None else state
 
 
-def _sparing(problem: Waiting, nodes: Sequence[int]) -> Waiting | None:
+def _avoid_nodes(problem: PackingProblem, nodes: Sequence[int]) -> PackingProblem | None:
     """Return *problem* with no pod allowed on *nodes*, so that its packing is valid with or without them.
 
     Return None if a pod can only run on *nodes*.

@@ -10,40 +10,46 @@ from pathlib import Path
 
 import numpy as np
 
-from gxsim.analysis.binpacking.groups import Waiting, waiting_in
-from gxsim.analysis.binpacking.kinds import Survive, tied_pods
+from gxsim.analysis.binpacking.groups import PackingProblem, build_packing_problem
+from gxsim.analysis.binpacking.kinds import FailureTolerance, is_pinned
 from gxsim.analysis.binpacking.patterns import Floats
-from gxsim.analysis.core.case import Input, case_of
-from gxsim.analysis.core.input_summary import Beginning, refused_pods
-from gxsim.analysis.core.reschedule import belongs_to_node, pods_on
-from gxsim.analysis.core.result import Answer
-from gxsim.analysis.drain.left_on_nodes import running_jobs
-from gxsim.analysis.edits.edited import edited_cluster
-from gxsim.analysis.edits.edits import edits, notes_on_growth
-from gxsim.analysis.edits.revisions import Revision, changed_case
-from gxsim.analysis.headroom.headroom import without_stranded
+from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.input_summary import InputSummary, rejected_pods_table
+from gxsim.analysis.core.reschedule import belongs_to_node, pods_on_nodes
+from gxsim.analysis.core.result import CommandResult
+from gxsim.analysis.drain.node_removal import find_running_jobs
+from gxsim.analysis.edits.edits import notes_on_growth, parse_edits
+from gxsim.analysis.edits.rebuild import build_edited_cluster
+from gxsim.analysis.edits.revisions import Revision, apply_changes
+from gxsim.analysis.headroom.headroom import reschedule_stranded_pods
 from gxsim.analysis.placement.cost import COST
-from gxsim.analysis.placement.image_places import notes_on_images
-from gxsim.analysis.placement.place import TO_AN_END, Placed, place_case
-from gxsim.analysis.placement.replacements import refused_replacements
-from gxsim.analysis.placement.unschedulable import who_refuses
-from gxsim.analysis.size.feasibility import Shortage, is_pinned_to_nodes, losses_of, shortage_of, unattached_pods
-from gxsim.analysis.size.fewer_nodes import Removal, removal
-from gxsim.analysis.size.levels import LEVELS, RESILIENCE, Rows, level_row, unreached_row
-from gxsim.analysis.size.limit import LOSS, Fewer, Limit, nodes_left
-from gxsim.analysis.size.mix_search import Counts, Findings, MixSearch
-from gxsim.analysis.size.pools import Pool, Pools, pools_of, shapes_with, with_network_disks, without_nodes
-from gxsim.analysis.size.repacking import unbound
+from gxsim.analysis.placement.local_images import notes_on_images
+from gxsim.analysis.placement.place import BATCH_KINDS, Placed, place_case
+from gxsim.analysis.placement.replacement_admission import find_rejected_replacements
+from gxsim.analysis.placement.unschedulable import explain_denial
+from gxsim.analysis.size.feasibility import (
+    Shortage,
+    enumerate_failures,
+    find_shortage,
+    find_unattached_pods,
+    is_pinned_to_nodes,
+)
+from gxsim.analysis.size.limit import LOSS, LimitFinder, SizeLimit, surviving_nodes
+from gxsim.analysis.size.mix_search import Counts, MixSearch, MixSearchResult
+from gxsim.analysis.size.node_removal_search import RemovalPlan, plan_node_removal
+from gxsim.analysis.size.pools import NodePool, NodePools, build_pools, load_shapes, strip_nodes, with_network_disks
+from gxsim.analysis.size.repacking import unbind_movable_pods
+from gxsim.analysis.size.resilience_table import LEVELS, RESILIENCE, Rows, build_resilience_row, build_unreachable_row
 from gxsim.errors import Argument, ScenarioError
-from gxsim.kube.state import PENDING, ClusterState, workload_of
-from gxsim.kube.state.usage import Overuse, overuse
+from gxsim.kube.state import PENDING, ClusterState, pod_workload_key
+from gxsim.kube.state.usage import Overuse, find_worst_overuse
 from gxsim.loader.case import Case
-from gxsim.loader.files.fields import items_of
-from gxsim.loader.nodes.node_shape import DEFAULTS, written_fields
-from gxsim.loader.nodes.prices import HOURS_PER_MONTH, Price, checked_price, in_one_currency, per_month
+from gxsim.loader.files.fields import as_list
+from gxsim.loader.nodes.node_shape import DEFAULTS, split_shape
+from gxsim.loader.nodes.prices import HOURS_PER_MONTH, Price, assume_common_currency, checked_price, monthly_cost
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.model.k8s.cluster import WITH_REPLICAS
+from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.model.k8s.node import Node, zone_of
 from gxsim.model.k8s.volume_drivers import ZONE
 from gxsim.util.gc_tuning import collector_paused
@@ -87,7 +93,7 @@ PACKING = TableSchema(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Sizing(Answer):
+class Sizing(CommandResult):
     """The result of ``size``.
 
     Attributes
@@ -112,8 +118,8 @@ class Sizing(Answer):
 
     mixes: Table
     packing: Table
-    beginning: Beginning
-    survive: Survive
+    beginning: InputSummary
+    survive: FailureTolerance
     present: int
     state: ClusterState | None = None
     is_priced: bool = False
@@ -125,7 +131,7 @@ class Sizing(Answer):
     fits_no_node: bool = False  # whether the pods of the shortage do not even fit on an empty node
     shortage: Shortage | None = None
     is_interrupted: bool = False
-    limit: Limit | None = None
+    limit: SizeLimit | None = None
     overuse: Overuse | None = None  # on the recommended nodes
     refusal: str = ""  # why no further node can be removed, if the cause is not a shortage
     interrupted_jobs: tuple[str, ...] = ()  # Jobs with a running pod on a node that can be removed
@@ -146,14 +152,14 @@ class Sizing(Answer):
     def unattached(self) -> list[str]:
         """The workload of each scheduled pod that cannot start because its volume is attached to another node."""
         state = self.state
-        return [workload_of(state, pod) for pod in unattached_pods(state)] if state else []
+        return [pod_workload_key(state, pod) for pod in find_unattached_pods(state)] if state else []
 
     @property
     def is_proven(self) -> bool:
         """Whether it is proven that no packing fits on cheaper nodes than the recommended ones."""
         if self.is_enough:
-            return self.most_saved is not None and is_at(self.cost_of(REMOVED), self.most_saved)
-        return self.state is not None and is_at(self.cost_of(SCHEDULED), self.bound)
+            return self.most_saved is not None and is_at_bound(self.cost_of(REMOVED), self.most_saved)
+        return self.state is not None and is_at_bound(self.cost_of(SCHEDULED), self.bound)
 
     @property
     def waiting_pods(self) -> list[str]:
@@ -161,7 +167,9 @@ class Sizing(Answer):
         if (state := self.state) is None:
             return []
         displaced = (
-            (pod, *failure) for failure in losses_of(state, self.survive) for pod in pods_on(state, failure[0])
+            (pod, *failure)
+            for failure in enumerate_failures(state, self.survive)
+            for pod in pods_on_nodes(state, failure[0])
         )
         pods = {pod for pod, nodes, zone in displaced if is_pinned_to_nodes(state, pod, nodes, is_zone=bool(zone))}
         return sorted(state.pod_key(pod) for pod in pods if not belongs_to_node(state, pod))
@@ -178,7 +186,7 @@ class Sizing(Answer):
         return float(sum(costs))
 
 
-def is_at(cost: float, bound: float) -> bool:
+def is_at_bound(cost: float, bound: float) -> bool:
     """Return True if *cost* equals *bound* within rounding error."""
     return math.isclose(cost, bound, rel_tol=1e-5, abs_tol=1e-6)
 
@@ -245,13 +253,13 @@ def size(
     >>> result.is_proven
     True
     """
-    tolerance = _survive(items_of(survive))
-    texts, notes = shapes_with(shapes_file, items_of(shapes)) if shapes_file else (items_of(shapes), [])
-    case = _daemon_sets_first(case_of(paths, node_shapes, variables, scheduler, strict=strict))
-    scaled = _changed(case, {"scale": items_of(scale)})
-    grown = _changed(scaled, {"grow": items_of(growth)})
-    changed = _changed(grown, {"scale": _at_maximum(case) if max_replicas else ()})
-    notes += notes_on_growth(items_of(growth), changed.cluster)
+    tolerance = _parse_survive(as_list(survive))
+    texts, notes = load_shapes(shapes_file, as_list(shapes)) if shapes_file else (as_list(shapes), [])
+    case = _daemon_sets_first(resolve_case(paths, node_shapes, variables, scheduler, strict=strict))
+    scaled = _apply_replica_changes(case, {"scale": as_list(scale)})
+    grown = _apply_replica_changes(scaled, {"grow": as_list(growth)})
+    changed = _apply_replica_changes(grown, {"scale": _max_replica_scales(case) if max_replicas else ()})
+    notes += notes_on_growth(as_list(growth), changed.cluster)
     if case.cluster.nodes and changed is not case:
         notes.append(NO_PREEMPTION)
     case = _daemon_sets_first(changed)
@@ -260,142 +268,154 @@ def size(
     if max_replicas and not case.cluster.autoscalers:
         reason = "the input has no HPA"
         notes.append(Note(category=NO_EFFECT, subject="scaling to maxReplicas", reason=reason, first=True))
-    problem = _Question(replace(case, notes=(*case.notes, *notes)), texts, new_nodes=new_nodes)
-    if (answer := problem.answer(tolerance)) is None:
+    problem = _SizingProblem(replace(case, notes=(*case.notes, *notes)), texts, new_nodes=new_nodes)
+    if (answer := problem.solve(tolerance)) is None:
         raise ScenarioError(Argument("survive", "zone"), f"{NO_ZONE}; give one, such as zone=a")
     answer = replace(answer, grown=_replicas_changed(scaled, grown), is_loss_asked=any(tolerance))
-    return _with_levels(answer, problem) if resilience and not answer.is_interrupted else answer
+    return _add_resilience_table(answer, problem) if resilience and not answer.is_interrupted else answer
 
 
-class _Question:
+class _SizingProblem:
     """Sizes one Case with the given *shapes* for different failures, sharing the work that they have in common."""
 
     def __init__(self, case: Case, shapes: Sequence[str], *, new_nodes: bool):
         self._case, self._shapes, self._new_nodes = case, shapes, new_nodes
-        self._markets: dict[tuple[str, ...], _Market] = {}
+        self._searches: dict[tuple[str, ...], _PoolSearch] = {}
 
-    def answer(self, tolerance: Survive) -> Sizing | None:
+    def solve(self, tolerance: FailureTolerance) -> Sizing | None:
         """Return the sizing that survives *tolerance*, or None if that is a zone failure and there are no zones."""
         case, needs_zones = self._case, tolerance.zone or _has_zone_rules(self._case)
-        pools, notes = pools_of(self._shapes, case.cluster, needs_zones=needs_zones, keeps_nodes=not self._new_nodes)
+        pools, notes = build_pools(self._shapes, case.cluster, needs_zones=needs_zones, keeps_nodes=not self._new_nodes)
         if tolerance.zone and not any(pool.zone for pool in pools):
             return None
-        if (key := tuple(pool.shape for pool in pools)) not in self._markets:
+        if (key := tuple(pool.shape for pool in pools)) not in self._searches:
             stuck = {
                 pod.key
                 for pod in case.cluster.pods
                 if (pod.uid or pod.owner or pod.unschedulable) and not pod.node_name
             }
             case = self._without_nodes if self._new_nodes else case
-            self._markets[key] = _Market(replace(case, notes=(*case.notes, *notes)), pools, stuck)
-        return self._markets[key].answer(tolerance)
+            self._searches[key] = _PoolSearch(replace(case, notes=(*case.notes, *notes)), pools, stuck)
+        return self._searches[key].solve(tolerance)
 
     @cached_property
     def _without_nodes(self) -> Case:
         """The Case without its nodes. Zonal PVs keep the zones that they get on the current nodes."""
         case = self._case
-        has_disks = any(map(zone_of, case.cluster.nodes)) and _has_claims(case)
-        return without_nodes(with_network_disks(case, place_case(case).state) if has_disks else case)
+        has_disks = any(map(zone_of, case.cluster.nodes)) and _has_pvcs(case)
+        return strip_nodes(with_network_disks(case, place_case(case).state) if has_disks else case)
 
 
-class _Market:
+class _PoolSearch:
     """Sizes one Case with a fixed set of node *pools*. *stuck* names the pods that the snapshot shows as Pending."""
 
-    def __init__(self, case: Case, pools: Sequence[Pool], stuck: Collection[str]):
-        self._case, self._pools, self._stuck = case, Pools(case, pools), stuck
-        self._probe, self._left_out, self._notes = _probe(self._pools, stuck)
-        self._more: dict[Survive, Sizing] = {}
-        self._fewer: dict[Survive, Sizing] = {}
+    def __init__(self, case: Case, pools: Sequence[NodePool], stuck: Collection[str]):
+        self._case, self._pools, self._stuck = case, NodePools(case, pools), stuck
+        self._probe, self._ignored, self._notes = _build_probe(self._pools, stuck)
+        self._additions: dict[FailureTolerance, Sizing] = {}
+        self._removals: dict[FailureTolerance, Sizing] = {}
 
     @step(SIMULATE, "numbers of nodes")
-    def answer(self, tolerance: Survive) -> Sizing:
+    def solve(self, tolerance: FailureTolerance) -> Sizing:
         """Return the nodes to remove if the existing ones survive *tolerance*, and otherwise the nodes to add.
 
         Removals always leave capacity for at least one node failure.
         """
-        if self._pools.present and not shortage_of(self._present[1], self._case.profile, tolerance, self._left_out):
-            answers, find, tolerance = self._fewer, self._to_remove, tolerance._replace(nodes=max(tolerance.nodes, 1))
+        if self._pools.present and not find_shortage(self._present[1], self._case.profile, tolerance, self._ignored):
+            answers, find, tolerance = (
+                self._removals,
+                self._plan_removal,
+                tolerance._replace(nodes=max(tolerance.nodes, 1)),
+            )
         else:
-            answers, find = self._more, self._to_add
+            answers, find = self._additions, self._plan_addition
         if tolerance not in answers:
             answer = find(tolerance, [*self._notes, *_nodes_without_zone(self._case, tolerance)])
-            overused = overuse(answer.state, self._case.model.usage) if answer.state else None
-            answers[tolerance] = replace(answer, overuse=overused, not_replaced=_not_replaced(answer.state))
+            overused = find_worst_overuse(answer.state, self._case.model.usage) if answer.state else None
+            answers[tolerance] = replace(
+                answer, overuse=overused, not_replaced=_describe_rejected_replacements(answer.state)
+            )
         return answers[tolerance]
 
     @cached_property
     def _present(self) -> tuple[Placed, ClusterState]:
         """The placement on the existing nodes, and its state once the pods of NotReady nodes are rescheduled."""
         placed = place_case(self._pools.case([0] * len(self._pools.pools)))
-        return placed, without_stranded(placed.state, self._case.profile)
+        return placed, reschedule_stranded_pods(placed.state, self._case.profile)
 
-    def _to_remove(self, tolerance: Survive, notes: list[Note]) -> Sizing:
+    def _plan_removal(self, tolerance: FailureTolerance, notes: list[Note]) -> Sizing:
         """Find the existing nodes that can be removed while *tolerance* is still survived."""
         case, (placed, state) = self._case, self._present
-        nodes, assumed = in_one_currency(case.cluster.nodes)
-        costs, prices = _costs(nodes, notes := [*notes, *assumed])
+        nodes, assumed = assume_common_currency(case.cluster.nodes)
+        costs, prices = _node_costs(nodes, notes := [*notes, *assumed])
         with_disks = with_network_disks(case, state)
-        probe = self._probe if with_disks is case else _probe(Pools(with_disks, self._pools.pools), self._stuck)[0]
-        plan = removal(case, state, probe, costs=costs, survive=tolerance, left_out=self._left_out)
-        finder = Fewer(plan.state, case.profile, tolerance, self._left_out)
-        limit = finder.limit_of(plan.shortage) if plan.shortage else finder.limit_of_rest(case.model)
+        probe = (
+            self._probe
+            if with_disks is case
+            else _build_probe(NodePools(with_disks, self._pools.pools), self._stuck)[0]
+        )
+        plan = plan_node_removal(case, state, probe, costs=costs, survive=tolerance, ignored=self._ignored)
+        finder = LimitFinder(plan.state, case.profile, tolerance, self._ignored)
+        limit = finder.for_shortage(plan.shortage) if plan.shortage else finder.for_remaining_nodes(case.model)
         if plan.bound is None and limit and limit.kind == LOSS:  # a single node, and no failure was requested
             limit = None
-        answer = _with_fewer(plan, nodes, tolerance, _beginning(placed, notes).with_change(state, plan.state), prices)
-        jobs = set[str]().union(*running_jobs(state, [nodes[node].name for node in plan.nodes]).values())
+        answer = _removal_to_sizing(
+            plan, nodes, tolerance, _beginning(placed, notes).with_change(state, plan.state), prices
+        )
+        jobs = set[str]().union(*find_running_jobs(state, [nodes[node].name for node in plan.nodes]).values())
         return replace(answer, limit=limit, interrupted_jobs=tuple(sorted(jobs)), refusal=plan.refusal)
 
-    def _to_add(self, tolerance: Survive, notes: list[Note]) -> Sizing:
+    def _plan_addition(self, tolerance: FailureTolerance, notes: list[Note]) -> Sizing:
         """Find the cheapest nodes to add so that *tolerance* is survived."""
-        costs, prices = _costs([pool.node for pool in self._pools.pools], notes)
-        result = MixSearch(self._pools, self._probe, costs=costs, survive=tolerance, left_out=self._left_out).findings()
+        costs, prices = _node_costs([pool.node for pool in self._pools.pools], notes)
+        result = MixSearch(self._pools, self._probe, costs=costs, survive=tolerance, ignored=self._ignored).run()
         notes += _notes_on_disks(self._pools.pools, self._probe)
-        answer = _with_more(result, self._pools, tolerance, notes, prices)
+        answer = _addition_to_sizing(result, self._pools, tolerance, notes, prices)
         if answer.state is None or result.scheduled is None or result.is_interrupted:
             return answer
-        finder = Fewer(answer.state, self._case.profile, tolerance, self._left_out)
+        finder = LimitFinder(answer.state, self._case.profile, tolerance, self._ignored)
         has_other_shapes = any(
             packed and not scheduled for packed, scheduled in zip(result.packed or (), result.scheduled, strict=False)
         )
         shortage = None if has_other_shapes else result.shortage
-        limit = finder.limit_of(shortage) if shortage else finder.limit_of_mix(self._pools, result.scheduled)
+        limit = finder.for_shortage(shortage) if shortage else finder.for_mix(self._pools, result.scheduled)
         probe, waiting = self._probe, set(answer.waiting_pods)
-        unpinned = (group for group in probe.groups if not tied_pods(probe.state, group, to_zone=tolerance.zone))
+        unpinned = (group for group in probe.groups if not is_pinned(probe.state, group, to_zone=tolerance.zone))
         reserves_capacity = result.bound > 0 and any(
             probe.state.pod_key(pod) in waiting for group in unpinned for pod in group.pods
         )
         return replace(answer, limit=limit, keeps_room=reserves_capacity)
 
 
-def _not_replaced(state: ClusterState | None) -> dict[str, str]:
+def _describe_rejected_replacements(state: ClusterState | None) -> dict[str, str]:
     """Return why admission would reject the replacement pods of each affected workload."""
     if state is None:
         return {}
-    denials = ((pod, denial) for pod, denial in refused_replacements(state).items() if not belongs_to_node(state, pod))
-    return dict(sorted((workload_of(state, pod), str(who_refuses(denial))) for pod, denial in denials))
+    denials = (
+        (pod, denial) for pod, denial in find_rejected_replacements(state).items() if not belongs_to_node(state, pod)
+    )
+    return dict(sorted((pod_workload_key(state, pod), str(explain_denial(denial))) for pod, denial in denials))
 
 
-def _notes_on_disks(pools: Sequence[Pool], probe: Waiting) -> list[Note]:
+def _notes_on_disks(pools: Sequence[NodePool], probe: PackingProblem) -> list[Note]:
     """Return a note on the default disk size if pods request ephemeral storage and a shape has no ``storage``."""
     is_requested = any(group.template.requests.get("ephemeral-storage") for group in probe.groups)
-    if not (
-        is_requested and any(not pool.like and "storage" not in dict(written_fields(pool.shape)) for pool in pools)
-    ):
+    if not (is_requested and any(not pool.like and "storage" not in dict(split_shape(pool.shape)) for pool in pools)):
         return []
     reason = f"{DEFAULTS['storage']}; set storage= in a shape"
     return [Note(category=ASSUMED, subject="disks of new nodes", reason=reason, first=True)]
 
 
-def _with_levels(answer: Sizing, problem: _Question) -> Sizing:
+def _add_resilience_table(answer: Sizing, problem: _SizingProblem) -> Sizing:
     """Add the ``resilience`` table and its notes to *answer*. Ctrl-C keeps the rows computed so far."""
     levels, rows, is_interrupted = dict[str, Sizing](), list[dict[str, object]](), False
     for name, tolerance in LEVELS.items():
         try:
-            level = None if is_interrupted else problem.answer(tolerance)
+            level = None if is_interrupted else problem.solve(tolerance)
         except KeyboardInterrupt:
             level, is_interrupted = None, True
         if level is None:
-            rows.append(unreached_row(name, "the search was stopped" if is_interrupted else NO_ZONE))
+            rows.append(build_unreachable_row(name, "the search was stopped" if is_interrupted else NO_ZONE))
         else:
             levels[name], is_interrupted = replace(level, is_loss_asked=any(tolerance)), level.is_interrupted
             rows.append(_level_row(name, level))
@@ -414,8 +434,10 @@ def _level_row(name: str, level: Sizing) -> dict[str, object]:
     """Build the ``resilience`` row called *name* from the sizing *level*."""
     state, shortage, limit = level.state, level.shortage, level.limit
     if state is None:
-        return unreached_row(name, _why_not(shortage) if shortage else "DaemonSet pods leave no capacity on any node")
-    return level_row(
+        return build_unreachable_row(
+            name, _describe_shortage(shortage) if shortage else "DaemonSet pods leave no capacity on any node"
+        )
+    return build_resilience_row(
         name,
         [state.nodes[node] for node in np.flatnonzero(state.node_exists).tolist()],
         added=level.rows_of(SCHEDULED),
@@ -425,12 +447,14 @@ def _level_row(name: str, level: Sizing) -> dict[str, object]:
     )
 
 
-def _why_not(shortage: Shortage) -> str:
-    why = f"{shortage.workload}: {shortage.reason or ''}" if nodes_left(shortage.state).any() else "no node is left"
+def _describe_shortage(shortage: Shortage) -> str:
+    why = (
+        f"{shortage.workload}: {shortage.reason or ''}" if surviving_nodes(shortage.state).any() else "no node is left"
+    )
     return f"without {shortage.lost}, {why}" if shortage.lost else why
 
 
-def _nodes_without_zone(case: Case, tolerance: Survive) -> list[Note]:
+def _nodes_without_zone(case: Case, tolerance: FailureTolerance) -> list[Note]:
     """Return a note on the nodes without a zone label, if a zone failure must be survived."""
     names = [node.name for node in case.cluster.nodes if tolerance.zone and not zone_of(node)]
     if not names:
@@ -439,8 +463,8 @@ def _nodes_without_zone(case: Case, tolerance: Survive) -> list[Note]:
     return [Note(category=ASSUMED, subject=counted(len(names), "node"), reason=reason, first=True)]
 
 
-def _survive(texts: Sequence[str]) -> Survive:
-    survive = Survive()
+def _parse_survive(texts: Sequence[str]) -> FailureTolerance:
+    survive = FailureTolerance()
     for text in texts:
         if not (match := re.fullmatch(r"(zone)|nodes?(?:=([0-3]))?", text.strip().lower())):
             raise ScenarioError(Argument("survive", text), "expected node, node=2, node=3 or zone")
@@ -448,7 +472,7 @@ def _survive(texts: Sequence[str]) -> Survive:
     return survive
 
 
-def _changed(case: Case, changes: Mapping[str, Sequence[str]]) -> Case:
+def _apply_replica_changes(case: Case, changes: Mapping[str, Sequence[str]]) -> Case:
     """Return *case* with the replica *changes* applied.
 
     They are rolled out without preemption if the case has nodes.
@@ -457,26 +481,26 @@ def _changed(case: Case, changes: Mapping[str, Sequence[str]]) -> Case:
         return case
     if case.cluster.nodes:
         without_preemption = replace(case, profile=replace(case.profile, preemption=False))
-        return replace(changed_case(without_preemption, changes), profile=case.profile)
+        return replace(apply_changes(without_preemption, changes), profile=case.profile)
     first = Revision.first(case)
-    documents = first.edited(edits(changes)).documents
-    cluster = edited_cluster(case.cluster, first.documents, documents, model=case.model)
+    documents = first.apply_edits(parse_edits(changes)).documents
+    cluster = build_edited_cluster(case.cluster, first.documents, documents, model=case.model)
     notes = tuple(dict.fromkeys((*case.notes, *cluster.notes)))
     return replace(case, cluster=cluster, objects=tuple(documents), notes=notes)
 
 
-def _at_maximum(case: Case) -> list[str]:
+def _max_replica_scales(case: Case) -> list[str]:
     """Return a ``scale`` argument that sets each active HPA's workload to its maxReplicas."""
     active = {workload.full_key for workload in case.cluster.workloads if workload.replicas}
     hpas = (hpa for hpa in case.cluster.autoscalers if hpa.target in active)
-    return [f"{hpa.target[1]}/{hpa.target[0].lower()}/{hpa.target[2]}={hpa.most}" for hpa in hpas]
+    return [f"{hpa.target[1]}/{hpa.target[0].lower()}/{hpa.target[2]}={hpa.max_replicas}" for hpa in hpas]
 
 
 def _replicas_changed(old: Case, new: Case) -> tuple[int, int] | None:
     """Return the total replicas of all top-level workloads before and after, or None if they are equal."""
 
     def count(case: Case) -> int:
-        replicated = (workload for workload in case.cluster.workloads if workload.kind in WITH_REPLICAS)
+        replicated = (workload for workload in case.cluster.workloads if workload.kind in SCALABLE_KINDS)
         return sum(workload.replicas for workload in replicated if workload.kind != "ReplicaSet" or not workload.owner)
 
     before, after = count(old), count(new)
@@ -496,7 +520,7 @@ def _daemon_sets_first(case: Case) -> Case:
     return replace(case, cluster=replace(case.cluster, workloads=workloads), notes=notes)
 
 
-def _has_claims(case: Case) -> bool:
+def _has_pvcs(case: Case) -> bool:
     return bool(case.cluster.claims) or any(workload.claim_templates for workload in case.cluster.workloads)
 
 
@@ -514,7 +538,7 @@ def _has_zone_rules(case: Case) -> bool:
 
 
 @step(PLACE)
-def _probe(pools: Pools, stuck: Collection[str]) -> tuple[Waiting, frozenset[str], list[Note]]:
+def _build_probe(pools: NodePools, stuck: Collection[str]) -> tuple[PackingProblem, frozenset[str], list[Note]]:
     """Build the packing problem for the existing nodes plus one node of each pool.
 
     Also return the names of the pods that new nodes cannot help, and a note on them. Such a pod has a scheduling gate,
@@ -522,11 +546,11 @@ def _probe(pools: Pools, stuck: Collection[str]) -> tuple[Waiting, frozenset[str
     is left.
     """
     case = pools.case([1] * len(pools.pools))
-    state = unbound(case)
+    state = unbind_movable_pods(case)
     is_on_existing_node = state.pod_ordinal < pools.present
     rows = [pod for pod in state.pending_pods() if belongs_to_node(state, pod) and is_on_existing_node[pod]]
     rows += [pod for pod in state.pending_pods() if state.templates[state.pod_template[pod]].scheduling_gates]
-    problem = waiting_in(state, case.profile)
+    problem = build_packing_problem(state, case.profile)
     hopeless = (pod for group in problem.groups if not group.allowed.any() for pod in group.pods)
     rows += [pod for pod in hopeless if state.pod_key(pod) in stuck]
     names = sorted(set(map(state.pod_key, rows)))
@@ -536,7 +560,7 @@ def _probe(pools: Pools, stuck: Collection[str]) -> tuple[Waiting, frozenset[str
     for pod in (pod for pod in state.pending_pods() if belongs_to_node(state, pod) and not is_on_existing_node[pod]):
         for group in problem.groups:  # a node is useless if its own DaemonSet pods do not fit
             group.allowed[state.pod_ordinal[pod]] = False
-    if not problem.groups and (rejected := next(refused_pods(state).rows(), None)):
+    if not problem.groups and (rejected := next(rejected_pods_table(state).rows(), None)):
         raise ScenarioError(
             "size", f"admission rejects all pods, such as those of {rejected['workload']}: {rejected['why']}"
         )
@@ -547,17 +571,17 @@ def _probe(pools: Pools, stuck: Collection[str]) -> tuple[Waiting, frozenset[str
     return problem, frozenset(names), notes
 
 
-def _costs(nodes: Sequence[Node], notes: list[Note]) -> tuple[Floats, list[Price]]:
+def _node_costs(nodes: Sequence[Node], notes: list[Note]) -> tuple[Floats, list[Price]]:
     """Return the hourly cost of each of *nodes*, and their prices.
 
     If the prices cannot be compared, return a cost of 1 for each node and no prices, and append the reason to *notes*.
     """
     prices = [*map(checked_price, nodes)]
     known = [price for price in prices if price]
-    if per_month(prices) is not None and any(price.per_hour for price in known):
+    if monthly_cost(prices) is not None and any(price.per_hour for price in known):
         return np.array([price.per_hour for price in known]), known
     if known:
-        why = "they are all 0" if per_month(prices) is not None else "they are in several currencies"
+        why = "they are all 0" if monthly_cost(prices) is not None else "they are in several currencies"
         why = why if len(known) == len(prices) else "some shapes have none"
         notes.append(
             Note(category=UNKNOWN, subject="prices", reason=f"{why}, so the node count is minimised", first=True)
@@ -565,10 +589,10 @@ def _costs(nodes: Sequence[Node], notes: list[Note]) -> tuple[Floats, list[Price
     return np.ones(len(nodes)), []
 
 
-def _row(plan: str, node: Node, count: int, *, shape: str, option: str) -> dict[str, object]:
+def _mix_row(plan: str, node: Node, count: int, *, shape: str, option: str) -> dict[str, object]:
     """Build a ``mixes`` row for *count* nodes like *node*."""
     price = checked_price(node)
-    cost = per_month([price])
+    cost = monthly_cost([price])
     return {
         "plan": plan,
         "shape": shape,
@@ -582,15 +606,19 @@ def _row(plan: str, node: Node, count: int, *, shape: str, option: str) -> dict[
     }
 
 
-def _with_fewer(
-    removal_plan: Removal, nodes: Sequence[Node], survive: Survive, beginning: Beginning, prices: Sequence[Price]
+def _removal_to_sizing(
+    removal_plan: RemovalPlan,
+    nodes: Sequence[Node],
+    survive: FailureTolerance,
+    beginning: InputSummary,
+    prices: Sequence[Price],
 ) -> Sizing:
     """Convert a *removal_plan* for the existing *nodes* into a Sizing."""
     plans = ((REMOVED, removal_plan.nodes), (REMOVED_IF_PACKED, removal_plan.packed))
     chosen = ((plan, nodes[row]) for plan, rows in plans for row in rows)
     return Sizing(
         mixes=MIXES.table(
-            _row(plan, node, 1, shape=node.name, option=f"--remove-node {node.name}") for plan, node in chosen
+            _mix_row(plan, node, 1, shape=node.name, option=f"--remove-node {node.name}") for plan, node in chosen
         ),
         packing=_packing_table(removal_plan.packing),
         beginning=beginning,
@@ -598,7 +626,9 @@ def _with_fewer(
         present=len(nodes),
         state=removal_plan.state,
         is_priced=bool(prices),
-        price_dates=_dates(nodes if prices else [nodes[row] for row in (*removal_plan.nodes, *removal_plan.packed)]),
+        price_dates=_price_dates(
+            nodes if prices else [nodes[row] for row in (*removal_plan.nodes, *removal_plan.packed)]
+        ),
         most_saved=removal_plan.bound,
         is_enough=True,
         shortage=removal_plan.shortage,
@@ -606,14 +636,16 @@ def _with_fewer(
     )
 
 
-def _with_more(result: Findings, pools: Pools, survive: Survive, notes: list[Note], prices: Sequence[Price]) -> Sizing:
+def _addition_to_sizing(
+    result: MixSearchResult, pools: NodePools, survive: FailureTolerance, notes: list[Note], prices: Sequence[Price]
+) -> Sizing:
     """Convert the *result* of a search for nodes to add into a Sizing."""
 
     def rows(plan: str, counts: Counts | None) -> list[dict[str, object]]:
-        chosen: list[tuple[Pool, int]] = [*zip(pools.pools, counts, strict=True)] if counts else []
+        chosen: list[tuple[NodePool, int]] = [*zip(pools.pools, counts, strict=True)] if counts else []
         option = "--add-node" if pools.present else "--node-shape"
         return [
-            _row(plan, pool.node, count, shape=pool.label, option=f"{option} {pool.shape},count={count}")
+            _mix_row(plan, pool.node, count, shape=pool.label, option=f"{option} {pool.shape},count={count}")
             for pool, count in sorted(chosen, key=lambda entry: -entry[1])
             if count
         ]
@@ -621,7 +653,7 @@ def _with_more(result: Findings, pools: Pools, survive: Survive, notes: list[Not
     placed = result.placed or place_case(pools.case(result.largest or [1] * len(pools.pools)))
     tried = zip(pools.pools, result.largest or (), strict=False)
     has_nodes = result.shortage is None or bool(
-        nodes_left(result.shortage.state).any()
+        surviving_nodes(result.shortage.state).any()
     )  # otherwise max is not the cause
     return Sizing(
         mixes=MIXES.table(
@@ -631,12 +663,12 @@ def _with_more(result: Findings, pools: Pools, survive: Survive, notes: list[Not
         beginning=_beginning(placed, notes),
         survive=survive,
         present=pools.present,
-        state=without_stranded(placed.state, placed.case.profile) if result.scheduled else None,
+        state=reschedule_stranded_pods(placed.state, placed.case.profile) if result.scheduled else None,
         is_priced=bool(prices),
-        price_dates=_dates(pool.node for pool in pools.pools),
+        price_dates=_price_dates(pool.node for pool in pools.pools),
         bound=result.bound,
         shortage=result.shortage,
-        is_at_most=has_nodes and any(count == pool.most for pool, count in tried),
+        is_at_most=has_nodes and any(count == pool.max_nodes for pool, count in tried),
         is_interrupted=result.is_interrupted,
         fits_no_node=result.fits_no_node,
     )
@@ -648,11 +680,11 @@ def _packing_table(packing: ClusterState | None) -> Table:
     return PACKING.table({"pod": pod, "node": node} for pod, node in places)
 
 
-def _beginning(placed: Placed, notes: Sequence[Note]) -> Beginning:
+def _beginning(placed: Placed, notes: Sequence[Note]) -> InputSummary:
     """Return the initial placement of *placed* with *notes*, plus notes on idle Jobs and node-local images."""
-    running = {workload_of(placed.state, pod) for pod in np.flatnonzero(placed.state.pod_active).tolist()}
+    running = {pod_workload_key(placed.state, pod) for pod in np.flatnonzero(placed.state.pod_active).tolist()}
     jobs = (
-        workload for workload in placed.case.cluster.workloads if workload.kind in TO_AN_END and not workload.finished
+        workload for workload in placed.case.cluster.workloads if workload.kind in BATCH_KINDS and not workload.finished
     )
     names = sorted({workload.key for workload in jobs if workload.owner is None} - running)
     reason = f"not running now: {listed(names, 3)}"
@@ -661,6 +693,6 @@ def _beginning(placed: Placed, notes: Sequence[Note]) -> Beginning:
     return beginning.with_notes([*notes, *job_notes, *notes_on_images(placed.state)])
 
 
-def _dates(nodes: Iterable[Node]) -> tuple[str, ...]:
+def _price_dates(nodes: Iterable[Node]) -> tuple[str, ...]:
     """Return the distinct dates of the list prices of *nodes*."""
     return tuple(sorted({price.listed for price in map(checked_price, nodes) if price} - {""}))

@@ -8,15 +8,15 @@ from gxsim.analysis.core.edit import Documents
 from gxsim.analysis.headroom.shapes import new_node_like
 from gxsim.loader.files.documents import Document
 from gxsim.loader.nodes.machine_types import TYPE_LABELS
-from gxsim.loader.nodes.node_shape import LABEL, TYPE, written_fields
+from gxsim.loader.nodes.node_shape import LABEL, TYPE, split_shape
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import ARCH, HOSTNAME, OS, Node, Taint
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import Requirement
 from gxsim.model.k8s.volume_drivers import ZONE
 
-OF_MACHINE = {HOSTNAME, ZONE, ARCH, f"beta.{ARCH}", *TYPE_LABELS}  # a new node has its own values for these
-OF_EVERY_SHAPE = {OS: "linux", f"beta.{OS}": "linux"}
+MACHINE_LABELS = {HOSTNAME, ZONE, ARCH, f"beta.{ARCH}", *TYPE_LABELS}  # a new node has its own values for these
+DEFAULT_LABELS = {OS: "linux", f"beta.{OS}": "linux"}
 
 
 class WorkerPool(NamedTuple):
@@ -27,11 +27,11 @@ class WorkerPool(NamedTuple):
 
     labels: dict[str, str]
     taints: tuple[Taint, ...]
-    apart: list[str]
+    differing_keys: list[str]
 
-    def shape_like(self, shape: str, nodes: Sequence[Node]) -> str:
+    def add_labels(self, shape: str, nodes: Sequence[Node]) -> str:
         """Return *shape* plus the pool's labels that it does not set itself. A clone of one of *nodes* is unchanged."""
-        fields = dict(written_fields(shape))
+        fields = dict(split_shape(shape))
         if "like" in fields or fields.get(TYPE, "").removeprefix("node/") in {node.name for node in nodes}:
             return shape
         labels = (f"{LABEL}{key}={value}" for key, value in self.labels.items() if LABEL + key not in fields)
@@ -54,10 +54,12 @@ class WorkerPool(NamedTuple):
         ]
 
 
-def pool_of(workers: Sequence[Node], cluster: Cluster) -> WorkerPool:
+def describe_worker_pool(workers: Sequence[Node], cluster: Cluster) -> WorkerPool:
     """Collect the taints of *workers*, and the most common value of each label that pods of *cluster* refer to."""
-    rules = {rule for template in cluster.templates for rule in _requirements(template) if rule.key not in OF_MACHINE}
-    domains = {key for template in cluster.templates for key in _topology_keys(template)} - OF_MACHINE
+    rules = {
+        rule for template in cluster.templates for rule in _requirements(template) if rule.key not in MACHINE_LABELS
+    }
+    domains = {key for template in cluster.templates for key in _topology_keys(template)} - MACHINE_LABELS
     keys = sorted(domains | {rule.key for rule in rules})
     values = {key: Counter(node.labels.get(key) for node in workers) for key in keys}
     differing = {rule.key for rule in rules if len({rule.matches(node.labels) for node in workers}) > 1}
@@ -65,7 +67,7 @@ def pool_of(workers: Sequence[Node], cluster: Cluster) -> WorkerPool:
     taints = Counter(taint for node in workers for taint in set(new_node_like(node).taints))
     differing |= {taint.key for taint, nodes in taints.items() if nodes < len(workers)}
     common = ((key, value) for key in keys for value, _ in values[key].most_common(1))
-    labels = {key: value for key, value in common if value is not None and value != OF_EVERY_SHAPE.get(key)}
+    labels = {key: value for key, value in common if value is not None and value != DEFAULT_LABELS.get(key)}
     return WorkerPool(labels, tuple(sorted(taints)), sorted(differing))
 
 

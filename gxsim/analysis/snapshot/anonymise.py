@@ -1,6 +1,6 @@
 """Anonymise a snapshot, so that it can be shared and still gives the same results.
 
-Only the fields listed in ``kept_fields`` survive, so a field that a later Kubernetes adds is dropped by default. The
+Only the fields listed in ``describe_kept_fields`` survive, so a field that a later Kubernetes adds is dropped by default. The
 actions in ``values`` mark the private words in those fields, and ``replacement`` then assigns their pseudonyms.
 """
 
@@ -12,24 +12,24 @@ from typing import Any
 
 from msgspec.json import decode, encode
 
-from gxsim.analysis.rbac.resources import URL_VERBS, VERBS, resources_of, subresources_of
+from gxsim.analysis.rbac.resources import URL_VERBS, VERBS, list_resources, list_subresources
 from gxsim.analysis.snapshot.kept_fields import KINDS, structs
-from gxsim.analysis.snapshot.replacement import Names, filled, replacements
-from gxsim.analysis.snapshot.saved_needs import with_saved_needs
+from gxsim.analysis.snapshot.replacement import NameMarker, assign_pseudonyms, substitute_pseudonyms
+from gxsim.analysis.snapshot.saved_dependencies import annotate_dependencies
 from gxsim.analysis.snapshot.values import ACTIONS, NUMBER_OPERATORS, Action, Context, kind, name
 from gxsim.errors import ScenarioError
-from gxsim.kube.apiserver.admission_context import namespace_of
-from gxsim.loader.objects.cni_policies import plain_spec
-from gxsim.loader.objects.network_policies import is_network_policy, network_policy
-from gxsim.loader.objects.objects import NAMED_ONLY, POLICIES, READ_ERRORS
+from gxsim.kube.apiserver.admission_context import object_namespace
+from gxsim.loader.objects.cni_policies import minimal_spec
+from gxsim.loader.objects.network_policies import is_network_policy, parse_network_policy
+from gxsim.loader.objects.objects import PASSIVE_KINDS, POLICIES, READ_ERRORS
 from gxsim.loader.objects.rbac import bootstrap_policy
-from gxsim.model.k8s.rbac import ACCOUNT_PREFIX, ACCOUNTS, ANONYMOUS, ANY, NODE_PREFIX, NODES, Binding, Role, Rule
-from gxsim.model.k8s.snapshot_header import Origin
+from gxsim.model.k8s.rbac import ACCOUNT_PREFIX, ACCOUNTS, ANONYMOUS, ANY, NODE_PREFIX, NODES, Binding, RbacRule, Role
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
 
 
 def access_name(value: Any, context: Context) -> Any:
     """Anonymise the name of an RBAC role, binding, subject or resource. Built-in names and prefixes are kept."""
-    if value in _names():
+    if value in _builtin_rbac_names():
         return value
     if value.startswith(ACCOUNT_PREFIX):
         namespace, colon, account = value.removeprefix(ACCOUNT_PREFIX).partition(":")
@@ -40,27 +40,35 @@ def access_name(value: Any, context: Context) -> Any:
 
 def access_word(value: Any, context: Context) -> Any:
     """Anonymise an RBAC verb, API group, resource or URL. Built-in words are kept."""
-    return "/".join(part if part.rstrip(ANY) in _words() else name(part, context) for part in value.split("/"))
+    return "/".join(
+        part if part.rstrip(ANY) in _builtin_rbac_words() else name(part, context) for part in value.split("/")
+    )
 
 
-def _rules() -> list[Rule]:
+def _builtin_rules() -> list[RbacRule]:
     return [rule for role in bootstrap_policy() if isinstance(role, Role) for rule in role.rules]
 
 
 @cache
-def _names() -> frozenset[str]:
+def _builtin_rbac_names() -> frozenset[str]:
     """Return the names that appear in the default RBAC policy of Kubernetes."""
     subjects = (subject for obj in bootstrap_policy() if isinstance(obj, Binding) for subject in obj.subjects)
-    named = (name for rule in _rules() for name in rule.resource_names)
+    named = (name for rule in _builtin_rules() for name in rule.resource_names)
     return frozenset((ANONYMOUS, NODES, *named, *(obj.name for obj in (*bootstrap_policy(), *subjects))))
 
 
 @cache
-def _words() -> frozenset[str]:
+def _builtin_rbac_words() -> frozenset[str]:
     """Return the verbs, resources, API groups and URL segments of Kubernetes itself."""
-    rules = _rules()
-    words = [*VERBS, *URL_VERBS, *subresources_of(ANY, ()), *subresources_of("pods", ()), *subresources_of("nodes", ())]
-    words += [word for resource in resources_of((), rules) for word in (resource.plural, resource.group)]
+    rules = _builtin_rules()
+    words = [
+        *VERBS,
+        *URL_VERBS,
+        *list_subresources(ANY, ()),
+        *list_subresources("pods", ()),
+        *list_subresources("nodes", ()),
+    ]
+    words += [word for resource in list_resources((), rules) for word in (resource.plural, resource.group)]
     words += [part for rule in rules for text in (*rule.verbs, *rule.urls) for part in text.split("/")]
     return frozenset(words)
 
@@ -69,70 +77,74 @@ ACCESS_ACTIONS: Mapping[str, Action] = {function.__name__: function for function
 
 
 Object = Mapping[str, Any]
-WITHOUT_NUMBERS = ("ReplicaSet", "DaemonSet", "Job", "Node")  # the names of their pods do not end in an ordinal
+OWNERS_WITHOUT_ORDINALS = ("ReplicaSet", "DaemonSet", "Job", "Node")  # the names of their pods do not end in an ordinal
 CONSTANT = re.compile(r"[\w.:+,%-]*")  # an API constant, a quantity or a timestamp
 REVISION = "gxsim/revision"  # marks templates that differ only in dropped fields
 
 
 @dataclass(frozen=True, slots=True)
-class Anonymised:
+class AnonymisedSnapshot:
     """The anonymised ``objects`` and ``origin`` of a snapshot.
 
     ``replacements`` maps each original word to its pseudonym.
     """
 
     objects: list[dict[str, Any]]
-    origin: Origin
+    origin: SnapshotHeader
     replacements: dict[str, str]
 
 
-def anonymised(objects: Iterable[Object], origin: Origin, known: Mapping[str, str] | None = None) -> Anonymised:
+def anonymise_snapshot(
+    objects: Iterable[Object], origin: SnapshotHeader, known: Mapping[str, str] | None = None
+) -> AnonymisedSnapshot:
     """Keep only the fields of *objects* that gxsim reads, and replace all names, addresses and images.
 
     Words that are *known* from an earlier snapshot keep their pseudonyms. Raise ScenarioError for a malformed object.
     """
-    objects = with_saved_needs([dict(obj) for obj in objects], complete=True)
+    objects = annotate_dependencies([dict(obj) for obj in objects], complete=True)
     objects = [
-        obj for obj in objects if is_read(obj) or is_network_policy(obj) or obj["kind"] not in (*NAMED_ONLY, *POLICIES)
+        obj
+        for obj in objects
+        if is_supported_kind(obj) or is_network_policy(obj) or obj["kind"] not in (*PASSIVE_KINDS, *POLICIES)
     ]
     try:
-        context, revisions = _context(objects), Revisions()
+        context, revisions = _build_context(objects), RevisionMarker()
     except READ_ERRORS as error:
         raise ScenarioError("the input", f"contains an invalid object: {error}") from None
     kept = []
     for obj in objects:
         try:
-            kept.append(_object(obj, replace(context, namespace=namespace_of(obj)), revisions))
+            kept.append(_anonymise_object(obj, replace(context, namespace=object_namespace(obj)), revisions))
         except READ_ERRORS as error:
             raise ScenarioError(f"{obj['kind']} {obj['metadata']['name']}", f"cannot be read: {error}") from None
     header = [name(text, context) for text in (origin.context, origin.namespace)]
     marked = encode([kept, header]).decode()
-    words = replacements(marked, known or {})
-    kept, (kube_context, namespace) = decode(filled(marked, words))
-    return Anonymised(kept, replace(origin, context=kube_context, namespace=namespace, api_versions=()), words)
+    words = assign_pseudonyms(marked, known or {})
+    kept, (kube_context, namespace) = decode(substitute_pseudonyms(marked, words))
+    return AnonymisedSnapshot(kept, replace(origin, context=kube_context, namespace=namespace, api_versions=()), words)
 
 
 # ---- Facts about the whole cluster ----
 
 
-def _context(objects: Sequence[Object]) -> Context:
+def _build_context(objects: Sequence[Object]) -> Context:
     """Collect what the actions need to know about all *objects* before the first is rewritten."""
-    services = {(namespace_of(obj), obj["metadata"]["name"]) for obj in objects if obj["kind"] == "Service"}
+    services = {(object_namespace(obj), obj["metadata"]["name"]) for obj in objects if obj["kind"] == "Service"}
     stateful_sets = {obj["metadata"]["name"] for obj in objects if obj["kind"] == "StatefulSet"}
     members = {
         pod["name"]
         for pod in (obj["metadata"] for obj in objects if obj["kind"] == "Pod")
-        if not any(owner.get("kind") in WITHOUT_NUMBERS for owner in pod.get("ownerReferences") or ())
+        if not any(owner.get("kind") in OWNERS_WITHOUT_ORDINALS for owner in pod.get("ownerReferences") or ())
     }
-    compared = {key for obj in objects for key in _compared(_pod_spec(obj))}
+    compared = {key for obj in objects for key in _numeric_label_keys(_pod_spec(obj))}
     specs = (obj.get("spec") or {} for obj in objects if obj["kind"] == "Service")
     listed = (port for spec in specs for port in spec.get("ports") or ())
     ports = {str(port.get(field)) for port in listed for field in ("port", "targetPort")}
-    policies = (network_policy(obj) for obj in objects if is_network_policy(obj))
+    policies = (parse_network_policy(obj) for obj in objects if is_network_policy(obj))
     rules = (rule for policy in policies for rule in (*(policy.ingress or ()), *(policy.egress or ())))
     blocks = (block for rule in rules if rule.peers for block in rule.peers.blocks)
     has_blocks = any(block.excepted or not block.cidr.endswith("/0") for block in blocks)
-    return Context(Names(stateful_sets, members), compared, services, ports, has_blocks=has_blocks)
+    return Context(NameMarker(stateful_sets, members), compared, services, ports, has_blocks=has_blocks)
 
 
 def _pod_spec(obj: Object) -> Object:
@@ -143,7 +155,7 @@ def _pod_spec(obj: Object) -> Object:
     return spec if obj["kind"] == "Pod" else (spec.get("template") or {}).get("spec") or {}
 
 
-def _compared(pod_spec: Object) -> Iterator[str]:
+def _numeric_label_keys(pod_spec: Object) -> Iterator[str]:
     """Yield the label keys that a node affinity compares numerically."""
     affinity = (pod_spec.get("affinity") or {}).get("nodeAffinity") or {}
     selector = affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or {}
@@ -157,70 +169,70 @@ def _compared(pod_spec: Object) -> Iterator[str]:
 # ---- Single objects ----
 
 
-def _object(obj: Object, context: Context, revisions: "Revisions") -> dict[str, Any]:
+def _anonymise_object(obj: Object, context: Context, revisions: "RevisionMarker") -> dict[str, Any]:
     """Anonymise one object. Of a kind that gxsim does not read, only the metadata is kept."""
-    known = is_read(obj)
+    known = is_supported_kind(obj)
     if not known and is_network_policy(obj):
-        kept = _kept({"metadata": obj["metadata"], "spec": plain_spec(obj)}, "PluginPolicy", context)
+        kept = _apply_action({"metadata": obj["metadata"], "spec": minimal_spec(obj)}, "PluginPolicy", context)
         return {"apiVersion": obj["apiVersion"], "kind": obj["kind"], **kept}
     group, slash, version = str(obj.get("apiVersion", "")).rpartition("/")
     new_kind = kind(obj["kind"], context)
-    new_group = group if _is_of_kubernetes(group) else name(group, context)
-    kept = _kept(obj, obj["kind"] if known else "Other", context)
+    new_group = group if _is_builtin_group(group) else name(group, context)
+    kept = _apply_action(obj, obj["kind"] if known else "Other", context)
     spec, kept_spec = obj.get("spec") or {}, kept.get("spec") or {}
     if obj["kind"] == "CronJob":
         spec, kept_spec = spec["jobTemplate"]["spec"], kept_spec["jobTemplate"]["spec"]
     if known and spec.get("template"):
-        revisions.tell_apart(spec["template"], kept_spec["template"])
+        revisions.mark(spec["template"], kept_spec["template"])
     return {"apiVersion": f"{new_group}{slash}{version}", "kind": new_kind, **kept}
 
 
-def is_read(obj: Object) -> bool:
+def is_supported_kind(obj: Object) -> bool:
     """Return True if gxsim reads objects of this kind. A custom resource with the same kind name does not count."""
-    return obj["kind"] in KINDS and _is_of_kubernetes(str(obj.get("apiVersion", "")).rpartition("/")[0])
+    return obj["kind"] in KINDS and _is_builtin_group(str(obj.get("apiVersion", "")).rpartition("/")[0])
 
 
-def _is_of_kubernetes(group: str) -> bool:
+def _is_builtin_group(group: str) -> bool:
     """Return True if the API group belongs to Kubernetes. Other groups must have their own domain."""
     return "." not in group or group.endswith(".k8s.io")
 
 
-def _kept(value: Any, action: str, context: Context) -> Any:
-    """Anonymise *value* recursively according to *action*, which is written as in ``kept_fields``."""
+def _apply_action(value: Any, action: str, context: Context) -> Any:
+    """Anonymise *value* recursively according to *action*, which is written as in ``describe_kept_fields``."""
     if value is None:
         return None
     if not action:
         return name(value, context) if isinstance(value, str) and not CONSTANT.fullmatch(value) else value
     if action[0] == "[":
-        return [_kept(element, action[1:-1], context) for element in value]
+        return [_apply_action(element, action[1:-1], context) for element in value]
     if act := ACTIONS.get(action) or ACCESS_ACTIONS.get(action):
         return act(value, context)
     fields = structs()[action]
-    kept = {key: _kept(child, fields[key], context) for key, child in value.items() if key in fields}
+    kept = {key: _apply_action(child, fields[key], context) for key, child in value.items() if key in fields}
     return {key: child for key, child in kept.items() if child is not None}
 
 
 @dataclass(slots=True)
-class Revisions:
+class RevisionMarker:
     """Keeps pod templates distinct that would become equal once fields are dropped, as after a rollout."""
 
     specs: dict[bytes, dict[bytes, int]] = field(default_factory=dict)
     annotations: dict[bytes, dict[bytes, int]] = field(default_factory=dict)
 
-    def tell_apart(self, template: Object, kept: dict[str, Any]) -> None:
+    def mark(self, template: Object, kept: dict[str, Any]) -> None:
         """Add a revision number to *kept*, the anonymised *template*, if an earlier template anonymised to the same."""
         containers = kept["spec"].get("containers")
-        number = _number(self.specs, kept["spec"], template["spec"])
+        number = _variant_index(self.specs, kept["spec"], template["spec"])
         if number and containers:
             containers[0]["env"] = [*(containers[0].get("env") or ()), {"name": REVISION, "value": str(number)}]
         metadata = kept.setdefault("metadata", {})
         original = (template.get("metadata") or {}).get("annotations") or {}
-        number = _number(self.annotations, metadata.get("annotations") or {}, original)
+        number = _variant_index(self.annotations, metadata.get("annotations") or {}, original)
         if number:
             metadata["annotations"] = {**(metadata.get("annotations") or {}), REVISION: str(number)}
 
 
-def _number(seen: dict[bytes, dict[bytes, int]], kept: Object, original: Object) -> int:
+def _variant_index(seen: dict[bytes, dict[bytes, int]], kept: Object, original: Object) -> int:
     """Return the index of *original* among the distinct originals that were anonymised to *kept*."""
     others = seen.setdefault(encode(kept, order="sorted"), {})
     return others.setdefault(encode(original, order="sorted"), len(others))

@@ -4,24 +4,24 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.snapshot.anonymise import is_read
-from gxsim.analysis.snapshot.saved_needs import with_saved_needs
+from gxsim.analysis.snapshot.anonymise import is_supported_kind
+from gxsim.analysis.snapshot.saved_dependencies import annotate_dependencies
 from gxsim.errors import ScenarioError
-from gxsim.loader.objects.ingress_annotations import with_read_annotations
-from gxsim.loader.scenario.inputs import Inputs
-from gxsim.loader.snapshot.same_cluster import files_of_one_cluster
+from gxsim.loader.objects.ingress_annotations import strip_ingress_annotations
+from gxsim.loader.scenario.inputs import InputDocuments
+from gxsim.loader.snapshot.same_cluster import check_same_cluster
 from gxsim.model.k8s.cluster import CONFIGURING_KINDS
-from gxsim.model.k8s.snapshot_header import Origin
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
 
 
-def exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[list[dict[str, Any]], Origin]:
+def read_exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[list[dict[str, Any]], SnapshotHeader]:
     """Read the objects in *paths*, and the header of any snapshot among them.
 
     Unless *anonymise* will follow, ConfigMaps and Secrets are reduced to the Services that they name. Kinds that gxsim
     does not read are reduced to their metadata, as custom resources may hold passwords. Raise ScenarioError for
     anything that is not an object, and for files from two clusters.
     """
-    inputs = Inputs({}, whole=True)
+    inputs = InputDocuments({}, whole=True)
     inputs.add(paths)
     if not inputs.objects:
         raise ScenarioError(", ".join(map(str, paths)), "no Kubernetes objects found; expected a cluster export")
@@ -30,18 +30,18 @@ def exported_objects(paths: Sequence[Path], *, anonymise: bool) -> tuple[list[di
         metadata = value.get("metadata") if isinstance(value, dict) else None
         if not isinstance(metadata, dict) or not (value.get("kind") and metadata.get("name")):
             raise document.error((), "expected a Kubernetes object with kind and metadata.name")
-    files_of_one_cluster(inputs.objects, inputs.notes)
-    origin = next((document.origin for document in inputs.objects if document.origin), Origin())
+    check_same_cluster(inputs.objects, inputs.notes)
+    origin = next((document.origin for document in inputs.objects if document.origin), SnapshotHeader())
     objects = [document.value for document in inputs.objects]
     if not anonymise:
-        objects = with_saved_needs(objects, complete=False)
-        objects = [_without_contents(obj) for obj in objects if obj["kind"] not in CONFIGURING_KINDS]
+        objects = annotate_dependencies(objects, complete=False)
+        objects = [_strip_unread_content(obj) for obj in objects if obj["kind"] not in CONFIGURING_KINDS]
     return objects, origin
 
 
-def _without_contents(obj: dict[str, Any]) -> dict[str, Any]:
+def _strip_unread_content(obj: dict[str, Any]) -> dict[str, Any]:
     """Reduce an object of a kind that gxsim does not read to its name, labels and owners."""
-    if is_read(obj):
-        return with_read_annotations(obj)
+    if is_supported_kind(obj):
+        return strip_ingress_annotations(obj)
     metadata = {name: value for name, value in obj["metadata"].items() if name not in ("annotations", "managedFields")}
     return {"apiVersion": obj.get("apiVersion", ""), "kind": obj["kind"], "metadata": metadata}

@@ -9,7 +9,7 @@ from gxsim.analysis.snapshot.redact import redact
 from gxsim.analysis.snapshot.running_cluster import list_objects
 from gxsim.analysis.snapshot.snapshot_file import encode_snapshot
 from gxsim.model.k8s.export_command import EXPORTED_KINDS, ExportedKind
-from gxsim.model.k8s.snapshot_header import Origin
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from gxsim.util.memory_files import MemoryFile
 from gxsim.util.progress import LOAD, step
 from gxsim.util.shell_command import command_words
@@ -26,7 +26,9 @@ def live_snapshot(connection: Connection, warn: Callable[[str], None], namespace
     return MemoryFile(LIVE_FILE, cache(partial(_read, connection, namespace, warn)), options or ("--live",))
 
 
-def list_cluster(connection: Connection, namespace: str, warn: Callable[[str], None]) -> tuple[list[Any], Origin]:
+def list_cluster(
+    connection: Connection, namespace: str, warn: Callable[[str], None]
+) -> tuple[list[Any], SnapshotHeader]:
     """Call ``list_objects``, and report the pending kinds as progress."""
     with step(LOAD) as progress:
 

@@ -5,16 +5,22 @@ Results depend on them. Most are imported from the modules that interpret them; 
 
 import re
 
-from gxsim.analysis.placement.scale_down import DO_NOT_DISRUPT, SAFE, SCALE_DOWN_DISABLED
+from gxsim.analysis.placement.scale_down import DO_NOT_DISRUPT, SAFE_TO_EVICT, SCALE_DOWN_DISABLED
 from gxsim.kube.apiserver.kinds import KINDS
 from gxsim.kube.apiserver.pod_security import LATEST, LEVELS, MODES, NEWEST_MINOR, PREFIX
 from gxsim.kube.apiserver.pod_security_checks import DEFAULT_CAPABILITIES
 from gxsim.kube.controllers.common.deletion import DELETION_COST
 from gxsim.kube.controllers.common.names import CONTROLLER_LABELS
 from gxsim.kube.datastores.catalog import DATASTORES
-from gxsim.kube.kubelet.empty_dirs import COMMON_DEVICES, SCRATCH, SCRATCH_NAMES, STATE_DIRECTORY, SYSTEM
+from gxsim.kube.kubelet.node_local_data import (
+    COMMON_DEVICES,
+    SCRATCH,
+    SCRATCH_NAMES,
+    STATE_DIRECTORY,
+    SYSTEM_DIRECTORIES,
+)
 from gxsim.loader.control_plane.flags import PROCESSES
-from gxsim.loader.control_plane.nodes import API_SERVER, CONTROLLERS, ETCD_PROGRAMS, ROLES
+from gxsim.loader.control_plane.nodes import API_SERVER, CONTROL_PLANE_ROLE_LABELS, CONTROLLERS, ETCD_PROGRAMS
 from gxsim.loader.objects.endpoints import LEADER, MANAGED_BY, MIRRORING, SERVICE_NAME, SKIP_MIRROR
 from gxsim.loader.objects.ingresses import DEFAULT_CLASS
 from gxsim.loader.objects.node_autoscalers import (
@@ -26,7 +32,7 @@ from gxsim.loader.objects.node_autoscalers import (
 )
 from gxsim.loader.objects.node_autoscalers import LABELS as AUTOSCALER_LABELS
 from gxsim.loader.objects.not_modelled import TOPOLOGY_MODES
-from gxsim.loader.objects.objects import NAMED_ONLY, READERS
+from gxsim.loader.objects.objects import PASSIVE_KINDS, READERS
 from gxsim.loader.scenario.targets import HASHES, LABELS, SHORT_NAMES
 from gxsim.loader.scenario.targets import KINDS as TARGETS
 from gxsim.model.k8s.job import COMPLETION_INDEX, INDEX_FAILURES
@@ -37,7 +43,7 @@ from gxsim.model.k8s.release import AKS_LABEL
 from gxsim.model.k8s.volume_drivers import DRIVERS, SYSTEMS
 from gxsim.model.k8s.webhook import NAMESPACE_LABEL, WEBHOOK_KINDS
 from gxsim.simulation.dependencies.build import DNS_SERVICES
-from gxsim.simulation.dependencies.inferred import SELF_CONTAINED
+from gxsim.simulation.dependencies.inferred import SELF_CONTAINED_IMAGES
 
 _QUORUMS = [datastore.quorum for datastore in DATASTORES if datastore.quorum]
 
@@ -55,7 +61,7 @@ IN_NAMES = re.compile(rf"((?<![A-Za-z0-9])(?:{_ANY})(?![A-Za-z0-9])|(?<=\.)svc(?
 
 PROGRAMS = frozenset((API_SERVER, *CONTROLLERS, *ETCD_PROGRAMS, *PROCESSES))  # container names
 
-OWN_KINDS = frozenset((*KINDS, *CLUSTER_KINDS, *READERS, *NAMED_ONLY, *WEBHOOK_KINDS, *TARGETS, *SHORT_NAMES))
+BUILTIN_KINDS = frozenset((*KINDS, *CLUSTER_KINDS, *READERS, *PASSIVE_KINDS, *WEBHOOK_KINDS, *TARGETS, *SHORT_NAMES))
 
 # ---- labels ---------------------------------------------------------------------------------------------------------
 
@@ -93,7 +99,7 @@ KEYS = frozenset(
         *(key for key, _, _ in AUTOSCALER_LABELS),
         *(key for keys in LABELS.values() for key in keys),
         *(driver.topology for driver in DRIVERS.values() if driver.topology),
-        *(*CONTROLLER_LABELS, *HASHES, *ROLES, *TAINTS, *_TAINTS, *SPOT, AKS_LABEL),
+        *(*CONTROLLER_LABELS, *HASHES, *CONTROL_PLANE_ROLE_LABELS, *TAINTS, *_TAINTS, *SPOT, AKS_LABEL),
         *(POD_INDEX, NAMESPACE_LABEL, SERVICE_NAME, SKIP_MIRROR),
         *(
             "metadata.name",
@@ -112,13 +118,17 @@ DOMAINS = frozenset(domain for key in KEYS if (domain := key.rpartition("/")[0])
 # ---- paths ----------------------------------------------------------------------------------------------------------
 
 DIRECTORIES = SCRATCH_NAMES | {
-    name for path in (*SYSTEM, *SCRATCH, *COMMON_DEVICES, STATE_DIRECTORY) for name in path.split("/") if name
+    name
+    for path in (*SYSTEM_DIRECTORIES, *SCRATCH, *COMMON_DEVICES, STATE_DIRECTORY)
+    for name in path.split("/")
+    if name
 }
 
 # ---- images and variables -------------------------------------------------------------------------------------------
 
 IMAGES = sorted(  # shell patterns, the longest and most specific first
-    {pattern for datastore in DATASTORES for pattern in datastore.images} | {"local-path-provisioner", *SELF_CONTAINED},
+    {pattern for datastore in DATASTORES for pattern in datastore.images}
+    | {"local-path-provisioner", *SELF_CONTAINED_IMAGES},
     key=len,
     reverse=True,
 )
@@ -145,7 +155,7 @@ VERSION = re.compile(r"v?\d+\.\d+\.\d+([+-](k3s|k0s|rke2r|gke|eks|aks)[\w.-]*)?"
 
 ANNOTATIONS = (  # their values are constants or numbers
     *(DELETION_COST, SKIP_MIRROR, *TOPOLOGY_MODES, "pv.kubernetes.io/bind-completed"),
-    *(SAFE, SCALE_DOWN_DISABLED, DO_NOT_DISRUPT, COMPLETION_INDEX, INDEX_FAILURES),
+    *(SAFE_TO_EVICT, SCALE_DOWN_DISABLED, DO_NOT_DISRUPT, COMPLETION_INDEX, INDEX_FAILURES),
     *("storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"),
     DEFAULT_CLASS,
 )
@@ -178,7 +188,9 @@ REASONS = frozenset(
     FailedIndexes MaxFailedIndexesExceeded SuccessPolicy
     """.split()
 )
-REFUSAL = re.compile("nodes are available|forbidden|denied|quota|not found")  # identifies the messages that gxsim reads
+REJECTION_PATTERN = re.compile(
+    "nodes are available|forbidden|denied|quota|not found"
+)  # identifies the messages that gxsim reads
 # The fixed words in messages from admission, scheduler plugins and controllers.
 _MESSAGES = """
     0 nodes are available: node(s) had untolerated taint taints that the pod didn't tolerate, Insufficient cpu memory
@@ -202,7 +214,7 @@ _AMOUNT = re.compile(r"\d{1,4}(/\d{1,4})?|\d{1,9}(\.\d+)?([mkMGTPE]|[KMGTPE]i)")
 _RESOURCE_BEFORE = re.compile(r"(cpu|memory|storage|pods|/[\w.-]+)=$")
 
 
-def is_of_message(part: str, before: str) -> bool:
+def is_public_word(part: str, before: str) -> bool:
     """Return True if *part* of a message is a Kubernetes word or an amount. *before* is the text preceding it."""
     if part in _MESSAGE_WORDS or _AMOUNT.fullmatch(part):
         return True

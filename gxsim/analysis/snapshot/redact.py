@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import namespace_of
+from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.kube.apiserver.redaction import mask_object
 from gxsim.loader.objects.pod_owners import Key
 from gxsim.util.credentials import REDACTED
@@ -48,7 +48,7 @@ def redact(objects: Sequence[Object]) -> Redacted:
 
 
 def _key(obj: Object) -> Key:
-    return str(obj["kind"]), str(namespace_of(obj)), str(obj["metadata"]["name"])
+    return str(obj["kind"]), str(object_namespace(obj)), str(obj["metadata"]["name"])
 
 
 def _controller(obj: Object) -> Key | None:
@@ -56,7 +56,7 @@ def _controller(obj: Object) -> Key | None:
     owners = obj["metadata"].get("ownerReferences")
     for owner in owners if isinstance(owners, list) else ():
         if isinstance(owner, dict) and owner.get("controller"):
-            return str(owner.get("kind")), str(namespace_of(obj)), str(owner.get("name"))
+            return str(owner.get("kind")), str(object_namespace(obj)), str(owner.get("name"))
     return None
 
 

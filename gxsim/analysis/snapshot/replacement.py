@@ -17,8 +17,8 @@ from typing import Any
 
 from gxsim.analysis.snapshot.public_words import IN_NAMES, NAMES
 from gxsim.errors import ScenarioError
-from gxsim.kube.apiserver.syntax import is_address
-from gxsim.kube.kubelet.empty_dirs import DATA_NAMES
+from gxsim.kube.apiserver.syntax import is_ip_address
+from gxsim.kube.kubelet.node_local_data import DATA_NAMES
 
 WORD_MARK, ADDRESS_MARK, END = "\ue000", "\ue001", "\ue002"  # private-use characters, invalid in object names
 NETWORK_MARK = "\ue003"
@@ -30,7 +30,7 @@ DATA, BACKUP = "-data", "-backup"  # suffixes for the pseudonyms of words by whi
 
 
 @dataclass(frozen=True, slots=True)
-class Names:
+class NameMarker:
     """Marks the private words in names.
 
     Ordinals are kept for pods of ``stateful_sets`` and for those in ``members``.
@@ -53,12 +53,12 @@ class Names:
 
     def _is_member(self, text: str, without_number: str) -> bool:
         """Return True if *text* is or ends in the name of a pod with an ordinal, as PVC names do."""
-        return any(end in self.members for end in _ends(text)) or any(
-            end in self.stateful_sets for end in _ends(without_number)
+        return any(end in self.members for end in _suffixes(text)) or any(
+            end in self.stateful_sets for end in _suffixes(without_number)
         )
 
 
-def _ends(text: str) -> Iterator[str]:
+def _suffixes(text: str) -> Iterator[str]:
     """Yield *text* and each suffix of it that follows a hyphen."""
     parts = text.split("-")
     return ("-".join(parts[index:]) for index in range(len(parts)))
@@ -87,47 +87,47 @@ def _marked(word: re.Match[str]) -> str:
 # ---- replacements ---------------------------------------------------------------------------------------------------
 
 
-def replacements(text: str, known: Mapping[str, str]) -> dict[str, str]:
+def assign_pseudonyms(text: str, known: Mapping[str, str]) -> dict[str, str]:
     """Map each marked word and address in *text* to a pseudonym, keeping those that are already *known*."""
     marked = set(MARKED.findall(text))
     unassigned = {(mark, word) for mark, word in marked if word not in known}
     words = [word for mark, word in unassigned if mark == WORD_MARK]
-    addresses = sorted({word for mark, word in unassigned if mark != WORD_MARK}, key=_in_order)
+    addresses = sorted({word for mark, word in unassigned if mark != WORD_MARK}, key=_address_sort_key)
     result = dict(known)
-    result |= {word: f"{new}{_ending(word)}" for word, new in _between_others(words, known)}
+    result |= {word: f"{new}{_pseudonym_suffix(word)}" for word, new in _order_preserving_pseudonyms(words, known)}
     if any(mark == NETWORK_MARK for mark, _ in marked):
-        return result | _with_same_prefixes(addresses, known)
+        return result | _prefix_preserving_pseudonyms(addresses, known)
     numbers = count(1 + sum(not REPLACEMENT.match(new) for new in known.values()))
-    return result | {ip: _address(ip, next(numbers)) for ip in addresses}
+    return result | {ip: _private_address(ip, next(numbers)) for ip in addresses}
 
 
-def _ending(word: str) -> str:
+def _pseudonym_suffix(word: str) -> str:
     """Return the suffix that keeps a word recognisable as data or as a backup; empty for other words."""
     return DATA if word.endswith(DATA_NAMES) else BACKUP if BACKUP in word else ""
 
 
-def _between_others(words: Collection[str], known: Mapping[str, str]) -> Iterator[tuple[str, str]]:
+def _order_preserving_pseudonyms(words: Collection[str], known: Mapping[str, str]) -> Iterator[tuple[str, str]]:
     """Yield each of *words* with a pseudonym that keeps its sort order relative to public and *known* words."""
-    others = {name: name for name in _separating()}
+    others = {name: name for name in _boundary_names()}
     others |= {word: match[0] for word, new in known.items() if (match := REPLACEMENT.match(new))}
     taken, low, group = {*words, *known}, "", list[str]()
     for word in sorted({*words, *others}):
         if word not in others:
             group.append(word)
             continue
-        yield from zip(group, _numbered(len(group), low, others[word], taken), strict=True)
+        yield from zip(group, _pseudonyms_between(len(group), low, others[word], taken), strict=True)
         low, group = others[word], []
-    yield from zip(group, _numbered(len(group), low, "", taken), strict=True)
+    yield from zip(group, _pseudonyms_between(len(group), low, "", taken), strict=True)
 
 
-def _numbered(number: int, low: str, high: str, taken: Collection[str]) -> Iterator[str]:
+def _pseudonyms_between(number: int, low: str, high: str, taken: Collection[str]) -> Iterator[str]:
     """Return *number* ascending pseudonyms between *low* and *high* (empty for no bound) that are not *taken*."""
     if REPLACEMENT.fullmatch(low):
-        first = _before(low, high)
+        first = _digit_prefix_between(low, high)
     elif REPLACEMENT.fullmatch(high):
-        first = _before(high.rstrip(digits), high)
+        first = _digit_prefix_between(high.rstrip(digits), high)
     else:
-        first = _letters(low, high)
+        first = _letter_prefix_between(low, high)
     for width in count(len(str(number))):
         words = [f"{first}{i:0{width}}" for i in range(1, number + 1)]
         if not any(word in taken for word in words):
@@ -135,7 +135,7 @@ def _numbered(number: int, low: str, high: str, taken: Collection[str]) -> Itera
     raise AssertionError
 
 
-def _before(begin: str, high: str) -> str:
+def _digit_prefix_between(begin: str, high: str) -> str:
     """Return a prefix that sorts between *begin* and *high* whatever digits follow it.
 
     For example, ``x120`` lies between ``x12`` and ``x121``.
@@ -144,39 +144,39 @@ def _before(begin: str, high: str) -> str:
     return begin + "0" * (len(rest) - len(rest.lstrip("0")) + 1)
 
 
-def _letters(low: str, high: str) -> str:
+def _letter_prefix_between(low: str, high: str) -> str:
     """Return one or two letters that, followed by any digits, sort between *low* and *high*; empty if none do."""
     candidates = ("".join(letters) for length in (1, 2) for letters in product(ascii_lowercase, repeat=length))
     return next((prefix for prefix in candidates if low < f"{prefix}0" and (not high or f"{prefix}:" < high)), "")
 
 
 @cache
-def _separating() -> tuple[str, ...]:
+def _boundary_names() -> tuple[str, ...]:
     """Return the public names that bound pseudonyms, skipping those too close to their predecessor to fit one."""
     names = [""]
     for name in sorted(NAMES):
-        if _letters(names[-1], name):
+        if _letter_prefix_between(names[-1], name):
             names.append(name)
     return tuple(names[1:])
 
 
-def filled(text: str, replacements: Mapping[str, str]) -> str:
+def substitute_pseudonyms(text: str, replacements: Mapping[str, str]) -> str:
     """Replace each marked word and address in *text* with its pseudonym."""
     return MARKED.sub(lambda match: replacements[match[2]], text)
 
 
-def _in_order(address: str) -> Any:
+def _address_sort_key(address: str) -> Any:
     ip = ip_address(address)
     return ip.version, int(ip)
 
 
-def _address(original: str, number: int) -> str:
+def _private_address(original: str, number: int) -> str:
     """Return the *number*-th private address of the same family as *original* (RFC 1918 or RFC 4193)."""
     first = "fd00::" if ip_address(original).version == 6 else "10.0.0.0"
     return str(ip_address(first) + number)
 
 
-def _with_same_prefixes(addresses: Sequence[str], known: Mapping[str, str]) -> dict[str, str]:
+def _prefix_preserving_pseudonyms(addresses: Sequence[str], known: Mapping[str, str]) -> dict[str, str]:
     """Assign prefix-preserving pseudonyms: any two *addresses* share as many leading bits as before.
 
     Where two first differ, the lower one continues like 10.0.0.0 or fd00::. Raise ScenarioError if the *known*
@@ -191,7 +191,7 @@ def _with_same_prefixes(addresses: Sequence[str], known: Mapping[str, str]) -> d
             bits |= flips.setdefault((ip.version, rest, int(ip) >> rest + 1), (int(ip) ^ like) & 1 << rest)
         return str(type(ip)(int(ip) ^ bits))
 
-    if any(replaced(old, new) != new for old, new in known.items() if is_address(old) and is_address(new)):
+    if any(replaced(old, new) != new for old, new in known.items() if is_ip_address(old) and is_ip_address(new)):
         problem = "its addresses predate a NetworkPolicy with an ipBlock and would change what that policy allows"
         raise ScenarioError("the names file", f"{problem}; use a new file")
-    return {ip: replaced(ip, _address(ip, 0)) for ip in addresses}
+    return {ip: replaced(ip, _private_address(ip, 0)) for ip in addresses}

@@ -12,16 +12,16 @@ from typing import Any
 import msgspec
 
 from gxsim.analysis.snapshot.kubectl import Connection, Kubectl, KubectlError
-from gxsim.analysis.snapshot.saved_needs import with_saved_needs
+from gxsim.analysis.snapshot.saved_dependencies import annotate_dependencies
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.apiserver.syntax import dns_label
-from gxsim.loader.objects.ingress_annotations import with_read_annotations
+from gxsim.loader.objects.ingress_annotations import strip_ingress_annotations
 from gxsim.loader.objects.objects import WORKLOADS
 from gxsim.loader.snapshot.outdated import is_active
-from gxsim.model.k8s.export_command import EVERY, EXPORTED_KINDS, ExportedKind
+from gxsim.model.k8s.export_command import ALL_NAMESPACES, EXPORTED_KINDS, ExportedKind
 from gxsim.model.k8s.metrics import NODE_METRICS, POD_METRICS
 from gxsim.model.k8s.network_policy import GROUP
-from gxsim.model.k8s.snapshot_header import CLUSTER_NAMESPACE, FORBIDDEN, LIST_FAILED, UNKNOWN_KIND, Origin
+from gxsim.model.k8s.snapshot_header import CLUSTER_NAMESPACE, FORBIDDEN, LIST_FAILED, UNKNOWN_KIND, SnapshotHeader
 from gxsim.util.units import counted, listed
 
 Object = dict[str, Any]
@@ -59,7 +59,7 @@ class _List(msgspec.Struct):
 
 def list_objects(
     connection: Connection, namespace: str, progress: Progress, warn: Callable[[str], None]
-) -> tuple[list[Object], Origin]:
+) -> tuple[list[Object], SnapshotHeader]:
     """Return the objects that gxsim reads, in a stable order, and the snapshot's header.
 
     *namespace*, if given, limits namespaced kinds. *warn* receives warnings and login prompts. Forbidden kinds and
@@ -93,7 +93,7 @@ def list_objects(
         warn(f"Skipped: {counted(len(orphans), 'pod')} on deleted nodes ({nodes}).")
         keys = {_sort_key(pod) for pod in orphans}
         listings[_PODS] = _Listing([pod for pod in listings[_PODS].objects if _sort_key(pod) not in keys])
-    origin = Origin(
+    origin = SnapshotHeader(
         time=f"{started:%Y-%m-%dT%H:%M:%SZ}",
         context=kubectl.connection.context,
         cluster=uids.get(CLUSTER_NAMESPACE, ""),
@@ -103,8 +103,8 @@ def list_objects(
         not_listed={kind.name: listings[kind].skipped for kind in EXPORTED_KINDS if listings[kind].skipped},
     )
     objects = [obj for kind in EXPORTED_KINDS for obj in sorted(listings[kind].objects, key=_sort_key)]
-    objects = with_saved_needs([*objects, *config_maps], complete=False)[: len(objects)]
-    return [*map(with_read_annotations, objects), *policies, *metrics], origin
+    objects = annotate_dependencies([*objects, *config_maps], complete=False)[: len(objects)]
+    return [*map(strip_ingress_annotations, objects), *policies, *metrics], origin
 
 
 @dataclass(frozen=True, slots=True)
@@ -228,8 +228,8 @@ class _Lister:
 
     def _scope(self, fixed_namespace: str = "") -> str:
         """Return the kubectl flag for *fixed_namespace*, or else for the requested namespace or all of them."""
-        namespace = fixed_namespace or self.namespace or EVERY
-        return "--all-namespaces" if namespace == EVERY else f"--namespace={namespace}"
+        namespace = fixed_namespace or self.namespace or ALL_NAMESPACES
+        return "--all-namespaces" if namespace == ALL_NAMESPACES else f"--namespace={namespace}"
 
 
 def _decode_items(output: bytes, resources: str) -> list[Object]:

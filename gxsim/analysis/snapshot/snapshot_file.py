@@ -8,8 +8,8 @@ from typing import Any
 import msgspec
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.files import text_of
-from gxsim.model.k8s.snapshot_header import FIELD, Origin
+from gxsim.loader.files.files import read_text_file
+from gxsim.model.k8s.snapshot_header import FIELD, SnapshotHeader
 from gxsim.util.atomic_write import write_file as write_whole
 
 SUFFIXES = (".json", ".json.gz")
@@ -21,7 +21,7 @@ def check_name(path: Path) -> None:
         raise ScenarioError(str(path), f"the file name must end in {' or '.join(SUFFIXES)}; use - for standard output")
 
 
-def write_file(objects: Sequence[Any], origin: Origin, path: Path, *, private: bool = False) -> None:
+def write_file(objects: Sequence[Any], origin: SnapshotHeader, path: Path, *, private: bool = False) -> None:
     """Write a snapshot to *path*, gzipped if it ends in .gz. Only its owner can read a *private* file."""
     write_lines(encode_snapshot(objects, origin), path, private=private)
 
@@ -37,7 +37,7 @@ def _compressed(lines: Iterable[bytes]) -> Iterator[bytes]:
     yield compressor.flush()
 
 
-def write_stream(objects: Sequence[Any], origin: Origin, descriptor: int) -> None:
+def write_stream(objects: Sequence[Any], origin: SnapshotHeader, descriptor: int) -> None:
     """Write a snapshot to an open file descriptor, such as stdout. Raise ScenarioError if that fails."""
     try:
         with open(descriptor, "wb", closefd=False) as file:
@@ -48,7 +48,7 @@ def write_stream(objects: Sequence[Any], origin: Origin, descriptor: int) -> Non
         raise ScenarioError("standard output", f"cannot be written: {error.strerror}") from None
 
 
-def encode_snapshot(objects: Sequence[Any], origin: Origin) -> Iterator[bytes]:
+def encode_snapshot(objects: Sequence[Any], origin: SnapshotHeader) -> Iterator[bytes]:
     """Yield the lines of a JSON List: the *origin*, then one line per object."""
     header = {
         "time": origin.time,
@@ -71,7 +71,7 @@ def encode_snapshot(objects: Sequence[Any], origin: Origin) -> Iterator[bytes]:
 def read_names(path: Path) -> dict[str, str]:
     """Read a ``--names`` file as a map from original word to pseudonym; empty if it does not exist yet."""
     try:
-        names = msgspec.json.decode(text_of(path), type=dict[str, str]) if path.exists() else {}
+        names = msgspec.json.decode(read_text_file(path), type=dict[str, str]) if path.exists() else {}
     except msgspec.DecodeError as error:
         problem = f"expected a new file, or one written by --names: {error}"
         raise ScenarioError(str(path), problem) from None

@@ -1,6 +1,6 @@
 """The actions that anonymise field values, one per kind of value.
 
-An action takes the value and a ``Context``, and returns what is kept, or None to drop the field. ``kept_fields`` refers
+An action takes the value and a ``Context``, and returns what is kept, or None to drop the field. ``describe_kept_fields`` refers
 to actions by their function names, which is why they are named after the kind of value.
 """
 
@@ -12,30 +12,37 @@ from urllib.parse import urlsplit
 
 from msgspec.json import decode, encode
 
-from gxsim.analysis.placement.scale_down import SAFE_VOLUMES
+from gxsim.analysis.placement.scale_down import SAFE_TO_EVICT_VOLUMES
 from gxsim.analysis.snapshot import public_words as public
-from gxsim.analysis.snapshot.replacement import Names, mark_address, mark_network, mark_word
+from gxsim.analysis.snapshot.replacement import NameMarker, mark_address, mark_network, mark_word
 from gxsim.kube.apiserver import pod_security_checks as checks
-from gxsim.kube.apiserver.syntax import is_address
+from gxsim.kube.apiserver.syntax import is_ip_address
 from gxsim.kube.datastores.catalog import NO_SAVE
-from gxsim.kube.decode.pods import MIRROR, pre_stop_of
-from gxsim.loader.apply.storage_classes import PROVISIONER
+from gxsim.kube.decode.pods import MIRROR, parse_pre_stop
+from gxsim.loader.apply.storage_classes import PROVISIONER_ANNOTATIONS
 from gxsim.loader.control_plane.flags import FIELDS, K3S_FLAG, NOT_READY, NUMBER, UNREACHABLE
 from gxsim.loader.control_plane.nodes import ETCD_SERVERS
-from gxsim.loader.objects.ingress_annotations import CLASS_ANNOTATION, CONDITIONS, WITH_VALUE, read_annotations
+from gxsim.loader.objects.ingress_annotations import CLASS_ANNOTATION, CONDITIONS, WITH_VALUE, retained_annotations
 from gxsim.loader.objects.ingresses import F5_CONTROLLER
 from gxsim.loader.objects.objects import REVISION
-from gxsim.loader.objects.pod_fields import SAFE_SYSCTLS
+from gxsim.loader.objects.unmodelled_pod_fields import SAFE_SYSCTLS
 from gxsim.loader.objects.webhooks import RULE_WORDS
-from gxsim.model.k8s.network_plugins import AWS_ENABLED, K3S_DISABLED, K3S_OTHER_PLUGIN, K3S_SERVER, plugin_of
+from gxsim.model.k8s.network_plugins import AWS_ENABLED, K3S_DISABLED, K3S_OTHER_PLUGIN, K3S_SERVER, detect_cni_plugin
 from gxsim.model.k8s.node import K3S_ARGUMENTS, WITHOUT_CLOUD
-from gxsim.model.k8s.pod import SAVED_NEEDS
+from gxsim.model.k8s.pod import SAVED_DEPENDENCIES
 from gxsim.model.k8s.volume_drivers import CLASSES, DRIVERS, SYSTEMS
-from gxsim.simulation.dependencies.entry_points import CLASS_FLAG, CONTROLLERS, product_of
-from gxsim.simulation.dependencies.references import ANSWER, START, TELEMETRY, Reference, Saved, guess_why
+from gxsim.simulation.dependencies.entry_points import CLASS_FLAG, CONTROLLERS, detect_ingress_controller
+from gxsim.simulation.dependencies.references import (
+    ANSWER,
+    START,
+    TELEMETRY,
+    Reference,
+    SavedReferences,
+    format_guess_reason,
+)
 
 FLAGS = frozenset((*FIELDS, NOT_READY, UNREACHABLE))
-OF_CLASS = ".storageclass.storage.k8s.io/"  # follows the StorageClass name in quota resources
+STORAGE_CLASS_INFIX = ".storageclass.storage.k8s.io/"  # follows the StorageClass name in quota resources
 RESOURCE = re.compile(r"(count/|requests\.|limits\.|)(.*)")
 PARAMETERS = {"dataLocality", "replicaSoftAntiAffinity", *(key for system in SYSTEMS.values() for key in system.copies)}
 PROVISIONERS = sorted((*DRIVERS, *SYSTEMS, "kubernetes.io/no-provisioner"), key=len, reverse=True)
@@ -55,7 +62,7 @@ class Context:
     NetworkPolicy distinguishes addresses.
     """
 
-    names: Names
+    names: NameMarker
     compared: Collection[str]
     services: Collection[tuple[str, str]]
     ports: Collection[str]
@@ -129,7 +136,7 @@ def cluster_ip(value: Any, context: Context) -> Any:
 def network(value: Any, context: Context) -> Any:
     """Replace a CIDR range, unless it covers all addresses."""
     first, slash, length = value.partition("/")
-    return value if length == "0" and is_address(first) else f"{mark_network(first)}{slash}{length}"
+    return value if length == "0" and is_ip_address(first) else f"{mark_network(first)}{slash}{length}"
 
 
 def pod_networks(value: Any, context: Context) -> Any:
@@ -146,7 +153,7 @@ def constant(value: Any, context: Context) -> Any:
 
 def kind(value: Any, context: Context) -> Any:
     """Keep a built-in kind, and replace a custom one."""
-    return value if value in public.OWN_KINDS else name(value, context)
+    return value if value in public.BUILTIN_KINDS else name(value, context)
 
 
 def container(value: Any, context: Context) -> Any:
@@ -163,9 +170,9 @@ def image(value: Any, context: Context) -> Any:
     program, colon, tag = last.partition(":")
     end = f"{colon}{tag if tag in ('', 'latest') else mark_word(tag)}{at}{mark_word(digest)}"
     kept = f"{name(folder, context)}{slash}{_program(program, context)}"
-    if (product := product_of(value)) and not kept.endswith(public.CONTROLLER_IMAGES[product]):
+    if (product := detect_ingress_controller(value)) and not kept.endswith(public.CONTROLLER_IMAGES[product]):
         kept += f"/{public.CONTROLLER_IMAGES[product]}"
-    if plugin := plugin_of(value):
+    if plugin := detect_cni_plugin(value):
         kept = f"{plugin}/{kept}"
     return f"{kept}{end}"
 
@@ -268,13 +275,13 @@ def _k3s_flags(value: Any, context: Context) -> Any:
     )
 
 
-def _saved_needs(value: Any, context: Context) -> Any:
+def _saved_dependencies(value: Any, context: Context) -> Any:
     """Rewrite a workload's saved dependencies with pseudonyms, and without the settings that revealed them."""
     references = []
-    for reference in decode(value, type=Saved).references:
+    for reference in decode(value, type=SavedReferences).references:
         if (reference.namespace, reference.name) in context.services and reference.kind in (ANSWER, START, TELEMETRY):
             service = name(reference.name, context)
-            why = guess_why(service) if reference.guess else f"its settings name {service}"
+            why = format_guess_reason(service) if reference.guess else f"its settings name {service}"
             namespace, group = name(reference.namespace, context), name(reference.group, context)
             pods = tuple(name(pod, context) for pod in reference.pods)
             details: dict[str, Any] = {
@@ -284,16 +291,16 @@ def _saved_needs(value: Any, context: Context) -> Any:
                 "name_only": reference.name_only,
             }
             references.append(Reference(namespace, service, reference.kind, why, port=reference.port, **details))
-    return encode(Saved(tuple(references), complete=True)).decode()
+    return encode(SavedReferences(tuple(references), complete=True)).decode()
 
 
 ANNOTATIONS: Mapping[str, Action] = {
     REVISION: setting,
-    SAVED_NEEDS: _saved_needs,
+    SAVED_DEPENDENCIES: _saved_dependencies,
     K3S_ARGUMENTS: _k3s_flags,
-    **dict.fromkeys(PROVISIONER, driver),
+    **dict.fromkeys(PROVISIONER_ANNOTATIONS, driver),
     "volume.kubernetes.io/selected-node": name,
-    SAFE_VOLUMES: lambda value, context: ",".join(name(volume, context) for volume in value.split(",")),
+    SAFE_TO_EVICT_VOLUMES: lambda value, context: ",".join(name(volume, context) for volume in value.split(",")),
     "volume.beta.kubernetes.io/storage-class": storage_class,
     **dict.fromkeys(public.ANNOTATIONS, setting),
     **dict.fromkeys((MIRROR, *public.BARE_ANNOTATIONS), lambda value, context: ""),
@@ -323,7 +330,7 @@ def _unconfined(value: Any, context: Context) -> Iterator[tuple[str, str]]:
 def ingress_annotations(value: Any, context: Context) -> Any:
     """Keep an Ingress's class, the settings that ``paths`` simulates, and placeholders for other settings."""
     kept = {}
-    for label, annotation_value in read_annotations(value).items():
+    for label, annotation_value in retained_annotations(value).items():
         if label == CLASS_ANNOTATION:
             kept[label] = ingress_class(annotation_value, context)
         elif label in WITH_VALUE:
@@ -345,7 +352,7 @@ def amounts(value: Any, context: Context) -> Any:
 
 def _resource(resource: str, context: Context) -> str:
     """Replace the StorageClass, custom resource or extended resource in a resource name."""
-    class_name, suffix, rest = resource.partition(OF_CLASS)
+    class_name, suffix, rest = resource.partition(STORAGE_CLASS_INFIX)
     if suffix:
         return f"{storage_class(class_name, context)}{suffix}{rest}"
     match = RESOURCE.fullmatch(resource)
@@ -360,7 +367,7 @@ def _resource(resource: str, context: Context) -> str:
 # ---- commands, variables, texts -------------------------------------------------------------------------------------
 
 
-def hosts(value: str, context: Context, label: str = "") -> Iterator[str]:
+def find_service_hosts(value: str, context: Context, label: str = "") -> Iterator[str]:
     """Yield the anonymised host names of Services that occur in *value*, with their ports.
 
     A bare name may be a common word or a password. It counts only in a URL, with a port, or as the whole value of a
@@ -395,7 +402,7 @@ def variables(value: Any, context: Context) -> Any:
         if label in public.ROLE_VARIABLES:
             role = public.ROLE_VARIABLES[label]
             result.append({"name": label, "value": role if role in re.split(r"[\s,]+", raw) else "other"})
-        elif service_hosts := list(hosts(raw, context, label)):
+        elif service_hosts := list(find_service_hosts(raw, context, label)):
             result.append({"name": name(label, context), "value": ",".join(service_hosts)})
     return result or None
 
@@ -412,7 +419,7 @@ def arguments(value: Any, context: Context) -> Any:
     kept += [AWS_ENABLED] if AWS_ENABLED in value else []
     if NO_SAVE.search(line):
         kept += ["--save", '""']
-    return [*kept, *(host for part in value for host in hosts(str(part), context))] or None
+    return [*kept, *(host for part in value for host in find_service_hosts(str(part), context))] or None
 
 
 def _in_url(host: str, context: Context) -> str:
@@ -423,7 +430,7 @@ def _in_url(host: str, context: Context) -> str:
 
 def pause(value: Any, context: Context) -> Any:
     """Reduce a preStop command to its sleep, and whether it first stops the server or runs something else."""
-    hook = pre_stop_of(value)
+    hook = parse_pre_stop(value)
     sleep = ["sleep", f"{hook.sleep_s:f}".rstrip("0").removesuffix(".")]
     if hook.stops_first or hook.unknown_first:
         return ["sh", "-c", " ".join(["kill 1;" if hook.stops_first else "command;", *sleep])]
@@ -432,7 +439,7 @@ def pause(value: Any, context: Context) -> Any:
 
 def texts(value: Any, context: Context) -> Any:
     """Reduce the data of a ConfigMap to the Service host names in it."""
-    hosts_by_key = {label: list(hosts(str(content), context, label)) for label, content in value.items()}
+    hosts_by_key = {label: list(find_service_hosts(str(content), context, label)) for label, content in value.items()}
     return {
         name(label, context): " ".join(dict.fromkeys(service_hosts))
         for label, service_hosts in hosts_by_key.items()
@@ -445,12 +452,12 @@ def refusal(value: Any, context: Context) -> Any:
 
     The text that a webhook or a policy appends is cut off.
     """
-    if not public.REFUSAL.search(value):
+    if not public.REJECTION_PATTERN.search(value):
         return None
     end = DENIED.search(value)
     message = value[: end.end()] if end else value
     return MESSAGE_PART.sub(
-        lambda part: part[0] if public.is_of_message(part[0], message[: part.start()]) else name(part[0], context),
+        lambda part: part[0] if public.is_public_word(part[0], message[: part.start()]) else name(part[0], context),
         message,
     )
 

@@ -6,19 +6,19 @@ from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
 from gxsim.analysis.backtest.snapshot_pair import taken_unix_s
-from gxsim.analysis.core.result import Answer
-from gxsim.analysis.core.runner import Start
-from gxsim.analysis.drain.blocked_drains import blocked_drains
+from gxsim.analysis.core.result import CommandResult
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.drain.blocked_drains import find_blocked_drains
 from gxsim.analysis.headroom.headroom import headroom
 from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, ZONES
 from gxsim.analysis.survive.score import Score
-from gxsim.analysis.survive.survive import BUDGET, SELECTS_NO_POD, Survival
+from gxsim.analysis.survive.survive import SELECTS_NO_POD, SIMULATION_LIMIT, Survival
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state.selection import workloads_without_service
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
-from gxsim.simulation.reasons.causes import text_of_cause
+from gxsim.simulation.reasons.causes import format_cause
 from gxsim.util.progress import SIMULATE, step
 
 CLUSTERS = TableSchema(
@@ -68,8 +68,8 @@ CLUSTERS = TableSchema(
     given_by=("gxsim survive",),
 )
 
-OF_ONE_CLUSTER = ("label", "namespace")  # these may be invalid for one cluster and valid for others
-ROOM = {  # column: (source column in the table of ``headroom``, value for a single-node cluster)
+PER_CLUSTER_ARGUMENTS = ("label", "namespace")  # these may be invalid for one cluster and valid for others
+HEADROOM_COLUMNS = {  # column: (source column in the table of ``headroom``, value for a single-node cluster)
     "room": ("fits", 0),
     "room_limited": ("limited", False),
     "room_limited_by": ("binds", "no node is left"),
@@ -79,32 +79,32 @@ ROOM = {  # column: (source column in the table of ``headroom``, value for a sin
 }
 
 
-class Member(NamedTuple):
+class FleetMember(NamedTuple):
     """One cluster's *row* of the table ``clusters``, and its result of ``survive``.
 
-    *failing* counts the objects that are down after the worst node failure, including those that were down before.
+    *down_count* counts the objects that are down after the worst node failure, including those that were down before.
     """
 
     row: dict[str, Any]
     survival: Survival
-    failing: int
-    without_owners: str = ""  # why ``--owner-label`` found nothing in this cluster
+    down_count: int
+    owner_label_error: str = ""  # why ``--owner-label`` found nothing in this cluster
     score: Score = Score()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Fleet(Answer):
+class Fleet(CommandResult):
     """The result for several clusters. ``members`` are sorted worst first.
 
     ``errors`` maps each cluster that could not be analysed to the reason. Its row in ``clusters`` follows the others.
     """
 
     clusters: Table
-    members: tuple[Member, ...]
+    members: tuple[FleetMember, ...]
     errors: Mapping[str, str]
 
 
-def fleet(
+def analyse_fleet(
     names: Sequence[str],
     load: Callable[[str], Case],
     survive: Callable[..., Survival],
@@ -117,13 +117,13 @@ def fleet(
     A cluster that cannot be loaded or analysed gets a row with the error. *most* caps the drains simulated per cluster;
     0 uses the limit of ``survive``. Raise ScenarioError for an argument that is invalid for every cluster.
     """
-    members, errors = list[Member](), dict[str, str]()
+    members, errors = list[FleetMember](), dict[str, str]()
     for name in dict.fromkeys(names):
         try:
-            members.append(_member(name, load(name), survive, now_unix_s=now_unix_s, most=most))
+            members.append(_analyse_cluster(name, load(name), survive, now_unix_s=now_unix_s, most=most))
         except ScenarioError as error:
             is_argument = isinstance(error.args[0], Argument)
-            if is_argument and error.path not in OF_ONE_CLUSTER:
+            if is_argument and error.path not in PER_CLUSTER_ARGUMENTS:
                 raise
             errors[name] = error.problem if is_argument or error.path in (name, "survive") else str(error)
         except OSError as error:
@@ -139,7 +139,7 @@ def fleet(
     return Fleet(clusters=CLUSTERS.table(rows), members=tuple(members), errors=errors)
 
 
-def _severity(member: Member) -> tuple[Any, ...]:
+def _severity(member: FleetMember) -> tuple[Any, ...]:
     """Return a sort key that is larger for clusters in a worse state.
 
     A quorum that is already lost weighs most, then what stays down after the worst node failure, then all that goes
@@ -149,8 +149,8 @@ def _severity(member: Member) -> tuple[Any, ...]:
     return (
         not row["safe"],
         len(row["down_before"]),
-        _lasting(member),
-        member.failing,
+        _count_permanently_down(member),
+        member.down_count,
         row["nodes"] == 1,
         bool(unsafe),
         len(row["failing_before"]),
@@ -162,47 +162,49 @@ def _severity(member: Member) -> tuple[Any, ...]:
     )
 
 
-def _lasting(member: Member) -> int:
+def _count_permanently_down(member: FleetMember) -> int:
     """Count what stays down after the worst node failure, ignoring leftover Services that select no pod."""
     survival = member.survival
     if len(survival.nodes) == 1:
-        return member.failing
+        return member.down_count
     caused = max(
         (sum(outage.is_permanent for outage in damage.outages) for damage in survival.unsafe(ONE_NODE)), default=0
     )
     return caused + sum(why != SELECTS_NO_POD for why in survival.failing_before.columns["why"])
 
 
-def _member(name: str, case: Case, survive: Callable[..., Survival], *, now_unix_s: float, most: int) -> Member:
+def _analyse_cluster(
+    name: str, case: Case, survive: Callable[..., Survival], *, now_unix_s: float, most: int
+) -> FleetMember:
     """Run ``survive``, ``headroom`` and the drain check on one cluster."""
     with step(SIMULATE, name):
-        survival, owner_label_error = _survival(case, survive)
+        survival, owner_label_error = _survive_with_owners(case, survive)
         unsafe = survival.unsafe(ONE_NODE)
         owners = {owner for damage in unsafe for owner in survival.owners_of(damage.outages)}
         row = {
             "cluster": name,
             "safe": survival.is_safe,
             "nodes": len(survival.nodes),
-            "unsafe_nodes": survival.nodes if len(survival.nodes) == 1 else tuple(damage.lost for damage in unsafe),
-            "unsafe_zones": tuple(damage.lost for damage in survival.unsafe(ZONES)),
-            "unsafe_regions": tuple(damage.lost for damage in survival.unsafe(REGIONS)),
+            "unsafe_nodes": survival.nodes if len(survival.nodes) == 1 else tuple(damage.label for damage in unsafe),
+            "unsafe_zones": tuple(damage.label for damage in survival.unsafe(ZONES)),
+            "unsafe_regions": tuple(damage.label for damage in survival.unsafe(REGIONS)),
             "failing_services": tuple({outage.name: None for damage in unsafe for outage in damage.services}),
             "failing_workloads": tuple({outage.name: None for damage in unsafe for outage in damage.workloads}),
             "failing_before": tuple(survival.failing_before.columns["service"]),
             "down_before": tuple(survival.down_before),
             "owners": tuple(sorted({*owners, *survival.failing_before.columns["owner"]} - {""})),
-            **_room(case),
-            **_drains(case, most),
-            **_age(case, now_unix_s),
+            **_headroom_cells(case),
+            **_drain_cells(case, most),
+            **_age_cells(case, now_unix_s),
             "error": "",
             "score_percent": survival.score.percent,
             "resilient_percent": survival.resilient_percent,
         }
-    down_count = len({*survival.failing_before.columns["service"], *_stopped(case, survival)})
-    return Member(row, replace(survival, scoring=None), down_count, owner_label_error, survival.score)
+    down_count = len({*survival.failing_before.columns["service"], *_worst_failure_outages(case, survival)})
+    return FleetMember(row, replace(survival, scoring=None), down_count, owner_label_error, survival.score)
 
 
-def _survival(case: Case, survive: Callable[..., Survival]) -> tuple[Survival, str]:
+def _survive_with_owners(case: Case, survive: Callable[..., Survival]) -> tuple[Survival, str]:
     """Run *survive*. If no object has the owner label, run it without and also return that error."""
     try:
         return survive(case), ""
@@ -212,39 +214,39 @@ def _survival(case: Case, survive: Callable[..., Survival]) -> tuple[Survival, s
         return survive(case, owner_label=""), error.problem
 
 
-def _stopped(case: Case, survival: Survival) -> list[str]:
+def _worst_failure_outages(case: Case, survival: Survival) -> list[str]:
     """List what the worst node failure takes down. In a single-node cluster that is everything."""
     if len(survival.nodes) != 1:
         return [outage.name for damage in survival.unsafe(ONE_NODE)[:1] for outage in damage.outages]
     services = (service.key for service in case.cluster.services if service.selector)
-    names = (*services, *workloads_without_service(Start(case).state))
+    names = (*services, *workloads_without_service(SimulationStart(case).state))
     return [name for name in names if is_in_namespace(name, survival.namespace)]
 
 
-def _room(case: Case) -> Mapping[str, Any]:
+def _headroom_cells(case: Case) -> Mapping[str, Any]:
     """Compute the cells on N-1 headroom."""
     rows = (row for row in headroom(case).fits.rows() if (row["counting"], row["situation"]) == ("requests", "n-1"))
     row = next(rows, None)
-    return {name: row[column] if row else default for name, (column, default) in ROOM.items()}
+    return {name: row[column] if row else default for name, (column, default) in HEADROOM_COLUMNS.items()}
 
 
-def _drains(case: Case, limit: int) -> Mapping[str, Any]:
+def _drain_cells(case: Case, limit: int) -> Mapping[str, Any]:
     """Compute the cells on blocked drains, simulating at most *limit* drains (0 for the default)."""
-    start = Start(case)
-    drains = blocked_drains(start, limit or BUDGET.limit(start.state))
+    start = SimulationStart(case)
+    drains = find_blocked_drains(start, limit or SIMULATION_LIMIT.limit(start.state))
     blockers = [blocker for node_blockers in drains.blockers.values() for blocker in node_blockers]
     return {
         "blocked_nodes": tuple(drains.blockers),
         "drain_blockers": tuple(
             dict.fromkeys(f"{blocker.pod} ({blocker.cause})" for blocker in blockers if blocker.pod)
         ),
-        "drain_causes": tuple(dict.fromkeys(text_of_cause(blocker.cause) for blocker in blockers)),
-        "drains_not_played": drains.unplayed,
+        "drain_causes": tuple(dict.fromkeys(format_cause(blocker.cause) for blocker in blockers)),
+        "drains_not_played": drains.not_simulated,
         "budgets_unknown": case.cluster.lacks("PodDisruptionBudget"),
     }
 
 
-def _age(case: Case, now_unix_s: float) -> Mapping[str, Any]:
+def _age_cells(case: Case, now_unix_s: float) -> Mapping[str, Any]:
     if case.cluster.taken_unix_s is None:
         return {"taken": "", "age_s": None}
     taken_s = taken_unix_s(case)

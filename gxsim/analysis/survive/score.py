@@ -9,14 +9,14 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from gxsim.analysis.core.failures import Failure, FailureKind
-from gxsim.analysis.core.runner import Start
-from gxsim.analysis.outage.ingress_paths import Closed, WaysIn
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.outage.ingress_paths import BlockedIngress, IngressPaths
+from gxsim.analysis.outage.service_impact import FailureRuns, ImpactCache, ServiceImpact
 from gxsim.analysis.outage.standard_failures import KINDS
-from gxsim.analysis.outage.stopped_services import FailureRuns, Played, Stopped
-from gxsim.model.base.input_limits import TIMES
+from gxsim.model.base.input_limits import LIMIT_FACTOR
 from gxsim.model.base.table import Column, Table, TableSchema
 
-MOST_POD_RUNS = 250_000 * TIMES  # default limit on pods times full runs
+MAX_POD_RUNS = 250_000 * LIMIT_FACTOR  # default limit on pods times full runs
 ALL = "all"
 GIVEN_BY = ("gxsim survive",)
 PERCENT = Column("score_percent", float, "Share of the standard failures that a Service survives", "Score")
@@ -72,12 +72,12 @@ class Score:
     total: Table = field(default_factory=lambda: SCORE.table(()))
     services: Table = field(default_factory=lambda: SERVICE_SCORES.table(()))
     not_judged: tuple[str, ...] = ()
-    closed: tuple[Closed, ...] = ()
+    closed: tuple[BlockedIngress, ...] = ()
     why_none: str = ""
     is_too_large: bool = False
     work: int = 0  # pods times full runs
     avoidable: Mapping[str, int] = field(default_factory=dict, repr=False)
-    played: Played | None = field(default=None, repr=False)
+    cache: ImpactCache | None = field(default=None, repr=False)
 
     @property
     def percent(self) -> float | None:
@@ -90,7 +90,7 @@ class Score:
         return sum(self.services.columns["outages"])
 
     @property
-    def stops(self) -> int:
+    def caused_outages(self) -> int:
         """The number of outages that the failures cause, leaving out Services that are also down in the baseline."""
         return sum(map(len, self.services.columns["stopped_by"]))
 
@@ -100,8 +100,13 @@ class Score:
         return sum(self.total.columns["failures"][:1])
 
 
-def score_of(
-    start: Start, namespace: str = "", *, jobs: int = 1, is_limited: bool = False, before: Played | None = None
+def compute_score(
+    start: SimulationStart,
+    namespace: str = "",
+    *,
+    jobs: int = 1,
+    is_limited: bool = False,
+    before: ImpactCache | None = None,
 ) -> Score:
     """Score the Services of *namespace*, or of the whole cluster.
 
@@ -114,39 +119,39 @@ def score_of(
     if not state.nodes:
         return Score(why_none="the input has no node")
     pods = int(state.pod_active.sum())
-    if is_limited and pods * len(state.nodes) > MOST_POD_RUNS:
+    if is_limited and pods * len(state.nodes) > MAX_POD_RUNS:
         return _too_large(len(state.nodes), pods)
     runs = FailureRuns(start, namespace, before, jobs)
     if not runs.services:
         return Score(
-            why_none="no Service has long-running pods in the input", not_judged=tuple(sorted(runs.not_judged))
+            why_none="no Service has long-running pods in the input", not_judged=tuple(sorted(runs.excluded_services))
         )
-    if is_limited and pods * runs.whole_runs > MOST_POD_RUNS:
-        return _too_large(runs.whole_runs, pods)
-    blocked = () if before else WaysIn(start.case, state).closed.values()
+    if is_limited and pods * runs.full_run_count > MAX_POD_RUNS:
+        return _too_large(runs.full_run_count, pods)
+    blocked = () if before else IngressPaths(start.case, state).blocked.values()
     relevant = tuple(path for path in blocked if path.service in runs.working)
-    return replace(_scored(runs, runs.stopped()), closed=relevant)
+    return replace(_build_score(runs, runs.evaluate()), closed=relevant)
 
 
-def score_text(percent: float) -> str:
+def format_score(percent: float) -> str:
     """Format *percent* rounded down, as ``87.5%``, with more digits near 100, as in ``99.96%``."""
     digits = 1 + sum(100 - 10.0**-power < percent < 100 for power in range(4))
     return f"{int(round(percent * 10**digits, 6)) / 10**digits:.{digits}f}%"
 
 
 def _too_large(runs: int, pods: int) -> Score:
-    why = f"it needs at least {runs:,} runs of {pods:,} pods (limit: {MOST_POD_RUNS:,} pod runs)"
+    why = f"it needs at least {runs:,} runs of {pods:,} pods (limit: {MAX_POD_RUNS:,} pod runs)"
     return Score(why_none=why, is_too_large=True)
 
 
-def _scored(runs: FailureRuns, impacts: Sequence[Stopped]) -> Score:
+def _build_score(runs: FailureRuns, impacts: Sequence[ServiceImpact]) -> Score:
     """Build the Score from the *impacts*, one for each of ``runs.failures``."""
     down_in, at_risk_in = defaultdict[str, list[Failure]](list), defaultdict[str, list[Failure]](list)
     results = zip(runs.failures, impacts, strict=True)
     for failure, impact in sorted(results, key=lambda pair: (KINDS.index(pair[0].kind), pair[0].name)):
-        for name in impact.fail:
+        for name in impact.down:
             down_in[name].append(failure)
-        for name in impact.may_fail | (runs.anyway.may_fail - impact.fail):
+        for name in impact.at_risk | (runs.baseline_impact.at_risk - impact.down):
             at_risk_in[name].append(failure)
 
     def count(failures: Sequence[Failure], kind: str) -> int:
@@ -189,14 +194,14 @@ def _scored(runs: FailureRuns, impacts: Sequence[Stopped]) -> Score:
     return Score(
         total=SCORE.table(total),
         services=SERVICE_SCORES.table(services),
-        not_judged=tuple(sorted(runs.not_judged)),
-        work=int(runs.start.state.pod_active.sum()) * runs.whole_runs,
-        played=runs.played(impacts),
-        avoidable=_avoidable(runs, impacts),
+        not_judged=tuple(sorted(runs.excluded_services)),
+        work=int(runs.start.state.pod_active.sum()) * runs.full_run_count,
+        cache=runs.build_cache(impacts),
+        avoidable=_estimate_avoidable(runs, impacts),
     )
 
 
-def _avoidable(runs: FailureRuns, impacts: Sequence[Stopped]) -> dict[str, int]:
+def _estimate_avoidable(runs: FailureRuns, impacts: Sequence[ServiceImpact]) -> dict[str, int]:
     """Estimate, per workload, the outages that making it redundant could avoid.
 
     These are the outages of its dependents in the node, zone and crash-loop failures that hit one of its pods.
@@ -211,5 +216,5 @@ def _avoidable(runs: FailureRuns, impacts: Sequence[Stopped]) -> dict[str, int]:
     for failure, dependents in zip(runs.failures, impacts, strict=True):
         if failure.kind == FailureKind.ALL_PODS:
             indices = {index for pod in failure.pods for index in by_pod[pod] | by_node[int(nodes[pod])]}
-            avoidable[failure.name] = sum(len(impacts[index].fail & dependents.fail) for index in indices)
+            avoidable[failure.name] = sum(len(impacts[index].down & dependents.down) for index in indices)
     return avoidable

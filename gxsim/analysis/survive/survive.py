@@ -7,15 +7,15 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, cast
 
-from gxsim.analysis.core.arguments import check_namespace, no_label, seconds
-from gxsim.analysis.core.case import Input, case_of
+from gxsim.analysis.core.arguments import check_namespace, parse_seconds, unknown_label_error
+from gxsim.analysis.core.case import Input, resolve_case
 from gxsim.analysis.core.external_controllers import workloads_on_nodes
 from gxsim.analysis.core.failures import Failure, FailureKind, domain_failures
-from gxsim.analysis.core.input_summary import Beginning, OneRun, beginning
-from gxsim.analysis.core.missing_kinds import with_missing_kinds
+from gxsim.analysis.core.input_summary import InputSummary, SingleRun, summarise_input
+from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.core.owner_labels import owners_by_label
-from gxsim.analysis.core.result import Answer, by_name
-from gxsim.analysis.core.runner import Start
+from gxsim.analysis.core.result import CommandResult, tables_by_name
+from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.headroom.quality import quorum_tolerance
 from gxsim.analysis.lose.result import LossAnswer
@@ -24,44 +24,48 @@ from gxsim.analysis.outage.damage import (
     ZONES,
     AnyOutage,
     Damage,
-    Method,
+    EvaluationMethod,
     screen_damage,
     simulate_damage,
     size_label,
-    worst_first,
+    sort_worst_first,
 )
-from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE, Budget, FailureSweep
-from gxsim.analysis.outage.stopped_services import judged_services
-from gxsim.analysis.placement.restart_tables import NOT_RESTARTABLE, never_replaced, not_restartable
-from gxsim.analysis.placement.restarts import judge_restarts
+from gxsim.analysis.outage.failure_sweep import MAX_EXHAUSTIVE, FailureSweep, SimulationLimit
+from gxsim.analysis.outage.service_impact import scored_services
+from gxsim.analysis.placement.restart_tables import (
+    NOT_RESTARTABLE,
+    build_not_restartable_table,
+    find_irreplaceable_workloads,
+)
+from gxsim.analysis.placement.restarts import check_restarts
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import parse_fixes
 from gxsim.analysis.survive.score import Score
-from gxsim.analysis.survive.score_gains import ScoreGains, Scoring
+from gxsim.analysis.survive.score_fixes import ScoreFixes, ScoreTables
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.selection import lacking_ports, workloads_without_service
+from gxsim.kube.state.selection import find_unresolved_target_ports, workloads_without_service
 from gxsim.kube.state.usage import UsageCoverage, usage_coverage
-from gxsim.loader.files.fields import items_of
+from gxsim.loader.files.fields import as_list
 from gxsim.loader.nodes.node_shape import EXAMPLE
 from gxsim.loader.scenario.targets import LABELS
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
 from gxsim.model.k8s.names import is_in_namespace
+from gxsim.simulation.dependencies.denied_dependencies import find_initial_denials
 from gxsim.simulation.dependencies.graph import GROUP, SERVICE
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
-from gxsim.simulation.dependencies.refused_needs import refused_at_start
-from gxsim.simulation.dependencies.states import FAILS, failing_by_policies
-from gxsim.simulation.dependencies.stores import store_names
+from gxsim.simulation.dependencies.propagation import FAILS, find_down_by_policy
+from gxsim.simulation.dependencies.quorum_stores import unconfigured_store_names
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.simulation.results.health import FAILING
-from gxsim.simulation.results.scope import concerns
+from gxsim.simulation.results.scope import is_in_scope
 from gxsim.util.kernels.intervals import at
 from gxsim.util.units import counted
 
 HORIZON_S = 3600.0
 WARM_UP_S = 60.0  # time for starting pods to become ready before a Service counts as down
-BUDGET = Budget(pod_runs=1_000_000, minimum=MAX_EXHAUSTIVE)  # for each size of failure
+SIMULATION_LIMIT = SimulationLimit(pod_runs=1_000_000, minimum=MAX_EXHAUSTIVE)  # for each size of failure
 SELECTS_NO_POD = str(Reason(ReasonCode.SELECTS_NO_POD))
 OWNER = Column("owner", str, "Value of the label given by --owner-label, if any", "Owner")
 SURVIVAL = TableSchema(
@@ -129,7 +133,7 @@ EMPTY_ROW: dict[str, Any] = {
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Survival(Answer):
+class Survival(CommandResult):
     """The result of ``survive``.
 
     Attributes
@@ -154,7 +158,7 @@ class Survival(Answer):
     failing: Table = field(default_factory=lambda: FAILING_BY_LOSS.table(()))
     warnings: tuple[str, ...] = ()
     groups: tuple[str, ...] = ()
-    beginning: Beginning | None = None
+    beginning: InputSummary | None = None
     usage: UsageCoverage = UsageCoverage()
     failing_before: Table = field(default_factory=lambda: FAILING_BEFORE.table(()))
     down_before: Mapping[str, str] = field(default_factory=dict)
@@ -171,8 +175,8 @@ class Survival(Answer):
     region_label: str = ""  # set only if it overrides the default label
     owner_label: str = ""
     owners: Mapping[tuple[str, str], Joined] = field(default_factory=dict, repr=False)
-    scoring: Scoring | None = field(default=None, repr=False, compare=False)  # None if the score is turned off
-    start: Start | None = field(default=None, repr=False, compare=False)
+    scoring: ScoreTables | None = field(default=None, repr=False, compare=False)  # None if the score is turned off
+    start: SimulationStart | None = field(default=None, repr=False, compare=False)
     duration_s: float | None = None
     has_advice: bool = False  # whether ``explain`` searches for fixes
     _explained: dict[Failure, LossAnswer] = field(default_factory=dict, repr=False, compare=False)
@@ -198,21 +202,21 @@ class Survival(Answer):
         return self.scoring.score if self.scoring else Score()
 
     @property
-    def gains(self) -> ScoreGains:
+    def gains(self) -> ScoreFixes:
         """The fixes that raise the score most. They are simulated on first access."""
-        return self.scoring.gains if self.scoring else ScoreGains()
+        return self.scoring.gains if self.scoring else ScoreFixes()
 
     @property
     def tables(self) -> Mapping[str, Table]:
         """The tables by name, ending with those of the score."""
-        tables = by_name(self.matrix, self.failing, self.failing_before, self.not_restartable)
+        tables = tables_by_name(self.matrix, self.failing, self.failing_before, self.not_restartable)
         return ChainMap(cast("dict[str, Table]", self.scoring), tables) if self.scoring else tables
 
     def unsafe(self, kind: str = ONE_NODE) -> list[Damage]:
         """Return the failures of one *kind* that cause an outage, worst first."""
-        return worst_first(damage for damage in self.damages if damage.kind == kind and damage.outages)
+        return sort_worst_first(damage for damage in self.damages if damage.kind == kind and damage.outages)
 
-    def count(self, kind: str, *methods: Method) -> int:
+    def count(self, kind: str, *methods: EvaluationMethod) -> int:
         """Count the failures of a *kind* that were evaluated by one of *methods*."""
         return sum(damage.kind == kind and damage.method in methods for damage in self.damages)
 
@@ -239,7 +243,7 @@ class Survival(Answer):
     @property
     def verdict(self) -> Verdict:
         """AT_RISK unless the cluster ``is_safe``; UNKNOWN if an unsimulated node failure may hide an outage."""
-        is_uncertain = ONE_NODE not in self.possible or self.count(ONE_NODE, Method.INCONCLUSIVE) > 0
+        is_uncertain = ONE_NODE not in self.possible or self.count(ONE_NODE, EvaluationMethod.INCONCLUSIVE) > 0
         return derive_verdict(is_at_risk=not self.is_safe, is_uncertain=is_uncertain)
 
     @property
@@ -256,7 +260,7 @@ class Survival(Answer):
     @property
     def survived(self) -> int:
         """The number of simulated failures after which every Service and quorum recovers and no pod is missing."""
-        simulated = (row for row in self.matrix.rows() if row["method"] == Method.SIMULATED)
+        simulated = (row for row in self.matrix.rows() if row["method"] == EvaluationMethod.SIMULATED)
         return sum(not (row["quorum_lost"] or row["services_lost"] or row["pods_short"]) for row in simulated)
 
 
@@ -328,14 +332,14 @@ def survive(
     >>> [damage.nodes for damage in result.unsafe()]
     [('worker-2',), ('worker-1',)]
     """
-    until_s = seconds("horizon_s", horizon_s)
-    failure_s = None if duration_s is None else seconds("duration_s", duration_s)
-    case, sizes = case_of(case), sorted(items_of(sizes))
+    until_s = parse_seconds("horizon_s", horizon_s)
+    failure_s = None if duration_s is None else parse_seconds("duration_s", duration_s)
+    case, sizes = resolve_case(case), sorted(as_list(sizes))
     if advise and score is False:
         raise ScenarioError(Argument("advise"), "fixes are ranked by the score, which is turned off")
     if changes and case.cluster.nodes:
         case = apply_fixes(case, parse_fixes(changes, case.cluster, namespace))
-    start = Start(case)
+    start = SimulationStart(case)
     state = start.state
     if not state.nodes:
         raise ScenarioError("survive", "the input has no node; add some, for example ", EXAMPLE)
@@ -346,11 +350,11 @@ def survive(
     domains, warnings = list_domains(start, label, with_zones=sizes != [1] if zones is None else zones)
     if len(state.nodes) == 1:
         warnings = (*warnings, "the cluster has only one node, so its failure takes down everything")
-    limit = most or BUDGET.limit(state)
+    limit = most or SIMULATION_LIMIT.limit(state)
     node_sets = {size_label(size): sweep.node_sets(size, limit) for size in sizes}
     selected = {kind: sweep.select(sets, limit, skip_harmless=not most) for kind, sets in node_sets.items()} | domains
     possible = {size_label(size): math.comb(len(state.nodes), size) for size in sizes}
-    scoring = Scoring(start, namespace, jobs=jobs, is_limited=not (score or advise), advise=advise)
+    scoring = ScoreTables(start, namespace, jobs=jobs, is_limited=not (score or advise), advise=advise)
     survival = replace(
         _describe_baseline(sweep, namespace, owner_label),
         asked={kind: len(failures) for kind, failures in selected.items()},
@@ -378,13 +382,13 @@ def survive(
 def _describe_baseline(sweep: FailureSweep, namespace: str, owner_label: str) -> Survival:
     """Return a result without failures that describes the cluster and what is down in it already."""
     case, state, baseline = sweep.start.case, sweep.start.state, sweep.baseline
-    summary, restarts = beginning(case, state), judge_restarts(case, state)
+    summary, restarts = summarise_input(case, state), check_restarts(case, state)
     owners = owners_by_label(case, state, baseline.graph, owner_label)
     outages = sweep.find_outages(baseline, include_preexisting=True)
-    outages = [outage for outage in outages if concerns(namespace, outage.vertex.kind, outage.name, case.model)]
+    outages = [outage for outage in outages if is_in_scope(namespace, outage.vertex.kind, outage.name, case.model)]
     down = [outage for outage in outages if outage.start_s == sweep.begin_s]
     unstable = {outage.name for outage in outages if outage.kind == OutageKind.SERVICE}
-    groups = (*quorum_tolerance(state, case.model), *store_names(state, case.model))
+    groups = (*quorum_tolerance(state, case.model), *unconfigured_store_names(state, case.model))
     return Survival(
         matrix=SURVIVAL.table(()),
         asked={},
@@ -396,11 +400,11 @@ def _describe_baseline(sweep: FailureSweep, namespace: str, owner_label: str) ->
         ),
         down_before=dict(_explain_down_quorums(baseline, down)),
         anyway=tuple(dict.fromkeys(outage.name for outage in outages if outage.intervals[-1].from_s > sweep.begin_s)),
-        services={name: name not in unstable for name in sorted(judged_services(baseline, namespace))},
+        services={name: name not in unstable for name in sorted(scored_services(baseline, namespace))},
         domains=tuple(domain.name for domain in case.model.failure_domains),
-        groups=tuple(name for name in groups if concerns(namespace, GROUP, name, case.model)),
-        never_replaced=never_replaced(case, state, restarts, namespace),
-        not_restartable=not_restartable(case, state, restarts, namespace),
+        groups=tuple(name for name in groups if is_in_scope(namespace, GROUP, name, case.model)),
+        never_replaced=find_irreplaceable_workloads(case, state, restarts, namespace),
+        not_restartable=build_not_restartable_table(case, state, restarts, namespace),
         namespace=namespace,
         usage=usage_coverage(state, case.model.usage, case.model.host_usage),
         nodes=tuple(node.name for node in state.nodes),
@@ -415,21 +419,21 @@ def _explain_down_quorums(baseline: Health, down: Sequence[Outage]) -> Iterator[
     """Yield the name and cause of each quorum or control plane among the outages in *down*."""
     for outage in down:
         if outage.kind == OutageKind.QUORUM:
-            votes = baseline.own.votes(outage.vertex)
+            votes = baseline.intrinsic.votes(outage.vertex)
             up = int(at(votes.times_s, votes.up, outage.start_s))
-            yield outage.name, f"no quorum: {up} of {votes.members} up" if up < votes.needed else "no leader"
+            yield outage.name, f"no quorum: {up} of {votes.members} up" if up < votes.quorum else "no leader"
         elif outage.kind == OutageKind.CONTROL_PLANE:
             yield "control plane", "not available"
 
 
 def _explain_down_services(
-    state: ClusterState, baseline: Health, summary: Beginning, down: Sequence[Outage]
+    state: ClusterState, baseline: Health, summary: InputSummary, down: Sequence[Outage]
 ) -> Iterator[tuple[str, str]]:
     """Yield the name and cause of each Service in *down*, those without endpoints first."""
     graph = baseline.graph
     pending, rejected = set(summary.pending.columns["workload"]), set(summary.refused.columns["workload"])
-    denials = {dependency.source.key: dependency.why for dependency in refused_at_start(graph) if dependency.fails}
-    denied, services = set(failing_by_policies(graph)), {service.key: service for service in state.cluster.services}
+    denials = {dependency.source.key: dependency.why for dependency in find_initial_denials(graph) if dependency.fails}
+    denied, services = set(find_down_by_policy(graph)), {service.key: service for service in state.cluster.services}
     outages = (outage for outage in down if outage.kind == OutageKind.SERVICE)
     for outage in sorted(outages, key=lambda outage: (not outage.is_direct, outage.name)):
         name, workloads = outage.name, {vertex.key for vertex in graph.backends.get(outage.vertex, ())}
@@ -438,14 +442,14 @@ def _explain_down_services(
         elif outage.vertex in denied and not outage.is_direct:
             yield name, "it depends on a Service that a NetworkPolicy breaks"
         elif not outage.is_direct:
-            dependencies = (vertex for vertex in graph.below(outage.vertex) if vertex.kind == SERVICE)
-            lacks_service = any(baseline.own(vertex).at(outage.start_s) == FAILS for vertex in dependencies)
+            dependencies = (vertex for vertex in graph.serving_closure(outage.vertex) if vertex.kind == SERVICE)
+            lacks_service = any(baseline.intrinsic(vertex).at(outage.start_s) == FAILS for vertex in dependencies)
             yield name, "it depends on a Service that is down" if lacks_service else "a dependency is down"
         elif workloads & pending:
             yield name, "its pods are Pending"
         elif workloads & rejected:
             yield name, "admission rejects its pods"
-        elif name in services and (ports := lacking_ports(state, services[name])):
+        elif name in services and (ports := find_unresolved_target_ports(state, services[name])):
             yield name, f"its pods have no port named {' or '.join(ports)}"
         else:
             yield name, "no ready endpoint" if workloads else SELECTS_NO_POD
@@ -461,16 +465,16 @@ def _with_damages(
         if failure.kind == FailureKind.NODE:
             singles[failure.nodes[0]] = damages[-1]
     ranks, ranked = dict[Failure, int](), Counter[str]()
-    for damage in worst_first(damages):
+    for damage in sort_worst_first(damages):
         ranked[damage.kind] += 1
         ranks[damage.failure] = ranked[damage.kind]
     causes = [
-        {"lost": damage.lost, **row, "owner": survival.owners.get((row["kind"], row["object"]), "")}
+        {"lost": damage.label, **row, "owner": survival.owners.get((row["kind"], row["object"]), "")}
         for damage in damages
         for row in damage.causes
     ]
     assert survival.beginning is not None
-    summary = survival.beginning.with_needs(sweep.baseline.graph, has_outage=bool(causes))
+    summary = survival.beginning.with_dependencies(sweep.baseline.graph, has_outage=bool(causes))
     failed_nodes = {node for failure in failures for node in failure.nodes}
     summary = summary.with_external_controllers(sweep.start.state, workloads_on_nodes(sweep.start.state, failed_nodes))
     return replace(
@@ -478,8 +482,8 @@ def _with_damages(
         matrix=SURVIVAL.table(_build_row(survival, damage, ranks[damage.failure]) for damage in damages),
         failing=FAILING_BY_LOSS.table(causes),
         damages=tuple(damages),
-        beginning=with_missing_kinds(
-            replace(summary, one_run=OneRun(sweep.start.seed, "lose NODE") if causes else None),
+        beginning=add_missing_kind_notes(
+            replace(summary, one_run=SingleRun(sweep.start.seed, "lose NODE") if causes else None),
             sweep.start.state,
             preempts=any(damage.has_preemption for damage in damages),
             interrupts=True,
@@ -489,7 +493,7 @@ def _with_damages(
 
 def _build_row(survival: Survival, damage: Damage, rank: int) -> dict[str, Any]:
     """Build the row of the table ``survival``. A screened failure leaves most cells empty."""
-    if damage.method == Method.SIMULATED:
+    if damage.method == EvaluationMethod.SIMULATED:
         metrics = {**damage.metrics, "pods_short": damage.pods_short}
     else:
         metrics = EMPTY_ROW | {
@@ -498,7 +502,7 @@ def _build_row(survival: Survival, damage: Damage, rank: int) -> dict[str, Any]:
         }
     return metrics | {
         "loss": damage.kind,
-        "lost": damage.lost,
+        "lost": damage.label,
         "services_may_fail": len(damage.may_fail),
         "rank": rank,
         "unsafe": bool(damage.outages),
@@ -509,7 +513,9 @@ def _build_row(survival: Survival, damage: Damage, rank: int) -> dict[str, Any]:
     }
 
 
-def list_domains(start: Start, label: str, *, with_zones: bool) -> tuple[dict[str, list[Failure]], tuple[str, ...]]:
+def list_domains(
+    start: SimulationStart, label: str, *, with_zones: bool
+) -> tuple[dict[str, list[Failure]], tuple[str, ...]]:
     """Return the zone and region failures by kind, and warnings about missing labels.
 
     A kind without failures gets a warning only if *label* asks for it, or if it is the first and no kind has any.
@@ -517,7 +523,7 @@ def list_domains(start: Start, label: str, *, with_zones: bool) -> tuple[dict[st
     network, nodes = start.case.model.network, start.case.cluster.nodes
     known = {key for node in nodes for key in node.labels}
     if label and label not in known:
-        raise no_label(Argument("label"), label, nodes)
+        raise unknown_label_error(Argument("label"), label, nodes)
     region_label = label or (network.region_label if network is not None else REGION)
     zone_label = next((key for key in ZONE_LABELS if key in known), region_label)
     labels = {FailureKind.ZONE: zone_label} if with_zones and zone_label != region_label else {}

@@ -16,18 +16,18 @@ from typing import Any
 
 from distributed import Client, Future, KilledWorker
 
-from gxsim.analysis.sweep.worker import KILLED, Task, code_digest, play
+from gxsim.analysis.sweep.worker import KILLED, RunTask, code_digest, run_task
 from gxsim.errors import Argument, ScenarioError
 from gxsim.util.units import human_duration
 
 CONNECT_S = 10.0
-LOOK_S = 1.0  # between two counts of the workers
+POLL_INTERVAL_S = 1.0  # between two counts of the workers
 # Time without workers until a warning, and until the study ends. A cluster may scale from 0.
-SILENT_S, WITHOUT_WORKERS_S = 15.0, 300.0
-QUEUED = 2  # runs in flight per worker, so that no worker idles
+NO_WORKER_WARNING_S, NO_WORKER_TIMEOUT_S = 15.0, 300.0
+RUNS_PER_WORKER = 2  # runs in flight per worker, so that no worker idles
 # silenced: their tracebacks become one-line errors here
 LOGGERS = ("distributed", "distributed.client", "tornado.application")
-INSTALL = "install the same Python and gxsim versions on every worker"
+INSTALL_HINT = "install the same Python and gxsim versions on every worker"
 
 _LOG = logging.getLogger("gxsim")
 
@@ -39,7 +39,7 @@ class DaskCluster:
     """
 
     def __init__(self, payload: bytes, address: str):
-        self._where, self._parcel, self._stack = Argument("dask", address), payload, ExitStack()
+        self._where, self._payload, self._stack = Argument("dask", address), payload, ExitStack()
         for logger in map(logging.getLogger, LOGGERS):
             self._stack.callback(logger.setLevel, logger.level)
             logger.setLevel(logging.CRITICAL + 1)
@@ -50,18 +50,18 @@ class DaskCluster:
             raise ScenarioError(self._where, f"cannot connect to the Dask scheduler ({error})") from None
         self._stack.callback(self._client.close, CONNECT_S)
         self._arrival = threading.Event()
-        self._sent: Future | None = None
-        self._workers, self._counted_s, self._had_workers_s = 0, -LOOK_S, time.monotonic()
+        self._payload_future: Future | None = None
+        self._workers, self._counted_s, self._had_workers_s = 0, -POLL_INTERVAL_S, time.monotonic()
 
-    def play(self, tasks: Sequence[Task], on_result: Callable[[Task, str], None]) -> None:
+    def run_tasks(self, tasks: Sequence[RunTask], on_result: Callable[[RunTask, str], None]) -> None:
         """Simulate *tasks*, and call *on_result* with the outcome of each as it arrives.
 
         Dask abandons every run that was assigned to several workers when they died (``allowed-failures``), even one
         that was only queued there. Each abandoned run is therefore retried alone at the end.
         """
         try:
-            for task in self._given_up(tasks, on_result):
-                if self._given_up([task], on_result):
+            for task in self._run_batch(tasks, on_result):
+                if self._run_batch([task], on_result):
                     on_result(task, KILLED)
         except Exception as error:
             if self._client.status == "running" and not isinstance(error, OSError | CancelledError):
@@ -73,17 +73,17 @@ class DaskCluster:
         with suppress(OSError):
             self._stack.close()
 
-    def _given_up(self, tasks: Sequence[Task], on_result: Callable[[Task, str], None]) -> list[Task]:
+    def _run_batch(self, tasks: Sequence[RunTask], on_result: Callable[[RunTask, str], None]) -> list[RunTask]:
         """Simulate *tasks*, and return those that Dask abandons."""
-        waiting, running, abandoned = deque(tasks), dict[Future, Task](), list[Task]()
+        waiting, running, abandoned = deque(tasks), dict[Future, RunTask](), list[RunTask]()
         try:
             while waiting or running:
-                max_running = QUEUED * max(self._count_workers(), 1)
+                max_running = RUNS_PER_WORKER * max(self._count_workers(), 1)
                 while waiting and len(running) < max_running:
                     task = waiting.popleft()
                     running[future := self._submit(task)] = task
                     future.add_done_callback(lambda _: self._arrival.set())
-                self._arrival.wait(LOOK_S)
+                self._arrival.wait(POLL_INTERVAL_S)
                 self._arrival.clear()
                 abandoned += self._collect(running, on_result)
         except KeyboardInterrupt:
@@ -92,12 +92,12 @@ class DaskCluster:
             raise
         return abandoned
 
-    def _collect(self, running: dict[Future, Task], on_result: Callable[[Task, str], None]) -> list[Task]:
+    def _collect(self, running: dict[Future, RunTask], on_result: Callable[[RunTask, str], None]) -> list[RunTask]:
         """Remove finished runs from *running* and report their outcomes. Return the tasks that Dask abandoned."""
         abandoned = []
         for future in [future for future in running if future.status in ("finished", "error", "cancelled")]:
             try:
-                outcome = self._ask(self._client.gather, future)
+                outcome = self._call_with_timeout(self._client.gather, future)
             except TimeoutError:  # the result was lost with its worker, and is being recomputed
                 continue
             except KilledWorker:
@@ -105,39 +105,41 @@ class DaskCluster:
             except Exception as error:
                 if future.status != "error":
                     raise
-                raise ScenarioError(self._where, f"a worker cannot run the study: {error}; {INSTALL}") from None
+                raise ScenarioError(self._where, f"a worker cannot run the study: {error}; {INSTALL_HINT}") from None
             else:
                 on_result(running.pop(future), outcome)
         return abandoned
 
-    def _ask(self, method: Callable[..., Any], *arguments: Any) -> Any:
+    def _call_with_timeout(self, method: Callable[..., Any], *arguments: Any) -> Any:
         """Call a client *method*, and raise TimeoutError instead of waiting forever."""
         return self._client.sync(method, *arguments, callback_timeout=CONNECT_S)
 
-    def _submit(self, task: Task) -> Future:
+    def _submit(self, task: RunTask) -> Future:
         """Submit one run. The payload is a task rather than scattered data, so Dask recreates it if workers die."""
-        if self._sent is None or self._sent.status == "error":
+        if self._payload_future is None or self._payload_future.status == "error":
             with warnings.catch_warnings(action="ignore"):  # Dask warns about a large graph
-                self._sent = self._client.submit(bytes, self._parcel, pure=False)
-        name = f"{play.__module__}:{play.__name__}"
+                self._payload_future = self._client.submit(bytes, self._payload, pure=False)
+        name = f"{run_task.__module__}:{run_task.__name__}"
 
         def gxsim_run(*arguments: Any) -> str:  # pickled by value, so the scheduler does not need gxsim
             return resolve_name(name)(*arguments)
 
-        return self._client.submit(gxsim_run, code_digest(), self._sent, task.point, task.seed, task.start, pure=False)
+        return self._client.submit(
+            gxsim_run, code_digest(), self._payload_future, task.point, task.seed, task.start, pure=False
+        )
 
     def _count_workers(self) -> int:
         """Return the number of workers. Raises ScenarioError if there have been none for too long."""
-        if (now_s := time.monotonic()) >= self._counted_s + LOOK_S:
+        if (now_s := time.monotonic()) >= self._counted_s + POLL_INTERVAL_S:
             self._workers = 0
             with suppress(TimeoutError):
-                self._workers = len(self._ask(self._client.nthreads))
+                self._workers = len(self._call_with_timeout(self._client.nthreads))
             self._counted_s = now_s
-        limit = human_duration(WITHOUT_WORKERS_S)
+        limit = human_duration(NO_WORKER_TIMEOUT_S)
         if self._workers:
             self._had_workers_s = now_s
-        elif now_s > self._had_workers_s + WITHOUT_WORKERS_S:
+        elif now_s > self._had_workers_s + NO_WORKER_TIMEOUT_S:
             raise ScenarioError(self._where, f"the cluster has had no workers for {limit}; continue with --resume")
-        elif now_s > self._had_workers_s + SILENT_S:
+        elif now_s > self._had_workers_s + NO_WORKER_WARNING_S:
             _LOG.warning("the Dask cluster has no workers; waiting up to %s", limit)
         return self._workers

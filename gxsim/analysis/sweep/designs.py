@@ -14,17 +14,17 @@ from SALib.analyze import morris, sobol
 from SALib.sample import morris as morris_sample
 from SALib.sample import sobol as sobol_sample
 
-from gxsim.analysis.sweep.axes import Dimension
+from gxsim.analysis.sweep.axes import ResolvedAxis
 from gxsim.model.spec.study import GRID, MORRIS, SOBOL, Study
 
 SAMPLES = {MORRIS: 10, SOBOL: 64}
 GRID_SAMPLES = 8192  # looked up in the grid, so they cost no runs
 LEVELS = 4  # Morris levels, as in SALib
-SEED = 1  # fixed, so that point numbers do not depend on the seeds of the runs
-NOISE = 1e-9  # relative difference that summing in another order can cause
+DESIGN_SEED = 1  # fixed, so that point numbers do not depend on the seeds of the runs
+ROUNDING_NOISE = 1e-9  # relative difference that summing in another order can cause
 
 
-class Influence(NamedTuple):
+class Sensitivity(NamedTuple):
     """The sensitivity of a metric to one axis. The fields are columns of the ``sensitivity`` table."""
 
     effect: float | None
@@ -50,26 +50,26 @@ class Design:
     shape: tuple[int, ...]  # number of values of each axis
 
 
-def most_points(study: Study, dimensions: Sequence[Dimension]) -> int:
+def max_point_count(study: Study, dimensions: Sequence[ResolvedAxis]) -> int:
     """Return the number of points that the design of *study* has if none coincide."""
     if study.design == GRID:
         return math.prod(len(axis.values) for axis in dimensions)
-    return _blocks(study, dimensions) * (len(dimensions) + (1 if study.design == MORRIS else 2))
+    return _block_count(study, dimensions) * (len(dimensions) + (1 if study.design == MORRIS else 2))
 
 
-def design_of(study: Study, dimensions: Sequence[Dimension]) -> Design:
+def build_design(study: Study, dimensions: Sequence[ResolvedAxis]) -> Design:
     """Generate the points of *study*. In a grid the last axis changes fastest."""
-    shape, problem = tuple(len(axis.values) for axis in dimensions), _problem(len(dimensions))
-    blocks = _blocks(study, dimensions)
+    shape, problem = tuple(len(axis.values) for axis in dimensions), _salib_problem(len(dimensions))
+    blocks = _block_count(study, dimensions)
     if study.design == MORRIS:
-        shares = morris_sample.sample(problem, blocks, num_levels=LEVELS, seed=SEED).round(12)
+        shares = morris_sample.sample(problem, blocks, num_levels=LEVELS, seed=DESIGN_SEED).round(12)
     else:
-        shares = sobol_sample.sample(problem, blocks, calc_second_order=False, seed=SEED)
+        shares = sobol_sample.sample(problem, blocks, calc_second_order=False, seed=DESIGN_SEED)
     if study.design == GRID:
         points = list(product(*(axis.values for axis in dimensions)))
         sampled = np.ravel_multi_index(tuple((shares * shape).astype(np.intp).T), shape)
     else:
-        drawn = (tuple(map(Dimension.at, dimensions, row)) for row in shares.tolist())
+        drawn = (tuple(map(ResolvedAxis.value_at, dimensions, row)) for row in shares.tolist())
         rows = [*(_trajectories(dimensions, shares) if study.design == MORRIS else drawn)]
         numbers = dict[str, int]()
         sampled = np.array([numbers.setdefault(json.dumps(row, default=str), len(numbers)) for row in rows])
@@ -78,18 +78,18 @@ def design_of(study: Study, dimensions: Sequence[Dimension]) -> Design:
     return Design(name=study.design, points=points, shares=shares, sampled=sampled, shape=shape)
 
 
-def _blocks(study: Study, dimensions: Sequence[Dimension]) -> int:
+def _block_count(study: Study, dimensions: Sequence[ResolvedAxis]) -> int:
     """Return the number of trajectories or base samples. By default, Morris gets enough to cover every listed value."""
     for_values = max(math.ceil(len(axis.values) / 2) for axis in dimensions) if study.design == MORRIS else 0
     return study.samples or max(SAMPLES.get(study.design, GRID_SAMPLES), for_values)
 
 
-def _trajectories(dimensions: Sequence[Dimension], shares: NDArray[np.float64]) -> Iterator[tuple[Any, ...]]:
+def _trajectories(dimensions: Sequence[ResolvedAxis], shares: NDArray[np.float64]) -> Iterator[tuple[Any, ...]]:
     """Yield the points of the Morris trajectories. *shares* determines when each axis steps, and in which direction.
 
     The value pairs of the steps are distributed evenly, because random ones would leave some values untested.
     """
-    blocks, rng = shares.reshape(-1, len(dimensions) + 1, len(dimensions)), np.random.default_rng(SEED)
+    blocks, rng = shares.reshape(-1, len(dimensions) + 1, len(dimensions)), np.random.default_rng(DESIGN_SEED)
     steps = [[*islice(cycle(_steps(axis)), len(blocks))] for axis in dimensions]
     orders = [rng.permutation(len(blocks)) for _ in dimensions]
     for number, block in enumerate(blocks):
@@ -99,12 +99,12 @@ def _trajectories(dimensions: Sequence[Dimension], shares: NDArray[np.float64]) 
             )
 
 
-def _steps(axis: Dimension) -> Iterator[tuple[Any, ...]]:
+def _steps(axis: ResolvedAxis) -> Iterator[tuple[Any, ...]]:
     """Yield the pairs of values that a Morris step on *axis* can connect.
 
     Pairs that are half the list apart come first, and cover all values. A non-numeric axis then yields all other pairs.
     """
-    values = [axis.at(level / (LEVELS - 1)) for level in range(LEVELS)] if axis.is_range else [*axis.values]
+    values = [axis.value_at(level / (LEVELS - 1)) for level in range(LEVELS)] if axis.is_range else [*axis.values]
     if axis.notation:
         values = sorted(values, key=axis.notation.read)
     half = len(values) // 2
@@ -113,23 +113,23 @@ def _steps(axis: Dimension) -> Iterator[tuple[Any, ...]]:
         yield from ((values[i], values[j]) for i, j in combinations(range(len(values)), 2) if j - i != half)
 
 
-def influences(design: Design, means: NDArray[np.float64]) -> list[Influence] | None:
+def compute_sensitivities(design: Design, means: NDArray[np.float64]) -> list[Sensitivity] | None:
     """Compute the sensitivity to each axis from the *means* of the points. Return None if too few are finite.
 
     An axis that makes the means infinite has an infinite effect. One that only makes them NaN has an unknown effect.
     """
-    finite_effects = _of_finite(design, means)
+    finite_effects = _finite_sensitivities(design, means)
     if np.isfinite(means).all():
         return finite_effects
-    unknown = [Influence(None)] * len(design.shape)
-    infinity_effects = _of_finite(design, np.where(np.isnan(means), np.nan, np.isinf(means))) or unknown
-    nan_effects = _of_finite(design, np.isnan(means).astype(float)) or unknown
+    unknown = [Sensitivity(None)] * len(design.shape)
+    infinity_effects = _finite_sensitivities(design, np.where(np.isnan(means), np.nan, np.isinf(means))) or unknown
+    nan_effects = _finite_sensitivities(design, np.isnan(means).astype(float)) or unknown
     by_axis = []
     for on_finite, on_infinity, on_nan in zip(finite_effects or unknown, infinity_effects, nan_effects, strict=True):
         if on_infinity.effect:
-            by_axis.append(Influence(math.inf))
+            by_axis.append(Sensitivity(math.inf))
         elif on_nan.effect and not on_finite.effect:
-            by_axis.append(Influence(None))
+            by_axis.append(Sensitivity(None))
         else:
             by_axis.append(on_finite)
     return None if by_axis == unknown else by_axis
@@ -153,43 +153,43 @@ def compared_points(design: Design, means: NDArray[np.float64], axis: int) -> ND
     return pairs[:, is_finite[pairs].all(axis=0)]
 
 
-def _of_finite(design: Design, means: NDArray[np.float64]) -> list[Influence] | None:
+def _finite_sensitivities(design: Design, means: NDArray[np.float64]) -> list[Sensitivity] | None:
     """Compute the sensitivities from the blocks whose means are all finite. Return None if these are too few."""
     is_complete = np.isfinite(means[design.sampled]).all(axis=1)
     if is_complete.sum() < 2:
         return None
-    values, problem = means[design.sampled[is_complete]], _problem(len(design.shape))
+    values, problem = means[design.sampled[is_complete]], _salib_problem(len(design.shape))
     finite = means[np.isfinite(means)]
-    noise = NOISE * np.abs(finite).max()
+    noise = ROUNDING_NOISE * np.abs(finite).max()
     if np.ptp(values) <= noise:
-        return [Influence(0.0)] * len(design.shape) if np.ptp(finite) <= noise else None
+        return [Sensitivity(0.0)] * len(design.shape) if np.ptp(finite) <= noise else None
     with warnings.catch_warnings(action="ignore"):  # resamples and grid lines may have no two distinct values
         if design.name == MORRIS:
-            by_axis = _by_morris(problem, design.shares[is_complete], values)
+            by_axis = _morris_effects(problem, design.shares[is_complete], values)
         else:
-            by_axis = _by_sobol(problem, design, values, np.where(np.isfinite(means), means, np.nan))
+            by_axis = _sobol_effects(problem, design, values, np.where(np.isfinite(means), means, np.nan))
     return [
         sensitivity if (sensitivity.effect or 0.0) > noise else sensitivity._replace(effect=0.0)
         for sensitivity in by_axis
     ]
 
 
-def _by_morris(problem: dict[str, Any], shares: NDArray, values: NDArray) -> list[Influence]:
+def _morris_effects(problem: dict[str, Any], shares: NDArray, values: NDArray) -> list[Sensitivity]:
     """Compute Morris effects. SALib's mu* refers to the whole range, so it is scaled to the simulated step."""
-    indices = morris.analyze(problem, np.concatenate(shares), values.ravel(), num_levels=LEVELS, seed=SEED)
+    indices = morris.analyze(problem, np.concatenate(shares), values.ravel(), num_levels=LEVELS, seed=DESIGN_SEED)
     step = LEVELS / (2 * (LEVELS - 1))
     pairs = zip(indices["mu_star"], indices["mu_star_conf"], strict=True)
-    return [Influence(float(mean * step), float(error * step)) for mean, error in pairs]
+    return [Sensitivity(float(mean * step), float(error * step)) for mean, error in pairs]
 
 
-def _by_sobol(problem: dict[str, Any], design: Design, values: NDArray, means: NDArray) -> list[Influence]:
+def _sobol_effects(problem: dict[str, Any], design: Design, values: NDArray, means: NDArray) -> list[Sensitivity]:
     """Compute Sobol' indices and the mean effect of each axis.
 
     Each block of *values* has a base point, then that point with each axis resampled in turn, then with all resampled.
     """
     is_grid, by_axis = design.name == GRID, []
     indices = sobol.analyze(
-        problem, values.ravel(), calc_second_order=False, num_resamples=2 if is_grid else 100, seed=SEED
+        problem, values.ravel(), calc_second_order=False, num_resamples=2 if is_grid else 100, seed=DESIGN_SEED
     )
     for axis in range(len(design.shape)):
         alone, total, error = (
@@ -200,10 +200,10 @@ def _by_sobol(problem: dict[str, Any], design: Design, values: NDArray, means: N
             effect = np.nanmean(np.nanmax(grid, axis) - np.nanmin(grid, axis))
         else:
             effect = np.abs(values[:, 1 + axis] - values[:, 0]).mean()
-        by_axis.append(Influence(float(effect), None, min(alone, total), total, None if is_grid else error))
+        by_axis.append(Sensitivity(float(effect), None, min(alone, total), total, None if is_grid else error))
     return by_axis
 
 
-def _problem(axes: int) -> dict[str, Any]:
+def _salib_problem(axes: int) -> dict[str, Any]:
     """Describe the unit cube with *axes* dimensions as a SALib problem."""
     return {"num_vars": axes, "names": [*map(str, range(axes))], "bounds": [[0.0, 1.0]] * axes}

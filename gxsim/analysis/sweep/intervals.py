@@ -11,14 +11,14 @@ from typing import NamedTuple
 
 from scipy.special import betaincinv, stdtrit
 
-from gxsim.analysis.sweep.measures import DURATION, HOLDS, PERCENT
+from gxsim.analysis.sweep.metrics import DURATION, HOLDS, PERCENT
 from gxsim.util.units import duration_s
 
 TAIL = 0.025
-FEWEST_RUNS = 10  # before a precision may stop the runs (Law, Simulation Modeling and Analysis, sequential procedure)
+MIN_RUNS = 10  # before a precision may stop the runs (Law, Simulation Modeling and Analysis, sequential procedure)
 
 
-class Estimate(NamedTuple):
+class MeanEstimate(NamedTuple):
     """A mean with its confidence interval. A single run or an infinite value gives no interval."""
 
     mean: float | None = None
@@ -26,22 +26,22 @@ class Estimate(NamedTuple):
     high: float | None = None
 
 
-def student(values: Sequence[float]) -> Estimate:
+def t_interval(values: Sequence[float]) -> MeanEstimate:
     """Return the mean of independent *values* with Student's t interval."""
     if len(values) < 2 or not all(map(math.isfinite, values)):
-        return Estimate(sum(values) / len(values)) if values else Estimate()
+        return MeanEstimate(sum(values) / len(values)) if values else MeanEstimate()
     mean, half = fmean(values), float(stdtrit(len(values) - 1, 1 - TAIL)) * stdev(values) / math.sqrt(len(values))
-    return Estimate(mean, mean - half, mean + half)
+    return MeanEstimate(mean, mean - half, mean + half)
 
 
-def estimate(values: Sequence[float], unit: str) -> Estimate:
+def estimate_mean(values: Sequence[float], unit: str) -> MeanEstimate:
     """Return the mean of *values* with an interval that is clipped to the range of *unit*.
 
     The fraction of runs in which a comparison holds gets a Clopper-Pearson interval.
     """
-    mean, low, high = student(values)
+    mean, low, high = t_interval(values)
     if low is None or high is None:
-        return Estimate(mean)
+        return MeanEstimate(mean)
     if unit == HOLDS:
         hits, misses = sum(values), len(values) - sum(values)
         low = float(betaincinv(hits, misses + 1, TAIL)) if hits else 0.0
@@ -50,27 +50,27 @@ def estimate(values: Sequence[float], unit: str) -> Estimate:
         low = max(low, 0.0)
     if unit == PERCENT:
         high = min(high, 100.0)
-    return Estimate(mean, low, high)
+    return MeanEstimate(mean, low, high)
 
 
-def difference(old: Sequence[float], new: Sequence[float]) -> Estimate:
+def paired_difference(old: Sequence[float], new: Sequence[float]) -> MeanEstimate:
     """Estimate the mean of *new* minus that of *old*, paired by seed. Rounding errors count as no difference.
 
     If one side has extra runs, they are independent of the pairs, so the two errors add in quadrature.
     """
     pairs, longer = [*zip(old, new, strict=False)], max(old, new, key=len)
     if not pairs or len(old) == len(new):
-        return student([0.0 if math.isclose(a, b) else b - a for a, b in pairs])
+        return t_interval([0.0 if math.isclose(a, b) else b - a for a, b in pairs])
     mean = 0.0 if math.isclose(fmean(old), fmean(new)) else fmean(new) - fmean(old)
-    _, low, high = student([len(pairs) * (b / len(new) - a / len(old)) for a, b in pairs])
-    _, longer_low, longer_high = student(longer)
+    _, low, high = t_interval([len(pairs) * (b / len(new) - a / len(old)) for a, b in pairs])
+    _, longer_low, longer_high = t_interval(longer)
     if low is None or high is None or longer_low is None or longer_high is None:
-        return Estimate(mean)
+        return MeanEstimate(mean)
     half = math.hypot(high - low, (longer_high - longer_low) * math.sqrt(1 - len(pairs) / len(longer))) / 2
-    return Estimate(mean, mean - half, mean + half)
+    return MeanEstimate(mean, mean - half, mean + half)
 
 
-def difference_of_shares(old: Sequence[float], new: Sequence[float]) -> Estimate:
+def paired_proportion_difference(old: Sequence[float], new: Sequence[float]) -> MeanEstimate:
     """Estimate the paired difference of two proportions from values of 0 and 1.
 
     This follows Agresti and Min (2005): half a pair is added to each of the four outcomes.
@@ -78,14 +78,14 @@ def difference_of_shares(old: Sequence[float], new: Sequence[float]) -> Estimate
     gained, lost, pairs = sum(map(lt, old, new)), sum(map(lt, new, old)), len(old) + 2
     centre = (gained - lost) / pairs
     half = NormalDist().inv_cdf(1 - TAIL) * math.sqrt(gained + lost + 1 - pairs * centre**2) / pairs
-    return Estimate((gained - lost) / len(old), max(centre - half, -1.0), min(centre + half, 1.0))
+    return MeanEstimate((gained - lost) / len(old), max(centre - half, -1.0), min(centre + half, 1.0))
 
 
 class Precision(NamedTuple):
     """The target half-width of an interval: an absolute amount, or a fraction of the mean if *is_relative*."""
 
     text: str
-    half: float
+    half_width: float
     is_relative: bool
 
     @classmethod
@@ -107,10 +107,10 @@ class Precision(NamedTuple):
             raise ValueError(f"expected a percentage such as 5% or an amount such as {amount}, got {value!r}")
         return cls(text, half, text.endswith("%") and unit not in (PERCENT, HOLDS))
 
-    def is_missed_by(self, interval: Estimate) -> bool:
+    def is_missed_by(self, interval: MeanEstimate) -> bool:
         """Return True if *interval* is wider than the target. More runs do not help a mean that has no interval."""
         if interval.mean is None or interval.low is None or interval.high is None:
             return False
         # A relative precision p refers to the true mean, so it is p / (1 + p) of the sampled one.
-        allowed = abs(interval.mean) * self.half / (1 + self.half) if self.is_relative else self.half
+        allowed = abs(interval.mean) * self.half_width / (1 + self.half_width) if self.is_relative else self.half_width
         return max(interval.high - interval.mean, interval.mean - interval.low) > allowed

@@ -8,38 +8,44 @@ from pathlib import Path
 from statistics import variance
 from typing import Any, NamedTuple
 
-from gxsim.analysis.core.case import Input, case_of
-from gxsim.analysis.core.input_summary import Beginning
-from gxsim.analysis.core.result import Answer
-from gxsim.analysis.core.seeds import check_runs, further_runs
-from gxsim.analysis.scenario.expectations import LASTING, observe
-from gxsim.analysis.scenario.simulate import LeanRun
-from gxsim.analysis.sweep.exposure import Exposure, exposure_of, notes_on_places, rare_fault, workloads_by_node
-from gxsim.analysis.sweep.intervals import difference, difference_of_shares, student
-from gxsim.analysis.sweep.measures import (
+from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.result import CommandResult
+from gxsim.analysis.core.seeds import check_runs, start_extra_runs
+from gxsim.analysis.scenario.expectations import ONGOING_AT_END, observe
+from gxsim.analysis.scenario.simulate import LazyRun
+from gxsim.analysis.sweep.exposure import (
+    FaultExposure,
+    describe_rare_fault,
+    measure_exposure,
+    placement_notes,
+    workloads_by_node,
+)
+from gxsim.analysis.sweep.intervals import paired_difference, paired_proportion_difference, t_interval
+from gxsim.analysis.sweep.metrics import (
     HIGHER_IS_BETTER,
     HOLDS,
-    Measure,
-    Observation,
-    beginning_of,
+    MetricValue,
+    StudyMetric,
+    build_start,
+    default_metrics,
     down_at_start,
-    main_measures,
-    measured,
-    start_of,
+    run_and_measure,
+    summarize_start,
 )
 from gxsim.analysis.sweep.tables import DIFFERENCES
 from gxsim.errors import Argument, ScenarioError
-from gxsim.kube.state.rng_keys import draw_keys_of
+from gxsim.kube.state.rng_keys import get_draw_keys
 from gxsim.loader.case import Case
-from gxsim.loader.files.cache import equal_parts_read_once
+from gxsim.loader.files.cache import shared_load_cache
 from gxsim.loader.files.size_limits import check_schedules
 from gxsim.model.base.notes import LEFT_OUT
 from gxsim.model.base.table import Table
 from gxsim.simulation.dependencies.graph import SERVICE
-from gxsim.simulation.results.events import event_harms
+from gxsim.simulation.results.events import event_flags
 from gxsim.simulation.results.ranges import (
     EXPECTATION,
-    HARMS,
+    FLAGS,
     MAY_FAIL_FOR,
     NO_ENDPOINT,
     NOT_BACK,
@@ -47,13 +53,13 @@ from gxsim.simulation.results.ranges import (
     WITHOUT,
     WORKLOAD,
     ZERO_IF_ABSENT,
-    Figure,
-    Figures,
-    figures_of,
-    harm,
+    MetricKey,
+    RunMetrics,
+    extract_metrics,
+    flag_metric,
 )
-from gxsim.simulation.results.uptime import without_pods
-from gxsim.traffic.results.request_ranges import channel_figures, path_figures
+from gxsim.simulation.results.uptime import services_without_pods
+from gxsim.traffic.results.request_ranges import channel_metrics, path_metrics
 from gxsim.util.progress import SIMULATE, step
 
 TOTAL = "Total"
@@ -61,7 +67,7 @@ VERDICTS = WORSE, BETTER, UNDECIDED, UNKNOWN, SAME = "worse", "better", "undecid
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Paired(Answer):
+class Paired(CommandResult):
     """The result of ``gxsim.paired``: the ``differences`` of two Scenarios over ``runs`` seeds, starting at ``seed``.
 
     Totals exclude the Services that are ``down`` at the start of both sides, and the ``unshared`` ones that only one
@@ -70,7 +76,7 @@ class Paired(Answer):
     """
 
     differences: Table
-    beginning: Beginning
+    beginning: InputSummary
     seed: int
     runs: int
     horizons_s: tuple[float, float]
@@ -86,13 +92,13 @@ class Paired(Answer):
         return any(row["kind"] in (TOTAL, EXPECTATION) and row["verdict"] == WORSE for row in self.differences.rows())
 
 
-class _Run(NamedTuple):
+class _SideResult(NamedTuple):
     """One side of a pair: its *metrics*, *remarks* on them, and its objects as (kind, name)."""
 
-    figures: Figures
-    remarks: dict[Figure, str]
+    metrics: RunMetrics
+    remarks: dict[MetricKey, str]
     objects: set[tuple[str, str]]
-    exposure: Exposure
+    exposure: FaultExposure
 
 
 def paired(
@@ -145,14 +151,17 @@ def paired(
     check_runs(runs)
     if runs < 2:
         raise ScenarioError(Argument("runs"), "a confidence interval needs at least 2 runs; try 24")
-    with equal_parts_read_once():
-        cases = [_checked(case_of(side, node_shapes, variables, scheduler, strict=strict)) for side in (old, new)]
-    _refuse_new_gaps(*cases)
+    with shared_load_cache():
+        cases = [
+            _require_scenario(resolve_case(side, node_shapes, variables, scheduler, strict=strict))
+            for side in (old, new)
+        ]
+    _reject_dropped_objects(*cases)
     horizons_s = cases[0].scenario.horizon_s, cases[1].scenario.horizon_s
-    cases = [_until(case, max(horizons_s)) for case in cases]
-    start = start_of(cases[0])
-    cases[1] = replace(cases[1], draw_keys=draw_keys_of(start.state))
-    before, after = beginning_of(start), beginning_of(start_of(cases[1]))
+    cases = [_with_horizon(case, max(horizons_s)) for case in cases]
+    start = build_start(cases[0])
+    cases[1] = replace(cases[1], draw_keys=get_draw_keys(start.state))
+    before, after = summarize_start(start), summarize_start(build_start(cases[1]))
     old_services, new_services = ({service.key for service in case.cluster.services} for case in cases)
     if old_services and old_services.isdisjoint(new_services):
         raise ScenarioError(
@@ -160,18 +169,18 @@ def paired(
         )
     down = down_at_start(before) & down_at_start(after)
     old_metrics, new_metrics = (
-        main_measures(case.scenario, has_services=bool(old_services & new_services - down)) for case in cases
+        default_metrics(case.scenario, has_services=bool(old_services & new_services - down)) for case in cases
     )
     measures = [measure for measure in old_metrics if measure in new_metrics]
     one_sided = [measure.text for measure in (*old_metrics, *new_metrics) if measure not in measures]
     seed = cases[0].scenario.seed if seed is None else seed
-    simulate_pair = partial(_pair, cases, measures, down | old_services ^ new_services)
-    with step(SIMULATE, "pairs of runs") as progress, further_runs(simulate_pair, seed, runs) as others:
+    simulate_pair = partial(_simulate_pair, cases, measures, down | old_services ^ new_services)
+    with step(SIMULATE, "pairs of runs") as progress, start_extra_runs(simulate_pair, seed, runs) as others:
         pairs = [simulate_pair(seed)]
         for _, pair in others:
             pairs.append(pair)
             progress.advance(len(pairs), runs)
-    differences = DIFFERENCES.table(_rows(pairs, measures))
+    differences = DIFFERENCES.table(_difference_rows(pairs, measures))
     # inferred dependencies of these Services are not counted
     if down_at_start(before) != down_at_start(after) or old_services - new_services:
         differences = differences.where(lambda row: row["measure"] != MAY_FAIL_FOR)
@@ -185,14 +194,16 @@ def paired(
         down=tuple(sorted(down)),
         one_sided=tuple(one_sided),
         unshared=tuple(sorted(old_services ^ new_services)),
-        other_places=tuple(notes_on_places(exposures["new"])),
+        other_places=tuple(placement_notes(exposures["new"])),
         rare_faults=tuple(
-            f"{side} side {text}" for side, side_exposures in exposures.items() if (text := rare_fault(side_exposures))
+            f"{side} side {text}"
+            for side, side_exposures in exposures.items()
+            if (text := describe_rare_fault(side_exposures))
         ),
     )
 
 
-def _checked(case: Case) -> Case:
+def _require_scenario(case: Case) -> Case:
     """Return *case* after checking that it has a Scenario and that the names in its Model resolve."""
     if case.document is None:
         problem = "the input has no Scenario; add one to each side, or to both with -f"
@@ -201,7 +212,7 @@ def _checked(case: Case) -> Case:
     return case
 
 
-def _refuse_new_gaps(old: Case, new: Case) -> None:
+def _reject_dropped_objects(old: Case, new: Case) -> None:
     """Raise ScenarioError for an object that is invalid only in *new*. Dropping it would flatter that side."""
     known = {note.subject for note in old.notes if note.category == LEFT_OUT}
     for note in new.notes:
@@ -209,41 +220,45 @@ def _refuse_new_gaps(old: Case, new: Case) -> None:
             raise ScenarioError(note.source, f"{note.subject} is invalid on the new side: {note.reason}")
 
 
-def _until(case: Case, horizon_s: float) -> Case:
+def _with_horizon(case: Case, horizon_s: float) -> Case:
     scenario = replace(case.scenario, horizon_s=horizon_s)
     with case.located():
         check_schedules(scenario)
     return replace(case, scenario=scenario)
 
 
-def _pair(cases: Sequence[Case], measures: Sequence[Measure], excluded: Collection[str], seed: int) -> list[_Run]:
+def _simulate_pair(
+    cases: Sequence[Case], measures: Sequence[StudyMetric], excluded: Collection[str], seed: int
+) -> list[_SideResult]:
     """Simulate the old and the new case with *seed*, and return the results of both."""
-    sides = [measured(case.with_seed(seed), measures, excluded) for case in cases]
+    sides = [run_and_measure(case.with_seed(seed), measures, excluded) for case in cases]
     old_placement = workloads_by_node(sides[0][0].start.state)
     return [
-        _read(run, dict(zip(measures, observations, strict=True)), exposure_of(run, old_placement))
+        _collect_metrics(run, dict(zip(measures, observations, strict=True)), measure_exposure(run, old_placement))
         for run, observations, _ in sides
     ]
 
 
-def _read(run: LeanRun, observations: Mapping[Measure, Observation], exposure: Exposure) -> _Run:
+def _collect_metrics(
+    run: LazyRun, observations: Mapping[StudyMetric, MetricValue], exposure: FaultExposure
+) -> _SideResult:
     """Collect all metrics of *run*.
 
     Raises ScenarioError for an expectation that matches nothing, like ``gxsim run``.
     """
     with run.case.located():
         for measure, observation in observations.items():
-            if measure.unit == HOLDS and not observation.is_named:
+            if measure.unit == HOLDS and not observation.target_exists:
                 raise ScenarioError("expect", f"{measure.text}: {observation.remark}")
-        metrics = figures_of(run) | event_harms(run.future.timeline)
-        metrics |= path_figures(run) if "paths" in run else {}
-        metrics |= channel_figures(run) if "ledger_pauses" in run else {}
-        metrics |= _from_the_start(run)
-    observed = {_figure(measure): observation for measure, observation in observations.items()}
+        metrics = extract_metrics(run) | event_flags(run.run.timeline)
+        metrics |= path_metrics(run) if "paths" in run else {}
+        metrics |= channel_metrics(run) if "ledger_pauses" in run else {}
+        metrics |= _metrics_with_permanent_failures(run)
+    observed = {_metric_key(measure): observation for measure, observation in observations.items()}
     metrics |= {metric: observation.value for metric, observation in observed.items() if observation.value is not None}
     objects = {(row["kind"], row["object"]) for row in run["uptime"].rows()}
     objects |= {(WORKLOAD, name) for name in run["workloads"].columns["workload"]}
-    return _Run(
+    return _SideResult(
         metrics,
         {metric: observation.remark for metric, observation in observed.items() if observation.remark},
         objects,
@@ -251,51 +266,53 @@ def _read(run: LeanRun, observations: Mapping[Measure, Observation], exposure: E
     )
 
 
-def _from_the_start(run: LeanRun) -> Figures:
+def _metrics_with_permanent_failures(run: LazyRun) -> RunMetrics:
     """Return metrics that also count objects that never work. They have no outage, but are no better for it.
 
     The time for which an object is at risk includes the time for which it is down.
     """
-    metrics: Figures = {}
+    metrics: RunMetrics = {}
     for row in run["uptime"].rows():
-        metrics[Figure(row["kind"], row["object"], UNAVAILABLE)] = row["failing_s"]
-        metrics[Figure(row["kind"], row["object"], MAY_FAIL_FOR)] = row["failing_s"] + row["may_fail_s"]
+        metrics[MetricKey(row["kind"], row["object"], UNAVAILABLE)] = row["failing_s"]
+        metrics[MetricKey(row["kind"], row["object"], MAY_FAIL_FOR)] = row["failing_s"] + row["may_fail_s"]
         if not row["available_percent"]:
-            metrics[harm(row["kind"], row["object"], NOT_BACK)] = 1
+            metrics[flag_metric(row["kind"], row["object"], NOT_BACK)] = 1
     never_ready = (row["service"] for row in run["services"].rows() if math.isnan(row["availability_percent"]))
-    for service in (*without_pods(run), *never_ready):
-        metrics[Figure(SERVICE, service, NO_ENDPOINT)] = run.case.scenario.horizon_s
-    for workload in set(LASTING[WITHOUT](run)):
-        metrics[Figure(WORKLOAD, workload, WITHOUT)] = observe(run, WITHOUT, workload)[0] or 0.0
+    for service in (*services_without_pods(run), *never_ready):
+        metrics[MetricKey(SERVICE, service, NO_ENDPOINT)] = run.case.scenario.horizon_s
+    for workload in set(ONGOING_AT_END[WITHOUT](run)):
+        metrics[MetricKey(WORKLOAD, workload, WITHOUT)] = observe(run, WITHOUT, workload)[0] or 0.0
     return metrics
 
 
-def _figure(measure: Measure) -> Figure:
+def _metric_key(measure: StudyMetric) -> MetricKey:
     """Return the key under which a total or an expectation appears in the table."""
     kind = EXPECTATION if measure.unit == HOLDS else TOTAL
-    return Figure(kind, measure.text, measure.expectation.measure, measure.unit)
+    return MetricKey(kind, measure.text, measure.expectation.measure, measure.unit)
 
 
-def _rows(pairs: Sequence[Sequence[_Run]], measures: Sequence[Measure]) -> Iterator[dict[str, Any]]:
+def _difference_rows(
+    pairs: Sequence[Sequence[_SideResult]], measures: Sequence[StudyMetric]
+) -> Iterator[dict[str, Any]]:
     """Yield the rows of ``differences``: totals and expectations first, then per-object metrics that are not all 0."""
-    runs, headline = [run for pair in pairs for run in pair], [*map(_figure, measures)]
+    runs, headline = [run for pair in pairs for run in pair], [*map(_metric_key, measures)]
     objects = set().union(*(run.objects for run in runs))
 
-    def value(run: _Run, figure: Figure) -> float | None:
+    def value(run: _SideResult, figure: MetricKey) -> float | None:
         exists = figure[:2] in run.objects or figure[:2] not in objects
-        return run.figures.get(
+        return run.metrics.get(
             figure, 0.0 if exists and figure.measure in ZERO_IF_ABSENT and figure not in headline else None
         )
 
-    for metric in (*headline, *sorted({metric for run in runs for metric in run.figures}.difference(headline))):
+    for metric in (*headline, *sorted({metric for run in runs for metric in run.metrics}.difference(headline))):
         values = [(value(old, metric), value(new, metric)) for old, new in pairs]
         certain = metric._replace(measure=UNAVAILABLE)
         repeats = metric.measure == MAY_FAIL_FOR and all(value(run, metric) == value(run, certain) for run in runs)
         if metric in headline or (any(map(any, values)) and not repeats):
-            yield metric._asdict() | _compared(metric, values) | {"remark": _remark(pairs, metric)}
+            yield metric._asdict() | _compare_metric(metric, values) | {"remark": _remark(pairs, metric)}
 
 
-def _remark(pairs: Sequence[Sequence[_Run]], metric: Figure) -> str:
+def _remark(pairs: Sequence[Sequence[_SideResult]], metric: MetricKey) -> str:
     """Combine the first remark of each side on *metric*."""
     sides = zip(*pairs, strict=True)
     old, new = (next((run.remarks[metric] for run in side if metric in run.remarks), "") for side in sides)
@@ -303,16 +320,16 @@ def _remark(pairs: Sequence[Sequence[_Run]], metric: Figure) -> str:
     return "; ".join(f"{side}: {remark}" for side, remark in remarks.items() if remark)
 
 
-def is_share(measure: str, unit: str) -> bool:
+def is_proportion(measure: str, unit: str) -> bool:
     """Return True if a metric is 0 or 1 in each run, so that its mean is a proportion of the runs."""
-    return unit == HOLDS or measure in HARMS
+    return unit == HOLDS or measure in FLAGS
 
 
-def _compared(metric: Figure, values: Sequence[tuple[float | None, float | None]]) -> dict[str, Any]:
+def _compare_metric(metric: MetricKey, values: Sequence[tuple[float | None, float | None]]) -> dict[str, Any]:
     """Return the means, the difference with its interval, and the verdict for the (old, new) *values* of *metric*."""
     both = [pair for pair in values if None not in pair]
     old, new = ([value for value in side if value is not None] for side in zip(*both or values, strict=True))
-    subtract = difference_of_shares if is_share(metric.measure, metric.unit) else difference
+    subtract = paired_proportion_difference if is_proportion(metric.measure, metric.unit) else paired_difference
     gap, low, high = subtract(old, new) if both else (None, None, None)
     ratio = None
     if len(both) > 1 and all(map(math.isfinite, (*old, *new))) and (unpaired_variance := variance(old) + variance(new)):
@@ -325,5 +342,5 @@ def _compared(metric: Figure, values: Sequence[tuple[float | None, float | None]
         verdict = UNDECIDED
     else:
         verdict = BETTER if (gap > 0) == (metric.unit == HOLDS or metric.measure in HIGHER_IS_BETTER) else WORSE
-    means = {"old": student(old).mean, "new": student(new).mean, "difference": gap, "low": low, "high": high}
+    means = {"old": t_interval(old).mean, "new": t_interval(new).mean, "difference": gap, "low": low, "high": high}
     return means | {"pairs": len(both), "variance_ratio": ratio, "verdict": verdict}

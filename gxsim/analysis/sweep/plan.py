@@ -7,35 +7,36 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from gxsim.analysis.availability.availability import Availability, availability
-from gxsim.analysis.core.input_summary import Beginning
+from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.seeds import check_runs
-from gxsim.analysis.scenario.simulate import LeanRun
+from gxsim.analysis.scenario.simulate import LazyRun
 from gxsim.analysis.sweep import study_file
-from gxsim.analysis.sweep.assumptions import assumed_study
-from gxsim.analysis.sweep.axes import Dimension, dimensions_of, value_text
-from gxsim.analysis.sweep.designs import Design, design_of, most_points
+from gxsim.analysis.sweep.assumptions import build_assumption_study
+from gxsim.analysis.sweep.axes import ResolvedAxis, format_axis_value, resolve_axes
+from gxsim.analysis.sweep.designs import Design, build_design, max_point_count
 from gxsim.analysis.sweep.exposure import WorkloadsByNode, workloads_by_node
-from gxsim.analysis.sweep.intervals import FEWEST_RUNS, Precision
-from gxsim.analysis.sweep.measures import (
-    Measure,
-    Measured,
-    beginning_of,
+from gxsim.analysis.sweep.intervals import MIN_RUNS, Precision
+from gxsim.analysis.sweep.metrics import (
+    MeasuredRun,
+    StudyMetric,
+    build_start,
+    default_metrics,
     down_at_start,
-    main_measures,
-    measured,
-    start_of,
+    run_and_measure,
+    summarize_start,
 )
-from gxsim.analysis.sweep.settings import MODEL, Setting, with_settings
-from gxsim.analysis.sweep.worker import Loader, refuse_new_gaps, remarks_on
+from gxsim.analysis.sweep.settings import MODEL, FieldSetting, with_settings
+from gxsim.analysis.sweep.worker import PointLoader, reject_dropped_objects, start_remarks
 from gxsim.errors import Argument, ScenarioError
-from gxsim.kube.state.rng_keys import draw_keys_of
+from gxsim.kube.state.rng_keys import get_draw_keys
 from gxsim.loader.case import Case, with_file_names
 from gxsim.loader.files.documents import Document
-from gxsim.loader.reading import Reading, read_paths, with_named_files
+from gxsim.loader.reading import ParsedInput, read_paths, with_referenced_files
 from gxsim.loader.scenario.inputs import Input
-from gxsim.loader.scenario.kinds import API_VERSION, named_in
+from gxsim.loader.scenario.kinds import API_VERSION, attribute_errors_to
 from gxsim.model.base.notes import ASSUMED, Note
-from gxsim.model.spec.study import KIND, MOST_RUNS, Study
+from gxsim.model.spec.study import KIND, Study
+from gxsim.model.spec.study import MAX_RUNS as MOST_RUNS
 from gxsim.util.shell_command import command_words
 
 MAX_RUNS = 320  # default limit per point if a precision is set
@@ -43,20 +44,20 @@ ASSUMED_FILE = "assumptions.yaml"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Given:
+class BaselineInput:
     """The input before any axis changes it: the files that were read, the ``settings`` of all points, and its start."""
 
-    loader: Loader
-    paths: Reading
-    settings: Sequence[Setting]
+    loader: PointLoader
+    paths: ParsedInput
+    settings: Sequence[FieldSetting]
     case: Case
-    beginning: Beginning
+    beginning: InputSummary
     remarks: frozenset[str]
     workloads: WorkloadsByNode
 
 
 @dataclass(frozen=True, kw_only=True)
-class Plan:
+class StudyPlan:
     """Everything needed to run a study. Point 0 is the baseline, and the points of ``design`` are numbered from 1.
 
     ``first_seed`` is None for a single run with the Scenario's own seed and tie-breaking. ``not_varied`` is None unless
@@ -67,10 +68,10 @@ class Plan:
     command: Sequence[str]
     document: Document
     study: Study
-    given: Given
-    dimensions: Sequence[Dimension]
+    given: BaselineInput
+    dimensions: Sequence[ResolvedAxis]
     design: Design
-    measures: Sequence[Measure]
+    measures: Sequence[StudyMetric]
     first_seed: int | None
     runs: int
     precision: Precision | None
@@ -79,7 +80,7 @@ class Plan:
 
     @property
     def name(self) -> str:
-        return study_file.name_of(self.document)
+        return study_file.study_name(self.document)
 
     @property
     def points(self) -> range:
@@ -98,17 +99,17 @@ class Plan:
         """Return the seed of the run with the index *run*. It is the same at every point."""
         return run + (self.given.case.scenario.seed if self.first_seed is None else self.first_seed)
 
-    def values(self, point: int) -> list[tuple[Dimension, Any]]:
+    def values(self, point: int) -> list[tuple[ResolvedAxis, Any]]:
         """Return each axis with its value at *point*. Point 0 has none."""
         return [*zip(self.dimensions, self.design.points[point - 1], strict=True)] if point else []
 
     def label(self, point: int) -> str:
         """Describe *point* by its axis values, such as ``replicas=2, grace=20s``."""
-        return ", ".join(f"{axis.name}={value_text(value)}" for axis, value in self.values(point)) or "baseline"
+        return ", ".join(f"{axis.name}={format_axis_value(value)}" for axis, value in self.values(point)) or "baseline"
 
-    def settings(self, point: int) -> list[Setting]:
+    def settings(self, point: int) -> list[FieldSetting]:
         """Return the settings that turn the input files into *point*."""
-        axis_settings = (Setting(field, value) for axis, value in self.values(point) for field in axis.fields)
+        axis_settings = (FieldSetting(field, value) for axis, value in self.values(point) for field in axis.fields)
         return [*self.given.settings, *axis_settings]
 
     def replay(self, point: int, run: int = 0) -> str:
@@ -128,16 +129,16 @@ class Plan:
         if point not in self.points:
             raise ScenarioError(Argument("point"), f"expected 0 to {self.points[-1]}, got {point}")
         given, settings = self.given, self.settings(point)
-        case = given.loader.case(reading_with(given.paths, settings), settings, names_files=True)
-        refuse_new_gaps(case, given.remarks)
+        case = given.loader.case(read_cluster_files(given.paths, settings), settings, names_files=True)
+        reject_dropped_objects(case, given.remarks)
         return case.with_seed(self.first_seed)
 
-    def observed(self, case: Case) -> Measured:
+    def measure_case(self, case: Case) -> MeasuredRun:
         """Simulate *case* and read the metrics of the study. Raises ScenarioError."""
-        return measured(case, self.measures, self.left_out)
+        return run_and_measure(case, self.measures, self.left_out)
 
 
-def plan_of(
+def build_plan(
     paths: Sequence[Input],
     *,
     seed: int | None = None,
@@ -145,7 +146,7 @@ def plan_of(
     node_shapes: Sequence[str] = (),
     variables: Mapping[str, str] | None = None,
     strict: bool = False,
-) -> Plan:
+) -> StudyPlan:
     """Build the plan for the Study among *paths*. Without one, vary the values that their Scenario assumes.
 
     *seed* overrides the first seed, and *runs* the number of runs per point. Raises ScenarioError.
@@ -156,34 +157,36 @@ def plan_of(
     document, paths = study_file.find_study(paths, notes)
     options = {"-f": paths, "--node-shape": node_shapes, "--set-var": [*map("=".join, (variables or {}).items())]}
     command = command_words(["sweep", document.file if document else "", "--strict" if strict else ""], options)
-    loader = Loader(study_file=document.file if document else ASSUMED_FILE, node_shapes=(*node_shapes,), strict=strict)
-    baseline = _given(
-        loader, _read(document, paths, variables), study_file.fixed_settings(document) if document else ()
+    loader = PointLoader(
+        study_file=document.file if document else ASSUMED_FILE, node_shapes=(*node_shapes,), strict=strict
+    )
+    baseline = _load_baseline(
+        loader, _read_input(document, paths, variables), study_file.fixed_settings(document) if document else ()
     )
     baseline = replace(baseline, beginning=baseline.beginning.with_notes(notes))
     if document is None:
-        document, not_varied = _of_assumptions(baseline)
+        document, not_varied = _assumption_study(baseline)
         baseline = replace(baseline, settings=study_file.fixed_settings(document))
-    study, scenario = study_file.study_of(document), baseline.case.scenario
+    study, scenario = study_file.read_study(document), baseline.case.scenario
     services = {service.key for service in baseline.case.cluster.services if service.selector}
-    defaults = main_measures(scenario, has_services=bool(services - down_at_start(baseline.beginning)))
-    dimensions = dimensions_of(study, document, baseline.case)
-    measures = study_file.measures_of(study, document, defaults)
+    defaults = default_metrics(scenario, has_services=bool(services - down_at_start(baseline.beginning)))
+    dimensions = resolve_axes(study, document, baseline.case)
+    measures = study_file.read_metrics(study, document, defaults)
     with study_file.at_field(document, "precision"):
         precision = None if study.precision is None else Precision.parse(study.precision, measures[0].unit)
-    runs = max(runs or study.runs, min(FEWEST_RUNS, study.max_runs or MAX_RUNS) if precision else 1)
-    if (points := most_points(study, dimensions)) * runs > MOST_RUNS:
+    runs = max(runs or study.runs, min(MIN_RUNS, study.max_runs or MAX_RUNS) if precision else 1)
+    if (points := max_point_count(study, dimensions)) * runs > MOST_RUNS:
         problem = f"{points:,} points with {runs:,} runs each exceed the limit of {MOST_RUNS:,} runs"
         raise document.error(("spec", "axes"), f"{problem}; use fewer values or runs, or sample with design: morris")
     yearly = availability(baseline.case) if any(measure.is_yearly for measure in measures) else None
     start = yearly.beginning.with_notes(notes) if yearly else baseline.beginning
-    return Plan(
+    return StudyPlan(
         command=command,
         document=document,
         study=study,
-        given=replace(baseline, beginning=_beside_axes(start, dimensions)),
+        given=replace(baseline, beginning=_mark_varied_notes(start, dimensions)),
         dimensions=dimensions,
-        design=design_of(study, dimensions),
+        design=build_design(study, dimensions),
         measures=measures,
         first_seed=scenario.seed if seed is None and runs > 1 else seed,
         runs=runs,
@@ -193,7 +196,7 @@ def plan_of(
     )
 
 
-def _beside_axes(start: Beginning, dimensions: Sequence[Dimension]) -> Beginning:
+def _mark_varied_notes(start: InputSummary, dimensions: Sequence[ResolvedAxis]) -> InputSummary:
     """Return *start* with its notes marked "at point 0 only" where an axis replaces the assumed value."""
     paths = {".".join(field.words[2:]) for axis in dimensions for field in axis.fields if field.target == MODEL}
     notes = []
@@ -203,43 +206,45 @@ def _beside_axes(start: Beginning, dimensions: Sequence[Dimension]) -> Beginning
     return replace(start, notes=tuple(notes))
 
 
-def _read(study: Document | None, paths: Sequence[Input], variables: Mapping[str, str] | None) -> Reading:
+def _read_input(study: Document | None, paths: Sequence[Input], variables: Mapping[str, str] | None) -> ParsedInput:
     """Read the input that *study* names, followed by *paths*. Raises ScenarioError if a needed Scenario is missing."""
-    with named_in(study, "input") if study and not paths else nullcontext():
-        reading = read_paths([*(study_file.input_of(study) if study else ()), *paths], variables)
+    with attribute_errors_to(study, "input") if study and not paths else nullcontext():
+        reading = read_paths([*(study_file.input_paths(study) if study else ()), *paths], variables)
     if reading.scenario is None and not (study and study_file.is_yearly(study)):
         problem = "the input has no Scenario; create one with gxsim init"
         raise study.error(("spec", "input"), problem) if study else ScenarioError(" ".join(reading.paths), problem)
     return reading
 
 
-def reading_with(paths: Reading, settings: Sequence[Setting]) -> Reading:
+def read_cluster_files(paths: ParsedInput, settings: Sequence[FieldSetting]) -> ParsedInput:
     """Apply the *settings* that select cluster files, then read the files that the Scenario names."""
-    return with_named_files(with_settings(paths, [setting for setting in settings if setting.field.names_cluster], ""))
+    return with_referenced_files(
+        with_settings(paths, [setting for setting in settings if setting.field.selects_cluster_files], "")
+    )
 
 
-def _given(loader: Loader, paths: Reading, settings: Sequence[Setting]) -> Given:
+def _load_baseline(loader: PointLoader, paths: ParsedInput, settings: Sequence[FieldSetting]) -> BaselineInput:
     """Load the baseline: *paths* with the *settings* that all points share."""
-    reading = reading_with(paths, settings)
+    reading = read_cluster_files(paths, settings)
     case = loader.case(reading, settings)
     named = with_file_names(case, reading)
-    start = start_of(case)
-    remarks = frozenset(remarks_on(beginning_of(start)))  # worded as by workers, which know no file names
-    return Given(
-        loader=replace(loader, draw_keys=draw_keys_of(start.state)),
+    start = build_start(case)
+    remarks = frozenset(start_remarks(summarize_start(start)))  # worded as by workers, which know no file names
+    return BaselineInput(
+        loader=replace(loader, draw_keys=get_draw_keys(start.state)),
         paths=paths,
         settings=settings,
         case=named,
-        beginning=beginning_of(start_of(named)),
+        beginning=summarize_start(build_start(named)),
         remarks=remarks,
         workloads=workloads_by_node(start.state),
     )
 
 
-def _of_assumptions(baseline: Given) -> tuple[Document, list[str]]:
+def _assumption_study(baseline: BaselineInput) -> tuple[Document, list[str]]:
     """Generate the Study that varies the assumptions of the baseline. Also return those that stay fixed."""
     with baseline.case.located():
-        spec, not_varied = assumed_study(LeanRun(baseline.case), baseline.beginning.notes)
+        spec, not_varied = build_assumption_study(LazyRun(baseline.case), baseline.beginning.notes)
     if not spec["axes"]:
         raise ScenarioError(" ".join(baseline.paths.paths), "the run has no assumed values to vary; write a Study")
     header = {

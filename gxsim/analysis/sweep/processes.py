@@ -8,16 +8,16 @@ from concurrent.futures import FIRST_COMPLETED, BrokenExecutor, Future, wait
 
 from joblib.externals.loky import ProcessPoolExecutor
 
-from gxsim.analysis.sweep.worker import KILLED, Task, code_digest, play
+from gxsim.analysis.sweep.worker import KILLED, RunTask, code_digest, run_task
 from gxsim.errors import ScenarioError
 from gxsim.util.gc_tuning import keep_freed_memory
-from gxsim.util.process_pool import end_with, without_ctrl_c
+from gxsim.util.process_pool import exit_with_parent, without_ctrl_c
 
-TRIES = 3  # a run fails after it has killed this many workers
-NEW_OBJECTS = 100_000  # allocations between garbage collections, as in the CLI
+MAX_WORKER_DEATHS = 3  # a run fails after it has killed this many workers
+GC_THRESHOLD = 100_000  # allocations between garbage collections, as in the CLI
 
 
-class Processes:
+class LocalEngine:
     """Engine with up to *jobs* local workers.
 
     Each worker is a pool of its own. A shared pool would break when any worker dies, and would not say which run caused
@@ -25,11 +25,11 @@ class Processes:
     """
 
     def __init__(self, payload: bytes, jobs: int):
-        self._parcel, self._jobs = payload, jobs
+        self._payload, self._jobs = payload, jobs
         self._idle = list[ProcessPoolExecutor]()
-        self._busy = dict[Future[str], tuple[Task, ProcessPoolExecutor]]()
+        self._busy = dict[Future[str], tuple[RunTask, ProcessPoolExecutor]]()
 
-    def play(self, tasks: Sequence[Task], on_result: Callable[[Task, str], None]) -> None:
+    def run_tasks(self, tasks: Sequence[RunTask], on_result: Callable[[RunTask, str], None]) -> None:
         """Simulate *tasks*, and call *on_result* with each outcome. Finished runs are still reported on Ctrl-C."""
         waiting, deaths = deque(tasks), Counter[str]()
         try:
@@ -44,7 +44,7 @@ class Processes:
                     else:
                         pool.shutdown(kill_workers=True)
                         deaths[task.key] += 1
-                        if deaths[task.key] == TRIES:
+                        if deaths[task.key] == MAX_WORKER_DEATHS:
                             on_result(task, KILLED)
                         else:
                             waiting.appendleft(task)
@@ -62,21 +62,23 @@ class Processes:
         for pool in (*self._idle, *(pool for _, pool in self._busy.values())):
             pool.shutdown(kill_workers=True)
 
-    def _submit(self, task: Task) -> None:
+    def _submit(self, task: RunTask) -> None:
         with without_ctrl_c():
             pool = (
-                self._idle.pop() if self._idle else ProcessPoolExecutor(1, initializer=_begin, initargs=[os.getpid()])
+                self._idle.pop()
+                if self._idle
+                else ProcessPoolExecutor(1, initializer=_init_worker, initargs=[os.getpid()])
             )
             try:
-                future = pool.submit(play, code_digest(), self._parcel, task.point, task.seed, task.start)
+                future = pool.submit(run_task, code_digest(), self._payload, task.point, task.seed, task.start)
             except (BrokenExecutor, BrokenPipeError):  # the worker was killed between two runs, or at startup
                 future = Future()
                 future.set_exception(BrokenExecutor())
             self._busy[future] = task, pool
 
 
-def _begin(parent: int) -> None:
+def _init_worker(parent: int) -> None:
     """Prepare a worker process: make it exit with its *parent*, and tune memory management."""
-    end_with(parent)
-    gc.set_threshold(NEW_OBJECTS, 20, 20)
+    exit_with_parent(parent)
+    gc.set_threshold(GC_THRESHOLD, 20, 20)
     keep_freed_memory()

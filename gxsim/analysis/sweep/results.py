@@ -8,41 +8,41 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.core.input_summary import Beginning
-from gxsim.analysis.core.result import Answer
-from gxsim.analysis.sweep.axes import value_text
-from gxsim.analysis.sweep.designs import compared_points, influences
-from gxsim.analysis.sweep.exposure import notes_on_places, rare_fault
-from gxsim.analysis.sweep.intervals import difference, estimate, student
-from gxsim.analysis.sweep.long_run import Basis
-from gxsim.analysis.sweep.measures import Observation
-from gxsim.analysis.sweep.plan import Plan
-from gxsim.analysis.sweep.rounds import exposures_of, lacks_precision, values_of
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.result import CommandResult
+from gxsim.analysis.sweep.axes import format_axis_value
+from gxsim.analysis.sweep.designs import compared_points, compute_sensitivities
+from gxsim.analysis.sweep.exposure import describe_rare_fault, placement_notes
+from gxsim.analysis.sweep.intervals import estimate_mean, paired_difference, t_interval
+from gxsim.analysis.sweep.metrics import MetricValue
+from gxsim.analysis.sweep.plan import StudyPlan
+from gxsim.analysis.sweep.rounds import fault_exposures, metric_values, needs_more_runs
 from gxsim.analysis.sweep.tables import FAILED_RUNS, NUMBER, POINT_NOTES, POINTS, RUNS, SENSITIVITY, with_axes
-from gxsim.analysis.sweep.worker import Outcome
+from gxsim.analysis.sweep.worker import RunOutcome
+from gxsim.analysis.sweep.yearly_downtime import DowntimeBasis
 from gxsim.model.base.table import Table, TableSchema
 from gxsim.util.units import listed
 
 Row = dict[str, Any]
-Outcomes = Sequence[Sequence[Outcome]]  # indexed by point, then by run
+Outcomes = Sequence[Sequence[RunOutcome]]  # indexed by point, then by run
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, repr=False)
-class Sweep(Answer):
+class Sweep(CommandResult):
     """The result of ``gxsim.sweep``.
 
     The attribute ``played`` counts all runs, of which ``resumed`` were taken from the store. ``bases`` holds the
     assumptions behind the yearly downtime of each point that gave a result.
     """
 
-    plan: Plan
+    plan: StudyPlan
     points: Table
     sensitivity: Table
     runs: Table
     failed_runs: Table
     point_notes: Table
-    beginning: Beginning
-    bases: Mapping[int, Basis]
+    beginning: InputSummary
+    bases: Mapping[int, DowntimeBasis]
     played: int
     resumed: int
 
@@ -61,11 +61,11 @@ class Sweep(Answer):
         return [row for row in self.sensitivity.rows() if row["measure"] == self.plan.measures[index].text]
 
 
-def sweep_of(plan: Plan, outcomes: Outcomes, resumed: int) -> Sweep:
+def build_result(plan: StudyPlan, outcomes: Outcomes, resumed: int) -> Sweep:
     """Build the result of a study from the *outcomes* of all its runs."""
-    axes = [_axes_at(plan, point) for point in plan.points]
+    axes = [_axis_cells(plan, point) for point in plan.points]
     restored = {workload for runs in outcomes for outcome in runs for workload in outcome.basis.restored}
-    outcomes = [[_comparable(plan, outcome, restored) for outcome in runs] for runs in outcomes]
+    outcomes = [[_mask_incomparable(plan, outcome, restored) for outcome in runs] for runs in outcomes]
 
     def table(schema: TableSchema, rows: Iterable[Row]) -> Table:
         names = [axis.name for axis in plan.dimensions], [axis.name for axis in plan.dimensions if axis.has_units]
@@ -80,9 +80,9 @@ def sweep_of(plan: Plan, outcomes: Outcomes, resumed: int) -> Sweep:
     )
     return Sweep(
         plan=plan,
-        points=table(POINTS, _points(plan, outcomes)),
-        sensitivity=SENSITIVITY.table(_sensitivity(plan, outcomes)),
-        runs=table(RUNS, _runs(plan, outcomes)),
+        points=table(POINTS, _point_rows(plan, outcomes)),
+        sensitivity=SENSITIVITY.table(_sensitivity_rows(plan, outcomes)),
+        runs=table(RUNS, _run_rows(plan, outcomes)),
         failed_runs=table(FAILED_RUNS, failed),
         point_notes=POINT_NOTES.table(
             {"point": point, "note": note} for point, note in notes if not point or (0, note) not in notes
@@ -94,38 +94,38 @@ def sweep_of(plan: Plan, outcomes: Outcomes, resumed: int) -> Sweep:
     )
 
 
-def _comparable(plan: Plan, outcome: Outcome, restored: set[str]) -> Outcome:
+def _mask_incomparable(plan: StudyPlan, outcome: RunOutcome, restored: set[str]) -> RunOutcome:
     """Mark the yearly metrics of *outcome* unknown if it omits a restore time that other points count.
 
     *restored* names the workloads that some point restores. A point that loses their data would otherwise look better.
     """
     if not (names := sorted(restored.intersection(outcome.basis.unrestored))):
         return outcome
-    unknown = Observation(None, f"a disk failure erases {listed(names, 2)}, and only other points count the restore")
+    unknown = MetricValue(None, f"a disk failure erases {listed(names, 2)}, and only other points count the restore")
     pairs = zip(plan.measures, outcome.observations, strict=True)
     return outcome._replace(
         observations=[unknown if measure.is_yearly else observation for measure, observation in pairs]
     )
 
 
-def _notes(runs: Sequence[Outcome], baseline: Sequence[Outcome]) -> Iterator[str]:
+def _notes(runs: Sequence[RunOutcome], baseline: Sequence[RunOutcome]) -> Iterator[str]:
     """Yield the notes of the *runs* of one point, including how its placement differs from the *baseline*."""
     yield from (note for run in runs for note in run.notes)
-    for note in notes_on_places(exposures_of(runs), exposures_of(baseline)):
+    for note in placement_notes(fault_exposures(runs), fault_exposures(baseline)):
         yield f"{note}, unlike in the baseline"
 
 
-def _axes_at(plan: Plan, point: int) -> Row:
+def _axis_cells(plan: StudyPlan, point: int) -> Row:
     """Return the table cells with the axis values of *point*. They are None for point 0."""
     row: Row = {}
     for axis, value in plan.values(point) or [(axis, None) for axis in plan.dimensions]:
-        row[axis.name] = value if not point or (axis.notation and not axis.has_units) else value_text(value)
+        row[axis.name] = value if not point or (axis.notation and not axis.has_units) else format_axis_value(value)
         if axis.notation and axis.has_units:
             row[axis.name + NUMBER] = float(axis.notation.read(value)) if point else None
     return row
 
 
-def _runs(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
+def _run_rows(plan: StudyPlan, outcomes: Outcomes) -> Iterator[Row]:
     """Yield the rows of the ``runs`` table, one per run and metric."""
     for point, runs in enumerate(outcomes):
         for run, outcome in enumerate(runs):
@@ -134,32 +134,32 @@ def _runs(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
                 yield named | {"value": value, "remark": remark}
 
 
-def _points(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
+def _point_rows(plan: StudyPlan, outcomes: Outcomes) -> Iterator[Row]:
     """Yield the rows of the ``points`` table, one per point and metric."""
     ranks = _ranks(plan, outcomes)
-    best = values_of(outcomes[next(iter(ranks))], 0) if ranks else []
+    best = metric_values(outcomes[next(iter(ranks))], 0) if ranks else []
     for point, runs in enumerate(outcomes):
-        first = values_of(runs, 0)
-        gap, low, high = difference(best, first)
+        first = metric_values(runs, 0)
+        gap, low, high = paired_difference(best, first)
         is_like_best = all(map(math.isfinite, first)) and (
             gap == 0 if low is None or high is None else low <= 0 <= high
         )
-        precise = plan.precision and student(first).low is not None and not lacks_precision(plan, runs)
-        rarity = rare_fault(exposures_of(runs))
+        precise = plan.precision and t_interval(first).low is not None and not needs_more_runs(plan, runs)
+        rarity = describe_rare_fault(fault_exposures(runs))
         point_cells = {
             "rank": ranks.get(point),
             "like_best": is_like_best if point in ranks else None,
             "precise": precise,
         }
         for index, measure in enumerate(plan.measures):
-            values = values_of(runs, index)
+            values = metric_values(runs, index)
             observations = sorted((outcome.observations[index] for outcome in runs if not outcome.error), key=_is_known)
             remarks = (*(outcome.error for outcome in runs), *map(_remark, observations), rarity)
             yield {
                 "point": point,
                 "measure": measure.text,
                 "unit": measure.unit,
-                **estimate(values, measure.unit)._asdict(),
+                **estimate_mean(values, measure.unit)._asdict(),
                 "least": min(values, default=None),
                 "most": max(values, default=None),
                 "runs": len(values),
@@ -168,22 +168,26 @@ def _points(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
             }
 
 
-def _remark(observation: Observation) -> str:
+def _remark(observation: MetricValue) -> str:
     """Return the remark for a table cell. A missing target is not a typo here: that would have ended the study."""
-    return observation.remark if observation.is_named else "the measured object has no pods or is absent at this point"
+    return (
+        observation.remark
+        if observation.target_exists
+        else "the measured object has no pods or is absent at this point"
+    )
 
 
 def _is_known(observation: Sequence[Any]) -> bool:
     return observation[0] is not None
 
 
-def _mean(outcomes: Sequence[Outcome], measure: int) -> float:
+def _mean(outcomes: Sequence[RunOutcome], measure: int) -> float:
     """Return the mean of the metric *measure*, or NaN if a run lacks a value, because that run may be a bad one."""
-    values = values_of(outcomes, measure)
+    values = metric_values(outcomes, measure)
     return fmean(values) if len(values) == len(outcomes) else math.nan
 
 
-def _ranks(plan: Plan, outcomes: Outcomes) -> dict[int, int]:
+def _ranks(plan: StudyPlan, outcomes: Outcomes) -> dict[int, int]:
     """Map each point with a known first metric to its rank, best first. Later metrics, then point order, break ties."""
 
     def badness(point: int) -> list[float]:
@@ -199,15 +203,15 @@ def _ranks(plan: Plan, outcomes: Outcomes) -> dict[int, int]:
     return {point: rank for rank, point in enumerate(ranked, 1)}
 
 
-def _sensitivity(plan: Plan, outcomes: Outcomes) -> Iterator[Row]:
+def _sensitivity_rows(plan: StudyPlan, outcomes: Outcomes) -> Iterator[Row]:
     """Yield the rows of the ``sensitivity`` table: for each metric, the axes by decreasing effect."""
     for index, measure in enumerate(plan.measures):
         means = np.array([_mean(runs, index) for runs in outcomes[1:]])
-        values = [values_of(runs, index) for runs in outcomes[1:]]
-        by_axis = enumerate(influences(plan.design, means) or ())
+        values = [metric_values(runs, index) for runs in outcomes[1:]]
+        by_axis = enumerate(compute_sensitivities(plan.design, means) or ())
         for number, influence in sorted(by_axis, key=lambda pair: -(pair[1].effect or 0.0)):
             axis, pairs = plan.dimensions[number], compared_points(plan.design, means, number).T
-            gaps = (difference(values[first], values[second]) for first, second in pairs)
+            gaps = (paired_difference(values[first], values[second]) for first, second in pairs)
             halves = [(high - low) / 2 for _, low, high in gaps if low is not None and high is not None]
             yield {
                 "measure": measure.text,

@@ -6,27 +6,27 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Protocol
 
-from gxsim.analysis.sweep.exposure import Exposure, rare_fault
-from gxsim.analysis.sweep.intervals import estimate
-from gxsim.analysis.sweep.plan import Plan
-from gxsim.analysis.sweep.store import Store
-from gxsim.analysis.sweep.tasks import Tasks
-from gxsim.analysis.sweep.worker import Outcome, Task
-from gxsim.model.spec.study import MOST_RUNS
-from gxsim.util.progress import SIMULATE, Step, step
+from gxsim.analysis.sweep.exposure import FaultExposure, describe_rare_fault
+from gxsim.analysis.sweep.intervals import estimate_mean
+from gxsim.analysis.sweep.plan import StudyPlan
+from gxsim.analysis.sweep.store import RunStore
+from gxsim.analysis.sweep.tasks import TaskFactory
+from gxsim.analysis.sweep.worker import RunOutcome, RunTask
+from gxsim.model.spec.study import MAX_RUNS
+from gxsim.util.progress import SIMULATE, ProgressStep, step
 from gxsim.util.units import counted, human_duration
 
 _LOG = logging.getLogger("gxsim")
 
 
-class Engine(Protocol):
+class RunEngine(Protocol):
     """A backend that simulates runs: local processes or a Dask cluster."""
 
-    def play(self, tasks: Sequence[Task], on_result: Callable[[Task, str], None]) -> None: ...
+    def run_tasks(self, tasks: Sequence[RunTask], on_result: Callable[[RunTask, str], None]) -> None: ...
     def close(self) -> None: ...
 
 
-def values_of(outcomes: Sequence[Outcome], measure: int) -> list[float]:
+def metric_values(outcomes: Sequence[RunOutcome], measure: int) -> list[float]:
     """Return the known values of the metric with the index *measure*, skipping failed runs."""
     return [
         value
@@ -35,38 +35,38 @@ def values_of(outcomes: Sequence[Outcome], measure: int) -> list[float]:
     ]
 
 
-def exposures_of(outcomes: Sequence[Outcome]) -> list[Exposure]:
+def fault_exposures(outcomes: Sequence[RunOutcome]) -> list[FaultExposure]:
     """Return the fault exposure of each run that did not fail."""
     return [outcome.exposure for outcome in outcomes if not outcome.error]
 
 
-def lacks_precision(plan: Plan, outcomes: Sequence[Outcome]) -> bool:
+def needs_more_runs(plan: StudyPlan, outcomes: Sequence[RunOutcome]) -> bool:
     """Return True if a point needs more runs. Identical values prove nothing while faults hit at random."""
-    values, exposures = values_of(outcomes, 0), exposures_of(outcomes)
+    values, exposures = metric_values(outcomes, 0), fault_exposures(outcomes)
     if plan.precision is None or not values:
         return False
-    interval = estimate(values, plan.measures[0].unit)
+    interval = estimate_mean(values, plan.measures[0].unit)
     has_no_width = interval.low is not None and interval.high is not None and math.isclose(interval.low, interval.high)
     is_untried = has_no_width and len(outcomes) < plan.max_runs
-    if any(exposure.hits_by_chance for exposure in exposures) and (is_untried or rare_fault(exposures)):
+    if any(exposure.is_random for exposure in exposures) and (is_untried or describe_rare_fault(exposures)):
         return True
     return plan.precision.is_missed_by(interval)
 
 
-class Rounds:
+class RunScheduler:
     """Schedules the runs of *plan*. Which runs happen depends only on results, never on their order of arrival.
 
     With *resume*, successful runs are taken from the *store*, and ``resumed`` counts them.
     """
 
-    def __init__(self, plan: Plan, tasks: Tasks, store: Store, *, resume: bool):
+    def __init__(self, plan: StudyPlan, tasks: TaskFactory, store: RunStore, *, resume: bool):
         self._plan, self._tasks, self._store, self._resume = plan, tasks, store, resume
-        self._outcomes = dict[str, Outcome]()
+        self._outcomes = dict[str, RunOutcome]()
         self._runs = dict[str, tuple[int, int]]()  # (point, run) by task key
         self._keys = [list[str]() for _ in plan.points]
-        self._progress, self._began_s, self.resumed = Step(SIMULATE), time.monotonic(), 0
+        self._progress, self._began_s, self.resumed = ProgressStep(SIMULATE), time.monotonic(), 0
 
-    def play(self, engine: Engine) -> list[list[Outcome]]:
+    def run_study(self, engine: RunEngine) -> list[list[RunOutcome]]:
         """Run the study on *engine*, and return the outcomes of each point in seed order.
 
         Raises ScenarioError for a metric that matches nothing at any point.
@@ -75,23 +75,23 @@ class Rounds:
         run_counts = dict.fromkeys(plan.points, plan.runs)
         with step(SIMULATE) as self._progress:
             while run_counts:
-                engine.play(self._open_tasks(run_counts), self._keep)
+                engine.run_tasks(self._pending_tasks(run_counts), self._record_outcome)
                 run_counts = self._next_round()
-        self._check_measures([outcome for point in plan.points for outcome in self._of_point(point)])
-        return [*map(self._of_point, plan.points)]
+        self._check_measures([outcome for point in plan.points for outcome in self._point_outcomes(point)])
+        return [*map(self._point_outcomes, plan.points)]
 
-    def _of_point(self, point: int) -> list[Outcome]:
+    def _point_outcomes(self, point: int) -> list[RunOutcome]:
         return [self._outcomes[key] for key in self._keys[point]]
 
-    def _open_tasks(self, run_counts: dict[int, int]) -> list[Task]:
+    def _pending_tasks(self, run_counts: dict[int, int]) -> list[RunTask]:
         """Return the tasks that bring each point to its *run_counts*. Tasks that can share a start are adjacent."""
-        by_start, stored = dict[str, list[Task]](), 0
+        by_start, stored = dict[str, list[RunTask]](), 0
         for point, runs in run_counts.items():
             for run in range(len(self._keys[point]), runs):
                 task = self._tasks.task(point, run)
                 self._keys[point].append(task.key)
                 self._runs[task.key] = point, run
-                if (text := self._store.outcome(task.key)) and not (outcome := Outcome.parse(text)).error:
+                if (text := self._store.outcome(task.key)) and not (outcome := RunOutcome.parse(text)).error:
                     stored += 1
                     if self._resume:
                         self._outcomes[task.key] = outcome
@@ -113,30 +113,30 @@ class Rounds:
 
     def _next_round(self) -> dict[int, int]:
         """Return the new run count of each point that still misses the precision: doubled, within the limits."""
-        plan, run_counts, remaining = self._plan, {}, MOST_RUNS - len(self._runs)
+        plan, run_counts, remaining = self._plan, {}, MAX_RUNS - len(self._runs)
         for point in plan.points if plan.precision else ():
             runs = len(self._keys[point])
             extra = min(runs, plan.max_runs - runs, remaining)
-            if extra > 0 and lacks_precision(plan, self._of_point(point)):
+            if extra > 0 and needs_more_runs(plan, self._point_outcomes(point)):
                 run_counts[point], remaining = runs + extra, remaining - extra
         return run_counts
 
-    def _keep(self, task: Task, text: str) -> None:
+    def _record_outcome(self, task: RunTask, text: str) -> None:
         """Store the outcome of *task*, given as the JSON *text*, and update the progress."""
         point, run = self._runs[task.key]
         self._store.add(task.key, text, point=self._plan.label(point), seed=self._plan.seed(run))
-        self._outcomes[task.key] = outcome = Outcome.parse(text)
+        self._outcomes[task.key] = outcome = RunOutcome.parse(text)
         self._show_progress()
         if (point, run) == (0, 0):  # warn about a mistyped name before hours of runs
             for measure, observation in zip(self._plan.measures, outcome.observations, strict=False):
-                if not observation.is_named:
+                if not observation.target_exists:
                     _LOG.warning("%s in the baseline: %s", measure.text, observation.remark)
 
-    def _check_measures(self, outcomes: Sequence[Outcome]) -> None:
+    def _check_measures(self, outcomes: Sequence[RunOutcome]) -> None:
         """Raise ScenarioError for a configured metric whose target exists in no run."""
         successful = [outcome.observations for outcome in outcomes if not outcome.error]
         for index, measure in enumerate(self._plan.measures if successful and self._plan.study.measures else ()):
-            if not any(observations[index].is_named for observations in successful):
+            if not any(observations[index].target_exists for observations in successful):
                 problem = f"{measure.text}: {successful[0][index].remark}"
                 raise self._plan.document.error(("spec", "measures", index), problem)
 

@@ -15,7 +15,7 @@ _CREATE = "CREATE TABLE IF NOT EXISTS runs (key TEXT PRIMARY KEY, point TEXT, se
 _INSERT = "INSERT OR REPLACE INTO runs VALUES (?, ?, ?, ?)"
 
 
-class Store:
+class RunStore:
     """The runs saved in *folder*, or in memory without one. Rows are never deleted. All methods raise ScenarioError."""
 
     def __init__(self, folder: Path | None):
@@ -25,7 +25,7 @@ class Store:
             if self.file.is_symlink():
                 raise ScenarioError(str(self.file), "is a symbolic link; a study writes only inside its own folder")
             self.file.parent.mkdir(parents=True, exist_ok=True)
-        with self._explained():
+        with self._translate_errors():
             self._database = sqlite3.connect(self.file or ":memory:", timeout=BUSY_S, isolation_level=None)
             try:
                 self._prepare(self._database)
@@ -42,19 +42,19 @@ class Store:
 
     def outcome(self, key: str) -> str | None:
         """Return the stored outcome of the run *key* as JSON, or None if there is none."""
-        with self._explained():
+        with self._translate_errors():
             rows = self._database.execute("SELECT outcome FROM runs WHERE key = ?", (key,)).fetchall()
         return rows[0][0] if rows else None
 
     def add(self, key: str, outcome: str, *, point: str, seed: int) -> None:
         """Save a run. *point* and *seed* are only for people who inspect the file."""
-        with self._explained():
+        with self._translate_errors():
             self._database.execute(_INSERT, (key, point, str(seed), outcome))
 
     def finish(self) -> None:
         """Close the file and rewrite it in key order, so that its bytes do not depend on the order of the workers."""
         if self.file:
-            with self._explained(), closing(sqlite3.connect(":memory:")) as ordered:
+            with self._translate_errors(), closing(sqlite3.connect(":memory:")) as ordered:
                 with ordered:
                     self._prepare(ordered)
                     ordered.executemany(_INSERT, self._database.execute("SELECT * FROM runs ORDER BY key"))
@@ -65,7 +65,7 @@ class Store:
         self._database.close()
 
     @contextmanager
-    def _explained(self) -> Iterator[None]:
+    def _translate_errors(self) -> Iterator[None]:
         """Convert SQLite errors to ScenarioError."""
         try:
             yield

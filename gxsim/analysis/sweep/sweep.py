@@ -5,14 +5,14 @@ from contextlib import closing
 from pathlib import Path
 
 from gxsim.analysis.core.parallel import cpu_count
-from gxsim.analysis.sweep.plan import Plan, plan_of
-from gxsim.analysis.sweep.processes import Processes
-from gxsim.analysis.sweep.results import Sweep, sweep_of
-from gxsim.analysis.sweep.rounds import Engine, Rounds
-from gxsim.analysis.sweep.store import Store
-from gxsim.analysis.sweep.tasks import Tasks
+from gxsim.analysis.sweep.plan import StudyPlan, build_plan
+from gxsim.analysis.sweep.processes import LocalEngine
+from gxsim.analysis.sweep.results import Sweep, build_result
+from gxsim.analysis.sweep.rounds import RunEngine, RunScheduler
+from gxsim.analysis.sweep.store import RunStore
+from gxsim.analysis.sweep.tasks import TaskFactory
 from gxsim.errors import Argument, ScenarioError
-from gxsim.loader.files.fields import items_of
+from gxsim.loader.files.fields import as_list
 from gxsim.loader.scenario.inputs import Input
 from gxsim.util.progress import LOAD, step
 
@@ -83,15 +83,15 @@ def sweep(
         raise ScenarioError(
             Argument("inputs"), "expected file paths, not a loaded cluster, because a study edits their fields"
         )
-    paths = items_of(inputs)
+    paths = as_list(inputs)
     with step(LOAD):
-        plan = plan_of(
-            paths, seed=seed, runs=runs, node_shapes=items_of(node_shapes), variables=variables, strict=strict
+        plan = build_plan(
+            paths, seed=seed, runs=runs, node_shapes=as_list(node_shapes), variables=variables, strict=strict
         )
-    return play_plan(plan, out=None if out is None else Path(out), resume=resume, jobs=jobs, dask=dask)
+    return run_plan(plan, out=None if out is None else Path(out), resume=resume, jobs=jobs, dask=dask)
 
 
-def play_plan(plan: Plan, *, out: Path | None, resume: bool, jobs: int, dask: str) -> Sweep:
+def run_plan(plan: StudyPlan, *, out: Path | None, resume: bool, jobs: int, dask: str) -> Sweep:
     """Run a study that is already planned. The arguments are those of ``sweep``."""
     if resume and out is None:
         raise ScenarioError(
@@ -100,18 +100,18 @@ def play_plan(plan: Plan, *, out: Path | None, resume: bool, jobs: int, dask: st
     if jobs < 0 or (jobs and dask):
         raise ScenarioError(Argument("jobs"), "expected either a number of local processes or a Dask scheduler")
     with step(LOAD):
-        tasks = Tasks(plan, out)
-    with closing(_engine(tasks.parcel, jobs, dask)) as engine, closing(Store(out)) as store:
-        rounds = Rounds(plan, tasks, store, resume=resume)
-        outcomes = rounds.play(engine)
+        tasks = TaskFactory(plan, out)
+    with closing(_create_engine(tasks.payload, jobs, dask)) as engine, closing(RunStore(out)) as store:
+        rounds = RunScheduler(plan, tasks, store, resume=resume)
+        outcomes = rounds.run_study(engine)
         store.finish()
-    return sweep_of(plan, outcomes, rounds.resumed)
+    return build_result(plan, outcomes, rounds.resumed)
 
 
-def _engine(payload: bytes, jobs: int, dask: str) -> Engine:
+def _create_engine(payload: bytes, jobs: int, dask: str) -> RunEngine:
     """Create the backend: a Dask client if *dask* is an address, otherwise local processes."""
     if not dask:
-        return Processes(payload, jobs or cpu_count())
+        return LocalEngine(payload, jobs or cpu_count())
     try:
         from gxsim.analysis.sweep.dask_cluster import DaskCluster  # slow to import, and Dask is optional
     except ModuleNotFoundError:

@@ -102,7 +102,7 @@ DIFFERENCES = TableSchema(
     ),
     ("gxsim diff --runs",),
 )
-OWN_COLUMNS = {column.name for schema in (POINTS, RUNS, FAILED_RUNS) for column in schema.columns}
+RESERVED_COLUMNS = {column.name for schema in (POINTS, RUNS, FAILED_RUNS) for column in schema.columns}
 
 
 def with_axes(schema: TableSchema, names: list[str], with_units: list[str]) -> TableSchema:

@@ -8,39 +8,39 @@ from typing import Any, Unpack
 
 import numpy as np
 
-from gxsim.analysis.core.arguments import takes_case
-from gxsim.analysis.core.case import Input, case_of
-from gxsim.analysis.core.entry_nodes import notes_on_entries
-from gxsim.analysis.core.eviction import eviction_blocker
-from gxsim.analysis.core.input_summary import Beginning, notes_on_new_volumes
-from gxsim.analysis.core.missing_kinds import with_missing_kinds
-from gxsim.analysis.core.parallel import for_each_loss
+from gxsim.analysis.core.arguments import accept_case_keyword
+from gxsim.analysis.core.case import Input, resolve_case
+from gxsim.analysis.core.entry_nodes import entry_node_notes
+from gxsim.analysis.core.input_summary import InputSummary, missing_storage_class_notes
+from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
+from gxsim.analysis.core.parallel import map_failures
+from gxsim.analysis.core.pdb_eviction import eviction_blocker
 from gxsim.analysis.core.reschedule import (
-    MOST_LOSSES,
+    MAX_NODE_SETS,
     Disruption,
     is_reschedulable,
     nodes_out_of_memory,
     simulate_rescheduling,
 )
-from gxsim.analysis.core.result import Answer, by_name
+from gxsim.analysis.core.result import CommandResult, tables_by_name
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.edits.edits import Changes, edits, notes_on_growth
-from gxsim.analysis.edits.placement_diff import Difference, difference, moves_between, newly_pending
+from gxsim.analysis.edits.edits import Changes, notes_on_growth, parse_edits
+from gxsim.analysis.edits.placement_diff import Difference, build_moves_table, compare_placements, count_newly_pending
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.edits.rollouts import combine_steps
-from gxsim.analysis.headroom.quality import FIGURES, quality
+from gxsim.analysis.headroom.quality import METRICS, measure_quality
 from gxsim.analysis.headroom.requested_increment import median_pod
-from gxsim.analysis.placement.image_places import notes_on_images
+from gxsim.analysis.placement.local_images import notes_on_images
 from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.placement.replacements import refused_replacements
-from gxsim.analysis.placement.scale_down import keeps_node
-from gxsim.analysis.review.diff import Review, diff_of_revisions
-from gxsim.analysis.review.findings import fails
-from gxsim.kube.scheduler import DEFAULT_PROFILE, Profile
-from gxsim.kube.state import PENDING, ClusterState, kind_of
+from gxsim.analysis.placement.replacement_admission import find_rejected_replacements
+from gxsim.analysis.placement.scale_down import describe_scale_down_blockers
+from gxsim.analysis.review.diff import DiffResult, diff_revisions
+from gxsim.analysis.review.findings import has_failing_finding
+from gxsim.kube.scheduler import DEFAULT_PROFILE, SchedulerProfile
+from gxsim.kube.state import PENDING, ClusterState, pod_workload_kind
 from gxsim.kube.state.usage import UsageCoverage, usage_coverage
-from gxsim.loader.control_plane.nodes import without_nodes
-from gxsim.loader.files.fields import items_of
+from gxsim.loader.control_plane.nodes import remove_nodes_from_model
+from gxsim.loader.files.fields import as_list
 from gxsim.model.base.notes import Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.model import Model
@@ -89,7 +89,7 @@ EMPTYING = TableSchema(
 
 
 @dataclass(frozen=True, kw_only=True)
-class WhatIf(Answer):
+class WhatIf(CommandResult):
     """The result of ``whatif``.
 
     Attributes
@@ -125,9 +125,9 @@ class WhatIf(Answer):
     revisions: tuple[Revision, Revision] = field(repr=False)
 
     @cached_property
-    def review(self) -> Review:
+    def review(self) -> DiffResult:
         """The result of ``diff`` for the same change. It simulates node failures, so it is computed on first use."""
-        return diff_of_revisions(*self.revisions)
+        return diff_revisions(*self.revisions)
 
     @property
     def findings(self) -> Table:
@@ -143,28 +143,34 @@ class WhatIf(Answer):
         """Return True if applying the changes does damage, or if a finding has the severity that *fail_on* names."""
         if self.more_waiting(namespace) > 0 or self.difference.in_namespace(namespace).fails:
             return fail_on != "never"
-        return fail_on is not None and fails(self.review.in_namespace(namespace).findings, fail_on)
+        return fail_on is not None and has_failing_finding(self.review.in_namespace(namespace).findings, fail_on)
 
     @property
     def tables(self) -> Mapping[str, Table]:
-        return {**by_name(self.figures, self.steps), **self.difference.tables, **by_name(self.emptying, self.findings)}
+        return {
+            **tables_by_name(self.figures, self.steps),
+            **self.difference.tables,
+            **tables_by_name(self.emptying, self.findings),
+        }
 
     def more_waiting(self, namespace: str = "") -> int:
         """Return the increase in Pending or rejected pods, in *namespace* if one is given."""
         return self.after.waiting_in(namespace) - self.before.waiting_in(namespace)
 
     @property
-    def beginning(self) -> Beginning:
+    def beginning(self) -> InputSummary:
         """The initial placement, with notes on the input and the changes.
 
         Its separate databases are those after the changes.
         """
-        initial = with_missing_kinds(self.before.beginning, self.before.state, evicts=True)
+        initial = add_missing_kind_notes(self.before.beginning, self.before.state, evicts=True)
         initial = initial.with_change(self.before.state, self.after.state)
-        new_volumes = notes_on_new_volumes(self.before.case.cluster, self.after.state)
+        new_volumes = missing_storage_class_notes(self.before.case.cluster, self.after.state)
         removed_nodes = self.before.state.node_index.keys() - self.after.state.node_index.keys()
         control_plane_notes = (
-            () if self.difference.loses_control_plane else without_nodes(self.before.case.model, removed_nodes)[1]
+            ()
+            if self.difference.loses_control_plane
+            else remove_nodes_from_model(self.before.case.model, removed_nodes)[1]
         )
         notes = (
             *self.after.case.cluster.notes,
@@ -176,10 +182,10 @@ class WhatIf(Answer):
         # These notes need no prominent place, because the rollout already shows failed image pulls.
         image_notes = (replace(note, first=False) for note in notes_on_images(self.after.state))
         initial = replace(initial, separate_databases=self.after.beginning.separate_databases)
-        return initial.with_notes((*notes, *notes_on_entries(self.before.case.model, removed_nodes), *image_notes))
+        return initial.with_notes((*notes, *entry_node_notes(self.before.case.model, removed_nodes), *image_notes))
 
 
-@takes_case
+@accept_case_keyword
 def whatif(
     paths: Input,
     shapes: str | Sequence[str] = (),
@@ -231,26 +237,26 @@ def whatif(
     >>> result.more_waiting()
     0
     """
-    case = case_of(paths, [*items_of(shapes), *items_of(node_shapes)], variables, scheduler, strict=strict)
+    case = resolve_case(paths, [*as_list(shapes), *as_list(node_shapes)], variables, scheduler, strict=strict)
     first = Revision.first(case, strict=strict)
-    answer = compared_revisions(first, first.edited(edits(changes, variables)))
-    notes = notes_on_growth(items_of(changes.get("grow", ())), answer.after.case.cluster)
+    answer = compare_revisions(first, first.apply_edits(parse_edits(changes, variables)))
+    notes = notes_on_growth(as_list(changes.get("grow", ())), answer.after.case.cluster)
     return replace(answer, notes_on_changes=tuple(notes))
 
 
-def compared_revisions(first: Revision, last: Revision) -> WhatIf:
+def compare_revisions(first: Revision, last: Revision) -> WhatIf:
     """Compare the cluster after each edit from the revision *first* to its descendant *last*."""
     later = last.since(first) or []
     placed = [revision.placed for revision in (first, *later)]
     steps = [
-        _step(revision.name, moves_between(before, revision.placed))
+        _summarise_moves(revision.name, build_moves_table(before, revision.placed))
         for before, revision in zip(placed, later, strict=False)
     ]
     typical = median_pod(*(placement.state for placement in placed))
-    qualities = [quality(placement, typical) for placement in placed]
+    qualities = [measure_quality(placement, typical) for placement in placed]
     names = ("before", *(step["change"] for step in steps))
     rows: dict[str, list[float | None]] = {
-        FIGURES[name][1]: [metrics.figures[name] for metrics in qualities] for name in FIGURES
+        METRICS[name][1]: [metrics.metrics[name] for metrics in qualities] for name in METRICS
     }
     groups = dict.fromkeys(group for metrics in qualities for group in metrics.quorum)
     rows |= {f"nodes {group} may lose": [metrics.quorum.get(group) for metrics in qualities] for group in groups}
@@ -265,9 +271,9 @@ def compared_revisions(first: Revision, last: Revision) -> WhatIf:
             {"figure": metric, **dict(zip(names, values, strict=True))} for metric, values in rows.items()
         ),
         steps=STEPS.table(steps),
-        emptying=emptying(placed[-1].state, placed[-1].case.model, placed[-1].framework.profile),
+        emptying=build_emptying_table(placed[-1].state, placed[-1].case.model, placed[-1].framework.profile),
         usage=usage_coverage(placed[-1].state, placed[-1].case.model.usage),
-        difference=difference(
+        difference=compare_placements(
             placed[0],
             placed[-1],
             combine_steps([revision.rolled_out for revision in later or [first]]),
@@ -277,16 +283,24 @@ def compared_revisions(first: Revision, last: Revision) -> WhatIf:
     )
 
 
-def _step(name: str, moves: Table) -> dict[str, Any]:
+def _summarise_moves(name: str, moves: Table) -> dict[str, Any]:
     """Build the ``steps`` row of the change *name* from its ``moves`` table."""
     rows = list(moves.rows())
     created = sum(row["pods"] for row in rows if not row["old"])
     deleted = sum(row["pods"] for row in rows if not row["new"])
     moved = sum(row["pods"] for row in rows) - created - deleted
-    return {"change": name, "moved": moved, "new": created, "gone": deleted, "newly_pending": newly_pending(moves)}
+    return {
+        "change": name,
+        "moved": moved,
+        "new": created,
+        "gone": deleted,
+        "newly_pending": count_newly_pending(moves),
+    }
 
 
-def emptying(state: ClusterState, model: Model | None = None, profile: Profile = DEFAULT_PROFILE) -> Table:
+def build_emptying_table(
+    state: ClusterState, model: Model | None = None, profile: SchedulerProfile = DEFAULT_PROFILE
+) -> Table:
     """Build the ``emptying`` table: for each node, whether its pods fit on the other nodes.
 
     ``together`` marks a set of nodes that can all be removed, chosen emptiest first. In a very large cluster, only the
@@ -295,10 +309,12 @@ def emptying(state: ClusterState, model: Model | None = None, profile: Profile =
     pod_nodes = state.pod_node[state.pod_active & (state.pod_node != PENDING)]
     pods = np.bincount(pod_nodes, minlength=len(state.nodes))
     nodes = np.flatnonzero(state.node_exists).tolist()
-    irreplaceable, model = refused_replacements(state), model or Model()
-    emptiest = sorted(sorted(nodes, key=lambda node: (pods[node], node))[:MOST_LOSSES])
-    node_rows = for_each_loss(
-        lambda drained: _emptying_row(state, drained[0], irreplaceable=irreplaceable, model=model, profile=profile),
+    irreplaceable, model = find_rejected_replacements(state), model or Model()
+    emptiest = sorted(sorted(nodes, key=lambda node: (pods[node], node))[:MAX_NODE_SETS])
+    node_rows = map_failures(
+        lambda drained: _build_emptying_row(
+            state, drained[0], irreplaceable=irreplaceable, model=model, profile=profile
+        ),
         [(node,) for node in emptiest],
     )
     rows = dict(zip(emptiest, node_rows, strict=True))
@@ -306,24 +322,24 @@ def emptying(state: ClusterState, model: Model | None = None, profile: Profile =
     for node in sorted((node for node, row in rows.items() if row["can"]), key=lambda node: (rows[node]["pods"], node)):
         rescheduled = simulate_rescheduling(state, (*removed, node), profile, disruption=Disruption.DRAIN)
         must_stay = (
-            rescheduled.pending or _bound_by_volumes(state, (*removed, node)) or nodes_out_of_memory(rescheduled, model)
+            rescheduled.pending or _find_pinned_pods(state, (*removed, node)) or nodes_out_of_memory(rescheduled, model)
         )
         if len(removed) + 1 < len(nodes) and not must_stay:
             removed.append(node)
     return EMPTYING.table({**row, "together": node in removed} for node, row in rows.items())
 
 
-def _emptying_row(
-    state: ClusterState, node: int, *, irreplaceable: Container[int], model: Model, profile: Profile
+def _build_emptying_row(
+    state: ClusterState, node: int, *, irreplaceable: Container[int], model: Model, profile: SchedulerProfile
 ) -> dict[str, Any]:
     """Check whether *node* alone can be emptied.
 
     *irreplaceable* holds the pods whose replacements admission rejects.
     """
     pods = np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist()
-    daemons = [pod for pod in pods if kind_of(state, pod) == "DaemonSet" or state.pod_static[pod]]
-    bare = [pod for pod in pods if kind_of(state, pod) == "Pod" and not state.pod_static[pod]]
-    pinned = _bound_by_volumes(state, (node,))
+    daemons = [pod for pod in pods if pod_workload_kind(state, pod) == "DaemonSet" or state.pod_static[pod]]
+    bare = [pod for pod in pods if pod_workload_kind(state, pod) == "Pod" and not state.pod_static[pod]]
+    pinned = _find_pinned_pods(state, (node,))
     rescheduled = simulate_rescheduling(state, (node,), profile, disruption=Disruption.DRAIN)
     pending, overcommitted = len(rescheduled.pending), nodes_out_of_memory(rescheduled, model)
     rejected = sum(pod in irreplaceable for pod in pods if pod not in daemons)
@@ -338,12 +354,12 @@ def _emptying_row(
         "refused": rejected,
         "out_of_memory": None if overcommitted is None else ", ".join(overcommitted),
         "held_by_budgets": sum(eviction_blocker(state, pod) is not None for pod in pods if pod not in daemons),
-        "keep_autoscaler": keeps_node(state, node),
+        "keep_autoscaler": describe_scale_down_blockers(state, node),
         "can": not (bare or pinned or pending or rejected or overcommitted) and len(state.nodes) > 1,
     }
 
 
-def _bound_by_volumes(state: ClusterState, nodes: tuple[int, ...]) -> list[int]:
+def _find_pinned_pods(state: ClusterState, nodes: tuple[int, ...]) -> list[int]:
     """Return the indices of the pods on *nodes* that have a controller but cannot be rescheduled elsewhere.
 
     The usual cause is a volume that only these nodes can reach. DaemonSet pods are excluded.
@@ -352,5 +368,6 @@ def _bound_by_volumes(state: ClusterState, nodes: tuple[int, ...]) -> list[int]:
     return [
         pod
         for pod in pods
-        if kind_of(state, pod) not in ("DaemonSet", "Pod") and not is_reschedulable(state, pod, nodes, Disruption.DRAIN)
+        if pod_workload_kind(state, pod) not in ("DaemonSet", "Pod")
+        and not is_reschedulable(state, pod, nodes, Disruption.DRAIN)
     ]

@@ -57,13 +57,13 @@ def advise(
     Never exits with 1.
     """
     from gxsim.analysis.advise.advise import advise as rank_changes
-    from gxsim.analysis.core.case import case_of
+    from gxsim.analysis.core.case import resolve_case
     from gxsim.cli.common.answers import show_answer
     from gxsim.report.commands.advise import advise_answer
     from gxsim.report.common.advice import in_documents
 
     inputs = with_usage(filename, prometheus, since, prometheus_selector)
-    case = case_of(inputs, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
+    case = resolve_case(inputs, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
     result = rank_changes(case, shape or (), usage=usage, namespace=view.namespace, most=most, tries=tries)
     input_options = in_documents(view.input_options, case) if view.output == Format.markdown else view.input_options
     answer = advise_answer(result, input_options=input_options)

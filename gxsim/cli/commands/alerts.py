@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from gxsim.analysis.alerts.alerts import Alerting
-    from gxsim.report.text.junit import Check
+    from gxsim.report.text.junit import JUnitCase
 
 
 @with_view()
@@ -108,7 +108,7 @@ def _run_tests(files: list[Path], prometheus_version: int | None, junit: Path | 
     return 0 if answer.passed else 1
 
 
-def _write_junit(file: Path, checks: Sequence[Check], inputs: Iterable[str]) -> None:
+def _write_junit(file: Path, checks: Sequence[JUnitCase], inputs: Iterable[str]) -> None:
     from gxsim.report.text.junit import junit_xml
     from gxsim.util.atomic_write import check_not_input, write_file
 

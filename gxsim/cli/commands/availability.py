@@ -42,15 +42,15 @@ def availability(
     from gxsim.analysis.availability.availability import availability as estimate
 
     if scenario_of is not None:
-        from gxsim.analysis.availability.replay import named_scenario  # start-up time
-        from gxsim.analysis.core.case import case_of
+        from gxsim.analysis.availability.replay import scenario_for_cut_set  # start-up time
+        from gxsim.analysis.core.case import resolve_case
         from gxsim.errors import ScenarioError
         from gxsim.report.files.availability_page import scenario_text
 
         if out is not None:
             raise ScenarioError("--scenario-of", "cannot be combined with --out; redirect the output to a file instead")
-        case = case_of(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
-        echo_text(scenario_text(named_scenario(case, scenario_of), case, Path()))
+        case = resolve_case(filename, node_shape or (), variables_of(set_var), scheduler_config, strict=strict)
+        echo_text(scenario_text(scenario_for_cut_set(case, scenario_of), case, Path()))
         return
     result = estimate(
         filename,

@@ -47,13 +47,19 @@ def bench(
     from gxsim.analysis.headroom.quality import HIGHER, LOWER
     from gxsim.analysis.review.bench import bench as measure
     from gxsim.analysis.review.bench import check_replaceable, read_baseline, write_baseline
-    from gxsim.analysis.review.bench_history import by_commit, commit_and_date, entry_of, read_history, write_history
+    from gxsim.analysis.review.bench_history import (
+        commit_and_date,
+        make_entry,
+        merge_by_commit,
+        read_history,
+        write_history,
+    )
     from gxsim.analysis.review.suite.suite import read_suite
     from gxsim.cli.common.answers import show_answer
     from gxsim.errors import ScenarioError
     from gxsim.report.charts.picture_file import write_picture
     from gxsim.report.ci import bench as bench_files
-    from gxsim.report.ci import figure_files, history_plot
+    from gxsim.report.ci import history_plot, metric_files
     from gxsim.report.commands.bench import bench_answer
     from gxsim.report.markdown import answer_markdown
     from gxsim.util.atomic_write import append_to_file, check_not_input, write_file
@@ -82,15 +88,15 @@ def bench(
         append_to_file(markdown, f"{answer_markdown(answer, verbose=True)}\n".encode())
     for file, better in ((benchmark_smaller, LOWER), (benchmark_bigger, HIGHER)):
         if file is not None:
-            write_file(file, [figure_files.benchmark_json(result.measured, better).encode()])
+            write_file(file, [metric_files.benchmark_json(result.measured, better).encode()])
     if metrics is not None:
-        write_file(metrics, [figure_files.metrics(result.measured).encode()])
+        write_file(metrics, [metric_files.format_openmetrics(result.measured).encode()])
     if sarif or code_quality:
         failures = bench_files.failures_table(findings, suite)
         FindingFiles(sarif, None, code_quality).write(failures, {}, command="bench", fail_on="error")
     if plot and baseline and not (history or update):
-        earlier = [entry_of(result.suite.name, [*read_baseline(baseline).values()], "baseline")]
-    entries = by_commit([*earlier, entry_of(result.suite.name, result.measured, commit, date=date)])
+        earlier = [make_entry(result.suite.name, [*read_baseline(baseline).values()], "baseline")]
+    entries = merge_by_commit([*earlier, make_entry(result.suite.name, result.measured, commit, date=date)])
     if history is not None:
         write_history(history, entries)
     if plot is not None:

@@ -14,7 +14,7 @@ from gxsim.cli.common.view import Format, View, with_view
 from gxsim.util.progress import SIMULATE, step
 
 if TYPE_CHECKING:
-    from gxsim.analysis.review.diff import Review
+    from gxsim.analysis.review.diff import DiffResult
 
 Side = Annotated[Path | None, typer.Argument(help="Manifests (file, folder or -), or a scenario.")]
 
@@ -138,7 +138,7 @@ def _print_pairs(sides: list[list[Path]], fail_on: str, view: View, **options: A
     return int(answer.is_worse and fail_on != "never")
 
 
-def _format_comment(review: Review, namespace: str) -> str:
+def _format_comment(review: DiffResult, namespace: str) -> str:
     from gxsim.report.ci.comment import format_comment
     from gxsim.report.commands.diff import diff_answer
 

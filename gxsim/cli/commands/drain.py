@@ -73,7 +73,7 @@ def drain(
     Exits with 1 if a drain does not finish within the timeout in any run. Use --fail-on to also fail on a lost quorum,
     or on outages, Pending pods and data loss. -n does not affect the exit code.
     """
-    from gxsim.analysis.core.case import case_of
+    from gxsim.analysis.core.case import resolve_case
     from gxsim.analysis.drain.drain import drain as plan_drain
     from gxsim.analysis.drain.upgrade import upgrade
     from gxsim.analysis.remediation.advice_tables import advised_patches
@@ -90,7 +90,7 @@ def drain(
     if is_drain and (surge or duration is not None):
         raise typer.BadParameter(f"{'--surge' if surge else '--for'} needs --all")
     variables = variables_of(set_var)
-    case = case_of(filename, node_shape or (), variables, scheduler_config, strict=strict)
+    case = resolve_case(filename, node_shape or (), variables, scheduler_config, strict=strict)
     case = edits.made_to(case, view, variables, strict=strict)
     options: dict[str, Sequence[object] | None] = {
         "-l": [selector],
@@ -126,9 +126,9 @@ def drain(
 
 
 def _exit_code(plan: "DrainPlan | UpgradePlan", fail_on: list[Failure] | None) -> int:
-    from gxsim.analysis.drain.outages import API_SERVER, is_ever_away
+    from gxsim.analysis.drain.outages import API_SERVER, has_any_outage
 
     groups = (group for group in plan.quorums.rows() if group["group"] != API_SERVER)
-    failed = {Failure.blocked: plan.done_runs < plan.runs, Failure.quorum: any(map(is_ever_away, groups))}
+    failed = {Failure.blocked: plan.done_runs < plan.runs, Failure.quorum: any(map(has_any_outage, groups))}
     failed[Failure.error] = plan.verdict.is_error or any(failed.values())
     return int(any(failed[failure] for failure in fail_on or [Failure.blocked]))

@@ -34,7 +34,7 @@ def explain(
 
     Exits with 1 if the pod fits no node, if it does not fit NODE, or if the Service is down.
     """
-    from gxsim.analysis.core.case import case_of
+    from gxsim.analysis.core.case import resolve_case
     from gxsim.analysis.explain.explain import explain as explain_pod
     from gxsim.analysis.explain.explain_failure import ExplainedFailure
     from gxsim.cli.common.answers import show_answer
@@ -42,7 +42,7 @@ def explain(
     from gxsim.report.commands.explain import explain_answer
 
     variables = variables_of(set_var)
-    case = case_of(filename, node_shape or (), variables, scheduler_config, strict=strict)
+    case = resolve_case(filename, node_shape or (), variables, scheduler_config, strict=strict)
     case = edits.made_to(case, view, variables, strict=strict)
     explained = explain_pod(case, view.in_namespace(pod), node, at=at)
     show_answer(explain_answer(explained), view)

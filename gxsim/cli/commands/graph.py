@@ -42,9 +42,9 @@ def graph(
     answer = build_graph(case, namespace=view.namespace)
     output, verbose = view.output, view.verbose
     if plot is not None or output in ("dot", "svg"):
-        from gxsim.report.files.graph_plot import dot_lines, drawing_of, figure
+        from gxsim.report.files.graph_plot import build_drawing, dot_lines, figure
 
-        drawing = drawing_of(answer, verbose=verbose)
+        drawing = build_drawing(answer, verbose=verbose)
         if plot is not None:
             write_picture(lambda: figure(drawing), plot)
         if output == "dot":

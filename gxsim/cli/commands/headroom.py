@@ -56,7 +56,7 @@ def headroom(
 
     Exits with 0 even if nothing fits.
     """
-    from gxsim.analysis.core.case import case_of
+    from gxsim.analysis.core.case import resolve_case
     from gxsim.analysis.headroom.headroom import headroom as find_headroom
     from gxsim.cli.common.answers import show_answer
     from gxsim.cli.common.output import variables_of
@@ -64,7 +64,7 @@ def headroom(
 
     variables = variables_of(set_var)
     inputs = with_usage(filename, prometheus, since, prometheus_selector)
-    case = case_of(inputs, node_shape or (), variables, scheduler_config, strict=strict)
+    case = resolve_case(inputs, node_shape or (), variables, scheduler_config, strict=strict)
     with step(SIMULATE, "node failures"):
         result = find_headroom(
             edits.made_to(case, view, variables, strict=strict),

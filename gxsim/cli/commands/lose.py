@@ -53,7 +53,7 @@ def lose(
 
     Exits with 1 if a Service, a workload without one, a quorum or the control plane goes down in any run.
     """
-    from gxsim.analysis.core.case import case_of
+    from gxsim.analysis.core.case import resolve_case
     from gxsim.analysis.lose.immediate_impact import ImmediateImpact
     from gxsim.analysis.lose.lose import lose as simulate_failure
     from gxsim.cli.common.answers import show_answer
@@ -66,7 +66,9 @@ def lose(
     variables = variables_of(set_var)
     needs_nodes = changes or at or out or selector or any(edits.given.values())
     missing_nodes = MissingNodes.REJECT if needs_nodes else MissingNodes.PLACEHOLDERS
-    case = case_of(filename, node_shape or (), variables, scheduler_config, strict=strict, missing_nodes=missing_nodes)
+    case = resolve_case(
+        filename, node_shape or (), variables, scheduler_config, strict=strict, missing_nodes=missing_nodes
+    )
     case = edits.made_to(case, view, variables, strict=strict)
     with step(SIMULATE, "runs" if runs > 1 else "the failure") as progress:
         result = simulate_failure(

@@ -44,7 +44,7 @@ def paths(
     Without a Model, request paths are inferred from Ingresses, Services and the dependency graph.
     """
     from gxsim.analysis.run.paths import paths as simulate_paths
-    from gxsim.analysis.scenario.request_model import with_requests
+    from gxsim.analysis.scenario.request_model import complete_request_model
     from gxsim.cli.common.answers import show_answer
     from gxsim.cli.common.output import case_from, echo
     from gxsim.report.common.advice import in_documents
@@ -53,7 +53,7 @@ def paths(
 
     case = case_from(scenario, filename, node_shape, set_var, strict=strict)
     if view.output == "model":
-        echo(*model_file_lines(with_requests(case, rate)))
+        echo(*model_file_lines(complete_request_model(case, rate)))
         return
     with step(SIMULATE, "runs" if runs > 1 else "requests") as all_runs:
         progress = all_runs.advance if runs > 1 else None

@@ -30,14 +30,14 @@ def place(
 
     Exits with 1 if a pod is Pending or rejected, or if a Placement overfills a node.
     """
-    from gxsim.analysis.core.case import case_of
+    from gxsim.analysis.core.case import resolve_case
     from gxsim.analysis.placement.place import place as place_pods
     from gxsim.cli.common.answers import show_answer
     from gxsim.cli.common.output import variables_of
     from gxsim.report.commands.place import place_answer
 
     variables = variables_of(set_var)
-    case = case_of(filename, node_shape or (), variables, scheduler_config, strict=strict)
+    case = resolve_case(filename, node_shape or (), variables, scheduler_config, strict=strict)
     placed = place_pods(edits.made_to(case, view, variables, strict=strict), seed=seed)
     show_answer(place_answer(placed, view.namespace), view)
     raise typer.Exit(1 if placed.waiting_in(view.namespace) or placed.overfull else 0)

@@ -17,7 +17,7 @@ from gxsim.cli.common.output import echo, stopped_code
 from gxsim.cli.common.progress import without_progress
 
 if TYPE_CHECKING:
-    from gxsim.model.k8s.snapshot_header import Origin
+    from gxsim.model.k8s.snapshot_header import SnapshotHeader
 
 STDOUT = "-"
 
@@ -65,7 +65,7 @@ def snapshot(
     Runs read-only commands through your kubectl. Secrets are not read. From ConfigMaps, only references to Services
     are kept. Credentials in other objects are redacted (best effort). To share a snapshot, use --anonymise.
     """
-    from gxsim.analysis.snapshot.exported_files import exported_objects
+    from gxsim.analysis.snapshot.exported_files import read_exported_objects
     from gxsim.analysis.snapshot.kubectl import Connection
     from gxsim.analysis.snapshot.live import list_cluster
 
@@ -81,7 +81,7 @@ def snapshot(
     _check_outputs(path, names)
     try:
         if filename:
-            objects, origin = exported_objects(filename, anonymise=anonymise)
+            objects, origin = read_exported_objects(filename, anonymise=anonymise)
         else:
             objects, origin = list_cluster(connection, namespace, partial(echo, err=True))
         _save(objects, origin, path, names=names, anonymise=anonymise, keep_values=keep_values)
@@ -113,16 +113,22 @@ def _check_outputs(path: Path | None, names: Path | None) -> None:
 
 
 def _save(
-    objects: list[Any], origin: Origin, path: Path | None, *, names: Path | None, anonymise: bool, keep_values: bool
+    objects: list[Any],
+    origin: SnapshotHeader,
+    path: Path | None,
+    *,
+    names: Path | None,
+    anonymise: bool,
+    keep_values: bool,
 ) -> None:
-    from gxsim.analysis.snapshot.anonymise import anonymised
+    from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
     from gxsim.analysis.snapshot.redact import redact
     from gxsim.analysis.snapshot.snapshot_file import read_names, write_file, write_names, write_stream
     from gxsim.report.sections.snapshot import ANONYMISED, VALUES_KEPT, format_redactions, summary
 
     header = origin
     if anonymise:
-        result = anonymised(objects, origin, read_names(names) if names else {})
+        result = anonymise_snapshot(objects, origin, read_names(names) if names else {})
         objects, header, notice = result.objects, result.origin, ANONYMISED
         if names:
             write_names(result.replacements, names)

@@ -69,7 +69,7 @@ def survive(
     Exits with 1 if a single node failure takes down a Service, a workload without one, a quorum or the control plane,
     or if one of them is already down. Exits with 2 if one of several clusters cannot be analysed.
     """
-    from gxsim.analysis.core.case import case_of
+    from gxsim.analysis.core.case import resolve_case
     from gxsim.analysis.survive.survive import survive as simulate_failures
 
     if not clusters and not filename:
@@ -89,7 +89,7 @@ def survive(
 
     def load(*names: str) -> "Case":
         variables, files = variables_of(set_var), [*map(Path, names), *(filename or ())]
-        case = case_of(files, node_shape or (), variables, scheduler_config, strict=strict)
+        case = resolve_case(files, node_shape or (), variables, scheduler_config, strict=strict)
         return edits.made_to(case, view, variables, strict=strict)
 
     simulate = partial(
@@ -177,12 +177,14 @@ def _show_fleet(
     max_failures: int,
 ) -> bool:
     """Print one row per cluster, and return True if all are safe. Raises ScenarioError if any cannot be analysed."""
-    from gxsim.analysis.survive.fleet import fleet
+    from gxsim.analysis.survive.fleet import analyse_fleet
     from gxsim.cli.common.answers import show_answer
     from gxsim.report.failures.fleet import fleet_answer
 
     now_unix_s = datetime.now(UTC).timestamp()
-    result = fleet(names, load, partial(simulate, sizes=1, zones=True), now_unix_s=now_unix_s, most=max_failures)
+    result = analyse_fleet(
+        names, load, partial(simulate, sizes=1, zones=True), now_unix_s=now_unix_s, most=max_failures
+    )
     show_answer(fleet_answer(result), view)
     if result.errors:
         reasons = (why if why.startswith(name) else f"{name}: {why}" for name, why in result.errors.items())

@@ -15,7 +15,7 @@ from gxsim.errors import ScenarioError
 from gxsim.util.progress import LOAD, step
 
 if TYPE_CHECKING:
-    from gxsim.analysis.sweep.plan import Plan
+    from gxsim.analysis.sweep.plan import StudyPlan
     from gxsim.analysis.sweep.results import Sweep
 
 
@@ -53,8 +53,8 @@ def sweep(
     Every point of the Study uses the same seeds, and each run is saved as it finishes. The result never sets exit
     code 1. If a run fails, the others still finish and the exit code is 2.
     """
-    from gxsim.analysis.sweep.plan import plan_of
-    from gxsim.analysis.sweep.sweep import play_plan
+    from gxsim.analysis.sweep.plan import build_plan
+    from gxsim.analysis.sweep.sweep import run_plan
     from gxsim.report.charts.picture_file import check_picture
     from gxsim.report.page import files
 
@@ -66,14 +66,14 @@ def sweep(
         check_picture(plot)
     with step(LOAD):
         paths, variables = [*filter(None, [study]), *(filename or ())], variables_of(set_var)
-        plan = plan_of(paths, seed=seed, runs=runs, node_shapes=node_shape or (), variables=variables, strict=strict)
+        plan = build_plan(paths, seed=seed, runs=runs, node_shapes=node_shape or (), variables=variables, strict=strict)
     if point is not None:
         _run_point(plan, point, out, view)
         return
     folder = out or files.folder_of(f"{plan.name}-sweep")
     files.check_input_is_kept(plan.given.case, folder)
     try:
-        result = play_plan(plan, out=folder, resume=resume, jobs=jobs, dask=dask)
+        result = run_plan(plan, out=folder, resume=resume, jobs=jobs, dask=dask)
     except KeyboardInterrupt:
         echo(f"Finished runs are saved in {folder}/. Add --resume to continue.", err=True)
         raise
@@ -102,7 +102,7 @@ def _show(result: Sweep, folder: Path, plot: Path | None, view: View) -> None:
         raise error
 
 
-def _run_point(plan: Plan, point: int, out: Path | None, view: View) -> None:
+def _run_point(plan: StudyPlan, point: int, out: Path | None, view: View) -> None:
     from gxsim.analysis.run.run import run
     from gxsim.analysis.sweep.store import FILE
     from gxsim.cli.common.answers import show_answer
@@ -114,7 +114,7 @@ def _run_point(plan: Plan, point: int, out: Path | None, view: View) -> None:
     if out and (out / FILE).exists():
         raise ScenarioError(str(out), "contains the results of a study; choose another folder for this run")
     case = plan.case(point)
-    _, observations, long_run = plan.observed(case)
+    _, observations, long_run = plan.measure_case(case)
     values = [
         f"{measure.text} is {format_amount(observation.value, measure.unit)}"
         for measure, observation in zip(plan.measures, observations, strict=True)

@@ -40,9 +40,9 @@ def validate(
     a pod differs for no visible reason, or if a family of recordings is below its required agreement.
     """
     from gxsim.analysis.backtest.compare import are_snapshots
-    from gxsim.analysis.conformance import holds_recordings
+    from gxsim.analysis.conformance import has_recordings
 
-    is_recorded = any(path.is_dir() for path in paths) and holds_recordings(paths)  # a folder may hold both kinds
+    is_recorded = any(path.is_dir() for path in paths) and has_recordings(paths)  # a folder may hold both kinds
     if not is_recorded and are_snapshots(paths):
         _compare(paths, scheduler_config, drained, view)
     elif scheduler_config or drained:

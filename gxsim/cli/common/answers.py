@@ -12,10 +12,10 @@ from gxsim.cli.common.output import echo, echo_text
 from gxsim.cli.common.view import Format, View
 from gxsim.errors import ScenarioError
 from gxsim.report.common import document
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.caveats import input_gaps, note_caveats
-from gxsim.report.common.footer import footer_document
-from gxsim.report.common.one_namespace import NamespaceFilter
-from gxsim.report.common.view import Answer
+from gxsim.report.common.input_summary import input_summary_document
+from gxsim.report.common.namespace_filter import NamespaceFilter
 from gxsim.report.terminal import DEFAULT_WIDTH, SCREEN_LINES, Screen, terminal_lines, verdict_lines
 from gxsim.report.text.terminal_table import line_text
 from gxsim.simulation.results.scope import unknown_namespace
@@ -32,14 +32,14 @@ def show_answer(answer: Answer, view: View) -> None:
 
 def _show_report(answer: Answer, view: View, row_filter: NamespaceFilter | None) -> None:
     if row_filter:
-        answer = _filtered(answer, row_filter)
+        answer = _filter_answer(answer, row_filter)
     namespace = view.namespace if answer.of_all_namespaces or answer.is_of_namespace else ""
     width = get_terminal_size((DEFAULT_WIDTH, SCREEN_LINES)).columns
     if view.quiet:
         echo_text(line_text(verdict_lines(answer, sys.maxsize)[0], colour=use_colour()) + "\n")
         if row_filter and not answer.of_all_namespaces:
-            echo(_of_all_namespaces(answer, row_filter), err=True)
-        _warn_of_input(answer)
+            echo(_cluster_wide_caveat(answer, row_filter), err=True)
+        _warn_about_input(answer)
     elif view.output == Format.markdown:
         from gxsim.report.markdown import answer_markdown
 
@@ -64,14 +64,14 @@ def use_colour() -> bool:
     return sys.stdout is not None and sys.stdout.isatty()
 
 
-def _filtered(answer: Answer, row_filter: NamespaceFilter) -> Answer:
+def _filter_answer(answer: Answer, row_filter: NamespaceFilter) -> Answer:
     """Drop the rows of other namespaces, and say which parts of the answer stay cluster-wide."""
     details = answer.details
     return replace(
         answer,
-        table=answer.table and row_filter.grid(answer.table),
-        details=lambda: map(row_filter.grid, details()),
-        caveats=[_of_all_namespaces(answer, row_filter), *answer.caveats],
+        table=answer.table and row_filter.filter_grid(answer.table),
+        details=lambda: map(row_filter.filter_grid, details()),
+        caveats=[_cluster_wide_caveat(answer, row_filter), *answer.caveats],
     )
 
 
@@ -85,19 +85,19 @@ def _namespace_filter(answer: Answer, view: View) -> NamespaceFilter | None:
     return NamespaceFilter(view.namespace, others, answer.whole_tables, answer.other_names)
 
 
-def of_namespace_only(namespace: str, cluster_wide_parts: str) -> str:
+def namespace_caveat(namespace: str, cluster_wide_parts: str) -> str:
     """Return the caveat that an answer covers only *namespace*, except for its *cluster_wide_parts*."""
     return f"Showing {namespace} only; {cluster_wide_parts} are cluster-wide."
 
 
-def _of_all_namespaces(answer: Answer, row_filter: NamespaceFilter) -> str:
+def _cluster_wide_caveat(answer: Answer, row_filter: NamespaceFilter) -> str:
     """Return the caveat that says which parts of *answer* ``-n`` does not filter."""
     if answer.of_all_namespaces:
-        return of_namespace_only(row_filter.namespace, answer.of_all_namespaces)
+        return namespace_caveat(row_filter.namespace, answer.of_all_namespaces)
     return f"The verdict is cluster-wide; -n {row_filter.namespace} only filters rows."
 
 
-def _warn_of_input(answer: Answer) -> None:
+def _warn_about_input(answer: Answer) -> None:
     """Say on standard error what the input lacks, where the output has no place for it."""
     if answer.beginning is not None:
         gaps = input_gaps(answer.beginning, answer.about)
@@ -108,30 +108,31 @@ def _warn_of_input(answer: Answer) -> None:
 def _show_data(answer: Answer, view: View, row_filter: NamespaceFilter | None) -> None:
     content: dict[str, Any] = answer.document() | {"answer": [answer.headline, *answer.facts]}
     if answer.beginning is not None:
-        notes = document.plain(footer_document(answer.beginning, about=answer.about))
+        notes = document.to_json_types(input_summary_document(answer.beginning, about=answer.about))
         content = content | {name: value for name, value in notes.items() if name not in content}
-    tables = _chosen_tables(content["tables"], view, answer.main_table)
+    tables = _select_tables(content["tables"], view, answer.main_table)
     if row_filter:
         tables = {
-            name: table if name in row_filter.whole else row_filter.table(table) for name, table in tables.items()
+            name: table if name in row_filter.unfiltered_tables else row_filter.filter_table(table)
+            for name, table in tables.items()
         }
     if view.output == Format.csv:
         columns = next(iter(tables.values()))["columns"]
-        echo_text(document.csv_text({name: [*map(_in_one_field, values)] for name, values in columns.items()}))
-        _warn_of_input(answer)
+        echo_text(document.csv_text({name: [*map(_join_list, values)] for name, values in columns.items()}))
+        _warn_about_input(answer)
     elif view.output == Format.yaml:
         echo_text(msgspec.yaml.encode(content | {"tables": tables}).decode())
     elif view.output == Format.rows:
-        echo_text(document.by_rows(content | {"tables": tables}) + "\n")
+        echo_text(document.format_json_rows(content | {"tables": tables}) + "\n")
     else:
-        echo_text(document.lines(content | {"tables": tables}) + "\n")
+        echo_text(document.format_json(content | {"tables": tables}) + "\n")
 
 
-def _in_one_field(value: Any) -> Any:
+def _join_list(value: Any) -> Any:
     return "; ".join(map(str, value)) if isinstance(value, list) else value
 
 
-def _chosen_tables(tables: dict[str, Any], view: View, main_table: str) -> dict[str, Any]:
+def _select_tables(tables: dict[str, Any], view: View, main_table: str) -> dict[str, Any]:
     """Select the table that ``--table`` names. The default is the main table for CSV, and all tables otherwise."""
     name = view.table
     if not name and view.output == Format.csv:

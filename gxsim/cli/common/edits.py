@@ -32,9 +32,9 @@ class Edits(NamedTuple):
 
     def changes(self, in_namespace: Callable[[str], str]) -> dict[str, Any]:
         """Return the arguments of ``whatif``, with workload names qualified by *in_namespace*."""
-        from gxsim.loader.scenario.targets import is_of_cluster
+        from gxsim.loader.scenario.targets import is_cluster_scoped
 
-        sets = [text if is_of_cluster(text) else in_namespace(text) for text in self.given["set"]]
+        sets = [text if is_cluster_scoped(text) else in_namespace(text) for text in self.given["set"]]
         grow = [text if "=" in text else in_namespace(f"={text}").replace("/=", "=") for text in self.given["grow"]]
         return self.given | {"set": sets, "scale": [*map(in_namespace, self.given["scale"])], "grow": grow}
 
@@ -42,9 +42,9 @@ class Edits(NamedTuple):
         """Return *case* with the changes applied and rolled out."""
         if not any(self.given.values()):
             return case
-        from gxsim.analysis.edits.revisions import changed_case
+        from gxsim.analysis.edits.revisions import apply_changes
 
-        return changed_case(case, self.changes(view.in_namespace), variables, strict=strict)
+        return apply_changes(case, self.changes(view.in_namespace), variables, strict=strict)
 
 
 def with_edits(command: Command) -> Command:

@@ -65,9 +65,9 @@ def with_usage(files: list[Path], prometheus: str, since: str, selector: str) ->
     """Return *files*, followed by the usage from the server *prometheus* if there is one. Raises ScenarioError."""
     if not (prometheus or since or selector):
         return [*files]
-    from gxsim.loader.usage.prometheus_client import queried_usage  # start-up time
+    from gxsim.loader.usage.prometheus_client import query_usage  # start-up time
 
-    return [*files, queried_usage(prometheus, since, selector)]
+    return [*files, query_usage(prometheus, since, selector)]
 
 
 def case_from(
@@ -79,7 +79,7 @@ def case_from(
     strict: bool,
 ) -> Case:
     """Load the input of a command that takes a SCENARIO, files with ``-f``, or both. Raises ScenarioError."""
-    from gxsim.analysis.core.case import case_of
+    from gxsim.analysis.core.case import resolve_case
     from gxsim.loader.scenario.kinds import find_scenario
 
     if not scenario and not filename:
@@ -87,7 +87,7 @@ def case_from(
     if scenario and not Path(scenario).exists():
         find_scenario(scenario)  # raises with the nearest name
     inputs: list[str | Path] = [scenario] if scenario else []
-    return case_of([*inputs, *(filename or ())], node_shape or (), variables_of(set_var), strict=strict)
+    return resolve_case([*inputs, *(filename or ())], node_shape or (), variables_of(set_var), strict=strict)
 
 
 def variables_of(texts: list[str] | None) -> dict[str, str]:

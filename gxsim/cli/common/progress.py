@@ -9,7 +9,7 @@ from contextlib import contextmanager, nullcontext, suppress
 from shutil import get_terminal_size
 
 from gxsim.report.text.printable import printable_line
-from gxsim.util.progress import Step, watched
+from gxsim.util.progress import ProgressStep, watch_steps
 
 BAR_DELAY_S = 2.0  # of silence before the bar appears
 LOG_INTERVAL_S = 10.0  # before the first line in a log, and between lines
@@ -22,7 +22,7 @@ SWITCH = "GXSIM_PROGRESS"  # 0 turns progress off
 class Display:
     """Shows the *current* step once a command has been silent for long enough."""
 
-    def __init__(self, current: Callable[[], Step], clock: Callable[[], float] = time.monotonic):
+    def __init__(self, current: Callable[[], ProgressStep], clock: Callable[[], float] = time.monotonic):
         self.current, self.clock = current, clock
         self.is_terminal = _can_redraw()
         self.delay_s = BAR_DELAY_S if self.is_terminal else LOG_INTERVAL_S
@@ -72,7 +72,7 @@ def shown_progress() -> Iterator[None]:
     if sys.stderr is None or os.environ.get(SWITCH) == "0":
         yield
         return
-    with watched() as current:
+    with watch_steps() as current:
         display, ended = Display(current), threading.Event()
 
         def refresh() -> None:

@@ -9,96 +9,96 @@ from gxsim.kube.apiserver.admission_context import (
     SYSTEM_PRIORITIES,
     AdmissionContext,
     missing_priority_class,
-    name_of,
-    namespace_of,
+    object_name,
+    object_namespace,
 )
-from gxsim.kube.apiserver.decoding import undecodable
-from gxsim.kube.apiserver.defaulting import default
-from gxsim.kube.apiserver.field_errors import Violation
-from gxsim.kube.apiserver.kinds import kind_of
-from gxsim.kube.apiserver.mutation import refused_overhead, refused_priority
-from gxsim.kube.apiserver.pod_security import standard_of
-from gxsim.kube.apiserver.quota import Quota, Used
-from gxsim.kube.apiserver.validate import violations
+from gxsim.kube.apiserver.decoding import find_decoding_errors
+from gxsim.kube.apiserver.defaulting import default_and_mutate
+from gxsim.kube.apiserver.field_errors import FieldError
+from gxsim.kube.apiserver.kinds import lookup_kind
+from gxsim.kube.apiserver.mutation import check_overhead, check_priority
+from gxsim.kube.apiserver.pod_security import standard_from_labels
+from gxsim.kube.apiserver.quota import Quota, UsageByQuota
+from gxsim.kube.apiserver.validate import validate_object
 from gxsim.model.k8s.denial import Denial
 
 BAD_REQUEST, FORBIDDEN, INVALID = 400, 403, 422
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Refusal:
+class StatusError:
     """An error response: its HTTP status, its message and, for status 422, the individual violations."""
 
     status: int
     message: str
-    violations: tuple[Violation, ...] = ()
+    violations: tuple[FieldError, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Admission:
+class AdmissionResult:
     """The object as it would be stored, and the error if the request was rejected."""
 
     stored: dict[str, Any]
-    refusal: Refusal | None = None
+    refusal: StatusError | None = None
 
 
 def admit(
-    obj: dict[str, Any], context: AdmissionContext, *, quotas: Sequence[Quota] = (), used: Used | None = None
-) -> Admission:
+    obj: dict[str, Any], context: AdmissionContext, *, quotas: Sequence[Quota] = (), used: UsageByQuota | None = None
+) -> AdmissionResult:
     """Simulate a create request for *obj*, given the *quotas* of its namespace and their *used* amounts.
 
     The order is decoding, defaulting, mutating plugins, validation, and then the validating plugins LimitRanger,
     PodSecurity and ResourceQuota.
     """
-    decode_errors = undecodable(obj)
+    decode_errors = find_decoding_errors(obj)
     if decode_errors:
-        return Admission(stored=obj, refusal=_bad_request(decode_errors))
-    defaulted = default(obj, context)
-    forbidden = _unknown_class(defaulted, context)
+        return AdmissionResult(stored=obj, refusal=_bad_request(decode_errors))
+    defaulted = default_and_mutate(obj, context)
+    forbidden = _check_references(defaulted, context)
     if not forbidden and defaulted.get("kind") == "Pod":
         submitted_spec = obj.get("spec") or {}
-        forbidden = refused_priority(submitted_spec, context) or refused_overhead(submitted_spec, context)
+        forbidden = check_priority(submitted_spec, context) or check_overhead(submitted_spec, context)
     if forbidden:
-        return Admission(stored=defaulted, refusal=_forbidden(defaulted, forbidden))
-    problems = violations(defaulted, context)
+        return AdmissionResult(stored=defaulted, refusal=_forbidden(defaulted, forbidden))
+    problems = validate_object(defaulted, context)
     if problems:
-        return Admission(stored=defaulted, refusal=invalid_refusal(defaulted, problems))
-    ranges = context.limit_ranges_in(namespace_of(defaulted))
+        return AdmissionResult(stored=defaulted, refusal=invalid_error(defaulted, problems))
+    ranges = context.limit_ranges_in(object_namespace(defaulted))
     denied = (
-        limit_range.refusal(defaulted, ranges)
-        or _insecure(defaulted, context)
-        or quota.refusal(quotas, used or {}, defaulted)
+        limit_range.check_limit_ranges(defaulted, ranges)
+        or _check_pod_security(defaulted, context)
+        or quota.check_quotas(quotas, used or {}, defaulted)
     )
-    return Admission(stored=defaulted, refusal=_forbidden(defaulted, denied.problem) if denied else None)
+    return AdmissionResult(stored=defaulted, refusal=_forbidden(defaulted, denied.problem) if denied else None)
 
 
-def invalid_refusal(obj: Mapping[str, Any], problems: Sequence[Violation]) -> Refusal:
+def invalid_error(obj: Mapping[str, Any], problems: Sequence[FieldError]) -> StatusError:
     """Build the HTTP 422 error that lists the violations in *problems*."""
-    kind = kind_of(obj)
+    kind = lookup_kind(obj)
     texts = list(dict.fromkeys(f"{violation.path}: {violation.message}" for violation in problems))
     listed = texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]"
-    subject = f'{kind.qualified_name if kind else obj.get("kind")} "{name_of(obj)}"'
-    return Refusal(status=INVALID, message=f"{subject} is invalid: {listed}", violations=tuple(problems))
+    subject = f'{kind.qualified_name if kind else obj.get("kind")} "{object_name(obj)}"'
+    return StatusError(status=INVALID, message=f"{subject} is invalid: {listed}", violations=tuple(problems))
 
 
-def _bad_request(problems: Sequence[Violation]) -> Refusal:
-    return Refusal(status=BAD_REQUEST, message=problems[0].message, violations=tuple(problems))
+def _bad_request(problems: Sequence[FieldError]) -> StatusError:
+    return StatusError(status=BAD_REQUEST, message=problems[0].message, violations=tuple(problems))
 
 
-def _forbidden(obj: Mapping[str, Any], reason: str) -> Refusal:
-    kind = kind_of(obj)
+def _forbidden(obj: Mapping[str, Any], reason: str) -> StatusError:
+    kind = lookup_kind(obj)
     plural = kind.qualified_plural if kind else str(obj.get("kind"))
-    return Refusal(status=FORBIDDEN, message=f'{plural} "{name_of(obj)}" is forbidden: {reason}')
+    return StatusError(status=FORBIDDEN, message=f'{plural} "{object_name(obj)}" is forbidden: {reason}')
 
 
-def _insecure(obj: Mapping[str, Any], context: AdmissionContext) -> Denial | None:
+def _check_pod_security(obj: Mapping[str, Any], context: AdmissionContext) -> Denial | None:
     """Return a denial if *obj* is a Pod that violates the Pod Security level of its namespace."""
-    standard = standard_of(context.namespaces.get(namespace_of(obj), {}))
+    standard = standard_from_labels(context.namespaces.get(object_namespace(obj), {}))
     failed_checks = standard.violations(obj, context.server_minor) if obj.get("kind") == "Pod" else ()
     return standard.denial(failed_checks) if failed_checks else None
 
 
-def _unknown_class(obj: Mapping[str, Any], context: AdmissionContext) -> str | None:
+def _check_references(obj: Mapping[str, Any], context: AdmissionContext) -> str | None:
     """Return the error for a missing ServiceAccount, PriorityClass or RuntimeClass, or for a second default class."""
     spec = obj.get("spec") or {}
     if obj.get("kind") == "PriorityClass":
@@ -107,10 +107,10 @@ def _unknown_class(obj: Mapping[str, Any], context: AdmissionContext) -> str | N
         return None
     account = spec.get("serviceAccountName")
     if context.service_accounts is not None and account != "default":
-        key = (namespace_of(obj), account)
+        key = (object_namespace(obj), account)
         if key not in context.service_accounts:
             return f'error looking up service account {key[0]}/{account}: serviceaccount "{account}" not found'
-    classes = {name_of(priority_class) for priority_class in context.priority_classes} | SYSTEM_PRIORITIES.keys()
+    classes = {object_name(priority_class) for priority_class in context.priority_classes} | SYSTEM_PRIORITIES.keys()
     missing = missing_priority_class(spec.get("priorityClassName") or "", classes)
     if missing:
         return missing
@@ -123,8 +123,10 @@ def _unknown_class(obj: Mapping[str, Any], context: AdmissionContext) -> str | N
 def _second_default(obj: Mapping[str, Any], context: AdmissionContext) -> str | None:
     """Return the error for a PriorityClass that would be a second global default, or None."""
     others = [
-        other for other in context.priority_classes if other.get("globalDefault") and name_of(other) != name_of(obj)
+        other
+        for other in context.priority_classes
+        if other.get("globalDefault") and object_name(other) != object_name(obj)
     ]
     if obj.get("globalDefault") and others:
-        return f"PriorityClass {name_of(others[0])} is already marked as default. Only one default can exist"
+        return f"PriorityClass {object_name(others[0])} is already marked as default. Only one default can exist"
     return None

@@ -39,21 +39,21 @@ class AdmissionContext:
 
     def limit_ranges_in(self, namespace: str) -> list[Object]:
         """Return the LimitRanges in *namespace*, sorted by name."""
-        ranges = [obj for obj in self.limit_ranges if namespace_of(obj) == namespace]
-        return sorted(ranges, key=name_of)
+        ranges = [obj for obj in self.limit_ranges if object_namespace(obj) == namespace]
+        return sorted(ranges, key=object_name)
 
     def priority_class(self, name: str) -> Object | None:
         """Return the PriorityClass *name*, or the lowest global default if *name* is empty. Return None if missing."""
         if name:
             if name in SYSTEM_PRIORITIES:
                 return {"metadata": {"name": name}, "value": SYSTEM_PRIORITIES[name]}
-            return _named(self.priority_classes, name)
+            return _find_by_name(self.priority_classes, name)
         defaults = [obj for obj in self.priority_classes if obj.get("globalDefault")]
         return min(defaults, key=lambda obj: int(obj.get("value", 0)), default=None)
 
     def runtime_class(self, name: str) -> Object | None:
         """Return the RuntimeClass *name*, or None."""
-        return _named(self.runtime_classes, name)
+        return _find_by_name(self.runtime_classes, name)
 
     def default_storage_class(self) -> str | None:
         """Return the name of the default StorageClass, or None. The newest wins, then the first by name."""
@@ -64,7 +64,7 @@ class AdmissionContext:
         return _default_class(self.ingress_classes, "ingressclass.kubernetes.io/is-default-class")
 
 
-def context_of(objects: Iterable[Object]) -> AdmissionContext:
+def build_admission_context(objects: Iterable[Object]) -> AdmissionContext:
     """Build a context from the cluster's *objects*, with default API server flags."""
     by_kind: dict[str, list[Object]] = {}
     for obj in objects:
@@ -89,18 +89,18 @@ def missing_priority_class(name: str, known: Collection[str]) -> str | None:
     return f"no PriorityClass with name {name} was found"  # plugin/pkg/admission/priority/admission.go, admitPod
 
 
-def name_of(obj: Mapping[str, Any]) -> str:
+def object_name(obj: Mapping[str, Any]) -> str:
     """Return the object's name, or an empty string if it has none."""
     return str((obj.get("metadata") or {}).get("name") or "")
 
 
-def namespace_of(obj: Mapping[str, Any]) -> str:
+def object_namespace(obj: Mapping[str, Any]) -> str:
     """Return the object's namespace, or ``default`` if it has none."""
     return str((obj.get("metadata") or {}).get("namespace") or DEFAULT_NAMESPACE)
 
 
-def _named(objects: Iterable[Object], name: str) -> Object | None:
-    return next((obj for obj in objects if name_of(obj) == name), None)
+def _find_by_name(objects: Iterable[Object], name: str) -> Object | None:
+    return next((obj for obj in objects if object_name(obj) == name), None)
 
 
 def _default_class(objects: Iterable[Object], annotation: str) -> str | None:
@@ -109,6 +109,6 @@ def _default_class(objects: Iterable[Object], annotation: str) -> str | None:
         obj for obj in objects if ((obj.get("metadata") or {}).get("annotations") or {}).get(annotation) == "true"
     ]
     # Two stable sorts: newest first, with ties by name.
-    marked.sort(key=name_of)
+    marked.sort(key=object_name)
     marked.sort(key=lambda obj: str(obj["metadata"].get("creationTimestamp") or ""), reverse=True)
-    return name_of(marked[0]) if marked else None
+    return object_name(marked[0]) if marked else None

@@ -5,16 +5,16 @@ from dataclasses import replace
 from typing import Any
 
 from gxsim.kube.apiserver.defaulting import default_fields
-from gxsim.kube.apiserver.field_errors import Violation
-from gxsim.kube.apiserver.merge import last_applied, merged
+from gxsim.kube.apiserver.field_errors import FieldError
+from gxsim.kube.apiserver.merge import last_applied, three_way_merge
 from gxsim.kube.apiserver.redaction import keep_redactions
 from gxsim.kube.apiserver.schema import pointers, structs
-from gxsim.kube.apiserver.service_types import without_fields_of_old_type
+from gxsim.kube.apiserver.service_types import drop_type_dependent_fields
 from gxsim.kube.apiserver.validation.updates import update_violations
 from gxsim.util.units import read_quantity
 
 
-def significant(value: Any, kind: str, *, spelled: bool = False) -> Any:
+def normalize_for_comparison(value: Any, kind: str, *, spelled: bool = False) -> Any:
     """Normalize *value*, of the schema type *kind*, so that semantically equal objects compare equal.
 
     Empty lists and maps are dropped, as are zero values of non-pointer fields (``omitempty``). Quantities become
@@ -24,22 +24,22 @@ def significant(value: Any, kind: str, *, spelled: bool = False) -> Any:
     if value is None or kind == "any":
         return value
     if kind.startswith("["):
-        return [significant(inner, kind[1:-1], spelled=spelled) for inner in value]
+        return [normalize_for_comparison(inner, kind[1:-1], spelled=spelled) for inner in value]
     if kind.startswith("{"):
-        return {name: significant(inner, kind[1:-1], spelled=spelled) for name, inner in value.items()}
+        return {name: normalize_for_comparison(inner, kind[1:-1], spelled=spelled) for name, inner in value.items()}
     if kind in structs():
-        return _fields(value, kind, spelled=spelled)
+        return _normalize_fields(value, kind, spelled=spelled)
     if kind == "quantity":
         quantity = read_quantity(value)
         return str(quantity) if spelled and quantity.value else quantity.value
     return value
 
 
-def _fields(value: Mapping[str, Any], struct: str, *, spelled: bool) -> dict[str, Any]:
+def _normalize_fields(value: Mapping[str, Any], struct: str, *, spelled: bool) -> dict[str, Any]:
     fields = {}
     for name, inner in value.items():
         kind = structs()[struct].get(name, "any")
-        part = significant(inner, kind, spelled=spelled)
+        part = normalize_for_comparison(inner, kind, spelled=spelled)
         if part or (part is not None and (kind == "any" or (struct, name) in pointers())):
             fields[name] = part
     return fields
@@ -49,37 +49,37 @@ Object = dict[str, Any]
 
 # These controllers compare revisions byte by byte, so 128Mi differs from 134217728 (EqualRevision in kubernetes
 # pkg/controller/history/controller_history.go, Match in pkg/controller/daemon/update.go). Deployments compare amounts.
-BY_SPELLING = ("DaemonSet", "StatefulSet")
+BYTEWISE_REVISION_KINDS = ("DaemonSet", "StatefulSet")
 
 
-def applied(live: Object, manifest: Object) -> Object:
+def apply_manifest(live: Object, manifest: Object) -> Object:
     """Return the object that results from applying *manifest* to *live*, whose kind must be in the schema.
 
     Semantically equal fields keep their live form, so they start no rollout. The status never changes except on a Node,
     where users may want to try other capacities. A credential that is redacted in *live* counts as unchanged.
     """
     kind, before = live["kind"], default_fields(live)
-    changed = merged(before, manifest)
+    changed = three_way_merge(before, manifest)
     if kind == "Node" and manifest.get("status"):
         changed["status"] = {**(live.get("status") or {}), **manifest["status"]}
     if kind == "Service":
-        changed = without_fields_of_old_type(before, changed)
+        changed = drop_type_dependent_fields(before, changed)
     after = default_fields(changed)
     if after != before:
         after = keep_redactions(before, after, last_applied(before))
-        after = _restated(before, after, kind, spelled=kind in BY_SPELLING)
+        after = _keep_equivalent_fields(before, after, kind, spelled=kind in BYTEWISE_REVISION_KINDS)
     return live if after == before else after
 
 
-def refused_changes(live: Object, changed: Object) -> list[Violation]:
+def validate_update(live: Object, changed: Object) -> list[FieldError]:
     """Return the violations of updating *live* to *changed*, with messages that omit object dumps."""
     violations = update_violations(default_fields(live), default_fields(changed))
     return [replace(violation, message=violation.detail or violation.message) for violation in violations]
 
 
-def _restated(before: Object, after: Object, struct: str, *, spelled: bool) -> Object:
+def _keep_equivalent_fields(before: Object, after: Object, struct: str, *, spelled: bool) -> Object:
     """Return *after*, keeping the form from *before* for every field that is semantically unchanged."""
-    old, new = (significant(value, struct, spelled=spelled) for value in (before, after))
+    old, new = (normalize_for_comparison(value, struct, spelled=spelled) for value in (before, after))
     result: Object = {}
     for name in {**before, **after}:
         part = structs()[struct].get(name, "")
@@ -87,7 +87,7 @@ def _restated(before: Object, after: Object, struct: str, *, spelled: bool) -> O
             if name in before:
                 result[name] = before[name]
         elif name == "spec" and name in before and name in after and part in structs():
-            result[name] = _restated(before[name], after[name], part, spelled=spelled)
+            result[name] = _keep_equivalent_fields(before[name], after[name], part, spelled=spelled)
         elif name in after:
             result[name] = after[name]
     return result

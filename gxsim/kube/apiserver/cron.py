@@ -28,17 +28,17 @@ _DESCRIPTORS = {
 }
 
 
-class Field(NamedTuple):
+class CronField(NamedTuple):
     """The values that a cron field allows. ``star`` is True for ``*``, ``?`` and ``*/1``."""
 
     numbers: frozenset[int]
     star: bool
 
 
-def schedule_fields(schedule: str) -> tuple[Field, ...]:
+def parse_schedule(schedule: str) -> tuple[CronField, ...]:
     """Parse a valid *schedule* into minute, hour, day of month, month and day of week (0 is Sunday)."""
     line = _DESCRIPTORS.get(schedule, schedule)
-    return tuple(_field(text, bounds) for text, bounds in zip(line.split(), _FIELDS, strict=True))
+    return tuple(_parse_field(text, bounds) for text, bounds in zip(line.split(), _FIELDS, strict=True))
 
 
 def starts_per_day(schedule: str) -> float:
@@ -47,29 +47,29 @@ def starts_per_day(schedule: str) -> float:
         return 0.0
     if schedule.startswith(EVERY):
         return 86_400 / max(1.0, duration_s(schedule.removeprefix(EVERY)))
-    minutes, hours, days, months, weekdays = schedule_fields(schedule)
+    minutes, hours, days, months, weekdays = parse_schedule(schedule)
     by_month, by_week = len(days.numbers) / 31, len(weekdays.numbers) / 7
     both = by_month * by_week
     share = both if days.star or weekdays.star else by_month + by_week - both
     return len(minutes.numbers) * len(hours.numbers) * share * len(months.numbers) / 12
 
 
-def _field(text: str, bounds: tuple[int, int, tuple[str, ...], int]) -> Field:
+def _parse_field(text: str, bounds: tuple[int, int, tuple[str, ...], int]) -> CronField:
     numbers: set[int] = set()
     star = False
     for part in text.split(","):
         span, _, step_text = part.partition("/")
         is_open = span in ("*", "?")
         step = int(step_text or 1)
-        start, end = bounds[:2] if is_open else _ends(span, bounds)
+        start, end = bounds[:2] if is_open else _parse_range(span, bounds)
         if step_text and "-" not in span:
             end = bounds[1]
         star |= is_open and step == 1
         numbers |= set(range(start, end + 1, step))
-    return Field(frozenset(numbers), star)
+    return CronField(frozenset(numbers), star)
 
 
-def _ends(span: str, bounds: tuple[int, int, tuple[str, ...], int]) -> tuple[int, int]:
+def _parse_range(span: str, bounds: tuple[int, int, tuple[str, ...], int]) -> tuple[int, int]:
     """Return the first and last value of a range such as ``5``, ``1-5`` or ``mon-fri``."""
     _, _, names, first = bounds
     ends = [names.index(e.lower()) + first if e.lower() in names else int(e) for e in span.split("-")]

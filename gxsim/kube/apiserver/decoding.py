@@ -9,8 +9,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import date
 from typing import Any
 
-from gxsim.kube.apiserver.field_errors import UNDECODABLE, Violation
-from gxsim.kube.apiserver.kinds import kind_of
+from gxsim.kube.apiserver.field_errors import UNDECODABLE, FieldError
+from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.schema import structs
 from gxsim.util.units import read_quantity
 
@@ -23,62 +23,64 @@ _PLAIN_TYPES = {"string": str, "time": str, "intOrString": str, "bool": bool}
 _BOUNDS = {"int32": 2**31, "int64": 2**63}
 
 
-def undecodable(obj: Mapping[str, Any], repeated: Sequence[str] = ()) -> list[Violation]:
+def find_decoding_errors(obj: Mapping[str, Any], repeated: Sequence[str] = ()) -> list[FieldError]:
     """Return the errors that keep an API server from strictly decoding *obj*, or an empty list.
 
     *repeated* lists the duplicate fields found by ``read_json``, which a dict cannot show. Unknown kinds are not
     checked. As in the real decoder, the first type error hides all others, and unknown and duplicate fields are
     reported together only if there is no type error.
     """
-    kind = kind_of(obj)
+    kind = lookup_kind(obj)
     if kind is None:
         return []
     version = str(obj.get("apiVersion") or "")
     if version not in kind.api_versions:
         return [
-            _refused(f'no kind "{kind.name}" is registered for version "{version}"', "apiVersion", kind.api_versions)
+            _version_error(
+                f'no kind "{kind.name}" is registered for version "{version}"', "apiVersion", kind.api_versions
+            )
         ]
     prefix = f'{kind.name} in version "{version.rpartition("/")[2]}" cannot be handled as a {kind.name}: '
-    problems = [] if _is_plainly_right(obj, kind.name) else list(_struct_problems(obj, kind.name, "", ""))
+    problems = [] if _is_certainly_valid(obj, kind.name) else list(_struct_problems(obj, kind.name, "", ""))
     fatal = [problem for problem in problems if problem.reason == UNDECODABLE]
     if fatal:
-        return [Violation(fatal[0].path, prefix + fatal[0].message, UNDECODABLE)]
-    problems += [Violation(field, f'duplicate field "{field}"', "") for field in repeated]
+        return [FieldError(fatal[0].path, prefix + fatal[0].message, UNDECODABLE)]
+    problems += [FieldError(field, f'duplicate field "{field}"', "") for field in repeated]
     if not problems:
         return []
     messages = ", ".join(problem.message for problem in problems)
     hints = "; ".join(problem.hint for problem in problems if problem.hint)
-    return [Violation(problems[0].path, f"{prefix}strict decoding error: {messages}", UNDECODABLE, hints)]
+    return [FieldError(problems[0].path, f"{prefix}strict decoding error: {messages}", UNDECODABLE, hints)]
 
 
-def readable(obj: Mapping[str, Any]) -> tuple[dict[str, Any], list[Violation]]:
+def drop_unknown_fields(obj: Mapping[str, Any]) -> tuple[dict[str, Any], list[FieldError]]:
     """Decode *obj* as with ``fieldValidation: Warn``, and return it with the unknown fields that were dropped.
 
     Whole numbers written as ``2.0`` become integers, as in the JSON that kubectl sends. The result may share parts with
     *obj*.
     """
-    kind = kind_of(obj)
-    if kind is None or _is_plainly_right(obj, kind.name):
+    kind = lookup_kind(obj)
+    if kind is None or _is_certainly_valid(obj, kind.name):
         return dict(obj), []
-    dropped: list[Violation] = []
-    return _known(obj, kind.name, "", dropped), dropped
+    dropped: list[FieldError] = []
+    return _prune(obj, kind.name, "", dropped), dropped
 
 
-def _known(value: Any, kind: str, path: str, dropped: list[Violation]) -> Any:
+def _prune(value: Any, kind: str, path: str, dropped: list[FieldError]) -> Any:
     """Return *value* without the fields that the schema type *kind* lacks, appending each to *dropped*."""
     if isinstance(value, list) and kind.startswith("["):
-        return [_known(inner, kind[1:-1], f"{path}[{index}]", dropped) for index, inner in enumerate(value)]
+        return [_prune(inner, kind[1:-1], f"{path}[{index}]", dropped) for index, inner in enumerate(value)]
     if isinstance(value, dict) and kind.startswith("{"):
-        return {key: _known(inner, kind[1:-1], f"{path}[{key}]", dropped) for key, inner in value.items()}
+        return {key: _prune(inner, kind[1:-1], f"{path}[{key}]", dropped) for key, inner in value.items()}
     if isinstance(value, dict) and (fields := structs().get(kind)) is not None:
         result = {}
         for key, inner in value.items():
             if key not in fields:
                 suggestions = difflib.get_close_matches(str(key), fields, n=1)
                 hint = f"did you mean '{suggestions[0]}'?" if suggestions else ""
-                dropped.append(Violation(_join(path, str(key)), "unknown field", "", hint))
+                dropped.append(FieldError(_join(path, str(key)), "unknown field", "", hint))
             elif isinstance(inner, (dict, list, float)):
-                result[key] = _known(inner, fields[key], _join(path, key), dropped)
+                result[key] = _prune(inner, fields[key], _join(path, key), dropped)
             else:
                 result[key] = inner
         return result
@@ -106,11 +108,11 @@ def with_zero_values(value: Any, kind: str) -> Any:
     return value
 
 
-def _refused(message: str, path: str, expected: tuple[str, ...]) -> Violation:
-    return Violation(path, message, UNDECODABLE, f"expected {' or '.join(expected)}")
+def _version_error(message: str, path: str, expected: tuple[str, ...]) -> FieldError:
+    return FieldError(path, message, UNDECODABLE, f"expected {' or '.join(expected)}")
 
 
-def _is_plainly_right(value: Any, kind: str) -> bool:
+def _is_certainly_valid(value: Any, kind: str) -> bool:
     """Return True if *value* is certainly valid for the type *kind*. This fast path builds no field paths."""
     if kind == "any":
         return True
@@ -119,11 +121,11 @@ def _is_plainly_right(value: Any, kind: str) -> bool:
         map_value_type = kind[1:-1] if kind.startswith("{") else ""
         for key, inner in value.items():
             part = fields.get(key, map_value_type)
-            if _PLAIN_TYPES.get(part) is not type(inner) and not _is_plainly_right(inner, part):
+            if _PLAIN_TYPES.get(part) is not type(inner) and not _is_certainly_valid(inner, part):
                 return False
         return bool(fields or map_value_type)
     if isinstance(value, list):
-        return kind.startswith("[") and all(_is_plainly_right(inner, kind[1:-1]) for inner in value)
+        return kind.startswith("[") and all(_is_certainly_valid(inner, kind[1:-1]) for inner in value)
     if kind == "quantity":
         return not quantity_problem(value)
     if type(value) is int:
@@ -131,7 +133,7 @@ def _is_plainly_right(value: Any, kind: str) -> bool:
     return _PLAIN_TYPES.get(kind) is type(value) or (value is None and kind != "")
 
 
-def _struct_problems(value: Mapping[str, Any], struct: str, path: str, plain: str) -> Iterator[Violation]:
+def _struct_problems(value: Mapping[str, Any], struct: str, path: str, plain: str) -> Iterator[FieldError]:
     """Yield the decoding errors in one struct. *path* includes list indices and *plain* does not, as in Go."""
     fields = structs()[struct]
     for key, inner in value.items():
@@ -139,12 +141,12 @@ def _struct_problems(value: Mapping[str, Any], struct: str, path: str, plain: st
         if key not in fields:
             suggestions = difflib.get_close_matches(str(key), fields, n=1)
             hint = f"did you mean '{suggestions[0]}'?" if suggestions else ""
-            yield Violation(field_path, f'unknown field "{field_path}"', "", hint)
+            yield FieldError(field_path, f'unknown field "{field_path}"', "", hint)
         elif inner is not None:
             yield from _value_problems(inner, fields[key], field_path, f"{struct}.{bare}")
 
 
-def _value_problems(value: Any, kind: str, path: str, go_field: str) -> Iterator[Violation]:
+def _value_problems(value: Any, kind: str, path: str, go_field: str) -> Iterator[FieldError]:
     """Yield the decoding errors in *value*. *go_field* is the ``Struct.path`` used in messages."""
     if kind == "any":
         return
@@ -171,17 +173,17 @@ def _value_problems(value: Any, kind: str, path: str, go_field: str) -> Iterator
         yield from _scalar_problems(value, kind, path, go_field)
 
 
-def _scalar_problems(value: Any, kind: str, path: str, go_field: str) -> Iterator[Violation]:
+def _scalar_problems(value: Any, kind: str, path: str, go_field: str) -> Iterator[FieldError]:
     number = isinstance(value, int) and not isinstance(value, bool)
     if kind == "quantity":
         problem = quantity_problem(value)
         if problem:
-            yield Violation(path, problem, UNDECODABLE)
+            yield FieldError(path, problem, UNDECODABLE)
     elif kind == "base64":
         if not isinstance(value, str):
             yield _mismatch(value, kind, path, go_field)
         elif not _is_base64(value):
-            yield Violation(path, f"illegal base64 data at input byte {_first_illegal(value)}", UNDECODABLE)
+            yield FieldError(path, f"illegal base64 data at input byte {_first_illegal(value)}", UNDECODABLE)
     elif kind in _BOUNDS:
         if not number or not -_BOUNDS[kind] <= value < _BOUNDS[kind]:
             yield _mismatch(value, kind, path, go_field)
@@ -225,31 +227,31 @@ def read_json(text: str) -> tuple[Any, list[str]]:
     Raise ValueError if the text is not JSON.
     """
     repeated: list[str] = []
-    return _plain(json.loads(text, object_pairs_hook=_Pairs), "", repeated), repeated
+    return _pairs_to_dicts(json.loads(text, object_pairs_hook=_JsonPairs), "", repeated), repeated
 
 
-class _Pairs(list[tuple[str, Any]]):
+class _JsonPairs(list[tuple[str, Any]]):
     """The (key, value) pairs of a JSON object, including duplicates."""
 
 
-def _plain(value: Any, path: str, repeated: list[str]) -> Any:
+def _pairs_to_dicts(value: Any, path: str, repeated: list[str]) -> Any:
     """Convert parsed pairs to dicts, appending the paths of duplicate keys to *repeated*."""
-    if isinstance(value, _Pairs):
+    if isinstance(value, _JsonPairs):
         fields: dict[str, Any] = {}
         for key, inner in value:
             field_path = _join(path, key)
             if key in fields:
                 repeated.append(field_path)
-            fields[key] = _plain(inner, field_path, repeated)
+            fields[key] = _pairs_to_dicts(inner, field_path, repeated)
         return fields
     if isinstance(value, list):
-        return [_plain(inner, f"{path}[{index}]", repeated) for index, inner in enumerate(value)]
+        return [_pairs_to_dicts(inner, f"{path}[{index}]", repeated) for index, inner in enumerate(value)]
     return value
 
 
-def _mismatch(value: Any, kind: str, path: str, go_field: str) -> Violation:
+def _mismatch(value: Any, kind: str, path: str, go_field: str) -> FieldError:
     message = f"json: cannot unmarshal {_json_kind(value)} into Go struct field {go_field} of type {_go_type(kind)}"
-    return Violation(path, message, UNDECODABLE)
+    return FieldError(path, message, UNDECODABLE)
 
 
 def _json_kind(value: Any) -> str:

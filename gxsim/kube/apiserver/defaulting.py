@@ -6,7 +6,7 @@ from gxsim.kube.apiserver.admission_context import AdmissionContext
 from gxsim.kube.apiserver.decoding import with_zero_values
 from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.kube.apiserver.kind_defaults import KIND_DEFAULTS
-from gxsim.kube.apiserver.kinds import kind_of
+from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.mutation import mutate
 
 # Maps in which null means the zero value, as in encoding/json. Elsewhere it means that the field is absent.
@@ -30,14 +30,14 @@ _WITHOUT_SPEC = frozenset(
 )
 
 
-def default(obj: dict[str, Any], context: AdmissionContext) -> dict[str, Any]:
+def default_and_mutate(obj: dict[str, Any], context: AdmissionContext) -> dict[str, Any]:
     """Return a copy of *obj* with its defaults and admission mutations. Unknown kinds get neither.
 
     Nothing is validated: missing classes stay unresolved and invalid values are kept. Raise ValueError only if a
     quantity cannot be parsed.
     """
     defaulted = default_fields(obj)
-    if kind_of(defaulted) is not None:
+    if lookup_kind(defaulted) is not None:
         mutate(defaulted, context)
     return defaulted
 
@@ -45,7 +45,7 @@ def default(obj: dict[str, Any], context: AdmissionContext) -> dict[str, Any]:
 def default_fields(obj: dict[str, Any]) -> dict[str, Any]:
     """Return a copy of *obj* with the defaults of its kind but without admission mutations."""
     defaulted: dict[str, Any] = without_nulls(obj)
-    kind = kind_of(defaulted)
+    kind = lookup_kind(defaulted)
     if kind is None:
         return defaulted
     if kind.name in _WITH_ZERO_ITEMS:

@@ -17,7 +17,7 @@ UNDECODABLE = "BadRequest"
 
 
 @dataclass(frozen=True, slots=True)
-class Violation:
+class FieldError:
     """A validation error at the field ``path``.
 
     ``hint`` is gxsim's own addition, such as the closest field name. If ``message`` includes a dump of an object or
@@ -35,60 +35,60 @@ class Violation:
         return f"{text}; {self.hint}" if self.hint else text
 
 
-Violations = Iterator[Violation]
+FieldErrors = Iterator[FieldError]
 
 
-def invalid(path: str, value: Any, detail: str) -> Violation:
+def invalid(path: str, value: Any, detail: str) -> FieldError:
     """Build an "Invalid value" error."""
-    message = _worded(f"Invalid value: {shown(value)}", detail)
-    return Violation(path, message, INVALID, detail=detail if isinstance(value, dict | list) else "")
+    message = _with_detail(f"Invalid value: {format_field_value(value)}", detail)
+    return FieldError(path, message, INVALID, detail=detail if isinstance(value, dict | list) else "")
 
 
-def required(path: str, detail: str = "") -> Violation:
+def required(path: str, detail: str = "") -> FieldError:
     """Build a "Required value" error."""
-    return Violation(path, _worded("Required value", detail), REQUIRED)
+    return FieldError(path, _with_detail("Required value", detail), REQUIRED)
 
 
-def forbidden(path: str, detail: str) -> Violation:
+def forbidden(path: str, detail: str) -> FieldError:
     """Build a "Forbidden" error."""
-    return Violation(path, _worded("Forbidden", detail), FORBIDDEN)
+    return FieldError(path, _with_detail("Forbidden", detail), FORBIDDEN)
 
 
-def duplicate(path: str, value: Any) -> Violation:
+def duplicate(path: str, value: Any) -> FieldError:
     """Build a "Duplicate value" error."""
-    return Violation(path, f"Duplicate value: {shown(value)}", DUPLICATE)
+    return FieldError(path, f"Duplicate value: {format_field_value(value)}", DUPLICATE)
 
 
-def not_found(path: str, value: Any, detail: str = "") -> Violation:
+def not_found(path: str, value: Any, detail: str = "") -> FieldError:
     """Build a "Not found" error."""
-    return Violation(path, _worded(f"Not found: {shown(value)}", detail), NOT_FOUND)
+    return FieldError(path, _with_detail(f"Not found: {format_field_value(value)}", detail), NOT_FOUND)
 
 
-def not_supported(path: str, value: Any, supported: Iterable[str]) -> Violation:
+def not_supported(path: str, value: Any, supported: Iterable[str]) -> FieldError:
     """Build an "Unsupported value" error that lists the *supported* values."""
-    known = ", ".join(shown(name) for name in supported)
-    return Violation(path, f"Unsupported value: {shown(value)}: supported values: {known}", NOT_SUPPORTED)
+    known = ", ".join(format_field_value(name) for name in supported)
+    return FieldError(path, f"Unsupported value: {format_field_value(value)}: supported values: {known}", NOT_SUPPORTED)
 
 
-def too_long(path: str, limit: int) -> Violation:
+def too_long(path: str, limit: int) -> FieldError:
     """Build a "Too long" error for a limit in bytes."""
-    return Violation(path, f"Too long: may not be more than {limit} bytes", TOO_LONG)
+    return FieldError(path, f"Too long: may not be more than {limit} bytes", TOO_LONG)
 
 
-def each_invalid(path: str, value: Any, details: Iterable[str]) -> Violations:
+def each_invalid(path: str, value: Any, details: Iterable[str]) -> FieldErrors:
     """Yield an "Invalid value" error for each message in *details*."""
     for detail in details:
         yield invalid(path, value, detail)
 
 
-def one_of(path: str, value: Any, supported: Iterable[str]) -> Violations:
+def one_of(path: str, value: Any, supported: Iterable[str]) -> FieldErrors:
     """Yield an error if *value* is set but is not one of *supported*."""
     names = tuple(supported)
     if value is not None and value not in names:
         yield not_supported(path, value, names)
 
 
-def named(path: str, value: Any, supported: Iterable[str]) -> Violations:
+def required_one_of(path: str, value: Any, supported: Iterable[str]) -> FieldErrors:
     """Yield an error if *value* is missing or is not one of *supported*."""
     if not value:
         yield required(path)
@@ -96,16 +96,16 @@ def named(path: str, value: Any, supported: Iterable[str]) -> Violations:
         yield from one_of(path, value, supported)
 
 
-def not_negative(path: str, value: int | None) -> Violations:
+def not_negative(path: str, value: int | None) -> FieldErrors:
     """Yield an error if *value* is negative."""
     if value is not None and value < 0:
         yield invalid(path, value, "must be greater than or equal to 0")
 
 
-def shown(value: Any) -> str:
+def format_field_value(value: Any) -> str:
     """Format *value* as the API server prints it, with strings quoted and objects as compact JSON."""
     return json.dumps(value, separators=(",", ":"), ensure_ascii=False, sort_keys=False)
 
 
-def _worded(start: str, detail: str) -> str:
+def _with_detail(start: str, detail: str) -> str:
     return f"{start}: {detail}" if detail else start

@@ -8,10 +8,16 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import name_of, namespace_of
+from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.kube.apiserver.default_values import DEFAULTS, fill_defaults
 from gxsim.kube.apiserver.limit_range import container_defaults
-from gxsim.kube.apiserver.pod_defaults import canonical, default_claim_spec, default_pod, default_pod_spec, fill
+from gxsim.kube.apiserver.pod_defaults import (
+    canonicalize_quantities,
+    default_claim_spec,
+    default_pod,
+    default_pod_spec,
+    set_if_zero,
+)
 
 Object = dict[str, Any]
 
@@ -20,9 +26,9 @@ _GENERATION = {"deprecated.daemonset.template.generation": "1"}
 JOB_LABELS = ("batch.kubernetes.io/controller-uid", "batch.kubernetes.io/job-name", "controller-uid", "job-name")
 
 
-def _deployment(obj: Object) -> None:
+def _default_deployment(obj: Object) -> None:
     spec = obj["spec"]
-    _template(spec)
+    _default_pod_template(spec)
     fill_defaults(spec, "DeploymentSpec")
     strategy = spec.setdefault("strategy", {})
     fill_defaults(strategy, "DeploymentStrategy")
@@ -30,13 +36,13 @@ def _deployment(obj: Object) -> None:
         fill_defaults(strategy.setdefault("rollingUpdate", {}), "RollingUpdateDeployment")
 
 
-def _stateful_set(obj: Object) -> None:
+def _default_stateful_set(obj: Object) -> None:
     spec = obj["spec"]
-    _template(spec)
+    _default_pod_template(spec)
     fill_defaults(spec, "StatefulSetSpec")
     strategy = spec.setdefault("updateStrategy", {})
     if not strategy.get("type"):  # An explicit type gets no rollingUpdate (SetDefaults_StatefulSet).
-        fill(strategy, "rollingUpdate", {})
+        set_if_zero(strategy, "rollingUpdate", {})
     fill_defaults(strategy, "StatefulSetUpdateStrategy")
     if strategy["type"] == "RollingUpdate" and strategy.get("rollingUpdate") is not None:
         fill_defaults(strategy["rollingUpdate"], "RollingUpdateStatefulSetStrategy")
@@ -47,9 +53,9 @@ def _stateful_set(obj: Object) -> None:
         default_claim_spec(claim["spec"])
 
 
-def _daemon_set(obj: Object) -> None:
+def _default_daemon_set(obj: Object) -> None:
     spec = obj["spec"]
-    _template(spec)
+    _default_pod_template(spec)
     strategy = spec.setdefault("updateStrategy", {})
     fill_defaults(strategy, "DaemonSetUpdateStrategy")
     if strategy["type"] == "RollingUpdate":
@@ -58,30 +64,30 @@ def _daemon_set(obj: Object) -> None:
     obj["metadata"]["annotations"] = _GENERATION | (obj["metadata"].get("annotations") or {})
 
 
-def _replica_set(obj: Object) -> None:
-    _template(obj["spec"])
+def _default_replica_set(obj: Object) -> None:
+    _default_pod_template(obj["spec"])
     fill_defaults(obj["spec"], "ReplicaSetSpec")
 
 
-def _replication_controller(obj: Object) -> None:
+def _default_replication_controller(obj: Object) -> None:
     spec = obj["spec"]
-    _template(spec)
+    _default_pod_template(spec)
     fill_defaults(spec, "ReplicationControllerSpec")
     labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels")
     if labels:
-        fill(spec, "selector", dict(labels))
-        fill(obj["metadata"], "labels", dict(labels))
+        set_if_zero(spec, "selector", dict(labels))
+        set_if_zero(obj["metadata"], "labels", dict(labels))
 
 
-def _job(obj: Object) -> None:
+def _default_job(obj: Object) -> None:
     spec = obj["spec"]
-    _template(spec)
+    _default_pod_template(spec)
     spec |= with_job_defaults(spec)
     for rule in (spec.get("podFailurePolicy") or {}).get("rules") or ():
         for pattern in rule.get("onPodConditions") or ():
             fill_defaults(pattern, "PodFailurePolicyOnPodConditionsPattern")
     if not spec["manualSelector"]:
-        _job_selector(obj)
+        _generate_job_selector(obj)
 
 
 def with_job_defaults(job_spec: Mapping[str, Any]) -> Object:
@@ -97,32 +103,32 @@ def with_job_defaults(job_spec: Mapping[str, Any]) -> Object:
     return spec
 
 
-def _job_selector(obj: Object) -> None:
+def _generate_job_selector(obj: Object) -> None:
     """Add the Job's name and UID to its pod labels, and select the pods by that UID.
 
     An object from a manifest has no UID yet, so a deterministic one is derived from its name.
     """
-    name, metadata, template = name_of(obj), obj["metadata"], obj["spec"]["template"]
+    name, metadata, template = object_name(obj), obj["metadata"], obj["spec"]["template"]
     labels = (template.get("metadata") or {}).get("labels") or {}
-    derived = uuid.uuid5(uuid.NAMESPACE_URL, f"{namespace_of(obj)}/jobs/{name}")
+    derived = uuid.uuid5(uuid.NAMESPACE_URL, f"{object_namespace(obj)}/jobs/{name}")
     uid = metadata.get("uid") or labels.get(JOB_LABELS[0]) or str(derived)
     generated = dict(zip(JOB_LABELS, (uid, name, uid, name), strict=True))
     template["metadata"] = (template.get("metadata") or {}) | {"labels": labels | generated}
     # In Go, a Job without labels shares its template's map and therefore gets these labels too.
     if labels:
-        fill(metadata, "labels", labels | generated)
+        set_if_zero(metadata, "labels", labels | generated)
     selector = obj["spec"].setdefault("selector", {})
     selector["matchLabels"] = (selector.get("matchLabels") or {}) | {JOB_LABELS[0]: uid}
 
 
-def _cron_job(obj: Object) -> None:
+def _default_cron_job(obj: Object) -> None:
     spec = obj["spec"]
     fill_defaults(spec, "CronJobSpec")
     # The Job spec is defaulted when a Job is created, but its pod template is defaulted now.
-    _template(spec.setdefault("jobTemplate", {}).setdefault("spec", {}))
+    _default_pod_template(spec.setdefault("jobTemplate", {}).setdefault("spec", {}))
 
 
-def _autoscaler(obj: Object) -> None:
+def _default_hpa(obj: Object) -> None:
     spec = obj["spec"]
     fill_defaults(spec, "HorizontalPodAutoscalerSpec")
     if str(obj.get("apiVersion")).endswith("/v1"):
@@ -130,7 +136,7 @@ def _autoscaler(obj: Object) -> None:
             spec["targetCPUUtilizationPercentage"] = 80
         return
     target = {"type": "Utilization", "averageUtilization": 80}
-    fill(spec, "metrics", [{"type": "Resource", "resource": {"name": "cpu", "target": target}}])
+    set_if_zero(spec, "metrics", [{"type": "Resource", "resource": {"name": "cpu", "target": target}}])
     if spec.get("behavior") is not None:
         percent = {"type": "Percent", "value": 100, "periodSeconds": 15}
         up = spec["behavior"].setdefault("scaleUp", {})
@@ -142,39 +148,41 @@ def _autoscaler(obj: Object) -> None:
         down.setdefault("policies", [dict(percent)])
 
 
-def _service(obj: Object) -> None:
+def _default_service(obj: Object) -> None:
     spec = obj["spec"]
     fill_defaults(spec, "ServiceSpec")
     if spec["sessionAffinity"] == "ClientIP":
         fill_defaults(spec.setdefault("sessionAffinityConfig", {}).setdefault("clientIP", {}), "ClientIPConfig")
     for port in spec.get("ports") or ():
         fill_defaults(port, "ServicePort")
-        fill(port, "targetPort", port.get("port"))
+        set_if_zero(port, "targetPort", port.get("port"))
     if spec["type"] in ("NodePort", "LoadBalancer") or spec.get("externalIPs"):
-        fill(spec, "externalTrafficPolicy", "Cluster")
+        set_if_zero(spec, "externalTrafficPolicy", "Cluster")
     if spec["type"] != "ExternalName":
-        fill(spec, "internalTrafficPolicy", "Cluster")
+        set_if_zero(spec, "internalTrafficPolicy", "Cluster")
     if spec["type"] == "LoadBalancer":
         spec.setdefault("allocateLoadBalancerNodePorts", True)
 
 
-def _claim(obj: Object) -> None:
+def _default_pvc(obj: Object) -> None:
     default_claim_spec(obj["spec"])
 
 
-def _volume(obj: Object) -> None:
+def _default_pv(obj: Object) -> None:
     spec = obj["spec"]
     fill_defaults(spec, "PersistentVolumeSpec")
-    canonical(spec, "capacity")
+    canonicalize_quantities(spec, "capacity")
     if spec.get("hostPath"):
         fill_defaults(spec["hostPath"], "HostPathVolumeSource")
 
 
-def _namespace(obj: Object) -> None:
-    obj["metadata"]["labels"] = (obj["metadata"].get("labels") or {}) | {"kubernetes.io/metadata.name": name_of(obj)}
+def _default_namespace(obj: Object) -> None:
+    obj["metadata"]["labels"] = (obj["metadata"].get("labels") or {}) | {
+        "kubernetes.io/metadata.name": object_name(obj)
+    }
 
 
-def _network_policy(obj: Object) -> None:
+def _default_network_policy(obj: Object) -> None:
     spec = obj["spec"]
     spec.setdefault("podSelector", {})
     if not spec.get("policyTypes"):
@@ -184,10 +192,10 @@ def _network_policy(obj: Object) -> None:
             fill_defaults(port, "NetworkPolicyPort")
 
 
-def _limit_range(obj: Object) -> None:
+def _default_limit_range(obj: Object) -> None:
     for limit in obj["spec"].get("limits") or ():
         for field in ("max", "min", "default", "defaultRequest", "maxLimitRequestRatio"):
-            canonical(limit, field)
+            canonicalize_quantities(limit, field)
         if limit.get("type") != "Container":
             continue
         offered = container_defaults(limit)
@@ -197,51 +205,51 @@ def _limit_range(obj: Object) -> None:
             limit["defaultRequest"] = offered["requests"]
 
 
-def _resource_quota(obj: Object) -> None:
-    canonical(obj["spec"], "hard")
+def _default_resource_quota(obj: Object) -> None:
+    canonicalize_quantities(obj["spec"], "hard")
 
 
-def _node(obj: Object) -> None:
+def _default_node(obj: Object) -> None:
     status = obj.setdefault("status", {})
     if status.get("capacity") and not status.get("allocatable"):
         status["allocatable"] = dict(status["capacity"])
-    canonical(status, "capacity")
-    canonical(status, "allocatable")
+    canonicalize_quantities(status, "capacity")
+    canonicalize_quantities(status, "allocatable")
 
 
-def _binding(obj: Object) -> None:
+def _default_role_binding(obj: Object) -> None:
     if obj.get("roleRef"):
         fill_defaults(obj["roleRef"], "RoleRef")
     for subject in obj.get("subjects") or ():
         if subject.get("kind") in ("User", "Group"):
-            fill(subject, "apiGroup", DEFAULTS["RoleRef"]["apiGroup"])
+            set_if_zero(subject, "apiGroup", DEFAULTS["RoleRef"]["apiGroup"])
 
 
-def _template(spec: Object) -> None:
+def _default_pod_template(spec: Object) -> None:
     default_pod_spec(spec.setdefault("template", {}).setdefault("spec", {}))
 
 
 KIND_DEFAULTS: dict[str, Callable[[Object], None]] = {
-    "ClusterRoleBinding": _binding,
-    "CronJob": _cron_job,
-    "DaemonSet": _daemon_set,
-    "Deployment": _deployment,
-    "HorizontalPodAutoscaler": _autoscaler,
-    "Job": _job,
-    "LimitRange": _limit_range,
-    "Namespace": _namespace,
-    "NetworkPolicy": _network_policy,
-    "Node": _node,
-    "PersistentVolume": _volume,
-    "PersistentVolumeClaim": _claim,
+    "ClusterRoleBinding": _default_role_binding,
+    "CronJob": _default_cron_job,
+    "DaemonSet": _default_daemon_set,
+    "Deployment": _default_deployment,
+    "HorizontalPodAutoscaler": _default_hpa,
+    "Job": _default_job,
+    "LimitRange": _default_limit_range,
+    "Namespace": _default_namespace,
+    "NetworkPolicy": _default_network_policy,
+    "Node": _default_node,
+    "PersistentVolume": _default_pv,
+    "PersistentVolumeClaim": _default_pvc,
     "Pod": default_pod,
     "PriorityClass": partial(fill_defaults, struct="PriorityClass"),
-    "ReplicaSet": _replica_set,
-    "ReplicationController": _replication_controller,
-    "ResourceQuota": _resource_quota,
-    "RoleBinding": _binding,
+    "ReplicaSet": _default_replica_set,
+    "ReplicationController": _default_replication_controller,
+    "ResourceQuota": _default_resource_quota,
+    "RoleBinding": _default_role_binding,
     "Secret": partial(fill_defaults, struct="Secret"),
-    "Service": _service,
-    "StatefulSet": _stateful_set,
+    "Service": _default_service,
+    "StatefulSet": _default_stateful_set,
     "StorageClass": partial(fill_defaults, struct="StorageClass"),
 }

@@ -80,7 +80,7 @@ KINDS = {
 _FORMER_GROUPS = frozenset({"extensions"})
 
 
-def kind_of(obj: Mapping[str, Any]) -> Kind | None:
+def lookup_kind(obj: Mapping[str, Any]) -> Kind | None:
     """Return the built-in kind of *obj* in any version, or None if it is unknown or belongs to another group.
 
     An object without an ``apiVersion`` is matched by its kind alone.
@@ -107,7 +107,7 @@ _OTHER_KINDS = {
 
 
 @lru_cache
-def mistaken_kind(api_version: str, kind: str) -> str | None:
+def suggest_kind(api_version: str, kind: str) -> str | None:
     """Suggest a correction such as ``apps/v1 Deployment`` for a kind that cannot exist, or return None.
 
     Any kind can exist in a third-party group that contains a dot, as custom resources require. Groups under k8s.io need
@@ -140,7 +140,7 @@ Identity = tuple[str, str, str, str]  # (group, kind, namespace, name)
 
 def identity(obj: Mapping[str, Any]) -> Identity:
     """Return the (group, kind, namespace, name) of *obj*, with the namespace defaulted for known kinds."""
-    metadata, kind = obj.get("metadata"), kind_of(obj)
+    metadata, kind = obj.get("metadata"), lookup_kind(obj)
     metadata = metadata if isinstance(metadata, dict) else {}
     namespace = str(metadata.get("namespace") or "")
     if kind is not None:

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import name_of
+from gxsim.kube.apiserver.admission_context import object_name
 from gxsim.kube.apiserver.pod_requests import (
     Part,
     Quantities,
@@ -18,7 +18,7 @@ from gxsim.util.units import Quantity, read_quantity
 Object = dict[str, Any]
 
 _PARTS: tuple[Part, ...] = ("requests", "limits")
-ANNOTATION = "kubernetes.io/limit-ranger"
+LIMIT_RANGER_ANNOTATION = "kubernetes.io/limit-ranger"
 
 
 def container_defaults(limit: Mapping[str, Any]) -> dict[Part, Object]:
@@ -32,7 +32,7 @@ def container_defaults(limit: Mapping[str, Any]) -> dict[Part, Object]:
     return {"requests": requests, "limits": limits}
 
 
-def apply_defaults(pod: Object, limit_ranges: Iterable[Object]) -> None:
+def apply_limit_range_defaults(pod: Object, limit_ranges: Iterable[Object]) -> None:
     """Add the default requests and limits that the containers of *pod* lack, modifying it in place.
 
     The first LimitRange with a default wins. Changes are recorded in the same annotation as the real plugin uses, and a
@@ -42,10 +42,10 @@ def apply_defaults(pod: Object, limit_ranges: Iterable[Object]) -> None:
         notes = list(_merge(pod["spec"], limit_range))
         if notes:
             annotations = pod["metadata"].setdefault("annotations", {})
-            annotations[ANNOTATION] = f"LimitRanger plugin set: {'; '.join(notes)}"
+            annotations[LIMIT_RANGER_ANNOTATION] = f"LimitRanger plugin set: {'; '.join(notes)}"
 
 
-def with_low_default(pod: Object, limit_ranges: Iterable[Object]) -> str:
+def find_low_default_limit(pod: Object, limit_ranges: Iterable[Object]) -> str:
     """Return the name of the first LimitRange whose default limit is below the pod's request, or an empty string."""
     all_resources = (container.get("resources") or {} for container in containers(pod["spec"]))
     amounts = [[read_resources(resources.get(part)) for part in _PARTS] for resources in all_resources]
@@ -62,17 +62,17 @@ def with_low_default(pod: Object, limit_ranges: Iterable[Object]) -> str:
             for offer in offers
             for name, quantity in read_resources(offer["limits"]).items()
         ):
-            return name_of(limit_range)
+            return object_name(limit_range)
     return ""
 
 
-def refusal(obj: Object, limit_ranges: Iterable[Object]) -> Denial | None:
+def check_limit_ranges(obj: Object, limit_ranges: Iterable[Object]) -> Denial | None:
     """Return the denial from the first LimitRange that rejects a Pod or PVC, or None."""
     for limit_range in limit_ranges:
-        errors = dict.fromkeys(_complaints(obj, limit_range))
+        errors = dict.fromkeys(_limit_errors(obj, limit_range))
         if errors:
             problem = next(iter(errors)) if len(errors) == 1 else f"[{', '.join(errors)}]"
-            return Denial(problem=problem, rule=LIMIT_RANGE, rule_name=name_of(limit_range))
+            return Denial(problem=problem, rule=LIMIT_RANGE, rule_name=object_name(limit_range))
     return None
 
 
@@ -91,20 +91,20 @@ def _merge(spec: Object, limit_range: Object) -> Iterator[str]:
                     yield f"{', '.join(sorted(added))} {part.removesuffix('s')} for {word} {container.get('name')}"
 
 
-def _complaints(obj: Object, limit_range: Object) -> Iterator[str]:
+def _limit_errors(obj: Object, limit_range: Object) -> Iterator[str]:
     """Yield the ways in which a Pod or PVC violates one LimitRange."""
     spec = obj.get("spec") or {}
     for limit in _items(limit_range):
         kind = limit.get("type")
         if obj.get("kind") == "PersistentVolumeClaim" and kind == "PersistentVolumeClaim":
-            yield from _claim_complaints(limit, read_resources((spec.get("resources") or {}).get("requests")))
+            yield from _pvc_errors(limit, read_resources((spec.get("resources") or {}).get("requests")))
         elif obj.get("kind") == "Pod" and kind == "Container":
             for container in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ())):
                 resources = container.get("resources") or {}
                 amounts = (read_resources(resources.get(part)) for part in _PARTS)
-                yield from _bounds(limit, *amounts)
+                yield from _bound_errors(limit, *amounts)
         elif obj.get("kind") == "Pod" and kind == "Pod":
-            yield from _bounds(limit, _pod_total(spec, "requests"), _pod_total(spec, "limits"))
+            yield from _bound_errors(limit, _pod_total(spec, "requests"), _pod_total(spec, "limits"))
 
 
 def _pod_total(spec: Object, part: Part) -> Quantities:
@@ -113,11 +113,13 @@ def _pod_total(spec: Object, part: Part) -> Quantities:
     return container_quantities(spec, part) | {name: pod_level[name] for name in pod_level if is_pod_level(name)}
 
 
-def _bounds(limit: Mapping[str, Any], requests: Quantities, limits: Quantities) -> Iterator[str]:
+def _bound_errors(limit: Mapping[str, Any], requests: Quantities, limits: Quantities) -> Iterator[str]:
     """Yield the violations of a LimitRange item's min, max and maxLimitRequestRatio."""
     kind = limit["type"]
     for name, bound in read_resources(limit.get("min")).items():
-        yield from _minimum(f"minimum {name} usage per {kind} is {bound}", bound, requests.get(name), limits.get(name))
+        yield from _minimum_errors(
+            f"minimum {name} usage per {kind} is {bound}", bound, requests.get(name), limits.get(name)
+        )
     for name, bound in read_resources(limit.get("max")).items():
         text = f"maximum {name} usage per {kind} is {bound}"
         request, limited = requests.get(name), limits.get(name)
@@ -138,10 +140,10 @@ def _bounds(limit: Mapping[str, Any], requests: Quantities, limits: Quantities) 
             yield f"{text}, but provided ratio is {float(limited.value / request.value):.6f}"
 
 
-def _claim_complaints(limit: Mapping[str, Any], requests: Quantities) -> Iterator[str]:
+def _pvc_errors(limit: Mapping[str, Any], requests: Quantities) -> Iterator[str]:
     for name, bound in read_resources(limit.get("min")).items():
         text = f"minimum {name} usage per PersistentVolumeClaim is {bound}"
-        yield from _minimum(text, bound, requests.get(name), None)
+        yield from _minimum_errors(text, bound, requests.get(name), None)
     for name, bound in read_resources(limit.get("max")).items():
         request = requests.get(name)
         text = f"maximum {name} usage per PersistentVolumeClaim is {bound}"
@@ -151,7 +153,7 @@ def _claim_complaints(limit: Mapping[str, Any], requests: Quantities) -> Iterato
             yield f"{text}, but request is {request}"
 
 
-def _minimum(text: str, bound: Quantity, request: Quantity | None, limited: Quantity | None) -> Iterator[str]:
+def _minimum_errors(text: str, bound: Quantity, request: Quantity | None, limited: Quantity | None) -> Iterator[str]:
     if request is None:
         yield f"{text}.  No request is specified"
     elif request.value < bound.value:

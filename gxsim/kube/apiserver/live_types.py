@@ -10,8 +10,8 @@ from typing import Annotated, Any
 
 import msgspec
 
-from gxsim.kube.apiserver.field_errors import UNDECODABLE, Violation
-from gxsim.kube.apiserver.kinds import kind_of
+from gxsim.kube.apiserver.field_errors import UNDECODABLE, FieldError
+from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.schema import structs
 
 _WHOLE = int | Annotated[float, msgspec.Meta(multiple_of=1)]  # Some tools write 2 as 2.0.
@@ -85,35 +85,35 @@ class _Status(msgspec.Struct, gc=False):
     updatedReplicas: _WHOLE | None = None
 
 
-def wrong_type(obj: Mapping[str, Any]) -> Violation | None:
+def find_type_error(obj: Mapping[str, Any]) -> FieldError | None:
     """Return an error for the first value in *obj* that has the wrong type, or None. Unknown kinds pass."""
-    kind = kind_of(obj)
+    kind = lookup_kind(obj)
     if kind is None:
         return None
     try:
-        msgspec.convert(obj, _type_of(kind.name))
+        msgspec.convert(obj, _msgspec_type(kind.name))
     except msgspec.ValidationError as error:
         problem, _, path = str(error).partition(" - at ")
-        return Violation(re.sub(r"`key` in |`|\$\.?|\[\.\.\.\]", "", path), _in_words(problem), UNDECODABLE)
+        return FieldError(re.sub(r"`key` in |`|\$\.?|\[\.\.\.\]", "", path), _reword_error(problem), UNDECODABLE)
     return None
 
 
 @cache
-def _type_of(kind: str) -> Any:
+def _msgspec_type(kind: str) -> Any:
     """Build the msgspec type for the schema type *kind*. Fields may be null, but list items and map values may not."""
     if kind.startswith("["):
-        return list[_type_of(kind[1:-1])]  # type: ignore[misc]
+        return list[_msgspec_type(kind[1:-1])]  # type: ignore[misc]
     if kind.startswith("{"):
-        return dict[str, _type_of(kind[1:-1])]  # type: ignore[misc]
+        return dict[str, _msgspec_type(kind[1:-1])]  # type: ignore[misc]
     if kind in structs():
-        fields = {name: _type_of(inner) | None for name, inner in structs()[kind].items()}
+        fields = {name: _msgspec_type(inner) | None for name, inner in structs()[kind].items()}
         if "status" in fields and "metadata" in fields:
             fields["status"] = _Status | None
         return msgspec.defstruct(kind, [(name, inner, None) for name, inner in fields.items()], gc=False)
     return _SCALARS.get(kind, Any)
 
 
-def _in_words(problem: str) -> str:
+def _reword_error(problem: str) -> str:
     """Reword a msgspec error, using YAML's names for types."""
     if "matching regex" in problem:
         return "expected a quantity such as 500m or 64Mi"

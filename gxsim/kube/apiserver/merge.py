@@ -9,7 +9,7 @@ from typing import Any
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 # Metadata that the server sets regardless of the manifest (ObjectMeta in apimachinery/pkg/apis/meta/v1).
-OF_SERVERS = (
+SERVER_METADATA = (
     *("uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds"),
     *("managedFields", "selfLink"),
 )
@@ -32,21 +32,21 @@ MERGE_KEYS = {
 RETAINED_KEYS = ("resourceClaims", "strategy", "volumes")
 
 
-def merged(live: Mapping[str, Any], manifest: Mapping[str, Any]) -> dict[str, Any]:
+def three_way_merge(live: Mapping[str, Any], manifest: Mapping[str, Any]) -> dict[str, Any]:
     """Merge *manifest* into *live*, keeping the status and other server-set fields.
 
     A field is removed if it was applied before and is no longer in the manifest. If *live* has no record of what was
     applied, nothing is removed.
     """
     last = last_applied(live)
-    before = without_identity(last) if isinstance(last, dict) else {}
-    result: dict[str, Any] = _merged("", live, before, without_identity(manifest))
+    before = strip_server_fields(last) if isinstance(last, dict) else {}
+    result: dict[str, Any] = _merge_value("", live, before, strip_server_fields(manifest))
     return result
 
 
-def without_identity(obj: Mapping[str, Any]) -> dict[str, Any]:
+def strip_server_fields(obj: Mapping[str, Any]) -> dict[str, Any]:
     """Return *obj* without its status and server-set metadata, as it would be written in a manifest."""
-    metadata = {name: value for name, value in (obj.get("metadata") or {}).items() if name not in OF_SERVERS}
+    metadata = {name: value for name, value in (obj.get("metadata") or {}).items() if name not in SERVER_METADATA}
     return {name: value for name, value in obj.items() if name != "status"} | {"metadata": metadata}
 
 
@@ -61,32 +61,34 @@ def last_applied(live: Mapping[str, Any]) -> Any:
             return None
     for entry in metadata.get("managedFields") or ():
         fields = entry.get("fieldsV1") or {}
-        if is_of_applier(entry) and _is_whole(live, fields):
-            return _owned(live, fields)
+        if is_applier_entry(entry) and _covers_whole_manifest(live, fields):
+            return _extract_managed(live, fields)
     return None
 
 
-def is_of_applier(entry: Mapping[str, Any]) -> bool:
+def is_applier_entry(entry: Mapping[str, Any]) -> bool:
     """Return True if a ``managedFields`` *entry* belongs to a tool that applies manifests."""
     return entry.get("operation") == "Apply" or entry.get("manager") == "helm"
 
 
-def _is_whole(live: Mapping[str, Any], fields: Mapping[str, Any]) -> bool:
+def _covers_whole_manifest(live: Mapping[str, Any], fields: Mapping[str, Any]) -> bool:
     """Return True if the managed *fields* cover a whole manifest rather than a controller's partial update."""
     spec = live.get("spec") or {}
     return "selector" not in spec or "f:selector" in fields.get("f:spec", ())
 
 
-def _owned(value: Any, fields: Mapping[str, Any]) -> Any:
+def _extract_managed(value: Any, fields: Mapping[str, Any]) -> Any:
     """Return the part of *value* that the managed *fields* cover (FieldsV1 in apimachinery pkg/apis/meta/v1)."""
     if not fields:
         return value
     if isinstance(value, dict):
-        return {name: _owned(inner, fields[f"f:{name}"]) for name, inner in value.items() if f"f:{name}" in fields}
+        return {
+            name: _extract_managed(inner, fields[f"f:{name}"]) for name, inner in value.items() if f"f:{name}" in fields
+        }
     if isinstance(value, list):
         items = [(json.loads(name[2:]), inner) for name, inner in fields.items() if name.startswith("k:")]
         return [
-            {**keys, **_owned(item, inner)}
+            {**keys, **_extract_managed(item, inner)}
             for item in value
             for keys, inner in items
             if isinstance(item, dict) and keys.items() <= item.items()
@@ -94,19 +96,21 @@ def _owned(value: Any, fields: Mapping[str, Any]) -> Any:
     return value
 
 
-def _merged(field: str, live: Any, last: Any, manifest: Any) -> Any:
+def _merge_value(field: str, live: Any, last: Any, manifest: Any) -> Any:
     """Merge the *live*, *last* applied and *manifest* values of one *field*."""
     if isinstance(live, dict) and isinstance(manifest, dict):
         last = last if isinstance(last, dict) else {}
         from_live = {} if field in RETAINED_KEYS else {name: value for name, value in live.items() if name not in last}
-        from_manifest = {name: _merged(name, live.get(name), last.get(name), value) for name, value in manifest.items()}
+        from_manifest = {
+            name: _merge_value(name, live.get(name), last.get(name), value) for name, value in manifest.items()
+        }
         return {name: value for name, value in {**from_live, **from_manifest}.items() if value is not None}
     if field in MERGE_KEYS and isinstance(live, list) and isinstance(manifest, list):
-        return _merged_list(field, live, last if isinstance(last, list) else [], manifest)
+        return _merge_list(field, live, last if isinstance(last, list) else [], manifest)
     return manifest
 
 
-def _merged_list(field: str, live: Sequence[Any], last: Sequence[Any], manifest: Sequence[Any]) -> Sequence[Any]:
+def _merge_list(field: str, live: Sequence[Any], last: Sequence[Any], manifest: Sequence[Any]) -> Sequence[Any]:
     """Merge a keyed list in manifest order, keeping items that others added in place (mergeSortedSlice)."""
     key = MERGE_KEYS[field]
     if field == "ports" and not any(isinstance(item, dict) and key in item for item in manifest):
@@ -122,5 +126,5 @@ def _merged_list(field: str, live: Sequence[Any], last: Sequence[Any], manifest:
     for name, item in new.items():
         while others and order[others[0]] < order.get(name, 0):
             result.append(old[others.pop(0)])
-        result.append(_merged(field, old.get(name), before.get(name), item))
+        result.append(_merge_value(field, old.get(name), before.get(name), item))
     return [*result, *(old[name] for name in others)]

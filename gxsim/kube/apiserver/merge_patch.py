@@ -3,7 +3,7 @@
 from typing import Any
 
 
-def merged(target: Any, patch: Any) -> Any:
+def apply_merge_patch(target: Any, patch: Any) -> Any:
     """Apply a JSON merge *patch* (RFC 7386) to *target* and return the result. Neither argument is modified."""
     if not isinstance(patch, dict):
         return patch
@@ -12,5 +12,5 @@ def merged(target: Any, patch: Any) -> Any:
         if value is None:
             result.pop(key, None)
         else:
-            result[key] = merged(result.get(key), value)
+            result[key] = apply_merge_patch(result.get(key), value)
     return result

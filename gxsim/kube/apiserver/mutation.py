@@ -8,10 +8,10 @@ functions modify their argument, which is the private copy made by ``defaulting`
 from collections.abc import Iterator
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import AdmissionContext, namespace_of
+from gxsim.kube.apiserver.admission_context import AdmissionContext, object_namespace
 from gxsim.kube.apiserver.default_values import DEFAULTS
-from gxsim.kube.apiserver.limit_range import apply_defaults
-from gxsim.kube.apiserver.pod_defaults import canonical
+from gxsim.kube.apiserver.limit_range import apply_limit_range_defaults
+from gxsim.kube.apiserver.pod_defaults import canonicalize_quantities
 from gxsim.kube.apiserver.pod_requests import is_extended, read_resources
 
 Object = dict[str, Any]
@@ -24,17 +24,17 @@ def mutate(obj: Object, context: AdmissionContext) -> None:
     """Run the mutating plugins that apply to the kind of *obj*, modifying it in place."""
     spec = obj.get("spec") or {}
     if obj.get("kind") == "Pod":
-        apply_defaults(obj, context.limit_ranges_in(namespace_of(obj)))
-        _service_account(spec)
-        _priority(spec, context)
-        _toleration_seconds(spec, context)
+        apply_limit_range_defaults(obj, context.limit_ranges_in(object_namespace(obj)))
+        _set_service_account(spec)
+        _set_priority(spec, context)
+        _add_default_tolerations(spec, context)
         if context.tolerates_extended_resources:
-            _extended_resource_tolerations(spec)
-        _runtime_class(spec, context)
-        _match_label_keys(obj)
+            _tolerate_extended_resources(spec)
+        _apply_runtime_class(spec, context)
+        _merge_label_keys(obj)
     elif obj.get("kind") == "PersistentVolumeClaim":
         name = context.default_storage_class()
-        if name and spec.get("storageClassName") is None and not _beta_class(obj):
+        if name and spec.get("storageClassName") is None and not _has_beta_class_annotation(obj):
             spec["storageClassName"] = name
     elif obj.get("kind") == "Ingress":
         name = context.default_ingress_class()
@@ -43,22 +43,22 @@ def mutate(obj: Object, context: AdmissionContext) -> None:
             spec["ingressClassName"] = name
 
 
-def _beta_class(claim: Object) -> bool:
+def _has_beta_class_annotation(claim: Object) -> bool:
     annotations = (claim.get("metadata") or {}).get("annotations") or {}
     return "volume.beta.kubernetes.io/storage-class" in annotations
 
 
-def _service_account(spec: Object) -> None:
+def _set_service_account(spec: Object) -> None:
     spec["serviceAccountName"] = spec.get("serviceAccountName") or "default"
     spec["serviceAccount"] = spec["serviceAccountName"]
 
 
-def _priority(spec: Object, context: AdmissionContext) -> None:
+def _set_priority(spec: Object, context: AdmissionContext) -> None:
     """Set the pod's priority fields from its PriorityClass. An unknown class is left for ``admission`` to reject."""
-    spec.update(_of_priority_class(spec, context))
+    spec.update(_priority_fields(spec, context))
 
 
-def _of_priority_class(spec: Object, context: AdmissionContext) -> Object:
+def _priority_fields(spec: Object, context: AdmissionContext) -> Object:
     """Return the pod spec fields that its PriorityClass or the default determines, or none for an unknown class."""
     class_name = spec.get("priorityClassName") or ""
     priority_class = context.priority_class(class_name) or {}
@@ -71,12 +71,12 @@ def _of_priority_class(spec: Object, context: AdmissionContext) -> Object:
     }
 
 
-def refused_priority(spec: Object, context: AdmissionContext) -> str | None:
+def check_priority(spec: Object, context: AdmissionContext) -> str | None:
     """Return the Priority plugin's error if *spec* contradicts its PriorityClass, otherwise None.
 
     See admitPod in kubernetes plugin/pkg/admission/priority/admission.go.
     """
-    computed = _of_priority_class(spec, context)
+    computed = _priority_fields(spec, context)
     for field, description in (
         ("priority", "integer value of priority"),
         ("preemptionPolicy", "string value of PreemptionPolicy"),
@@ -89,7 +89,7 @@ def refused_priority(spec: Object, context: AdmissionContext) -> str | None:
     return None
 
 
-def refused_overhead(spec: Object, context: AdmissionContext) -> str | None:
+def check_overhead(spec: Object, context: AdmissionContext) -> str | None:
     """Return the error if the overhead in *spec* differs from its RuntimeClass's. Return None if equal or unknown.
 
     See setOverhead and validateOverhead in kubernetes plugin/pkg/admission/runtimeclass/admission.go.
@@ -107,7 +107,7 @@ def refused_overhead(spec: Object, context: AdmissionContext) -> str | None:
     return None if declared == fixed else "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead"
 
 
-def _toleration_seconds(spec: Object, context: AdmissionContext) -> None:
+def _add_default_tolerations(spec: Object, context: AdmissionContext) -> None:
     """Add the default not-ready and unreachable tolerations unless the pod already tolerates those taints."""
     tolerations = spec.get("tolerations") or []
     for key, seconds in (
@@ -123,7 +123,7 @@ def _toleration_seconds(spec: Object, context: AdmissionContext) -> None:
     spec["tolerations"] = tolerations
 
 
-def _extended_resource_tolerations(spec: Object) -> None:
+def _tolerate_extended_resources(spec: Object) -> None:
     """Add a toleration for each requested extended resource.
 
     Source: Admit in kubernetes plugin/pkg/admission/extendedresourcetoleration/admission.go.
@@ -137,14 +137,14 @@ def _extended_resource_tolerations(spec: Object) -> None:
     ]
 
 
-def _runtime_class(spec: Object, context: AdmissionContext) -> None:
+def _apply_runtime_class(spec: Object, context: AdmissionContext) -> None:
     """Add the overhead, node selector and tolerations of the pod's RuntimeClass."""
     runtime_class = context.runtime_class(spec.get("runtimeClassName") or "")
     if runtime_class is None:
         return
     if (runtime_class.get("overhead") or {}).get("podFixed"):
         spec["overhead"] = dict(runtime_class["overhead"]["podFixed"])
-        canonical(spec, "overhead")
+        canonicalize_quantities(spec, "overhead")
     scheduling = runtime_class.get("scheduling") or {}
     if scheduling.get("nodeSelector"):
         spec["nodeSelector"] = (spec.get("nodeSelector") or {}) | scheduling["nodeSelector"]
@@ -152,7 +152,7 @@ def _runtime_class(spec: Object, context: AdmissionContext) -> None:
     spec["tolerations"] = [*spec["tolerations"], *new]
 
 
-def _match_label_keys(pod: Object) -> None:
+def _merge_label_keys(pod: Object) -> None:
     """Merge matchLabelKeys and mismatchLabelKeys into their selectors, using the pod's labels.
 
     Existing expressions are not duplicated, because exported pods have already been through this step.

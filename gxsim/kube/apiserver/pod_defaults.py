@@ -49,11 +49,11 @@ def default_pod_spec(spec: dict[str, Any]) -> None:
     for volume in spec.get("volumes") or ():
         _default_volume(volume)
     for part in ("requests", "limits"):
-        canonical(spec.get("resources"), part)
-    canonical(spec, "overhead")
+        canonicalize_quantities(spec.get("resources"), part)
+    canonicalize_quantities(spec, "overhead")
 
 
-def fill(target: dict[str, Any], field: str, value: Any) -> None:
+def set_if_zero(target: dict[str, Any], field: str, value: Any) -> None:
     """Set a non-pointer *field* to *value* if it is absent or zero.
 
     Use ``setdefault`` for pointer fields, where 0 and false are meaningful.
@@ -62,7 +62,7 @@ def fill(target: dict[str, Any], field: str, value: Any) -> None:
         target[field] = value
 
 
-def canonical(target: dict[str, Any] | None, field: str) -> None:
+def canonicalize_quantities(target: dict[str, Any] | None, field: str) -> None:
     """Rewrite the quantities in ``target[field]`` in canonical form, rounding up to whole thousandths."""
     if target and target.get(field):
         target[field] = {name: _canonical(read_quantity(text)) for name, text in target[field].items()}
@@ -74,11 +74,11 @@ def _canonical(quantity: Quantity) -> str:
 
 
 def _default_container(container: dict[str, Any]) -> None:
-    fill(container, "imagePullPolicy", image_pull_policy(container.get("image") or ""))
+    set_if_zero(container, "imagePullPolicy", default_image_pull_policy(container.get("image") or ""))
     fill_defaults(container, "Container")
     resources = container.setdefault("resources", {})
-    canonical(resources, "requests")
-    canonical(resources, "limits")
+    canonicalize_quantities(resources, "requests")
+    canonicalize_quantities(resources, "limits")
     for port in container.get("ports") or ():
         fill_defaults(port, "ContainerPort")
     for probe in (container[name] for name in _PROBES if container.get(name) is not None):
@@ -93,7 +93,7 @@ def _default_container(container: dict[str, Any]) -> None:
         _default_field_source(variable.get("valueFrom") or {})
 
 
-def image_pull_policy(image: str) -> str:
+def default_image_pull_policy(image: str) -> str:
     """Return the default pull policy: Always for ``:latest`` or no tag and digest, otherwise IfNotPresent."""
     name, _, digest = image.partition("@")
     _, colon, tag = name.rpartition("/")[2].partition(":")
@@ -134,8 +134,8 @@ def _default_volume(volume: dict[str, Any]) -> None:
 def default_claim_spec(spec: dict[str, Any]) -> None:
     """Set the defaults in the spec of a PVC or PVC template."""
     fill_defaults(spec, "PersistentVolumeClaimSpec")
-    canonical(spec.get("resources"), "requests")
-    canonical(spec.get("resources"), "limits")
+    canonicalize_quantities(spec.get("resources"), "requests")
+    canonicalize_quantities(spec.get("resources"), "limits")
 
 
 def _requests_from_limits(container: dict[str, Any]) -> None:

@@ -17,7 +17,7 @@ _REFERENCES = {
 }
 
 
-class Required(NamedTuple):
+class RequiredObject(NamedTuple):
     """A ServiceAccount, ConfigMap or Secret that a pod requires, or one ``key`` in it."""
 
     kind: str
@@ -41,19 +41,19 @@ class Required(NamedTuple):
         return not_found
 
 
-def lacks_for_certain(cluster: Cluster, template: PodTemplate) -> bool:
+def has_missing_reference(cluster: Cluster, template: PodTemplate) -> bool:
     """Return True if *template* requires an object that is known not to exist in *cluster*."""
-    return any(is_missing(cluster, required) for required in lacking_objects(cluster, template))
+    return any(is_missing(cluster, required) for required in find_absent_references(cluster, template))
 
 
-def without_account(cluster: Cluster, template: PodTemplate) -> str:
+def missing_service_account_error(cluster: Cluster, template: PodTemplate) -> str:
     """Return the admission error if the template's ServiceAccount is known not to exist, else an empty string."""
     is_listed = (ACCOUNT, template.namespace) in cluster.whole_lists
-    first = next(lacking_objects(cluster, template), None) if is_listed else None
+    first = next(find_absent_references(cluster, template), None) if is_listed else None
     return first.message if first and first.kind == ACCOUNT else ""
 
 
-def is_missing(cluster: Cluster, required: Required) -> bool:
+def is_missing(cluster: Cluster, required: RequiredObject) -> bool:
     """Return True if *required*, which is absent from the input, is known not to exist in the cluster.
 
     That is so if the input lists all objects of its kind or, for a key, if the exported object includes its data.
@@ -65,29 +65,29 @@ def is_missing(cluster: Cluster, required: Required) -> bool:
     return is_whole or bool(obj["metadata"].get("resourceVersion") and obj.get("data"))
 
 
-def missing_configuration(cluster: Cluster, template: PodTemplate) -> Required | None:
+def missing_configuration(cluster: Cluster, template: PodTemplate) -> RequiredObject | None:
     """Return the first required ConfigMap, Secret or key that is known not to exist, or None."""
-    absent = lacking_objects(cluster, template) if cluster.configurations else ()
+    absent = find_absent_references(cluster, template) if cluster.configurations else ()
     return next((required for required in absent if required.kind != ACCOUNT and is_missing(cluster, required)), None)
 
 
-def lacking_objects(cluster: Cluster, template: PodTemplate) -> Iterator[Required]:
+def find_absent_references(cluster: Cluster, template: PodTemplate) -> Iterator[RequiredObject]:
     """Yield the objects and keys that *template* requires and the input lacks, starting with the ServiceAccount."""
     spec, namespace = template.manifest.get("spec") or {}, template.namespace
     account = spec.get("serviceAccountName") or spec.get("serviceAccount") or IN_EACH_NAMESPACE[ACCOUNT]
     if account != IN_EACH_NAMESPACE[ACCOUNT] and (namespace, account) not in cluster.accounts:
-        yield Required(ACCOUNT, namespace, account)
+        yield RequiredObject(ACCOUNT, namespace, account)
     for kind, reference, _ in find_references(spec):
         name = referenced_name(reference)
         if not name or reference.get("optional") or name == IN_EACH_NAMESPACE.get(kind):
             continue
         obj = cluster.configurations.get((kind, namespace, name))
         if obj is None:
-            yield Required(kind, namespace, name)
+            yield RequiredObject(kind, namespace, name)
             continue
         parts = [part for part in map(obj.get, ("data", "binaryData", "stringData")) if isinstance(part, dict)]
         absent_keys = [key for key in _keys_in(reference) if not any(key in part for part in parts)]
-        yield from (Required(kind, namespace, name, key) for key in absent_keys)
+        yield from (RequiredObject(kind, namespace, name, key) for key in absent_keys)
 
 
 def referenced_name(reference: Object) -> str:

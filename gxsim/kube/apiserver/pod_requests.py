@@ -13,11 +13,11 @@ from gxsim.util.units import Quantity, read_quantity
 Amounts = dict[str, int]
 Quantities = dict[str, Quantity]
 Part = Literal["requests", "limits"]
-MOST = 2**60
+MAX_AMOUNT = 2**60
 
 # The scheduler's defaults for a container without a request (DefaultMilliCPURequest and DefaultMemoryRequest in
 # kubernetes pkg/scheduler/util/pod_resources.go).
-_UNSTATED = {"cpu": read_quantity("100m"), "memory": read_quantity("200Mi")}
+_DEFAULT_SCORED_REQUESTS = {"cpu": read_quantity("100m"), "memory": read_quantity("200Mi")}
 
 
 def effective_requests(pod_spec: Mapping[str, Any]) -> Amounts:
@@ -39,9 +39,9 @@ def scored_requests(pod_spec: Mapping[str, Any]) -> tuple[int, int]:
     """
     pod_level = _pod_level(pod_spec, "requests")
     named = pod_quantities(pod_spec, "requests") if pod_level else {}
-    stand_ins = {name: value for name, value in _UNSTATED.items() if name not in named}
-    total = _container_sum(pod_spec, lambda container: stand_ins | _stated(container, "requests")) | pod_level
-    amounts = in_units(add(total, _overhead(pod_spec)))
+    stand_ins = {name: value for name, value in _DEFAULT_SCORED_REQUESTS.items() if name not in named}
+    total = _container_sum(pod_spec, lambda container: stand_ins | _declared(container, "requests")) | pod_level
+    amounts = in_units(add_quantities(total, _overhead(pod_spec)))
     return amounts.get("cpu", 0), amounts.get("memory", 0)
 
 
@@ -119,12 +119,12 @@ def pod_quantities(pod_spec: Mapping[str, Any], part: Part) -> Quantities:
     overhead = _overhead(pod_spec)
     if part == "limits":
         overhead = {name: value for name, value in overhead.items() if name in total}
-    return add(total, overhead)
+    return add_quantities(total, overhead)
 
 
 def container_quantities(pod_spec: Mapping[str, Any], part: Part) -> Quantities:
     """Return the containers' combined requests or limits, excluding pod-level resources and overhead."""
-    return _container_sum(pod_spec, lambda container: _stated(container, part))
+    return _container_sum(pod_spec, lambda container: _declared(container, part))
 
 
 def read_resources(quantities: Mapping[str, Any] | None) -> Quantities:
@@ -138,7 +138,7 @@ def in_units(quantities: Mapping[str, Quantity]) -> Amounts:
     Amounts are capped at 2**60, so that a few of them can be added in 64 bits.
     """
     return {
-        name: min(math.ceil(quantity.value * (1000 if name.rpartition(".")[2] == "cpu" else 1)), MOST)
+        name: min(math.ceil(quantity.value * (1000 if name.rpartition(".")[2] == "cpu" else 1)), MAX_AMOUNT)
         for name, quantity in quantities.items()
     }
 
@@ -167,23 +167,23 @@ def _container_sum(pod_spec: Mapping[str, Any], get_amounts: Callable[[Mapping[s
     """
     steady: Quantities = {}
     for container in pod_spec.get("containers") or ():
-        steady = add(steady, get_amounts(container))
+        steady = add_quantities(steady, get_amounts(container))
     sidecars: Quantities = {}
     peak: Quantities = {}
     for container in pod_spec.get("initContainers") or ():
-        moment = add(sidecars, get_amounts(container))
+        moment = add_quantities(sidecars, get_amounts(container))
         if container.get("restartPolicy") == "Always":
             sidecars = moment
-        peak = _largest(peak, moment)
-    return _largest(add(steady, sidecars), peak)
+        peak = _max_quantities(peak, moment)
+    return _max_quantities(add_quantities(steady, sidecars), peak)
 
 
-def _stated(container: Mapping[str, Any], part: Part) -> Quantities:
+def _declared(container: Mapping[str, Any], part: Part) -> Quantities:
     return read_resources((container.get("resources") or {}).get(part))
 
 
 def _pod_level(pod_spec: Mapping[str, Any], part: Part) -> Quantities:
-    return {name: value for name, value in _stated(pod_spec, part).items() if is_pod_level(name)}
+    return {name: value for name, value in _declared(pod_spec, part).items() if is_pod_level(name)}
 
 
 def _overhead(pod_spec: Mapping[str, Any]) -> Quantities:
@@ -194,16 +194,16 @@ def _positive(holder: Mapping[str, Any], part: Part) -> dict[str, Any]:
     """Return the positive CPU and memory requests or limits of a container or pod spec."""
     return {
         name: quantity.value
-        for name, quantity in _stated(holder, part).items()
+        for name, quantity in _declared(holder, part).items()
         if name in ("cpu", "memory") and quantity.value > 0
     }
 
 
-def add(left: Quantities, right: Quantities) -> Quantities:
+def add_quantities(left: Quantities, right: Quantities) -> Quantities:
     """Add two resource lists."""
     return left | {name: left[name] + value if name in left else value for name, value in right.items()}
 
 
-def _largest(left: Quantities, right: Quantities) -> Quantities:
+def _max_quantities(left: Quantities, right: Quantities) -> Quantities:
     larger = {name: value for name, value in right.items() if name not in left or value.value > left[name].value}
     return left | larger

@@ -5,8 +5,16 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import cache
 
-from gxsim.kube.apiserver.field_errors import Violations, invalid
-from gxsim.kube.apiserver.pod_security_checks import BASELINE, CHECKS, RESTRICTED, Check, Fix, Object, Subject
+from gxsim.kube.apiserver.field_errors import FieldErrors, invalid
+from gxsim.kube.apiserver.pod_security_checks import (
+    BASELINE,
+    CHECKS,
+    RESTRICTED,
+    CheckedPod,
+    FieldFix,
+    Object,
+    PodSecurityCheck,
+)
 from gxsim.model.k8s.denial import POD_SECURITY, Denial
 
 # Labels, modes and levels: k8s.io/pod-security-admission api/constants.go.
@@ -29,7 +37,7 @@ class PodViolation:
     level: str
     reason: str
     detail: str
-    fixes: tuple[Fix, ...]
+    fixes: tuple[FieldFix, ...]
 
     @property
     def path(self) -> str:
@@ -41,7 +49,7 @@ class PodViolation:
 
 
 @dataclass(frozen=True, slots=True)
-class Standard:
+class PodSecurityStandard:
     """A Pod Security Standards ``level`` as defined in a ``version``, such as ``v1.33``."""
 
     level: str = PRIVILEGED
@@ -58,7 +66,7 @@ class Standard:
     def violations(self, pod: Object, server_minor: int | None = None) -> list[PodViolation]:
         """Return the checks that *pod* fails. The version is capped at the server's, 1.*server_minor*."""
         minor = min(_minor(self.version), server_minor or NEWEST_MINOR)
-        subject = Subject(pod, minor)
+        subject = CheckedPod(pod, minor)
         return [
             PodViolation(
                 check=check.name,
@@ -68,20 +76,20 @@ class Standard:
                 fixes=tuple(failure.fixes),
             )
             for check in _checks(self.level, minor)
-            if (failure := check.judge(subject))
+            if (failure := check.evaluate(subject))
         ]
 
-    def words(self, violations: Iterable[PodViolation]) -> str:
+    def format_violations(self, violations: Iterable[PodViolation]) -> str:
         """Format *violations* as the API server does after ``violates`` or ``would violate``."""
         return f'PodSecurity "{self}": {", ".join(map(str, violations))}'
 
     def denial(self, violations: Iterable[PodViolation], advice: str = "") -> Denial:
         """Build the admission denial for a pod with these *violations*."""
-        problem = f"violates {self.words(violations)}"
+        problem = f"violates {self.format_violations(violations)}"
         return Denial(problem=problem, rule=POD_SECURITY, rule_name=str(self), advice=advice)
 
 
-def standard_of(labels: Mapping[str, str], mode: str = ENFORCE) -> Standard:
+def standard_from_labels(labels: Mapping[str, str], mode: str = ENFORCE) -> PodSecurityStandard:
     """Return the standard that a namespace's *labels* set for *mode*, assuming no cluster-wide defaults.
 
     An invalid level is enforced as restricted. The warn level defaults to the enforced one (PolicyToEvaluate in
@@ -93,10 +101,10 @@ def standard_of(labels: Mapping[str, str], mode: str = ENFORCE) -> Standard:
         version = version or labels.get(f"{PREFIX}{ENFORCE}-version")
     if level not in LEVELS:
         level = RESTRICTED if level is not None and mode == ENFORCE else PRIVILEGED
-    return Standard(level, version if version and VERSION.fullmatch(version) else LATEST)
+    return PodSecurityStandard(level, version if version and VERSION.fullmatch(version) else LATEST)
 
 
-def label_violations(namespace: Object) -> Violations:
+def validate_pod_security_labels(namespace: Object) -> FieldErrors:
     """Yield an error for each invalid Pod Security label on a Namespace."""
     metadata = namespace.get("metadata")
     labels = metadata.get("labels") if isinstance(metadata, dict) else None
@@ -116,7 +124,7 @@ def _minor(version: str) -> int:
 
 
 @cache
-def _checks(level: str, minor: int) -> tuple[Check, ...]:
+def _checks(level: str, minor: int) -> tuple[PodSecurityCheck, ...]:
     """Return the checks that apply at *level* in Kubernetes 1.*minor*, including those of lower levels."""
     levels = LEVELS[: LEVELS.index(level) + 1]
     checks = [check for check in CHECKS if check.level in levels and check.since <= minor]

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 Object = Mapping[str, Any]
-Steps = tuple[str | int, ...]
+FieldSteps = tuple[str | int, ...]
 
 BASELINE, RESTRICTED = "baseline", "restricted"
 GROUPS = ("initContainers", "containers", "ephemeralContainers")  # In the order of visitor.go.
@@ -49,10 +49,10 @@ SECCOMP_FIELDS_SINCE, WINDOWS_EXEMPT_SINCE, USER_NAMESPACES_SINCE = 19, 25, 35
 
 
 @dataclass(frozen=True, slots=True)
-class Fix:
+class FieldFix:
     """An offending field, located by ``steps`` from the pod's root, with ``advice`` on what to set."""
 
-    steps: Steps
+    steps: FieldSteps
     advice: str
 
     @property
@@ -63,32 +63,32 @@ class Fix:
 
     def value_in(self, pod: Object) -> Any:
         """Return the field's value in *pod*, or None if it is not set."""
-        return _value(pod, self.steps)
+        return _get_field(pod, self.steps)
 
     def __str__(self) -> str:
         return f"{self.path}: {self.advice}"
 
 
 @dataclass(frozen=True, slots=True)
-class Failure:
+class CheckFailure:
     """A failed check: the API server's ``reason`` and ``detail``, and the fields to change."""
 
     reason: str
     detail: str
-    fixes: Sequence[Fix]
+    fixes: Sequence[FieldFix]
 
 
 @dataclass(frozen=True, slots=True)
-class Setting:
+class FieldSetting:
     """A field's ``value``, or None if unset. ``container`` is None for a pod-level field."""
 
     container: str | None
-    steps: Steps
+    steps: FieldSteps
     value: Any
 
 
 @dataclass(frozen=True, slots=True)
-class Subject:
+class CheckedPod:
     """A pod or pod template being checked against the rules of Kubernetes 1.``minor``."""
 
     pod: Object
@@ -96,20 +96,20 @@ class Subject:
 
     def at(self, *steps: str) -> Any:
         """Return the value of the pod's field at *steps*, or None if it is not set."""
-        return _value(self.pod, steps)
+        return _get_field(self.pod, steps)
 
-    def of_containers(self, *steps: str) -> list[Setting]:
+    def container_fields(self, *steps: str) -> list[FieldSetting]:
         """Return the field at *steps* for every container."""
         return [
-            Setting(container.get("name") or "", ("spec", group, index, *steps), _value(container, steps))
+            FieldSetting(container.get("name") or "", ("spec", group, index, *steps), _get_field(container, steps))
             for group in GROUPS
             for index, container in enumerate(self.at("spec", group) or ())
         ]
 
-    def of_contexts(self, *steps: str) -> list[Setting]:
+    def security_context_fields(self, *steps: str) -> list[FieldSetting]:
         """Return the field at *steps* in the pod's securityContext, followed by that in each container's."""
         pod_steps = ("spec", "securityContext", *steps)
-        return [Setting(None, pod_steps, self.at(*pod_steps)), *self.of_containers("securityContext", *steps)]
+        return [FieldSetting(None, pod_steps, self.at(*pod_steps)), *self.container_fields("securityContext", *steps)]
 
     @property
     def annotations(self) -> dict[str, str]:
@@ -127,17 +127,17 @@ class Subject:
 
 
 @dataclass(frozen=True, slots=True)
-class Check:
+class PodSecurityCheck:
     """A check that applies at ``level`` from the version ``since`` on, replacing the check it ``overrides``."""
 
     name: str
     level: str
-    judge: Callable[[Subject], Failure | None]
+    evaluate: Callable[[CheckedPod], CheckFailure | None]
     since: int = 0
     overrides: str = ""
 
 
-def _value(obj: Any, steps: Steps) -> Any:
+def _get_field(obj: Any, steps: FieldSteps) -> Any:
     for step in steps:
         if obj is None:
             break
@@ -167,44 +167,44 @@ def _uses(noun: str, names: Collection[object]) -> str:
     return f"{_named(noun, names)} {'uses' if len(names) == 1 else 'use'}"
 
 
-def _containers(settings: Iterable[Setting]) -> list[str]:
+def _containers(settings: Iterable[FieldSetting]) -> list[str]:
     return list(dict.fromkeys(setting.container for setting in settings if setting.container is not None))
 
 
-def _setters(settings: Sequence[Setting]) -> str:
+def _setters(settings: Sequence[FieldSetting]) -> str:
     """List the pod and containers that have *settings*, as in ``pod and containers "a", "b"``."""
     containers = _containers(settings)
     pod = ["pod"] if any(setting.container is None for setting in settings) else []
     return " and ".join([*pod, _named("container", containers)] if containers else pod)
 
 
-def _values(settings: Iterable[Setting]) -> list[str]:
+def _values(settings: Iterable[FieldSetting]) -> list[str]:
     return sorted({str(setting.value) for setting in settings})
 
 
-def _fixes(settings: Iterable[Setting], advice: str) -> list[Fix]:
-    return [Fix(setting.steps, advice) for setting in settings]
+def _fixes(settings: Iterable[FieldSetting], advice: str) -> list[FieldFix]:
+    return [FieldFix(setting.steps, advice) for setting in settings]
 
 
-def _failure(reason: str, settings: Sequence[Setting], requirement: str, advice: str) -> Failure | None:
+def _failure(reason: str, settings: Sequence[FieldSetting], requirement: str, advice: str) -> CheckFailure | None:
     """Build a failure that names the owners of *settings* followed by *requirement*, or None if there are none."""
-    return Failure(reason, f"{_setters(settings)} {requirement}", _fixes(settings, advice)) if settings else None
+    return CheckFailure(reason, f"{_setters(settings)} {requirement}", _fixes(settings, advice)) if settings else None
 
 
-def _annotation_fixes(keys: Iterable[str]) -> list[Fix]:
-    return [Fix(("metadata", "annotations", key), "set it to runtime/default, or remove it") for key in keys]
+def _annotation_fixes(keys: Iterable[str]) -> list[FieldFix]:
+    return [FieldFix(("metadata", "annotations", key), "set it to runtime/default, or remove it") for key in keys]
 
 
 # ---- baseline -------------------------------------------------------------------------------------------------------
 
 
-def _app_armor(pod: Subject) -> Failure | None:
+def _check_app_armor(pod: CheckedPod) -> CheckFailure | None:
     annotations = {
         key: value
         for key, value in sorted(pod.annotations.items())
         if key.startswith(APP_ARMOR) and value not in ("", "runtime/default") and not value.startswith("localhost/")
     }
-    profiles = pod.of_contexts("appArmorProfile", "type")
+    profiles = pod.security_context_fields("appArmorProfile", "type")
     explicit = [profile for profile in profiles if profile.value not in (None, *CONFINED)]
     if not (explicit or annotations):
         return None
@@ -212,14 +212,14 @@ def _app_armor(pod: Subject) -> Failure | None:
     # check_appArmorProfile.go sorts whole pairs and quotes each again without escaping.
     values = [*_values(stored), *sorted(f'{key}="{value}"' for key, value in annotations.items())]
     setters = " and ".join(filter(None, (_setters(stored), _plural("annotation", annotations) if annotations else "")))
-    return Failure(
+    return CheckFailure(
         _plural("forbidden AppArmor profile", values),
         f"{setters} must not set AppArmor profile type to {_quoted(values)}",
         [*_fixes(explicit, "set it to RuntimeDefault, or remove it"), *_annotation_fixes(annotations)],
     )
 
 
-def _with_annotated(pod: Subject, profiles: Sequence[Setting]) -> Iterator[Setting]:
+def _with_annotated(pod: CheckedPod, profiles: Sequence[FieldSetting]) -> Iterator[FieldSetting]:
     """Yield *profiles* after copying AppArmor annotations into fields, as the server does for Pods only.
 
     Source: applyAppArmorVersionSkew in kubernetes pkg/registry/core/pod/strategy.go.
@@ -228,50 +228,50 @@ def _with_annotated(pod: Subject, profiles: Sequence[Setting]) -> Iterator[Setti
     for profile in profiles:
         is_unconfined = pod.annotations.get(f"{APP_ARMOR}{profile.container}") == "unconfined"
         is_copied = copies and is_unconfined and profile.value is None
-        yield Setting(profile.container, profile.steps, "Unconfined") if is_copied else profile
+        yield FieldSetting(profile.container, profile.steps, "Unconfined") if is_copied else profile
 
 
-def _adding(pod: Subject, allowed: Collection[str]) -> tuple[str, list[Fix]]:
+def _find_added_capabilities(pod: CheckedPod, allowed: Collection[str]) -> tuple[str, list[FieldFix]]:
     """Return the message and fixes for the containers that add capabilities other than the *allowed* ones."""
     added = [
-        Setting(setting.container, setting.steps, others)
-        for setting in pod.of_containers("securityContext", "capabilities", "add")
+        FieldSetting(setting.container, setting.steps, others)
+        for setting in pod.container_fields("securityContext", "capabilities", "add")
         if (others := [str(name) for name in setting.value or () if name not in allowed])
     ]
     names = _quoted(sorted({name for setting in added for name in setting.value}))
     detail = f"{_setters(added)} must not include {names} in securityContext.capabilities.add" if added else ""
-    return detail, [Fix(setting.steps, f"remove {', '.join(setting.value)}") for setting in added]
+    return detail, [FieldFix(setting.steps, f"remove {', '.join(setting.value)}") for setting in added]
 
 
-def _default_capabilities(pod: Subject) -> Failure | None:
-    detail, fixes = _adding(pod, DEFAULT_CAPABILITIES)
-    return Failure("non-default capabilities", detail, fixes) if fixes else None
+def _check_baseline_capabilities(pod: CheckedPod) -> CheckFailure | None:
+    detail, fixes = _find_added_capabilities(pod, DEFAULT_CAPABILITIES)
+    return CheckFailure("non-default capabilities", detail, fixes) if fixes else None
 
 
-def _host_namespaces(pod: Subject) -> Failure | None:
+def _check_host_namespaces(pod: CheckedPod) -> CheckFailure | None:
     shared = [field for field in ("hostNetwork", "hostPID", "hostIPC") if pod.at("spec", field)]
-    fixes = [Fix(("spec", field), "remove it") for field in shared]
-    return Failure("host namespaces", ", ".join(f"{field}=true" for field in shared), fixes) if shared else None
+    fixes = [FieldFix(("spec", field), "remove it") for field in shared]
+    return CheckFailure("host namespaces", ", ".join(f"{field}=true" for field in shared), fixes) if shared else None
 
 
-def _volumes(pod: Subject) -> Iterator[tuple[str, str, Fix]]:
+def _restricted_volumes(pod: CheckedPod) -> Iterator[tuple[str, str, FieldFix]]:
     """Yield (name, volume type, fix) for each volume that the restricted level forbids."""
     for index, volume in enumerate(pod.at("spec", "volumes") or ()):
         sources = [key for key, value in volume.items() if key != "name" and value is not None]
         if sources and ALLOWED_VOLUMES.isdisjoint(sources):
-            fix = Fix(("spec", "volumes", index, sources[0]), "use a persistentVolumeClaim or an emptyDir")
+            fix = FieldFix(("spec", "volumes", index, sources[0]), "use a persistentVolumeClaim or an emptyDir")
             yield volume.get("name") or "", sources[0], fix
 
 
-def _host_paths(pod: Subject) -> Failure | None:
-    fixes = {name: fix for name, source, fix in _volumes(pod) if source == "hostPath"}
-    return Failure("hostPath volumes", _named("volume", fixes), list(fixes.values())) if fixes else None
+def _check_host_paths(pod: CheckedPod) -> CheckFailure | None:
+    fixes = {name: fix for name, source, fix in _restricted_volumes(pod) if source == "hostPath"}
+    return CheckFailure("hostPath volumes", _named("volume", fixes), list(fixes.values())) if fixes else None
 
 
-def _host_ports(pod: Subject) -> Failure | None:
+def _check_host_ports(pod: CheckedPod) -> CheckFailure | None:
     ports = [
-        Setting(setting.container, (*setting.steps, index, "hostPort"), port["hostPort"])
-        for setting in pod.of_containers("ports")
+        FieldSetting(setting.container, (*setting.steps, index, "hostPort"), port["hostPort"])
+        for setting in pod.container_fields("ports")
         for index, port in enumerate(setting.value or ())
         if port.get("hostPort")
     ]
@@ -280,93 +280,95 @@ def _host_ports(pod: Subject) -> Failure | None:
     numbers = _values(ports)
     detail = f"{_uses('container', _containers(ports))} {_plural('hostPort', numbers)} {', '.join(numbers)}"
     advice = "remove both it and hostNetwork, which implies it" if pod.at("spec", "hostNetwork") else "remove it"
-    return Failure("hostPort", detail, _fixes(ports, advice))
+    return CheckFailure("hostPort", detail, _fixes(ports, advice))
 
 
-def _handler_hosts(pod: Subject) -> Failure | None:
+def _check_probe_hosts(pod: CheckedPod) -> CheckFailure | None:
     hosts = [
         setting
         for handler in HANDLERS
         for action in ("httpGet", "tcpSocket")
-        for setting in pod.of_containers(*handler, action, "host")
+        for setting in pod.container_fields(*handler, action, "host")
         if setting.value
     ]
     if not hosts:
         return None
     reason = "probe or lifecycle host"
     detail = f"{_uses('container', sorted(_containers(hosts)))} {_named(reason, _values(hosts))}"
-    return Failure(reason, detail, _fixes(hosts, "remove it"))
+    return CheckFailure(reason, detail, _fixes(hosts, "remove it"))
 
 
-def _privileged(pod: Subject) -> Failure | None:
-    privileged = [setting for setting in pod.of_containers("securityContext", "privileged") if setting.value]
+def _check_privileged(pod: CheckedPod) -> CheckFailure | None:
+    privileged = [setting for setting in pod.container_fields("securityContext", "privileged") if setting.value]
     return _failure("privileged", privileged, "must not set securityContext.privileged=true", "remove it")
 
 
-def _proc_mount(pod: Subject) -> Failure | None:
+def _check_proc_mount(pod: CheckedPod) -> CheckFailure | None:
     mounts = [
         setting
-        for setting in pod.of_containers("securityContext", "procMount")
+        for setting in pod.container_fields("securityContext", "procMount")
         if setting.value not in (None, "Default")
     ]
     requirement = f"must not set securityContext.procMount to {_quoted(_values(mounts))}"
     return _failure("procMount", mounts, requirement, "remove it")
 
 
-def _proc_mount_of_host(pod: Subject) -> Failure | None:
-    return None if pod.has_user_namespace else _proc_mount(pod)
+def _check_baseline_proc_mount(pod: CheckedPod) -> CheckFailure | None:
+    return None if pod.has_user_namespace else _check_proc_mount(pod)
 
 
-def _se_linux(pod: Subject) -> Failure | None:
+def _check_se_linux(pod: CheckedPod) -> CheckFailure | None:
     types, users, roles = (
-        [setting for setting in pod.of_contexts("seLinuxOptions", field) if setting.value]
+        [setting for setting in pod.security_context_fields("seLinuxOptions", field) if setting.value]
         for field in ("type", "user", "role")
     )
     types = [setting for setting in types if not _is_allowed(setting.value, SELINUX_TYPES, pod)]
     options = [_named("type", _values(types))] if types else []
     options += (f"{field} may not be set" for field, settings in (("user", users), ("role", roles)) if settings)
-    order = [setting.container for setting in pod.of_contexts()]
+    order = [setting.container for setting in pod.security_context_fields()]
     settings = sorted((*types, *users, *roles), key=lambda setting: order.index(setting.container))
     requirement = f"set forbidden securityContext.seLinuxOptions: {'; '.join(options)}"
     return _failure("seLinuxOptions", settings, requirement, "remove it")
 
 
-def _is_allowed(value: str, since: Mapping[str, int], pod: Subject) -> bool:
+def _is_allowed(value: str, since: Mapping[str, int], pod: CheckedPod) -> bool:
     """Return True if *value* is allowed in the pod's version. *since* maps values to their first version."""
     return value in since and since[value] <= pod.minor
 
 
-def _seccomp_annotations(pod: Subject) -> Failure | None:
-    keys = {SECCOMP_OF_POD, *(f"{SECCOMP}{name}" for name in _containers(pod.of_containers()))}
+def _check_seccomp_annotations(pod: CheckedPod) -> CheckFailure | None:
+    keys = {SECCOMP_OF_POD, *(f"{SECCOMP}{name}" for name in _containers(pod.container_fields()))}
     forbidden = {
         key: f'{key}="{value}"'
         for key, value in sorted(pod.annotations.items())
         if key in keys and value not in ("runtime/default", "docker/default") and not value.startswith("localhost/")
     }
     detail = f"forbidden {_plural('annotation', forbidden)} {', '.join(forbidden.values())}"
-    return Failure("seccompProfile", detail, _annotation_fixes(forbidden)) if forbidden else None
+    return CheckFailure("seccompProfile", detail, _annotation_fixes(forbidden)) if forbidden else None
 
 
-def _unconfined_seccomp(pod: Subject) -> Failure | None:
+def _check_baseline_seccomp(pod: CheckedPod) -> CheckFailure | None:
     if pod.minor < SECCOMP_FIELDS_SINCE:
-        return _seccomp_annotations(pod)
+        return _check_seccomp_annotations(pod)
     profiles = [
-        setting for setting in pod.of_contexts("seccompProfile", "type") if setting.value not in (None, *CONFINED)
+        setting
+        for setting in pod.security_context_fields("seccompProfile", "type")
+        if setting.value not in (None, *CONFINED)
     ]
     requirement = f"must not set securityContext.seccompProfile.type to {_quoted(_values(profiles))}"
     return _failure("seccompProfile", profiles, requirement, "set it to RuntimeDefault")
 
 
-def _sysctls(pod: Subject) -> Failure | None:
+def _check_sysctls(pod: CheckedPod) -> CheckFailure | None:
     steps = ("spec", "securityContext", "sysctls")
     names = enumerate(str(sysctl.get("name")) for sysctl in pod.at(*steps) or ())
     forbidden = {index: name for index, name in names if not _is_allowed(name, SYSCTLS, pod)}
-    fixes = [Fix((*steps, index), f"remove {name}") for index, name in forbidden.items()]
-    return Failure("forbidden sysctls", ", ".join(forbidden.values()), fixes) if fixes else None
+    fixes = [FieldFix((*steps, index), f"remove {name}") for index, name in forbidden.items()]
+    return CheckFailure("forbidden sysctls", ", ".join(forbidden.values()), fixes) if fixes else None
 
 
-def _host_process(pod: Subject) -> Failure | None:
-    settings = [setting for setting in pod.of_contexts("windowsOptions", "hostProcess") if setting.value]
+def _check_host_process(pod: CheckedPod) -> CheckFailure | None:
+    settings = [setting for setting in pod.security_context_fields("windowsOptions", "hostProcess") if setting.value]
     requirement = "must not set securityContext.windowsOptions.hostProcess=true"
     return _failure("hostProcess", settings, requirement, "remove it")
 
@@ -374,95 +376,111 @@ def _host_process(pod: Subject) -> Failure | None:
 # ---- restricted -----------------------------------------------------------------------------------------------------
 
 
-def _privilege_escalation(pod: Subject) -> Failure | None:
+def _check_privilege_escalation(pod: CheckedPod) -> CheckFailure | None:
     if pod.is_windows:
         return None
     allowing = [
         setting
-        for setting in pod.of_containers("securityContext", "allowPrivilegeEscalation")
+        for setting in pod.container_fields("securityContext", "allowPrivilegeEscalation")
         if setting.value is not False
     ]
     requirement = "must set securityContext.allowPrivilegeEscalation=false"
     return _failure("allowPrivilegeEscalation != false", allowing, requirement, "set it to false")
 
 
-def _no_capabilities(pod: Subject) -> Failure | None:
+def _check_restricted_capabilities(pod: CheckedPod) -> CheckFailure | None:
     if pod.is_windows:
         return None
     keeping = [
         setting
-        for setting in pod.of_containers("securityContext", "capabilities", "drop")
+        for setting in pod.container_fields("securityContext", "capabilities", "drop")
         if "ALL" not in (setting.value or ())
     ]
     kept = f'{_setters(keeping)} must set securityContext.capabilities.drop=["ALL"]' if keeping else ""
-    added, fixes = _adding(pod, ("NET_BIND_SERVICE",))
+    added, fixes = _find_added_capabilities(pod, ("NET_BIND_SERVICE",))
     fixes = [*_fixes(keeping, "set it to [ALL]"), *fixes]
-    return Failure("unrestricted capabilities", "; ".join(filter(None, (kept, added))), fixes) if fixes else None
+    return CheckFailure("unrestricted capabilities", "; ".join(filter(None, (kept, added))), fixes) if fixes else None
 
 
-def _volume_types(pod: Subject) -> Failure | None:
-    volumes = list(_volumes(pod))
+def _check_volume_types(pod: CheckedPod) -> CheckFailure | None:
+    volumes = list(_restricted_volumes(pod))
     if not volumes:
         return None
     names, sources, fixes = zip(*volumes, strict=True)
     detail = f"{_uses('volume', names)} {_named('restricted volume type', sorted(set(sources)))}"
-    return Failure("restricted volume types", detail, fixes)
+    return CheckFailure("restricted volume types", detail, fixes)
 
 
-def _unset(reason: str, settings: Sequence[Setting], requirement: str, advice: str) -> Failure | None:
+def _require_field(reason: str, settings: Sequence[FieldSetting], requirement: str, advice: str) -> CheckFailure | None:
     """Fail if a field is set neither on a container nor on the pod, which comes first in *settings*."""
     pod_setting, *container_settings = settings
     unset = [setting for setting in container_settings if setting.value is None and pod_setting.value is None]
-    return Failure(reason, f"pod or {_setters(unset)} {requirement}", _fixes([pod_setting], advice)) if unset else None
+    return (
+        CheckFailure(reason, f"pod or {_setters(unset)} {requirement}", _fixes([pod_setting], advice))
+        if unset
+        else None
+    )
 
 
-def _non_root(pod: Subject) -> Failure | None:
+def _check_run_as_non_root(pod: CheckedPod) -> CheckFailure | None:
     if pod.has_user_namespace:
         return None
-    reason, settings = "runAsNonRoot != true", pod.of_contexts("runAsNonRoot")
+    reason, settings = "runAsNonRoot != true", pod.security_context_fields("runAsNonRoot")
     as_root = [setting for setting in settings if setting.value is False]
     explicit_failure = _failure(reason, as_root, "must not set securityContext.runAsNonRoot=false", "set it to true")
-    return explicit_failure or _unset(reason, settings, "must set securityContext.runAsNonRoot=true", "set it to true")
+    return explicit_failure or _require_field(
+        reason, settings, "must set securityContext.runAsNonRoot=true", "set it to true"
+    )
 
 
-def _root_user(pod: Subject) -> Failure | None:
+def _check_run_as_user(pod: CheckedPod) -> CheckFailure | None:
     if pod.has_user_namespace:
         return None
-    as_root = [setting for setting in pod.of_contexts("runAsUser") if setting.value == 0]
+    as_root = [setting for setting in pod.security_context_fields("runAsUser") if setting.value == 0]
     return _failure("runAsUser=0", as_root, "must not set runAsUser=0", "use a non-zero user ID")
 
 
-def _confined_seccomp(pod: Subject) -> Failure | None:
+def _check_restricted_seccomp(pod: CheckedPod) -> CheckFailure | None:
     if pod.is_windows:
         return None
     requirement = 'must set securityContext.seccompProfile.type to "RuntimeDefault" or "Localhost"'
-    settings = pod.of_contexts("seccompProfile", "type")
-    return _unconfined_seccomp(pod) or _unset("seccompProfile", settings, requirement, "set it to RuntimeDefault")
+    settings = pod.security_context_fields("seccompProfile", "type")
+    return _check_baseline_seccomp(pod) or _require_field(
+        "seccompProfile", settings, requirement, "set it to RuntimeDefault"
+    )
 
 
 CHECKS = (  # In the order of the server's message: by level, then by name (registry.go).
-    Check("appArmorProfile", BASELINE, _app_armor),
-    Check("capabilities_baseline", BASELINE, _default_capabilities),
-    Check("hostNamespaces", BASELINE, _host_namespaces),
-    Check("hostPathVolumes", BASELINE, _host_paths),
-    Check("hostPorts", BASELINE, _host_ports),
-    Check("hostProbesAndHostLifecycle", BASELINE, _handler_hosts, since=34),
-    Check("privileged", BASELINE, _privileged),
-    Check("procMount", BASELINE, _proc_mount_of_host),
-    Check("seLinuxOptions", BASELINE, _se_linux),
-    Check("seccompProfile_baseline", BASELINE, _unconfined_seccomp),
-    Check("sysctls", BASELINE, _sysctls),
-    Check("windowsHostProcess", BASELINE, _host_process),
-    Check("allowPrivilegeEscalation", RESTRICTED, _privilege_escalation, since=8),
-    Check("capabilities_restricted", RESTRICTED, _no_capabilities, since=22, overrides="capabilities_baseline"),
-    Check("procMount_restricted", RESTRICTED, _proc_mount, since=USER_NAMESPACES_SINCE, overrides="procMount"),
-    Check("restrictedVolumes", RESTRICTED, _volume_types, overrides="hostPathVolumes"),
-    Check("runAsNonRoot", RESTRICTED, _non_root),
-    Check("runAsUser", RESTRICTED, _root_user, since=23),
-    Check(
+    PodSecurityCheck("appArmorProfile", BASELINE, _check_app_armor),
+    PodSecurityCheck("capabilities_baseline", BASELINE, _check_baseline_capabilities),
+    PodSecurityCheck("hostNamespaces", BASELINE, _check_host_namespaces),
+    PodSecurityCheck("hostPathVolumes", BASELINE, _check_host_paths),
+    PodSecurityCheck("hostPorts", BASELINE, _check_host_ports),
+    PodSecurityCheck("hostProbesAndHostLifecycle", BASELINE, _check_probe_hosts, since=34),
+    PodSecurityCheck("privileged", BASELINE, _check_privileged),
+    PodSecurityCheck("procMount", BASELINE, _check_baseline_proc_mount),
+    PodSecurityCheck("seLinuxOptions", BASELINE, _check_se_linux),
+    PodSecurityCheck("seccompProfile_baseline", BASELINE, _check_baseline_seccomp),
+    PodSecurityCheck("sysctls", BASELINE, _check_sysctls),
+    PodSecurityCheck("windowsHostProcess", BASELINE, _check_host_process),
+    PodSecurityCheck("allowPrivilegeEscalation", RESTRICTED, _check_privilege_escalation, since=8),
+    PodSecurityCheck(
+        "capabilities_restricted",
+        RESTRICTED,
+        _check_restricted_capabilities,
+        since=22,
+        overrides="capabilities_baseline",
+    ),
+    PodSecurityCheck(
+        "procMount_restricted", RESTRICTED, _check_proc_mount, since=USER_NAMESPACES_SINCE, overrides="procMount"
+    ),
+    PodSecurityCheck("restrictedVolumes", RESTRICTED, _check_volume_types, overrides="hostPathVolumes"),
+    PodSecurityCheck("runAsNonRoot", RESTRICTED, _check_run_as_non_root),
+    PodSecurityCheck("runAsUser", RESTRICTED, _check_run_as_user, since=23),
+    PodSecurityCheck(
         "seccompProfile_restricted",
         RESTRICTED,
-        _confined_seccomp,
+        _check_restricted_seccomp,
         since=SECCOMP_FIELDS_SINCE,
         overrides="seccompProfile_baseline",
     ),

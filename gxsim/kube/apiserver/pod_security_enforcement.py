@@ -6,26 +6,26 @@ If a running pod passes a check that its template fails, a mutating webhook is a
 from collections.abc import Iterator, Sequence
 from pathlib import PurePath
 
-from gxsim.kube.apiserver.pod_security import PodViolation, Standard, standard_of
-from gxsim.kube.apiserver.pod_security_checks import GROUPS, Fix, Object
+from gxsim.kube.apiserver.pod_security import PodSecurityStandard, PodViolation, standard_from_labels
+from gxsim.kube.apiserver.pod_security_checks import GROUPS, FieldFix, Object
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.k8s.pod_security import Key, NamespaceSecurity, Repair, WorkloadSecurity
+from gxsim.model.k8s.pod_security import Key, NamespaceSecurity, WebhookMutation, WorkloadSecurity
 from gxsim.util.units import counted
 
-NOTHING_SHOWN = NamespaceSecurity()
+NO_OBSERVATIONS = NamespaceSecurity()
 
 
-def enforced_in(cluster: Cluster, namespace: str) -> Standard:
+def enforced_standard(cluster: Cluster, namespace: str) -> PodSecurityStandard:
     """Return the standard that is enforced in *namespace*."""
-    return standard_of(cluster.namespaces.get(namespace) or {})
+    return standard_from_labels(cluster.namespaces.get(namespace) or {})
 
 
 def pod_security_denial(cluster: Cluster, template: PodTemplate, key: Key | None = None) -> Denial | None:
     """Return the Pod Security denial for pods of *template* in the workload *key*, or None."""
-    standard = enforced_in(cluster, template.namespace)
-    observed = cluster.pod_security.get(template.namespace, NOTHING_SHOWN)
+    standard = enforced_standard(cluster, template.namespace)
+    observed = cluster.pod_security.get(template.namespace, NO_OBSERVATIONS)
     violations = remaining_violations(template, standard, observed, key)
     if not violations:
         return None
@@ -33,21 +33,21 @@ def pod_security_denial(cluster: Cluster, template: PodTemplate, key: Key | None
 
 
 def remaining_violations(
-    template: PodTemplate, standard: Standard, observed: NamespaceSecurity, key: Key | None = None
+    template: PodTemplate, standard: PodSecurityStandard, observed: NamespaceSecurity, key: Key | None = None
 ) -> list[PodViolation]:
     """Return the violations of *standard* that remain after *observed* webhook fixes and exemptions.
 
     A template without a manifest stands for any pod of its size and has no violations.
     """
     if (
-        not (standard.rank and observed.is_judged and template.manifest)
+        not (standard.rank and observed.is_enforced and template.manifest)
         or runtime_class(template) in observed.exempt_classes
     ):
         return []
     pod, workload = new_pod(template), observed.workload(key, template.labels)
     repairs = observed.repairs if workload is None or workload.repairs is None else workload.repairs
     violations = standard.violations(pod, observed.server_minor)
-    return [violation for violation in violations if not repairs.issuperset(repairs_of(violation, pod))]
+    return [violation for violation in violations if not repairs.issuperset(required_repairs(violation, pod))]
 
 
 def runtime_class(template: PodTemplate) -> str:
@@ -61,7 +61,7 @@ def new_pod(template: PodTemplate) -> Object:
     return {**template.manifest, "spec": spec}
 
 
-def repairs_of(violation: PodViolation, pod: Object) -> Iterator[Repair]:
+def required_repairs(violation: PodViolation, pod: Object) -> Iterator[WebhookMutation]:
     """Yield the (check, field, value) changes that a webhook must make to fix *violation* in any container."""
     for fix in violation.fixes:
         field = next(step for step in reversed(fix.steps) if isinstance(step, str))
@@ -81,7 +81,7 @@ def _advice(violations: Sequence[PodViolation], template: PodTemplate, workload:
     return f"{workload.prefix}{first.path}{location} ({first.advice}){more}"
 
 
-def _added_container(fix: Fix, template: PodTemplate) -> str:
+def _added_container(fix: FieldFix, template: PodTemplate) -> str:
     """Return the name of the container that *fix* refers to if a webhook injected it, else an empty string."""
     group, index = (*fix.steps, None)[1:3]
     if not (template.written and group in GROUPS and isinstance(index, int)):

@@ -9,11 +9,11 @@ from dataclasses import dataclass
 from fractions import Fraction
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import name_of
-from gxsim.kube.apiserver.kinds import kind_of
+from gxsim.kube.apiserver.admission_context import object_name
+from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.pod_requests import (
     Quantities,
-    add,
+    add_quantities,
     containers,
     is_extended,
     is_pod_level,
@@ -21,11 +21,11 @@ from gxsim.kube.apiserver.pod_requests import (
     qos_class,
     read_resources,
 )
-from gxsim.model.k8s.denial import QUOTA_EXCEEDED, QUOTA_UNSTATED, Denial
+from gxsim.model.k8s.denial import QUOTA_EXCEEDED, QUOTA_UNSPECIFIED, Denial
 from gxsim.util.units import Quantity
 
 Object = dict[str, Any]
-Used = Mapping[str, Quantities]
+UsageByQuota = Mapping[str, Quantities]
 
 _ZERO, _ONE = Quantity(Fraction(0)), Quantity(Fraction(1))
 # Counted under their plain plural as well as count/<plural>.
@@ -47,17 +47,17 @@ class Quota:
     scopes: tuple[Object, ...] = ()
 
 
-def quota_of(obj: Object) -> Quota:
+def parse_quota(obj: Object) -> Quota:
     """Parse a ResourceQuota manifest."""
     spec = obj.get("spec") or {}
     plain = tuple({"scopeName": name, "operator": "Exists"} for name in spec.get("scopes") or ())
     selected = tuple((spec.get("scopeSelector") or {}).get("matchExpressions") or ())
-    return Quota(name=name_of(obj), hard=read_resources(spec.get("hard")), scopes=plain + selected)
+    return Quota(name=object_name(obj), hard=read_resources(spec.get("hard")), scopes=plain + selected)
 
 
-def charged(obj: Object) -> Quantities:
+def object_usage(obj: Object) -> Quantities:
     """Return the usage of *obj* under every resource name that an unscoped quota could limit."""
-    kind = kind_of(obj)
+    kind = lookup_kind(obj)
     if kind is None:
         return {}
     usage: Quantities = {f"count/{kind.qualified_plural}": _ONE}
@@ -66,41 +66,41 @@ def charged(obj: Object) -> Quantities:
     spec = obj.get("spec") or {}
     if kind.name == "Pod":
         usage["pods"] = _ONE
-        usage |= _compute(pod_quantities(spec, "requests"), pod_quantities(spec, "limits"))
+        usage |= _compute_usage(pod_quantities(spec, "requests"), pod_quantities(spec, "limits"))
     elif kind.name == "PersistentVolumeClaim":
-        usage |= _storage(obj)
+        usage |= _pvc_usage(obj)
     elif kind.name == "Service":
-        usage |= _service(spec)
+        usage |= _service_usage(spec)
     return usage
 
 
-def demand(quota: Quota, obj: Object) -> Quantities:
+def usage_for_quota(quota: Quota, obj: Object) -> Quantities:
     """Return the usage of *obj* that *quota* limits. It is empty if the object is outside the quota's scopes."""
-    if not _sees(quota, obj):
+    if not _matches_scopes(quota, obj):
         return {}
-    return {name: value for name, value in charged(obj).items() if name in quota.hard}
+    return {name: value for name, value in object_usage(obj).items() if name in quota.hard}
 
 
-def demands(quotas: Iterable[Quota], obj: Object) -> dict[str, Quantities]:
+def usage_by_quota(quotas: Iterable[Quota], obj: Object) -> dict[str, Quantities]:
     """Return the usage of *obj* against each of *quotas*, by quota name."""
-    return {quota.name: demand(quota, obj) for quota in quotas}
+    return {quota.name: usage_for_quota(quota, obj) for quota in quotas}
 
 
-def refusal(quotas: Sequence[Quota], used: Used, obj: Object) -> Denial | None:
+def check_quotas(quotas: Sequence[Quota], used: UsageByQuota, obj: Object) -> Denial | None:
     """Return the denial if *quotas* reject *obj* given their *used* amounts, otherwise None.
 
     Missing requests or limits are reported before any amounts are compared.
     """
-    return unstated(quotas, obj) or exceeded(quotas, used, demands(quotas, obj))
+    return check_required_resources(quotas, obj) or check_exceeded(quotas, used, usage_by_quota(quotas, obj))
 
 
-def unstated(quotas: Iterable[Quota], obj: Object) -> Denial | None:
+def check_required_resources(quotas: Iterable[Quota], obj: Object) -> Denial | None:
     """Return a denial if a container omits a resource that a quota limits, for the first such quota by name.
 
     Pods with pod-level resources are exempt.
     """
     spec = obj.get("spec") or {}
-    if obj.get("kind") != "Pod" or _states_pod_level(spec):
+    if obj.get("kind") != "Pod" or _has_pod_level_resources(spec):
         return None
     for quota in sorted(quotas, key=_by_name):
         missing = _missing(quota, obj)
@@ -108,11 +108,11 @@ def unstated(quotas: Iterable[Quota], obj: Object) -> Denial | None:
             resources = tuple(sorted(missing))
             listed = "; ".join(f"{name} for: {','.join(sorted(missing[name]))}" for name in resources)
             problem = f"failed quota: {quota.name}: must specify {listed}"
-            return Denial(problem=problem, rule=QUOTA_UNSTATED, rule_name=quota.name, resources=resources)
+            return Denial(problem=problem, rule=QUOTA_UNSPECIFIED, rule_name=quota.name, resources=resources)
     return None
 
 
-def exceeded(quotas: Iterable[Quota], used: Used, request: Used) -> Denial | None:
+def check_exceeded(quotas: Iterable[Quota], used: UsageByQuota, request: UsageByQuota) -> Denial | None:
     """Return a denial for the first quota, by name, that *request* would exceed on top of *used*, or None."""
     for quota in sorted(quotas, key=_by_name):
         amounts, current = request.get(quota.name, {}), used.get(quota.name, {})
@@ -126,7 +126,7 @@ def exceeded(quotas: Iterable[Quota], used: Used, request: Used) -> Denial | Non
     return None
 
 
-def room(quotas: Sequence[Quota], used: Used, request: Used) -> tuple[int, Denial | None]:
+def quota_headroom(quotas: Sequence[Quota], used: UsageByQuota, request: UsageByQuota) -> tuple[int, Denial | None]:
     """Return how many objects with the usage *request* fit on top of *used*, and the denial for one more.
 
     The denial is None if no quota limits them.
@@ -142,10 +142,10 @@ def room(quotas: Sequence[Quota], used: Used, request: Used) -> tuple[int, Denia
         quota: {name: Quantity(amount.value * count, amount.family) for name, amount in amounts.items()}
         for quota, amounts in request.items()
     }
-    return count, exceeded(quotas, add_usage(used, taken), request)
+    return count, check_exceeded(quotas, add_usage(used, taken), request)
 
 
-def growth(old: Used, new: Used) -> dict[str, Quantities]:
+def usage_increase(old: UsageByQuota, new: UsageByQuota) -> dict[str, Quantities]:
     """Return the usage that an update requests, which is the positive part of *new* minus *old*.
 
     See CheckRequest in k8s.io/apiserver pkg/admission/plugin/resourcequota/controller.go.
@@ -156,12 +156,12 @@ def growth(old: Used, new: Used) -> dict[str, Quantities]:
     }
 
 
-def add_usage(used: Used, request: Used) -> dict[str, Quantities]:
+def add_usage(used: UsageByQuota, request: UsageByQuota) -> dict[str, Quantities]:
     """Return *used* plus *request*, by quota and resource."""
-    return {name: add(used.get(name, {}), request.get(name, {})) for name in used.keys() | request.keys()}
+    return {name: add_quantities(used.get(name, {}), request.get(name, {})) for name in used.keys() | request.keys()}
 
 
-def subtract_usage(used: Used, released: Used) -> dict[str, Quantities]:
+def subtract_usage(used: UsageByQuota, released: UsageByQuota) -> dict[str, Quantities]:
     """Return *used* minus *released*, by quota and resource."""
     return {
         name: {resource: value - released.get(name, {}).get(resource, _ZERO) for resource, value in amounts.items()}
@@ -169,7 +169,7 @@ def subtract_usage(used: Used, released: Used) -> dict[str, Quantities]:
     }
 
 
-def _compute(requests: Quantities, limits: Quantities) -> Quantities:
+def _compute_usage(requests: Quantities, limits: Quantities) -> Quantities:
     """Return a pod's or container's compute usage under its quota resource names, such as ``requests.cpu``."""
     usage: Quantities = {}
     for name, value in requests.items():
@@ -180,7 +180,7 @@ def _compute(requests: Quantities, limits: Quantities) -> Quantities:
     return usage | {f"limits.{name}": value for name, value in limits.items() if name in _NATIVE}
 
 
-def _storage(claim: Object) -> Quantities:
+def _pvc_usage(claim: Object) -> Quantities:
     spec = claim.get("spec") or {}
     request = read_resources((spec.get("resources") or {}).get("requests")).get("storage")
     usage: Quantities = {} if request is None else {"requests.storage": request}
@@ -193,7 +193,7 @@ def _storage(claim: Object) -> Quantities:
     return usage
 
 
-def _service(spec: Object) -> Quantities:
+def _service_usage(spec: Object) -> Quantities:
     ports = spec.get("ports") or []
     if spec.get("type") == "NodePort":
         return {"services.nodeports": Quantity(Fraction(len(ports)))}
@@ -208,16 +208,16 @@ def _missing(quota: Quota, obj: Object) -> dict[str, set[str]]:
     """Return the names of the containers that omit each resource that *quota* requires."""
     required = quota.hard.keys() & _REQUIRED
     missing: dict[str, set[str]] = {}
-    if required and _sees(quota, obj):
+    if required and _matches_scopes(quota, obj):
         for container in containers(obj.get("spec") or {}):
             resources = container.get("resources") or {}
-            specified = _compute(*(read_resources(resources.get(part)) for part in ("requests", "limits")))
+            specified = _compute_usage(*(read_resources(resources.get(part)) for part in ("requests", "limits")))
             for name in required - specified.keys():
                 missing.setdefault(name, set()).add(str(container.get("name")))
     return missing
 
 
-def _sees(quota: Quota, obj: Object) -> bool:
+def _matches_scopes(quota: Quota, obj: Object) -> bool:
     return all(_in_scope(scope, obj) for scope in quota.scopes)
 
 
@@ -225,7 +225,7 @@ def _by_name(quota: Quota) -> str:
     return quota.name
 
 
-def _states_pod_level(spec: Object) -> bool:
+def _has_pod_level_resources(spec: Object) -> bool:
     resources = spec.get("resources") or {}
     return any(is_pod_level(name) for part in ("requests", "limits") for name in resources.get(part) or ())
 
@@ -236,7 +236,7 @@ def _in_scope(scope: Object, obj: Object) -> bool:
     return obj.get("kind") == "Pod" and test is not None and test(scope, obj.get("spec") or {})
 
 
-def _priority_class(scope: Object, spec: Object) -> bool:
+def _matches_priority_class(scope: Object, spec: Object) -> bool:
     name, operator = spec.get("priorityClassName"), scope.get("operator")
     if operator == "In":
         return bool(name) and name in (scope.get("values") or ())
@@ -245,7 +245,7 @@ def _priority_class(scope: Object, spec: Object) -> bool:
     return bool(name) == (operator == "Exists")
 
 
-def _crosses_namespaces(spec: Object) -> bool:
+def _has_cross_namespace_affinity(spec: Object) -> bool:
     for kind in ("podAffinity", "podAntiAffinity"):
         affinity = (spec.get("affinity") or {}).get(kind) or {}
         terms = [*(affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or ())]
@@ -261,6 +261,6 @@ _SCOPES: dict[str, Callable[[Object, Object], bool]] = {
     "NotBestEffort": lambda scope, spec: qos_class(spec) != "BestEffort",
     "Terminating": lambda scope, spec: spec.get("activeDeadlineSeconds") is not None,
     "NotTerminating": lambda scope, spec: spec.get("activeDeadlineSeconds") is None,
-    "PriorityClass": _priority_class,
-    "CrossNamespacePodAffinity": lambda scope, spec: _crosses_namespaces(spec),
+    "PriorityClass": _matches_priority_class,
+    "CrossNamespacePodAffinity": lambda scope, spec: _has_cross_namespace_affinity(spec),
 }

@@ -6,7 +6,7 @@ from typing import Any
 Object = dict[str, Any]
 
 
-def _has_address(spec: Mapping[str, Any]) -> bool:
+def _needs_cluster_ip(spec: Mapping[str, Any]) -> bool:
     return spec.get("type") != "ExternalName"
 
 
@@ -14,34 +14,34 @@ def _has_node_ports(spec: Mapping[str, Any]) -> bool:
     return spec.get("type") in ("NodePort", "LoadBalancer")
 
 
-def _is_reached_from_outside(spec: Mapping[str, Any]) -> bool:
-    return _has_node_ports(spec) or (_has_address(spec) and bool(spec.get("externalIPs")))
+def _is_externally_accessible(spec: Mapping[str, Any]) -> bool:
+    return _has_node_ports(spec) or (_needs_cluster_ip(spec) and bool(spec.get("externalIPs")))
 
 
-def _has_balancer(spec: Mapping[str, Any]) -> bool:
+def _is_load_balancer(spec: Mapping[str, Any]) -> bool:
     return spec.get("type") == "LoadBalancer"
 
 
 def _has_health_port(spec: Mapping[str, Any]) -> bool:
-    return _has_balancer(spec) and spec.get("externalTrafficPolicy") == "Local"
+    return _is_load_balancer(spec) and spec.get("externalTrafficPolicy") == "Local"
 
 
-NEEDED: Mapping[str, Callable[[Mapping[str, Any]], bool]] = {
-    **dict.fromkeys(("clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"), _has_address),
-    "externalTrafficPolicy": _is_reached_from_outside,
-    "allocateLoadBalancerNodePorts": _has_balancer,
-    "loadBalancerClass": _has_balancer,
+TYPE_DEPENDENT_FIELDS: Mapping[str, Callable[[Mapping[str, Any]], bool]] = {
+    **dict.fromkeys(("clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"), _needs_cluster_ip),
+    "externalTrafficPolicy": _is_externally_accessible,
+    "allocateLoadBalancerNodePorts": _is_load_balancer,
+    "loadBalancerClass": _is_load_balancer,
     "healthCheckNodePort": _has_health_port,
 }
 
 
-def without_fields_of_old_type(before: Object, after: Object) -> Object:
+def drop_type_dependent_fields(before: Object, after: Object) -> Object:
     """Return the Service *after* without the unchanged fields that only its old type in *before* used.
 
     See dropTypeDependentFields in kubernetes pkg/registry/core/service/strategy.go.
     """
     old, new = before.get("spec") or {}, after.get("spec") or {}
-    obsolete = {name for name, is_needed in NEEDED.items() if is_needed(old) and not is_needed(new)}
+    obsolete = {name for name, is_needed in TYPE_DEPENDENT_FIELDS.items() if is_needed(old) and not is_needed(new)}
     spec = {name: value for name, value in new.items() if name not in obsolete or value != old.get(name)}
     if _has_node_ports(old) and not _has_node_ports(new) and _node_ports(old) >= _node_ports(new):
         spec["ports"] = [{name: value for name, value in port.items() if name != "nodePort"} for port in spec["ports"]]

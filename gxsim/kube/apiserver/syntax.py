@@ -37,7 +37,7 @@ def dns_label(value: str) -> Details:
     if not re.fullmatch(_LABEL, value):
         if re.fullmatch(_SUBDOMAIN, value):
             return [*problems, "must not contain dots"]
-        problems.append(_expected(_LABEL_TEXT, _LABEL, "my-name", "123-abc"))
+        problems.append(_regex_error(_LABEL_TEXT, _LABEL, "my-name", "123-abc"))
     return problems
 
 
@@ -45,7 +45,7 @@ def dns_subdomain(value: str) -> Details:
     """Return the errors if *value* is not an RFC 1123 subdomain."""
     problems = _too_long(value, 253, "characters")
     if not re.fullmatch(_SUBDOMAIN, value):
-        problems.append(_expected(_SUBDOMAIN_TEXT, _SUBDOMAIN, "example.com"))
+        problems.append(_regex_error(_SUBDOMAIN_TEXT, _SUBDOMAIN, "example.com"))
     return problems
 
 
@@ -53,7 +53,7 @@ def wildcard_subdomain(value: str) -> Details:
     """Return the errors if *value* is not ``*.`` followed by a subdomain."""
     problems = _too_long(value, 253, "characters")
     if not re.fullmatch(_WILDCARD, value):
-        problems.append(_expected(_WILDCARD_TEXT, _WILDCARD, "*.example.com"))
+        problems.append(_regex_error(_WILDCARD_TEXT, _WILDCARD, "*.example.com"))
     return problems
 
 
@@ -68,7 +68,7 @@ def qualified_name(value: str) -> Details:
     """Return the errors if *value* is not a label key of the form ``[prefix/]name``."""
     parts = value.split("/")
     if len(parts) > 2:
-        text = "a valid label key " + _expected(_NAME_TEXT, _QUALIFIED, *_NAME_EXAMPLES)
+        text = "a valid label key " + _regex_error(_NAME_TEXT, _QUALIFIED, *_NAME_EXAMPLES)
         return [f"{text} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')"]
     problems: Details = []
     if len(parts) == 2:
@@ -81,7 +81,7 @@ def qualified_name(value: str) -> Details:
         problems.append("name part must be non-empty")
     problems += [f"name part {text}" for text in _too_long(name, 63, "bytes")]
     if not re.fullmatch(_QUALIFIED, name):
-        problems.append(f"name part {_expected(_NAME_TEXT, _QUALIFIED, *_NAME_EXAMPLES)}")
+        problems.append(f"name part {_regex_error(_NAME_TEXT, _QUALIFIED, *_NAME_EXAMPLES)}")
     return problems
 
 
@@ -93,7 +93,7 @@ def label_value(value: str) -> Details:
             "a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', and must"
             " start and end with an alphanumeric character"
         )
-        problems.append(_expected(text, _LABEL_VALUE, "MyValue", "my_value", "12345"))
+        problems.append(_regex_error(text, _LABEL_VALUE, "MyValue", "my_value", "12345"))
     return problems
 
 
@@ -102,7 +102,7 @@ def config_key(value: str) -> Details:
     problems = _too_long(value, 253, "characters")
     if not re.fullmatch(_CONFIG_KEY, value):
         text = "a valid config key must consist of alphanumeric characters, '-', '_' or '.'"
-        problems.append(_expected(text, _CONFIG_KEY, "key.name", "KEY_NAME", "key-name"))
+        problems.append(_regex_error(text, _CONFIG_KEY, "key.name", "KEY_NAME", "key-name"))
     elif value in (".", ".."):
         problems.append(f"must not be '{value}'")
     elif value.startswith(".."):
@@ -136,7 +136,7 @@ def percent(value: str) -> Details:
     if re.fullmatch(_PERCENT, value):
         return []
     text = "a valid percent string must be a numeric string followed by an ending '%'"
-    return [_expected(text, _PERCENT, "1%", "93%")]
+    return [_regex_error(text, _PERCENT, "1%", "93%")]
 
 
 def variable_name(value: str) -> Details:
@@ -146,7 +146,7 @@ def variable_name(value: str) -> Details:
     return ["a valid environment variable name must consist only of printable ASCII characters other than '='"]
 
 
-def is_address(value: str) -> bool:
+def is_ip_address(value: str) -> bool:
     """Return True if *value* is an IP address."""
     try:
         ipaddress.ip_address(value)
@@ -155,7 +155,7 @@ def is_address(value: str) -> bool:
     return True
 
 
-def network(value: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:
+def parse_cidr(value: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:
     """Parse a CIDR, ignoring its host bits, or return None if it is invalid."""
     if "/" not in value or not value.rpartition("/")[2].isdecimal():
         return None
@@ -169,7 +169,7 @@ def _too_long(value: str, limit: int, unit: str) -> Details:
     return [f"must be no more than {limit} {unit}"] if len(value.encode()) > limit else []
 
 
-def _expected(text: str, pattern: str, *examples: str) -> str:
+def _regex_error(text: str, pattern: str, *examples: str) -> str:
     # Kubernetes itself prints two spaces before "or": ('a',  or 'b').
     alternatives = " or ".join(f"'{example}', " for example in examples).removesuffix(", ")
     return f"{text} (e.g. {alternatives}, regex used for validation is '{pattern}')"

@@ -4,9 +4,9 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from gxsim.kube.apiserver.admission_context import AdmissionContext
-from gxsim.kube.apiserver.field_errors import Violation, Violations
-from gxsim.kube.apiserver.kinds import kind_of
-from gxsim.kube.apiserver.pod_security import label_violations
+from gxsim.kube.apiserver.field_errors import FieldError, FieldErrors
+from gxsim.kube.apiserver.kinds import lookup_kind
+from gxsim.kube.apiserver.pod_security import validate_pod_security_labels
 from gxsim.kube.apiserver.validation.batch import cron_job_violations, job_violations
 from gxsim.kube.apiserver.validation.metadata import metadata_violations
 from gxsim.kube.apiserver.validation.network import ingress_violations, network_policy_violations
@@ -20,7 +20,7 @@ from gxsim.kube.apiserver.validation.policy import (
     role_violations,
     secret_violations,
 )
-from gxsim.kube.apiserver.validation.scaling import autoscaler_violations, budget_violations
+from gxsim.kube.apiserver.validation.scaling import hpa_violations, pdb_violations
 from gxsim.kube.apiserver.validation.services import service_configuration_violations, service_violations
 from gxsim.kube.apiserver.validation.storage import claim_violations, storage_class_violations, volume_violations
 from gxsim.kube.apiserver.validation.workloads import (
@@ -30,23 +30,23 @@ from gxsim.kube.apiserver.validation.workloads import (
     stateful_set_violations,
 )
 
-_RULES: dict[str, Callable[[Mapping[str, Any]], Violations]] = {
+_RULES: dict[str, Callable[[Mapping[str, Any]], FieldErrors]] = {
     "ClusterRole": role_violations,
     "ClusterRoleBinding": binding_violations,
     "ConfigMap": config_map_violations,
     "CronJob": cron_job_violations,
     "DaemonSet": daemon_set_violations,
     "Deployment": deployment_violations,
-    "HorizontalPodAutoscaler": autoscaler_violations,
+    "HorizontalPodAutoscaler": hpa_violations,
     "Ingress": ingress_violations,
     "Job": job_violations,
     "LimitRange": limit_range_violations,
-    "Namespace": label_violations,
+    "Namespace": validate_pod_security_labels,
     "NetworkPolicy": network_policy_violations,
     "PersistentVolume": volume_violations,
     "PersistentVolumeClaim": claim_violations,
     "Pod": pod_violations,
-    "PodDisruptionBudget": budget_violations,
+    "PodDisruptionBudget": pdb_violations,
     "PriorityClass": priority_class_violations,
     "ReplicaSet": replica_set_violations,
     "ResourceQuota": quota_violations,
@@ -59,12 +59,12 @@ _RULES: dict[str, Callable[[Mapping[str, Any]], Violations]] = {
 }
 
 
-def violations(obj: Mapping[str, Any], context: AdmissionContext | None = None) -> list[Violation]:
+def validate_object(obj: Mapping[str, Any], context: AdmissionContext | None = None) -> list[FieldError]:
     """Return the validation errors of a decoded and defaulted object, or an empty list if it is valid.
 
     Unknown kinds are accepted. Rules that depend on API server flags are checked only if *context* is given.
     """
-    kind = kind_of(obj)
+    kind = lookup_kind(obj)
     if kind is None:
         return []
     rules = _RULES.get(kind.name)

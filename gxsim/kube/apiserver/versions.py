@@ -17,7 +17,7 @@ _NO_DEADLINE_S = 2**31 - 1
 
 
 @lru_cache
-def successor(api_version: str, kind: str) -> str:
+def current_api_version(api_version: str, kind: str) -> str:
     """Return the ``apiVersion`` that serves *kind* today. Served versions and unknown kinds are unchanged."""
     group = api_version.rpartition("/")[0]
     if group == "extensions" and kind in KINDS:  # All of its kinds moved to other groups.
@@ -27,13 +27,13 @@ def successor(api_version: str, kind: str) -> str:
     return api_version if api_version in served else current
 
 
-def in_current_version(obj: Object) -> Object:
+def convert_to_current_version(obj: Object) -> Object:
     """Convert *obj* to the current API version of its kind, dropping fields that no longer exist.
 
     The old version's defaults are filled in wherever the current version has a different one or none.
     """
     version, kind = str(obj["apiVersion"]), str(obj["kind"])
-    current = successor(version, kind)
+    current = current_api_version(version, kind)
     if current == version:
         return obj
     converted = {**obj, "apiVersion": current}
@@ -43,7 +43,7 @@ def in_current_version(obj: Object) -> Object:
     return converted
 
 
-def _workload(obj: Object, version: str) -> None:
+def _convert_workload(obj: Object, version: str) -> None:
     """Convert a Deployment, DaemonSet, ReplicaSet or StatefulSet from before ``apps/v1``, with its old defaults.
 
     A missing selector defaults to the template's labels, except in ``apps/v1beta2``. See ``SetDefaults_*`` of each
@@ -59,7 +59,7 @@ def _workload(obj: Object, version: str) -> None:
     if obj["kind"] == "Deployment" and version == "extensions/v1beta1":
         strategy = spec["strategy"] = dict(spec.get("strategy") or {})
         if strategy.get("type") in (None, "", "RollingUpdate"):
-            strategy["rollingUpdate"] = {"maxSurge": 1, "maxUnavailable": 1} | _set_fields(
+            strategy["rollingUpdate"] = {"maxSurge": 1, "maxUnavailable": 1} | _non_null_fields(
                 strategy.get("rollingUpdate")
             )
         if spec.get("progressDeadlineSeconds") is None:
@@ -69,7 +69,7 @@ def _workload(obj: Object, version: str) -> None:
         spec["updateStrategy"] = {**(spec.get("updateStrategy") or {}), "type": "OnDelete"}
 
 
-def _budget(obj: Object, version: str) -> None:
+def _convert_pdb(obj: Object, version: str) -> None:
     """Convert a PDB. An empty selector matches no pods in ``policy/v1beta1`` but all pods in ``policy/v1``."""
     spec = obj["spec"] = dict(obj.get("spec") or {})
     selector = spec.get("selector")
@@ -77,11 +77,11 @@ def _budget(obj: Object, version: str) -> None:
         del spec["selector"]
 
 
-def _ingress(obj: Object, version: str) -> None:
+def _convert_ingress(obj: Object, version: str) -> None:
     """Convert an Ingress, moving each backend into ``service`` and adding the now required ``pathType``."""
     spec = obj["spec"] = dict(obj.get("spec") or {})
     if spec.get("backend") is not None:
-        spec["defaultBackend"] = _backend(spec["backend"])
+        spec["defaultBackend"] = _convert_backend(spec["backend"])
     spec.pop("backend", None)
     rules = []
     for rule in spec.get("rules") or ():
@@ -90,8 +90,8 @@ def _ingress(obj: Object, version: str) -> None:
             paths = [
                 {
                     "pathType": "ImplementationSpecific",
-                    **_set_fields(path),
-                    "backend": _backend(path.get("backend") or {}),
+                    **_non_null_fields(path),
+                    "backend": _convert_backend(path.get("backend") or {}),
                 }
                 for path in http.get("paths") or ()
             ]
@@ -101,7 +101,7 @@ def _ingress(obj: Object, version: str) -> None:
         spec["rules"] = rules
 
 
-def _backend(backend: Object) -> Object:
+def _convert_backend(backend: Object) -> Object:
     if "serviceName" not in backend:
         return backend
     port = backend.get("servicePort")
@@ -112,19 +112,19 @@ def _backend(backend: Object) -> Object:
     }
 
 
-def _autoscaler(obj: Object, version: str) -> None:
+def _convert_hpa(obj: Object, version: str) -> None:
     """Convert an ``autoscaling/v2beta1`` HPA's metrics. ``v2beta2`` already has the current shape."""
     if not version.endswith("v2beta1"):
         return
     spec = obj["spec"] = dict(obj.get("spec") or {})
     if spec.get("metrics"):
         spec["metrics"] = [
-            {key: _metric(key, value) if isinstance(value, dict) else value for key, value in metric.items()}
+            {key: _convert_metric(key, value) if isinstance(value, dict) else value for key, value in metric.items()}
             for metric in spec["metrics"]
         ]
 
 
-def _metric(source: str, old: Object) -> Object:
+def _convert_metric(source: str, old: Object) -> Object:
     """Convert one v2beta1 metric source, such as ``resource: {name: cpu, targetAverageUtilization: 80}``."""
     new: Object = {key: old[key] for key in ("name", "container") if key in old}
     if "metricName" in old:
@@ -144,7 +144,7 @@ def _metric(source: str, old: Object) -> Object:
     return new
 
 
-def _runtime_class(obj: Object, version: str) -> None:
+def _convert_runtime_class(obj: Object, version: str) -> None:
     """Convert a RuntimeClass, moving the fields of a ``node.k8s.io/v1alpha1`` spec to the top level."""
     spec = obj.pop("spec", None) or {}
     if spec.get("runtimeHandler"):
@@ -152,7 +152,7 @@ def _runtime_class(obj: Object, version: str) -> None:
     obj.update({key: spec[key] for key in ("overhead", "scheduling") if key in spec})
 
 
-def _set_fields(mapping: Mapping[str, Any] | None) -> Object:
+def _non_null_fields(mapping: Mapping[str, Any] | None) -> Object:
     return {key: value for key, value in (mapping or {}).items() if value is not None}
 
 
@@ -161,12 +161,12 @@ def _without(mapping: Mapping[str, Any] | None, *names: str) -> Object:
 
 
 _CONVERSIONS: dict[str, Callable[[Object, str], None]] = {
-    "DaemonSet": _workload,
-    "Deployment": _workload,
-    "HorizontalPodAutoscaler": _autoscaler,
-    "Ingress": _ingress,
-    "PodDisruptionBudget": _budget,
-    "ReplicaSet": _workload,
-    "RuntimeClass": _runtime_class,
-    "StatefulSet": _workload,
+    "DaemonSet": _convert_workload,
+    "Deployment": _convert_workload,
+    "HorizontalPodAutoscaler": _convert_hpa,
+    "Ingress": _convert_ingress,
+    "PodDisruptionBudget": _convert_pdb,
+    "ReplicaSet": _convert_workload,
+    "RuntimeClass": _convert_runtime_class,
+    "StatefulSet": _convert_workload,
 }

@@ -18,7 +18,7 @@ class EphemeralVolume:
             return False
         revision = state.storage.revision
         waiting = (pod for pod in self.awaited.pods if state.pod_exists[pod] and not state.pod_terminating[pod])
-        self.awaited.pods = [pod for pod in waiting if self.admission.try_claims(state, pod, now)]
+        self.awaited.pods = [pod for pod in waiting if self.admission.create_missing_claims(state, pod, now)]
         return state.storage.revision != revision
 
     def due(self, state: ClusterState, now: float) -> float:

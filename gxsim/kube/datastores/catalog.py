@@ -48,10 +48,10 @@ class Quorum:
         """True if nothing is served without a quorum. Otherwise reads, or part of the data, remain available."""
         return self.effect in ("reads and writes fail", "its volumes hang")
 
-    def has_member(self, template: PodTemplate, *, has_volume: bool) -> bool:
+    def is_voter(self, template: PodTemplate, *, has_volume: bool) -> bool:
         """Return True if pods of *template* are voting members. *has_volume* says whether they have a PVC."""
         name, role = self.role
-        values = [value for key, value in _variables(template) if key == name]
+        values = [value for key, value in _env_variables(template) if key == name]
         return (
             _has_labels(template, self.labels, self.other_labels)
             and (has_volume or not self.has_volume)
@@ -349,7 +349,7 @@ STATELESS = Datastore(
 )
 
 
-def datastores_of(template: PodTemplate, *, has_volume: bool) -> Iterator[Datastore]:
+def find_datastores(template: PodTemplate, *, has_volume: bool) -> Iterator[Datastore]:
     """Yield the datastores that pods of *template* run, in container order. *has_volume* means they have a PVC."""
     for container in template.containers:
         # Agents such as vault-agent use the image of the datastore they call.
@@ -371,15 +371,15 @@ def _any_image() -> re.Pattern[str]:
     return re.compile("|".join(translate(pattern) for datastore in DATASTORES for pattern in datastore.images))
 
 
-def software_of(template: PodTemplate) -> Datastore:
+def identify_datastore(template: PodTemplate) -> Datastore:
     """Return the datastore that pods of *template* run, else UNKNOWN if they have a PVC and STATELESS if not."""
-    unlisted = UNKNOWN if template.lasting_claims else STATELESS
-    return next(datastores_of(template, has_volume=bool(template.lasting_claims)), unlisted)
+    unlisted = UNKNOWN if template.persistent_claims else STATELESS
+    return next(find_datastores(template, has_volume=bool(template.persistent_claims)), unlisted)
 
 
 def keeps_data(template: PodTemplate) -> bool:
     """Return True if pods of *template* run a known datastore that is configured to persist data."""
-    datastore = software_of(template)
+    datastore = identify_datastore(template)
     return datastore is not UNKNOWN and datastore.at_full != "runs" and not _is_cache(template)
 
 
@@ -390,7 +390,7 @@ def _is_cache(template: PodTemplate) -> bool:
 
 def saves_on_sigterm(template: PodTemplate) -> bool:
     """Return True if the pod is a Redis that saves a snapshot on SIGTERM (finishShutdown in 7.2 server.c)."""
-    return software_of(template).name == "Redis" and not _is_cache(template)
+    return identify_datastore(template).name == "Redis" and not _is_cache(template)
 
 
 def command_line(template: PodTemplate) -> str:
@@ -405,7 +405,7 @@ def _has_labels(template: PodTemplate, labels: Labels, other_labels: Labels) -> 
     return (not labels or bool(pod_labels & {*labels})) and not pod_labels & {*other_labels}
 
 
-def _variables(template: PodTemplate) -> Iterator[tuple[str, str]]:
+def _env_variables(template: PodTemplate) -> Iterator[tuple[str, str]]:
     """Yield the (name, literal value) of each container's environment variables."""
     for container in template.manifest.get("spec", {}).get("containers", ()):
         for variable in container.get("env") or ():

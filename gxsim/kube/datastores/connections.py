@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from gxsim.kube.datastores.catalog import datastores_of
+from gxsim.kube.datastores.catalog import find_datastores
 from gxsim.model.k8s.pod import PodTemplate
 
 _SETTING = re.compile(r"(?<![a-z])(max_connections|superuser_reserved_connections|reserved_connections)[=\s]+(\d+)")
@@ -12,11 +12,11 @@ _SETTING = re.compile(r"(?<![a-z])(max_connections|superuser_reserved_connection
 _VARIABLE = re.compile(r"(?:POSTGRESQL|POSTGRES|MYSQL|MARIADB)_MAX_CONNECTIONS")
 
 
-class Accepted(NamedTuple):
+class ConnectionLimit(NamedTuple):
     """The connection limit for regular clients, and whether the pod configures it or it is the default."""
 
-    most: int
-    stated: bool
+    max_connections: int
+    is_configured: bool
 
 
 # PostgreSQL manual, 'Connection Settings'; MySQL Reference Manual, 'Server System Variables'
@@ -26,16 +26,16 @@ DEFAULTS: Mapping[str, Mapping[str, int]] = {
 }
 
 
-def accepted_connections(template: PodTemplate) -> Accepted | None:
+def connection_limit(template: PodTemplate) -> ConnectionLimit | None:
     """Return the connection limit of pods of *template*, or None unless they run PostgreSQL or MySQL."""
-    names = (datastore.name for datastore in datastores_of(template, has_volume=bool(template.lasting_claims)))
+    names = (datastore.name for datastore in find_datastores(template, has_volume=bool(template.persistent_claims)))
     defaults = next((DEFAULTS[name] for name in names if name in DEFAULTS), None)
     if defaults is None:
         return None
     configured = _settings((template.manifest.get("spec") or {}).get("containers") or ())
     settings = {name: configured.get(name, default) for name, default in defaults.items()}
     reserved = sum(amount for name, amount in settings.items() if name != "max_connections")
-    return Accepted(max(0, settings["max_connections"] - reserved), "max_connections" in configured)
+    return ConnectionLimit(max(0, settings["max_connections"] - reserved), "max_connections" in configured)
 
 
 def _settings(containers: Any) -> dict[str, int]:

@@ -18,10 +18,12 @@ HINTS = re.compile(
     re.IGNORECASE,
 )
 # Terms that certainly mean replication. This pattern is deliberately narrow.
-SETS_UP = re.compile(r"replicaof|slaveof|replset|replication|basebackup|primary.conninfo|standby", re.IGNORECASE)
+REPLICATION_TERMS = re.compile(
+    r"replicaof|slaveof|replset|replication|basebackup|primary.conninfo|standby", re.IGNORECASE
+)
 # Images and labels of distributions with their own startup scripts.
-OF_OTHERS = re.compile(r"bitnami|operator", re.IGNORECASE)
-OF_FILES = ("configMap", "secret", "projected")  # Volume types that may hold configuration or scripts.
+SCRIPTED_DISTRIBUTIONS = re.compile(r"bitnami|operator", re.IGNORECASE)
+CONFIG_VOLUME_TYPES = ("configMap", "secret", "projected")  # Volume types that may hold configuration or scripts.
 TOKEN_VOLUME = "kube-api-access-"  # Name prefix of the token volume that admission adds to every pod.
 
 
@@ -30,7 +32,7 @@ def is_exporter(container: Container) -> bool:
     return fnmatchcase(container.image_name, "*[-_]exporter")
 
 
-def runs_alone(template: PodTemplate) -> bool:
+def is_standalone_database(template: PodTemplate) -> bool:
     """Return True if *template* runs a stock database image with nothing that could configure replication."""
     spec = template.manifest.get("spec") or {}
     programs = [candidate for candidate in template.containers if not is_exporter(candidate)]
@@ -42,15 +44,15 @@ def runs_alone(template: PodTemplate) -> bool:
     if container is None or template.init_containers or _may_replicate(container):
         return False
     volumes = (volume for volume in spec.get("volumes") or () if not str(volume.get("name")).startswith(TOKEN_VOLUME))
-    has_files = any(kind in volume for volume in volumes for kind in OF_FILES)
-    return not (has_files or OF_OTHERS.search(json.dumps([programs[0].image, dict(template.labels)])))
+    has_files = any(kind in volume for volume in volumes for kind in CONFIG_VOLUME_TYPES)
+    return not (has_files or SCRIPTED_DISTRIBUTIONS.search(json.dumps([programs[0].image, dict(template.labels)])))
 
 
 def sets_up_replication(template: PodTemplate) -> bool:
     """Return True if any container's command, arguments or environment mention replication."""
     spec = template.manifest.get("spec") or {}
     containers = (*(spec.get("initContainers") or ()), *(spec.get("containers") or ()))
-    return any(SETS_UP.search(_settings(container)) for container in containers)
+    return any(REPLICATION_TERMS.search(_settings(container)) for container in containers)
 
 
 def _settings(container: Mapping[str, Any]) -> str:

@@ -6,7 +6,7 @@ from datetime import datetime
 from functools import lru_cache
 from typing import Any
 
-from gxsim.kube.apiserver.pod_defaults import image_pull_policy
+from gxsim.kube.apiserver.pod_defaults import default_image_pull_policy
 from gxsim.kube.apiserver.pod_requests import (
     effective_limits,
     effective_requests,
@@ -17,7 +17,7 @@ from gxsim.kube.apiserver.pod_requests import (
 )
 from gxsim.kube.decode import structs as kubernetes
 from gxsim.kube.decode.selectors import label_selector, node_selector, node_selector_term
-from gxsim.kube.decode.structs import ObjectMeta, fields_of
+from gxsim.kube.decode.structs import ObjectMeta, decode_struct
 from gxsim.model.k8s.pod import (
     STARTING,
     ClaimTemplate,
@@ -35,7 +35,7 @@ from gxsim.model.k8s.pod import (
     TopologySpreadConstraint,
 )
 from gxsim.model.k8s.selectors import LabelSelector, Requirement
-from gxsim.util.interning import once_for_equal
+from gxsim.util.interning import cache_by_content
 
 # Excludes a sleep inside a loop.
 SLEEP = re.compile(r"(?<!\bdo )\bsleep\s+(\d+(?:\.\d+)?)s?\s*(?:$|&&|;(?!\s*done\b))")
@@ -51,7 +51,7 @@ _STOPS = re.compile(
 _HARMLESS = re.compile(r"(?:\S*/)?(?:echo|printf|date|logger|touch|rm|set|true)(?:\s|$)|#")
 
 
-def pre_stop_of(command: Iterable[Any]) -> PreStop:
+def parse_pre_stop(command: Iterable[Any]) -> PreStop:
     """Interpret a preStop *command*: how long it sleeps, and whether it stops the server first.
 
     The hook lasts as long as its first sleep. Other commands are assumed to take no time.
@@ -73,9 +73,9 @@ WRITTEN = "written"  # Key under which the loader keeps a spec as it was before 
 NO_AFFINITY = PodAffinity()
 
 
-def pod(obj: Object, source: str = "") -> Pod:
+def decode_pod(obj: Object, source: str = "") -> Pod:
     """Decode a Pod manifest, including what its status shows about startup and restarts. *source* is its location."""
-    decoded = fields_of(kubernetes.Pod, obj)
+    decoded = decode_struct(kubernetes.Pod, obj)
     metadata, spec, status = (
         decoded.metadata,
         decoded.spec or kubernetes.PodSpec(),
@@ -101,7 +101,7 @@ def pod(obj: Object, source: str = "") -> Pod:
     states = [c.state for c in containers if c.state]
     ended = [s.terminated for s in (*states, *(c.last_state for c in containers if c.last_state)) if s.terminated]
     waiting = [state.waiting.reason or "Waiting" for state in states if state.waiting]
-    template = _template(obj, metadata, spec)
+    template = _build_template(obj, metadata, spec)
     return Pod(
         name=metadata.name,
         template=template,
@@ -109,7 +109,7 @@ def pod(obj: Object, source: str = "") -> Pod:
         node_name=spec.node_name or "",
         owner=owner,
         phase=status.phase or "Pending",
-        ready=ready.status == "True" if ready else _answers(status),
+        ready=ready.status == "True" if ready else _is_ready_by_containers(status),
         terminating=bool(metadata.deletion_timestamp),
         disrupted=any(c.type == "DisruptionTarget" and c.status == "True" for c in status.conditions or ()),
         start_s=epoch_s(status.start_time),
@@ -143,7 +143,7 @@ def _last_run_s(container: kubernetes.ContainerStatus) -> float | None:
     return None if started_s is None or finished_s is None else finished_s - started_s
 
 
-def _answers(status: kubernetes.PodStatus) -> bool:
+def _is_ready_by_containers(status: kubernetes.PodStatus) -> bool:
     """Return True if a pod counts as Ready by its containers, for exports that omit the Ready condition."""
     return status.phase == "Running" and all(c.ready is not False for c in status.container_statuses or ())
 
@@ -208,14 +208,14 @@ def _ran_s(status: kubernetes.PodStatus) -> float | None:
     return max(time_s or 0.0 for time_s in finished_s) - min(time_s or 0.0 for time_s in started_s)
 
 
-def pod_template(namespace: str, metadata: Object, spec: Object, written: Object | None = None) -> PodTemplate:
+def decode_pod_template(namespace: str, metadata: Object, spec: Object, written: Object | None = None) -> PodTemplate:
     """Decode a pod template from its *metadata* and *spec*. *written* is the spec before admission, if known."""
     obj = {"metadata": {**metadata, "namespace": namespace}, "spec": spec, WRITTEN: written or {}}
-    decoded = fields_of(kubernetes.PodSpec, spec)
-    return _template(obj, fields_of(ObjectMeta, obj["metadata"]), decoded, decoded.node_name or "")
+    decoded = decode_struct(kubernetes.PodSpec, spec)
+    return _build_template(obj, decode_struct(ObjectMeta, obj["metadata"]), decoded, decoded.node_name or "")
 
 
-def _template(obj: Object, metadata: ObjectMeta, spec: kubernetes.PodSpec, node_name: str = "") -> PodTemplate:
+def _build_template(obj: Object, metadata: ObjectMeta, spec: kubernetes.PodSpec, node_name: str = "") -> PodTemplate:
     """Build the template of the pod *obj* from its decoded *metadata* and *spec*, allowing for in-place resizes."""
     namespace = metadata.namespace
     plain_metadata, plain, status = obj["metadata"], obj.get("spec") or {}, obj.get("status")
@@ -229,7 +229,7 @@ def _template(obj: Object, metadata: ObjectMeta, spec: kubernetes.PodSpec, node_
     )
     labels = _strings(metadata.labels)
     constraints = spec.topology_spread_constraints
-    requests, limits, scored = _resources(_stated_resources(resized_spec(plain, status) if status else plain))
+    requests, limits, scored = _resources(_resource_fields(resized_spec(plain, status) if status else plain))
     return PodTemplate(
         namespace=namespace,
         manifest={"apiVersion": "v1", "kind": "Pod", "metadata": plain_metadata, "spec": plain},
@@ -270,7 +270,7 @@ def _template(obj: Object, metadata: ObjectMeta, spec: kubernetes.PodSpec, node_
     )
 
 
-def class_of(metadata: kubernetes.ObjectMeta, name: str | None) -> str | None:
+def storage_class_name(metadata: kubernetes.ObjectMeta, name: str | None) -> str | None:
     """Return the StorageClass of a PVC or PV. The beta annotation takes precedence over the field value *name*.
 
     Source: GetPersistentVolumeClaimClass in k8s.io/component-helpers storage/volume/helpers.go.
@@ -279,15 +279,15 @@ def class_of(metadata: kubernetes.ObjectMeta, name: str | None) -> str | None:
 
 
 def requested_bytes(resources: kubernetes.Resources | None) -> int:
-    return amounts(resources.requests).get("storage", 0) if resources else 0
+    return decode_amounts(resources.requests).get("storage", 0) if resources else 0
 
 
 def claim_template(obj: Object) -> ClaimTemplate:
-    decoded = fields_of(kubernetes.PersistentVolumeClaim, obj)
+    decoded = decode_struct(kubernetes.PersistentVolumeClaim, obj)
     spec = decoded.spec or kubernetes.ClaimSpec()
     return ClaimTemplate(
         name=decoded.metadata.name,
-        storage_class=class_of(decoded.metadata, spec.storage_class_name),
+        storage_class=storage_class_name(decoded.metadata, spec.storage_class_name),
         size_bytes=requested_bytes(spec.resources),
         access_modes=tuple(spec.access_modes or ("ReadWriteOnce",)),
         selector=label_selector(spec.selector),
@@ -304,7 +304,7 @@ def _ephemeral_volumes(volumes: Iterable[Object]) -> Iterator[ClaimTemplate]:
             yield claim_template({**template, "metadata": metadata})
 
 
-def _stated_resources(spec: Object) -> Object:
+def _resource_fields(spec: Object) -> Object:
     """Extract the fields that determine a pod's total resources, which pods of one template share."""
     containers = {
         group: [
@@ -316,7 +316,7 @@ def _stated_resources(spec: Object) -> Object:
     return {**containers, "resources": spec.get("resources"), "overhead": spec.get("overhead")}
 
 
-@once_for_equal
+@cache_by_content
 def _resources(spec: Object) -> tuple[Mapping[str, int], Mapping[str, int], tuple[int, int]]:
     """Return a pod's effective requests, limits and scored requests."""
     return effective_requests(spec), effective_limits(spec), scored_requests(spec)
@@ -330,7 +330,7 @@ def owner_reference(metadata: ObjectMeta) -> OwnerReference | None:
     return None
 
 
-def amounts(quantities: Object | None) -> dict[str, int]:
+def decode_amounts(quantities: Object | None) -> dict[str, int]:
     """Convert a resource list to integers, with CPU in millicores and other resources in whole units."""
     return dict(_units(tuple(quantities.items()))) if quantities else {}
 
@@ -356,7 +356,7 @@ def _strings(mapping: Object | None) -> dict[str, str]:
     return {key: "" if value is None else str(value) for key, value in mapping.items()} if mapping else {}
 
 
-@once_for_equal
+@cache_by_content
 def _containers(
     containers: Sequence[kubernetes.Container], init_containers: Sequence[kubernetes.Container]
 ) -> tuple[tuple[Container, ...], tuple[Container, ...], tuple[HostPort, ...], tuple[tuple[str, str], ...]]:
@@ -374,9 +374,9 @@ def _container(container: kubernetes.Container) -> Container:
     return Container(
         name=container.name,
         image=container.image or "",
-        requests=amounts(resources.requests),
-        limits=amounts(resources.limits),
-        image_pull_policy=container.image_pull_policy or image_pull_policy(container.image or ""),
+        requests=decode_amounts(resources.requests),
+        limits=decode_amounts(resources.limits),
+        image_pull_policy=container.image_pull_policy or default_image_pull_policy(container.image or ""),
         pre_stop=_pre_stop(container.lifecycle.pre_stop if container.lifecycle else None),
         startup_probe=_probe(container.startup_probe),
         readiness_probe=_probe(container.readiness_probe),
@@ -400,10 +400,10 @@ def _probe(probe: kubernetes.Probe | None) -> Probe | None:
 def _pre_stop(hook: kubernetes.Hook | None) -> PreStop:
     if hook and hook.sleep:
         return PreStop(hook.sleep.seconds)
-    return pre_stop_of(hook.exec.command or ()) if hook and hook.exec else PreStop()
+    return parse_pre_stop(hook.exec.command or ()) if hook and hook.exec else PreStop()
 
 
-@once_for_equal
+@cache_by_content
 def _tolerations(tolerations: Sequence[kubernetes.Toleration]) -> tuple[Toleration, ...]:
     return tuple(map(_toleration, tolerations))
 
@@ -418,7 +418,7 @@ def _toleration(toleration: kubernetes.Toleration) -> Toleration:
     )
 
 
-@once_for_equal
+@cache_by_content
 def _pod_affinity(namespace: str, labels: Mapping[str, str], affinity: kubernetes.PodAffinity) -> PodAffinity:
     preferred = ((term.pod_affinity_term, term.weight) for term in affinity.preferred or ())
     return PodAffinity(
@@ -458,7 +458,7 @@ def _affinity_term(
     )
 
 
-@once_for_equal
+@cache_by_content
 def _spread(constraints: Sequence[kubernetes.TopologySpreadConstraint]) -> tuple[TopologySpreadConstraint, ...]:
     return tuple(map(topology_spread_constraint, constraints))
 

@@ -15,9 +15,9 @@ def label_selector(selector: kubernetes.LabelSelector | None) -> LabelSelector |
     return LabelSelector(labels.requirements + requirements(selector.match_expressions))
 
 
-def selector_of(selector: Mapping[str, Any] | None) -> LabelSelector:
+def selector_from_dict(selector: Mapping[str, Any] | None) -> LabelSelector:
     """Convert a label selector given as a plain dict. An absent selector matches everything."""
-    return label_selector(kubernetes.fields_of(kubernetes.LabelSelector, selector or {})) or LabelSelector()
+    return label_selector(kubernetes.decode_struct(kubernetes.LabelSelector, selector or {})) or LabelSelector()
 
 
 def equal_labels(labels: Mapping[str, Any] | None) -> LabelSelector:

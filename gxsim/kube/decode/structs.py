@@ -22,7 +22,7 @@ class Fields(Struct, rename="camel", gc=False):
     """Base class of the API structs. It maps snake_case attributes to camelCase fields."""
 
 
-def fields_of(cls: type[T], obj: Any) -> T:
+def decode_struct(cls: type[T], obj: Any) -> T:
     """Decode the plain *obj* into the struct *cls*. Raise ValueError with the path of a wrongly typed field."""
     try:
         return convert(obj, cls, strict=False)
@@ -607,21 +607,21 @@ class EndpointSlice(Fields):
     endpoints: list[Endpoint] | None = None
 
 
-class BudgetSpec(Fields):
+class PDBSpec(Fields):
     selector: LabelSelector | None = None
     min_available: IntOrText = None
     max_unavailable: IntOrText = None
     unhealthy_pod_eviction_policy: str | None = None
 
 
-class BudgetStatus(Fields):
+class PDBStatus(Fields):
     disruptions_allowed: int | None = None
 
 
 class PodDisruptionBudget(Fields):
     metadata: ObjectMeta
-    spec: BudgetSpec | None = None
-    status: BudgetStatus | None = None
+    spec: PDBSpec | None = None
+    status: PDBStatus | None = None
 
 
 class PriorityClass(Fields):

@@ -17,7 +17,7 @@ from numpy.typing import NDArray
 
 from gxsim.kube.controllers.common.informer import TOLERANCE_S
 from gxsim.kube.state import PENDING, PHASE_RUNNING, STORAGE, ClusterState
-from gxsim.kube.state.node_resources import DiskUse, Written
+from gxsim.kube.state.node_resources import DiskUse, DiskWriter
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.util.kernels.levels import Levels
 
@@ -40,7 +40,7 @@ def disk_empty_dirs(template: PodTemplate) -> list[Mapping[str, Any]]:
     return [volume for volume in volumes if (volume["emptyDir"] or {}).get("medium") != "Memory"]
 
 
-def empty_dirs(template: PodTemplate) -> int:
+def count_disk_empty_dirs(template: PodTemplate) -> int:
     """Count the template's disk-backed emptyDir volumes."""
     return len(disk_empty_dirs(template))
 
@@ -54,7 +54,7 @@ class NetworkVolume(NamedTuple):
     rate_bytes: float
 
 
-class Member(NamedTuple):
+class ReplicaVolume(NamedTuple):
     """A member of a replicated datastore: the key of its PVC, and the row of the volume's node or NETWORK."""
 
     claim: str
@@ -69,15 +69,15 @@ class Replication:
     ``failover_s``. For all three, inf means never. See ``kubelet.replication_slots``.
     """
 
-    members: tuple[Member, ...]
+    members: tuple[ReplicaVolume, ...]
     wal_rate_bytes: float
-    most_bytes: float
+    max_wal_bytes: float
     timeout_s: float
     failover_s: float
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Contents:
+class DiskContents:
     """Disk usage at t = 0 and its growth per second. Arrays have shape (nodes,).
 
     ``used_bytes`` is the total, including what pods wrote outside volumes. A disk of unknown size is infinite.
@@ -99,18 +99,21 @@ class Contents:
     network_volumes: tuple[NetworkVolume, ...] = ()
 
     @classmethod
-    def nothing(cls, state: ClusterState) -> "Contents":
+    def nothing(cls, state: ClusterState) -> "DiskContents":
         """Create the contents of empty disks that nothing writes to."""
-        sizes, none = sized(disk_bytes(state)), np.zeros(len(state.nodes))
+        sizes, none = unknown_size_to_inf(disk_bytes(state)), np.zeros(len(state.nodes))
         return cls(disk_bytes=sizes, used_bytes=none, host_rate_bytes=none, unused_image_bytes=none)
 
     def pod_bytes(self, template: PodTemplate) -> float:
         """Return the bytes that a pod of *template* has outside its PVCs at t = 0."""
-        return len(template.containers) * self.container_bytes + empty_dirs(template) * self.empty_dir_bytes
+        return len(template.containers) * self.container_bytes + count_disk_empty_dirs(template) * self.empty_dir_bytes
 
     def pod_rate_bytes(self, template: PodTemplate) -> float:
         """Return the bytes per second that a pod of *template* writes outside its PVCs."""
-        return len(template.containers) * self.container_rate_bytes + empty_dirs(template) * self.empty_dir_rate_bytes
+        return (
+            len(template.containers) * self.container_rate_bytes
+            + count_disk_empty_dirs(template) * self.empty_dir_rate_bytes
+        )
 
     def claims_rate_bytes(self, template: PodTemplate) -> float:
         """Return the bytes per second that a pod of *template* writes to its PVCs."""
@@ -118,15 +121,15 @@ class Contents:
         return sum(rates.get(f"{namespace}/{claim}", 0.0) for claim in template.claims) if rates else 0.0
 
 
-def sized(disks: NDArray) -> NDArray[np.float64]:
+def unknown_size_to_inf(disks: NDArray) -> NDArray[np.float64]:
     """Replace unknown disk sizes, which are 0, with inf."""
     return np.where(disks > 0, disks, np.inf)
 
 
-def used(contents: Contents) -> DiskUse:
+def initial_disk_use(contents: DiskContents) -> DiskUse:
     """Create the disk usage record for t = 0."""
     return DiskUse(
-        levels=Levels.of(contents.used_bytes, contents.host_rate_bytes, contents.disk_bytes),
+        levels=Levels.create(contents.used_bytes, contents.host_rate_bytes, contents.disk_bytes),
         unused_image_bytes=contents.unused_image_bytes.copy(),
         inodes_used=np.zeros(len(contents.disk_bytes)),
     )
@@ -135,16 +138,19 @@ def used(contents: Contents) -> DiskUse:
 class Disks:
     """The fill level of every node's disk, as changed by pods, images and faults."""
 
-    def __init__(self, contents: Contents, use: DiskUse | None = None):
+    def __init__(self, contents: DiskContents, use: DiskUse | None = None):
         """Resume from the state record *use*, or start from *contents* if it is None."""
         self.contents, self.disk_bytes = contents, contents.disk_bytes
-        self.use = use = use or used(contents)
+        self.use = use = use or initial_disk_use(contents)
         self.levels, self.rate_bytes = use.levels, use.levels.rate
         self.unused_image_bytes, self.inodes_used = use.unused_image_bytes, use.inodes_used
         self.unused_image_rates = np.broadcast_to(contents.unused_image_rate_bytes, self.disk_bytes.shape)
         self._pods, self._claim_rates, self._fills = use.pods, use.claim_rates, use.fills
-        self.have_room = False  # see ``look_ahead``
-        self._ahead = math.inf, self.disk_bytes  # The end of the run, and the most that each disk may hold until then.
+        self.never_fill = False  # see ``look_ahead``
+        self._lookahead = (
+            math.inf,
+            self.disk_bytes,
+        )  # The end of the run, and the most that each disk may hold until then.
 
     # ---- queries ------------------------------------------------------------------------------------------------
 
@@ -153,15 +159,15 @@ class Disks:
 
         If so, per-step disk checks are skipped until a change makes that uncertain.
         """
-        until_s, max_bytes = self._ahead = until_s + CLEAR_S, self.disk_bytes - min_free_bytes - CLEAR_BYTES
-        is_clear = self.levels.most(slice(None), until_s) < max_bytes
-        self.have_room = bool(is_clear.all() and not self.inodes_used.any())
+        until_s, max_bytes = self._lookahead = until_s + CLEAR_S, self.disk_bytes - min_free_bytes - CLEAR_BYTES
+        is_clear = self.levels.upper_bound(slice(None), until_s) < max_bytes
+        self.never_fill = bool(is_clear.all() and not self.inodes_used.any())
 
     def available_bytes(self, now: float) -> NDArray[np.float64]:
         """Return the free bytes on each disk, which are never negative."""
         return self.levels.free(now)
 
-    def turned(self, now: float) -> list[int]:
+    def changed_nodes(self, now: float) -> list[int]:
         """Return the nodes whose disk usage jumped or changed its rate at *now*."""
         return (self.levels.since_s == now).nonzero()[0].tolist()
 
@@ -174,11 +180,11 @@ class Disks:
 
     def falls_to_s(self, available_bytes: NDArray | float, now: float) -> NDArray[np.float64]:
         """Return when each disk's free space falls to *available_bytes*: *now* if it already has, inf if never."""
-        return self.levels.frees_only_s(available_bytes, now)
+        return self.levels.crossing_time_s(available_bytes, now)
 
     def written_bytes(self, pod: int, now: float) -> float:
         """Return the bytes that *pod* has written outside its PVCs, which are freed when it is deleted."""
-        return sum(self._amount(fill, now) for fill in self._of_pod(pod))
+        return sum(self._amount(fill, now) for fill in self._pod_writers(pod))
 
     def filled_bytes(self, name: str, node: int, now: float) -> float:
         """Return the bytes that the host-level writer *name* has written on *node*."""
@@ -192,19 +198,19 @@ class Disks:
     def exceeds_s(self, pod: int, amount_bytes: float, now: float) -> float:
         """Return when the data of *pod* exceeds *amount_bytes* at its current rate: *now* if it does, inf if never."""
         missing = amount_bytes - self.written_bytes(pod, now)
-        rate_bytes = sum(fill.rate_bytes for fill in self._of_pod(pod))
+        rate_bytes = sum(fill.rate_bytes for fill in self._pod_writers(pod))
         if missing < 0:
             return now
         return now + missing / rate_bytes if rate_bytes > 0 else math.inf
 
-    def _of_pod(self, pod: int) -> list[Written]:
+    def _pod_writers(self, pod: int) -> list[DiskWriter]:
         regular = [self._pods[pod]] if pod in self._pods else []
         return regular + [fill for (_, _, writer), fill in self._fills.items() if writer == pod]
 
-    def _amount(self, fill: Written, now: float) -> float:
+    def _amount(self, fill: DiskWriter, now: float) -> float:
         """Return the bytes that the writer *fill* has on its disk at *now*."""
         written_s = self.levels.clock(fill.node, now) - fill.clock_s
-        return min(fill.most_bytes, fill.amount_bytes + fill.rate_bytes * written_s)
+        return min(fill.max_bytes, fill.amount_bytes + fill.rate_bytes * written_s)
 
     # ---- updates ------------------------------------------------------------------------------------------------
 
@@ -214,13 +220,13 @@ class Disks:
         Both may be negative.
         """
         self.levels.add(node, amount_bytes, now, rate_bytes)
-        until_s, max_bytes = self._ahead
-        self.have_room = self.have_room and bool(self.levels.most(node, until_s) < max_bytes[node])
+        until_s, max_bytes = self._lookahead
+        self.never_fill = self.never_fill and bool(self.levels.upper_bound(node, until_s) < max_bytes[node])
 
     def take_inodes(self, node: int, share: float) -> None:
         """Use an additional fraction *share* of the inodes on *node*, or free it if it is negative."""
         self.inodes_used[node] = min(max(0.0, self.inodes_used[node] + share), 1.0)
-        self.have_room = False
+        self.never_fill = False
 
     def is_full(self, now: float) -> NDArray[np.bool_]:
         """Return a (nodes,) mask of the disks that have no free bytes or no free inodes."""
@@ -237,19 +243,19 @@ class Disks:
         if math.isinf(rate_bytes):
             amount = min(amount_bytes, float(self.available_bytes(now)[node]))
             self.add(node, amount, now)
-            self._fills[name, node, pod] = Written(node, amount, 0.0, 0.0)
+            self._fills[name, node, pod] = DiskWriter(node, amount, 0.0, 0.0)
             return
         self.add(node, 0.0, now, rate_bytes)
-        self._fills[name, node, pod] = Written(node, 0.0, rate_bytes, float(self.levels.clock_s[node]), amount_bytes)
+        self._fills[name, node, pod] = DiskWriter(node, 0.0, rate_bytes, float(self.levels.clock_s[node]), amount_bytes)
 
-    def fill_at(self, name: str, node: int, rate_bytes: float, now: float) -> None:
+    def set_write_rate(self, name: str, node: int, rate_bytes: float, now: float) -> None:
         """Change the rate of the host-level writer *name*, keeping the data it has written."""
         fill = self._fills.get((name, node, HOST))
         before_bytes = fill.rate_bytes if fill else 0.0
         if rate_bytes != before_bytes:
             amount_bytes = self.filled_bytes(name, node, now)
             self.add(node, 0.0, now, rate_bytes - before_bytes)
-            self._fills[name, node, HOST] = Written(node, amount_bytes, rate_bytes, float(self.levels.clock_s[node]))
+            self._fills[name, node, HOST] = DiskWriter(node, amount_bytes, rate_bytes, float(self.levels.clock_s[node]))
 
     def empty(self, name: str, node: int, now: float, *, pod: int = HOST) -> None:
         """Stop the writer *name* on *node* and free its data, unless that was already freed with its pod."""
@@ -273,7 +279,7 @@ class Disks:
 
     def advance(self, now: float) -> None:
         """Stop the writers that have written their full amount or whose disk is full."""
-        if not self._fills or (self.have_room and self.due_s(now) == math.inf):
+        if not self._fills or (self.never_fill and self.due_s(now) == math.inf):
             return
         full = self.is_full(now)
         for fill in self._fills.values():
@@ -284,19 +290,19 @@ class Disks:
 
     def due_s(self, now: float) -> float:
         """Return when the next writer finishes, or inf."""
-        ending = (fill for fill in self._fills.values() if fill.most_bytes < math.inf and fill.rate_bytes)
+        ending = (fill for fill in self._fills.values() if fill.max_bytes < math.inf and fill.rate_bytes)
         return min((self._ends_s(fill, now) for fill in ending), default=math.inf)
 
-    def _ends_s(self, fill: Written, now: float) -> float:
-        if fill.most_bytes == math.inf:
+    def _ends_s(self, fill: DiskWriter, now: float) -> float:
+        if fill.max_bytes == math.inf:
             return math.inf
-        return now + max(0.0, fill.most_bytes - self._amount(fill, now)) / fill.rate_bytes
+        return now + max(0.0, fill.max_bytes - self._amount(fill, now)) / fill.rate_bytes
 
     # ---- pods ---------------------------------------------------------------------------------------------------
 
-    def follow(self, state: ClusterState, now: float) -> None:
+    def sync(self, state: ClusterState, now: float) -> None:
         """Start or stop the writes of changed pods, and free the ephemeral storage of finished ones."""
-        for pod in self.use.touched.news(state.touched):
+        for pod in self.use.touched.read_new(state.touched):
             node = int(state.pod_node[pod])
             if node == PENDING:
                 continue
@@ -318,7 +324,10 @@ class Disks:
         """
         if pod not in self._pods:
             amount = 0.0 if self.use.began else self.contents.pod_bytes(template)
-            self._pods[pod], self._claim_rates[pod] = Written(node, amount, 0.0, float(self.levels.clock_s[node])), 0.0
+            self._pods[pod], self._claim_rates[pod] = (
+                DiskWriter(node, amount, 0.0, float(self.levels.clock_s[node])),
+                0.0,
+            )
         fill = self._pods[pod]
         outside = self.contents.pod_rate_bytes(template) if runs else 0.0
         to_claims = self.contents.claims_rate_bytes(template) if runs else 0.0

@@ -9,7 +9,7 @@ import math
 import numpy as np
 
 from gxsim.kube.controllers.common.informer import Informer
-from gxsim.kube.datastores.catalog import software_of
+from gxsim.kube.datastores.catalog import identify_datastore
 from gxsim.kube.kubelet.disks import Disks
 from gxsim.kube.state import PHASE_RUNNING, ClusterState, Event
 from gxsim.kube.state.node_resources import FullDisks
@@ -17,7 +17,7 @@ from gxsim.kube.state.timeline import LevelKey
 
 NO_SPACE = "no space left on device"
 # Free space needed to start. etcd and Fabric preallocate 64 MB log segments, and PostgreSQL 16 MB.
-ROOM_BYTES = 64 * 1024**2
+MIN_FREE_BYTES = 64 * 1024**2
 
 
 class NoSpace:
@@ -33,17 +33,17 @@ class NoSpace:
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         """Crash the programs on full disks that cannot tolerate it or that started after the disk filled."""
-        self.informer.follow(state)
-        self.disks.follow(state, now)
+        self.informer.sync(state)
+        self.disks.sync(state, now)
         self.disks.advance(now)
-        if self.disks.have_room:
+        if self.disks.never_fill:
             return False
-        self._turn(state, now)
+        self._emit_transitions(state, now)
         changed = False
         for node in np.flatnonzero(~self.writable).tolist():
             for pod in self.informer.live_on(state, node):
                 if state.pod_running[pod] and state.pod_phase[pod] == PHASE_RUNNING:
-                    changed |= meet_full_disk(state, pod, float(self.since_s[node]), now)
+                    changed |= crash_on_full_disk(state, pod, float(self.since_s[node]), now)
         return changed
 
     def due(self, state: ClusterState, now: float) -> float:
@@ -55,9 +55,9 @@ class NoSpace:
         full = np.flatnonzero(self.since_s >= 0).tolist()
         return {("writable", state.nodes[node].name): float(self.writable[node]) for node in full}
 
-    def _turn(self, state: ClusterState, now: float) -> None:
+    def _emit_transitions(self, state: ClusterState, now: float) -> None:
         """Emit an Event for each disk that has just filled up or become writable again."""
-        for node in turn(self.disks, self.full, now):
+        for node in update_writable(self.disks, self.full, now):
             if self.writable[node]:
                 reason, message = "SpaceLeft", "disk space is available again"
             else:
@@ -67,28 +67,31 @@ class NoSpace:
 
 def next_full_s(disks: Disks, record: FullDisks, now: float) -> float:
     """Return when the next disk that *record* marks as writable fills up, or inf."""
-    if disks.have_room:
+    if disks.never_fill:
         return math.inf
     return float(np.min(disks.falls_to_s(0.0, now), where=record.writable, initial=math.inf))
 
 
-def turn(disks: Disks, record: FullDisks, now: float) -> list[int]:
+def update_writable(disks: Disks, record: FullDisks, now: float) -> list[int]:
     """Update *record* for the disks that have just filled up or become writable, and return their rows."""
     full = disks.is_full(now)
     if np.count_nonzero(record.writable & ~full) == len(full):  # Fast path for the usual case.
         return []
-    has_space = ~full & (disks.available_bytes(now) >= np.minimum(ROOM_BYTES, disks.disk_bytes))
+    has_space = ~full & (disks.available_bytes(now) >= np.minimum(MIN_FREE_BYTES, disks.disk_bytes))
     rows = np.flatnonzero(np.where(record.writable, full, has_space))
     record.writable[rows], record.since_s[rows] = ~record.writable[rows], now
     return rows.tolist()
 
 
-def meet_full_disk(state: ClusterState, pod: int, full_s: float, now: float) -> bool:
+def crash_on_full_disk(state: ClusterState, pod: int, full_s: float, now: float) -> bool:
     """Crash *pod* if it cannot run on a disk that has been full since *full_s*, and return True if it crashed.
 
     A program that was already running may survive, but a new start always fails.
     """
-    if state.pod_started_s[pod] < full_s and software_of(state.templates[state.pod_template[pod]]).at_full != "ends":
+    if (
+        state.pod_started_s[pod] < full_s
+        and identify_datastore(state.templates[state.pod_template[pod]]).at_full != "ends"
+    ):
         return False
     state.emit(Event(now, "Pod", state.pod_key(pod), "NoSpaceLeft", NO_SPACE))
     state.crash(pod)

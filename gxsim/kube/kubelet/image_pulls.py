@@ -15,11 +15,11 @@ HUB = "docker.io/"
 NEVER_PULLED, BACK_OFF = "ErrImageNeverPull", "ImagePullBackOff"  # pkg/kubelet/images/types.go
 NO_REGISTRY = "Back-off pulling image"  # Event message while the registry is unavailable.
 # Images listed in a node's status: NodeStatusMaxImages in pkg/kubelet/apis/config/v1beta1/defaults.go.
-MOST_LISTED = 50
+MAX_LISTED_IMAGES = 50
 
 
 @lru_cache(maxsize=1 << 14)
-def full_name(image: str) -> str:
+def full_image_name(image: str) -> str:
     """Expand *image* with the default registry and tag, as nodes list it.
 
     For example, ``nginx`` becomes ``docker.io/library/nginx:latest`` (ParseDockerRef in distribution/reference).
@@ -43,9 +43,9 @@ def _repository(image: str) -> str:
 
 
 @lru_cache(maxsize=1 << 14)
-def is_named_by(image: str, pattern: str) -> bool:
+def image_matches(image: str, pattern: str) -> bool:
     """Return True if the glob *pattern* matches the written, full or short name of *image*, with or without tag."""
-    full = full_name(image)
+    full = full_image_name(image)
     names = (image, full, full.removeprefix(HUB), full.removeprefix(f"{HUB}library/"))
     return any(fnmatchcase(name, pattern) or fnmatchcase(_repository(name), pattern) for name in names)
 
@@ -69,15 +69,15 @@ class Images:
     emptied: set[int] = field(default_factory=set)  # Nodes that have lost their initial images.
     before: frozenset[tuple[str, str]] | None = None  # See ``Case.images_before``.
 
-    def entry_of(self, image: str) -> LocalImage | None:
+    def find_local_image(self, image: str) -> LocalImage | None:
         """Return the Model's entry that declares *image* to be in no registry, or None."""
-        return next((entry for entry in self.local if is_named_by(image, entry.image)), None)
+        return next((entry for entry in self.local if image_matches(image, entry.image)), None)
 
     def has(self, state: ClusterState, node: int, image: str) -> bool:
         """Return True if *image* is known to be on *node*."""
-        if (node, full_name(image)) in self.pulled:
+        if (node, full_image_name(image)) in self.pulled:
             return True
-        entry = self.entry_of(image)
+        entry = self.find_local_image(image)
         return entry is not None and state.nodes[node].name in entry.nodes and node not in self.emptied
 
     def never_pulled(self, template: PodTemplate) -> list[Container]:
@@ -86,16 +86,17 @@ class Images:
         return [
             container
             for container in containers
-            if container.image_pull_policy == "Never" or self.entry_of(container.image)
+            if container.image_pull_policy == "Never" or self.find_local_image(container.image)
         ]
 
     def unpullable(self, state: ClusterState, template: PodTemplate, node: int) -> Unpullable | None:
         """Return the first image that permanently keeps pods of *template* from starting on *node*, or None."""
         return next(
-            filter(None, (self.obstacle(state, container, node) for container in self.never_pulled(template))), None
+            filter(None, (self.check_container(state, container, node) for container in self.never_pulled(template))),
+            None,
         )
 
-    def obstacle(self, state: ClusterState, container: Container, node: int) -> Unpullable | None:
+    def check_container(self, state: ClusterState, container: Container, node: int) -> Unpullable | None:
         """Return why a *container* from ``never_pulled`` cannot get its image on *node*, or None if it has it."""
         image, policy, name = container.image, container.image_pull_policy, state.nodes[node].name
         if policy == "Always":
@@ -111,8 +112,8 @@ class Images:
 
         That is so if the Model lists the image's nodes, or if the node's image list is not truncated.
         """
-        entry = self.entry_of(image)
-        is_listed = bool(entry and entry.nodes) or 0 < len(state.nodes[node].images) < MOST_LISTED
+        entry = self.find_local_image(image)
+        is_listed = bool(entry and entry.nodes) or 0 < len(state.nodes[node].images) < MAX_LISTED_IMAGES
         return is_listed or node in self.emptied or self.has(state, node, image)
 
     def is_missing(self, state: ClusterState, node: int, image: str) -> bool:
@@ -120,13 +121,13 @@ class Images:
 
         That is so if its absence is known, or if the image did not run on that node before the change being analyzed.
         """
-        is_new_on_node = self.before is not None and (state.nodes[node].name, full_name(image)) not in self.before
+        is_new_on_node = self.before is not None and (state.nodes[node].name, full_image_name(image)) not in self.before
         return is_new_on_node or self.is_known(state, node, image)
 
-    def keep(self, template: PodTemplate, node: int) -> None:
+    def mark_pulled(self, template: PodTemplate, node: int) -> None:
         """Record that the images of *template* are on *node*."""
         self.pulled.update(
-            (node, full_name(container.image)) for container in (*template.init_containers, *template.containers)
+            (node, full_image_name(container.image)) for container in (*template.init_containers, *template.containers)
         )
 
     def empty(self, node: int) -> None:
@@ -143,9 +144,9 @@ class ImagePulls:
         self._waiting = images.waiting
         self._seen_s = -math.inf
 
-    def keep(self, state: ClusterState, pod: int) -> None:
+    def mark_pulled(self, state: ClusterState, pod: int) -> None:
         """Record that *pod* is running, so its images are on its node."""
-        self.images.keep(state.templates[state.pod_template[pod]], int(state.pod_node[pod]))
+        self.images.mark_pulled(state.templates[state.pod_template[pod]], int(state.pod_node[pod]))
         self._waiting.discard(pod)
 
     def forget(self, pod: int) -> None:
@@ -171,10 +172,10 @@ class ImagePulls:
         missing = [container for container in containers if not self.images.has(state, node, container.image)]
         if not missing and not any(container.image_pull_policy == "Always" for container in containers):
             return tries_s
-        request_s = self._asks_s(state, pod, tries_s)
+        request_s = self._successful_attempt_s(state, pod, tries_s)
         return request_s + (pull_s if missing else self.parameters.image_check_s)
 
-    def _asks_s(self, state: ClusterState, pod: int, tries_s: float) -> float:
+    def _successful_attempt_s(self, state: ClusterState, pod: int, tries_s: float) -> float:
         """Return the first pull attempt from *tries_s* on that reaches the registry, with exponential back-off."""
         if math.isinf(self.images.registry_back_s) and self.images.registry_back_s > 0:
             self._wait(state, pod, tries_s, BACK_OFF, NO_REGISTRY)

@@ -15,20 +15,28 @@ from operator import attrgetter
 import numpy as np
 
 from gxsim.kube.controllers.common.deletion import remove_pod
-from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer, Log, tick_s
-from gxsim.kube.controllers.common.sync_offsets import Phases
+from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer, LogCursor, next_tick_s
+from gxsim.kube.controllers.common.sync_offsets import SyncOffsets
 from gxsim.kube.controllers.node.lease import Leases
 from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
-from gxsim.kube.kubelet.emptied_disks import FAILED_MOUNT, why_not_mounted
 from gxsim.kube.kubelet.image_pulls import ImagePulls, Images
-from gxsim.kube.kubelet.pod_timing import StopSignals, Timing, Timings, own_exit_code, stop_exit_code
-from gxsim.kube.kubelet.probes import Failure, Run, begun_s, hanging, passing_s, starting, unready_s
+from gxsim.kube.kubelet.pod_timing import PodLifecycle, PodLifecycles, StopSignals, natural_exit_code, stop_exit_code
+from gxsim.kube.kubelet.probes import (
+    ContainerRun,
+    ProbeFailure,
+    liveness_failure,
+    readiness_failed_s,
+    readiness_passed_s,
+    slow_start_failure,
+    startup_passed_s,
+)
+from gxsim.kube.kubelet.wiped_disks import FAILED_MOUNT, find_mount_error
 from gxsim.kube.state import NOT_READY, PENDING, PHASE_FAILED, PHASE_RUNNING, PHASE_SUCCEEDED, ClusterState, Event
-from gxsim.kube.state.columns import EXIT_ERROR, EXIT_KILLED, IN_INIT_CONTAINER, NO_WAIT, differ
-from gxsim.kube.state.control_plane import Processes
+from gxsim.kube.state.columns import EXIT_ERROR, EXIT_KILLED, IN_INIT_CONTAINER, NO_WAIT, arrays_differ
+from gxsim.kube.state.control_plane import ControlPlaneStatus
 from gxsim.model.k8s.control_plane import Kubelet as Parameters
 
-Plan = tuple[float, str]  # (time, key in ACTIONS)
+PodPlan = tuple[float, str]  # (time, key in ACTIONS)
 
 
 @dataclass(slots=True)
@@ -39,11 +47,11 @@ class StoppedKubelets:
 
 
 @dataclass(slots=True)
-class Plans:
+class KubeletPlans:
     """State record of each pod's next action."""
 
-    pods: Log = field(default_factory=Log)
-    of_pod: dict[int, Plan] = field(default_factory=dict)
+    pods: LogCursor = field(default_factory=LogCursor)
+    by_pod: dict[int, PodPlan] = field(default_factory=dict)
     heap: list[tuple[float, int]] = field(default_factory=list)  # (time, pod)
     counted: set[int] = field(default_factory=set)  # Pods whose next restart is already counted.
     unmounted: set[int] = field(default_factory=set)  # Pods waiting for a volume to attach.
@@ -56,15 +64,15 @@ class Kubelet:
     def __init__(
         self,
         parameters: Parameters,
-        timings: Timings,
+        timings: PodLifecycles,
         *,
         leases: Leases,
         informer: Informer,
         attachments: AttachedVolumes,
         images: Images,
-        phases: Phases,
-        plans: Plans,
-        processes: Processes | None = None,
+        phases: SyncOffsets,
+        plans: KubeletPlans,
+        processes: ControlPlaneStatus | None = None,
         counts_restarts_early: bool = False,
     ):
         """Create the kubelets.
@@ -77,37 +85,37 @@ class Kubelet:
         self.leases, self.informer = leases, informer
         self.status_s, self.reconcile_s, self.probe_share = phases.status_s, phases.reconcile_s, phases.probe_share
         self.relist_s = np.broadcast_to(phases.relist_s, phases.status_s.shape)
-        self.attachments, self.processes = attachments, processes or Processes()
+        self.attachments, self.processes = attachments, processes or ControlPlaneStatus()
         self._attachments_seen = 0
         self.images = ImagePulls(parameters, images)
         self._posts: dict[int, float] = {}  # Node with an outdated Ready condition -> when its kubelet posts the status
         self.online, self.alive = leases.online.copy(), leases.alive.copy()
-        self._pods, self._plans, self._heap = plans.pods, plans.of_pod, plans.heap
+        self._pods, self._plans, self._heap = plans.pods, plans.by_pod, plans.heap
         self._counted, self._unmounted, self._without_path = plans.counted, plans.unmounted, plans.without_path
 
     # ---- controller interface -----------------------------------------------------------------------------------
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        self.informer.follow(state)
+        self.informer.sync(state)
         changed = False
         online, alive = self.leases.online, self.leases.alive
-        if differ(self.online, online) or differ(self.alive, alive):
+        if arrays_differ(self.online, online) or arrays_differ(self.alive, alive):
             recovered = np.flatnonzero((online & ~self.online) | (alive & ~self.alive))
             self.online, self.alive = online.copy(), alive.copy()
-            changed |= self._follow_restarts(state, now)
+            changed |= self._handle_kubelet_restarts(state, now)
             for node in recovered:
-                changed |= self._return(state, int(node), now)
-        changed |= self._post(state, now)
-        for pod in self._pods.news(state.touched):
-            changed |= self._look(state, pod, now)
+                changed |= self._sync_node(state, int(node), now)
+        changed |= self._post_node_statuses(state, now)
+        for pod in self._pods.read_new(state.touched):
+            changed |= self._sync_pod(state, pod, now)
         if self.attachments.revision != self._attachments_seen:
             nodes = self.attachments.nodes_changed_since(self._attachments_seen)
             self._attachments_seen = self.attachments.revision
             for pod in sorted(p for p in self._unmounted if nodes is None or state.pod_node.item(p) in nodes):
-                changed |= self._look(state, pod, now)
+                changed |= self._sync_pod(state, pod, now)
         for pod in self.images.woken():
-            changed |= self._look(state, pod, now)
-        return self._act(state, now) or changed
+            changed |= self._sync_pod(state, pod, now)
+        return self._run_due_actions(state, now) or changed
 
     def due(self, state: ClusterState, now: float) -> float:
         return min(self._next_s(), min(self._posts.values(), default=math.inf))
@@ -129,7 +137,7 @@ class Kubelet:
             elif not state.details.pod_static[pod]:
                 state.emit(Event(now, "Pod", state.pod_key(pod), "Killing", "Stopping containers for a node shutdown"))
                 state.disrupt(pod)
-                state.report_exit(pod, *self._exit_of(state, pod, now))
+                state.report_exit(pod, *self._exit_status(state, pod, now))
                 state.finish(pod, PHASE_FAILED)
 
     def _next_s(self) -> float:
@@ -138,9 +146,9 @@ class Kubelet:
             heapq.heappop(self._heap)
         return self._heap[0][0] if self._heap else math.inf
 
-    def _post(self, state: ClusterState, now: float) -> bool:
+    def _post_node_statuses(self, state: ClusterState, now: float) -> bool:
         """Post the node statuses that are due, and return True if there were any."""
-        if not self._posts and not differ(state.node_ready, state.node_reports):
+        if not self._posts and not arrays_differ(state.node_ready, state.node_reports):
             return False
         outdated = (self.online & (state.node_ready != state.node_reports) & state.node_exists).nonzero()[0].tolist()
         self._posts = {node: self._posts.get(node, self._post_s(node, now)) for node in outdated}
@@ -154,29 +162,29 @@ class Kubelet:
         """Return when the kubelet posts its node status: at once after coming back, otherwise at its next sync."""
         if self.leases.since_s[node] == now:
             return now
-        return float(tick_s(self.status_s[node], self.parameters.status_period_s, now))
+        return float(next_tick_s(self.status_s[node], self.parameters.status_period_s, now))
 
     def _is_current(self, time_s: float, pod: int) -> bool:
         plan = self._plans.get(pod)
         return plan is not None and plan[0] == time_s
 
-    def _act(self, state: ClusterState, now: float) -> bool:
+    def _run_due_actions(self, state: ClusterState, now: float) -> bool:
         """Run the planned actions that are due, and return True if there were any."""
         changed = False
         while self._next_s() <= now + TOLERANCE_S:
             pod = heapq.heappop(self._heap)[1]
             _, action = self._plans.pop(pod)
             node = state.pod_node[pod]
-            if self.online[node] or (self._runs_alone(state, pod) and action in ALONE):
+            if self.online[node] or (self._can_manage_offline(state, pod) and action in OFFLINE_ACTIONS):
                 ACTIONS[action](self, state, pod, now)
                 changed = True
         return changed
 
     # ---- observing pods and planning their next action ----------------------------------------------------------
 
-    def _follow_restarts(self, state: ClusterState, now: float) -> bool:
+    def _handle_kubelet_restarts(self, state: ClusterState, now: float) -> bool:
         """Track stopped kubelets, and reset the probe results of those that are back online."""
-        stopped = state.records.take(StoppedKubelets).nodes
+        stopped = state.records.get_or_create(StoppedKubelets).nodes
         stopped.update(np.flatnonzero(state.node_kubelet_down > 0).tolist())
         restarted = [node for node in sorted(stopped) if self.online[node]]
         stopped.difference_update(restarted)
@@ -194,7 +202,7 @@ class Kubelet:
         """
         if not (state.pod_running[pod] and state.details.pod_seen_ready[pod]):
             return False
-        timing, was_ready = self.timings.of(state, pod), bool(state.pod_ready[pod])
+        timing, was_ready = self.timings.for_pod(state, pod), bool(state.pod_ready[pod])
         if self.parameters.restart_resets_readiness:
             waits = bool(timing.readiness or timing.startup)
         else:
@@ -207,14 +215,14 @@ class Kubelet:
             state.mark_pod_not_ready(pod)
         return was_ready
 
-    def _return(self, state: ClusterState, node: int, now: float) -> bool:
+    def _sync_node(self, state: ClusterState, node: int, now: float) -> bool:
         """Sync all pods on a node whose kubelet has come back."""
         changed = False
         for pod in self.informer.pods_on(node):
-            changed |= self._look(state, pod, now)
+            changed |= self._sync_pod(state, pod, now)
         return changed
 
-    def _look(self, state: ClusterState, pod: int, now: float) -> bool:
+    def _sync_pod(self, state: ClusterState, pod: int, now: float) -> bool:
         """Observe the containers of *pod* and plan its next action. Return True if the pod's status changed."""
         node = int(state.pod_node[pod])
         if not state.pod_exists[pod] or state.pod_phase[pod] > PHASE_RUNNING:
@@ -223,7 +231,7 @@ class Kubelet:
             self.images.forget(pod)
             return False
         known = not math.isnan(state.details.pod_seen_s[pod])
-        is_offline = node != PENDING and not self.online[node] and known and self._runs_alone(state, pod)
+        is_offline = node != PENDING and not self.online[node] and known and self._can_manage_offline(state, pod)
         if node == PENDING or not (self.online[node] or is_offline):
             if state.details.pod_seen_running[pod] and not state.pod_running[pod] and _may_finish(state, pod):
                 state.details.pod_gone_s[pod] = min(float(state.details.pod_gone_s[pod]), now)
@@ -234,9 +242,9 @@ class Kubelet:
             state.details.pod_seen_running[pod] = state.pod_running[pod]
             state.details.pod_seen_ready[pod] = state.pod_ready[pod]
             if state.pod_running[pod]:
-                self.images.keep(state, pod)
-        changed = self._notice(state, pod, now)
-        plan = self._plan_alone(state, pod, now) if is_offline else self._plan(state, pod, now)
+                self.images.mark_pulled(state, pod)
+        changed = self._observe_containers(state, pod, now)
+        plan = self._plan_offline(state, pod, now) if is_offline else self._plan(state, pod, now)
         if plan is None or math.isinf(plan[0]):
             self._plans.pop(pod, None)
         elif self._plans.get(pod) != plan:
@@ -244,12 +252,12 @@ class Kubelet:
             heapq.heappush(self._heap, (plan[0], pod))
         return changed
 
-    def _runs_alone(self, state: ClusterState, pod: int) -> bool:
+    def _can_manage_offline(self, state: ClusterState, pod: int) -> bool:
         """Return True if the kubelet can manage *pod* without an API server, as a known or static pod."""
         node = int(state.pod_node[pod])
         return bool(self.leases.informed[node] or (state.details.pod_static[pod] and self.alive[node]))
 
-    def _notice(self, state: ClusterState, pod: int, now: float) -> bool:
+    def _observe_containers(self, state: ClusterState, pod: int, now: float) -> bool:
         """Update the kubelet's view of the pod's containers, and return True if that made the pod not Ready."""
         if state.pod_stalled[pod] and math.isinf(state.details.pod_silent_s[pod]):
             state.details.pod_silent_s[pod] = now
@@ -259,7 +267,7 @@ class Kubelet:
             state.details.pod_seen_running[pod] = state.pod_running[pod]
             return False
         gone_s = state.details.pod_gone_s[pod] = min(float(state.details.pod_gone_s[pod]), now)
-        rebooted = state.details.pod_rebooted[pod] = self._back_s(state, pod) == now
+        rebooted = state.details.pod_rebooted[pod] = self._recovered_s(state, pod) == now
         if not rebooted and self._relists_s(state, pod, gone_s) > now + TOLERANCE_S:
             return False
         if rebooted:
@@ -276,16 +284,16 @@ class Kubelet:
             return True
         return False
 
-    def _plan(self, state: ClusterState, pod: int, now: float) -> Plan | None:
+    def _plan(self, state: ClusterState, pod: int, now: float) -> PodPlan | None:
         """Return the pod's next action and its time, assuming nothing else changes, or None if there is none."""
-        if _is_at_rest(state, pod):
+        if _is_steady(state, pod):
             return None
-        timing = self.timings.of(state, pod)
-        resumed_s = self._back_s(state, pod) + self.parameters.resync_s
+        timing = self.timings.for_pod(state, pod)
+        resumed_s = self._recovered_s(state, pod) + self.parameters.resync_s
         if state.pod_terminating[pod]:
             stops_s = self._stops_s(state, pod, timing, resumed_s)
             if _may_finish(state, pod) or state.details.pod_rebooted[pod]:  # Exited containers need no time to stop.
-                ends_s = self._own_end_s(state, pod, timing) if state.pod_running[pod] else now
+                ends_s = self._natural_end_s(state, pod, timing) if state.pod_running[pod] else now
                 if not math.isinf(stops_s):
                     stops_s = min(stops_s, max(ends_s, resumed_s, now))
             return stops_s, "stop"
@@ -300,38 +308,38 @@ class Kubelet:
             return max(resumed_s, now), "count"
         plans = [(self._expires_s(state, pod, timing), "expire")]
         if state.details.pod_seen_running[pod]:
-            plans += [*self._ends(state, pod, timing), *self._readiness(state, pod, timing, now)]
+            plans += [*self._exit_plans(state, pod, timing), *self._readiness_plans(state, pod, timing, now)]
         else:
             plans.append((self._start_s(state, pod, timing), "start"))
         time_s, action = min(plans)
         return max(time_s, now), action
 
-    def _stays_down(self, state: ClusterState, pod: int, timing: Timing, now: float) -> bool:
+    def _stays_down(self, state: ClusterState, pod: int, timing: PodLifecycle, now: float) -> bool:
         """Return True if the pod's exited containers are not restarted (ShouldContainerBeRestarted)."""
-        return timing.never_restarts or (timing.run_s < math.inf and self._exit_of(state, pod, now)[0] == 0)
+        return timing.never_restarts or (timing.run_s < math.inf and self._exit_status(state, pod, now)[0] == 0)
 
-    def _own_end_s(self, state: ClusterState, pod: int, timing: Timing) -> float:
+    def _natural_end_s(self, state: ClusterState, pod: int, timing: PodLifecycle) -> float:
         """Return when the pod's current containers finish their work, even if their node is partitioned."""
         ends_s, seen_s = float(state.pod_started_s[pod]) + timing.run_s, float(state.details.pod_seen_s[pod])
         if ends_s < seen_s:  # A snapshot pod that has already overrun, so its remaining time is unknown.
             return seen_s + self.parameters.run_s
         return ends_s
 
-    def _exit_of(self, state: ClusterState, pod: int, now: float) -> tuple[int, float]:
+    def _exit_status(self, state: ClusterState, pod: int, now: float) -> tuple[int, float]:
         """Return the exit code and exit time of the pod's containers, stopping them at *now* if they still run."""
-        timing, details = self.timings.of(state, pod), state.details
+        timing, details = self.timings.for_pod(state, pod), state.details
         crashed_s = float(details.pod_gone_s[pod] if details.pod_seen_running[pod] else details.pod_exited_s[pod])
         has_crashed = not state.pod_running[pod] and crashed_s <= now
-        natural_end_s = math.inf if pod in self._counted else self._own_end_s(state, pod, timing)
+        natural_end_s = math.inf if pod in self._counted else self._natural_end_s(state, pod, timing)
         if natural_end_s <= (crashed_s if has_crashed else now) + TOLERANCE_S:
-            return own_exit_code(state, pod, timing.stated), natural_end_s
+            return natural_exit_code(state, pod, timing.configured), natural_end_s
         if has_crashed:
             return int(details.pod_exit_code[pod]), crashed_s
         grace_s = state.templates[state.pod_template[pod]].termination_grace_period_s
         is_killed = timing.stops_after_s(grace_s) < timing.stops_after_s(math.inf)
-        return stop_exit_code(state, pod, timing.stated, is_killed=is_killed), now
+        return stop_exit_code(state, pod, timing.configured, is_killed=is_killed), now
 
-    def _expires_s(self, state: ClusterState, pod: int, timing: Timing) -> float:
+    def _expires_s(self, state: ClusterState, pod: int, timing: PodLifecycle) -> float:
         """Return when *pod* is terminated for its activeDeadlineSeconds (pkg/kubelet/active_deadline.go), or inf.
 
         The deadline counts from when the kubelet first saw the pod, or from the creation time of a snapshot pod if that
@@ -345,7 +353,7 @@ class Kubelet:
         grace_s = state.templates[state.pod_template[pod]].termination_grace_period_s
         return created_s + timing.deadline_s + timing.stops_after_s(grace_s)
 
-    def _stops_s(self, state: ClusterState, pod: int, timing: Timing, resumed_s: float) -> float:
+    def _stops_s(self, state: ClusterState, pod: int, timing: PodLifecycle, resumed_s: float) -> float:
         """Return when a terminating pod has stopped, and record its SIGTERM time.
 
         *resumed_s* is when its kubelet last resumed work. A snapshot pod that should already be gone takes its full
@@ -357,30 +365,32 @@ class Kubelet:
             return math.inf  # The snapshot shows it stuck on a finalizer or a failed unmount.
         if deleted_s >= 0 and _has_no_container(state, pod):
             return max(deleted_s, resumed_s, seen_s)
-        state.records.take(StopSignals).send(pod, max(deleted_s, resumed_s) + timing.signalled_after_s(grace_s))
+        state.records.get_or_create(StopSignals).send(
+            pod, max(deleted_s, resumed_s) + timing.signalled_after_s(grace_s)
+        )
         stops_s = max(deleted_s, resumed_s) + timing.stops_after_s(grace_s)
         return stops_s if stops_s >= seen_s else max(seen_s, deleted_s + timing.hangs_for_s(grace_s))
 
-    def _plan_alone(self, state: ClusterState, pod: int, now: float) -> Plan | None:
+    def _plan_offline(self, state: ClusterState, pod: int, now: float) -> PodPlan | None:
         """Plan the pod's next action without an API server. Containers keep running, but nothing is reported."""
-        timing = self.timings.of(state, pod)
+        timing = self.timings.for_pod(state, pod)
         if state.pod_terminating[pod]:
             return None
         if not state.pod_running[pod] and state.details.pod_seen_running[pod]:
             return self._relists_s(state, pod, float(state.details.pod_gone_s[pod])), "notice"
         if state.details.pod_seen_running[pod]:
-            time_s, action = min(plan for plan in self._ends(state, pod, timing) if plan[1] in ALONE)
+            time_s, action = min(plan for plan in self._exit_plans(state, pod, timing) if plan[1] in OFFLINE_ACTIONS)
             return max(time_s, now), action
         has_exited = state.details.pod_exits[pod] or state.details.pod_rebooted[pod]
         if not has_exited or self._stays_down(state, pod, timing, now):
             return None
         return max(now, self._start_s(state, pod, timing)), "start"
 
-    def _ends(self, state: ClusterState, pod: int, timing: Timing) -> list[Plan]:
+    def _exit_plans(self, state: ClusterState, pod: int, timing: PodLifecycle) -> list[PodPlan]:
         """Return a plan for each way in which the pod's running containers can exit."""
-        started_s, natural_end_s = float(state.pod_started_s[pod]), self._own_end_s(state, pod, timing)
-        ends = [(max(natural_end_s, self._back_s(state, pod) + self.parameters.resync_s), "finish")]
-        if not timing.never_restarts and own_exit_code(state, pod, timing.stated):
+        started_s, natural_end_s = float(state.pod_started_s[pod]), self._natural_end_s(state, pod, timing)
+        ends = [(max(natural_end_s, self._recovered_s(state, pod) + self.parameters.resync_s), "finish")]
+        if not timing.never_restarts and natural_exit_code(state, pod, timing.configured):
             ends = [(natural_end_s, "exit")]
         crashes_after_s = float(state.details.pod_crashes_after_s[pod])
         if crashes_after_s < math.inf:
@@ -388,51 +398,58 @@ class Kubelet:
         if state.details.pod_killed_s[pod] < math.inf:
             ends.append((float(state.details.pod_killed_s[pod]), "exit"))
         else:
-            ends.append((self._failure(state, pod, timing).time_s, "kill"))
+            ends.append((self._probe_failure(state, pod, timing).time_s, "kill"))
         return ends
 
-    def _failure(self, state: ClusterState, pod: int, timing: Timing) -> Failure:
+    def _probe_failure(self, state: ClusterState, pod: int, timing: PodLifecycle) -> ProbeFailure:
         """Return when a startup or liveness probe fails and kills the pod's containers."""
-        run = self._run(state, pod, timing)
+        run = self._container_run(state, pod, timing)
         if state.details.pod_stuck[pod]:
-            return Failure()
+            return ProbeFailure()
         if state.pod_stalled[pod]:
-            return hanging(timing.liveness, run, float(state.details.pod_silent_s[pod]))
-        failure = Failure() if state.pod_answering[pod] else starting(timing.startup, timing.liveness, run)
+            return liveness_failure(timing.liveness, run, float(state.details.pod_silent_s[pod]))
+        failure = (
+            ProbeFailure() if state.pod_answering[pod] else slow_start_failure(timing.startup, timing.liveness, run)
+        )
         if (unmet_s := float(state.details.pod_unalive_s[pod])) < math.inf:
-            unalive = hanging(timing.liveness, run, max(unmet_s, begun_s(timing.startup, run)))
+            unalive = liveness_failure(timing.liveness, run, max(unmet_s, startup_passed_s(timing.startup, run)))
             return min(failure, unalive, key=attrgetter("time_s"))
         return failure
 
-    def _readiness(self, state: ClusterState, pod: int, timing: Timing, now: float) -> list[Plan]:
+    def _readiness_plans(self, state: ClusterState, pod: int, timing: PodLifecycle, now: float) -> list[PodPlan]:
         """Return the plan for the next change of the pod's Ready condition, as a list of at most one."""
-        run, resumed_s = self._run(state, pod, timing), self._back_s(state, pod) + self.parameters.resync_s
+        run, resumed_s = (
+            self._container_run(state, pod, timing),
+            self._recovered_s(state, pod) + self.parameters.resync_s,
+        )
         # The node lifecycle controller marked it not Ready.
         if state.details.pod_seen_ready[pod] and not state.pod_ready[pod]:
-            return [(resumed_s if resumed_s >= now else self._compares_s(int(state.pod_node[pod]), now), "ready")]
+            return [
+                (resumed_s if resumed_s >= now else self._next_status_sync_s(int(state.pod_node[pod]), now), "ready")
+            ]
         if state.details.pod_stuck[pod]:
             return []
         if state.pod_stalled[pod]:
-            failed_s = unready_s(timing.readiness, timing.startup, run, float(state.details.pod_silent_s[pod]))
+            failed_s = readiness_failed_s(timing.readiness, timing.startup, run, float(state.details.pod_silent_s[pod]))
             return [(failed_s, "unready")] if state.pod_ready[pod] else []
         if timing.readiness and (unmet_s := float(state.details.pod_unready_s[pod])) < math.inf:
             if not state.pod_ready[pod]:
                 return []
-            return [(unready_s(timing.readiness, timing.startup, run, unmet_s), "unready")]
+            return [(readiness_failed_s(timing.readiness, timing.startup, run, unmet_s), "unready")]
         if state.pod_ready[pod] and state.details.pod_seen_ready[pod]:
             return []
         run = replace(run, answers_s=max(run.answers_s, float(state.details.pod_answers_s[pod])))
-        ready_s = passing_s(timing.readiness, timing.startup, run)
-        ready_s = max(ready_s, run.started_s + timing.least_ready_s)
+        ready_s = readiness_passed_s(timing.readiness, timing.startup, run)
+        ready_s = max(ready_s, run.started_s + timing.min_ready_s)
         if state.pod_ready[pod] and ready_s > now:  # It restarted while its status could not be reported.
             return [(max(now, resumed_s), "unready")]
         # The status patch takes one write (syncPod in kubernetes pkg/kubelet/status/status_manager.go).
         return [(max(ready_s, resumed_s) + self.processes.commit_s, "ready")]
 
-    def _run(self, state: ClusterState, pod: int, timing: Timing) -> Run:
+    def _container_run(self, state: ClusterState, pod: int, timing: PodLifecycle) -> ContainerRun:
         """Return the times of the pod's current container run, for computing probe results."""
         started_s = float(state.pod_started_s[pod])
-        return Run(
+        return ContainerRun(
             started_s=started_s,
             seen_s=self._relists_s(state, pod, started_s),
             answers_s=started_s + timing.ready_s,
@@ -443,14 +460,14 @@ class Kubelet:
         """Return the relist at which the kubelet notices a container change that happened at *time_s*."""
         if self.parameters.relist_s == 0:
             return time_s
-        return float(tick_s(self.relist_s[state.pod_node[pod]], self.parameters.relist_s, time_s))
+        return float(next_tick_s(self.relist_s[state.pod_node[pod]], self.parameters.relist_s, time_s))
 
-    def _compares_s(self, node: int, now: float) -> float:
+    def _next_status_sync_s(self, node: int, now: float) -> float:
         """Return the next pod status sync on *node*, or the average time until it if its offset is unknown."""
         phase_s, period_s = float(self.reconcile_s[node]), self.parameters.status_period_s
-        return now + period_s / 2 if math.isnan(phase_s) else float(tick_s(phase_s, period_s, now))
+        return now + period_s / 2 if math.isnan(phase_s) else float(next_tick_s(phase_s, period_s, now))
 
-    def _start_s(self, state: ClusterState, pod: int, timing: Timing) -> float:
+    def _start_s(self, state: ClusterState, pod: int, timing: PodLifecycle) -> float:
         """Return when the pod's containers start, or inf while they are blocked.
 
         This accounts for dependencies, volume mounts, image pulls, reboots and CrashLoopBackOff.
@@ -461,10 +478,10 @@ class Kubelet:
         if state.details.pod_waits[pod] > (IN_INIT_CONTAINER if state.details.pod_exits[pod] else NO_WAIT):
             return math.inf
         node, template = int(state.pod_node[pod]), state.templates[state.pod_template[pod]]
-        if mount_error := why_not_mounted(state, pod):
+        if mount_error := find_mount_error(state, pod):
             if pod not in self._without_path:
                 self._without_path.add(pod)
-                tries_s = max(float(state.details.pod_seen_s[pod]), self._back_s(state, pod))
+                tries_s = max(float(state.details.pod_seen_s[pod]), self._recovered_s(state, pod))
                 state.emit(Event(tries_s, "Pod", state.pod_key(pod), FAILED_MOUNT, mount_error))
             return math.inf
         mounted_s = self.attachments.mountable_s(state, template, node)
@@ -472,7 +489,7 @@ class Kubelet:
             self._unmounted.add(pod)
             return math.inf
         self._unmounted.discard(pod)
-        seen_s = max(float(state.details.pod_seen_s[pod]), self._back_s(state, pod), mounted_s)
+        seen_s = max(float(state.details.pod_seen_s[pod]), self._recovered_s(state, pod), mounted_s)
         if state.details.pod_rebooted[pod]:
             tries_s = seen_s + self.parameters.resync_s + self.parameters.reboot_s
             return self.images.ready_s(state, pod, tries_s, timing.pull_s) + timing.start_s
@@ -480,18 +497,18 @@ class Kubelet:
             restarts_s = float(state.details.pod_exited_s[pod]) + self._backoff_s(int(state.details.pod_exits[pod]))
             return self.images.ready_s(state, pod, restarts_s, timing.pull_s) + self.parameters.restart_s
         if mounted_s > state.details.pod_seen_s[pod]:  # Otherwise another pod on the node already uses the volumes.
-            seen_s = max(seen_s, self._lists_s(node, float(state.details.pod_seen_s[pod])))
-        tries_s = max(float(state.details.pod_seen_s[pod]), self._back_s(state, pod))
+            seen_s = max(seen_s, self._volumes_in_use_s(node, float(state.details.pod_seen_s[pod])))
+        tries_s = max(float(state.details.pod_seen_s[pod]), self._recovered_s(state, pod))
         pulled_s = self.images.ready_s(state, pod, tries_s, timing.pull_s)
         return max(seen_s, pulled_s) + timing.start_s
 
-    def _lists_s(self, node: int, seen_s: float) -> float:
+    def _volumes_in_use_s(self, node: int, seen_s: float) -> float:
         """Return when *node* lists a new pod's volumes in ``volumesInUse``, which must precede the mount.
 
         Source: GenerateVerifyControllerAttachedVolumeFunc in kubernetes
         pkg/volume/util/operationexecutor/operation_generator.go.
         """
-        return float(tick_s(self.status_s[node], self.parameters.status_period_s, seen_s))
+        return float(next_tick_s(self.status_s[node], self.parameters.status_period_s, seen_s))
 
     def _backoff_s(self, exits: int) -> float:
         """Return the CrashLoopBackOff delay after *exits* consecutive exits. The first restart is immediate."""
@@ -500,7 +517,7 @@ class Kubelet:
         parameters = self.parameters
         return min(parameters.crash_backoff_cap_s, parameters.crash_backoff_s * 2.0 ** min(exits - 2, 60))
 
-    def _back_s(self, state: ClusterState, pod: int) -> float:
+    def _recovered_s(self, state: ClusterState, pod: int) -> float:
         """Return when the pod's kubelet last came back, or -inf if it was never down."""
         return float(self.leases.since_s[state.pod_node[pod]])
 
@@ -510,38 +527,38 @@ class Kubelet:
         if (state.details.pod_rebooted[pod] or state.details.pod_exits[pod]) and pod not in self._counted:
             state.restart(pod)
         self._counted.discard(pod)
-        answering = self.timings.of(state, pod).ready_s == 0 and not state.details.pod_stuck[pod]
+        answering = self.timings.for_pod(state, pod).ready_s == 0 and not state.details.pod_stuck[pod]
         state.start(pod, now, answering=answering)
         state.details.pod_seen_running[pod], state.details.pod_rebooted[pod] = True, False
-        self.images.keep(state, pod)
+        self.images.mark_pulled(state, pod)
         state.emit(Event(now, "Pod", state.pod_key(pod), "Started", "Started containers"))
-        self._look(state, pod, now)
+        self._sync_pod(state, pod, now)
 
-    def _count(self, state: ClusterState, pod: int, now: float) -> None:
+    def _count_restart(self, state: ClusterState, pod: int, now: float) -> None:
         """Count the pod's next restart before its containers start again."""
         self._counted.add(pod)
         state.restart(pod)
 
     def _notice_end(self, state: ClusterState, pod: int, now: float) -> None:
-        self._look(state, pod, now)
+        self._sync_pod(state, pod, now)
 
-    def _ready(self, state: ClusterState, pod: int, now: float) -> None:
+    def _mark_ready(self, state: ClusterState, pod: int, now: float) -> None:
         state.details.pod_seen_ready[pod] = True
         state.mark_pod_ready(pod, now)
 
-    def _lost(self, state: ClusterState, pod: int, now: float) -> None:
+    def _report_containers_gone(self, state: ClusterState, pod: int, now: float) -> None:
         """Mark *pod* as not Ready because its containers are gone, as after a reboot."""
         state.mark_pod_not_ready(pod)
 
-    def _unready(self, state: ClusterState, pod: int, now: float) -> None:
+    def _mark_unready(self, state: ClusterState, pod: int, now: float) -> None:
         state.details.pod_seen_ready[pod] = False
         state.mark_pod_not_ready(pod)
         state.emit(Event(now, "Pod", state.pod_key(pod), "Unhealthy", "Readiness probe failed"))
 
     def _kill(self, state: ClusterState, pod: int, now: float) -> None:
         """Begin killing the pod's containers, with a grace period, after a failed startup or liveness probe."""
-        timing = self.timings.of(state, pod)
-        grace_s = self._failure(state, pod, timing).grace_s
+        timing = self.timings.for_pod(state, pod)
+        grace_s = self._probe_failure(state, pod, timing).grace_s
         if grace_s is None:
             grace_s = state.templates[state.pod_template[pod]].termination_grace_period_s
         hangs = bool(state.pod_stalled[pod])
@@ -551,7 +568,7 @@ class Kubelet:
         probe = "liveness" if state.pod_answering[pod] or hangs or not timing.startup else "startup"
         message = f"Container failed {probe} probe, will be restarted"
         state.emit(Event(now, "Pod", state.pod_key(pod), "Killing", message, probe=probe))
-        self._look(state, pod, now)
+        self._sync_pod(state, pod, now)
 
     def _exit(self, state: ClusterState, pod: int, now: float) -> None:
         state.crash(pod, EXIT_KILLED if state.details.pod_killed_s[pod] < math.inf else EXIT_ERROR)
@@ -560,7 +577,7 @@ class Kubelet:
 
     def _finish(self, state: ClusterState, pod: int, now: float) -> None:
         """Move a pod whose containers will not restart to the phase that their exit code implies (getPhase)."""
-        exit_code, finished_s = self._exit_of(state, pod, now)
+        exit_code, finished_s = self._exit_status(state, pod, now)
         state.report_exit(pod, exit_code, finished_s)
         state.finish(pod, PHASE_FAILED if exit_code else PHASE_SUCCEEDED)
 
@@ -568,7 +585,7 @@ class Kubelet:
         """Fail a pod that has exceeded its activeDeadlineSeconds."""
         message = "Pod was active on the node longer than the specified deadline"
         state.emit(Event(now, "Pod", state.pod_key(pod), "DeadlineExceeded", message))
-        state.report_exit(pod, *self._exit_of(state, pod, now))
+        state.report_exit(pod, *self._exit_status(state, pod, now))
         state.finish(pod, PHASE_FAILED)
 
     def _stop(self, state: ClusterState, pod: int, now: float) -> None:
@@ -581,7 +598,7 @@ class Kubelet:
         remove_pod(state, pod, now)
 
 
-def _is_at_rest(state: ClusterState, pod: int) -> bool:
+def _is_steady(state: ClusterState, pod: int) -> bool:
     """Return True if *pod* is serving normally and nothing is due to change that, so it needs no plan."""
     details, template = state.details, state.templates[state.pod_template[pod]]
     serves = state.pod_ready[pod] and state.pod_running[pod] and state.pod_answering[pod] and not state.pod_stalled[pod]
@@ -606,13 +623,13 @@ def _may_finish(state: ClusterState, pod: int) -> bool:
     return state.templates[state.pod_template[pod]].restart_policy != "Always"
 
 
-ALONE = frozenset({"start", "notice", "exit", "kill"})  # Actions that need no API server.
+OFFLINE_ACTIONS = frozenset({"start", "notice", "exit", "kill"})  # Actions that need no API server.
 ACTIONS = {
     "start": Kubelet._start,
-    "count": Kubelet._count,
-    "ready": Kubelet._ready,
-    "lost": Kubelet._lost,
-    "unready": Kubelet._unready,
+    "count": Kubelet._count_restart,
+    "ready": Kubelet._mark_ready,
+    "lost": Kubelet._report_containers_gone,
+    "unready": Kubelet._mark_unready,
     "kill": Kubelet._kill,
     "exit": Kubelet._exit,
     "notice": Kubelet._notice_end,

@@ -15,7 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.apiserver.pod_requests import qos_class
-from gxsim.kube.controllers.common.informer import TOLERANCE_S, Log
+from gxsim.kube.controllers.common.informer import TOLERANCE_S, LogCursor
 from gxsim.kube.state import ClusterState, Event
 from gxsim.kube.state.columns import EXIT_KILLED
 from gxsim.kube.state.usage import PodUsage, host_usage
@@ -28,11 +28,11 @@ DAY_S = 86_400.0
 # Pods of this PriorityClass get the oom_score_adj of Guaranteed pods regardless of their requests
 # (GetContainerOOMScoreAdjust in pkg/kubelet/qos/policy.go).
 NODE_CRITICAL = "system-node-critical"
-CLASSES = {"BestEffort": BEST_EFFORT, "Burstable": BURSTABLE, "Guaranteed": GUARANTEED}
+QOS_CLASSES = {"BestEffort": BEST_EFFORT, "Burstable": BURSTABLE, "Guaranteed": GUARANTEED}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Stress:
+class MemoryStress:
     """Memory that a fault allocates: ``size_bytes`` from ``begins_s`` on, over ``over_s`` seconds (0 is at once)."""
 
     begins_s: float
@@ -53,14 +53,18 @@ class Stress:
 class Stresses:
     """State record of the active and finished memory stress faults."""
 
-    pods: dict[int, dict[str, Stress]] = field(default_factory=lambda: defaultdict(dict))  # pod -> fault -> stress
-    hosts: dict[int, dict[str, Stress]] = field(default_factory=lambda: defaultdict(dict))  # node -> fault -> stress
-    over_in_pods: list[tuple[int, Stress]] = field(default_factory=list)
-    over_in_hosts: list[tuple[int, Stress]] = field(default_factory=list)
+    pods: dict[int, dict[str, MemoryStress]] = field(
+        default_factory=lambda: defaultdict(dict)
+    )  # pod -> fault -> stress
+    hosts: dict[int, dict[str, MemoryStress]] = field(
+        default_factory=lambda: defaultdict(dict)
+    )  # node -> fault -> stress
+    over_in_pods: list[tuple[int, MemoryStress]] = field(default_factory=list)
+    over_in_hosts: list[tuple[int, MemoryStress]] = field(default_factory=list)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Share:
+class PodMemory:
     """The memory usage, request and limit of the pods with one template and usage."""
 
     used_bytes: float
@@ -70,9 +74,9 @@ class Share:
     template: PodTemplate
 
     @property
-    def service(self) -> int:
+    def qos(self) -> int:
         """The QoS class that determines the pods' oom_score_adj."""
-        return GUARANTEED if self.template.priority_class_name == NODE_CRITICAL else service_of(self.template)
+        return GUARANTEED if self.template.priority_class_name == NODE_CRITICAL else qos_code(self.template)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -80,22 +84,22 @@ class MemoryUse:
     """State record of each node's memory consumers and its next OOM kill. Arrays have shape (nodes,)."""
 
     capacity_bytes: NDArray[np.float64]
-    still_bytes: NDArray[np.float64]  # Constant usage.
+    constant_bytes: NDArray[np.float64]  # Constant usage.
     kills_s: NDArray[np.float64]  # Time of the next OOM kill.
-    running: list[dict[int, Share]]  # Running pods by node.
-    growing: list[dict[int, Share]]  # Pods whose usage changes over time, by node.
+    running: list[dict[int, PodMemory]]  # Running pods by node.
+    growing: list[dict[int, PodMemory]]  # Pods whose usage changes over time, by node.
     node_of: dict[int, int] = field(default_factory=dict)  # Running pod -> node
     revised: list[int] = field(default_factory=list)  # Change log of the nodes whose usage trend changed.
-    pods: Log = field(default_factory=Log)
-    nodes: Log = field(default_factory=Log)  # Position in ``revised``.
+    pods: LogCursor = field(default_factory=LogCursor)
+    nodes: LogCursor = field(default_factory=LogCursor)  # Position in ``revised``.
 
     @classmethod
-    def of_hosts(cls, state: ClusterState, hosts: Sequence[HostUsage] = ()) -> "MemoryUse":
+    def from_hosts(cls, state: ClusterState, hosts: Sequence[HostUsage] = ()) -> "MemoryUse":
         """Create the record with only the hosts' own usage, before any pod is counted."""
         amounts = (node.capacity.get("memory", node.allocatable.get("memory", 0)) for node in state.nodes)
         return cls(
             capacity_bytes=np.array([amount or math.inf for amount in amounts], float),
-            still_bytes=host_usage(state, hosts)[:, 1].astype(float),
+            constant_bytes=host_usage(state, hosts)[:, 1].astype(float),
             kills_s=np.full(len(state.nodes), np.inf),
             running=[{} for _ in state.nodes],
             growing=[{} for _ in state.nodes],
@@ -104,14 +108,14 @@ class MemoryUse:
     def copy(self) -> "MemoryUse":
         return replace(
             self,
-            still_bytes=self.still_bytes.copy(),
+            constant_bytes=self.constant_bytes.copy(),
             kills_s=self.kills_s.copy(),
             running=[shares.copy() for shares in self.running],
             growing=[shares.copy() for shares in self.growing],
             node_of=self.node_of.copy(),
             revised=self.revised.copy(),
-            pods=Log(self.pods.seen),
-            nodes=Log(self.nodes.seen),
+            pods=LogCursor(self.pods.seen),
+            nodes=LogCursor(self.nodes.seen),
         )
 
 
@@ -120,29 +124,29 @@ class NodeMemory:
 
     def __init__(self, state: ClusterState, use: MemoryUse, usage: Sequence[Usage] = ()):
         self.usage = PodUsage(usage)
-        self.capacity_bytes, self._still_bytes, self._kills_s = use.capacity_bytes, use.still_bytes, use.kills_s
+        self.capacity_bytes, self._constant_bytes, self._kills_s = use.capacity_bytes, use.constant_bytes, use.kills_s
         self.running, self._growing, self._node_of = use.running, use.growing, use.node_of
         self.revised, self._pods, self._nodes = use.revised, use.pods, use.nodes
         self._due_s = float(self._kills_s.min(initial=math.inf))
-        stresses = state.records.take(Stresses)
+        stresses = state.records.get_or_create(Stresses)
         self._stress, self._hogs = stresses.pods, stresses.hosts
         self._over_in_pods, self._over_in_hosts = stresses.over_in_pods, stresses.over_in_hosts
-        self._shares: dict[tuple[int, Usage | None], Share] = {}  # Keyed by (template, usage).
+        self._shares: dict[tuple[int, Usage | None], PodMemory] = {}  # Keyed by (template, usage).
 
     # ---- faults -------------------------------------------------------------------------------------------------
 
-    def stress(self, state: ClusterState, pod: int, fault: str, stress: Stress) -> None:
+    def stress(self, state: ClusterState, pod: int, fault: str, stress: MemoryStress) -> None:
         """Make *pod* allocate extra memory, starting over at each container restart."""
         self._stress[pod][fault] = stress
-        self._count(state, pod)
+        self._recount_pod(state, pod)
 
     def relieve(self, state: ClusterState, pod: int, fault: str, now: float) -> None:
         """End the memory stress that *fault* put on *pod*."""
         if stress := self._stress[pod].pop(fault, None):
             self._over_in_pods.append((pod, replace(stress, ends_s=now)))
-        self._count(state, pod)
+        self._recount_pod(state, pod)
 
-    def hog(self, node: int, fault: str, stress: Stress) -> None:
+    def hog(self, node: int, fault: str, stress: MemoryStress) -> None:
         """Start a host process that allocates memory on *node*."""
         self._hogs[node][fault] = stress
         self.revised.append(node)
@@ -157,12 +161,12 @@ class NodeMemory:
 
     def available_bytes(self, state: ClusterState, node: int, now: float) -> float:
         """Return the kubelet's ``memory.available`` for *node*: capacity minus usage, but at least 0."""
-        in_use = self._still_bytes[node] + float(amounts(self._ramps(state, node), now).sum())
+        in_use = self._constant_bytes[node] + float(amounts(self._ramps(state, node), now).sum())
         return max(0.0, float(self.capacity_bytes[node] - in_use))
 
     def falls_to_s(self, state: ClusterState, node: int, available_bytes: float, now: float) -> float:
         """Return when the free memory on *node* falls to *available_bytes*: *now* if it already has, inf if never."""
-        bound = float(self.capacity_bytes[node] - self._still_bytes[node] - available_bytes)
+        bound = float(self.capacity_bytes[node] - self._constant_bytes[node] - available_bytes)
         stays_above = bound > 0 and not self._growing[node] and not self._hogs.get(node)
         return reaches_s(self._ramps(state, node), bound, now) if math.isfinite(bound) and not stays_above else math.inf
 
@@ -180,10 +184,10 @@ class NodeMemory:
         rows = [row for pod, share in sorted(self._growing[node].items()) for row in self._pod_rows(state, pod, share)]
         return _ramps(rows + [hog.ramp(0.0) for hog in self._hogs[node].values()])
 
-    def _pod_ramps(self, state: ClusterState, pod: int, share: Share) -> Ramps:
+    def _pod_ramps(self, state: ClusterState, pod: int, share: PodMemory) -> Ramps:
         return _ramps(self._pod_rows(state, pod, share))
 
-    def _pod_rows(self, state: ClusterState, pod: int, share: Share) -> list[tuple[float, float, float, float]]:
+    def _pod_rows(self, state: ClusterState, pod: int, share: PodMemory) -> list[tuple[float, float, float, float]]:
         """Return the ramps of the pod's usage and stresses. A pod that predates the run starts growing at t = 0."""
         started_s = max(0.0, float(state.pod_started_s[pod]))
         grown = (started_s, math.inf, share.used_bytes, share.rate_bytes_per_s)
@@ -191,19 +195,19 @@ class NodeMemory:
 
     # ---- running pods -------------------------------------------------------------------------------------------
 
-    def follow(self, state: ClusterState) -> None:
+    def sync(self, state: ClusterState) -> None:
         """Update the usage for the pods that started or stopped since the last call."""
-        for pod in self._pods.news(state.touched):
+        for pod in self._pods.read_new(state.touched):
             if bool(state.pod_running[pod]) != (pod in self._node_of):
-                self._count(state, pod)
+                self._recount_pod(state, pod)
 
-    def _count(self, state: ClusterState, pod: int) -> None:
+    def _recount_pod(self, state: ClusterState, pod: int) -> None:
         """Remove *pod* from its node's usage, and add it back if it is running."""
         if pod in self._node_of:
             node = self._node_of.pop(pod)
             share = self.running[node].pop(pod)
             if self._growing[node].pop(pod, None) is None:
-                self._still_bytes[node] -= share.used_bytes
+                self._constant_bytes[node] -= share.used_bytes
             self.revised.append(node)
         if state.pod_running[pod]:
             node = self._node_of[pod] = int(state.pod_node[pod])
@@ -211,13 +215,13 @@ class NodeMemory:
             if share.rate_bytes_per_s or self._stress.get(pod) or share.used_bytes > share.limit_bytes:
                 self._growing[node][pod] = share
             else:
-                self._still_bytes[node] += share.used_bytes
+                self._constant_bytes[node] += share.used_bytes
             self.revised.append(node)
 
-    def _share(self, state: ClusterState, pod: int) -> Share:
-        key = int(state.pod_template[pod]), self.usage.of_pod(state, pod)
+    def _share(self, state: ClusterState, pod: int) -> PodMemory:
+        key = int(state.pod_template[pod]), self.usage.for_pod(state, pod)
         if key not in self._shares:
-            share = share_of(state.templates[key[0]], key[1])
+            share = pod_memory(state.templates[key[0]], key[1])
             # Assume an OOM kill right at the start, since the real delay is unknown.
             if self.usage.exceeds_limit(state, pod):
                 share = replace(share, used_bytes=share.used_bytes + 1.0, limit_bytes=share.used_bytes)
@@ -228,8 +232,8 @@ class NodeMemory:
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         """Kill the pods that exceed their limit, and the process with the highest OOM score on exhausted nodes."""
-        self.follow(state)
-        revised = self._nodes.news(self.revised)
+        self.sync(state)
+        revised = self._nodes.read_new(self.revised)
         if not revised and self._due_s > now + TOLERANCE_S:
             return False
         for node in revised:
@@ -263,7 +267,7 @@ class NodeMemory:
             if reaches_s(self._pod_ramps(state, pod, share), share.limit_bytes + 1.0, now) <= late_s
         ]
         for pod in over_limit:
-            self._end(state, pod, now, "Memory cgroup out of memory")
+            self._oom_kill(state, pod, now, "Memory cgroup out of memory")
         killed = bool(over_limit)
         while self.falls_to_s(state, node, -1.0, now) <= late_s and self._kill_worst(state, node, now):
             killed = True
@@ -279,7 +283,7 @@ class NodeMemory:
         usage = [self._pod_bytes(state, node, pod, now) for pod in pods]
         usage += [float(amounts(_ramps([hog.ramp(0.0)]), now).sum()) for hog in hogs.values()]
         adj = oom_score_adj(
-            np.array([share.service for share in shares], int),
+            np.array([share.qos for share in shares], int),
             np.array([share.requested_bytes for share in shares], np.int64),
             capacity,
         )
@@ -291,15 +295,15 @@ class NodeMemory:
         victim = state.pod_key(pods[worst]) if worst < len(pods) else list(hogs)[worst - len(pods)]
         state.emit(Event(now, "Node", name, "SystemOOM", f"System OOM encountered, victim process: {victim}"))
         if worst < len(pods):
-            self._end(state, pods[worst], now, "Node out of memory")
+            self._oom_kill(state, pods[worst], now, "Node out of memory")
         else:
             self.release(node, victim, now)
         return True
 
-    def _end(self, state: ClusterState, pod: int, now: float, message: str) -> None:
+    def _oom_kill(self, state: ClusterState, pod: int, now: float, message: str) -> None:
         state.emit(Event(now, "Pod", state.pod_key(pod), "OOMKilling", message))
         state.crash(pod, EXIT_KILLED)
-        self._count(state, pod)
+        self._recount_pod(state, pod)
 
 
 def _ramps(rows: Sequence[tuple[float, float, float, float]]) -> Ramps:
@@ -307,12 +311,12 @@ def _ramps(rows: Sequence[tuple[float, float, float, float]]) -> Ramps:
     return Ramps(*columns)
 
 
-def share_of(template: PodTemplate, usage: Usage | None) -> Share:
+def pod_memory(template: PodTemplate, usage: Usage | None) -> PodMemory:
     """Return the memory profile of a pod. Its initial usage is capped at its limit."""
     requested = int(template.requests.get("memory", 0))
     limits = [container.limits.get("memory", math.inf) for container in template.containers]
     limit = float(sum(limits)) if limits else math.inf
-    return Share(
+    return PodMemory(
         used_bytes=min(float(requested if usage is None else usage.memory_bytes), limit),
         rate_bytes_per_s=0.0 if usage is None else usage.memory_per_day_bytes / DAY_S,
         requested_bytes=requested,
@@ -322,6 +326,6 @@ def share_of(template: PodTemplate, usage: Usage | None) -> Share:
 
 
 @lru_cache(maxsize=1 << 12)  # Templates are compared by identity.
-def service_of(template: PodTemplate) -> int:
+def qos_code(template: PodTemplate) -> int:
     """Return the QoS class of the template's pods as an integer code."""
-    return CLASSES[qos_class(template.manifest.get("spec", {}))]
+    return QOS_CLASSES[qos_class(template.manifest.get("spec", {}))]

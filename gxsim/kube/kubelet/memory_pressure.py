@@ -14,14 +14,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.controllers.common.deletion import remove_pod
-from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer, Log, tick_s
-from gxsim.kube.controllers.common.sync_offsets import Phases
+from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer, LogCursor, next_tick_s
+from gxsim.kube.controllers.common.sync_offsets import SyncOffsets
 from gxsim.kube.controllers.node.lease import Leases
-from gxsim.kube.kubelet.memory import NodeMemory, service_of
+from gxsim.kube.kubelet.memory import NodeMemory, qos_code
 from gxsim.kube.kubelet.pressure import MEMORY_PRESSURE, NodePressure
 from gxsim.kube.state import PHASE_FAILED, ClusterState, Event
-from gxsim.kube.state.idle_retries import Tries
-from gxsim.kube.state.node_resources import Pressures
+from gxsim.kube.state.idle_retries import SkippedRetries
+from gxsim.kube.state.node_resources import PressureState
 from gxsim.model.k8s.control_plane import Kubelet as Parameters
 from gxsim.model.k8s.pod import PodTemplate, is_tolerated
 from gxsim.util.kernels.memory import BEST_EFFORT
@@ -29,11 +29,11 @@ from gxsim.util.kernels.pressure import eviction_order
 
 
 @dataclass(slots=True)
-class MemoryLooks:
+class MemoryChecks:
     """State record of each node's next eviction check that will find memory pressure."""
 
     next_s: NDArray[np.float64]
-    nodes: Log = field(default_factory=Log)  # Position in the log of nodes whose usage trend changed.
+    nodes: LogCursor = field(default_factory=LogCursor)  # Position in the log of nodes whose usage trend changed.
 
 
 class MemoryPressure:
@@ -46,9 +46,9 @@ class MemoryPressure:
         *,
         leases: Leases,
         informer: Informer,
-        phases: Phases,
-        pressures: Pressures,
-        looks: MemoryLooks,
+        phases: SyncOffsets,
+        pressures: PressureState,
+        looks: MemoryChecks,
     ):
         self.memory, self.parameters, self.leases, self.informer = memory, parameters, leases, informer
         self.pressure = NodePressure(MEMORY_PRESSURE, parameters, phases.status_s, pressures)
@@ -59,15 +59,15 @@ class MemoryPressure:
     # ---- controller interface -----------------------------------------------------------------------------------
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        self.informer.follow(state)
-        self.memory.follow(state)
-        for node in self._nodes.news(self.memory.revised):
-            self._expect(state, node, now)
+        self.informer.sync(state)
+        self.memory.sync(state)
+        for node in self._nodes.read_new(self.memory.revised):
+            self._schedule_check(state, node, now)
         changed = False
         for node in ((self._next_s <= now + TOLERANCE_S) & self.leases.online).nonzero()[0].tolist():
-            changed |= self._look(state, node, now)
-        changed |= self.pressure.refuse(state, now, _turned_away)
-        return self.pressure.tell(state, now, self.leases.online) or changed
+            changed |= self._check_node(state, node, now)
+        changed |= self.pressure.reject_new_pods(state, now, _is_rejected)
+        return self.pressure.post_conditions(state, now, self.leases.online) or changed
 
     def due(self, state: ClusterState, now: float) -> float:
         check_s = float(self._next_s[self.leases.online].min(initial=math.inf))
@@ -85,36 +85,36 @@ class MemoryPressure:
         """Fast-forward to *until_s* over the checks that would free nothing."""
         period_s = self.parameters.eviction_period_s
         for node in np.flatnonzero(self.leases.online & self.pressure.starved_after(still_s)).tolist():
-            if (checks := Tries.before(until_s, float(self._next_s[node]), period_s)).times:
-                self.pressure.see(node, starved=True, now=checks.last_s)
+            if (checks := SkippedRetries.before(until_s, float(self._next_s[node]), period_s)).times:
+                self.pressure.record_check(node, starved=True, now=checks.last_s)
                 for number in range(checks.times):  # The incident report lists each one.
-                    state.emit(_reclaiming(state, node, checks.first_s + number * period_s))
+                    state.emit(_threshold_met_event(state, node, checks.first_s + number * period_s))
                 self._next_s[node] = self._earliest_s[node] = checks.last_s + period_s
 
-    def _expect(self, state: ClusterState, node: int, now: float) -> None:
+    def _schedule_check(self, state: ClusterState, node: int, now: float) -> None:
         """Schedule the next check on *node*: the next one under pressure, else the first that will find pressure."""
         time_s = float(self._earliest_s[node])
-        if not self.pressure.says[node]:
+        if not self.pressure.condition[node]:
             falls_s = self.memory.falls_to_s(state, node, self.parameters.memory_available_bytes - 1.0, now)
-            time_s = float(tick_s(self.eviction_s[node], self.parameters.eviction_period_s, max(time_s, falls_s)))
+            time_s = float(next_tick_s(self.eviction_s[node], self.parameters.eviction_period_s, max(time_s, falls_s)))
         self._next_s[node] = time_s
 
-    def _look(self, state: ClusterState, node: int, now: float) -> bool:
+    def _check_node(self, state: ClusterState, node: int, now: float) -> bool:
         """Check the memory threshold on *node*, and return True if a pod was evicted."""
         parameters = self.parameters
         available = self.memory.available_bytes(state, node, now)
         starved = available < parameters.memory_available_bytes
-        self.pressure.see(node, starved=starved, now=now)
+        self.pressure.record_check(node, starved=starved, now=now)
         evicted = starved and self._evict(state, node, now, available)
         self._earliest_s[node] = now + (parameters.eviction_cleanup_s if evicted else parameters.eviction_period_s)
-        self._expect(state, node, now)
+        self._schedule_check(state, node, now)
         return evicted
 
     # ---- eviction -----------------------------------------------------------------------------------------------
 
     def _evict(self, state: ClusterState, node: int, now: float, available_bytes: float) -> bool:
         """Evict the highest-ranked pod on *node* (rankMemoryPressure), and return True if there was one."""
-        pods = [pod for pod in self.informer.live_on(state, node) if pod not in self.pressure.arrived]
+        pods = [pod for pod in self.informer.live_on(state, node) if pod not in self.pressure.rejecting]
         templates = [state.templates[state.pod_template[pod]] for pod in pods]
         used = self.memory.pods_bytes(state, node, now)
         order = eviction_order(
@@ -123,7 +123,7 @@ class MemoryPressure:
             np.array([template.priority for template in templates]),
             exempt=state.details.pod_static[pods],
         )
-        state.emit(_reclaiming(state, node, now))
+        state.emit(_threshold_met_event(state, node, now))
         if not len(order):
             return False
         first = pods[int(order[0])]
@@ -134,18 +134,18 @@ class MemoryPressure:
         state.finish(first, PHASE_FAILED)
         if state.pod_terminating[first]:
             remove_pod(state, first, now)
-        self.memory.follow(state)
+        self.memory.sync(state)
         return True
 
 
-def _reclaiming(state: ClusterState, node: int, now: float) -> Event:
+def _threshold_met_event(state: ClusterState, node: int, now: float) -> Event:
     return Event(now, "Node", state.nodes[node].name, "EvictionThresholdMet", "Attempting to reclaim memory")
 
 
-def _turned_away(template: PodTemplate) -> bool:
+def _is_rejected(template: PodTemplate) -> bool:
     """Return True if the kubelet rejects such pods under memory pressure: BestEffort without a toleration."""
     tolerated = is_tolerated(MEMORY_PRESSURE.taint, template.tolerations)
-    return not tolerated and service_of(template) == BEST_EFFORT
+    return not tolerated and qos_code(template) == BEST_EFFORT
 
 
 def _mebibytes(amount_bytes: float) -> str:

@@ -13,15 +13,15 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from gxsim.kube.controllers.common.informer import TOLERANCE_S, Log
-from gxsim.kube.state import NO_OWNER, ClusterState, owner_name, root_of
+from gxsim.kube.controllers.common.informer import TOLERANCE_S, LogCursor
+from gxsim.kube.state import NO_OWNER, ClusterState, owner_name, pod_top_owner
 from gxsim.kube.state.columns import EXIT_KILLED, EXIT_TERMINATED
 from gxsim.model.k8s.control_plane import Duration, PodTiming
 from gxsim.model.k8s.control_plane import Kubelet as Parameters
 from gxsim.model.k8s.pod import PodTemplate, Probe
 
 
-def own_exit_code(state: ClusterState, pod: int, configured: PodTiming) -> int:
+def natural_exit_code(state: ClusterState, pod: int, configured: PodTiming) -> int:
     """Return the code with which the pod's containers exit on their own in the current attempt."""
     if not configured.exit_codes or (
         configured.exit_indexes and int(state.pod_ordinal[pod]) not in configured.exit_indexes
@@ -51,7 +51,7 @@ _UNTIMED = PodTiming()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class StartUp:
+class ObservedStartup:
     """Startup durations observed for a workload's pods in a snapshot. None means unknown."""
 
     pull_s: float | None = 0.0  # To pull the images that the node lacked.
@@ -61,17 +61,17 @@ class StartUp:
 
 
 @dataclass(slots=True)
-class StartUps:
+class ObservedStartups:
     """State record of the observed startup durations by top-level owner. Replacement pods take the same time."""
 
-    of_owner: dict[int, StartUp] = field(default_factory=dict)
+    by_owner: dict[int, ObservedStartup] = field(default_factory=dict)
 
-    def copy(self) -> "StartUps":
-        return StartUps(self.of_owner.copy())
+    def copy(self) -> "ObservedStartups":
+        return ObservedStartups(self.by_owner.copy())
 
     def usual_s(self, owner: int) -> float:
         """Return the observed time from binding to Ready for the pods of *owner*, counting unknown parts as 0."""
-        start_up = self.of_owner.get(owner, StartUp())
+        start_up = self.by_owner.get(owner, ObservedStartup())
         return (start_up.pull_s or 0.0) + (start_up.init_s or 0.0) + (start_up.ready_s or 0.0)
 
 
@@ -94,13 +94,13 @@ class StopSignals:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Timing:
+class PodLifecycle:
     """The lifecycle durations and probes of a pod."""
 
     pull_s: float  # Added if the node lacks an image.
     start_s: float  # Includes the init containers.
     ready_s: float  # From container start until the application responds.
-    least_ready_s: float  # Minimum time until Ready, regardless of probes.
+    min_ready_s: float  # Minimum time until Ready, regardless of probes.
     never_restarts: bool
     run_s: float  # inf if the containers are always restarted.
     deadline_s: float  # activeDeadlineSeconds, or inf.
@@ -112,7 +112,7 @@ class Timing:
     liveness: tuple[Probe, ...]
     # Ranges of the random durations, whose fields hold the mean until drawn.
     ranges_s: Mapping[str, tuple[float, float]]
-    stated: PodTiming  # The Model's entry for these pods.
+    configured: PodTiming  # The Model's entry for these pods.
 
     def signalled_after_s(self, grace_s: float) -> float:
         """Return the time from deletion to SIGTERM, which is the preStop duration capped at *grace_s*."""
@@ -128,7 +128,7 @@ class Timing:
         return max(grace_s, self.minimum_grace_s)
 
 
-class Timings:
+class PodLifecycles:
     """Determines the lifecycle durations of each pod from the Model, the snapshot and the kubelet's defaults."""
 
     def __init__(
@@ -152,14 +152,14 @@ class Timings:
         for index, timing in enumerate(self.pod_timings):
             for namespace in timing.namespaces or ("",):
                 self._in_namespace[namespace].append(index)
-        self._known: dict[int, Timing] = {}
+        self._known: dict[int, PodLifecycle] = {}
         self.draw, self.start_spread_s = draw, min(start_spread_s, parameters.start_s)
-        self._drawn = dict[tuple[int, int], Timing]()  # Keyed by (pod, restart count).
+        self._drawn = dict[tuple[int, int], PodLifecycle]()  # Keyed by (pod, restart count).
 
-    def of(self, state: ClusterState, pod: int) -> Timing:
+    def for_pod(self, state: ClusterState, pod: int) -> PodLifecycle:
         """Return the durations for *pod*. After a crash, a datastore needs at least its recovery time to respond."""
-        timing = self._usual(state, pod)
-        timing = self._varied(state, pod, timing) if timing.ranges_s else timing
+        timing = self._template_timing(state, pod)
+        timing = self._draw_durations(state, pod, timing) if timing.ranges_s else timing
         if not self.recoveries_s:
             return timing
         namespace = state.templates[state.pod_template[pod]].namespace
@@ -167,7 +167,7 @@ class Timings:
         is_later = recovery_s > timing.ready_s and _has_crashed(state, pod)
         return replace(timing, ready_s=recovery_s) if is_later else timing
 
-    def _varied(self, state: ClusterState, pod: int, timing: Timing) -> Timing:
+    def _draw_durations(self, state: ClusterState, pod: int, timing: PodLifecycle) -> PodLifecycle:
         """Return *timing* with random durations drawn for the pod's current containers."""
         key, restarts = int(state.pod_draw_key[pod]), int(state.pod_restarts[pod])
         if self.draw and (pod, restarts) not in self._drawn:
@@ -178,22 +178,24 @@ class Timings:
             self._drawn[pod, restarts] = replace(timing, **drawn_s)
         return self._drawn.get((pod, restarts), timing)
 
-    def _usual(self, state: ClusterState, pod: int) -> Timing:
+    def _template_timing(self, state: ClusterState, pod: int) -> PodLifecycle:
         """Return the mean durations for the pod's template. The Model takes precedence over the snapshot."""
         index = int(state.pod_template[pod])
         if index not in self._known:
             template = state.templates[index]
-            observed = state.records.take(StartUps).of_owner.get(root_of(state, pod), StartUp())
-            if self.gives_ready(template):
+            observed = state.records.get_or_create(ObservedStartups).by_owner.get(
+                pod_top_owner(state, pod), ObservedStartup()
+            )
+            if self.has_ready_time(template):
                 observed = replace(observed, ready_s=None)
-            if self.gives_start(template):
+            if self.has_start_time(template):
                 observed = replace(observed, pull_s=None, init_s=None)
             run_s = self._run_s(state, pod)
             pod_timing = self._pod_timing(template)
             if pod_timing.start_s is None and self.start_spread_s:
                 usual_s, half_s = self.parameters.start_s, self.start_spread_s / 2
                 pod_timing = replace(pod_timing, start_s=(usual_s - half_s, usual_s + half_s))
-            self._known[index] = _timing(template, self.parameters, pod_timing, observed, run_s=run_s)
+            self._known[index] = _build_timing(template, self.parameters, pod_timing, observed, run_s=run_s)
         return self._known[index]
 
     def _run_s(self, state: ClusterState, pod: int) -> float:
@@ -201,7 +203,7 @@ class Timings:
         owner = int(state.pod_owner[pod])
         if owner == NO_OWNER or state.owners[owner].kind != "Job":
             return math.inf
-        return state.records.take(RunTimes).run_s.get(root_of(state, pod), self.parameters.run_s)
+        return state.records.get_or_create(RunTimes).run_s.get(pod_top_owner(state, pod), self.parameters.run_s)
 
     def _pod_timing(self, template: PodTemplate) -> PodTiming:
         """Return the first entry of the Model that selects pods of *template*, or an empty one."""
@@ -211,19 +213,19 @@ class Timings:
         )
         return next((timing for timing in candidates if timing.selects(namespace, labels, annotations)), _UNTIMED)
 
-    def gives_start(self, template: PodTemplate) -> bool:
+    def has_start_time(self, template: PodTemplate) -> bool:
         """Return True if the Model configures the container start time of *template*."""
         return self._pod_timing(template).start_s is not None
 
-    def gives_pull(self, template: PodTemplate) -> bool:
+    def has_pull_time(self, template: PodTemplate) -> bool:
         """Return True if the Model configures the image pull time of *template*."""
         return self._pod_timing(template).pull_s is not None or bool(self.parameters.image_pull_s)
 
-    def gives_ready(self, template: PodTemplate) -> bool:
+    def has_ready_time(self, template: PodTemplate) -> bool:
         """Return True if the Model configures how long pods of *template* take to respond."""
-        return self.given_ready_s(template) is not None
+        return self.configured_ready_s(template) is not None
 
-    def given_ready_s(self, template: PodTemplate) -> float | None:
+    def configured_ready_s(self, template: PodTemplate) -> float | None:
         """Return the longest configured time that pods of *template* take to respond, or None if unset."""
         ready_s = self._pod_timing(template).ready_s
         if isinstance(ready_s, tuple):
@@ -236,7 +238,7 @@ class Timings:
         """Return the source that the Model cites for the timings of *template*."""
         return self._pod_timing(template).source
 
-    def gives_run(self, template: PodTemplate) -> bool:
+    def has_run_time(self, template: PodTemplate) -> bool:
         """Return True if the Model configures how long pods of *template* run before they finish."""
         return self._pod_timing(template).run_s is not None or self.parameters.run_s != Parameters().run_s
 
@@ -250,9 +252,9 @@ def _has_crashed(state: ClusterState, pod: int) -> bool:
     return len(predecessors) > 0 and bool(state.details.pod_rebooted[predecessors[-1]])
 
 
-def _timing(
-    template: PodTemplate, parameters: Parameters, pod_timing: PodTiming, observed: StartUp, *, run_s: float
-) -> Timing:
+def _build_timing(
+    template: PodTemplate, parameters: Parameters, pod_timing: PodTiming, observed: ObservedStartup, *, run_s: float
+) -> PodLifecycle:
     """Combine the Model's *pod_timing*, the *observed* startup and the kubelet's defaults into a pod's durations.
 
     *run_s* is the run time to use if *pod_timing* sets none.
@@ -263,11 +265,11 @@ def _timing(
 
     shown_s = observed.ready_s or 0.0
     run_s = run_s if pod_timing.run_s is None else pod_timing.run_s
-    return Timing(
+    return PodLifecycle(
         pull_s=_mean_s(pod_timing.pull_s, parameters.image_pull_s or observed.pull_s or 0.0),
         start_s=_mean_s(pod_timing.start_s, parameters.start_s) + (observed.init_s or 0.0),
         ready_s=_mean_s(pod_timing.ready_s, parameters.ready_s),
-        least_ready_s=shown_s if probes("readiness_probe") else max(shown_s, pod_timing.unprobed_ready_s),
+        min_ready_s=shown_s if probes("readiness_probe") else max(shown_s, pod_timing.unprobed_ready_s),
         never_restarts=template.restart_policy == "Never",
         run_s=math.inf if template.restart_policy == "Always" else run_s,
         deadline_s=math.inf if template.active_deadline_s is None else template.active_deadline_s,
@@ -278,7 +280,7 @@ def _timing(
         readiness=probes("readiness_probe"),
         liveness=probes("liveness_probe"),
         ranges_s=pod_timing.ranges_s,
-        stated=pod_timing,
+        configured=pod_timing,
     )
 
 
@@ -293,7 +295,7 @@ def _mean_s(configured: Duration | None, otherwise_s: float) -> float:
 class StartingPods:
     """State record of the pods whose applications are starting up."""
 
-    pods: Log = field(default_factory=Log)
+    pods: LogCursor = field(default_factory=LogCursor)
     # Heap of (time it responds, pod, container start time).
     answers: list[tuple[float, int, float]] = field(default_factory=list)
 
@@ -301,13 +303,13 @@ class StartingPods:
 class Applications:
     """Marks each pod as responding once its startup time has passed since its containers started."""
 
-    def __init__(self, timings: Timings, starting: StartingPods):
+    def __init__(self, timings: PodLifecycles, starting: StartingPods):
         self.timings, self._pods, self._answers = timings, starting.pods, starting.answers
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        for pod in self._pods.news(state.touched):
+        for pod in self._pods.read_new(state.touched):
             waits = state.pod_running[pod] and not state.pod_answering[pod] and not state.details.pod_stuck[pod]
-            if waits and not math.isinf(ready_s := self.timings.of(state, pod).ready_s):
+            if waits and not math.isinf(ready_s := self.timings.for_pod(state, pod).ready_s):
                 started_s = float(state.pod_started_s[pod])
                 heapq.heappush(self._answers, (started_s + ready_s, pod, started_s))
         changed = False

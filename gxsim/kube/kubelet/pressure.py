@@ -7,18 +7,18 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.controllers.common.informer import TOLERANCE_S, tick_s
+from gxsim.kube.controllers.common.informer import TOLERANCE_S, next_tick_s
 from gxsim.kube.state import PENDING, PHASE_FAILED, PHASE_PENDING, ClusterState, Event
-from gxsim.kube.state.columns import differ
-from gxsim.kube.state.node_resources import Pressures
+from gxsim.kube.state.columns import arrays_differ
+from gxsim.kube.state.node_resources import PressureState
 from gxsim.model.k8s.control_plane import Kubelet as Parameters
 from gxsim.model.k8s.node import Taint
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.util.kernels.pressure import CRITICAL_PRIORITY, condition
+from gxsim.util.kernels.pressure import CRITICAL_PRIORITY, has_pressure_condition
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Pressure:
+class PressureKind:
     """A kind of node pressure: its condition, its taint, and the Event reasons for its (end, start)."""
 
     condition: str
@@ -26,12 +26,12 @@ class Pressure:
     reasons: tuple[str, str]
 
 
-DISK_PRESSURE = Pressure(
+DISK_PRESSURE = PressureKind(
     condition="DiskPressure",
     taint=Taint("node.kubernetes.io/disk-pressure", "", "NoSchedule"),
     reasons=("NodeHasNoDiskPressure", "NodeHasDiskPressure"),
 )
-MEMORY_PRESSURE = Pressure(
+MEMORY_PRESSURE = PressureKind(
     condition="MemoryPressure",
     taint=Taint("node.kubernetes.io/memory-pressure", "", "NoSchedule"),
     reasons=("NodeHasSufficientMemory", "NodeHasInsufficientMemory"),
@@ -46,52 +46,56 @@ class NodePressure:
     and the taint follows immediately.
     """
 
-    def __init__(self, pressure: Pressure, parameters: Parameters, status_s: NDArray[np.float64], pressures: Pressures):
+    def __init__(
+        self, pressure: PressureKind, parameters: Parameters, status_s: NDArray[np.float64], pressures: PressureState
+    ):
         """Resume from the state record *pressures*. *status_s* is the offset of each node's status sync."""
         self.pressure, self.parameters, self.status_s = pressure, parameters, status_s
-        self.starved, self.says = pressures.starved, pressures.says
-        self.reported, self.arrived = pressures.reported, pressures.arrived
-        self._starved_s, self._said_s, self._pods = pressures.starved_s, pressures.said_s, pressures.pods
+        self.starved, self.condition = pressures.starved, pressures.condition
+        self.reported, self.rejecting = pressures.reported, pressures.rejecting
+        self._starved_s, self._changed_s, self._pods = pressures.starved_s, pressures.changed_s, pressures.pods
 
-    def see(self, node: int, *, starved: bool, now: float) -> None:
+    def record_check(self, node: int, *, starved: bool, now: float) -> None:
         """Record the result of an eviction check on *node*. *starved* means that a threshold was met."""
         self.starved[node] = starved
         if starved:
             self._starved_s[node] = now
-        has_pressure = condition(starved, float(self._starved_s[node]), now, self.parameters.pressure_transition_s)
-        if has_pressure != self.says[node]:
-            self.says[node], self._said_s[node] = has_pressure, now
+        has_pressure = has_pressure_condition(
+            starved, float(self._starved_s[node]), now, self.parameters.pressure_transition_s
+        )
+        if has_pressure != self.condition[node]:
+            self.condition[node], self._changed_s[node] = has_pressure, now
 
     def starved_after(self, time_s: float | NDArray[np.float64]) -> NDArray[np.bool_]:
         """Return a mask of the nodes whose last check was after *time_s* and found a threshold met."""
         return self.starved & (self._starved_s > time_s)
 
-    def tell(self, state: ClusterState, now: float, online: NDArray[np.bool_]) -> bool:
+    def post_conditions(self, state: ClusterState, now: float, online: NDArray[np.bool_]) -> bool:
         """Post the due conditions of the *online* nodes and update their taints. Return True if any changed."""
         changed = False
         for node in self._unreported(online):
             if self._post_s(node) <= now + TOLERANCE_S:
-                self.reported[node] = self.says[node]
+                self.reported[node] = self.condition[node]
                 self._taint(state, node, now)
                 changed = True
         return changed
 
-    def refuse(self, state: ClusterState, now: float, should_reject: Callable[[PodTemplate], bool]) -> bool:
+    def reject_new_pods(self, state: ClusterState, now: float, should_reject: Callable[[PodTemplate], bool]) -> bool:
         """Fail new, non-critical pods on nodes under pressure if *should_reject* accepts their template.
 
         Return True if any rejection was due.
         """
-        for pod in self._pods.news(state.touched):
+        for pod in self._pods.read_new(state.touched):
             node = int(state.pod_node[pod])
-            if node == PENDING or pod in self.arrived or not self.says[node]:
+            if node == PENDING or pod in self.rejecting or not self.condition[node]:
                 continue
             template = state.templates[state.pod_template[pod]]
             is_new = state.pod_exists[pod] and state.pod_phase[pod] == PHASE_PENDING
             if is_new and template.priority < CRITICAL_PRIORITY and should_reject(template):
-                self.arrived[pod] = now + self.parameters.admission_s
-        rejected = [pod for pod, time_s in self.arrived.items() if time_s <= now + TOLERANCE_S]
+                self.rejecting[pod] = now + self.parameters.admission_s
+        rejected = [pod for pod, time_s in self.rejecting.items() if time_s <= now + TOLERANCE_S]
         for pod in rejected:
-            del self.arrived[pod]
+            del self.rejecting[pod]
             if state.pod_exists[pod] and state.pod_phase[pod] == PHASE_PENDING:
                 message = f"Pod was rejected: The node had condition: [{self.pressure.condition}]."
                 state.emit(Event(now, "Pod", state.pod_key(pod), "Evicted", message))
@@ -101,15 +105,15 @@ class NodePressure:
     def due_s(self, online: NDArray[np.bool_]) -> float:
         """Return when the next condition is posted or the next pod is rejected, or inf."""
         posts_s = (self._post_s(node) for node in self._unreported(online))
-        return min([*posts_s, *self.arrived.values()], default=math.inf)
+        return min([*posts_s, *self.rejecting.values()], default=math.inf)
 
     def _unreported(self, online: NDArray[np.bool_]) -> list[int]:
-        if not differ(self.says, self.reported):
+        if not arrays_differ(self.condition, self.reported):
             return []
-        return np.flatnonzero((self.says != self.reported) & online).tolist()
+        return np.flatnonzero((self.condition != self.reported) & online).tolist()
 
     def _post_s(self, node: int) -> float:
-        return float(tick_s(self.status_s[node], self.parameters.status_period_s, self._said_s[node]))
+        return float(next_tick_s(self.status_s[node], self.parameters.status_period_s, self._changed_s[node]))
 
     def _taint(self, state: ClusterState, node: int, now: float) -> None:
         taint, reported = self.pressure.taint, bool(self.reported[node])

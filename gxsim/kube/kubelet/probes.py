@@ -13,7 +13,7 @@ from gxsim.model.k8s.pod import Probe
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Run:
+class ContainerRun:
     """One run of a container: when it started, when the kubelet saw that, and when the application began responding.
 
     ``share`` is the fraction of a period between the start and the first tick of a worker that started with the pod.
@@ -26,26 +26,26 @@ class Run:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Failure:
+class ProbeFailure:
     """When a probe reaches its failure threshold (inf if never), and its grace period (None for the pod's)."""
 
     time_s: float = math.inf
     grace_s: float | None = None
 
 
-def begun_s(startup: Sequence[Probe], run: Run) -> float:
+def startup_passed_s(startup: Sequence[Probe], run: ContainerRun) -> float:
     """Return when all *startup* probes have passed, or the container's start time if there are none."""
     return max((_tick_s(probe, run, _base_s(probe, run), run.answers_s) for probe in startup), default=run.started_s)
 
 
-def passing_s(readiness: Sequence[Probe], startup: Sequence[Probe], run: Run) -> float:
+def readiness_passed_s(readiness: Sequence[Probe], startup: Sequence[Probe], run: ContainerRun) -> float:
     """Return when the probes make the container Ready. Without probes, that is its start, even if it cannot respond."""
-    started_up_s = begun_s(startup, run)
+    started_up_s = startup_passed_s(startup, run)
     first_s = started_up_s if startup else run.seen_s
     return max((_passes_s(probe, run, first_s, started_up_s) for probe in readiness), default=started_up_s)
 
 
-def starting(startup: Sequence[Probe], liveness: Sequence[Probe], run: Run) -> Failure:
+def slow_start_failure(startup: Sequence[Probe], liveness: Sequence[Probe], run: ContainerRun) -> ProbeFailure:
     """Return the first failure of the startup probes, or else the liveness probes, while the application starts.
 
     A port without a listener refuses connections at once, so the probe's timeout adds nothing.
@@ -56,54 +56,58 @@ def starting(startup: Sequence[Probe], liveness: Sequence[Probe], run: Run) -> F
             _tick_s(probe, run, _base_s(probe, run), run.started_s) + (probe.failure_threshold - 1) * probe.period_s
         )
         if failed_s < run.answers_s:
-            failures.append(Failure(time_s=failed_s, grace_s=probe.termination_grace_period_s))
+            failures.append(ProbeFailure(time_s=failed_s, grace_s=probe.termination_grace_period_s))
     return _first(failures)
 
 
-def hanging(liveness: Sequence[Probe], run: Run, silent_s: float) -> Failure:
+def liveness_failure(liveness: Sequence[Probe], run: ContainerRun, silent_s: float) -> ProbeFailure:
     """Return the first failure of the *liveness* probes for an application that hangs from *silent_s* on."""
     return _first(
-        Failure(time_s=_fails_s(probe, run, _base_s(probe, run), silent_s), grace_s=probe.termination_grace_period_s)
+        ProbeFailure(
+            time_s=_fails_s(probe, run, _base_s(probe, run), silent_s), grace_s=probe.termination_grace_period_s
+        )
         for probe in liveness
     )
 
 
-def unready_s(readiness: Sequence[Probe], startup: Sequence[Probe], run: Run, silent_s: float) -> float:
+def readiness_failed_s(
+    readiness: Sequence[Probe], startup: Sequence[Probe], run: ContainerRun, silent_s: float
+) -> float:
     """Return when the *readiness* probes fail for an application that hangs from *silent_s* on, or inf."""
-    first_s = begun_s(startup, run) if startup else run.seen_s
+    first_s = startup_passed_s(startup, run) if startup else run.seen_s
     return min(
         (_fails_s(probe, run, _readiness_base_s(probe, run, first_s), silent_s) for probe in readiness),
         default=math.inf,
     )
 
 
-def _first(failures: Iterable[Failure]) -> Failure:
-    return min(failures, key=lambda failure: failure.time_s, default=Failure())
+def _first(failures: Iterable[ProbeFailure]) -> ProbeFailure:
+    return min(failures, key=lambda failure: failure.time_s, default=ProbeFailure())
 
 
-def _passes_s(probe: Probe, run: Run, first_s: float, started_up_s: float) -> float:
+def _passes_s(probe: Probe, run: ContainerRun, first_s: float, started_up_s: float) -> float:
     """Return when a readiness *probe* reaches its success threshold."""
     passes_s = _tick_s(probe, run, _readiness_base_s(probe, run, first_s), max(run.answers_s, started_up_s))
     return passes_s + (probe.success_threshold - 1) * probe.period_s
 
 
-def _fails_s(probe: Probe, run: Run, base_s: float, silent_s: float) -> float:
+def _fails_s(probe: Probe, run: ContainerRun, base_s: float, silent_s: float) -> float:
     """Return when *probe* reaches its failure threshold if it times out from *silent_s* on."""
     first_s = _tick_s(probe, run, base_s, silent_s)
     return first_s + (probe.failure_threshold - 1) * probe.period_s + probe.timeout_s
 
 
-def _base_s(probe: Probe, run: Run) -> float:
+def _base_s(probe: Probe, run: ContainerRun) -> float:
     """Return the time of the first tick of a worker that started with the pod."""
     return run.started_s + run.share * probe.period_s
 
 
-def _readiness_base_s(probe: Probe, run: Run, first_s: float) -> float:
+def _readiness_base_s(probe: Probe, run: ContainerRun, first_s: float) -> float:
     """Return the first tick of a readiness worker: *first_s*, or a random offset if the container predates t = 0."""
     return first_s if run.started_s >= 0 else _base_s(probe, run)
 
 
-def _tick_s(probe: Probe, run: Run, base_s: float, time_s: float) -> float:
+def _tick_s(probe: Probe, run: ContainerRun, base_s: float, time_s: float) -> float:
     """Return the first run of *probe* at or after *time_s* and its initial delay, for ticks starting at *base_s*."""
     time_s = max(time_s, run.started_s + probe.initial_delay_s, base_s)
     if not math.isfinite(time_s):

@@ -3,12 +3,12 @@
 import numpy as np
 
 from gxsim.kube.state.timeline import Timeline
-from gxsim.util.kernels.uptime import ALWAYS, Windows, windows_of
+from gxsim.util.kernels.uptime import ALWAYS, Windows, windows_from_steps
 
 
-def writable(timeline: Timeline, node: str) -> Windows:
+def writable_windows(timeline: Timeline, node: str) -> Windows:
     """Return the time windows in which the disk and local volumes of *node* were writable."""
     times_s, values = timeline.levels("writable", node)
     if len(times_s) == 0:
         return ALWAYS
-    return windows_of(np.append(0.0, times_s), np.append(1.0, values) > 0)
+    return windows_from_steps(np.append(0.0, times_s), np.append(1.0, values) > 0)

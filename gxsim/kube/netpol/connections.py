@@ -9,32 +9,38 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.netpol.enforcement import block_notes, enforcement_note, ignored_policies, namespace_notes, tier_notes
-from gxsim.kube.netpol.peer_classes import EndClass, EndClasses, Population
-from gxsim.kube.netpol.peers import End
+from gxsim.kube.netpol.enforcement import (
+    enforcement_note,
+    ignored_policies,
+    ip_block_notes,
+    namespace_notes,
+    tier_notes,
+)
+from gxsim.kube.netpol.peer_classes import PeerClass, PeerClassifier, PeerPopulation
+from gxsim.kube.netpol.peers import NetworkPeer
 from gxsim.kube.netpol.port_tables import PortTable, port_table
 from gxsim.kube.netpol.ranges import ALL_PORTS, IPV4, Addresses, PortSet
-from gxsim.kube.netpol.tiers import ALL_OPEN, OpenPorts, Side
+from gxsim.kube.netpol.tiers import ALL_OPEN, ConnectionSide, OpenPorts
 from gxsim.kube.netpol.verdicts import (
     ITSELF,
     NO_POLICY,
     NOT_ENFORCED,
     OWN_NODE,
-    Verdict,
-    unless_on_one_node,
-    verdict_of,
+    ConnectionVerdict,
+    allow_if_same_node,
+    evaluate_connection,
 )
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.network_policy import EGRESS, INGRESS, NetworkPolicy
 
-__all__ = ["OpenPorts", "Policies", "PortSet", "Verdict", "policies_of"]
+__all__ = ["ConnectionVerdict", "NetworkPolicies", "OpenPorts", "PortSet", "get_network_policies"]
 
 CACHED_CLUSTERS = 8
 FEW_PAIRS = 16  # Assumed number of class pairs up to which evaluating each is faster than building a table.
 
 
-class Policies:
+class NetworkPolicies:
     """The network policies in force in *cluster*. The object is falsy if they restrict nothing.
 
     A connection that may or may not be denied counts as allowed. Use ``Verdict.is_certain``, ``open_ports`` or
@@ -50,9 +56,9 @@ class Policies:
         enforced = (policy for policy in cluster.network_policies if id(policy) not in ignored)
         self.in_force = tuple(sorted(enforced, key=lambda policy: (policy.priority, policy.key, policy.kind)))
         self._restricts = any(policy.restricts(side) for policy in self.in_force for side in (INGRESS, EGRESS))
-        self._selecting: dict[tuple[EndClass, str], list[NetworkPolicy]] = {}
-        self._open: dict[tuple[EndClass, EndClass], OpenPorts] = {}
-        self._verdicts: dict[tuple[EndClass, EndClass, int | None, str], Verdict] = {}
+        self._selecting: dict[tuple[PeerClass, str], list[NetworkPolicy]] = {}
+        self._open: dict[tuple[PeerClass, PeerClass], OpenPorts] = {}
+        self._verdicts: dict[tuple[PeerClass, PeerClass, int | None, str], ConnectionVerdict] = {}
 
     def __bool__(self) -> bool:
         return self._restricts
@@ -61,37 +67,41 @@ class Policies:
     def notes(self) -> tuple[Note, ...]:
         """Notes on the assumptions made about the policies, and on those that have no effect."""
         on_tiers = () if self._enforces_none else tier_notes(self._cluster)
-        on_peers = (*namespace_notes(self._cluster), *block_notes(self._cluster)) if self else ()
+        on_peers = (*namespace_notes(self._cluster), *ip_block_notes(self._cluster)) if self else ()
         return tuple(note for note in (self._enforcement, *on_tiers, *on_peers) if note)
 
     @cached_property
-    def depends_on_place(self) -> bool:
+    def depends_on_placement(self) -> bool:
         """True if a verdict between pods can depend on their nodes or IPs.
 
         A verdict whose source is a node always does, because a node can reach its own pods.
         """
-        return bool(self) and (self._classes.depend_on_place or any(t.host_network for t in self._cluster.templates))
+        return bool(self) and (
+            self._classes.depends_on_placement or any(t.host_network for t in self._cluster.templates)
+        )
 
-    def verdict(self, source: End, target: End, port: int | None, protocol: str = "TCP") -> Verdict:
+    def verdict(
+        self, source: NetworkPeer, target: NetworkPeer, port: int | None, protocol: str = "TCP"
+    ) -> ConnectionVerdict:
         """Decide whether *source* can connect to *port* on *target*, and explain why."""
         if not self:
             return NOT_ENFORCED if self._enforces_none else NO_POLICY
         if _is_same_pod(source, target):
             return ITSELF
-        key = self._classes.of(source), self._classes.of(target), port, protocol
+        key = self._classes.classify(source), self._classes.classify(target), port, protocol
         if (verdict := self._verdicts.get(key)) is None:
-            verdict = self._verdicts[key] = verdict_of(*self.sides(source, target), PortSet.of(protocol, port))
+            verdict = self._verdicts[key] = evaluate_connection(*self.sides(source, target), PortSet.of(protocol, port))
         if not source.host_network or (verdict.allowed and verdict.is_certain):
             return verdict
         if not source.node or not target.node:
-            return unless_on_one_node(verdict)
+            return allow_if_same_node(verdict)
         return OWN_NODE if source.node == target.node else verdict
 
-    def ports(self, source: End, target: End) -> PortSet:
+    def ports(self, source: NetworkPeer, target: NetworkPeer) -> PortSet:
         """Return the ports of *target* that are not certainly closed to *source*."""
         return self.open_ports(source, target).possible
 
-    def open_ports(self, source: End, target: End, side: str = "") -> OpenPorts:
+    def open_ports(self, source: NetworkPeer, target: NetworkPeer, side: str = "") -> OpenPorts:
         """Return the certainly and the possibly open ports from *source* to *target*.
 
         If *side* is "ingress" or "egress", only that side is evaluated.
@@ -101,15 +111,15 @@ class Policies:
         ports = ALL_OPEN
         for evaluated in self.sides(source, target):
             if side in ("", evaluated.name):
-                ports = ports.within(evaluated.open_ports())
+                ports = ports.intersect(evaluated.open_ports())
         if source.host_network and not (source.node and target.node):
             return ports._replace(possible=ALL_PORTS)  # The source may be the target's own node.
         return ports
 
     def matrix(
         self,
-        sources: Sequence[End],
-        targets: Sequence[End],
+        sources: Sequence[NetworkPeer],
+        targets: Sequence[NetworkPeer],
         port: int | None,
         protocol: str = "TCP",
         *,
@@ -118,23 +128,25 @@ class Policies:
         """Return a (sources, targets) mask of the possibly allowed connections, or with *certain* the certain ones."""
         if not self:
             return np.ones((len(sources), len(targets)), bool)
-        pairs, requested = _Pairs(self, sources, targets), PortSet.of(protocol, port)
-        return pairs.filled(
+        pairs, requested = _PairTable(self, sources, targets), PortSet.of(protocol, port)
+        return pairs.expand(
             np.array([bool(requested & (ports.certain if certain else ports.possible)) for ports in pairs.ports])
         )
 
-    def port_matrix(self, sources: Sequence[End], targets: Sequence[End]) -> tuple[NDArray[np.int32], list[OpenPorts]]:
+    def port_matrix(
+        self, sources: Sequence[NetworkPeer], targets: Sequence[NetworkPeer]
+    ) -> tuple[NDArray[np.int32], list[OpenPorts]]:
         """Compute ``open_ports`` for all pairs, as a (sources, targets) array of indices into a list of results."""
-        pairs = _Pairs(self, sources, targets)
+        pairs = _PairTable(self, sources, targets)
         numbers: dict[OpenPorts, int] = {}
         indices = np.array([numbers.setdefault(ports, len(numbers)) for ports in pairs.ports], np.int32)
-        return pairs.filled(indices), list(numbers)
+        return pairs.expand(indices), list(numbers)
 
-    def selecting(self, end: End, side: str) -> list[NetworkPolicy]:
+    def selecting(self, end: NetworkPeer, side: str) -> list[NetworkPolicy]:
         """Return the policies that select *end* for *side*, which is "ingress" or "egress"."""
-        return self._about(self._classes.of(end), side)
+        return self._policies_for(self._classes.classify(end), side)
 
-    def _about(self, subject: EndClass, side: str) -> list[NetworkPolicy]:
+    def _policies_for(self, subject: PeerClass, side: str) -> list[NetworkPolicy]:
         """Return the policies that select the class *subject* for *side*, sorted by priority."""
         key = subject, side
         if key not in self._selecting:
@@ -151,17 +163,17 @@ class Policies:
         parts = (Addresses(span) & IPV4 for span in pairwise(cuts))
         return [text for part in parts for text in part.texts()]
 
-    def class_of(self, end: End) -> EndClass:
+    def classify(self, end: NetworkPeer) -> PeerClass:
         """Return the equivalence class of *end*. It decides every verdict, except that a node reaches its own pods."""
-        return self._classes.of(end)
+        return self._classes.classify(end)
 
-    def population(self, ends: Sequence[End]) -> Population:
+    def population(self, ends: Sequence[NetworkPeer]) -> PeerPopulation:
         """Group *ends* into the classes that the policies distinguish."""
-        return Population(map(self._classes.of, ends))
+        return PeerPopulation(map(self._classes.classify, ends))
 
     @cached_property
-    def _classes(self) -> EndClasses:
-        return EndClasses(self.in_force, self._cluster)
+    def _classes(self) -> PeerClassifier:
+        return PeerClassifier(self.in_force, self._cluster)
 
     @cached_property
     def _by_namespace(self) -> dict[str, list[NetworkPolicy]]:
@@ -170,17 +182,17 @@ class Policies:
             policies[policy.subject.namespace].append(policy)
         return dict(policies)
 
-    def sides(self, source: End, target: End) -> tuple[Side, Side]:
+    def sides(self, source: NetworkPeer, target: NetworkPeer) -> tuple[ConnectionSide, ConnectionSide]:
         """Return the egress side of *source* and the ingress side of *target* for a connection between them."""
-        return self._sides(self._classes.of(source), self._classes.of(target))
+        return self._sides(self._classes.classify(source), self._classes.classify(target))
 
-    def _sides(self, caller: EndClass, called: EndClass) -> tuple[Side, Side]:
+    def _sides(self, caller: PeerClass, called: PeerClass) -> tuple[ConnectionSide, ConnectionSide]:
         return (
-            Side(EGRESS, self._about(caller, EGRESS), called.match, called.named_ports),
-            Side(INGRESS, self._about(called, INGRESS), caller.match, called.named_ports),
+            ConnectionSide(EGRESS, self._policies_for(caller, EGRESS), called.match, called.named_ports),
+            ConnectionSide(INGRESS, self._policies_for(called, INGRESS), caller.match, called.named_ports),
         )
 
-    def table(self, callers: Population, called: Population) -> PortTable:
+    def table(self, callers: PeerPopulation, called: PeerPopulation) -> PortTable:
         """Return the open ports between all classes of two populations. Results for small populations are cached."""
         shape = len(callers.classes), len(called.classes)
         if shape[0] * shape[1] > FEW_PAIRS:
@@ -188,28 +200,28 @@ class Policies:
         pairs = list(product(callers.classes, called.classes))
         for pair in (pair for pair in pairs if pair not in self._open):
             egress, ingress = self._sides(*pair)
-            self._open[pair] = egress.open_ports().within(ingress.open_ports())
+            self._open[pair] = egress.open_ports().intersect(ingress.open_ports())
         indices = np.arange(len(pairs), dtype=np.int32).reshape(shape)
         return PortTable(indices, callers.rows, called.rows, [self._open[pair] for pair in pairs])
 
 
-def _is_same_pod(source: End, target: End) -> bool:
+def _is_same_pod(source: NetworkPeer, target: NetworkPeer) -> bool:
     return bool(source.pod) and source == target
 
 
-class _Pairs:
+class _PairTable:
     """The open ports of every pair of *sources* and *targets*, as indices into ``ports``."""
 
-    def __init__(self, policies: Policies, sources: Sequence[End], targets: Sequence[End]):
+    def __init__(self, policies: NetworkPolicies, sources: Sequence[NetworkPeer], targets: Sequence[NetworkPeer]):
         self._sources, self._targets = sources, targets
         callers = policies.population(sources)
         called = callers if targets is sources else policies.population(targets)
         self._table, self._rows, self._columns, by_rules = policies.table(callers, called)
         # From this index on, ``ports`` repeats for a source that may be the target's node.
-        self._doubted = len(by_rules)
+        self._uncertain_offset = len(by_rules)
         self.ports = [*by_rules, *(ports._replace(possible=ALL_PORTS) for ports in by_rules), ALL_OPEN]
 
-    def filled(self, values: NDArray[Any]) -> NDArray[Any]:
+    def expand(self, values: NDArray[Any]) -> NDArray[Any]:
         """Expand *values*, which has one entry per item of ``ports``, to a (sources, targets) array."""
         result = values[self._table].take(self._columns, axis=1).take(self._rows, axis=0)
         nodes = {"": 0}
@@ -221,7 +233,9 @@ class _Pairs:
         for row, end in enumerate(self._sources):
             if end.host_network:
                 unknown = target_nodes == 0 if end.node else slice(None)
-                result[row, unknown] = values[self._doubted + self._table[self._rows[row], self._columns[unknown]]]
+                result[row, unknown] = values[
+                    self._uncertain_offset + self._table[self._rows[row], self._columns[unknown]]
+                ]
                 if end.node:
                     result[row, target_nodes == nodes.get(end.node, -1)] = values[-1]
             for column in columns_of_pods.get(end, ()):
@@ -229,15 +243,15 @@ class _Pairs:
         return result
 
 
-_CACHE: dict[int, tuple[Cluster, Policies]] = {}  # Keyed by id(cluster); the entry keeps the cluster alive.
-_NONE = Policies(Cluster())
+_CACHE: dict[int, tuple[Cluster, NetworkPolicies]] = {}  # Keyed by id(cluster); the entry keeps the cluster alive.
+_NONE = NetworkPolicies(Cluster())
 
 
-def policies_of(cluster: Cluster) -> Policies:
+def get_network_policies(cluster: Cluster) -> NetworkPolicies:
     """Return the network policies of *cluster*, cached for the most recently used clusters."""
     if not cluster.network_policies:
         return _NONE
-    entry = _CACHE.pop(id(cluster), None) or (cluster, Policies(cluster))
+    entry = _CACHE.pop(id(cluster), None) or (cluster, NetworkPolicies(cluster))
     _CACHE[id(cluster)] = entry
     if len(_CACHE) > CACHED_CLUSTERS:
         del _CACHE[next(iter(_CACHE))]

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from gxsim.model.base.notes import ABOUT_SERVICES, ASSUMED, NO_EFFECT, Note, unknown_without
+from gxsim.model.base.notes import ABOUT_SERVICES, ASSUMED, NO_EFFECT, Note, missing_kind_note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.network_plugins import (
     AWS_AGENT,
@@ -18,9 +18,9 @@ from gxsim.model.k8s.network_plugins import (
     KUBE_ROUTER,
     TIER_KINDS,
     WITH_OWN_KINDS,
-    plugin_of,
+    detect_cni_plugin,
 )
-from gxsim.model.k8s.network_policy import ADMIN, BASELINE, OF_PLUGIN, NetworkPolicy
+from gxsim.model.k8s.network_policy import ADMIN, BASELINE, CNI_TIER, NetworkPolicy
 from gxsim.model.k8s.node import K3S_ARGUMENTS
 from gxsim.model.k8s.snapshot_header import CLUSTER_NAMESPACE
 from gxsim.model.k8s.webhook import NAMESPACE_LABEL
@@ -35,7 +35,7 @@ def enforcement_note(cluster: Cluster) -> Note | None:
         return None
     plugins = set(_plugins(cluster))
     own_kinds = sorted(plugins & set(WITH_OWN_KINDS))
-    if own_kinds and not _has_kinds_of_plugin(cluster):
+    if own_kinds and not _has_plugin_policies(cluster):
         reason = f"snapshots omit {own_kinds[0].title()} policy kinds; assumed to have none"
         return Note(category=ASSUMED, subject=SUBJECT, reason=reason, about=ABOUT_SERVICES)
     if not plugins.isdisjoint(ENFORCING) or AWS_AGENT in plugins:
@@ -64,8 +64,8 @@ def enforcement_note(cluster: Cluster) -> Note | None:
 
 def ignored_policies(cluster: Cluster) -> list[NetworkPolicy]:
     """Return the Admin and Baseline tier policies if kube-router, which ignores them, is the only enforcer."""
-    tiered = _of_tiers(cluster)
-    if not tiered or _enforcing(cluster) != {KUBE_ROUTER} or _has_kinds_of_plugin(cluster):
+    tiered = _tiered_policies(cluster)
+    if not tiered or _enforcing_plugins(cluster) != {KUBE_ROUTER} or _has_plugin_policies(cluster):
         return []
     return tiered if _shows_all_agents(cluster) or _k3s_has_own_network(cluster) else []
 
@@ -78,8 +78,8 @@ def tier_notes(cluster: Cluster) -> Iterator[Note]:
         note = Note(category=NO_EFFECT, subject="", reason=reason, about=ABOUT_SERVICES, first=True)
         yield from (replace(note, subject=policy.title, source=policy.source) for policy in ignored)
         return
-    kinds = sorted({policy.kind for policy in _of_tiers(cluster)})
-    plugins = _enforcing(cluster) if kinds else set()
+    kinds = sorted({policy.kind for policy in _tiered_policies(cluster)})
+    plugins = _enforcing_plugins(cluster) if kinds else set()
     for kind in kinds:
         if capable := min((plugin for plugin in plugins if kind in TIER_KINDS.get(plugin, ())), default=""):
             needed = TIER_KINDS[capable][kind]
@@ -92,7 +92,7 @@ def tier_notes(cluster: Cluster) -> Iterator[Note]:
         yield Note(category=ASSUMED, subject=kind, reason=reason, about=ABOUT_SERVICES)
 
 
-def block_notes(cluster: Cluster) -> Iterator[Note]:
+def ip_block_notes(cluster: Cluster) -> Iterator[Note]:
     """Yield a note if Cilium is in use, because its ipBlock rules match no pods or nodes by default.
 
     Source: Documentation/network/kubernetes/policy.rst in cilium/cilium.
@@ -103,15 +103,15 @@ def block_notes(cluster: Cluster) -> Iterator[Note]:
         yield Note(category=ASSUMED, subject="ipBlock", reason=reason, about=ABOUT_SERVICES)
 
 
-def _of_tiers(cluster: Cluster) -> list[NetworkPolicy]:
+def _tiered_policies(cluster: Cluster) -> list[NetworkPolicy]:
     return [policy for policy in cluster.network_policies if policy.tier in (ADMIN, BASELINE)]
 
 
-def _has_kinds_of_plugin(cluster: Cluster) -> bool:
-    return any(policy.tier == OF_PLUGIN for policy in cluster.network_policies)
+def _has_plugin_policies(cluster: Cluster) -> bool:
+    return any(policy.tier == CNI_TIER for policy in cluster.network_policies)
 
 
-def _enforcing(cluster: Cluster) -> set[str]:
+def _enforcing_plugins(cluster: Cluster) -> set[str]:
     """Return the network plugins in the input that enforce policies, including the kube-router built into K3s."""
     plugins = set(_plugins(cluster)) & {*ENFORCING, AWS_AGENT}
     return plugins | {KUBE_ROUTER} if _k3s_enforces(cluster) else plugins
@@ -139,14 +139,14 @@ def _plugins(cluster: Cluster) -> Iterator[str]:
         if not template.host_network:
             continue
         for container in (template.manifest.get("spec") or {}).get("containers") or ():
-            plugin = plugin_of(container.get("image") or "")
+            plugin = detect_cni_plugin(container.get("image") or "")
             if plugin != AWS_AGENT or AWS_ENABLED in (container.get("args") or ()):
                 yield plugin
 
 
 def _shows_all_agents(cluster: Cluster) -> bool:
     """Return True if no network plugin can be missing: the input covers all namespaces and has no plugin policy."""
-    if _has_kinds_of_plugin(cluster) or cluster.exported_namespaces:
+    if _has_plugin_policies(cluster) or cluster.exported_namespaces:
         return False
     namespaces = {pod.template.namespace for pod in cluster.pods}
     return cluster.has_all_pods or (CLUSTER_NAMESPACE in namespaces and len(namespaces) > 1)
@@ -163,7 +163,7 @@ def namespace_notes(cluster: Cluster) -> Iterator[Note]:
     }
     if selected_labels and cluster.lacks("Namespace"):
         unknown = f"which namespaces have the selected labels ({listed(sorted(selected_labels), 3)})"
-        yield unknown_without("Namespace", SUBJECT, unknown)
+        yield missing_kind_note("Namespace", SUBJECT, unknown)
     elif "Namespace" not in cluster.exported_kinds:
         for key in sorted(selected_labels.keys() - {key for labels in cluster.namespaces.values() for key in labels}):
             reason = f"no Namespace in the input has the selected label {key}"

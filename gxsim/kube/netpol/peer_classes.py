@@ -8,8 +8,8 @@ from functools import cached_property, lru_cache
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.netpol.peer_addresses import Places
-from gxsim.kube.netpol.peers import End, NamedPort
+from gxsim.kube.netpol.peer_addresses import ClusterAddresses
+from gxsim.kube.netpol.peers import NamedPort, NetworkPeer
 from gxsim.kube.netpol.ranges import IPV4, IPV6, Addresses
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.network_policy import IPBlock, NetworkPolicy, Peers, PodSelection
@@ -21,7 +21,7 @@ NO, MAYBE, YES = range(3)  # Whether a rule's peers match an endpoint.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
-class EndClass:
+class PeerClass:
     """The properties of an endpoint that rules can test. Instances are interned and compared by identity.
 
     ``namespace`` is set only for pods on the pod network. ``addresses`` holds the addresses that the endpoint could
@@ -39,9 +39,9 @@ class EndClass:
 
     def is_in(self, selection: PodSelection) -> bool:
         """Return True if the endpoint is, or may be, one of the pods in *selection*."""
-        return self.match_of_namespace(selection) != NO and selection.pods.matches(self.labels)
+        return self.match_namespace(selection) != NO and selection.pods.matches(self.labels)
 
-    def match_of_namespace(self, selection: PodSelection) -> int:
+    def match_namespace(self, selection: PodSelection) -> int:
         """Return NO, MAYBE or YES for whether the endpoint is a pod in a namespace of *selection*."""
         if selection.namespace or not self.namespace:
             return YES if self.namespace and selection.namespace == self.namespace else NO
@@ -59,26 +59,26 @@ class EndClass:
         """Return NO, MAYBE or YES for whether the endpoint is one of *peers*. None matches everything."""
         if peers is None:
             return YES
-        by_pods = (self.match_of_namespace(pods) for pods in peers.pods if pods.pods.matches(self.labels))
-        return max(max(by_pods, default=NO), self.match_by_place(peers))
+        by_pods = (self.match_namespace(pods) for pods in peers.pods if pods.pods.matches(self.labels))
+        return max(max(by_pods, default=NO), self.match_location(peers))
 
-    def match_by_place(self, peers: Peers) -> int:
+    def match_location(self, peers: Peers) -> int:
         """Return NO, MAYBE or YES for whether *peers* match the endpoint by address, node or domain name."""
         matches = [NO]
         if peers.blocks:
-            inside = self.addresses & addresses_of(peers.blocks)
+            inside = self.addresses & ip_block_addresses(peers.blocks)
             if inside == self.addresses:
                 matches.append(YES)
             elif inside:
                 matches.append(MAYBE)
         if peers.nodes and self.nodes is not None:
-            matches.append(_match_of_nodes(peers.nodes, self.nodes))
+            matches.append(_match_nodes(peers.nodes, self.nodes))
         if peers.domain_names and not self.namespace and self.nodes is None:
             matches.append(MAYBE)
         return max(matches)
 
 
-def _match_of_nodes(selectors: Sequence[LabelSelector], nodes: Sequence[Mapping[str, str]]) -> int:
+def _match_nodes(selectors: Sequence[LabelSelector], nodes: Sequence[Mapping[str, str]]) -> int:
     """Return YES if *selectors* match all candidate *nodes*, NO if they match none, and MAYBE otherwise."""
     if LabelSelector() in selectors:
         return YES
@@ -89,51 +89,53 @@ def _match_of_nodes(selectors: Sequence[LabelSelector], nodes: Sequence[Mapping[
 
 
 @lru_cache(maxsize=4096)
-def addresses_of(blocks: tuple[IPBlock, ...]) -> Addresses:
+def ip_block_addresses(blocks: tuple[IPBlock, ...]) -> Addresses:
     """Return the addresses covered by any of the ipBlocks in *blocks*."""
-    return Addresses.union(Addresses.of(b.cidr) - Addresses.union(map(Addresses.of, b.excepted)) for b in blocks)
+    return Addresses.union(Addresses.parse(b.cidr) - Addresses.union(map(Addresses.parse, b.excepted)) for b in blocks)
 
 
-class EndClasses:
+class PeerClassifier:
     """Classifies endpoints by only those labels, ports and addresses that *policies* test."""
 
     def __init__(self, policies: Sequence[NetworkPolicy], cluster: Cluster):
         rules = [rule for policy in policies for rule in (*(policy.ingress or ()), *(policy.egress or ()))]
         peers = [rule.peers for rule in rules if rule.peers]
         selections = [selection for policy in policies for selection in policy.selections]
-        self._namespaces, self._places = cluster.namespaces, Places(cluster)
+        self._namespaces, self._addresses = cluster.namespaces, ClusterAddresses(cluster)
         self._lacks_namespaces = cluster.lacks("Namespace")
         self._keys = {requirement.key for selection in selections for requirement in selection.pods.requirements}
         self._port_names = {port.name for rule in rules for port in rule.ports}
         self._node_selectors = list(dict.fromkeys(selector for peer in peers for selector in peer.nodes))
         self._has_domains = any(peer.domain_names for peer in peers)
-        edges = {edge for peer in peers for edge in addresses_of(peer.blocks).edges}
+        edges = {edge for peer in peers for edge in ip_block_addresses(peer.blocks).edges}
         # Boundaries between which all addresses are equivalent.
         self.cuts = sorted({*edges, *IPV4.edges, *IPV6.edges}) if edges else []
-        self._classes: dict[tuple, EndClass] = {}
-        self._of_end: dict[End, EndClass] = {}
+        self._classes: dict[tuple, PeerClass] = {}
+        self._class_by_end: dict[NetworkPeer, PeerClass] = {}
 
     @property
-    def depend_on_place(self) -> bool:
+    def depends_on_placement(self) -> bool:
         """True if an endpoint's class can depend on its node or address."""
         return bool(self.cuts or self._node_selectors)
 
-    def of(self, end: End) -> EndClass:
+    def classify(self, end: NetworkPeer) -> PeerClass:
         """Return the class of *end*."""
-        if (known := self._of_end.get(end)) is None:
-            known = self._of_end[end] = self._classified(end)
+        if (known := self._class_by_end.get(end)) is None:
+            known = self._class_by_end[end] = self._build_class(end)
         return known
 
-    def _classified(self, end: End) -> EndClass:
+    def _build_class(self, end: NetworkPeer) -> PeerClass:
         namespace = end.namespace if end.is_on_pod_network else ""
         labels = tuple(pair for pair in end.labels if pair[0] in self._keys) if namespace else ()
         ports = tuple(port for port in end.named_ports if port[0] in self._port_names) if namespace else ()
-        addresses = self._places.addresses_of(end).widened(self.cuts) if self.cuts else Addresses()
-        nodes = self._distinct(self._places.nodes_of(end)) if self._node_selectors or self._has_domains else None
+        addresses = self._addresses.possible_addresses(end).widened(self.cuts) if self.cuts else Addresses()
+        nodes = (
+            self._distinct(self._addresses.possible_nodes(end)) if self._node_selectors or self._has_domains else None
+        )
         key = namespace, labels, ports, addresses, None if nodes is None else frozenset(nodes)
         if key not in self._classes:
             namespace_labels = {**self._namespaces.get(namespace, {}), NAMESPACE_LABEL: namespace}
-            self._classes[key] = EndClass(
+            self._classes[key] = PeerClass(
                 namespace=namespace,
                 namespace_labels=namespace_labels,
                 is_namespace_known=len(namespace_labels) > 1 or not self._lacks_namespaces,
@@ -153,11 +155,11 @@ class EndClasses:
         }
 
 
-class Population:
+class PeerPopulation:
     """The distinct ``classes`` of many endpoints, indexed by namespace and label. ``rows`` maps each to its class."""
 
-    def __init__(self, classes: Iterable[EndClass]):
-        rows: dict[EndClass, int] = {}
+    def __init__(self, classes: Iterable[PeerClass]):
+        rows: dict[PeerClass, int] = {}
         self.rows = np.array([rows.setdefault(peer, len(rows)) for peer in classes], np.intp)
         self.classes = list(rows)
         self._by_namespace: dict[str, list[int]] = defaultdict(list)
@@ -166,7 +168,7 @@ class Population:
             self._by_namespace[peer.namespace].append(row)
             for label in peer.labels.items():
                 self._by_label[label].append(row)
-        self._has_doubts = not all(peer.is_namespace_known for peer in rows)
+        self._has_unknown_namespaces = not all(peer.is_namespace_known for peer in rows)
         self._selected: dict[PodSelection, list[int]] = {}
         self._matches: dict[Peers | None, NDArray[np.int8]] = {None: np.full(len(rows), YES, np.int8)}
 
@@ -180,11 +182,15 @@ class Population:
     def matches(self, peers: Peers | None) -> NDArray[np.int8]:
         """Return NO, MAYBE or YES for each class, according to whether it is one of *peers*."""
         if peers is not None and peers not in self._matches:
-            examples, location_ids = self._places
-            matches = np.array([example.match_by_place(peers) for example in examples], np.int8)[location_ids]
+            examples, location_ids = self._locations
+            matches = np.array([example.match_location(peers) for example in examples], np.int8)[location_ids]
             for selection in peers.pods:
                 rows = self.selected(selection)
-                match = [self.classes[row].match_of_namespace(selection) for row in rows] if self._has_doubts else YES
+                match = (
+                    [self.classes[row].match_namespace(selection) for row in rows]
+                    if self._has_unknown_namespaces
+                    else YES
+                )
                 matches[rows] = np.maximum(matches[rows], match)
             self._matches[peers] = matches
         return self._matches[peers]
@@ -196,7 +202,7 @@ class Population:
         return np.array([numbers.setdefault(peer.named_ports, len(numbers)) for peer in self.classes], np.intp)
 
     @cached_property
-    def _places(self) -> tuple[list[EndClass], NDArray[np.intp]]:
+    def _locations(self) -> tuple[list[PeerClass], NDArray[np.intp]]:
         """A sample class for each location that rules distinguish, and each class's location index."""
         keys = [(peer.addresses, not peer.namespace and peer) for peer in self.classes]
         examples = dict(zip(keys, self.classes, strict=True))
@@ -212,4 +218,4 @@ class Population:
                 labels = ((requirement.key, value) for value in dict.fromkeys(requirement.values))
                 return [row for label in labels for row in self._by_label.get(label, ())]
         namespaces = self._by_namespace.values()
-        return [row for rows in namespaces if self.classes[rows[0]].match_of_namespace(selection) != NO for row in rows]
+        return [row for rows in namespaces if self.classes[rows[0]].match_namespace(selection) != NO for row in rows]

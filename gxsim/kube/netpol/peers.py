@@ -6,7 +6,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from gxsim.kube.apiserver.default_values import DEFAULT_PROTOCOL
-from gxsim.kube.apiserver.syntax import is_address
+from gxsim.kube.apiserver.syntax import is_ip_address
 from gxsim.model.k8s.cluster import ServicePort
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import Pod, PodTemplate
@@ -18,7 +18,7 @@ NamedPort = tuple[str, str, int]  # (name, protocol, number)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class End:
+class NetworkPeer:
     """One endpoint of a connection. ``labels`` are sorted pairs, and ``address`` and ``node`` are empty if unknown.
 
     ``pod`` names a specific pod; without it, two equal endpoints are different pods of one template. ``host_network``
@@ -45,7 +45,7 @@ class End:
     def is_outside(self) -> bool:
         return not self.namespace and not self.host_network
 
-    def port_of(self, port: ServicePort) -> int | None:
+    def resolve_target_port(self, port: ServicePort) -> int | None:
         """Return the target port number for a Service *port*, or None if the endpoint lacks that named port."""
         if isinstance(port.target_port, int):
             return port.target_port
@@ -53,15 +53,15 @@ class End:
 
 
 # The labels that kubeadm, K3s and managed clusters give to CoreDNS pods.
-USUAL_DNS = End(
+DEFAULT_DNS_PEER = NetworkPeer(
     namespace="kube-system", labels=(("k8s-app", "kube-dns"),), named_ports=(("dns", "UDP", 53), ("dns-tcp", "TCP", 53))
 )
 
 
 @lru_cache(maxsize=8192)
-def end_of_template(template: PodTemplate) -> End:
+def template_peer(template: PodTemplate) -> NetworkPeer:
     """Return an endpoint that stands for any pod of *template*, on any node."""
-    return End(
+    return NetworkPeer(
         namespace=template.namespace,
         labels=tuple(sorted(template.labels.items())),
         named_ports=tuple(_named_ports(template)) if template.named_ports else (),
@@ -69,33 +69,33 @@ def end_of_template(template: PodTemplate) -> End:
     )
 
 
-def end_of_pod(state: "ClusterState", pod: int) -> End:
+def pod_peer(state: "ClusterState", pod: int) -> NetworkPeer:
     """Return the endpoint of the pod row *pod*, with its node if it is bound and its IP if the input has one."""
     node, pods = int(state.pod_node[pod]), state.cluster.pods
     return replace(
-        end_of_template(state.templates[state.pod_template[pod]]),
+        template_peer(state.templates[state.pod_template[pod]]),
         pod=state.pod_names[pod],
         node=state.nodes[node].name if node >= 0 else "",
-        address=_address_of(pods[pod]) if pod < len(pods) else "",
+        address=_pod_ip(pods[pod]) if pod < len(pods) else "",
     )
 
 
-def end_of_input_pod(pod: Pod) -> End:
+def input_pod_peer(pod: Pod) -> NetworkPeer:
     """Return the endpoint of *pod* as it appears in the input."""
-    return replace(end_of_template(pod.template), pod=pod.name, node=pod.node_name, address=_address_of(pod))
+    return replace(template_peer(pod.template), pod=pod.name, node=pod.node_name, address=_pod_ip(pod))
 
 
-def end_of_node(node: Node) -> End:
+def node_peer(node: Node) -> NetworkPeer:
     """Return the endpoint of a host process on *node*, such as its kubelet."""
-    return End(node=node.name, address=next(filter(is_address, node.addresses), ""), host_network=True)
+    return NetworkPeer(node=node.name, address=next(filter(is_ip_address, node.addresses), ""), host_network=True)
 
 
-def outside(address: str = "") -> End:
+def external_peer(address: str = "") -> NetworkPeer:
     """Return an external endpoint. *address* is an IP, a CIDR, a ``first-last`` range, or empty for any host."""
-    return End(address=address)
+    return NetworkPeer(address=address)
 
 
-def _address_of(pod: Pod) -> str:
+def _pod_ip(pod: Pod) -> str:
     return pod.ips[0] if pod.ips and not pod.placed else ""
 
 

@@ -6,25 +6,25 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.netpol.peer_classes import YES, Population
+from gxsim.kube.netpol.peer_classes import YES, PeerPopulation
 from gxsim.kube.netpol.peers import NamedPort
-from gxsim.kube.netpol.tiers import OpenPorts, Side
+from gxsim.kube.netpol.tiers import ConnectionSide, OpenPorts
 from gxsim.model.k8s.network_policy import EGRESS, INGRESS, NAMESPACED, NetworkPolicy
 
-Numbers = dict[OpenPorts, int]  # Open ports -> the ID that represents them in an array
+PortIds = dict[OpenPorts, int]  # Open ports -> the ID that represents them in an array
 DIGITS = 26  # Number of base-3 match results that fit in 64 bits beside a class ID.
 
 
 class PortTable(NamedTuple):
     """The open ports of all pairs. From source i to target j they are ``ports[indices[rows[i], columns[j]]]``."""
 
-    places: NDArray[np.int32]
+    indices: NDArray[np.int32]
     rows: NDArray[np.intp]
     columns: NDArray[np.intp]
     ports: list[OpenPorts]
 
 
-def port_table(policies: Sequence[NetworkPolicy], sources: Population, targets: Population) -> PortTable:
+def port_table(policies: Sequence[NetworkPolicy], sources: PeerPopulation, targets: PeerPopulation) -> PortTable:
     """Compute the open ports between *sources* and *targets*. Equivalent classes share a row or column."""
     leaving, egress_groups, egress = _side_table(policies, EGRESS, sources, targets)
     arriving, ingress_groups, ingress = _side_table(policies, INGRESS, targets, sources)
@@ -34,9 +34,9 @@ def port_table(policies: Sequence[NetworkPolicy], sources: Population, targets: 
     pairs += np.ascontiguousarray(arriving.take(callers, axis=1).T).take(ingress_groups[called], axis=1)
     indices = np.zeros(len(egress) * len(ingress), np.int32)
     indices[pairs] = 1
-    numbers: Numbers = {}
+    numbers: PortIds = {}
     for pair in indices.nonzero()[0].tolist():
-        ports = egress[pair // len(ingress)].within(ingress[pair % len(ingress)])
+        ports = egress[pair // len(ingress)].intersect(ingress[pair % len(ingress)])
         indices[pair] = numbers.setdefault(ports, len(numbers))
     return PortTable(indices[pairs], rows[sources.rows], columns[targets.rows], list(numbers))
 
@@ -50,7 +50,7 @@ def _distinct(groups: NDArray[np.intp], as_peers: NDArray[np.int32]) -> tuple[ND
 
 
 def _side_table(
-    policies: Sequence[NetworkPolicy], side: str, subjects: Population, peers: Population
+    policies: Sequence[NetworkPolicy], side: str, subjects: PeerPopulation, peers: PeerPopulation
 ) -> tuple[NDArray[np.int32], NDArray[np.intp], list[OpenPorts]]:
     """Evaluate one *side* for all *subjects* against all *peers*.
 
@@ -65,18 +65,18 @@ def _side_table(
     names = (subject.named_ports if side == INGRESS else None for subject in subjects.classes)
     keys = zip(map(tuple, selecting), names, strict=True)
     subject_groups = np.array([groups.setdefault(key, len(groups)) for key in keys], np.intp)
-    table, evaluator = np.empty((len(groups), len(peers.classes)), np.int32), _Answers(side, peers)
+    table, evaluator = np.empty((len(groups), len(peers.classes)), np.int32), _SideEvaluator(side, peers)
     for (policy_ids, named_ports), group in groups.items():
         table[group] = evaluator.row([policies[number] for number in policy_ids], named_ports)
     return table, subject_groups, list(evaluator.numbers)
 
 
-class _Answers:
+class _SideEvaluator:
     """Evaluates one *side* for all *peers*, walking the tiers once per distinct set of matching rules."""
 
-    def __init__(self, side: str, peers: Population):
+    def __init__(self, side: str, peers: PeerPopulation):
         self._side, self._peers = side, peers
-        self.numbers: Numbers = {}
+        self.numbers: PortIds = {}
         self._effects: dict[Hashable, int] = {}
         self._rules: dict[int, list[tuple[int, NDArray[np.int8]]]] = {}  # Keyed by id(policy).
         # Groups of peers that the cluster-wide policies treat alike.
@@ -94,8 +94,10 @@ class _Answers:
         shared = tuple(id(policy) for policy in policies if not policy.namespace)
         first = [rule for rule, owner in enumerate(owners) if not policies[owner].namespace]
         if shared not in self._shared:
-            self._shared[shared] = _alike(matches[first], self._peers.named_ports if named_ports is None else None)[1]
-        examples, indices = _alike(np.delete(matches, first, axis=0), self._shared[shared])
+            self._shared[shared] = _group_columns(
+                matches[first], self._peers.named_ports if named_ports is None else None
+            )[1]
+        examples, indices = _group_columns(np.delete(matches, first, axis=0), self._shared[shared])
         isolating = {number for number, policy in enumerate(policies) if policy.tier == NAMESPACED}
         port_ids = []
         for example in examples.tolist():
@@ -104,7 +106,7 @@ class _Answers:
             key = bool(isolating), ports, *((rules[rule][0], column.item(rule)) for rule in matching)
             if key not in self._known:
                 relevant = [policies[number] for number in sorted(isolating.union(owners[rule] for rule in matching))]
-                opened = Side(self._side, relevant, peer.match, ports).open_ports()
+                opened = ConnectionSide(self._side, relevant, peer.match, ports).open_ports()
                 self._known[key] = self.numbers.setdefault(opened, len(self.numbers))
             port_ids.append(self._known[key])
         return np.array(port_ids, np.int32)[indices]
@@ -124,7 +126,9 @@ class _Answers:
         return self._rules[id(policy)]
 
 
-def _alike(matches: NDArray[np.int8], kinds: NDArray[np.intp] | None) -> tuple[NDArray[np.intp], NDArray[np.intp]]:
+def _group_columns(
+    matches: NDArray[np.int8], kinds: NDArray[np.intp] | None
+) -> tuple[NDArray[np.intp], NDArray[np.intp]]:
     """Group the columns that are equal in both *matches* and *kinds*. Return one per group, and each column's group."""
     pattern = np.zeros(matches.shape[1], np.int64) if kinds is None else kinds
     for first in range(0, len(matches), DIGITS):

@@ -18,7 +18,7 @@ _FIRST_IPV6 = 2**33  # Offset above all IPv4 addresses.
 
 
 @dataclass(frozen=True, slots=True)
-class Ranges:
+class RangeSet:
     """A set of integers stored as sorted ``edges``, where each consecutive pair is a half-open range.
 
     It supports the set operators ``|``, ``&``, ``-``, ``<=`` and ``==``, and is falsy if empty.
@@ -67,7 +67,7 @@ def _combined(left: Edges, right: Edges, keeps: tuple[bool, bool, bool, bool]) -
     return tuple(edges)
 
 
-class PortSet(Ranges):
+class PortSet(RangeSet):
     """A set of TCP, UDP and SCTP ports, printed as ``TCP 80,443,8000-8080; UDP 53``, ``all`` or ``none``."""
 
     __slots__ = ()
@@ -108,13 +108,13 @@ class PortSet(Ranges):
 NO_PORTS, ALL_PORTS = PortSet(), PortSet.of("")
 
 
-class Addresses(Ranges):
+class Addresses(RangeSet):
     """A set of IPv4 and IPv6 addresses."""
 
     __slots__ = ()
 
     @classmethod
-    def of(cls, written: str) -> "Addresses":
+    def parse(cls, written: str) -> "Addresses":
         """Parse an IP, a CIDR or a ``first-last`` range. Any other text, such as a host name, gives an empty set."""
         with suppress(OSError, ValueError):  # A fast path for single IPv4 addresses, ten times quicker than ipaddress.
             number = int.from_bytes(socket.inet_pton(socket.AF_INET, written))
@@ -142,4 +142,4 @@ def _address(number: int) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
     return ipaddress.IPv4Address(number) if number < _FIRST_IPV6 else ipaddress.IPv6Address(number - _FIRST_IPV6)
 
 
-IPV4, IPV6 = Addresses.of("0.0.0.0/0"), Addresses.of("::/0")
+IPV4, IPV6 = Addresses.parse("0.0.0.0/0"), Addresses.parse("::/0")

@@ -15,9 +15,9 @@ from gxsim.model.k8s.network_policy import (
     ACCEPT,
     ADMIN,
     BASELINE,
+    CNI_TIER,
     DENY,
     NAMESPACED,
-    OF_PLUGIN,
     PASS,
     NetworkPolicy,
     Peers,
@@ -38,7 +38,7 @@ class OpenPorts(NamedTuple):
             return True
         return None if self.possible.has(port, protocol) else False
 
-    def within(self, other: "OpenPorts") -> "OpenPorts":
+    def intersect(self, other: "OpenPorts") -> "OpenPorts":
         """Return the intersection with *other*."""
         return OpenPorts(self.certain & other.certain, self.possible & other.possible)
 
@@ -46,7 +46,7 @@ class OpenPorts(NamedTuple):
 ALL_OPEN = OpenPorts(ALL_PORTS, ALL_PORTS)
 
 
-class Decision(NamedTuple):
+class PortDecision(NamedTuple):
     """An ``action`` (accept, deny or pass) that may apply to ``ports``.
 
     It comes from a ``rule`` of one of ``policies``, or from the lack of a matching rule. Without ``policies`` it is the
@@ -61,7 +61,7 @@ class Decision(NamedTuple):
 
 
 @lru_cache(maxsize=16_384)
-def ports_of(ports: tuple[PolicyPort, ...], named_ports: tuple[NamedPort, ...]) -> PortSet:
+def resolve_rule_ports(ports: tuple[PolicyPort, ...], named_ports: tuple[NamedPort, ...]) -> PortSet:
     """Resolve a rule's *ports* against the target's *named_ports*. A rule without ports covers all of them."""
     numbered = [PortSet.of(port.protocol, port.first, port.last) for port in ports if not port.name]
     names = {(port.name, port.protocol) for port in ports}
@@ -73,7 +73,7 @@ def ports_of(ports: tuple[PolicyPort, ...], named_ports: tuple[NamedPort, ...]) 
     return PortSet.union(numbered + named) if ports else ALL_PORTS
 
 
-class Side(NamedTuple):
+class ConnectionSide(NamedTuple):
     """The ingress or egress side of one connection, with the ``policies`` that select it in priority order.
 
     ``match`` tests the other endpoint against a rule's peers. ``named_ports`` are those of the target.
@@ -91,47 +91,47 @@ class Side(NamedTuple):
             ports[decision.action] |= decision.ports
         return OpenPorts(ports[ACCEPT] - ports[DENY], ports[ACCEPT])
 
-    def decisions(self) -> list[Decision]:
+    def decisions(self) -> list[PortDecision]:
         """Return every decision that may apply, in evaluation order. A port is uncertain if two of them disagree."""
-        decisions: list[Decision] = []
-        remaining = self._ask_in_order(ADMIN, ALL_PORTS, decisions)
-        isolating = tuple(self._of_tier(NAMESPACED))
-        for policy in self._of_tier(OF_PLUGIN):
+        decisions: list[PortDecision] = []
+        remaining = self._evaluate_tier(ADMIN, ALL_PORTS, decisions)
+        isolating = tuple(self._policies_in_tier(NAMESPACED))
+        for policy in self._policies_in_tier(CNI_TIER):
             actions = {rule.action for rule in policy.rules(self.name) or ()} | (set() if isolating else {DENY})
-            decisions += [Decision(action, remaining, (policy,)) for action in sorted(actions)]
+            decisions += [PortDecision(action, remaining, (policy,)) for action in sorted(actions)]
         if isolating:
             for policy in isolating:
-                remaining = self._ask(policy, remaining, decisions)
-            return [*decisions, Decision(DENY, remaining, isolating)]
-        remaining = self._ask_in_order(BASELINE, remaining, decisions)
-        return [*decisions, Decision(ACCEPT, remaining)]
+                remaining = self._evaluate_policy(policy, remaining, decisions)
+            return [*decisions, PortDecision(DENY, remaining, isolating)]
+        remaining = self._evaluate_tier(BASELINE, remaining, decisions)
+        return [*decisions, PortDecision(ACCEPT, remaining)]
 
-    def _of_tier(self, tier: str) -> Iterator[NetworkPolicy]:
+    def _policies_in_tier(self, tier: str) -> Iterator[NetworkPolicy]:
         return (policy for policy in self.policies if policy.tier == tier)
 
-    def _ask_in_order(self, tier: str, ports: PortSet, decisions: list[Decision]) -> PortSet:
+    def _evaluate_tier(self, tier: str, ports: PortSet, decisions: list[PortDecision]) -> PortSet:
         """Evaluate *tier* by priority, appending to *decisions*. Return the *ports* that may reach the next tier.
 
         Policies with equal priority may be evaluated in any order.
         """
         first = len(decisions)
-        for _, equals in groupby(self._of_tier(tier), lambda policy: policy.priority):
-            for remaining in [self._ask(policy, ports, decisions) for policy in equals]:
+        for _, equals in groupby(self._policies_in_tier(tier), lambda policy: policy.priority):
+            for remaining in [self._evaluate_policy(policy, ports, decisions) for policy in equals]:
                 ports &= remaining
         for decision in decisions[first:]:
             if decision.action == PASS:
                 ports |= decision.ports
         return ports
 
-    def _ask(self, policy: NetworkPolicy, ports: PortSet, decisions: list[Decision]) -> PortSet:
+    def _evaluate_policy(self, policy: NetworkPolicy, ports: PortSet, decisions: list[PortDecision]) -> PortSet:
         """Evaluate the rules of *policy*, appending to *decisions*.
 
         Return the *ports* that no rule certainly decides.
         """
         for rule in policy.rules(self.name) or ():
             match = self.match(rule.peers)
-            if match != NO and (taken := ports & ports_of(rule.ports, self.named_ports)):
-                decisions.append(Decision(rule.action, taken, (policy,), rule, match))
+            if match != NO and (taken := ports & resolve_rule_ports(rule.ports, self.named_ports)):
+                decisions.append(PortDecision(rule.action, taken, (policy,), rule, match))
                 if match == YES:
                     ports -= taken
         return ports

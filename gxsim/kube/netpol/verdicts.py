@@ -6,17 +6,17 @@ from pathlib import PurePath
 
 from gxsim.kube.netpol.peer_classes import MAYBE, NO
 from gxsim.kube.netpol.ranges import NO_PORTS, PortSet
-from gxsim.kube.netpol.tiers import Decision, Side, ports_of
-from gxsim.model.k8s.network_policy import ACCEPT, DENY, EGRESS, INGRESS, OF_PLUGIN, NetworkPolicy, PolicyRule
+from gxsim.kube.netpol.tiers import ConnectionSide, PortDecision, resolve_rule_ports
+from gxsim.model.k8s.network_policy import ACCEPT, CNI_TIER, DENY, EGRESS, INGRESS, NetworkPolicy, PolicyRule
 
 Clause = tuple[str | NetworkPolicy, ...]  # Parts of a sentence. A policy is printed as namespace/name.
 
-MOST_NAMED = 3  # Policies named in one clause.
+MAX_NAMED_POLICIES = 3  # Policies named in one clause.
 TO_IT = {INGRESS: "ingress to it", EGRESS: "egress to it"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Verdict:
+class ConnectionVerdict:
     """The verdict on a connection. ``allowed`` is False only if it is certainly denied.
 
     ``is_certain`` is False if it may be denied. ``side`` is the side that denies or may deny it, or egress if both do.
@@ -51,26 +51,26 @@ class Verdict:
         return "".join(texts)
 
 
-NO_POLICY = Verdict(allowed=True, clause=("no policy restricts it",))
-NOT_ENFORCED = Verdict(allowed=True, clause=("the network plugin does not enforce policies",))
-ITSELF = Verdict(allowed=True, clause=("a pod can always reach itself",))
-OWN_NODE = Verdict(allowed=True, clause=("a node can always reach its own pods",))
+NO_POLICY = ConnectionVerdict(allowed=True, clause=("no policy restricts it",))
+NOT_ENFORCED = ConnectionVerdict(allowed=True, clause=("the network plugin does not enforce policies",))
+ITSELF = ConnectionVerdict(allowed=True, clause=("a pod can always reach itself",))
+OWN_NODE = ConnectionVerdict(allowed=True, clause=("a node can always reach its own pods",))
 
 
-def verdict_of(egress: Side, ingress: Side, requested: PortSet) -> Verdict:
+def evaluate_connection(egress: ConnectionSide, ingress: ConnectionSide, requested: PortSet) -> ConnectionVerdict:
     """Return the verdict on a connection to any of the *requested* ports, given its two sides."""
     leaving, arriving = egress.open_ports(), ingress.open_ports()
-    both = leaving.within(arriving)
+    both = leaving.intersect(arriving)
     if ports := both.certain & requested:
-        return _acceptance((egress, ingress), _first(ports))
+        return _explain_allowed((egress, ingress), _first_port(ports))
     if ports := both.possible & requested:
-        return _doubt(ingress if _first(ports) <= leaving.certain else egress, _first(ports))
+        return _explain_uncertain(ingress if _first_port(ports) <= leaving.certain else egress, _first_port(ports))
     if ports := leaving.possible & requested:
-        return _refusal(ingress, ports)
-    return _refusal(egress, requested)
+        return _explain_denied(ingress, ports)
+    return _explain_denied(egress, requested)
 
 
-def unless_on_one_node(verdict: Verdict) -> Verdict:
+def allow_if_same_node(verdict: ConnectionVerdict) -> ConnectionVerdict:
     """Make a denial uncertain, for a hostNetwork source that may be on the same node as the target."""
     if verdict.allowed:
         return verdict
@@ -79,18 +79,18 @@ def unless_on_one_node(verdict: Verdict) -> Verdict:
     )
 
 
-def _first(ports: PortSet) -> PortSet:
+def _first_port(ports: PortSet) -> PortSet:
     return PortSet((ports.edges[0], ports.edges[0] + 1))
 
 
-def _about(side: Side, ports: PortSet) -> list[Decision]:
+def _decisions_for(side: ConnectionSide, ports: PortSet) -> list[PortDecision]:
     return [decision for decision in side.decisions() if decision.ports & ports]
 
 
-def _acceptance(sides: Iterable[Side], port: PortSet) -> Verdict:
+def _explain_allowed(sides: Iterable[ConnectionSide], port: PortSet) -> ConnectionVerdict:
     """Explain which rules allow a connection to *port*."""
     by_side = {
-        side.name: [decision for decision in _about(side, port) if decision.action == ACCEPT and decision.rule]
+        side.name: [decision for decision in _decisions_for(side, port) if decision.action == ACCEPT and decision.rule]
         for side in sides
     }
     accepting = {
@@ -98,20 +98,20 @@ def _acceptance(sides: Iterable[Side], port: PortSet) -> Verdict:
     }
     if not accepting:
         return NO_POLICY
-    clause = _join([(*_by_rule(decision), f" allows the {name}") for name, decision in accepting.items()])
-    return _with_deciders(Verdict(allowed=True, clause=clause), list(accepting.values()))
+    clause = _join([(*_describe_rule(decision), f" allows the {name}") for name, decision in accepting.items()])
+    return _with_deciders(ConnectionVerdict(allowed=True, clause=clause), list(accepting.values()))
 
 
-def _refusal(side: Side, ports: PortSet) -> Verdict:
+def _explain_denied(side: ConnectionSide, ports: PortSet) -> ConnectionVerdict:
     """Explain which policy or rule on *side* denies *ports*."""
-    denials = [decision for decision in _about(side, ports) if decision.action == DENY]
-    denials = [decision for decision in denials if decision.policies[0].tier != OF_PLUGIN]
+    denials = [decision for decision in _decisions_for(side, ports) if decision.action == DENY]
+    denials = [decision for decision in denials if decision.policies[0].tier != CNI_TIER]
     denial = next((decision for decision in denials if decision.match != MAYBE), denials[0])
-    verdict = _with_deciders(Verdict(allowed=False, side=side.name, clause=()), [denial])
+    verdict = _with_deciders(ConnectionVerdict(allowed=False, side=side.name, clause=()), [denial])
     if denial.rule:
-        return replace(verdict, clause=(*_by_rule(denial), f" denies {TO_IT[side.name]}"))
+        return replace(verdict, clause=(*_describe_rule(denial), f" denies {TO_IT[side.name]}"))
     clause = (
-        *_titles(denial.policies),
+        *_describe_policies(denial.policies),
         f" {'does' if len(denial.policies) == 1 else 'do'} not allow {TO_IT[side.name]}",
     )
     if not any(policy.rules(side.name) for policy in denial.policies):
@@ -127,7 +127,7 @@ def _refusal(side: Side, ports: PortSet) -> Verdict:
     )
 
 
-def _near_miss(side: Side, policies: Sequence[NetworkPolicy]) -> tuple[NetworkPolicy, PolicyRule] | None:
+def _near_miss(side: ConnectionSide, policies: Sequence[NetworkPolicy]) -> tuple[NetworkPolicy, PolicyRule] | None:
     """Return a rule of *policies* that matches the peer on other ports, preferring one with a pod selector."""
     rules = [
         (policy, rule) for policy in policies for rule in policy.rules(side.name) or () if side.match(rule.peers) != NO
@@ -135,32 +135,35 @@ def _near_miss(side: Side, policies: Sequence[NetworkPolicy]) -> tuple[NetworkPo
     return min(rules, key=lambda pair: not (pair[1].peers and pair[1].peers.pods), default=None)
 
 
-def _ports_text(rule: PolicyRule, side: Side) -> str:
-    ports = ports_of(rule.ports, side.named_ports)
+def _ports_text(rule: PolicyRule, side: ConnectionSide) -> str:
+    ports = resolve_rule_ports(rule.ports, side.named_ports)
     if ports != NO_PORTS:
         return str(ports)
     return f"the port named {', '.join(port.name for port in rule.ports)}, which it does not have"
 
 
-def _doubt(side: Side, port: PortSet) -> Verdict:
+def _explain_uncertain(side: ConnectionSide, port: PortSet) -> ConnectionVerdict:
     """Explain why it is uncertain whether *side* allows *port*."""
-    decisions = [decision for decision in _about(side, port) if decision.policies]
-    unsupported = [decision for decision in decisions if decision.policies[0].tier == OF_PLUGIN]
+    decisions = [decision for decision in _decisions_for(side, port) if decision.policies]
+    unsupported = [decision for decision in decisions if decision.policies[0].tier == CNI_TIER]
     unmatched = [decision for decision in decisions if decision.match == MAYBE]
     clause: Clause
     if unsupported:
-        clause = *_titles(unsupported[0].policies[:1]), f" (rules not simulated) may allow or deny {TO_IT[side.name]}"
+        clause = (
+            *_describe_policies(unsupported[0].policies[:1]),
+            f" (rules not simulated) may allow or deny {TO_IT[side.name]}",
+        )
     elif unmatched:
-        clause = *_by_rule(unmatched[0]), f" depends on {_unknown(unmatched[0], side)}"
+        clause = *_describe_rule(unmatched[0]), f" depends on {_describe_missing_input(unmatched[0], side)}"
     else:
         ruled = [decision.policies[0] for decision in decisions if decision.rule]
         tied = [a for a in ruled if any(a is not b and (a.tier, a.priority) == (b.tier, b.priority) for b in ruled)]
-        clause = *_titles(tied), f" have the same priority and disagree on {TO_IT[side.name]}"
-    verdict = Verdict(allowed=True, is_certain=False, side=side.name, clause=clause)
+        clause = *_describe_policies(tied), f" have the same priority and disagree on {TO_IT[side.name]}"
+    verdict = ConnectionVerdict(allowed=True, is_certain=False, side=side.name, clause=clause)
     return _with_deciders(verdict, [*unsupported, *unmatched, *decisions])
 
 
-def _unknown(decision: Decision, side: Side) -> str:
+def _describe_missing_input(decision: PortDecision, side: ConnectionSide) -> str:
     """Describe the missing information that would decide whether the rule of *decision* matches."""
     peers = decision.rule.peers if decision.rule else None
     assert peers is not None
@@ -171,28 +174,28 @@ def _unknown(decision: Decision, side: Side) -> str:
     )
 
 
-def _with_deciders(verdict: Verdict, decisions: Sequence[Decision]) -> Verdict:
+def _with_deciders(verdict: ConnectionVerdict, decisions: Sequence[PortDecision]) -> ConnectionVerdict:
     """Return *verdict* with the policies and rules of *decisions*."""
     policies = dict.fromkeys(policy for decision in decisions for policy in decision.policies)
     rules = dict.fromkeys((decision.policies[0], decision.rule) for decision in decisions if decision.rule)
     return replace(verdict, policies=tuple(policies), rules=tuple(rules))
 
 
-def _by_rule(decision: Decision) -> Clause:
+def _describe_rule(decision: PortDecision) -> Clause:
     """Describe the rule of *decision*, as in ``ingress[0] of NetworkPolicy shop/cart``."""
     assert decision.rule is not None
     name = f" ({decision.rule.name})" if decision.rule.name else ""
-    return f"{decision.rule.path}{name} of ", *_titles(decision.policies[:1])
+    return f"{decision.rule.path}{name} of ", *_describe_policies(decision.policies[:1])
 
 
-def _titles(policies: Iterable[NetworkPolicy]) -> Clause:
+def _describe_policies(policies: Iterable[NetworkPolicy]) -> Clause:
     """List *policies*, as in ``NetworkPolicies shop/a and shop/b``."""
     first, *others = dict.fromkeys(policies)
     if not others:
         return f"{first.kind} ", first
     keys: list[Clause] = [(policy,) for policy in (first, *others)]
-    if len(keys) > MOST_NAMED:
-        keys[MOST_NAMED - 1 :] = [(f"{len(keys) - MOST_NAMED + 1} more",)]
+    if len(keys) > MAX_NAMED_POLICIES:
+        keys[MAX_NAMED_POLICIES - 1 :] = [(f"{len(keys) - MAX_NAMED_POLICIES + 1} more",)]
     return f"{first.kind.removesuffix('y')}ies ", *_join(keys)
 
 

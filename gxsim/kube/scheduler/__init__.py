@@ -4,27 +4,27 @@
 preempt, and ``queue`` runs the scheduler during a simulation.
 """
 
-from gxsim.kube.scheduler.decision import Candidate, Decision, Diagnosis, Explanation, Nomination
+from gxsim.kube.scheduler.decision import Decision, Diagnosis, Nomination, PreemptionCandidate, SchedulingExplanation
 from gxsim.kube.scheduler.framework import Framework
 from gxsim.kube.scheduler.place import place
-from gxsim.kube.scheduler.status import UNRESOLVABLE, UNSCHEDULABLE, Refusal
+from gxsim.kube.scheduler.status import UNRESOLVABLE, UNSCHEDULABLE, Rejection
 from gxsim.kube.scheduler.trial_state import trial_state
 from gxsim.kube.scheduler.volumes import PodVolumes, bind_volumes, provisioned_volume
-from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, Profile, ScoringStrategy
+from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, SchedulerProfile, ScoringStrategy
 
 __all__ = [
     "DEFAULT_PROFILE",
     "UNRESOLVABLE",
     "UNSCHEDULABLE",
-    "Candidate",
     "Decision",
     "Diagnosis",
-    "Explanation",
     "Framework",
     "Nomination",
     "PodVolumes",
-    "Profile",
-    "Refusal",
+    "PreemptionCandidate",
+    "Rejection",
+    "SchedulerProfile",
+    "SchedulingExplanation",
     "ScoringStrategy",
     "bind_volumes",
     "place",

@@ -7,12 +7,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.scheduler import registry
+from gxsim.kube.scheduler.binding_log import BindingLog, PodCounts
 from gxsim.kube.scheduler.decision import Diagnosis
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugin import (
     ClaimFilter,
     Constraints,
     Demand,
+    FilterContext,
     Handle,
     NodeScore,
     NormalisedTemplateScore,
@@ -21,37 +23,35 @@ from gxsim.kube.scheduler.plugin import (
     PodScore,
     PreFilter,
     ResourceScore,
-    Situation,
     TemplateFilter,
     TemplateScore,
 )
 from gxsim.kube.scheduler.plugins.node_affinity import NodeAffinity
 from gxsim.kube.scheduler.plugins.node_resources_fit import NodeResourcesFit
 from gxsim.kube.scheduler.plugins.volume_binding import VolumeBinding
-from gxsim.kube.scheduler.requested_resources import PodCounts, RequestedResources
-from gxsim.kube.scheduler.status import ALL, UNRESOLVABLE, Refusal, Rows, Verdict
+from gxsim.kube.scheduler.status import ALL, UNRESOLVABLE, FilterVerdict, Rejection, Rows
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.k8s.scheduler_profile import Profile
+from gxsim.model.k8s.scheduler_profile import SchedulerProfile
 
-_PRUNED = Refusal.of("", UNRESOLVABLE, Constraint.NODE_AFFINITY_BY_NAME)
+_PRUNED = Rejection.of("", UNRESOLVABLE, Constraint.NODE_AFFINITY_BY_NAME)
 
 # (plugin name, weight, scores with shape (nodes,) or one score for all nodes)
-Weighted = tuple[str, int, NDArray[np.int64] | int]
+WeightedScore = tuple[str, int, NDArray[np.int64] | int]
 
 
 class ActivePlugins:
     """The filter and score plugins of *profile*, grouped by what their results depend on."""
 
-    def __init__(self, nodes: NodeTable, bindings: RequestedResources, profile: Profile):
+    def __init__(self, nodes: NodeTable, bindings: BindingLog, profile: SchedulerProfile):
         self.nodes = nodes
         handle = Handle(nodes, bindings, profile)
         self._plugins: dict[str, Plugin] = {plugin.name: plugin(handle) for plugin in registry.PLUGINS}
         self.fit = cast(NodeResourcesFit, self._plugins[NodeResourcesFit.name])
         self.binding = cast(VolumeBinding, self._plugins[VolumeBinding.name])
         self._affinity = cast(NodeAffinity, self._plugins[NodeAffinity.name])
-        self.filters = registry.filters_of(profile)
-        self._weights = {name: weight for name, weight in registry.weights_of(profile).items() if weight}
+        self.filters = registry.enabled_filters(profile)
+        self._weights = {name: weight for name, weight in registry.score_weights(profile).items() if weight}
         filters = [self._plugins[name] for name in self.filters]
         scores = [self._plugins[name] for name in self._weights]
         self._pre_filters = [plugin for plugin in filters if isinstance(plugin, PreFilter)]
@@ -82,7 +82,7 @@ class ActivePlugins:
     def constraints(self, template: PodTemplate) -> Constraints:
         """Run the filter and score plugins that depend only on the template and on node properties."""
         verdicts = {
-            plugin.name: result for plugin in self._template_filters if (result := plugin.refuse(template)) is not None
+            plugin.name: result for plugin in self._template_filters if (result := plugin.filter(template)) is not None
         }
         mask = self.nodes.state.node_exists.copy()
         for verdict in verdicts.values():
@@ -97,7 +97,7 @@ class ActivePlugins:
             if score is None:
                 continue
             weight, normalised = self._weights[plugin.name], plugin.name in self._normalised
-            if not _differ(score[mask]):  # Every node that could be feasible has the same score.
+            if not _has_distinct_values(score[mask]):  # Every node that could be feasible has the same score.
                 uniform = self._normalised[plugin.name].normalise(score, mask) if normalised else score
                 scores[plugin.name] = weight * int(uniform[mask].max(initial=0))
             elif normalised:
@@ -106,16 +106,16 @@ class ActivePlugins:
                 scores[plugin.name] = weight * score
         return Constraints(verdicts=verdicts, mask=mask, names=names, scores=scores, unnormalised=unnormalised)
 
-    def rejection(self, template: PodTemplate) -> Refusal | None:
+    def run_pre_filters(self, template: PodTemplate) -> Rejection | None:
         """Run the PreFilter plugins and return the first rejection, or None."""
         for plugin in self._pre_filters:
-            if (rejection := plugin.reject(template)) is not None:
+            if (rejection := plugin.pre_filter(template)) is not None:
                 return rejection
         return None
 
-    def claim_verdicts(self, template: PodTemplate) -> dict[str, Verdict]:
+    def claim_verdicts(self, template: PodTemplate) -> dict[str, FilterVerdict]:
         """Run the filters that depend on the pod's PVCs, and return their verdicts by plugin name."""
-        return {p.name: v for p in self._claim_filters if (v := p.refuse(template)) is not None}
+        return {p.name: v for p in self._claim_filters if (v := p.filter(template)) is not None}
 
     def prepare(self, demand: Demand) -> None:
         """Let the plugins that depend on other pods store their working data in *demand*."""
@@ -126,7 +126,7 @@ class ActivePlugins:
         prepared, weights = demand.prepared, self._weights
         demand.counts = tuple([part for part in prepared.values() if isinstance(part, PodCounts)])
         filters = [p for name, p in self._pod_filters.items() if name in prepared and p is not self.fit]
-        demand.filters = tuple([p for p in filters if p.may_refuse(demand)])
+        demand.filters = tuple([p for p in filters if p.can_reject(demand)])
         demand.node_scores = tuple([(p, weights[p.name]) for p in self._node_scores if not p.skips(demand)])
         demand.pod_scores = tuple([(p, weights[p.name]) for p in self._pod_scores if p.name in prepared])
 
@@ -136,23 +136,23 @@ class ActivePlugins:
 
     # ---- filters -----------------------------------------------------------------------------------------------
 
-    def verdicts(self, demand: Demand, rows: Rows, situation: Situation) -> Iterator[Verdict]:
+    def verdicts(self, demand: Demand, rows: Rows, situation: FilterContext) -> Iterator[FilterVerdict]:
         """Yield each filter's verdict on the node *rows*, in plugin order."""
         for name in self.filters:
             if name in demand.verdicts:
                 verdict = demand.verdicts[name]
-                yield Verdict(verdict.codes[rows], verdict.refusals)
+                yield FilterVerdict(verdict.codes[rows], verdict.rejections)
             elif name in self._pod_filters and name in demand.prepared:
-                result = self._pod_filters[name].refuse(demand, rows, situation)
+                result = self._pod_filters[name].filter(demand, rows, situation)
                 if result is not None:
                     yield result
 
-    def diagnose(self, demand: Demand, situation: Situation) -> Diagnosis:
+    def diagnose(self, demand: Demand, situation: FilterContext) -> Diagnosis:
         """Run all filters on all nodes, and record the first rejection of each node."""
         codes = np.where(self.nodes.state.node_exists, 0, -1).astype(np.int64)
         if demand.rejection is not None:
             return Diagnosis(codes, (), demand.rejection)
-        rejections: list[Refusal] = []
+        rejections: list[Rejection] = []
         if demand.constraints.names is not None:
             codes[~self.nodes.named(demand.constraints.names) & (codes == 0)] = 1
             rejections.append(_PRUNED)
@@ -160,26 +160,26 @@ class ActivePlugins:
         for verdict in verdicts:
             first = (codes == 0) & (verdict.codes > 0)
             codes[first] = verdict.codes[first] + len(rejections)
-            rejections += verdict.refusals
+            rejections += verdict.rejections
         return Diagnosis(codes, tuple(rejections), verdicts=verdicts)
 
-    def first_refusal(self, demand: Demand, node: int, situation: Situation) -> Refusal | None:
+    def first_rejection(self, demand: Demand, node: int, situation: FilterContext) -> Rejection | None:
         """Return the first filter's rejection of *node* in *situation*, or None if the pod fits there."""
         for verdict in self.verdicts(demand, np.array([node]), situation):
             if verdict.codes[0]:
-                return verdict.refusals[int(verdict.codes[0]) - 1]
+                return verdict.rejections[int(verdict.codes[0]) - 1]
         return None
 
     # ---- scores ------------------------------------------------------------------------------------------------
 
-    def normalised_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> list[Weighted]:
+    def normalised_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> list[WeightedScore]:
         """Return the node property scores that are normalized over the *feasible* nodes."""
         return [
             (name, self._weights[name], self._normalised[name].normalise(scores, feasible))
             for name, scores in demand.constraints.unnormalised.items()
         ]
 
-    def relative_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> list[Weighted]:
+    def relative_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> list[WeightedScore]:
         """Return all scores that depend on the *feasible* set: normalized node scores and inter-pod scores."""
         scores = self.normalised_scores(demand, feasible) if demand.constraints.unnormalised else []
         for plugin, weight in demand.pod_scores:
@@ -198,5 +198,5 @@ class ActivePlugins:
         return {name: np.broadcast_to(score, feasible.shape).astype(np.int64) for name, score in weighted.items()}
 
 
-def _differ(scores: NDArray[np.int64]) -> bool:
+def _has_distinct_values(scores: NDArray[np.int64]) -> bool:
     return len(scores) > 0 and bool((scores != scores[0]).any())

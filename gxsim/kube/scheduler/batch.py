@@ -18,20 +18,20 @@ from numpy.typing import NDArray
 from gxsim.kube.scheduler.active_plugins import ActivePlugins
 from gxsim.kube.scheduler.cached_scores import INFEASIBLE, CachedScores
 from gxsim.kube.scheduler.nodes import NodeTable
-from gxsim.kube.scheduler.plugin import Demand, Load, Outlook
+from gxsim.kube.scheduler.plugin import BatchScore, Demand, NodeLoad
 from gxsim.kube.scheduler.status import ALL
 from gxsim.util.kernels.normalise import bounds
 
-_MOST_PLACES = 2**16  # Limit on the slots ranked at once when a node can take many pods in a row.
+_MAX_SLOTS = 2**16  # Limit on the slots ranked at once when a node can take many pods in a row.
 
 # (pod, ranks, their nodes) -> index of the chosen node
-Choose = Callable[[int, NDArray[np.int64], NDArray[np.intp]], int]
+TieBreaker = Callable[[int, NDArray[np.int64], NDArray[np.intp]], int]
 
 
-class Scale(NamedTuple):
+class Normalization(NamedTuple):
     """A score's normalization at the start of a batch: its bounds, and the number of nodes at each bound."""
 
-    outlook: Outlook
+    outlook: BatchScore
     weight: int
     low: int
     high: int
@@ -39,14 +39,14 @@ class Scale(NamedTuple):
     at_high: int
 
     @classmethod
-    def of(cls, outlook: Outlook, weight: int) -> "Scale":
+    def of(cls, outlook: BatchScore, weight: int) -> "Normalization":
         raw = outlook.raw(ALL, 0)
         low, high = bounds(raw, outlook.counted)
         at_low, at_high = (int(np.count_nonzero((raw == bound) & outlook.counted)) for bound in (low, high))
         return cls(outlook, weight, low, high, at_low, at_high)
 
 
-class Places(NamedTuple):
+class NodeSlots(NamedTuple):
     """Arrays of shape (nodes, depth) for the ``nodes`` a batch can use. ``last`` marks the slots that end the batch."""
 
     nodes: NDArray[np.intp]
@@ -55,7 +55,9 @@ class Places(NamedTuple):
     raw: list[NDArray[np.int64]]  # Raw scores for each normalization.
 
 
-def run_of(plugins: ActivePlugins, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]) -> "Run | None":
+def prepare_batch(
+    plugins: ActivePlugins, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]
+) -> "PodBatch | None":
     """Prepare a batch of pods of *demand*, or return None if they must be scheduled one by one.
 
     *feasible* masks the nodes on which the first pod fits.
@@ -64,20 +66,20 @@ def run_of(plugins: ActivePlugins, demand: Demand, cached: CachedScores, feasibl
         return None
     scales = []
     for plugin, weight in demand.pod_scores:
-        if (outlooks := plugin.outlooks(demand, feasible)) is None:
+        if (outlooks := plugin.batch_scores(demand, feasible)) is None:
             return None
-        scales += [Scale.of(outlook, weight) for outlook in outlooks if outlook.counted.any()]
+        scales += [Normalization.of(outlook, weight) for outlook in outlooks if outlook.counted.any()]
     pods_per_node = min((plugin.pods_per_node(demand) for plugin in demand.filters), default=np.inf)
     if not pods_per_node:
         return None
     steady = np.zeros(plugins.nodes.count, np.int64)
     for _, weight, score in plugins.normalised_scores(demand, feasible):
         steady += score * (weight * plugins.nodes.count)
-    return Run(plugins.nodes, demand, cached, feasible, pods_per_node, scales, steady)
+    return PodBatch(plugins.nodes, demand, cached, feasible, pods_per_node, scales, steady)
 
 
 @dataclass(frozen=True, slots=True)
-class Run:
+class PodBatch:
     """A batch of identical pods. ``steady`` is the constant part of each node's rank, from normalized node scores."""
 
     nodes: NodeTable
@@ -85,37 +87,39 @@ class Run:
     cached: CachedScores
     feasible: NDArray[np.bool_]
     pods_per_node: float
-    scales: list[Scale]
+    scales: list[Normalization]
     steady: NDArray[np.int64]
 
-    def nodes_for(self, pods: Sequence[int], ranked: NDArray[np.int64], choose: Choose | None) -> list[int]:
+    def nodes_for(self, pods: Sequence[int], ranked: NDArray[np.int64], choose: TieBreaker | None) -> list[int]:
         """Return the node rows for as many leading *pods* as can be scheduled in one step.
 
         *ranked* holds the node ranks for the first pod. *choose* breaks ties; by default the first node by name wins.
         """
-        nodes = self._within_reach(len(pods), ranked, with_ties=choose is not None)
+        nodes = self._candidate_nodes(len(pods), ranked, with_ties=choose is not None)
         depth = 2 + len(pods) // len(nodes)
         while True:
-            slots = self._places(nodes, depth)
-            taken = _falling(slots.ranks, len(pods))
-            if (taken % depth < depth - 1).all() or 4 * slots.ranks.size > _MOST_PLACES:
+            slots = self._rank_slots(nodes, depth)
+            taken = _take_best_slots(slots.ranks, len(pods))
+            if (taken % depth < depth - 1).all() or 4 * slots.ranks.size > _MAX_SLOTS:
                 break
             depth *= 4
         if choose is not None:
-            taken = _drawn(slots, pods, choose)
-        return nodes[taken[: self._cut(slots, taken)] // depth].tolist()
+            taken = _take_slots_with_ties(slots, pods, choose)
+        return nodes[taken[: self._count_valid(slots, taken)] // depth].tolist()
 
-    def _within_reach(self, pods: int, ranked: NDArray[np.int64], *, with_ties: bool) -> NDArray[np.intp]:
+    def _candidate_nodes(self, pods: int, ranked: NDArray[np.int64], *, with_ties: bool) -> NDArray[np.intp]:
         """Return the *pods* best nodes, which suffice because one of them is still unused for the last pod."""
         if np.count_nonzero(self.feasible) <= pods:
             return np.flatnonzero(self.feasible)
         lowest = np.partition(ranked, -pods)[-pods]
         return np.flatnonzero(ranked >= (lowest - lowest % self.nodes.count if with_ties else lowest))
 
-    def _places(self, nodes: NDArray[np.intp], depth: int) -> Places:
+    def _rank_slots(self, nodes: NDArray[np.intp], depth: int) -> NodeSlots:
         """Rank *depth* slots on each of *nodes*."""
         rows, extra_pods = np.repeat(nodes, depth), np.tile(np.arange(depth), len(nodes))
-        fits, ranks = self.cached.rank(Load.of(self.nodes.state, self.demand, rows).after(self.demand, extra_pods))
+        fits, ranks = self.cached.rank(
+            NodeLoad.with_pod(self.nodes.state, self.demand, rows).after(self.demand, extra_pods)
+        )
         fits &= extra_pods < self.pods_per_node
         ranks += self.steady[rows]
         # Normalized scores change when the feasible set changes.
@@ -128,9 +132,9 @@ class Run:
         last = np.roll(changes, -1) | (extra_pods == depth - 1)
         shape = (len(nodes), depth)
         ranks = np.where(fits & ~changes, ranks, INFEASIBLE)
-        return Places(nodes, ranks.reshape(shape), last.reshape(shape), [raw.reshape(shape) for raw in raws])
+        return NodeSlots(nodes, ranks.reshape(shape), last.reshape(shape), [raw.reshape(shape) for raw in raws])
 
-    def _cut(self, slots: Places, taken: NDArray[np.intp]) -> int:
+    def _count_valid(self, slots: NodeSlots, taken: NDArray[np.intp]) -> int:
         """Return how many *taken* slots are valid: up to one that ends the batch or moves a normalization bound."""
         ends = slots.last.take(taken)
         for scale, raw in zip(self.scales, slots.raw, strict=True):
@@ -142,7 +146,7 @@ class Run:
         return int(ends.argmax()) + 1 if ends.any() else len(taken)
 
 
-def _falling(ranks: NDArray[np.int64], count: int) -> NDArray[np.intp]:
+def _take_best_slots(ranks: NDArray[np.int64], count: int) -> NDArray[np.intp]:
     """Return the flat indices of the first *count* slots in the order they are taken, or fewer if no more fit."""
     lowest = np.minimum.accumulate(ranks, axis=1).ravel()
     cutoff = max(0, np.partition(lowest, -count)[-count])
@@ -150,7 +154,7 @@ def _falling(ranks: NDArray[np.int64], count: int) -> NDArray[np.intp]:
     return best[np.argsort(-lowest[best], kind="stable")[:count]]
 
 
-def _drawn(slots: Places, pods: Sequence[int], choose: Choose) -> NDArray[np.intp]:
+def _take_slots_with_ties(slots: NodeSlots, pods: Sequence[int], choose: TieBreaker) -> NDArray[np.intp]:
     """Return the flat indices of the slots that *pods* take when *choose* breaks each tie."""
     depth, taken = slots.ranks.shape[1], []
     ranks, extra_pods = slots.ranks[:, 0].copy(), [0] * len(slots.nodes)

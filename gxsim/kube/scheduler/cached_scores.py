@@ -4,8 +4,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.scheduler.active_plugins import ActivePlugins
-from gxsim.kube.scheduler.plugin import Demand, Load
-from gxsim.kube.scheduler.requested_resources import RequestedResources
+from gxsim.kube.scheduler.binding_log import BindingLog
+from gxsim.kube.scheduler.plugin import Demand, NodeLoad
 from gxsim.kube.scheduler.status import ALL, Rows
 from gxsim.util.kernels.fit import MAX_SCORE
 
@@ -22,7 +22,7 @@ class CachedScores:
     received a pod usually loses even with that bound, because replicas are spread, so it rarely needs scoring.
     """
 
-    def __init__(self, plugins: ActivePlugins, bindings: RequestedResources, demand: Demand):
+    def __init__(self, plugins: ActivePlugins, bindings: BindingLog, demand: Demand):
         self._plugins = plugins
         self._state = plugins.nodes.state
         self._journal = bindings
@@ -31,7 +31,7 @@ class CachedScores:
         self._lowest = nodes.count - 1 - nodes.rank  # Rank of each node without its per-node scores.
         self._lowest += sum(demand.constraints.scores.values()) * nodes.count
         # The most that per-node scores can add.
-        self._most = MAX_SCORE * sum(weight for _, weight in demand.node_scores) * nodes.count
+        self._max_gain = MAX_SCORE * sum(weight for _, weight in demand.node_scores) * nodes.count
         self._seen = len(bindings)
         self.feasible = np.zeros(nodes.count, bool)
         self.ranked = np.empty(nodes.count, np.int64)
@@ -53,7 +53,7 @@ class CachedScores:
         if self.overrated:
             self._update(np.array([*self.overrated]))
 
-    def rank(self, load: Load) -> tuple[NDArray[np.bool_], NDArray[np.int64]]:
+    def rank(self, load: NodeLoad) -> tuple[NDArray[np.bool_], NDArray[np.int64]]:
         """Compute the feasibility mask and ranks of the nodes in *load*."""
         plugins, demand = self._plugins, self._demand
         feasible, passes = demand.mask[load.rows], plugins.fit.passes(demand, load)
@@ -71,12 +71,12 @@ class CachedScores:
         return feasible, ranked
 
     def _update(self, rows: Rows) -> None:
-        self.feasible[rows], self.ranked[rows] = self.rank(Load.of(self._state, self._demand, rows))
+        self.feasible[rows], self.ranked[rows] = self.rank(NodeLoad.with_pod(self._state, self._demand, rows))
         self.overrated.clear()
 
     def _overrate(self, node: int) -> None:
         """Update the feasibility of *node*, and give it an upper bound instead of its exact rank."""
         fits = self._demand.mask[node] and self._plugins.fit.fits(self._demand, node, self._state.requested)
         self.feasible[node] = fits
-        self.ranked[node] = self._lowest[node] + self._most if fits else INFEASIBLE
+        self.ranked[node] = self._lowest[node] + self._max_gain if fits else INFEASIBLE
         self.overrated.add(node)

@@ -7,7 +7,7 @@ from functools import cached_property
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.scheduler.status import UNRESOLVABLE, UNSCHEDULABLE, Refusal, Verdict
+from gxsim.kube.scheduler.status import UNRESOLVABLE, UNSCHEDULABLE, FilterVerdict, Rejection
 from gxsim.kube.state import PENDING
 from gxsim.model.k8s.fit_error import Constraint, FitError, NodeCounts, count_violations
 
@@ -22,9 +22,9 @@ class Diagnosis:
     """
 
     codes: NDArray[np.int64]
-    refusals: tuple[Refusal, ...]
-    pod: Refusal | None = None
-    verdicts: tuple[Verdict, ...] = ()
+    rejections: tuple[Rejection, ...]
+    pod: Rejection | None = None
+    verdicts: tuple[FilterVerdict, ...] = ()
 
     @property
     def node_count(self) -> int:
@@ -35,7 +35,7 @@ class Diagnosis:
         """The names of the plugins that rejected the pod. Their ``retry_on`` hints decide when it is retried."""
         if self.pod is not None:
             return frozenset({self.pod.plugin})
-        plugins = {self.refusals[index].plugin for index in np.flatnonzero(np.bincount(self.codes + 1)[2:]).tolist()}
+        plugins = {self.rejections[index].plugin for index in np.flatnonzero(np.bincount(self.codes + 1)[2:]).tolist()}
         # NodeAffinity prunes nodes by name without naming itself.
         return frozenset(plugin or "NodeAffinity" for plugin in plugins)
 
@@ -43,23 +43,23 @@ class Diagnosis:
         """Return a (nodes,) mask of the nodes on which preempting pods could help."""
         if self.pod is not None:
             return np.zeros(len(self.codes), bool)
-        helps = np.array([False, *(r.code == UNSCHEDULABLE for r in self.refusals), False])
+        helps = np.array([False, *(r.code == UNSCHEDULABLE for r in self.rejections), False])
         return helps[self.codes]
 
-    def refusal(self, node: int) -> Refusal | None:
+    def rejection_for(self, node: int) -> Rejection | None:
         """Return the rejection of *node*, or None if the pod fits there."""
         if self.pod is not None:
             return self.pod
         code = int(self.codes[node])
-        return self.refusals[code - 1] if code > 0 else None
+        return self.rejections[code - 1] if code > 0 else None
 
-    def refused_also(self, rejected: Mapping[int, Refusal]) -> "Diagnosis":
+    def with_rejections(self, rejected: Mapping[int, Rejection]) -> "Diagnosis":
         """Return a copy of the diagnosis with the additional rejections in *rejected*, keyed by node row."""
-        codes, rejections = self.codes.copy(), list(self.refusals)
+        codes, rejections = self.codes.copy(), list(self.rejections)
         for node, rejection in rejected.items():
             rejections.append(rejection)
             codes[node] = len(rejections)
-        return replace(self, codes=codes, refusals=tuple(rejections))
+        return replace(self, codes=codes, rejections=tuple(rejections))
 
     @cached_property
     def blocking(self) -> "Diagnosis":
@@ -67,10 +67,10 @@ class Diagnosis:
 
         A request that exceeds the node's allocatable resources is reported as well.
         """
-        codes, rejections = self.codes.copy(), list(self.refusals)
+        codes, rejections = self.codes.copy(), list(self.rejections)
         is_full = np.array([False, *(rejection.is_capacity_shortage for rejection in rejections), False])[codes]
         for verdict in self.verdicts if is_full.any() else ():
-            for number, rule in enumerate(verdict.refusals, 1):
+            for number, rule in enumerate(verdict.rejections, 1):
                 if rule.is_capacity_shortage:
                     continue
                 is_hidden = is_full & (verdict.codes == number)
@@ -94,12 +94,12 @@ class Diagnosis:
         return FitError(self.node_count, reported, hidden, blocking)
 
     def _count_violations(self) -> NodeCounts:
-        counts = np.bincount(self.codes[self.codes > 0], minlength=len(self.refusals) + 1)[1:].tolist()
-        return count_violations(zip((rejection.violations for rejection in self.refusals), counts, strict=True))
+        counts = np.bincount(self.codes[self.codes > 0], minlength=len(self.rejections) + 1)[1:].tolist()
+        return count_violations(zip((rejection.violations for rejection in self.rejections), counts, strict=True))
 
 
 @dataclass(frozen=True, slots=True)
-class Candidate:
+class PreemptionCandidate:
     """A node on which preemption would make the pod fit, with its victims, most important first."""
 
     node: int
@@ -117,7 +117,7 @@ class Nomination:
 
     node: int
     victims: tuple[int, ...] = ()
-    candidates: tuple[Candidate, ...] = ()
+    candidates: tuple[PreemptionCandidate, ...] = ()
     tied: tuple[int, ...] = ()
     message: str = ""
     keeps_earlier: bool = False
@@ -148,12 +148,12 @@ class Decision:
         return self.diagnosis.plugins if self.diagnosis is not None else frozenset()
 
     @property
-    def rejections(self) -> Mapping[str, Refusal]:
+    def rejections(self) -> Mapping[str, Rejection]:
         """The first rejection of each node by node name, empty if the pod was scheduled."""
         return dict(self._by_node_name(self.diagnosis)) if self.diagnosis else {}
 
     @property
-    def blockers(self) -> Mapping[str, Refusal]:
+    def blockers(self) -> Mapping[str, Rejection]:
         """The rejection that really blocks the pod on each node, by node name. See ``Diagnosis.blocking``."""
         return dict(self._by_node_name(self.diagnosis.blocking)) if self.diagnosis else {}
 
@@ -168,15 +168,15 @@ class Decision:
         """Return kube-scheduler's message, which is empty when the pod was scheduled."""
         return error.message if (error := self.fit_error) else ""
 
-    def _by_node_name(self, diagnosis: Diagnosis) -> Iterator[tuple[str, Refusal]]:
+    def _by_node_name(self, diagnosis: Diagnosis) -> Iterator[tuple[str, Rejection]]:
         for node, name in enumerate(self.node_names):
-            rejection = diagnosis.refusal(node)
+            rejection = diagnosis.rejection_for(node)
             if rejection is not None and diagnosis.codes[node] >= 0:
                 yield name, rejection
 
 
 @dataclass(frozen=True, slots=True)
-class Explanation:
+class SchedulingExplanation:
     """A scheduling attempt in full detail: each node's first rejection, and the scores of the feasible nodes.
 
     ``scores`` maps each plugin that scored the pod to its weighted scores, with shape (nodes,). ``total`` is their sum,
@@ -191,5 +191,5 @@ class Explanation:
     best: tuple[int, ...]
 
 
-NOT_HELPFUL = Refusal.of("DefaultPreemption", UNRESOLVABLE, Constraint.PREEMPTION_NOT_HELPFUL)
-NO_VICTIMS = Refusal.of("DefaultPreemption", UNRESOLVABLE, Constraint.NO_PREEMPTION_VICTIMS)
+NOT_HELPFUL = Rejection.of("DefaultPreemption", UNRESOLVABLE, Constraint.PREEMPTION_NOT_HELPFUL)
+NO_VICTIMS = Rejection.of("DefaultPreemption", UNRESOLVABLE, Constraint.NO_PREEMPTION_VICTIMS)

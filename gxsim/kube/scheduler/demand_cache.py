@@ -9,31 +9,31 @@ from numpy.typing import NDArray
 
 from gxsim.kube.apiserver.pod_requests import incoming_scored_requests
 from gxsim.kube.scheduler.active_plugins import ActivePlugins
+from gxsim.kube.scheduler.binding_log import BindingLog
 from gxsim.kube.scheduler.cached_scores import CachedScores
 from gxsim.kube.scheduler.plugin import Constraints, Demand
-from gxsim.kube.scheduler.requested_resources import RequestedResources
 from gxsim.model.k8s.pod import PodTemplate
 
-_MOST_KEPT = 512
+_MAX_CACHE_SIZE = 512
 
 
-class _Known(NamedTuple):
+class _CacheEntry(NamedTuple):
     demand: Demand
     cached: CachedScores
     volume_revision: int
 
 
-class Demands:
+class DemandCache:
     """Caches demands by (template, owner).
 
     Templates with the same rules share their constraints. If their requests are equal too, they share their scores.
     """
 
-    def __init__(self, plugins: ActivePlugins, bindings: RequestedResources):
+    def __init__(self, plugins: ActivePlugins, bindings: BindingLog):
         self._plugins = plugins
         self._state = plugins.nodes.state
-        self._requested_resources = bindings
-        self._known: OrderedDict[tuple[int, int], _Known] = OrderedDict()
+        self._bindings = bindings
+        self._known: OrderedDict[tuple[int, int], _CacheEntry] = OrderedDict()
         self._constraints: OrderedDict[Hashable, Constraints] = OrderedDict()
         self._scores: OrderedDict[Hashable, CachedScores] = OrderedDict()
 
@@ -50,9 +50,9 @@ class Demands:
         key = (state.pod_template.item(pod), state.pod_owner.item(pod))
         known = self._known.get(key)
         if known is None or (known.demand.template.claims and known.volume_revision != state.storage.revision):
-            demand = self.demand(pod, state.templates[key[0]])
-            known = _Known(demand, self._scores_of(demand), state.storage.revision)
-            _keep(self._known, key, known)
+            demand = self.build_demand(pod, state.templates[key[0]])
+            known = _CacheEntry(demand, self._cached_scores(demand), state.storage.revision)
+            _store(self._known, key, known)
         else:
             self._known.move_to_end(key)
         demand, cached, _ = known
@@ -61,14 +61,14 @@ class Demands:
             counts.catch_up()
         return demand, cached
 
-    def demand(self, pod: int, template: PodTemplate) -> Demand:
+    def build_demand(self, pod: int, template: PodTemplate) -> Demand:
         """Build a demand from the requests and owner of *pod* and the scheduling rules of *template*."""
         state, plugins = self._state, self._plugins
         index = state.pod_template.item(pod)
-        constraints = self._constraints_of(template)
+        constraints = self._cached_constraints(template)
         requests = state.template_requests[index]
         verdicts, mask = constraints.verdicts, constraints.mask
-        rejection = plugins.rejection(template)
+        rejection = plugins.run_pre_filters(template)
         if template.claims and rejection is None:
             claim_verdicts = plugins.claim_verdicts(template)
             verdicts = {**verdicts, **claim_verdicts}
@@ -78,7 +78,7 @@ class Demands:
         demand = Demand(
             template=template,
             owner=state.pod_owner.item(pod),
-            signature=self._requested_resources.signature_of(index),
+            signature=self._bindings.signature_of(index),
             constraints=constraints,
             requests=requests,
             requested=tuple([resource for resource in plugins.fit.resources if amounts[resource] > 0]),
@@ -101,27 +101,27 @@ class Demands:
             return np.array(incoming_scored_requests(spec), np.int64)
         return self._state.template_scored[index]
 
-    def _constraints_of(self, template: PodTemplate) -> Constraints:
+    def _cached_constraints(self, template: PodTemplate) -> Constraints:
         key = self._plugins.key(template)
         constraints = self._constraints.get(key)
         if constraints is None:
             constraints = self._plugins.constraints(template)
-            _keep(self._constraints, key, constraints)
+            _store(self._constraints, key, constraints)
         return constraints
 
-    def _scores_of(self, demand: Demand) -> CachedScores:
+    def _cached_scores(self, demand: Demand) -> CachedScores:
         if not self._plugins.scores_by_load(demand) or demand.mask is not demand.constraints.mask:
-            return CachedScores(self._plugins, self._requested_resources, demand)
+            return CachedScores(self._plugins, self._bindings, demand)
         key = (demand.constraints, demand.requests.tobytes(), demand.scored_requests.tobytes(), demand.unknown)
         cached = self._scores.get(key)
         if cached is None:
-            cached = CachedScores(self._plugins, self._requested_resources, demand)
-            _keep(self._scores, key, cached)
+            cached = CachedScores(self._plugins, self._bindings, demand)
+            _store(self._scores, key, cached)
         return cached
 
 
-def _keep(cache: OrderedDict, key: Hashable, value: Any) -> None:
+def _store(cache: OrderedDict, key: Hashable, value: Any) -> None:
     """Store *value* in *cache*, evicting the oldest entry if the cache is full."""
     cache[key] = value
-    if len(cache) > _MOST_KEPT:
+    if len(cache) > _MAX_CACHE_SIZE:
         cache.popitem(last=False)

@@ -7,30 +7,30 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.scheduler.active_plugins import ActivePlugins, Weighted
-from gxsim.kube.scheduler.batch import run_of
+from gxsim.kube.scheduler.active_plugins import ActivePlugins, WeightedScore
+from gxsim.kube.scheduler.batch import prepare_batch
+from gxsim.kube.scheduler.binding_log import BindingLog
 from gxsim.kube.scheduler.cached_scores import INFEASIBLE, CachedScores
-from gxsim.kube.scheduler.decision import Decision, Diagnosis, Explanation, Nomination
-from gxsim.kube.scheduler.demand_cache import Demands
+from gxsim.kube.scheduler.decision import Decision, Diagnosis, Nomination, SchedulingExplanation
+from gxsim.kube.scheduler.demand_cache import DemandCache
 from gxsim.kube.scheduler.nodes import NodeTable
-from gxsim.kube.scheduler.observed_failures import REFUSAL, RefusedBefore, refusing_as_before
+from gxsim.kube.scheduler.observed_failures import OBSERVED_REJECTION, ObservedRejections, nodes_still_rejecting
 from gxsim.kube.scheduler.pinned import PinnedPods
-from gxsim.kube.scheduler.plugin import Demand, Situation
-from gxsim.kube.scheduler.plugins.scheduling_gates import gate
+from gxsim.kube.scheduler.plugin import Demand, FilterContext
+from gxsim.kube.scheduler.plugins.scheduling_gates import gated_rejection
 from gxsim.kube.scheduler.preemption import DefaultPreemption
-from gxsim.kube.scheduler.requested_resources import RequestedResources
-from gxsim.kube.scheduler.status import ALL, Refusal
-from gxsim.kube.scheduler.trial import Trial
+from gxsim.kube.scheduler.status import ALL, Rejection
+from gxsim.kube.scheduler.trial import FitTrial
 from gxsim.kube.scheduler.volumes import PodVolumes, bind_volumes
 from gxsim.kube.state import PENDING, ClusterState
-from gxsim.kube.state.control_plane import Promises
+from gxsim.kube.state.control_plane import NodeReservations
 from gxsim.model.k8s.cluster import PodDisruptionBudget
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, Profile
+from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, SchedulerProfile
 from gxsim.util.rng import Streams
 
-_SHORTEST_RUN = 8  # Smaller batches are faster one by one.
-_LONGEST_RUN = 1024
+_MIN_BATCH_SIZE = 8  # Smaller batches are faster one by one.
+_MAX_BATCH_SIZE = 1024
 
 
 class Framework:
@@ -44,30 +44,30 @@ class Framework:
     def __init__(
         self,
         state: ClusterState,
-        profile: Profile = DEFAULT_PROFILE,
+        profile: SchedulerProfile = DEFAULT_PROFILE,
         ties: Streams | None = None,
         budgets: Callable[[], Sequence[PodDisruptionBudget]] | None = None,
     ):
         self.state = state
         self.profile = profile
-        promises = state.records.take(Promises)
+        promises = state.records.get_or_create(NodeReservations)
         self.nominated = promises.nominated  # pod -> node nominated by preemption
         self.assumed = promises.assumed  # pod -> node reserved while its volumes are provisioned
-        self._refused_before = state.records.take(RefusedBefore)
+        self._observed_rejections = state.records.get_or_create(ObservedRejections)
         self._ties = ties
-        self._budgets = budgets or (lambda: state.cluster.disruption_budgets)
-        self._read_labels()
+        self._get_pdbs = budgets or (lambda: state.cluster.disruption_budgets)
+        self._rebuild()
         self._node_revision, self._cluster = state.node_revision, state.cluster
         self._terms = 0  # Number of known affinity terms.
 
-    def _read_labels(self) -> None:
+    def _rebuild(self) -> None:
         """Rebuild the node index, plugins and caches, which all depend on node labels."""
         self._label_revision = self.state.label_revision
         self._nodes = NodeTable(self.state)
-        self._requested_resources = RequestedResources(self.state)
-        self._long = 4 * len(self._requested_resources) + 1000
-        self._plugins = ActivePlugins(self._nodes, self._requested_resources, self.profile)
-        self._demands = Demands(self._plugins, self._requested_resources)
+        self._bindings = BindingLog(self.state)
+        self._max_log_length = 4 * len(self._bindings) + 1000
+        self._plugins = ActivePlugins(self._nodes, self._bindings, self.profile)
+        self._demands = DemandCache(self._plugins, self._bindings)
         self._pinned = PinnedPods(self._plugins, self.profile)
         self._preemption = DefaultPreemption(self.state)
         self._failures: dict[Hashable, Decision] = {}
@@ -85,7 +85,7 @@ class Framework:
         demand, cached = self._look_up(pod)
         feasible = self._feasible(pod, demand, cached)
         if not np.count_nonzero(feasible):
-            return self._failed_alike(pod, demand, cached)
+            return self._cached_failure(pod, demand, cached)
         scores = self._plugins.relative_scores(demand, feasible)
         node = self._choose(pod, self._ranked(cached, feasible, scores))
         if node in cached.overrated:
@@ -93,7 +93,7 @@ class Framework:
             node = self._choose(pod, self._ranked(cached, feasible, scores))
         return Decision(pod, node, self._nodes.names)
 
-    def decide_runs(self, pods: Iterable[int]) -> Iterator[list[Decision]]:
+    def decide_batches(self, pods: Iterable[int]) -> Iterator[list[Decision]]:
         """Yield the scheduling decisions for *pods* in order, with consecutive identical pods in batches.
 
         The caller must bind each batch before taking the next. Pods in a batch of several always have a node and no
@@ -103,22 +103,22 @@ class Framework:
         templates, owners = self.state.pod_template[rows], self.state.pod_owner[rows]
         firsts = 1 + np.flatnonzero((templates[1:] != templates[:-1]) | (owners[1:] != owners[:-1]))
         for first, end in pairwise([0, *firsts.tolist(), len(rows)]):
-            done = (yield from self._decide_equal(rows[first:end])) if end - first >= _SHORTEST_RUN else 0
+            done = (yield from self._decide_identical(rows[first:end])) if end - first >= _MIN_BATCH_SIZE else 0
             for pod in rows[first + done : end]:
                 yield [self.decide(pod)]
 
-    def explain(self, pod: int) -> Explanation:
+    def explain(self, pod: int) -> SchedulingExplanation:
         """Return every node's rejection or scores for *pod*, without binding it."""
         demand, cached = self._look_up(pod)
         diagnosis = self._diagnose(pod, demand)
         feasible = self._feasible(pod, demand, cached)
         if not feasible.any():
-            return Explanation(pod, diagnosis, feasible, {}, np.full(self._nodes.count, -1), ())
-        total = np.where(feasible, self._settled(demand, cached, feasible) // self._nodes.count, -1)
+            return SchedulingExplanation(pod, diagnosis, feasible, {}, np.full(self._nodes.count, -1), ())
+        total = np.where(feasible, self._exact_ranks(demand, cached, feasible) // self._nodes.count, -1)
         best = np.flatnonzero(total == total.max())
         by_name = best[np.argsort(self._nodes.rank[best])]
         scores = self._plugins.scores(demand, feasible)
-        return Explanation(pod, diagnosis, feasible, scores, total, tuple(by_name.tolist()))
+        return SchedulingExplanation(pod, diagnosis, feasible, scores, total, tuple(by_name.tolist()))
 
     def prepared(self, pod: int, plugin: str) -> Any:
         """Return the current working data of the named *plugin* for *pod*, or None if the plugin skips it."""
@@ -130,13 +130,13 @@ class Framework:
 
     def eligible(self, template: PodTemplate) -> NDArray[np.bool_]:
         """Return the mask of nodes that pass the filters on node properties: name, labels, taints and cordons."""
-        self._notice_changes()
+        self._refresh_caches()
         return self._plugins.constraints(template).mask
 
     def fits_in_place_of(self, pod: int, others: Iterable[int]) -> list[bool]:
         """Return, for each of the bound pods *others*, whether *pod* would fit on its node if only it were removed."""
         demand, _ = self._look_up(pod)
-        trial, fits = Trial(self._plugins, self._requested_resources, demand, {}), []
+        trial, fits = FitTrial(self._plugins, self._bindings, demand, {}), []
         for other in others:
             trial.remove(other, node := self.state.pod_node.item(other))
             fits.append(demand.mask.item(node) and trial.admits(node))
@@ -201,47 +201,49 @@ class Framework:
 
     # ---- fast paths for identical and pinned pods --------------------------------------------------------------
 
-    def _decide_equal(self, pods: list[int]) -> Generator[list[Decision], None, int]:
+    def _decide_identical(self, pods: list[int]) -> Generator[list[Decision], None, int]:
         """Yield decisions for the identical *pods* while batching is possible, and return how many were decided.
 
         After each short batch, exponentially more pods are scheduled singly before batching is tried again.
         """
         done = singles = 0
-        while len(pods) - done >= _SHORTEST_RUN and (nodes := self._run(pods[done : done + _LONGEST_RUN])):
+        while len(pods) - done >= _MIN_BATCH_SIZE and (
+            nodes := self._schedule_batch(pods[done : done + _MAX_BATCH_SIZE])
+        ):
             yield [Decision(pod, node, self._nodes.names) for pod, node in zip(pods[done:], nodes, strict=False)]
             done += len(nodes)
-            singles = 2 * singles + 1 if len(nodes) < _SHORTEST_RUN else 0
+            singles = 2 * singles + 1 if len(nodes) < _MIN_BATCH_SIZE else 0
             yield from ([self.decide(pod)] for pod in pods[done : done + singles])
             done += singles
         return done
 
-    def _run(self, pods: list[int]) -> list[int]:
+    def _schedule_batch(self, pods: list[int]) -> list[int]:
         """Return the nodes for a leading batch of the identical *pods*, or an empty list if they cannot be batched."""
         template = self.state.templates[self.state.pod_template[pods[0]]]
         if template.claims or template.scheduling_gates or self._has_exceptions:
             return []
         demand, cached = self._look_up(pods[0])
         feasible = self._feasible(pods[0], demand, cached)
-        if (batch := run_of(self._plugins, demand, cached, feasible)) is None:
+        if (batch := prepare_batch(self._plugins, demand, cached, feasible)) is None:
             return []
-        return batch.nodes_for(pods, self._settled(demand, cached, feasible), self._choose if self._ties else None)
+        return batch.nodes_for(pods, self._exact_ranks(demand, cached, feasible), self._choose if self._ties else None)
 
     def _pinned_node(self, pod: int, template: PodTemplate) -> int:
         """Return the node that *pod* is pinned to if it certainly fits there, or PENDING to request a full attempt."""
-        self._notice_changes()
-        node = self._pinned.node_of(template)
+        self._refresh_caches()
+        node = self._pinned.pinned_node(template)
         if (
             node == PENDING
-            or self._refused_before.requested
+            or self._observed_rejections.requested
             or node in (*self.nominated.values(), *self.assumed.values())
         ):
             return PENDING
-        return node if self._pinned.surely_fits(pod, node, self._demands.demand) else PENDING
+        return node if self._pinned.surely_fits(pod, node, self._demands.build_demand) else PENDING
 
     @property
     def _has_exceptions(self) -> bool:
         """True if reservations or observed failures reject pods in ways that the plugins do not see."""
-        return bool(self.nominated or self.assumed or self._refused_before.requested)
+        return bool(self.nominated or self.assumed or self._observed_rejections.requested)
 
     # ---- filtering and node selection --------------------------------------------------------------------------
 
@@ -249,39 +251,41 @@ class Framework:
         """Return a (nodes,) mask of the nodes on which the pod fits, or of only its nominated node if that fits."""
         feasible = cached.feasible
         for plugin in demand.filters:
-            verdict = plugin.refuse(demand, ALL, Situation(self.state.requested))
+            verdict = plugin.filter(demand, ALL, FilterContext(self.state.requested))
             if verdict is not None:
                 feasible = feasible & verdict.passes
-        if self._refused_before.requested:
+        if self._observed_rejections.requested:
             feasible = feasible.copy()
-            feasible[refusing_as_before(self.state, pod, self._refused_before)] = False
+            feasible[nodes_still_rejecting(self.state, pod, self._observed_rejections)] = False
         if self.nominated or self.assumed:
             feasible = feasible.copy()
-            feasible[list(self._promised_away(pod, demand, feasible))] = False
+            feasible[list(self._reservation_rejections(pod, demand, feasible))] = False
             nominated_node = self.nominated.get(pod, PENDING)
             if nominated_node != PENDING and feasible[nominated_node]:
                 feasible = np.arange(self._nodes.count) == nominated_node
         return feasible
 
-    def _ranked(self, cached: CachedScores, feasible: NDArray[np.bool_], scores: list[Weighted]) -> NDArray[np.int64]:
+    def _ranked(
+        self, cached: CachedScores, feasible: NDArray[np.bool_], scores: list[WeightedScore]
+    ) -> NDArray[np.int64]:
         """Add the relative *scores* to the cached node ranks. Nodes that are not *feasible* get INFEASIBLE."""
         ranked = cached.ranked
         for _, weight, score in scores:
             ranked = ranked + score * (weight * self._nodes.count)
         return ranked if feasible is cached.feasible else np.where(feasible, ranked, INFEASIBLE)
 
-    def _settled(self, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]) -> NDArray[np.int64]:
+    def _exact_ranks(self, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]) -> NDArray[np.int64]:
         """Return the exact rank of every node, including all scores."""
         cached.settle()
         return self._ranked(cached, feasible, self._plugins.relative_scores(demand, feasible))
 
-    def _promised_away(self, pod: int, demand: Demand, feasible: NDArray[np.bool_]) -> dict[int, Refusal]:
+    def _reservation_rejections(self, pod: int, demand: Demand, feasible: NDArray[np.bool_]) -> dict[int, Rejection]:
         """Return the rejection of each *feasible* node on which the pod does not fit beside the reserved pods."""
-        reserved = self._promised(pod)
-        trial = Trial(self._plugins, self._requested_resources, demand, reserved)
-        return trial.refusals_beside_promised([node for node in reserved if feasible.item(node)])
+        reserved = self._reserved_pods(pod)
+        trial = FitTrial(self._plugins, self._bindings, demand, reserved)
+        return trial.rejections_with_reserved([node for node in reserved if feasible.item(node)])
 
-    def _promised(self, pod: int) -> dict[int, list[int]]:
+    def _reserved_pods(self, pod: int) -> dict[int, list[int]]:
         """Return the pods that *pod* must leave capacity for, by node.
 
         These are all assumed pods, and the nominated pods of equal or higher priority.
@@ -313,67 +317,69 @@ class Framework:
 
     # ---- failures ----------------------------------------------------------------------------------------------
 
-    def _failed_alike(self, pod: int, demand: Demand, cached: CachedScores) -> Decision:
+    def _cached_failure(self, pod: int, demand: Demand, cached: CachedScores) -> Decision:
         """Diagnose an unschedulable pod, reusing the result for equivalent pods until pods or volumes change.
 
         Demands that share cached scores can differ only in their priority and in the inter-pod filters.
         """
         if self._has_exceptions:
-            return self._failed(pod, demand)
+            return self._diagnose_and_preempt(pod, demand)
         if self._failures_at != (moment := (len(self.state.journal), self.state.storage.revision)):
             self._failures_at, self._failures = moment, {}
         template = demand.template
         key = cached, template.priority, template.preemption_policy, (template, demand.owner) if demand.filters else ()
         if known := self._failures.get(key):
             return Decision(pod, PENDING, known.node_names, known.diagnosis, known.nomination)
-        decision = self._failed(pod, demand)
+        decision = self._diagnose_and_preempt(pod, demand)
         if self.preempt(pod, decision) is None:  # The choice of victims also depends on PDBs and start times.
             self._failures[key] = decision
         return decision
 
-    def _failed(self, pod: int, demand: Demand) -> Decision:
+    def _diagnose_and_preempt(self, pod: int, demand: Demand) -> Decision:
         """Diagnose an unschedulable pod and look for pods to preempt."""
         diagnosis = self._diagnose(pod, demand)
         decision = Decision(pod, PENDING, self._nodes.names, diagnosis)
         if self.profile.preemption:
-            trial = Trial(self._plugins, self._requested_resources, demand, self._promised(pod))
+            trial = FitTrial(self._plugins, self._bindings, demand, self._reserved_pods(pod))
             nominated = self.nominated.get(pod, PENDING)
-            decision.nomination = self._preemption.nominate(trial, diagnosis, nominated, self._budgets)
+            decision.nomination = self._preemption.nominate(trial, diagnosis, nominated, self._get_pdbs)
         return decision
 
     def _diagnose(self, pod: int, demand: Demand) -> Diagnosis:
-        diagnosis = self._plugins.diagnose(demand, Situation(self.state.requested))
-        if self._refused_before.requested and diagnosis.pod is None:
-            rejecting = refusing_as_before(self.state, pod, self._refused_before)
-            diagnosis = diagnosis.refused_also({node: REFUSAL for node in rejecting if diagnosis.codes[node] == 0})
+        diagnosis = self._plugins.diagnose(demand, FilterContext(self.state.requested))
+        if self._observed_rejections.requested and diagnosis.pod is None:
+            rejecting = nodes_still_rejecting(self.state, pod, self._observed_rejections)
+            diagnosis = diagnosis.with_rejections(
+                {node: OBSERVED_REJECTION for node in rejecting if diagnosis.codes[node] == 0}
+            )
         if (self.nominated or self.assumed) and diagnosis.pod is None:
-            return diagnosis.refused_also(self._promised_away(pod, demand, diagnosis.codes == 0))
+            return diagnosis.with_rejections(self._reservation_rejections(pod, demand, diagnosis.codes == 0))
         return diagnosis
 
     def _gated(self, pod: int, template: PodTemplate) -> Decision:
-        diagnosis = Diagnosis(np.where(self.state.node_exists, 0, -1), (), gate(template))
+        diagnosis = Diagnosis(np.where(self.state.node_exists, 0, -1), (), gated_rejection(template))
         return Decision(pod, PENDING, self._nodes.names, diagnosis, gated=True)
 
     # ---- caches ------------------------------------------------------------------------------------------------
 
     def _look_up(self, pod: int) -> tuple[Demand, CachedScores]:
         """Return the demand of *pod* and its node scores, both updated to the current state."""
-        self._notice_changes()
+        self._refresh_caches()
         return self._demands.look_up(pod)
 
-    def _notice_changes(self) -> None:
+    def _refresh_caches(self) -> None:
         """Read new bindings, and invalidate the caches affected by changed nodes, objects or affinity terms."""
         state = self.state
-        grown = state.node_revision != self._node_revision and len(self._requested_resources) > self._long
+        grown = state.node_revision != self._node_revision and len(self._bindings) > self._max_log_length
         if state.label_revision != self._label_revision or grown:  # Rebuilding also truncates a long binding log.
-            self._read_labels()
+            self._rebuild()
         if state.node_revision != self._node_revision or state.cluster is not self._cluster:
             self._node_revision, self._cluster = state.node_revision, state.cluster
             self._demands.forget(nodes_changed=True)
             self._pinned.forget()
             self._plugins.forget()
-        self._requested_resources.catch_up()
-        if (terms := len(self._requested_resources.signatures.terms)) != self._terms:
+        self._bindings.catch_up()
+        if (terms := len(self._bindings.signatures.terms)) != self._terms:
             self._terms = terms
             self._demands.forget(nodes_changed=False)
             self._failures.clear()

@@ -46,7 +46,7 @@ class FreeVolumes:
         none = len(self.volumes)
         requirements = (claim.size_bytes, claim.volume_mode, claim.storage_class, claim.selector, claim.access_modes)
         if requirements not in self._serving:
-            self._serving[requirements] = np.array([could_serve(volume, claim) for volume in self.volumes], bool)
+            self._serving[requirements] = np.array([can_bind(volume, claim) for volume in self.volumes], bool)
         left = self._free & self._serving[requirements]
         chosen = np.full(len(self._state.nodes), none)
         for _ in range(len(taken) + 1):  # One of the first len(taken) + 1 PVs in a group is free.
@@ -60,7 +60,7 @@ class FreeVolumes:
         return np.where(chosen < none, chosen, -1)
 
 
-def could_serve(volume: Volume, claim: Claim) -> bool:
+def can_bind(volume: Volume, claim: Claim) -> bool:
     """Return True if *volume* is reserved for *claim* or is unclaimed and compatible, and is large enough."""
     if volume.size_bytes < claim.size_bytes or volume.volume_mode != claim.volume_mode:
         return False

@@ -33,12 +33,12 @@ class Topology(NamedTuple):
     def size(self) -> int:
         return len(self.values)
 
-    def spread_out(self, per_domain: NDArray) -> NDArray:
+    def per_node(self, per_domain: NDArray) -> NDArray:
         """Expand (domains + 1,) values to one per node. Nodes without the label get the last value."""
         return per_domain[:-1] if self.own else per_domain[self.codes]
 
 
-class HeldImage(NamedTuple):
+class ImageSummary(NamedTuple):
     """An image's size, as reported by the first node that has it, and the rows of all nodes that have it."""
 
     size_bytes: int
@@ -70,14 +70,14 @@ class NodeIndex:
         return self._topologies[key]
 
     @cached_property
-    def images(self) -> dict[str, HeldImage]:
+    def images(self) -> dict[str, ImageSummary]:
         """The images present on nodes, under each of their names."""
-        images: dict[str, HeldImage] = {}
+        images: dict[str, ImageSummary] = {}
         for row, node in enumerate(self.nodes):
             for image in node.images:
                 for name in image.names:
                     if name not in images:
-                        images[name] = HeldImage(image.size_bytes, [row])
+                        images[name] = ImageSummary(image.size_bytes, [row])
                     elif images[name].nodes[-1] != row:
                         images[name].nodes.append(row)
         return images
@@ -94,7 +94,7 @@ class NodeTable:
     """The fixed properties of a state's nodes, with the label lookups that plugins share."""
 
     def __init__(self, state: ClusterState):
-        known = state.records.take(KnownNodes)
+        known = state.records.get_or_create(KnownNodes)
         if known.index is None or known.index.nodes != state.nodes:
             known.index = NodeIndex(state.nodes)
         self.state, self.index = state, known.index
@@ -120,7 +120,7 @@ class NodeTable:
             else:
                 labels = [*({requirement.key: value} for value in topology.values), {}]
                 matches = np.array([requirement.matches(candidate) for candidate in labels], bool)
-            matching = self._matching[requirement] = topology.spread_out(matches)
+            matching = self._matching[requirement] = topology.per_node(matches)
         return matching
 
     def labelled(self, labels: Mapping[str, str]) -> NDArray[np.bool_]:
@@ -135,10 +135,10 @@ class NodeTable:
         mask = np.zeros(self.count, bool)
         for term in selector.terms:
             if term.expressions or term.fields:
-                mask |= self._meets(term)
+                mask |= self._match_term(term)
         return mask
 
-    def _meets(self, term: NodeSelectorTerm) -> NDArray[np.bool_]:
+    def _match_term(self, term: NodeSelectorTerm) -> NDArray[np.bool_]:
         mask = np.ones(self.count, bool)
         for expression in term.expressions:
             mask &= self.matching(expression)

@@ -9,28 +9,28 @@ from dataclasses import dataclass, field
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.scheduler.status import UNRESOLVABLE, Refusal
+from gxsim.kube.scheduler.status import UNRESOLVABLE, Rejection
 from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.model.k8s.fit_error import Constraint
 
-Key = tuple[int, int]  # (owner row, pod row for a bare pod or else -1)
-REFUSAL = Refusal.of("RefusedBefore", UNRESOLVABLE, Constraint.REJECTED_IN_SNAPSHOT)
+RejectionKey = tuple[int, int]  # (owner row, pod row for a bare pod or else -1)
+OBSERVED_REJECTION = Rejection.of("RefusedBefore", UNRESOLVABLE, Constraint.REJECTED_IN_SNAPSHOT)
 
 
 @dataclass(slots=True)
-class RefusedBefore:
+class ObservedRejections:
     """State record of each node's requested resources when it rejected a pod, by the pod's owner."""
 
-    requested: dict[Key, dict[int, NDArray[np.int64]]] = field(default_factory=dict)
+    requested: dict[RejectionKey, dict[int, NDArray[np.int64]]] = field(default_factory=dict)
 
 
-def refuse_as_before(state: ClusterState, pod: int, nodes: NDArray[np.bool_]) -> None:
+def record_observed_rejection(state: ClusterState, pod: int, nodes: NDArray[np.bool_]) -> None:
     """Make the nodes in the mask *nodes* reject *pod* and its siblings until enough capacity is freed."""
     requested = {node: state.requested[node].copy() for node in np.flatnonzero(nodes).tolist()}
-    state.records.take(RefusedBefore).requested.setdefault(_key(state, pod), requested)
+    state.records.get_or_create(ObservedRejections).requested.setdefault(_key(state, pod), requested)
 
 
-def refusing_as_before(state: ClusterState, pod: int, record: RefusedBefore) -> list[int]:
+def nodes_still_rejecting(state: ClusterState, pod: int, record: ObservedRejections) -> list[int]:
     """Return the nodes that still reject *pod* because they have freed less than it requests."""
     requests = state.template_requests[state.pod_template[pod]]
     requested = record.requested.get(_key(state, pod), {})
@@ -41,6 +41,6 @@ def refusing_as_before(state: ClusterState, pod: int, record: RefusedBefore) -> 
     ]
 
 
-def _key(state: ClusterState, pod: int) -> Key:
+def _key(state: ClusterState, pod: int) -> RejectionKey:
     owner = int(state.pod_owner[pod])
     return owner, pod if owner == NO_OWNER else -1

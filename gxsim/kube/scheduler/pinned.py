@@ -6,11 +6,11 @@ from operator import attrgetter
 
 from gxsim.kube.scheduler.active_plugins import ActivePlugins
 from gxsim.kube.scheduler.nodes import NAME_FIELD
-from gxsim.kube.scheduler.plugin import Demand, Situation
+from gxsim.kube.scheduler.plugin import Demand, FilterContext
 from gxsim.kube.scheduler.plugins.node_affinity import NodeAffinity
 from gxsim.kube.state import PENDING
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.k8s.scheduler_profile import Profile
+from gxsim.model.k8s.scheduler_profile import SchedulerProfile
 
 _all_but_the_pin = attrgetter(*(field.name for field in fields(PodTemplate) if field.name != "node_affinity"))
 
@@ -18,7 +18,7 @@ _all_but_the_pin = attrgetter(*(field.name for field in fields(PodTemplate) if f
 class PinnedPods:
     """Checks only the target node of a pinned pod. Templates that differ only in their pin share one demand."""
 
-    def __init__(self, plugins: ActivePlugins, profile: Profile):
+    def __init__(self, plugins: ActivePlugins, profile: SchedulerProfile):
         self._plugins = plugins
         self._state = plugins.nodes.state
         self._profile = profile
@@ -29,7 +29,7 @@ class PinnedPods:
         """Drop the cached demands."""
         self._demands.clear()
 
-    def node_of(self, template: PodTemplate) -> int:
+    def pinned_node(self, template: PodTemplate) -> int:
         """Return the node row if the template's node affinity consists of one node name, otherwise PENDING."""
         terms = template.node_affinity.terms if template.node_affinity else ()
         if len(terms) != 1 or terms[0].expressions or len(terms[0].fields) != 1:
@@ -47,7 +47,7 @@ class PinnedPods:
         for counts in demand.counts if demand.filters else ():
             counts.catch_up()
         for plugin in demand.filters:
-            verdict = plugin.refuse(demand, slice(node, node + 1), Situation(requested))
+            verdict = plugin.filter(demand, slice(node, node + 1), FilterContext(requested))
             if verdict is not None and verdict.codes[0]:
                 return False
         return True

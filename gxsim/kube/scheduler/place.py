@@ -8,7 +8,7 @@ from gxsim.kube.scheduler.decision import Decision
 from gxsim.kube.scheduler.framework import Framework
 from gxsim.kube.scheduler.plugins.priority_sort import sorted_queue
 from gxsim.kube.state import PENDING, ClusterState
-from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, Profile
+from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, SchedulerProfile
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.rng import Streams
 
@@ -17,7 +17,7 @@ def place(
     state: ClusterState,
     pods: Iterable[int] | None = None,
     *,
-    profile: Profile = DEFAULT_PROFILE,
+    profile: SchedulerProfile = DEFAULT_PROFILE,
     ties: Streams | None = None,
 ) -> list[Decision]:
     """Try to schedule each of *pods* once in queue order, bind those that fit, and return the decisions.
@@ -30,7 +30,7 @@ def place(
         pods = np.flatnonzero(state.pod_active & (state.pod_node == PENDING)).tolist()
     decisions = []
     with collector_paused():  # Garbage collection over all decisions would take a fifth of the time.
-        for batch in framework.decide_runs(sorted_queue(state, pods)):
+        for batch in framework.decide_batches(sorted_queue(state, pods)):
             framework.bind_all(batch)
             decisions += batch
     return decisions

@@ -25,12 +25,12 @@ from typing import Any, ClassVar, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.kube.scheduler.binding_log import BindingLog, PodCounts
 from gxsim.kube.scheduler.nodes import NodeTable
-from gxsim.kube.scheduler.requested_resources import PodCounts, RequestedResources
-from gxsim.kube.scheduler.status import Refusal, Rows, Verdict
+from gxsim.kube.scheduler.status import FilterVerdict, Rejection, Rows
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.k8s.scheduler_profile import Profile
+from gxsim.model.k8s.scheduler_profile import SchedulerProfile
 
 POD_ADDED, POD_REMOVED, NODE_CHANGED, VOLUME_CHANGED = "pod added", "pod removed", "node changed", "volume changed"
 # A new taint or cordon does not requeue the pods that it excludes: isSchedulableAfterNodeChange in kubernetes
@@ -39,7 +39,7 @@ NODE_RESTRICTED = "node restricted"
 ANY_EVENT = frozenset({POD_ADDED, POD_REMOVED, NODE_CHANGED, NODE_RESTRICTED, VOLUME_CHANGED})
 
 
-class Situation(NamedTuple):
+class FilterContext(NamedTuple):
     """The pods that a filter must consider: those in the state, minus ``gone``, plus ``nominated``.
 
     ``requested`` has shape (nodes, resources) and already includes these changes.
@@ -54,7 +54,7 @@ class Situation(NamedTuple):
 class Constraints:
     """Results that depend only on a template's rules and on node properties, keyed by plugin name."""
 
-    verdicts: Mapping[str, Verdict]
+    verdicts: Mapping[str, FilterVerdict]
     mask: NDArray[np.bool_]  # (nodes,) the node exists and passes all of these filters
     names: frozenset[str] | None  # The only nodes considered, or None for all.
     scores: Mapping[str, NDArray[np.int64] | int]  # Weighted: (nodes,), or one score for all nodes.
@@ -76,9 +76,9 @@ class Demand:
     requested: tuple[int, ...]  # Columns of the resources with a request above 0.
     unknown: tuple[str, ...]  # Requested resources that no node offers.
     scored_requests: NDArray[np.int64]  # CPU and memory as LeastAllocated counts them.
-    verdicts: Mapping[str, Verdict]  # From the node property filters and the PVC filters.
+    verdicts: Mapping[str, FilterVerdict]  # From the node property filters and the PVC filters.
     mask: NDArray[np.bool_]  # (nodes,) passes all of those verdicts
-    rejection: Refusal | None
+    rejection: Rejection | None
     prepared: dict[str, Any] = field(default_factory=dict)
     filters: tuple["PodFilter", ...] = ()  # Pod filters that may reject it, except NodeResourcesFit.
     node_scores: tuple[tuple["NodeScore", int], ...] = ()  # (plugin, weight) for the plugins that score this pod
@@ -86,7 +86,7 @@ class Demand:
     counts: tuple[PodCounts, ...] = ()  # Prepared data that tracks bindings.
 
 
-class Load(NamedTuple):
+class NodeLoad(NamedTuple):
     """The requested resources of the nodes in ``rows`` after adding a pod. Fields mirror the state's columns."""
 
     rows: Rows
@@ -94,20 +94,20 @@ class Load(NamedTuple):
     scored_requested: NDArray[np.int64]  # (rows, 2)
 
     @classmethod
-    def of(cls, state: ClusterState, demand: Demand, rows: Rows) -> "Load":
+    def with_pod(cls, state: ClusterState, demand: Demand, rows: Rows) -> "NodeLoad":
         """Return the load of the node *rows* with one pod of *demand* added."""
-        requested, scored = rows_of(state.requested, rows), rows_of(state.scored_requested, rows)
+        requested, scored = take_rows(state.requested, rows), take_rows(state.scored_requested, rows)
         return cls(rows, requested + demand.requests, scored + demand.scored_requests)
 
-    def after(self, demand: Demand, extra_pods: NDArray[np.int64]) -> "Load":
+    def after(self, demand: Demand, extra_pods: NDArray[np.int64]) -> "NodeLoad":
         """Return the load with *extra_pods* more pods of *demand* on each row."""
         requested = self.requested + np.outer(demand.requests, extra_pods).T
-        return Load(
+        return NodeLoad(
             self.rows, requested, self.scored_requested + np.outer(demand.template.scored_requests, extra_pods).T
         )
 
 
-def rows_of(table: NDArray, rows: Rows) -> NDArray:
+def take_rows(table: NDArray, rows: Rows) -> NDArray:
     """Return ``table[rows]`` for a column-major table, keeping the result column-major."""
     return table[rows] if isinstance(rows, slice) else table.T.take(rows, axis=1).T
 
@@ -116,8 +116,8 @@ class Handle(NamedTuple):
     """The shared objects that a plugin is constructed with."""
 
     nodes: NodeTable
-    requested_resources: RequestedResources
-    profile: Profile
+    bindings: BindingLog
+    profile: SchedulerProfile
 
 
 class Plugin(ABC):
@@ -151,25 +151,25 @@ class PreFilter(Filter):
     """Rejects a pod before any node is considered."""
 
     @abstractmethod
-    def reject(self, template: PodTemplate) -> Refusal | None:
+    def pre_filter(self, template: PodTemplate) -> Rejection | None:
         """Return the reason why pods of *template* cannot run on any node, or None."""
 
 
-class _OfTemplate(Plugin):
+class _TemplatePlugin(Plugin):
     def key(self, template: PodTemplate) -> Hashable:
         """Return the parts of *template* that the plugin reads. Templates with equal keys get the same results."""
         return template
 
 
-class TemplateFilter(_OfTemplate, Filter):
+class TemplateFilter(_TemplatePlugin, Filter):
     """Filters nodes by their properties, such as labels and taints."""
 
     @abstractmethod
-    def refuse(self, template: PodTemplate) -> Verdict | None:
+    def filter(self, template: PodTemplate) -> FilterVerdict | None:
         """Return the verdict for all nodes, or None if all pass."""
 
 
-class TemplateScore(_OfTemplate, Score):
+class TemplateScore(_TemplatePlugin, Score):
     """Scores nodes by their properties."""
 
     @abstractmethod
@@ -189,7 +189,7 @@ class ClaimFilter(Filter):
     """Filters nodes by the pod's PVCs and their PVs."""
 
     @abstractmethod
-    def refuse(self, template: PodTemplate) -> Verdict | None:
+    def filter(self, template: PodTemplate) -> FilterVerdict | None:
         """Return the verdict for all nodes, or None if all pass. It is called only for pods with PVCs."""
 
 
@@ -204,7 +204,7 @@ class NodeScore(Score):
     def score(self, demand: Demand, rows: Rows) -> NDArray[np.float64]:
         """Return a score from 0 to 100 for each of the node *rows*."""
 
-    def score_with(self, demand: Demand, load: Load) -> NDArray[np.float64]:
+    def score_with(self, demand: Demand, load: NodeLoad) -> NDArray[np.float64]:
         """Return a score from 0 to 100 for each node in *load*."""
         return self.score(demand, load.rows)
 
@@ -216,14 +216,14 @@ class ResourceScore(NodeScore):
         self._state = handle.nodes.state
 
     def score(self, demand: Demand, rows: Rows) -> NDArray[np.float64]:
-        return self.score_with(demand, Load.of(self._state, demand, rows))
+        return self.score_with(demand, NodeLoad.with_pod(self._state, demand, rows))
 
     @abstractmethod
-    def score_with(self, demand: Demand, load: Load) -> NDArray[np.float64]:
+    def score_with(self, demand: Demand, load: NodeLoad) -> NDArray[np.float64]:
         """Return a score from 0 to 100 for each node in *load*."""
 
 
-class _OfPods(Plugin):
+class _InterPodPlugin(Plugin):
     @abstractmethod
     def prepare(self, demand: Demand) -> object | None:
         """Return the plugin's working data for *demand*, or None to skip its pods.
@@ -233,14 +233,14 @@ class _OfPods(Plugin):
         """
 
 
-class PodFilter(_OfPods, Filter):
+class PodFilter(_InterPodPlugin, Filter):
     """Filters nodes by the pods that run on them or on other nodes."""
 
     @abstractmethod
-    def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
+    def filter(self, demand: Demand, rows: Rows, situation: FilterContext) -> FilterVerdict | None:
         """Return the verdict for the node *rows*, or None if all pass."""
 
-    def may_refuse(self, demand: Demand) -> bool:
+    def can_reject(self, demand: Demand) -> bool:
         """Return False if the data prepared for *demand* is used only for scoring."""
         return True
 
@@ -249,7 +249,7 @@ class PodFilter(_OfPods, Filter):
         return 0
 
 
-class Outlook(NamedTuple):
+class BatchScore(NamedTuple):
     """A score as a function of the pods added in a batch, where each pod changes only its own node's raw score."""
 
     counted: NDArray[np.bool_]  # (nodes,) the nodes that set the bounds; others score 0
@@ -257,14 +257,14 @@ class Outlook(NamedTuple):
     normalise: Callable[[NDArray[np.int64], int, int], NDArray[np.int64]]  # (raw scores, minimum, maximum) -> scores
 
 
-class PodScore(_OfPods, Score):
+class PodScore(_InterPodPlugin, Score):
     """Scores nodes by the pods that run on them or on other nodes."""
 
     @abstractmethod
     def score(self, demand: Demand, feasible: NDArray[np.bool_]) -> NDArray[np.int64] | int | None:
         """Return scores from 0 to 100 over the *feasible* nodes, one score for all nodes, or None to skip the pod."""
 
-    def outlooks(self, demand: Demand, feasible: NDArray[np.bool_]) -> tuple[Outlook, ...] | None:
+    def batch_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> tuple[BatchScore, ...] | None:
         """Describe how the score changes during a batch of pods of *demand*.
 
         Return an empty tuple if the plugin skips these pods, or None if they change the scores of other nodes.

@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterable, Sequence
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.scheduler.decision import NO_VICTIMS, NOT_HELPFUL, Candidate, Diagnosis, Nomination
-from gxsim.kube.scheduler.status import UNRESOLVABLE, Refusal
-from gxsim.kube.scheduler.trial import Trial
+from gxsim.kube.scheduler.decision import NO_VICTIMS, NOT_HELPFUL, Diagnosis, Nomination, PreemptionCandidate
+from gxsim.kube.scheduler.status import UNRESOLVABLE, Rejection
+from gxsim.kube.scheduler.trial import FitTrial
 from gxsim.kube.state import PENDING, PHASE_RUNNING, ClusterState
-from gxsim.kube.state.label_index import LabelIndex, headings_of_pod, index_of_selectors
+from gxsim.kube.state.label_index import LabelIndex, build_selector_index, pod_index_keys
 from gxsim.model.k8s.cluster import PodDisruptionBudget
 from gxsim.model.k8s.fit_error import FitError, count_violations
 from gxsim.model.k8s.pod import PodTemplate
@@ -22,7 +22,7 @@ _NEVER = "not eligible due to preemptionPolicy=Never."
 _WAITING = "not eligible due to terminating pod on the nominated node."
 
 
-class Budgets:
+class PreemptionPDBs:
     """Looks up the PDBs that cover a pod. As in kube-scheduler, a PDB with an empty selector covers none."""
 
     def __init__(self, state: ClusterState):
@@ -33,11 +33,11 @@ class Budgets:
         self._covering: dict[int, list[int]] = {}
         self._unread: Callable[[], Sequence[PodDisruptionBudget]] | None = None
 
-    def forget(self, get_pdbs: Callable[[], Sequence[PodDisruptionBudget]]) -> None:
+    def invalidate(self, get_pdbs: Callable[[], Sequence[PodDisruptionBudget]]) -> None:
         """Invalidate the PDB statuses. *get_pdbs* is called lazily because it examines every pod."""
         self._unread = get_pdbs
 
-    def read(self) -> None:
+    def refresh(self) -> None:
         """Load the allowed disruptions if they are stale. Selector matches stay cached unless the selectors changed."""
         if self._unread is None:
             return
@@ -45,14 +45,14 @@ class Budgets:
         self.allowed = [pdb.disruptions_allowed for pdb in pdbs]
         selectors = [(pdb.namespace, pdb.selector) for pdb in pdbs]
         if selectors != self._selectors:
-            self._selectors, self._index, self._covering = selectors, index_of_selectors(selectors), {}
+            self._selectors, self._index, self._covering = selectors, build_selector_index(selectors), {}
 
     def covering(self, pod: int) -> list[int]:
         """Return the indices of the PDBs that cover *pod*."""
         number = self._state.pod_template.item(pod)
         if number not in self._covering:
             namespace, labels = self._state.templates[number].namespace, self._state.templates[number].labels
-            candidates = self._index.numbers(headings_of_pod(namespace, labels)) if labels else []
+            candidates = self._index.lookup(pod_index_keys(namespace, labels)) if labels else []
             selectors = ((index, self._selectors[index][1]) for index in candidates)
             self._covering[number] = [
                 index
@@ -66,11 +66,11 @@ class DefaultPreemption:
     def __init__(self, state: ClusterState):
         self._state = state
         self._priorities = np.zeros(0, np.int64)  # By template row, for the templates seen so far.
-        self._budgets = Budgets(state)
+        self._pdbs = PreemptionPDBs(state)
 
     def nominate(
         self,
-        trial: Trial,
+        trial: FitTrial,
         diagnosis: Diagnosis,
         nominated: int,
         get_pdbs: Callable[[], Sequence[PodDisruptionBudget]],
@@ -84,12 +84,12 @@ class DefaultPreemption:
         problem = self._ineligible(template, diagnosis, nominated)
         if problem:
             return Nomination(PENDING, message=f"preemption: {problem}", keeps_earlier=True)
-        promising, rejection_counts = self._promising_nodes(trial, diagnosis)
-        candidates: list[Candidate] = []
-        self._budgets.forget(get_pdbs)
+        promising, rejection_counts = self._find_potential_nodes(trial, diagnosis)
+        candidates: list[PreemptionCandidate] = []
+        self._pdbs.invalidate(get_pdbs)
         for node, lower_priority in promising.items():
             selected = self._select_victims(trial, node, lower_priority)
-            if isinstance(selected, Candidate):
+            if isinstance(selected, PreemptionCandidate):
                 candidates.append(selected)
             else:
                 rejection_counts[selected] += 1
@@ -105,22 +105,24 @@ class DefaultPreemption:
             return _NEVER
         if nominated == PENDING:
             return ""
-        rejection = diagnosis.refusal(nominated)
+        rejection = diagnosis.rejection_for(nominated)
         if rejection is not None and rejection.code == UNRESOLVABLE:
             return ""
-        lower_priority = self._lower_pods(template.priority)
+        lower_priority = self._lower_priority_pods(template.priority)
         return (
             _WAITING
             if self._state.pod_terminating[lower_priority[self._state.pod_node[lower_priority] == nominated]].any()
             else ""
         )
 
-    def _promising_nodes(self, trial: Trial, diagnosis: Diagnosis) -> tuple[dict[int, list[int]], Counter[Refusal]]:
+    def _find_potential_nodes(
+        self, trial: FitTrial, diagnosis: Diagnosis
+    ) -> tuple[dict[int, list[int]], Counter[Rejection]]:
         """Return the lower-priority pods of each node where preemption may help, and counts of the other rejections.
 
         Each node's pods are sorted by importance: descending priority, then earliest start.
         """
-        pod_node, lower_priority = self._state.pod_node, self._lower_pods(trial.demand.template.priority)
+        pod_node, lower_priority = self._state.pod_node, self._lower_priority_pods(trial.demand.template.priority)
         is_resolvable = diagnosis.resolvable()
         resolvable, lower_priority = (
             int(np.count_nonzero(is_resolvable)),
@@ -132,8 +134,8 @@ class DefaultPreemption:
         )
         if not len(nodes):
             return {}, rejection_counts
-        without = trial.refusals_without(lower_priority)
-        for rejection, count in zip(without.refusals, np.bincount(without.codes[nodes])[1:].tolist(), strict=False):
+        without = trial.diagnose_without(lower_priority)
+        for rejection, count in zip(without.rejections, np.bincount(without.codes[nodes])[1:].tolist(), strict=False):
             rejection_counts[rejection] += count
         promising: dict[int, list[int]] = {node: [] for node in nodes[without.codes[nodes] == 0].tolist()}
         lower_priority = lower_priority[without.codes[pod_node[lower_priority]] == 0]
@@ -145,7 +147,7 @@ class DefaultPreemption:
             promising[pod_node.item(pod)].append(pod)
         return promising, rejection_counts
 
-    def _lower_pods(self, priority: int) -> NDArray[np.intp]:
+    def _lower_priority_pods(self, priority: int) -> NDArray[np.intp]:
         """Return the rows of the bound, unfinished pods whose priority is below *priority*."""
         state = self._state
         unseen = state.templates[len(self._priorities) :]
@@ -157,58 +159,58 @@ class DefaultPreemption:
         is_bound = (state.pod_node >= 0) & state.pod_exists & (state.pod_phase <= PHASE_RUNNING)
         return np.flatnonzero(is_bound & lower_priority[state.pod_template])
 
-    def _select_victims(self, trial: Trial, node: int, lower_priority: list[int]) -> Candidate | Refusal:
+    def _select_victims(self, trial: FitTrial, node: int, lower_priority: list[int]) -> PreemptionCandidate | Rejection:
         """Choose the pods to preempt on *node*, or return why the pod would not fit there even so.
 
         All lower-priority pods are removed and as many as possible are then reprieved, starting with those that would
         violate a PDB.
         """
-        violating = self._violating(lower_priority)
+        violating = self._filter_pdb_violations(lower_priority)
         victims = trial.victims(node, [*dict.fromkeys((*violating, *lower_priority))] if violating else lower_priority)
-        if isinstance(victims, Refusal):
+        if isinstance(victims, Rejection):
             return victims
         if not victims:
             return NO_VICTIMS
-        return Candidate(
+        return PreemptionCandidate(
             node, tuple(sorted(victims, key=lower_priority.index)), len(set(victims).intersection(violating))
         )
 
-    def _violating(self, pods: Iterable[int]) -> list[int]:
+    def _filter_pdb_violations(self, pods: Iterable[int]) -> list[int]:
         """Return the *pods* whose eviction would violate a PDB if they are evicted in the given order."""
-        self._budgets.read()
-        if not self._budgets.allowed:
+        self._pdbs.refresh()
+        if not self._pdbs.allowed:
             return []
         remaining: dict[int, int] = {}
         violating = []
         for pod in pods:
-            indices = self._budgets.covering(pod)
+            indices = self._pdbs.covering(pod)
             for index in indices:
-                remaining[index] = remaining.get(index, self._budgets.allowed[index]) - 1
+                remaining[index] = remaining.get(index, self._pdbs.allowed[index]) - 1
             if any(remaining[index] < 0 for index in indices):
                 violating.append(pod)
         return violating
 
-    def _cheapest(self, candidates: list[Candidate]) -> list[Candidate]:
+    def _cheapest(self, candidates: list[PreemptionCandidate]) -> list[PreemptionCandidate]:
         """Return the candidates with the lowest cost, sorted by node name."""
         costs = [self._cost(candidate) for candidate in candidates]
         best = min(costs)
         tied = [candidate for candidate, cost in zip(candidates, costs, strict=True) if cost == best]
         return sorted(tied, key=lambda c: self._state.nodes[c.node].name.encode())
 
-    def _cost(self, candidate: Candidate) -> tuple[float, ...]:
+    def _cost(self, candidate: PreemptionCandidate) -> tuple[float, ...]:
         """Return the sort key of a candidate (pickOneNodeForPreemption).
 
         It compares PDB violations, the highest victim priority, the sum of priorities and the number of victims, and
         finally prefers the latest start of the top victim.
         """
         priorities = [self._priority(pod) for pod in candidate.victims]
-        total, earliest_s = sum(priorities) + 2**31 * len(priorities), self._start(candidate.victims[0])
+        total, earliest_s = sum(priorities) + 2**31 * len(priorities), self._started_s(candidate.victims[0])
         return (candidate.violations, priorities[0], total, len(priorities), -earliest_s)
 
     def _priority(self, pod: int) -> int:
         return self._priorities.item(self._state.pod_template.item(pod))
 
-    def _start(self, pod: int) -> float:
+    def _started_s(self, pod: int) -> float:
         """Return the pod's start time, or inf if it has not started."""
         started = self._state.pod_started_s.item(pod)
         return math.inf if math.isnan(started) else started

@@ -6,17 +6,17 @@ from dataclasses import dataclass, field, replace
 from itertools import chain
 from typing import ClassVar, Protocol
 
-from gxsim.kube.scheduler.decision import Decision, Explanation, Nomination
+from gxsim.kube.scheduler.decision import Decision, Nomination, SchedulingExplanation
 from gxsim.kube.scheduler.plugin import ANY_EVENT, NODE_CHANGED, NODE_RESTRICTED, POD_ADDED, POD_REMOVED, VOLUME_CHANGED
 from gxsim.kube.scheduler.registry import retry_on
 from gxsim.kube.scheduler.volumes import PodVolumes
 from gxsim.kube.state import PENDING, PHASE_PENDING, ClusterState, Event
-from gxsim.kube.state.control_plane import Aside, Processes, SchedulingQueue, Waiting
-from gxsim.kube.state.idle_retries import Tries
+from gxsim.kube.state.control_plane import ControlPlaneStatus, SchedulingQueue, UnschedulablePod, WaitingPod
+from gxsim.kube.state.idle_retries import SkippedRetries
 from gxsim.kube.state.records import SCHEDULER, TOLERANCE_S
 from gxsim.model.k8s.control_plane import ControlPlane
 
-MOST_DOUBLINGS = 60  # Enough doublings for a back-off to reach any cap.
+MAX_DOUBLINGS = 60  # Enough doublings for a back-off to reach any cap.
 
 
 class Framework(Protocol):
@@ -24,9 +24,9 @@ class Framework(Protocol):
 
     def decide(self, pod: int) -> Decision: ...
 
-    def decide_runs(self, pods: Iterable[int]) -> Iterator[list[Decision]]: ...
+    def decide_batches(self, pods: Iterable[int]) -> Iterator[list[Decision]]: ...
 
-    def explain(self, pod: int) -> Explanation: ...
+    def explain(self, pod: int) -> SchedulingExplanation: ...
 
     def volumes_for(self, pod: int, node: int) -> PodVolumes: ...
 
@@ -46,7 +46,7 @@ class Backoffs:
     """State record of each unschedulable pod's last back-off: its length and its end."""
 
     process: ClassVar[str] = SCHEDULER
-    pause_s: dict[int, float] = field(default_factory=dict)
+    duration_s: dict[int, float] = field(default_factory=dict)
     until_s: dict[int, float] = field(default_factory=dict)
 
 
@@ -64,29 +64,33 @@ class Scheduler:
         control_plane: ControlPlane,
         *,
         first_flush_s: float,
-        processes: Processes | None = None,
+        processes: ControlPlaneStatus | None = None,
     ):
         self.framework, self.control_plane = framework, control_plane
-        self.first_flush_s, self.processes = first_flush_s, processes or Processes()
-        self._queue = state.records.take(SchedulingQueue)
-        self._active, self._aside, self._waiting = self._queue.active, self._queue.aside, self._queue.waiting
-        self._backoffs = state.records.take(Backoffs)
+        self.first_flush_s, self.processes = first_flush_s, processes or ControlPlaneStatus()
+        self._queue = state.records.get_or_create(SchedulingQueue)
+        self._active, self._unschedulable, self._waiting = (
+            self._queue.active,
+            self._queue.unschedulable,
+            self._queue.waiting,
+        )
+        self._backoffs = state.records.get_or_create(Backoffs)
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        self._see_pods(state, now)
-        events = self._happened(state)
-        if not (self._aside or self._active or self._waiting):
+        self._on_pod_updates(state, now)
+        events = self._read_cluster_events(state)
+        if not (self._unschedulable or self._active or self._waiting):
             return False
-        for pod in [pod for pod, entry in self._aside.items() if entry.helps & events] if events else ():
-            del self._aside[pod]
+        for pod in [pod for pod, entry in self._unschedulable.items() if entry.retry_on & events] if events else ():
+            del self._unschedulable[pod]
             self._activate(state, pod, now)
         self._flush(state, now)
-        changed = self._poll(state, now)
+        changed = self._poll_volumes(state, now)
         pods = [pod for pod in self._active if self._backoffs.until_s.get(pod, now) <= now + TOLERANCE_S]
         pods.sort(key=lambda pod: (-state.templates[state.pod_template[pod]].priority, pod))
-        for decision in chain.from_iterable(self.framework.decide_runs(pods)) if pods else ():
+        for decision in chain.from_iterable(self.framework.decide_batches(pods)) if pods else ():
             del self._active[decision.pod]
-            changed |= self._follow(state, decision, now)
+            changed |= self._apply_decision(state, decision, now)
         return changed
 
     def due(self, state: ClusterState, now: float) -> float:
@@ -94,10 +98,12 @@ class Scheduler:
 
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
         """Return when the scheduler next has work, ignoring pods that failed since the last change at *still_s*."""
-        if not (self._aside or self._active or self._waiting):
+        if not (self._unschedulable or self._active or self._waiting):
             return math.inf
         idle_s = self._idle_from_s(still_s)
-        tried_s = [entry.tried_s for entry in self._aside.values() if entry.tried_s <= idle_s or entry.failure is None]
+        tried_s = [
+            entry.tried_s for entry in self._unschedulable.values() if entry.tried_s <= idle_s or entry.failure is None
+        ]
         flush_s = self._flush_s(min(tried_s)) if tried_s else math.inf
         backoff_s = min((self._backoffs.until_s.get(pod, math.inf) for pod in self._active), default=math.inf)
         return min(flush_s, backoff_s, min((waiting.poll_s for waiting in self._waiting.values()), default=math.inf))
@@ -107,31 +113,33 @@ class Scheduler:
         period_s = self.control_plane.unschedulable_flush_period_s
         interval_s = math.ceil((self.control_plane.unschedulable_flush_s - TOLERANCE_S) / period_s) * period_s
         idle_s = self._idle_from_s(still_s)
-        for pod, entry in self._aside.items():
-            tries = Tries.before(until_s, self._flush_s(entry.tried_s), interval_s)
+        for pod, entry in self._unschedulable.items():
+            tries = SkippedRetries.before(until_s, self._flush_s(entry.tried_s), interval_s)
             if tries.times and entry.failure and entry.tried_s > idle_s:
                 entry.tried_s = self._flush_s(tries.last_s - interval_s)  # Rounded exactly as in a real flush.
-                state.emit(tries._replace(last_s=entry.tried_s).of(entry.failure))
-                for _ in range(min(tries.times, MOST_DOUBLINGS)):
+                state.emit(tries._replace(last_s=entry.tried_s).aggregate(entry.failure))
+                for _ in range(min(tries.times, MAX_DOUBLINGS)):
                     self._back_off(pod, entry.tried_s)
 
     def _idle_from_s(self, still_s: float) -> float:
         """Return *still_s* if retries happen exactly at flushes and can be skipped, otherwise inf."""
         parameters = self.control_plane
-        is_prompt = not self.processes.written_s and parameters.pod_max_backoff_s <= parameters.unschedulable_flush_s
+        is_prompt = (
+            not self.processes.write_latency_s and parameters.pod_max_backoff_s <= parameters.unschedulable_flush_s
+        )
         return still_s if is_prompt else math.inf
 
     # ---- the active queue ---------------------------------------------------------------------------------------
 
-    def _see_pods(self, state: ClusterState, now: float) -> None:
+    def _on_pod_updates(self, state: ClusterState, now: float) -> None:
         """Queue newly pending pods, and drop those that were bound or deleted."""
         for pod in dict.fromkeys(state.touched[self._queue.pods_seen :]):
             pending = state.pod_exists[pod] and state.pod_node[pod] == PENDING and state.pod_phase[pod] == PHASE_PENDING
             if not pending or state.pod_terminating[pod]:
-                for pods in (self._active, self._aside, self._waiting):
+                for pods in (self._active, self._unschedulable, self._waiting):
                     pods.pop(pod, None)
                 self.framework.forget(pod)
-            elif pod not in self._aside and pod not in self._waiting and not _is_gated(state, pod):
+            elif pod not in self._unschedulable and pod not in self._waiting and not _is_gated(state, pod):
                 self._activate(state, pod, now)
         self._queue.pods_seen = len(state.touched)
 
@@ -141,12 +149,12 @@ class Scheduler:
         Creation and binding are one write each: createPods in kubernetes pkg/controller/controller_utils.go, and
         assignPod in pkg/registry/core/pod/storage/storage.go.
         """
-        if (commit_s := self.processes.written_s) and pod not in self._active:
+        if (commit_s := self.processes.write_latency_s) and pod not in self._active:
             bound_s = max(now, float(state.pod_created_s[pod]) + commit_s) + commit_s
             self._backoffs.until_s[pod] = max(bound_s, self._backoffs.until_s.get(pod, now))
         self._active[pod] = None
 
-    def _happened(self, state: ClusterState) -> set[str]:
+    def _read_cluster_events(self, state: ClusterState) -> set[str]:
         """Return the kinds of cluster events since the last call, which may make pods schedulable."""
         signs = {binding.sign for binding in state.journal[self._queue.journal_seen :]}
         events = {event for sign, event in ((1, POD_ADDED), (-1, POD_REMOVED)) if sign in signs}
@@ -164,10 +172,13 @@ class Scheduler:
 
     def _flush(self, state: ClusterState, now: float) -> None:
         """Requeue the pods that have been unschedulable for longer than ``unschedulable_flush_s``."""
-        if not self._aside or self._flush_s(min(entry.tried_s for entry in self._aside.values())) > now + TOLERANCE_S:
+        if (
+            not self._unschedulable
+            or self._flush_s(min(entry.tried_s for entry in self._unschedulable.values())) > now + TOLERANCE_S
+        ):
             return
-        for pod in [p for p, entry in self._aside.items() if self._flush_s(entry.tried_s) <= now + TOLERANCE_S]:
-            del self._aside[pod]
+        for pod in [p for p, entry in self._unschedulable.items() if self._flush_s(entry.tried_s) <= now + TOLERANCE_S]:
+            del self._unschedulable[pod]
             self._activate(state, pod, now)
 
     def _flush_s(self, tried_s: float) -> float:
@@ -178,7 +189,7 @@ class Scheduler:
 
     # ---- one scheduling attempt ---------------------------------------------------------------------------------
 
-    def _follow(self, state: ClusterState, decision: Decision, now: float) -> bool:
+    def _apply_decision(self, state: ClusterState, decision: Decision, now: float) -> bool:
         """Act on *decision* by binding the pod, waiting for its volumes, or parking it and preempting others.
 
         Return True if the state changed.
@@ -187,17 +198,17 @@ class Scheduler:
         if error := decision.fit_error:
             failure = Event(now, "Pod", state.pod_key(pod), "FailedScheduling", error.message, fit_error=error)
             state.emit(failure)
-            self._aside[pod] = Aside(now, retry_on(decision.plugins), failure)
+            self._unschedulable[pod] = UnschedulablePod(now, retry_on(decision.plugins), failure)
             self._back_off(pod, now)
             nomination = self.framework.preempt(pod, decision)
             if nomination is not None:
-                return self._evict(state, pod, nomination, now)
+                return self._preempt_victims(state, pod, nomination, now)
             if decision.nomination is not None and not decision.nomination.keeps_earlier:
                 self.framework.forget(pod)
             return False
         if self._select_node(state, pod, decision.node):
             self.framework.assume(pod, decision.node)
-            self._waiting[pod] = Waiting(decision.node, now, now + self.control_plane.volume_poll_s)
+            self._waiting[pod] = WaitingPod(decision.node, now, now + self.control_plane.volume_poll_s)
             return True
         return self._bind(state, pod, decision.node, now)
 
@@ -205,11 +216,11 @@ class Scheduler:
         """Start the exponential back-off of an unschedulable pod."""
         parameters, backoffs = self.control_plane, self._backoffs
         if not parameters.scheduler_pop_from_backoff:
-            backoff_s = 2 * backoffs.pause_s[pod] if pod in backoffs.pause_s else parameters.pod_initial_backoff_s
-            backoffs.pause_s[pod] = min(backoff_s, parameters.pod_max_backoff_s)
-            backoffs.until_s[pod] = now + backoffs.pause_s[pod]
+            backoff_s = 2 * backoffs.duration_s[pod] if pod in backoffs.duration_s else parameters.pod_initial_backoff_s
+            backoffs.duration_s[pod] = min(backoff_s, parameters.pod_max_backoff_s)
+            backoffs.until_s[pod] = now + backoffs.duration_s[pod]
 
-    def _evict(self, state: ClusterState, pod: int, nomination: Nomination, now: float) -> bool:
+    def _preempt_victims(self, state: ClusterState, pod: int, nomination: Nomination, now: float) -> bool:
         """Preempt the victims in *nomination*, and nominate their node for *pod* to use once they are gone."""
         for victim in nomination.victims:
             preemptor = state.pod_key(pod)
@@ -234,7 +245,7 @@ class Scheduler:
             state.storage.put_claim(replace(claim, selected_node=state.nodes[node].name))
         return bool(volumes.provisioned)
 
-    def _poll(self, state: ClusterState, now: float) -> bool:
+    def _poll_volumes(self, state: ClusterState, now: float) -> bool:
         """Bind the waiting pods whose PVCs are now bound, and requeue those that have timed out."""
         changed = False
         for pod, waiting in list(self._waiting.items()):
@@ -248,7 +259,7 @@ class Scheduler:
                     break
                 if now - waiting.since_s >= self.control_plane.volume_bind_timeout_s:
                     del self._waiting[pod]
-                    self._aside[pod] = Aside(now, ANY_EVENT)
+                    self._unschedulable[pod] = UnschedulablePod(now, ANY_EVENT)
                     self.framework.forget(pod)
                     break
         return changed

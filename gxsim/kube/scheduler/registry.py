@@ -17,7 +17,7 @@ from gxsim.kube.scheduler.plugins.taint_toleration import TaintToleration
 from gxsim.kube.scheduler.plugins.volume_binding import VolumeBinding
 from gxsim.kube.scheduler.plugins.volume_restrictions import VolumeRestrictions
 from gxsim.kube.scheduler.plugins.volume_zone import VolumeZone
-from gxsim.model.k8s.scheduler_profile import Profile
+from gxsim.model.k8s.scheduler_profile import SchedulerProfile
 
 # The order decides which plugin is reported as the first to reject a node.
 PLUGINS: tuple[type[Plugin], ...] = (
@@ -38,14 +38,14 @@ PLUGINS: tuple[type[Plugin], ...] = (
 )
 
 
-def filters_of(profile: Profile) -> tuple[str, ...]:
+def enabled_filters(profile: SchedulerProfile) -> tuple[str, ...]:
     """Return the names of the filter plugins that *profile* runs, in order."""
     if profile.filters is not None:
         return profile.filters
     return tuple(plugin.name for plugin in PLUGINS if issubclass(plugin, Filter))
 
 
-def weights_of(profile: Profile) -> Mapping[str, int]:
+def score_weights(profile: SchedulerProfile) -> Mapping[str, int]:
     """Return the weight of each score plugin that *profile* runs."""
     if profile.scores is not None:
         return profile.scores

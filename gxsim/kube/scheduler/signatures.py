@@ -12,7 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.label_index import LabelIndex, headings_of_pod
+from gxsim.kube.state.label_index import LabelIndex, pod_index_keys
 from gxsim.model.k8s.pod import PodAffinityTerm, PodTemplate
 from gxsim.model.k8s.selectors import LabelSelector, Requirement
 
@@ -20,7 +20,7 @@ from gxsim.model.k8s.selectors import LabelSelector, Requirement
 DISKS = frozenset({"gcePersistentDisk", "awsElasticBlockStore", "iscsi", "rbd"})
 
 
-class HeldTerm(NamedTuple):
+class ResolvedTerm(NamedTuple):
     """A pod's affinity term with ``matchLabelKeys`` resolved. ``sign`` is +1 for affinity and -1 for anti-affinity."""
 
     term: PodAffinityTerm
@@ -33,17 +33,17 @@ class Signatures:
 
     def __init__(self) -> None:
         self.templates: list[PodTemplate] = []  # One representative per signature.
-        self.terms: list[HeldTerm] = []  # Distinct terms by ID.
+        self.terms: list[ResolvedTerm] = []  # Distinct terms by ID.
         self.holders: list[list[int]] = []  # term ID -> signatures that have it
-        self.terms_of: list[list[int]] = []  # signature -> its term IDs
+        self.term_ids: list[list[int]] = []  # signature -> its term IDs
         self.with_ports: list[int] = []
         self.with_disks: list[int] = []
         self.with_claims: list[int] = []
         self._numbers: dict[Hashable, int] = {}
-        self._places: dict[HeldTerm, int] = {}
+        self._ids_by_term: dict[ResolvedTerm, int] = {}
         self._by_labels, self._by_terms = LabelIndex(), LabelIndex()
 
-    def number(self, template: PodTemplate) -> int:
+    def register(self, template: PodTemplate) -> int:
         """Return the signature ID of *template*, registering it if it is new."""
         affinity, anti_affinity = template.pod_affinity, template.pod_anti_affinity
         has_terms = affinity.required or affinity.preferred or anti_affinity.required or anti_affinity.preferred
@@ -59,8 +59,10 @@ class Signatures:
         number = self._numbers.setdefault(signature, len(self.templates))
         if number == len(self.templates):
             self.templates.append(template)
-            self._by_labels.file(number, headings_of_pod(template.namespace, template.labels))
-            self.terms_of.append([self._hold(held, number) for held in held_terms(template)] if has_terms else [])
+            self._by_labels.add(number, pod_index_keys(template.namespace, template.labels))
+            self.term_ids.append(
+                [self._register_term(held, number) for held in resolved_terms(template)] if has_terms else []
+            )
             if template.host_ports:
                 self.with_ports.append(number)
             if has_disks:
@@ -69,27 +71,27 @@ class Signatures:
                 self.with_claims.append(number)
         return number
 
-    def _hold(self, held: HeldTerm, signature: int) -> int:
+    def _register_term(self, held: ResolvedTerm, signature: int) -> int:
         """Record that *signature* has the term *held*, and return the term's ID."""
-        term_id = self._places.setdefault(held, len(self.terms))
+        term_id = self._ids_by_term.setdefault(held, len(self.terms))
         if term_id == len(self.terms):
             self.terms.append(held)
             self.holders.append([])
-            self._by_terms.file(term_id, dict.fromkeys(self._by_terms.headings_of_terms([held.term])))
+            self._by_terms.add(term_id, dict.fromkeys(self._by_terms.affinity_term_keys([held.term])))
         self.holders[term_id].append(signature)
         return term_id
 
     def for_selector(self, namespace: str, selector: LabelSelector) -> list[list[int]]:
         """Return live lists of signatures that include every match of *selector* in *namespace*, and few others."""
-        return self._by_labels.under(self._by_labels.headings_of_selector(namespace, selector))
+        return self._by_labels.buckets(self._by_labels.selector_keys(namespace, selector))
 
     def for_terms(self, terms: Iterable[PodAffinityTerm]) -> list[list[int]]:
         """Return live lists of signatures that include every match of any of *terms*."""
-        return self._by_labels.under(self._by_labels.headings_of_terms(terms))
+        return self._by_labels.buckets(self._by_labels.affinity_term_keys(terms))
 
-    def meaning(self, template: PodTemplate) -> list[list[int]]:
+    def candidate_terms(self, template: PodTemplate) -> list[list[int]]:
         """Return nonempty lists of term IDs that include, once, every known term that selects pods of *template*."""
-        return self._by_terms.filled(headings_of_pod(template.namespace, template.labels))
+        return self._by_terms.nonempty_buckets(pod_index_keys(template.namespace, template.labels))
 
 
 @dataclass(slots=True)
@@ -103,25 +105,25 @@ class KnownSignatures:
     # By template row, for the templates seen so far.
     numbers: NDArray[np.int64] = field(default_factory=lambda: np.zeros(0, np.int64))
 
-    def of_templates(self, state: ClusterState) -> NDArray[np.int64]:
+    def template_signatures(self, state: ClusterState) -> NDArray[np.int64]:
         """Return the signature ID of every template, registering new templates first."""
         if len(state.templates) > len(self.numbers):
             unseen = state.templates[len(self.numbers) :]
-            self.numbers = np.append(self.numbers, [self.signatures.number(template) for template in unseen])
+            self.numbers = np.append(self.numbers, [self.signatures.register(template) for template in unseen])
         return self.numbers
 
 
-def held_terms(template: PodTemplate) -> list[HeldTerm]:
+def resolved_terms(template: PodTemplate) -> list[ResolvedTerm]:
     """Return all pod affinity and anti-affinity terms of *template*, with their label keys resolved."""
     return [
-        HeldTerm(_resolved(term, template), sign, required)
+        ResolvedTerm(_resolve_label_keys(term, template), sign, required)
         for sign, affinity in ((1, template.pod_affinity), (-1, template.pod_anti_affinity))
         for required, terms in ((True, affinity.required), (False, affinity.preferred))
         for term in terms
     ]
 
 
-def _resolved(term: PodAffinityTerm, template: PodTemplate) -> PodAffinityTerm:
+def _resolve_label_keys(term: PodAffinityTerm, template: PodTemplate) -> PodAffinityTerm:
     """Merge the term's ``matchLabelKeys`` and ``mismatchLabelKeys`` into its selector, ignoring absent keys."""
     if term.selector is None or not (term.match_label_keys or term.mismatch_label_keys):
         return term

@@ -6,7 +6,7 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.kube.scheduler.framework import Framework
-from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread, Spread
+from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread, SpreadState
 from gxsim.kube.state import PENDING, ClusterState
 from gxsim.model.k8s.pod import TopologySpreadConstraint
 
@@ -19,7 +19,7 @@ class Skew(NamedTuple):
     skew: int
 
 
-def skews_of(state: ClusterState) -> Iterator[Skew]:
+def measure_skews(state: ClusterState) -> Iterator[Skew]:
     """Yield the skew of each distinct topology spread constraint among the bound pods.
 
     Domains and pods are counted as the scheduler does, honoring nodeTaintsPolicy, nodeAffinityPolicy, minDomains and
@@ -33,7 +33,7 @@ def skews_of(state: ClusterState) -> Iterator[Skew]:
     framework, seen = Framework(state), set[tuple[str, TopologySpreadConstraint]]()
     for pod in pods:
         namespace = state.templates[state.pod_template[pod]].namespace
-        spread: Spread | None = framework.prepared(pod, PodTopologySpread.name)
+        spread: SpreadState | None = framework.prepared(pod, PodTopologySpread.name)
         for constraint in (*spread.hard, *spread.soft) if spread else ():
             rule = constraint.resolved
             if (namespace, rule) not in seen and rule.selector is not None and constraint.layout.domains.any():

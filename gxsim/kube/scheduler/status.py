@@ -15,7 +15,7 @@ Rows = slice | NDArray[np.intp]
 ALL = slice(None)
 
 
-class Refusal(NamedTuple):
+class Rejection(NamedTuple):
     """A plugin's rejection of a pod, like the Status of kube-scheduler's framework."""
 
     plugin: str
@@ -23,7 +23,7 @@ class Refusal(NamedTuple):
     violations: tuple[Violation, ...]
 
     @classmethod
-    def of(cls, plugin: str, code: str, constraint: Constraint, *names: str) -> "Refusal":
+    def of(cls, plugin: str, code: str, constraint: Constraint, *names: str) -> "Rejection":
         """Create a rejection with a single violation."""
         return cls(plugin, code, (Violation(constraint, names),))
 
@@ -43,26 +43,26 @@ class Refusal(NamedTuple):
         return self.violations[0].constraint in CAPACITY_CONSTRAINTS
 
 
-class Verdict(NamedTuple):
+class FilterVerdict(NamedTuple):
     """A filter's result per node. A code is 0 if the node passes, otherwise a 1-based index of its rejection."""
 
     codes: NDArray[Any]  # (rows,) integers
-    refusals: tuple[Refusal, ...]
+    rejections: tuple[Rejection, ...]
 
     @property
     def passes(self) -> NDArray[np.bool_]:
         return self.codes == 0
 
 
-def refuse_where(rejected: NDArray[np.bool_], plugin: str, code: str, constraint: Constraint) -> Verdict:
+def reject_where(rejected: NDArray[np.bool_], plugin: str, code: str, constraint: Constraint) -> FilterVerdict:
     """Build a verdict that rejects the nodes in the mask *rejected* for one reason."""
-    return Verdict(rejected.view(np.int8), (Refusal.of(plugin, code, constraint),))
+    return FilterVerdict(rejected.view(np.int8), (Rejection.of(plugin, code, constraint),))
 
 
-def first_of(rejected: Mapping[Refusal, NDArray[np.bool_]]) -> Verdict:
+def first_rejection_verdict(rejected: Mapping[Rejection, NDArray[np.bool_]]) -> FilterVerdict:
     """Build a verdict from a node mask per rejection. Each node reports the first rejection that applies."""
     masks = list(rejected.values())
     codes = np.zeros(len(masks[0]), np.int8)
     for number in range(len(masks), 0, -1):
         codes[masks[number - 1]] = number
-    return Verdict(codes, tuple(rejected))
+    return FilterVerdict(codes, tuple(rejected))

@@ -8,15 +8,15 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.scheduler.active_plugins import ActivePlugins
+from gxsim.kube.scheduler.binding_log import BindingLog
 from gxsim.kube.scheduler.decision import Diagnosis
-from gxsim.kube.scheduler.plugin import Demand, Situation
-from gxsim.kube.scheduler.requested_resources import RequestedResources
-from gxsim.kube.scheduler.status import ALL, Refusal
+from gxsim.kube.scheduler.plugin import Demand, FilterContext
+from gxsim.kube.scheduler.status import ALL, Rejection
 
-_FEW = 2  # Up to this many nodes are faster to check one by one.
+_FEW_NODES = 2  # Up to this many nodes are faster to check one by one.
 
 
-class Trial:
+class FitTrial:
     """A dry run for one demand in which other pods are hypothetically added or removed.
 
     *reserved* lists, by node, the nominated and assumed pods that the demand must leave capacity for. It must fit both
@@ -29,33 +29,33 @@ class Trial:
     def __init__(
         self,
         plugins: ActivePlugins,
-        bindings: RequestedResources,
+        bindings: BindingLog,
         demand: Demand,
         reserved: Mapping[int, Sequence[int]],
     ):
         self._plugins = plugins
         self._state = plugins.nodes.state
-        self._requested_resources = bindings
+        self._bindings = bindings
         self.demand = demand
-        self._promised = reserved
+        self._reserved = reserved
         self._counts = [part for part in demand.counts if part.filters]
-        self._arithmetic = not self._counts and "NodeVolumeLimits" not in demand.prepared
+        self._resources_only = not self._counts and "NodeVolumeLimits" not in demand.prepared
         self._requested = self._state.requested.copy()
-        self._supposed: dict[int, tuple[int, int]] = {}  # pod -> (node, +1 if added or -1 if removed)
+        self._changes: dict[int, tuple[int, int]] = {}  # pod -> (node, +1 if added or -1 if removed)
 
     def remove(self, pod: int, node: int) -> None:
         """Hypothetically remove *pod* from *node*, or undo an earlier ``add``."""
-        self._suppose(pod, node, -1)
+        self._adjust(pod, node, -1)
 
     def add(self, pod: int, node: int) -> None:
         """Hypothetically add *pod* to *node*, or undo an earlier ``remove``."""
-        self._suppose(pod, node, 1)
+        self._adjust(pod, node, 1)
 
     def admits(self, node: int) -> bool:
         """Return True if the demand fits on *node* with the current changes."""
-        if not self._arithmetic:
-            return self.refusal(node) is None
-        reserved = self._promised.get(node, ())
+        if not self._resources_only:
+            return self.rejection_for(node) is None
+        reserved = self._reserved.get(node, ())
         for pod in reserved:  # Reserved pods only use resources here, so fitting with them is sufficient.
             self.add(pod, node)
         fits = self._plugins.fit.fits(self.demand, node, self._requested)
@@ -63,17 +63,17 @@ class Trial:
             self.remove(pod, node)
         return fits and self._passing.item(node)
 
-    def refusal(self, node: int) -> Refusal | None:
+    def rejection_for(self, node: int) -> Rejection | None:
         """Return the rejection of *node* with the current changes, or None if the demand fits."""
-        if self._arithmetic and self.admits(node):
+        if self._resources_only and self.admits(node):
             return None
-        reserved = self._promised.get(node, ())
+        reserved = self._reserved.get(node, ())
         for pod in reserved:
             self.add(pod, node)
-        rejection = self._refusal(node)
+        rejection = self._run_filters(node)
         for pod in reserved:
             self.remove(pod, node)
-        return self._refusal(node) if reserved and rejection is None else rejection
+        return self._run_filters(node) if reserved and rejection is None else rejection
 
     @cached_property
     def _passing(self) -> NDArray[np.bool_]:
@@ -83,42 +83,44 @@ class Trial:
         """
         passing = self.demand.mask
         for plugin in self.demand.filters:
-            if (verdict := plugin.refuse(self.demand, ALL, Situation(self._requested))) is not None:
+            if (verdict := plugin.filter(self.demand, ALL, FilterContext(self._requested))) is not None:
                 passing = passing & verdict.passes
         return passing
 
-    def _refusal(self, node: int) -> Refusal | None:
+    def _run_filters(self, node: int) -> Rejection | None:
         """Run the filters on *node* with the current changes, and return the first rejection or None."""
-        gone = frozenset(pod for pod, (_, sign) in self._supposed.items() if sign < 0)
-        added = tuple(pod for pod, (at, sign) in self._supposed.items() if sign > 0 and at == node)
-        return self._plugins.first_refusal(self.demand, node, Situation(self._requested, gone, added))
+        gone = frozenset(pod for pod, (_, sign) in self._changes.items() if sign < 0)
+        added = tuple(pod for pod, (at, sign) in self._changes.items() if sign > 0 and at == node)
+        return self._plugins.first_rejection(self.demand, node, FilterContext(self._requested, gone, added))
 
-    def refusals_beside_promised(self, nodes: Sequence[int]) -> dict[int, Refusal]:
+    def rejections_with_reserved(self, nodes: Sequence[int]) -> dict[int, Rejection]:
         """Return the rejection of each of *nodes* on which the demand does not fit beside the reserved pods."""
-        get_rejection = self.refusal
-        if self._arithmetic and len(nodes) > _FEW:
-            get_rejection = self._plugins.diagnose(self.demand, Situation(self._with_promised)).refusal
+        get_rejection = self.rejection_for
+        if self._resources_only and len(nodes) > _FEW_NODES:
+            get_rejection = self._plugins.diagnose(
+                self.demand, FilterContext(self._requested_with_reserved)
+            ).rejection_for
         return {node: rejection for node in nodes if (rejection := get_rejection(node)) is not None}
 
     @cached_property
-    def _with_promised(self) -> NDArray[np.int64]:
+    def _requested_with_reserved(self) -> NDArray[np.int64]:
         """The requested resources of every node including its reserved pods, with shape (nodes, resources)."""
         state, requested = self._state, self._state.requested.copy()
-        nodes = [node for node, pods in self._promised.items() for _ in pods]
-        templates = state.pod_template[[pod for pods in self._promised.values() for pod in pods]]
+        nodes = [node for node, pods in self._reserved.items() for _ in pods]
+        templates = state.pod_template[[pod for pods in self._reserved.values() for pod in pods]]
         np.add.at(requested, nodes, state.template_requests[templates])
         return requested
 
-    def victims(self, node: int, pods: list[int]) -> list[int] | Refusal:
+    def victims(self, node: int, pods: list[int]) -> list[int] | Rejection:
         """Return which of *pods* must be preempted from *node*, or the rejection if removing all is not enough.
 
         All *pods* are removed, then each is reprieved in order if the demand still fits. The trial is left unchanged.
         """
-        if self._arithmetic and (victims := self._victims_by_requests(node, pods)) is not None:
+        if self._resources_only and (victims := self._victims_by_requests(node, pods)) is not None:
             return victims
         for pod in pods:
             self.remove(pod, node)
-        rejection, victims = self.refusal(node), []
+        rejection, victims = self.rejection_for(node), []
         for pod in pods if rejection is None else ():
             self.add(pod, node)
             if not self.admits(node):
@@ -129,7 +131,7 @@ class Trial:
 
     def _victims_by_requests(self, node: int, pods: list[int]) -> list[int] | None:
         """Select victims by resource requests alone, or return None if the full filters must decide."""
-        state, spare = self._state, self._plugins.fit.spare(self.demand, node, self._with_promised)
+        state, spare = self._state, self._plugins.fit.spare(self.demand, node, self._requested_with_reserved)
         if spare is None or not self._passing.item(node):
             return None
         requests = self._amounts[state.pod_template[pods]].tolist()
@@ -148,7 +150,7 @@ class Trial:
         """The requests of every template for the resources that the demand requests."""
         return self._state.template_requests[:, self.demand.requested]
 
-    def refusals_without(self, pods: NDArray[np.intp]) -> Diagnosis:
+    def diagnose_without(self, pods: NDArray[np.intp]) -> Diagnosis:
         """Diagnose all nodes at once as if *pods* were removed.
 
         A node also gets code 0 if it needs an individual trial, because a filter counts its reserved pods or one of
@@ -158,29 +160,31 @@ class Trial:
         if "NodeVolumeLimits" in self.demand.prepared:
             return Diagnosis(np.zeros(len(state.nodes), np.int64), ())
         nodes, templates = state.pod_node[pods], state.pod_template[pods]
-        requested = (self._with_promised if self._arithmetic and self._promised else self._requested).copy()
+        requested = (
+            self._requested_with_reserved if self._resources_only and self._reserved else self._requested
+        ).copy()
         for resource in self.demand.requested:
             np.subtract.at(requested[:, resource], nodes, state.template_requests[templates, resource])
-        diagnosis = self._plugins.diagnose(self.demand, Situation(requested))
+        diagnosis = self._plugins.diagnose(self.demand, FilterContext(requested))
         counted = [signature for counts in self._counts for signature in counts.counted_signatures()]
-        diagnosis.codes[nodes[np.isin(self._requested_resources.signatures_of(templates), counted)]] = 0
-        diagnosis.codes[[] if self._arithmetic else list(self._promised)] = 0
+        diagnosis.codes[nodes[np.isin(self._bindings.signatures_of(templates), counted)]] = 0
+        diagnosis.codes[[] if self._resources_only else list(self._reserved)] = 0
         return diagnosis
 
     def undo(self) -> None:
         """Revert all hypothetical changes."""
-        for pod, (node, sign) in list(self._supposed.items()):
-            self._suppose(pod, node, -sign)
+        for pod, (node, sign) in list(self._changes.items()):
+            self._adjust(pod, node, -sign)
 
-    def _suppose(self, pod: int, node: int, sign: int) -> None:
+    def _adjust(self, pod: int, node: int, sign: int) -> None:
         template = self._state.pod_template.item(pod)
         requested = self._requested
         for resource, amount in enumerate(self._state.template_requests[template].tolist()):
             if amount:
                 requested[node, resource] = requested.item(node, resource) + sign * amount
         for counts in self._counts:
-            counts.suppose(self._requested_resources.signature_of(template), node, sign)
-        if pod in self._supposed:
-            del self._supposed[pod]
+            counts.adjust(self._bindings.signature_of(template), node, sign)
+        if pod in self._changes:
+            del self._changes[pod]
         else:
-            self._supposed[pod] = (node, sign)
+            self._changes[pod] = (node, sign)

@@ -12,6 +12,6 @@ def trial_state(state: ClusterState) -> ClusterState:
     The scheduler's indexes are first built in *state* itself, so that all such copies share them.
     """
     NodeTable(state)
-    state.records.take(KnownSignatures).of_templates(state)
-    state.records.take(KnownServices).catch_up(state)
+    state.records.get_or_create(KnownSignatures).template_signatures(state)
+    state.records.get_or_create(KnownServices).catch_up(state)
     return state.copy(same_owners=True)

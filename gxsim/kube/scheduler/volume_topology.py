@@ -9,7 +9,7 @@ from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm, Requiremen
 from gxsim.model.k8s.volume_drivers import ZONE, is_exclusive, known_driver
 
 
-def node_affinity(state: ClusterState, claim: Claim, provisioner: str, node: int) -> NodeSelector | None:
+def provisioned_node_affinity(state: ClusterState, claim: Claim, provisioner: str, node: int) -> NodeSelector | None:
     """Return the node affinity of the PV that *provisioner* creates for *claim* when its pod goes to *node*."""
     selected_node = state.nodes[node]
     (keys,) = topology_keys(state, claim, provisioner, [selected_node])
@@ -17,7 +17,7 @@ def node_affinity(state: ClusterState, claim: Claim, provisioner: str, node: int
     values = {key: selected_node.labels[key] for key in keys if key in selected_node.labels}
     if HOSTNAME in keys:
         values.setdefault(HOSTNAME, selected_node.name)
-    return selecting(values) if values else None
+    return selector_from_labels(values) if values else None
 
 
 def topology_keys(
@@ -32,7 +32,7 @@ def topology_keys(
     if claim.volume_mode == "Filesystem" and not is_exclusive(claim):
         return [()] * len(nodes)  # Pods on several nodes share it.
     volumes = state.cluster.volumes
-    observed = [_keys_of(volume) for volume in _made_by(volumes, claim, provisioner)] if volumes else []
+    observed = [_affinity_keys(volume) for volume in _sample_volumes(volumes, claim, provisioner)] if volumes else []
     registered = {csi_node.name: csi_node.topology_keys.get(provisioner) for csi_node in state.cluster.csi_nodes}
     driver = known_driver(provisioner)
     known = None if driver is None else tuple(filter(None, [driver.topology]))
@@ -43,12 +43,12 @@ def topology_keys(
     return choices
 
 
-def selecting(values: Mapping[str, str]) -> NodeSelector:
+def selector_from_labels(values: Mapping[str, str]) -> NodeSelector:
     """Build a node selector that requires the label *values*."""
     return NodeSelector((NodeSelectorTerm(tuple(Requirement(key, "In", (values[key],)) for key in values)),))
 
 
-def _made_by(volumes: Iterable[Volume], claim: Claim, provisioner: str) -> Iterator[Volume]:
+def _sample_volumes(volumes: Iterable[Volume], claim: Claim, provisioner: str) -> Iterator[Volume]:
     """Yield up to two sample PVs from the input: one of the PVC's StorageClass and one from *provisioner*."""
     from_input = (volume for volume in volumes if volume.claim and volume.spec)  # Simulated PVs have no spec.
     similar = [volume for volume in from_input if is_exclusive(volume) == is_exclusive(claim)]
@@ -57,6 +57,6 @@ def _made_by(volumes: Iterable[Volume], claim: Claim, provisioner: str) -> Itera
     yield from (volume for volume in (next(same_class, None), next(same_driver, None)) if volume is not None)
 
 
-def _keys_of(volume: Volume) -> tuple[str, ...]:
+def _affinity_keys(volume: Volume) -> tuple[str, ...]:
     terms = volume.node_affinity.terms if volume.node_affinity else ()
     return tuple(dict.fromkeys(expression.key for term in terms for expression in term.expressions))

@@ -7,16 +7,16 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.scheduler.free_volumes import FreeVolumes, could_serve
+from gxsim.kube.scheduler.free_volumes import FreeVolumes, can_bind
 from gxsim.kube.scheduler.nodes import NodeTable
-from gxsim.kube.scheduler.volume_topology import node_affinity
+from gxsim.kube.scheduler.volume_topology import provisioned_node_affinity
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.lost_disks import LostDisks
 from gxsim.model.k8s.cluster import Claim, Cluster, StorageClass, Volume
 from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm
-from gxsim.model.k8s.volume_drivers import HAND_MADE, is_csi, why_not_provisioned
+from gxsim.model.k8s.volume_drivers import STATIC_PROVISIONER, is_csi, why_not_provisioned
 
-NO_PROVISIONER = ("", HAND_MADE)
+NO_PROVISIONER = ("", STATIC_PROVISIONER)
 
 
 class PodVolumes(NamedTuple):
@@ -27,7 +27,7 @@ class PodVolumes(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Choice:
+class VolumeChoice:
     """The PV that a PVC would bind to on each node. ``chosen`` indexes ``volumes``, or is -1 if none matches."""
 
     claim: Claim
@@ -50,35 +50,35 @@ class VolumeFinder:
         self._nowhere, self._everywhere = np.zeros(nodes.count, bool), np.ones(nodes.count, bool)
         self._unmatched = np.full(nodes.count, -1)
 
-    def delays(self, claim: Claim) -> bool:
+    def is_delayed_binding(self, claim: Claim) -> bool:
         """Return True if *claim* uses the WaitForFirstConsumer binding mode."""
         storage_class = self.classes.get(claim.storage_class or "")
         return storage_class is not None and storage_class.binding_mode == "WaitForFirstConsumer"
 
-    def reaches(self, volume: Volume) -> NDArray[np.bool_]:
+    def accessible_nodes(self, volume: Volume) -> NDArray[np.bool_]:
         """Return a (nodes,) mask of the nodes that match the PV's node affinity."""
         if volume.node_affinity is None:
             return self._everywhere
         return self._nodes.selected_by(volume.node_affinity)
 
-    def match(self, claims: Sequence[Claim]) -> list[Choice]:
+    def match(self, claims: Sequence[Claim]) -> list[VolumeChoice]:
         """Choose the smallest suitable PV for each PVC on each node, smallest PVC first and using no PV twice."""
         storage, choices, taken = self._state.storage, [], list[NDArray[np.intp]]()
         for claim in sorted(claims, key=lambda c: c.size_bytes):
-            reserved = [volume for volume in storage.volumes_of(claim.key) if could_serve(volume, claim)]
+            reserved = [volume for volume in storage.volumes_for_claim(claim.key) if can_bind(volume, claim)]
             if reserved:  # A PVC with a reserved PV can bind only to that one.
                 volume = min(reserved, key=lambda v: (v.size_bytes, v.name))
-                choices.append(Choice(claim, (volume,), np.where(self.reaches(volume), 0, -1)))
+                choices.append(VolumeChoice(claim, (volume,), np.where(self.accessible_nodes(volume), 0, -1)))
             elif not storage.unclaimed:
-                choices.append(Choice(claim, (), self._unmatched))
+                choices.append(VolumeChoice(claim, (), self._unmatched))
             else:
                 if self._free is None or not self._free.catch_up():
                     self._free = FreeVolumes(self._state)
                 taken.append(self._free.smallest(claim, taken))
-                choices.append(Choice(claim, self._free.volumes, taken[-1]))
+                choices.append(VolumeChoice(claim, self._free.volumes, taken[-1]))
         return choices
 
-    def provisions(self, claim: Claim) -> tuple[NDArray[np.bool_], NDArray[np.bool_]]:
+    def check_provisioning(self, claim: Claim) -> tuple[NDArray[np.bool_], NDArray[np.bool_]]:
         """Return two node masks: where a PV can be provisioned for *claim*, and where there is capacity for it."""
         nowhere, everywhere = self._nowhere, self._everywhere
         storage_class = self.classes.get(claim.storage_class or "")
@@ -101,7 +101,7 @@ class VolumeFinder:
         storage_class = self.classes.get(claim.storage_class or "")
         if storage_class is None or storage_class.provisioner not in self._tracking:
             return free_bytes
-        used_bytes = self._made_bytes(storage_class.name)
+        used_bytes = self._provisioned_bytes(storage_class.name)
         for capacity in self._state.cluster.csi_storage_capacities:
             if (
                 capacity.storage_class == storage_class.name
@@ -117,7 +117,7 @@ class VolumeFinder:
                     free_bytes[in_topology & (free_bytes < 0)] = max(0, capacity.capacity_bytes - used)
         return free_bytes
 
-    def _made_bytes(self, storage_class: str) -> NDArray[np.int64]:
+    def _provisioned_bytes(self, storage_class: str) -> NDArray[np.int64]:
         """Return the bytes of PVs provisioned during the simulation that each node can access.
 
         The provisioner subtracts them from its published capacity. Source: the refresh after CreateVolume in
@@ -126,7 +126,7 @@ class VolumeFinder:
         provisioned = np.zeros(self._nodes.count, np.int64)
         for volume in self._state.storage.volumes.values():
             if volume.storage_class == storage_class and volume.is_new:
-                provisioned += self.reaches(volume) * volume.size_bytes
+                provisioned += self.accessible_nodes(volume) * volume.size_bytes
         return provisioned
 
 
@@ -144,9 +144,11 @@ def bind_volumes(state: ClusterState, volumes: PodVolumes, node: int) -> None:
 def provisioned_volume(state: ClusterState, claim: Claim, node: int) -> Volume:
     """Build the PV that is provisioned for *claim* when its pod is scheduled to *node*."""
     storage_class = next(c for c in state.cluster.storage_classes if c.name == claim.storage_class)
-    affinity = node_affinity(state, claim, storage_class.provisioner, node)
+    affinity = provisioned_node_affinity(state, claim, storage_class.provisioner, node)
     volume = new_volume(state.cluster, claim, storage_class, affinity)
-    if volume.name in state.records.take(LostDisks).volumes:  # An earlier PVC with this name used that PV name.
+    if (
+        volume.name in state.records.get_or_create(LostDisks).volumes
+    ):  # An earlier PVC with this name used that PV name.
         return replace(volume, name=f"{volume.name}-{state.storage.deletions[claim.key]}")
     return volume
 

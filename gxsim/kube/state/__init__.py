@@ -39,7 +39,14 @@ from gxsim.kube.state.columns import (
     Event,
     Owner,
 )
-from gxsim.kube.state.names import kind_of, owner_name, root_of, roots, top_owner, workload_of
+from gxsim.kube.state.ownership import (
+    owner_name,
+    pod_top_owner,
+    pod_top_owners,
+    pod_workload_key,
+    pod_workload_kind,
+    top_owner,
+)
 
 __all__ = [
     "CONDITIONS",
@@ -74,10 +81,10 @@ __all__ = [
     "ClusterState",
     "Event",
     "Owner",
-    "kind_of",
     "owner_name",
-    "root_of",
-    "roots",
+    "pod_top_owner",
+    "pod_top_owners",
+    "pod_workload_key",
+    "pod_workload_kind",
     "top_owner",
-    "workload_of",
 ]

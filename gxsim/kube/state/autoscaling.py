@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 from gxsim.kube.state.records import CONTROLLERS
 from gxsim.kube.state.workloads import Resize, Resized
-from gxsim.model.k8s.hpa import Metric
+from gxsim.model.k8s.hpa import HpaMetric
 
 if TYPE_CHECKING:
     from gxsim.kube.state import ClusterState
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 MAX_REPLICAS, MIN_REPLICAS, WINDOW, POLICY = "maxReplicas", "minReplicas", "stabilization", "policy"
 
 
-class Scaling(NamedTuple):
+class ScalingDecision(NamedTuple):
     """An HPA sync that changed the replica count of the workload ``owner`` or first hit ``maxReplicas``.
 
     ``metric`` is the metric with the highest recommendation, and ``value`` is its value in the unit of its target.
@@ -31,14 +31,14 @@ class Scaling(NamedTuple):
     recommended: int | None
     limited_by: str
     reason: str
-    metric: Metric | None
+    metric: HpaMetric | None
     value: int | None
     rate: float
     from_start: bool
 
 
 @dataclass(slots=True)
-class Autoscaled:
+class HPAStatus:
     """HPA data that survives a restart of kube-controller-manager.
 
     The dictionaries are keyed by the workload's owner row. ``first_replicas`` is the replica count when the HPA first
@@ -49,7 +49,7 @@ class Autoscaled:
     first_replicas: dict[int, int] = field(default_factory=dict)
     first_recommended: dict[int, int | None] = field(default_factory=dict)
     were_ready: set[int] = field(default_factory=set)
-    scalings: list[Scaling] = field(default_factory=list)
+    scalings: list[ScalingDecision] = field(default_factory=list)
 
 
 @dataclass(slots=True)
@@ -79,7 +79,10 @@ class SyncHistories:
     by_key: dict[str, SyncHistory] = field(default_factory=dict)
 
 
-def replica_changes(state: "ClusterState") -> list[Scaling | Resize]:
+def replica_changes(state: "ClusterState") -> list[ScalingDecision | Resize]:
     """Return all replica count changes made by HPAs and operators, oldest first."""
-    changes: list[Scaling | Resize] = [*state.records.take(Autoscaled).scalings, *state.records.take(Resized).resizes]
+    changes: list[ScalingDecision | Resize] = [
+        *state.records.get_or_create(HPAStatus).scalings,
+        *state.records.get_or_create(Resized).resizes,
+    ]
     return sorted(changes, key=lambda change: change.time_s)

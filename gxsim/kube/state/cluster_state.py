@@ -32,16 +32,16 @@ from gxsim.kube.state.columns import (
     Owner,
     PodColumns,
     ReadyPod,
-    Unmet,
-    record,
-    with_room,
+    UnmetDependencies,
+    allocate_pod_columns,
+    append_event,
 )
-from gxsim.kube.state.degradation import Degradation, Degradations, Ends
+from gxsim.kube.state.degradation import Degradation, Degradations, FaultTargets
 from gxsim.kube.state.label_index import NodeLookup
 from gxsim.kube.state.pod_addresses import ADDRESSES, UNLIMITED, pod_addresses
 from gxsim.kube.state.records import Records
 from gxsim.kube.state.storage import Storage
-from gxsim.kube.state.templates import Templates, extended_resources
+from gxsim.kube.state.templates import TemplateRegistry, extended_resources
 from gxsim.model.base.notes import Note
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.node import Node, Taint
@@ -91,16 +91,16 @@ class ClusterState(PodColumns):
         self.node_revision = self.label_revision = 0
         self.node_restrictions = 0  # Number of node revisions that added a taint or a cordon.
 
-        self._templates = Templates(len(self.resources))
+        self._templates = TemplateRegistry(len(self.resources))
         self.pod_names: list[str] = []
         self.names_of_input = frozenset((pod.template.namespace, pod.name) for pod in cluster.pods)
-        self._columns: dict[str, NDArray] = with_room({}, 0, 64)
+        self._columns: dict[str, NDArray] = allocate_pod_columns({}, 0, 64)
         self.details = self._details()
-        self._show(0)
+        self._resize_views(0)
 
         self.owners: list[Owner] = []
         self.owner_draw_key: list[int] = []
-        self._made: dict[tuple[int, int], int] = {}  # (owner, ordinal) -> index of the last pod created
+        self._last_pod_number: dict[tuple[int, int], int] = {}  # (owner, ordinal) -> index of the last pod created
         self.storage = Storage(cluster.claims, cluster.volumes)
         self.degradations = Degradations(count)
         self.records = Records()
@@ -122,7 +122,7 @@ class ClusterState(PodColumns):
                 row[self.resource_index[name]] = amount
         return row
 
-    def requests_of(self, template: PodTemplate, amounts: Mapping[str, int] | None = None) -> NDArray[np.int64]:
+    def request_vector(self, template: PodTemplate, amounts: Mapping[str, int] | None = None) -> NDArray[np.int64]:
         """Return the node resources that a pod of *template* consumes, as a (resources,) array.
 
         This includes one pod slot and, unless the pod uses the host network, one IP address. *amounts* overrides the
@@ -133,12 +133,12 @@ class ClusterState(PodColumns):
 
     def template(self, template: PodTemplate) -> int:
         """Return the row of *template*, registering it if it is new."""
-        return self._templates.index(template, self.requests_of)
+        return self._templates.index(template, self.request_vector)
 
     @property
     def templates(self) -> list[PodTemplate]:
         """The registered pod templates. A pod's template is ``templates[pod_template[pod]]``."""
-        return self._templates.nouns
+        return self._templates.templates
 
     def templates_in(self, namespace: str) -> Sequence[int]:
         """Return the rows of the pod templates in *namespace*."""
@@ -171,7 +171,7 @@ class ClusterState(PodColumns):
         *draw_key* identifies the pod in random streams. Pass it for pods from the input; it is derived for new pods.
         """
         pod = self._add_rows([name])
-        self.pod_template[pod] = self.template(template.of_pod(name))
+        self.pod_template[pod] = self.template(template.for_pod(name))
         self.pod_owner[pod] = owner
         self.pod_ordinal[pod] = ordinal
         self.pod_exists[pod] = True
@@ -180,7 +180,7 @@ class ClusterState(PodColumns):
         self.touched.append(pod)
         return pod
 
-    def create_like(self, other: "ClusterState", pods: NDArray[np.intp], templates: Sequence[int]) -> None:
+    def copy_pods_from(self, other: "ClusterState", pods: NDArray[np.intp], templates: Sequence[int]) -> None:
         """Create and bind pods with the same names, owners and nodes as *pods* in the state *other*.
 
         Both states must have the same owners and nodes in the same rows. *templates* holds each pod's template row in
@@ -191,8 +191,10 @@ class ClusterState(PodColumns):
             getattr(self, name)[first:] = other._columns[name][pods]
         self.pod_template[first:], self.pod_exists[first:], self.pod_created_s[first:] = templates, True, 0.0
         created = Counter(zip(self.pod_owner[first:].tolist(), self.pod_ordinal[first:].tolist(), strict=True))
-        self._made |= {key: self._made.get(key, -1) + count for key, count in created.items() if key[0] != NO_OWNER}
-        self._take_in(first)
+        self._last_pod_number |= {
+            key: self._last_pod_number.get(key, -1) + count for key, count in created.items() if key[0] != NO_OWNER
+        }
+        self._charge_new_pods(first)
 
     def create_ready(self, names: Sequence[str], pods: Sequence[ReadyPod]) -> None:
         """Create bound, running, Ready pods in bulk.
@@ -206,19 +208,19 @@ class ClusterState(PodColumns):
         self.pod_phase[first:] = PHASE_RUNNING
         if not self.node_exists[self.pod_node[first:]].all():
             raise InvariantError(f"a pod from {self.pod_key(first)} on is bound to a deleted node")
-        self._take_in(first)
+        self._charge_new_pods(first)
 
     def _add_rows(self, names: Sequence[str]) -> int:
         """Append a blank pod row for each name and return the first new row."""
         first, end = len(self.pod_names), len(self.pod_names) + len(names)
         if end > len(self._columns["pod_node"]):
-            self._columns = with_room(self._columns, first, 2 * end)
+            self._columns = allocate_pod_columns(self._columns, first, 2 * end)
             self.details = self._details()
         self.pod_names += names
-        self._show(end)
+        self._resize_views(end)
         return first
 
-    def _take_in(self, first: int) -> None:
+    def _charge_new_pods(self, first: int) -> None:
         """Charge the pods from row *first* onward to their nodes, and add them to the change logs."""
         bound = first + np.flatnonzero(self.pod_node[first:] != PENDING)
         nodes = self.pod_node[bound]
@@ -227,22 +229,22 @@ class ClusterState(PodColumns):
         self.journal += [Binding(pod, node, 1) for pod, node in zip(bound.tolist(), nodes.tolist(), strict=True)]
         self.touched += range(first, len(self.pod_names))
 
-    def uid_of_input(self, pod: int) -> str:
+    def input_uid(self, pod: int) -> str:
         """Return the pod's ``metadata.uid`` from the input, or an empty string if the simulation created it."""
         return self.cluster.pods[pod].uid if pod < len(self.cluster.pods) else ""
 
-    def pods_made(self, owner: int, ordinal: int = -1) -> int:
+    def count_created_pods(self, owner: int, ordinal: int = -1) -> int:
         """Return how many pods the simulation has created for *owner* and *ordinal*.
 
         A DaemonSet's ordinal is the node row.
         """
-        return self._made.get((owner, ordinal), -1) + 1
+        return self._last_pod_number.get((owner, ordinal), -1) + 1
 
     def _next_draw_key(self, name: str, template: PodTemplate, owner: int, ordinal: int) -> int:
         """Return the random stream key of the next pod of *owner* and *ordinal*. A bare pod is keyed by its name."""
         if owner == NO_OWNER:
             return object_key("", "Pod", template.namespace, name)
-        number = self._made[owner, ordinal] = self._made.get((owner, ordinal), -1) + 1
+        number = self._last_pod_number[owner, ordinal] = self._last_pod_number.get((owner, ordinal), -1) + 1
         # Node rows depend on the input order, so DaemonSet pods use the node's key instead.
         is_per_node = self.owners[owner].kind == "DaemonSet" and 0 <= ordinal < len(self.nodes)
         return part_key(
@@ -251,7 +253,7 @@ class ClusterState(PodColumns):
 
     def bind(self, pod: int, node: int) -> None:
         """Bind *pod* to *node* and charge its requests to the node."""
-        self._changing(
+        self._touch_pod(
             pod, self.pod_node[pod] == PENDING and self.pod_phase[pod] <= PHASE_RUNNING, "is already bound or finished"
         )
         if not self.node_exists[node]:
@@ -281,7 +283,7 @@ class ClusterState(PodColumns):
 
         If *answering* is False, the application does not serve requests until it has finished starting up.
         """
-        self._changing(pod, self.pod_node[pod] != PENDING and self.pod_phase[pod] <= PHASE_RUNNING, "cannot start")
+        self._touch_pod(pod, self.pod_node[pod] != PENDING and self.pod_phase[pod] <= PHASE_RUNNING, "cannot start")
         self.pod_running[pod] = True
         self.pod_phase[pod] = PHASE_RUNNING
         self.pod_started_s[pod] = now
@@ -289,29 +291,29 @@ class ClusterState(PodColumns):
 
     def answer(self, pod: int) -> None:
         """Mark the pod's application as started up and able to serve requests."""
-        self._changing(pod, bool(self.pod_running[pod]), "is not running")
+        self._touch_pod(pod, bool(self.pod_running[pod]), "is not running")
         self.pod_answering[pod] = True
 
     def crash(self, pod: int, exit_code: int = EXIT_ERROR) -> None:
         """Stop the pod's containers with *exit_code*, without updating its status in the API server."""
-        self._changing(pod, True, "")
+        self._touch_pod(pod, True, "")
         self.pod_running[pod] = False
         self.details.pod_exit_code[pod] = exit_code
 
     def restart(self, pod: int) -> None:
         """Stop the pod's containers and increment its restart count. Call ``start`` to run them again."""
-        self._changing(pod, True, "")
+        self._touch_pod(pod, True, "")
         self.pod_running[pod] = False
         self.pod_restarts[pod] += 1
 
-    def loop(self, pod: int, after_s: float) -> None:
+    def set_crash_loop(self, pod: int, after_s: float) -> None:
         """Make the pod's containers crash *after_s* seconds after each start. Pass inf to end the crash loop."""
-        self._changing(pod, True, "")
+        self._touch_pod(pod, True, "")
         self.details.pod_crashes_after_s[pod] = after_s
 
     def count_exits(self, pod: int, exits: int, exited_s: float) -> None:
         """Set the number of consecutive container exits and the time of the last one, which drive CrashLoopBackOff."""
-        self._changing(pod, True, "")
+        self._touch_pod(pod, True, "")
         self.details.pod_exits[pod], self.details.pod_exited_s[pod] = exits, exited_s
 
     def stall(self, pod: int, *, broken: bool = False) -> None:
@@ -319,7 +321,7 @@ class ClusterState(PodColumns):
 
         Stalls are counted because faults can overlap. A container restart clears a stall unless it is *broken*.
         """
-        self._changing(pod, True, "")
+        self._touch_pod(pod, True, "")
         self.pod_stalled[pod] += 1
         self.details.pod_broken[pod] += broken
 
@@ -329,10 +331,10 @@ class ClusterState(PodColumns):
         self.pod_stalled[pod] = max(self.details.pod_broken[pod], self.pod_stalled[pod] - 1)
         self.touched.append(pod)
 
-    def lack(self, pod: int, unmet: Unmet, now: float) -> bool:
+    def set_unmet_dependencies(self, pod: int, unmet: UnmetDependencies, now: float) -> bool:
         """Set the effects of the pod's failed dependencies to *unmet*, and return True if they changed."""
         details = self.details
-        before = Unmet(
+        before = UnmetDependencies(
             int(details.pod_waits[pod]), details.pod_unready_s[pod] < np.inf, details.pod_unalive_s[pod] < np.inf
         )
         if unmet == before:
@@ -352,14 +354,14 @@ class ClusterState(PodColumns):
 
     def mark_pod_ready(self, pod: int, now: float) -> None:
         """Set the pod's Ready condition."""
-        self._changing(pod, self.pod_phase[pod] == PHASE_RUNNING, "is not Running")
+        self._touch_pod(pod, self.pod_phase[pod] == PHASE_RUNNING, "is not Running")
         if not self.pod_ready[pod]:
             self.pod_ready[pod] = True
             self.pod_ready_since_s[pod] = now
 
     def mark_pod_not_ready(self, pod: int) -> None:
         """Clear the pod's Ready condition without changing its phase."""
-        self._changing(pod, True, "")
+        self._touch_pod(pod, True, "")
         self.pod_ready[pod] = False
         self.pod_ready_since_s[pod] = np.nan
 
@@ -368,7 +370,7 @@ class ClusterState(PodColumns):
 
         *grace_s* defaults to the pod's termination grace period. A later call can only shorten it.
         """
-        self._changing(pod, True, "")
+        self._touch_pod(pod, True, "")
         if grace_s is None:
             grace_s = self.templates[self.pod_template[pod]].termination_grace_period_s
         if self.pod_terminating[pod]:
@@ -383,7 +385,7 @@ class ClusterState(PodColumns):
     def disrupt(self, pod: int) -> None:
         """Add the DisruptionTarget condition, which marks a pod as evicted or preempted rather than failed."""
         if not self.details.pod_disrupted[pod]:
-            self._changing(pod, True, "")
+            self._touch_pod(pod, True, "")
             self.details.pod_disrupted[pod] = True
 
     def release(self, pod: int, now: float) -> None:
@@ -393,13 +395,13 @@ class ClusterState(PodColumns):
 
     def report_exit(self, pod: int, exit_code: int, finished_s: float) -> None:
         """Record the final exit code and finish time of the pod's containers in its status."""
-        self._changing(pod, True, "")
+        self._touch_pod(pod, True, "")
         self.details.pod_exit_code[pod], self.details.pod_finished_s[pod] = exit_code, finished_s
 
     def finish(self, pod: int, phase: int) -> None:
         """Move *pod* to the terminal *phase* (``PHASE_SUCCEEDED`` or ``PHASE_FAILED``) and free its node resources."""
-        self._changing(pod, self.pod_phase[pod] <= PHASE_RUNNING, "is already finished")
-        self._release(pod)
+        self._touch_pod(pod, self.pod_phase[pod] <= PHASE_RUNNING, "is already finished")
+        self._free_resources(pod)
         self.pod_phase[pod] = phase
         self.pod_running[pod] = self.pod_ready[pod] = False
 
@@ -408,9 +410,9 @@ class ClusterState(PodColumns):
 
         The PVCs of its ephemeral volumes are deleted too, unless *keep_claims* is set.
         """
-        self._changing(pod, True, "")
+        self._touch_pod(pod, True, "")
         if self.pod_phase[pod] <= PHASE_RUNNING:
-            self._release(pod)
+            self._free_resources(pod)
         self.pod_exists[pod] = self.pod_ready[pod] = self.pod_running[pod] = self.details.pod_lacks[pod] = False
         if not keep_claims:
             self.release_ephemeral_claims(pod)
@@ -533,14 +535,14 @@ class ClusterState(PodColumns):
         self.degradations.begin(degradation)
         self.touched.extend(degradation.near.pods)
 
-    def recover(self, fault: str, near: Ends, now: float) -> Degradation:
+    def recover(self, fault: str, near: FaultTargets, now: float) -> Degradation:
         """End the oldest active degradation that *fault* caused at *near*, and return it."""
         self.touched.extend(near.pods)
         return self.degradations.end(fault, near, now)
 
     # ---- owners, events
 
-    def own(self, owner: Owner) -> int:
+    def add_owner(self, owner: Owner) -> int:
         """Add a controller object, such as a Deployment or ReplicaSet, and return its owner row."""
         self.owners.append(owner)
         # False for the ReplicaSet of a Deployment.
@@ -555,7 +557,7 @@ class ClusterState(PodColumns):
         self.owners[owner].replicas = replicas
         self.revised.append(owner)
 
-    def roll(self, owner: int, template: PodTemplate) -> None:
+    def update_template(self, owner: int, template: PodTemplate) -> None:
         """Replace the pod template of *owner*, creating a new revision."""
         controller = self.owners[owner]
         controller.current_template = controller.current_template or controller.template
@@ -568,21 +570,21 @@ class ClusterState(PodColumns):
         controller = self.owners[owner]
         controller.workload = workload
         if controller.template != workload.template:
-            self.roll(owner, workload.template)
+            self.update_template(owner, workload.template)
         self.scale(owner, workload.replicas)
 
-    def revise(self, owner: int) -> None:
+    def touch_owner(self, owner: int) -> None:
         """Log a status change of *owner* so that controllers sync it."""
         self.revised.append(owner)
 
-    def disown(self, owner: int) -> None:
+    def delete_owner(self, owner: int) -> None:
         """Mark a controller object as deleted. Its controller then deletes its pods."""
         self.owners[owner].deleted = True
         self.revised.append(owner)
 
     def emit(self, event: Event) -> None:
         """Record an Event, aggregating identical Events from retries. Events never influence the simulation."""
-        record(self.events, self._tries, event)
+        append_event(self.events, self._tries, event)
         self.last_event = event
 
     def copy(self, *, same_owners: bool = False) -> "ClusterState":
@@ -601,7 +603,7 @@ class ClusterState(PodColumns):
         clone.records = self.records.copy()
         clone._columns = {name: column.copy() for name, column in self._columns.items()}
         clone.details = clone._details()
-        clone._show(len(self.pod_names))
+        clone._resize_views(len(self.pod_names))
         return clone
 
     def check(self) -> None:
@@ -616,14 +618,14 @@ class ClusterState(PodColumns):
             np.add.at(total, self.pod_node[bound], per_template[rows])
             if not np.array_equal(total, column):
                 raise InvariantError(f"{name} differs from the sum over bound pods")
-        self._never(self.pod_ready & (self.pod_phase != PHASE_RUNNING), "is Ready but not Running")
-        self._never(self.pod_running & (self.pod_node == PENDING), "is running but not bound to a node")
-        self._never(self.pod_running & ~self.pod_exists, "runs but does not exist")
-        self._never(self.pod_stalled < 0, "has a negative count of stalls")
+        self._assert_no_pod(self.pod_ready & (self.pod_phase != PHASE_RUNNING), "is Ready but not Running")
+        self._assert_no_pod(self.pod_running & (self.pod_node == PENDING), "is running but not bound to a node")
+        self._assert_no_pod(self.pod_running & ~self.pod_exists, "runs but does not exist")
+        self._assert_no_pod(self.pod_stalled < 0, "has a negative count of stalls")
         if (self.node_down < 0).any() or (self.node_kubelet_down < 0).any():
             raise InvariantError("a node has a negative count of faults")
 
-    def _never(self, violating: NDArray[np.bool_], problem: str) -> None:
+    def _assert_no_pod(self, violating: NDArray[np.bool_], problem: str) -> None:
         if violating.any():
             raise InvariantError(f"pod {self.pod_key(int(np.flatnonzero(violating)[0]))} {problem}")
 
@@ -631,7 +633,7 @@ class ClusterState(PodColumns):
         """Return the pod's ``namespace/name``."""
         return f"{self.templates[self.pod_template[pod]].namespace}/{self.pod_names[pod]}"
 
-    def _changing(self, pod: int, allowed: bool, problem: str) -> None:
+    def _touch_pod(self, pod: int, allowed: bool, problem: str) -> None:
         """Log a change to *pod*.
 
         Raise InvariantError with *problem* if the pod is deleted or the change is not *allowed*.
@@ -646,7 +648,7 @@ class ClusterState(PodColumns):
         self.node_revision += 1
         self.revised_nodes.append(node)
 
-    def _release(self, pod: int) -> None:
+    def _free_resources(self, pod: int) -> None:
         node = int(self.pod_node[pod])
         if node == PENDING:
             return
@@ -655,7 +657,7 @@ class ClusterState(PodColumns):
         self.scored_requested[node] -= self._templates.scored[template]
         self.journal.append(Binding(pod, node, -1))
 
-    def _show(self, count: int) -> None:
+    def _resize_views(self, count: int) -> None:
         """Point each ``POD_COLUMNS`` attribute at the first *count* rows of its backing array."""
         for name in POD_COLUMNS:
             setattr(self, name, self._columns[name][:count])
@@ -674,19 +676,19 @@ class ClusterState(PodColumns):
         return self._columns[name][: len(self.pod_names)]
 
 
-CHECKED = attrgetter(  # All columns that ``ClusterState.check`` reads.
+CHECKED_COLUMNS = attrgetter(  # All columns that ``ClusterState.check`` reads.
     *"pod_exists pod_node pod_phase pod_template pod_ready pod_running pod_stalled node_down node_kubelet_down".split(),
     *"requested scored_requested template_requests template_scored".split(),
 )
 PODS_PER_STEP = 32  # Each simulation step pays for checking this many pods.
 
 
-class Checker:
+class InvariantChecker:
     """Repeatedly checks the invariants of one state, skipping the check if its columns have not changed."""
 
     def __init__(self, state: ClusterState):
         self._state = state
-        self._agreed: list[bytes] = []
+        self._last_valid: list[bytes] = []
         self._steps = 0  # Steps since the last check.
 
     def step(self) -> None:
@@ -697,7 +699,7 @@ class Checker:
 
     def check(self) -> None:
         """Raise InvariantError if the columns are inconsistent."""
-        columns, self._steps = [column.tobytes() for column in CHECKED(self._state)], 0
-        if columns != self._agreed:
+        columns, self._steps = [column.tobytes() for column in CHECKED_COLUMNS(self._state)], 0
+        if columns != self._last_valid:
             self._state.check()
-            self._agreed = columns
+            self._last_valid = columns

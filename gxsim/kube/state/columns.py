@@ -147,7 +147,7 @@ class PodColumns(DetailColumns):
     pod_draw_key: NDArray[np.uint64]
 
 
-def with_room(columns: Mapping[str, NDArray], rows: int, capacity: int) -> dict[str, NDArray]:
+def allocate_pod_columns(columns: Mapping[str, NDArray], rows: int, capacity: int) -> dict[str, NDArray]:
     """Allocate every pod column for *capacity* pods, copying the first *rows* rows from *columns*."""
     declared = {**POD_COLUMNS, **DETAIL_COLUMNS}
     result: dict[str, NDArray] = {name: np.full(capacity, blank, dtype) for name, (dtype, blank) in declared.items()}
@@ -156,7 +156,7 @@ def with_room(columns: Mapping[str, NDArray], rows: int, capacity: int) -> dict[
     return result
 
 
-def differ(column: NDArray, other: NDArray) -> bool:
+def arrays_differ(column: NDArray, other: NDArray) -> bool:
     """Return True if two arrays of the same dtype differ.
 
     For node columns this is 20 times faster than ``np.array_equal``.
@@ -179,7 +179,7 @@ class ReadyPod(NamedTuple):
     pod_origin: int
 
 
-class Unmet(NamedTuple):
+class UnmetDependencies(NamedTuple):
     """Effects of a pod's failed dependencies: which starts it ``waits`` at, and which of its probes fail."""
 
     waits: int
@@ -224,10 +224,10 @@ class Event(NamedTuple):
     @property
     def repeats(self) -> bool:
         """True if this kind of Event is emitted on every retry."""
-        return self.reason in TRIED
+        return self.reason in RETRY_REASONS
 
 
-def record(events: list[Event], tries: dict[tuple, int], event: Event) -> None:
+def append_event(events: list[Event], tries: dict[tuple, int], event: Event) -> None:
     """Append *event* to *events*, or increment the count of an identical earlier retry Event.
 
     *retry_rows* maps the identity of each retry Event to its index in *events*.
@@ -244,9 +244,9 @@ def record(events: list[Event], tries: dict[tuple, int], event: Event) -> None:
     events.append(event)
 
 
-SET_REFUSED = "ReplicaSetCreateError"  # FailedRSCreateReason in kubernetes pkg/controller/deployment/util
-NOT_CREATED = ("FailedCreate", SET_REFUSED)  # Event reasons of a controller whose new object was rejected.
-TRIED = frozenset({*NOT_CREATED, "FailedScheduling", "EvictionRefused", "FailedAttachVolume", "Unhealthy"})
+REPLICA_SET_CREATE_ERROR = "ReplicaSetCreateError"  # FailedRSCreateReason in kubernetes pkg/controller/deployment/util
+NOT_CREATED = ("FailedCreate", REPLICA_SET_CREATE_ERROR)  # Event reasons of a controller whose new object was rejected.
+RETRY_REASONS = frozenset({*NOT_CREATED, "FailedScheduling", "EvictionRefused", "FailedAttachVolume", "Unhealthy"})
 
 
 @dataclass(kw_only=True)
@@ -330,7 +330,7 @@ class Owner(NamespacedName):
         self.revision_name, self.named_template = name, self.template
 
     @classmethod
-    def of(cls, workload: Workload, *, parent: int = NO_OWNER, created_s: float = 0.0) -> "Owner":
+    def from_workload(cls, workload: Workload, *, parent: int = NO_OWNER, created_s: float = 0.0) -> "Owner":
         """Create the controller object for *workload*."""
         return cls(
             kind=workload.kind,

@@ -9,24 +9,24 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.state.columns import Event
-from gxsim.kube.state.records import CONTROLLERS, SCHEDULER, TOLERANCE_S, Log, NodeLog
+from gxsim.kube.state.records import CONTROLLERS, SCHEDULER, TOLERANCE_S, LogCursor, NodeLogCursor
 from gxsim.model.k8s.node import Taint
 
 Attachment = tuple[str, int]  # (PV name, node row)
-Cut = tuple[frozenset[int], frozenset[int]]  # Two sets of node rows that cannot reach each other.
+NetworkPartition = tuple[frozenset[int], frozenset[int]]  # Two sets of node rows that cannot reach each other.
 
 
 @dataclass(slots=True, kw_only=True)
-class Processes:
+class ControlPlaneStatus:
     """Status of the control-plane processes and of network partitions. It survives process restarts."""
 
     running: set[str] = field(default_factory=lambda: {CONTROLLERS, SCHEDULER})
     starts_s: dict[str, float] = field(default_factory=dict)  # Scheduled start time by process.
     down: Counter[str] = field(default_factory=Counter)  # Number of active faults by component.
     levels: dict[tuple[str, ...], float] = field(default_factory=dict)  # Timeline levels set by faults.
-    cuts: list[Cut] = field(default_factory=list)  # Active network partitions.
+    cuts: list[NetworkPartition] = field(default_factory=list)  # Active network partitions.
     cut_off: frozenset[int] = frozenset()  # Nodes partitioned from the control plane.
-    parted: frozenset[int] = frozenset()  # Nodes that have ever been cut off.
+    ever_cut_off: frozenset[int] = frozenset()  # Nodes that have ever been cut off.
     ended: set[int] = field(default_factory=set)  # Nodes whose control-plane process ever exited on a live host.
     stopped: frozenset[int] = frozenset()  # Nodes whose control-plane process is not running now.
     without_log: set[int] = field(default_factory=set)  # Nodes whose etcd member has lost its log.
@@ -42,13 +42,13 @@ class Processes:
     unrenewed_s: float = math.inf  # Since when commits have been too slow to renew leader leases.
 
     @property
-    def written_s(self) -> float:
+    def write_latency_s(self) -> float:
         """The current latency of an API write by a controller or the scheduler."""
         return max(self.commit_s, self.write_s)
 
 
 @dataclass(slots=True)
-class GoneInstances:
+class TerminatedInstances:
     """Nodes whose cloud instance was terminated, so that the cloud controller deletes their Node objects."""
 
     nodes: set[int] = field(default_factory=set)
@@ -69,7 +69,7 @@ class HeldLease(NamedTuple):
 
 
 @dataclass(slots=True)
-class Zone:
+class ZoneTaintQueue:
     """A zone's disruption state and its queue of nodes to taint NoExecute, rate-limited by a token bucket of size 1."""
 
     rate: float
@@ -91,10 +91,10 @@ class Zone:
         """
         if rate == self.rate:
             return
-        accepted = self.accepts(now)
+        accepted = self.has_token(now)
         self.rate, self.tokens = rate, 1.0 if accepted else 0.0
 
-    def accepts(self, now: float) -> bool:
+    def has_token(self, now: float) -> bool:
         """Return True if a token is available."""
         self.fill(now)
         return self.rate > 0 and self.tokens >= 1 - TOLERANCE_S
@@ -126,7 +126,7 @@ class MonitoredNodes:
     held: dict[int, HeldLease] = field(default_factory=dict)  # For nodes whose clock was set back.
     marked_blind: set[int] = field(default_factory=set)
     unmarked: dict[int, float] = field(default_factory=dict)  # Pod on a failed node -> when it is marked not Ready
-    zones: dict[str, Zone] = field(default_factory=dict)
+    zones: dict[str, ZoneTaintQueue] = field(default_factory=dict)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -135,13 +135,15 @@ class SeenTaints:
 
     process: ClassVar[str] = CONTROLLERS
     taints: list[tuple[Taint, ...]]
-    pods: Log = field(default_factory=Log)
-    nodes: NodeLog = field(default_factory=NodeLog)
-    was_there: bool  # True until the first sync, unless restarted: existing taints count from when they were added.
+    pods: LogCursor = field(default_factory=LogCursor)
+    nodes: NodeLogCursor = field(default_factory=NodeLogCursor)
+    saw_initial_taints: (
+        bool  # True until the first sync, unless restarted: existing taints count from when they were added.
+    )
 
 
 @dataclass(slots=True, kw_only=True)
-class CollectedPods:
+class PodGCState:
     """Memory of the pod GC controller: its next pass, and when it first noticed each missing node."""
 
     process: ClassVar[str] = CONTROLLERS
@@ -151,16 +153,16 @@ class CollectedPods:
 
 
 @dataclass(slots=True)
-class VolumeWork:
+class AttachDetachState:
     """Memory of the attach/detach controller."""
 
     process: ClassVar[str] = CONTROLLERS
-    pods: Log = field(default_factory=Log)
+    pods: LogCursor = field(default_factory=LogCursor)
     wants: dict[int, tuple[int, list[str]]] = field(default_factory=dict)  # pod -> (node, PV names)
     # When the last pod on the node stopped using the PV.
     unwanted_s: dict[Attachment, float] = field(default_factory=dict)
     # (completion time, True if attaching)
-    under_way: dict[Attachment, tuple[float, bool]] = field(default_factory=dict)
+    in_progress: dict[Attachment, tuple[float, bool]] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
@@ -175,16 +177,16 @@ class ProvisionedClaims:
 
 
 @dataclass(slots=True)
-class Aside:
+class UnschedulablePod:
     """An unschedulable pod's last attempt, the cluster events that trigger a retry, and its FailedScheduling Event."""
 
     tried_s: float
-    helps: frozenset[str]
+    retry_on: frozenset[str]
     failure: Event | None = None
 
 
 @dataclass(slots=True)
-class Waiting:
+class WaitingPod:
     """A pod that has been assigned a node and is waiting for its volumes to be provisioned."""
 
     node: int
@@ -203,15 +205,15 @@ class SchedulingQueue:
     node_restrictions: int = 0
     volume_revision: int = -1
     active: dict[int, None] = field(default_factory=dict)
-    aside: dict[int, Aside] = field(default_factory=dict)
-    waiting: dict[int, Waiting] = field(default_factory=dict)
+    unschedulable: dict[int, UnschedulablePod] = field(default_factory=dict)
+    waiting: dict[int, WaitingPod] = field(default_factory=dict)
 
 
 # ---- stored in the API server ---------------------------------------------------------------------------------------
 
 
 @dataclass(slots=True)
-class Promises:
+class NodeReservations:
     """Nodes reserved for pods, by pod row: ``nominated`` after preemption, or ``assumed`` while volumes are bound."""
 
     nominated: dict[int, int] = field(default_factory=dict)
@@ -227,7 +229,7 @@ class Attachments:
 
 
 @dataclass(slots=True)
-class QuotaBounds:
+class QuotaOverrides:
     """The ``spec.hard`` of each ResourceQuota changed during the run, by (namespace, name)."""
 
     hard: dict[tuple[str, str], dict[str, object]] = field(default_factory=dict)

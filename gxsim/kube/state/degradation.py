@@ -16,7 +16,7 @@ FEW_PAIRS = 2048  # Assumed size up to which comparing all pairs is faster than 
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Ends:
+class FaultTargets:
     """The nodes and pods that a fault targets, as rows. A node includes every pod on it."""
 
     nodes: tuple[int, ...] = ()
@@ -28,10 +28,10 @@ class Ends:
         Each process is given by its *node* and *pod* rows, in arrays of the same shape. *pod* is ``OUTSIDE`` for a host
         process.
         """
-        return _among(node, self.nodes) | _among(pod, self.pods)
+        return _is_in(node, self.nodes) | _is_in(pod, self.pods)
 
 
-def _among(values: NDArray, rows: tuple[int, ...]) -> NDArray[np.bool_]:
+def _is_in(values: NDArray, rows: tuple[int, ...]) -> NDArray[np.bool_]:
     if np.size(values) * len(rows) > FEW_PAIRS:
         return np.isin(values, rows)
     return np.asarray(np.equal.outer(values, rows).any(axis=-1))
@@ -56,8 +56,8 @@ class Degradation:
     action: str
     amount: float
     spread: float = 0.0
-    near: Ends
-    far: Ends | None = None
+    near: FaultTargets
+    far: FaultTargets | None = None
     direction: str = "both"
     begin_s: float
     end_s: float = np.inf
@@ -72,21 +72,23 @@ class Degradation:
         """True if the fault cuts its targets off from specific nodes or pods rather than from everything."""
         return self.severs and self.far is not None
 
-    def lasts(self, at_s: NDArray) -> NDArray[np.bool_]:
+    def is_active_at(self, at_s: NDArray) -> NDArray[np.bool_]:
         """Return a mask of the times in *at_s* that lie within [begin_s, end_s)."""
         return (self.begin_s <= at_s) & (at_s < self.end_s)
 
-    def meets(self, node: NDArray, pod: NDArray, to_node: NDArray, to_pod: NDArray) -> NDArray[np.bool_]:
+    def affects_link(self, node: NDArray, pod: NDArray, to_node: NDArray, to_pod: NDArray) -> NDArray[np.bool_]:
         """Return a mask of the links from (*node*, *pod*) to (*to_node*, *to_pod*) that the fault affects.
 
         The arrays are broadcast. Traffic within a node is affected only if the fault is in a pod's network namespace.
         """
-        out, back = (self._leads(*ends) for ends in ((node, pod, to_node, to_pod), (to_node, to_pod, node, pod)))
+        out, back = (
+            self._is_near_to_far(*ends) for ends in ((node, pod, to_node, to_pod), (to_node, to_pod, node, pod))
+        )
         affected = {"to": out, "from": back, "both": out | back}[self.direction]
         in_pods = self.near.pods or (self.far is not None and self.far.pods)
         return affected if in_pods else affected & (node != to_node)
 
-    def _leads(self, node: NDArray, pod: NDArray, to_node: NDArray, to_pod: NDArray) -> NDArray[np.bool_]:
+    def _is_near_to_far(self, node: NDArray, pod: NDArray, to_node: NDArray, to_pod: NDArray) -> NDArray[np.bool_]:
         beyond = ~self.near.has(to_node, to_pod) if self.far is None else self.far.has(to_node, to_pod)
         return self.near.has(node, pod) & beyond
 
@@ -113,7 +115,7 @@ class Degradations:
     def unmute_heartbeats(self, node: int) -> None:
         self.silent[node] = False
 
-    def end(self, fault: str, near: Ends, now: float) -> Degradation:
+    def end(self, fault: str, near: FaultTargets, now: float) -> Degradation:
         """End the oldest active degradation that *fault* caused at *near*, and return it."""
         oldest = next(
             (degradation for degradation in self.open if (degradation.fault, degradation.near) == (fault, near)), None
@@ -188,7 +190,7 @@ def links_at(degradations: Sequence[Degradation], time_s: float, node: NDArray, 
     for degradation in degradations:
         if degradation.action not in LINK_ACTIONS or not degradation.begin_s <= time_s < degradation.end_s:
             continue
-        affected = degradation.meets(*ends) & ~np.eye(len(node), dtype=bool)
+        affected = degradation.affects_link(*ends) & ~np.eye(len(node), dtype=bool)
         if degradation.severs:
             passes &= ~affected
         elif degradation.action == DELAY:

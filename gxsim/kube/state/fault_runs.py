@@ -4,7 +4,7 @@ import math
 from dataclasses import dataclass, field
 
 # The fault name, followed by the row of an independently failing target or by workflow steps.
-Key = tuple[str | int, ...]
+FaultKey = tuple[str | int, ...]
 
 
 @dataclass(slots=True, kw_only=True)
@@ -31,6 +31,6 @@ class FaultRun:
 class FaultRuns:
     """Progress of all faults by key. ``planned`` names the faults whose first occurrence has been scheduled."""
 
-    by_key: dict[Key, FaultRun] = field(default_factory=dict)
+    by_key: dict[FaultKey, FaultRun] = field(default_factory=dict)
     turns: int = 0
     planned: set[str] = field(default_factory=set)

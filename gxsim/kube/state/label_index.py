@@ -7,7 +7,9 @@ from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import PodAffinityTerm
 from gxsim.model.k8s.selectors import LabelSelector, NodeSelector, NodeSelectorTerm
 
-Matches = Callable[[NodeSelectorTerm, str, Mapping[str, str]], bool]  # Takes a term, a node name and the node's labels.
+TermMatcher = Callable[
+    [NodeSelectorTerm, str, Mapping[str, str]], bool
+]  # Takes a term, a node name and the node's labels.
 
 
 class NodeLookup:
@@ -16,9 +18,9 @@ class NodeLookup:
     def __init__(self, nodes: Iterable[Node]):
         self._nodes = tuple(nodes)
         self._by_label: dict[str | None, dict[str | None, list[int]]] = {}
-        self._selected: dict[tuple[NodeSelector, Matches], tuple[int, ...]] = {}
+        self._selected: dict[tuple[NodeSelector, TermMatcher], tuple[int, ...]] = {}
 
-    def selected(self, selector: NodeSelector, matches: Matches = NodeSelectorTerm.matches) -> tuple[int, ...]:
+    def selected(self, selector: NodeSelector, matches: TermMatcher = NodeSelectorTerm.matches) -> tuple[int, ...]:
         """Return the sorted rows of the nodes that match any term of *selector*.
 
         *matches* replaces the test of a single term and must be at least as strict as the default.
@@ -34,14 +36,14 @@ class NodeLookup:
         """Return the nodes that satisfy the term's most selective ``In`` requirement, or all nodes if it has none."""
         requirements = [*((None, field) for field in term.fields), *((label.key, label) for label in term.expressions)]
         groups = [
-            [self._with_label(key).get(value, ()) for value in requirement.values]
+            [self._group_by_label(key).get(value, ()) for value in requirement.values]
             for key, requirement in requirements
             if requirement.operator == "In"
         ]
         fewest = min(groups, key=lambda by_value: sum(map(len, by_value)), default=[range(len(self._nodes))])
         return [row for rows in fewest for row in rows]
 
-    def _with_label(self, key: str | None) -> dict[str | None, list[int]]:
+    def _group_by_label(self, key: str | None) -> dict[str | None, list[int]]:
         """Group node rows by their value for the label *key*, or by node name if *key* is None."""
         if key not in self._by_label:
             rows = defaultdict[str | None, list[int]](list)
@@ -51,64 +53,64 @@ class NodeLookup:
         return self._by_label[key]
 
 
-Heading = tuple[str, ...]  # () for all pods, (namespace,), or (namespace, label key, label value)
+IndexKey = tuple[str, ...]  # () for all pods, (namespace,), or (namespace, label key, label value)
 
 
 class LabelIndex:
     """Maps index keys to ascending integer IDs. A selector can match a pod only if they share an index key."""
 
     def __init__(self) -> None:
-        self._numbers = defaultdict[Heading, list[int]](list)
+        self._numbers = defaultdict[IndexKey, list[int]](list)
 
-    def file(self, number: int, keys: Iterable[Heading]) -> None:
+    def add(self, number: int, keys: Iterable[IndexKey]) -> None:
         """Add the ID *number* under each of *keys*. IDs must be added in ascending order."""
         for index_key in keys:
             self._numbers[index_key].append(number)
 
-    def under(self, keys: Iterable[Heading]) -> list[list[int]]:
+    def buckets(self, keys: Iterable[IndexKey]) -> list[list[int]]:
         """Return the live list of IDs for each of *keys*. The lists grow as IDs are added."""
         return [self._numbers[index_key] for index_key in keys]
 
-    def filled(self, keys: Iterable[Heading]) -> list[list[int]]:
+    def nonempty_buckets(self, keys: Iterable[IndexKey]) -> list[list[int]]:
         """Return the lists of IDs for those *keys* that currently have any."""
         return list(filter(None, map(self._numbers.get, keys)))
 
-    def numbers(self, keys: Iterable[Heading]) -> list[int]:
+    def lookup(self, keys: Iterable[IndexKey]) -> list[int]:
         """Return the sorted IDs stored under any of *keys*."""
-        return sorted(set().union(*self.filled(keys)))
+        return sorted(set().union(*self.nonempty_buckets(keys)))
 
-    def headings_of_selector(self, namespace: str, selector: LabelSelector) -> list[Heading]:
+    def selector_keys(self, namespace: str, selector: LabelSelector) -> list[IndexKey]:
         """Return the index keys of the most selective ``In`` requirement, or else the namespace's key."""
-        choices: list[list[Heading]] = [
+        choices: list[list[IndexKey]] = [
             [(namespace, requirement.key, value) for value in requirement.values]
             for requirement in selector.requirements
             if requirement.operator == "In"
         ]
         if len(choices) > 1:
-            return min(choices, key=lambda keys: sum(map(len, self.filled(keys))))
+            return min(choices, key=lambda keys: sum(map(len, self.nonempty_buckets(keys))))
         return choices[0] if choices else [(namespace,)]
 
-    def headings_of_terms(self, terms: Iterable[PodAffinityTerm]) -> list[Heading]:
+    def affinity_term_keys(self, terms: Iterable[PodAffinityTerm]) -> list[IndexKey]:
         """Return the index keys of pod affinity *terms*. A term with a namespace selector may match any pod."""
-        keys: list[Heading] = []
+        keys: list[IndexKey] = []
         for term in terms:
             if term.selector is not None and term.namespace_selector is not None:
                 return [()]
             if term.selector is not None:
                 for namespace in term.namespaces:
-                    keys += self.headings_of_selector(namespace, term.selector)
+                    keys += self.selector_keys(namespace, term.selector)
         return keys
 
 
-def headings_of_pod(namespace: str, labels: Mapping[str, str]) -> list[Heading]:
+def pod_index_keys(namespace: str, labels: Mapping[str, str]) -> list[IndexKey]:
     """Return every index key under which a selector that matches the pod could be stored."""
     return [(), (namespace,), *[(namespace, key, value) for key, value in labels.items()]]
 
 
-def index_of_selectors(selectors: Iterable[tuple[str, LabelSelector | None]]) -> LabelIndex:
+def build_selector_index(selectors: Iterable[tuple[str, LabelSelector | None]]) -> LabelIndex:
     """Index (namespace, selector) pairs by their position. A selector of None matches nothing."""
     index = LabelIndex()
     for number, (namespace, selector) in enumerate(selectors):
         if selector is not None:
-            index.file(number, index.headings_of_selector(namespace, selector))
+            index.add(number, index.selector_keys(namespace, selector))
     return index

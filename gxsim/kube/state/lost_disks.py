@@ -39,9 +39,9 @@ class LostDisks:
                 self.volumes[name] = replace(lost, replaced_s=now)
 
 
-def lost_volumes_of(state: ClusterState, pod: int) -> dict[str, LostVolume]:
+def find_lost_volumes(state: ClusterState, pod: int) -> dict[str, LostVolume]:
     """Return the pod's volumes that have lost their data, by PVC name."""
-    lost = state.records.take(LostDisks).volumes
+    lost = state.records.get_or_create(LostDisks).volumes
     if not lost:
         return {}
     template = state.templates[state.pod_template[pod]]

@@ -6,22 +6,22 @@ from dataclasses import dataclass, field
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.state.records import Log
+from gxsim.kube.state.records import LogCursor
 from gxsim.util.kernels.levels import Levels
 
 
 @dataclass(slots=True)
-class Written:
+class DiskWriter:
     """The data that one writer has on a disk: ``amount_bytes`` at the disk clock time ``clock_s``, plus a rate."""
 
     node: int
     amount_bytes: float
     rate_bytes: float
     clock_s: float
-    most_bytes: float = math.inf
+    max_bytes: float = math.inf
 
-    def copy(self) -> "Written":
-        return Written(self.node, self.amount_bytes, self.rate_bytes, self.clock_s, self.most_bytes)
+    def copy(self) -> "DiskWriter":
+        return DiskWriter(self.node, self.amount_bytes, self.rate_bytes, self.clock_s, self.max_bytes)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -31,10 +31,10 @@ class DiskUse:
     levels: Levels
     unused_image_bytes: NDArray[np.float64]
     inodes_used: NDArray[np.float64]  # Fraction of the inodes used by faults.
-    pods: dict[int, Written] = field(default_factory=dict)  # Data outside PVCs, by pod.
+    pods: dict[int, DiskWriter] = field(default_factory=dict)  # Data outside PVCs, by pod.
     claim_rates: dict[int, float] = field(default_factory=dict)  # pod -> bytes per second written to its PVCs
-    fills: dict[tuple[str, int, int], Written] = field(default_factory=dict)  # Keyed by (fault, node, pod or HOST).
-    touched: Log = field(default_factory=Log)
+    fills: dict[tuple[str, int, int], DiskWriter] = field(default_factory=dict)  # Keyed by (fault, node, pod or HOST).
+    touched: LogCursor = field(default_factory=LogCursor)
     began: bool = False
 
 
@@ -49,30 +49,32 @@ class FullDisks:
 
 
 @dataclass(slots=True, kw_only=True)
-class Pressures:
+class PressureState:
     """One pressure condition of every node, and the schedule of the kubelets' eviction managers."""
 
     starved: NDArray[np.bool_]  # A threshold was met at the last check.
-    says: NDArray[np.bool_]  # The condition according to the kubelet.
+    condition: NDArray[np.bool_]  # The condition according to the kubelet.
     reported: NDArray[np.bool_]  # The condition according to the API server.
     starved_s: NDArray[np.float64]  # When a threshold was last met.
-    said_s: NDArray[np.float64]  # When the kubelet's condition last changed.
+    changed_s: NDArray[np.float64]  # When the kubelet's condition last changed.
     next_s: NDArray[np.float64]  # Earliest time of the next eviction check.
     next_gc_s: NDArray[np.float64]  # Earliest time of the next image garbage collection.
-    pods: Log = field(default_factory=Log)
-    arrived: dict[int, float] = field(default_factory=dict)  # Pod that the kubelet will reject -> time of the rejection
+    pods: LogCursor = field(default_factory=LogCursor)
+    rejecting: dict[int, float] = field(
+        default_factory=dict
+    )  # Pod that the kubelet will reject -> time of the rejection
 
     @classmethod
-    def none(cls, nodes: int) -> "Pressures":
+    def none(cls, nodes: int) -> "PressureState":
         """Create the state of *nodes* nodes that have never been under pressure."""
         starved, says, reported = np.zeros((3, nodes), bool)
         starved_s, said_s, next_s, next_gc_s = np.full((4, nodes), -math.inf)
         return cls(
             starved=starved,
-            says=says,
+            condition=says,
             reported=reported,
             starved_s=starved_s,
-            said_s=said_s,
+            changed_s=said_s,
             next_s=next_s,
             next_gc_s=next_gc_s,
         )

@@ -4,14 +4,14 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from gxsim.kube.state.cluster_state import ClusterState
-from gxsim.kube.state.control_plane import QuotaBounds
+from gxsim.kube.state.control_plane import QuotaOverrides
 from gxsim.model.k8s.cluster import Claim, Cluster, Volume, Workload
 from gxsim.model.k8s.pod import PodTemplate
 
 OwnerSpec = tuple[int, PodTemplate, Workload, bool]  # (replicas, template, workload, is deleted)
 
 
-class Policies(NamedTuple):
+class PolicySnapshot(NamedTuple):
     """The cluster's current objects, and the changed ResourceQuota limits by (namespace, name)."""
 
     cluster: Cluster
@@ -29,7 +29,7 @@ class ObjectHistory:
         self.owners: list[tuple[float, dict[int, OwnerSpec]]] = []
         self.claims: list[tuple[float, Mapping[str, Claim | None]]] = []
         self.volumes: list[tuple[float, dict[str, Volume]]] = []
-        self.policies: list[tuple[float, Policies]] = []
+        self.policies: list[tuple[float, PolicySnapshot]] = []
         self._revised = self._touched_claims = 0  # Positions in the state's change logs.
 
     def record(self, state: ClusterState, now: float) -> None:
@@ -47,8 +47,10 @@ class ObjectHistory:
             self.volumes.append((now, storage.volumes.copy()))
         elif keys := storage.touched_claims[self._touched_claims :]:
             self.claims.append((now, {key: storage.claims.get(key) for key in keys}))
-            self.volumes.append((now, {volume.name: volume for key in keys for volume in storage.volumes_of(key)}))
+            self.volumes.append(
+                (now, {volume.name: volume for key in keys for volume in storage.volumes_for_claim(key)})
+            )
         self._revised, self._touched_claims = len(state.revised), len(storage.touched_claims)
-        bounds, last = state.records.take(QuotaBounds).hard, None if is_first else self.policies[-1][1]
+        bounds, last = state.records.get_or_create(QuotaOverrides).hard, None if is_first else self.policies[-1][1]
         if last is None or last.cluster is not state.cluster or last.quota_bounds != bounds:
-            self.policies.append((now, Policies(state.cluster, bounds.copy())))
+            self.policies.append((now, PolicySnapshot(state.cluster, bounds.copy())))

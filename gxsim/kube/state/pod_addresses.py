@@ -7,7 +7,7 @@ free address and stay in ContainerCreating.
 from collections.abc import Mapping
 from ipaddress import ip_address, ip_network
 
-from gxsim.kube.apiserver.syntax import is_address
+from gxsim.kube.apiserver.syntax import is_ip_address
 from gxsim.model.k8s.cluster import Cluster
 
 ADDRESSES = "pod addresses"  # Pseudo-resource; each pod that is not on the host network uses one.
@@ -22,7 +22,7 @@ def pod_addresses(cluster: Cluster) -> Mapping[str, int]:
     """
     limited = {}
     for node in cluster.nodes:
-        usable = min(map(_usable, node.pod_networks), default=UNLIMITED)
+        usable = min(map(_count_usable_addresses, node.pod_networks), default=UNLIMITED)
         if usable < node.allocatable.get("pods", 0):
             limited[node.name] = usable
     if not limited:
@@ -34,7 +34,7 @@ def pod_addresses(cluster: Cluster) -> Mapping[str, int]:
     return {}
 
 
-def _usable(network: str) -> int:
+def _count_usable_addresses(network: str) -> int:
     """Count the pod IPs in a CIDR, excluding the network, gateway and IPv4 broadcast addresses.
 
     See Canonicalize in containernetworking/plugins plugins/ipam/host-local/backend/allocator/range.go.
@@ -45,4 +45,4 @@ def _usable(network: str) -> int:
 
 
 def _is_in(address: str, network: str) -> bool:
-    return is_address(address) and ip_address(address) in ip_network(network, strict=False)
+    return is_ip_address(address) and ip_address(address) in ip_network(network, strict=False)

@@ -18,7 +18,7 @@ TOLERANCE_S = 1e-6  # Tolerance for floating-point rounding when comparing times
 CONTROLLERS, SCHEDULER = "kube-controller-manager", "kube-scheduler"  # Processes that can restart.
 Record = TypeVar("Record")
 Entry = TypeVar("Entry")
-UNCHANGING = frozenset({int, float, bool, str, tuple, type(None)})
+IMMUTABLE_TYPES = frozenset({int, float, bool, str, tuple, type(None)})
 
 
 class Records:
@@ -27,7 +27,7 @@ class Records:
     def __init__(self) -> None:
         self._records: dict[tuple[type, str], Any] = {}
 
-    def take(self, kind: type[Record], make: Callable[[], Record] | None = None, *, name: str = "") -> Record:
+    def get_or_create(self, kind: type[Record], make: Callable[[], Record] | None = None, *, name: str = "") -> Record:
         """Return the record of class *kind*, creating it on first use with *make* or the class's constructor."""
         record = self._records.get((kind, name))
         if record is None:
@@ -46,44 +46,44 @@ class Records:
 
     def copy(self) -> "Records":
         clone = Records()
-        clone._records = {key: copied(record) for key, record in self._records.items()}
+        clone._records = {key: copy_record(record) for key, record in self._records.items()}
         return clone
 
 
-def copied(value: Any) -> Any:
+def copy_record(value: Any) -> Any:
     """Deep-copy a record or a value inside one, sharing immutable parts."""
     if isinstance(value, list):
-        return [item if type(item) in UNCHANGING else copied(item) for item in value]
+        return [item if type(item) in IMMUTABLE_TYPES else copy_record(item) for item in value]
     if isinstance(value, dict):
         clone = value.copy() if type(value) is dict else copy.copy(value)  # Preserves dict subclasses.
-        if not UNCHANGING.issuperset(map(type, value.values())):
+        if not IMMUTABLE_TYPES.issuperset(map(type, value.values())):
             for key, item in value.items():
-                clone[key] = copied(item)
+                clone[key] = copy_record(item)
         return clone
     if hasattr(value, "copy"):  # Includes arrays and sets.
         return value.copy()
     kind: type = type(value)
-    if names := _changing_fields(kind):
+    if names := _mutable_fields(kind):
         record = copy.copy(value) if hasattr(value, "__dict__") else object.__new__(kind)
         for name in names:
-            setattr(record, name, copied(getattr(value, name)))
+            setattr(record, name, copy_record(getattr(value, name)))
         return record
     return value
 
 
 @cache
-def _changing_fields(kind: type) -> tuple[str, ...]:
+def _mutable_fields(kind: type) -> tuple[str, ...]:
     """Return the field names of a mutable dataclass, or an empty tuple for any other class."""
     return tuple(attribute.name for attribute in fields(kind)) if is_dataclass(kind) and kind.__hash__ is None else ()
 
 
 @dataclass(slots=True)
-class Log:
+class LogCursor:
     """A reader's position in one of the state's change logs."""
 
     seen: int = 0
 
-    def news(self, entries: list[Entry]) -> list[Entry]:
+    def read_new(self, entries: list[Entry]) -> list[Entry]:
         """Return the distinct entries added since the last call, in order."""
         if self.seen == len(entries):
             return []
@@ -93,12 +93,12 @@ class Log:
 
 
 @dataclass(slots=True)
-class NodeLog:
+class NodeLogCursor:
     """A reader's position in the change log of nodes."""
 
     seen: int = -1
 
-    def news(self, entries: list[int], node_count: int) -> Sequence[int]:
+    def read_new(self, entries: list[int], node_count: int) -> Sequence[int]:
         """Return the sorted rows of the nodes changed since the last call.
 
         The first call returns all *node_count* rows.
@@ -110,15 +110,15 @@ class NodeLog:
 
 
 @dataclass(slots=True)
-class Queue:
+class WorkQueueState:
     """State of one controller's work queue.
 
     ``failures`` counts consecutive failed syncs, and ``later`` is a heap of (time, owner).
     """
 
     process: ClassVar[str] = CONTROLLERS
-    pods: Log = field(default_factory=Log)
-    owners: Log = field(default_factory=Log)
+    pods: LogCursor = field(default_factory=LogCursor)
+    owners: LogCursor = field(default_factory=LogCursor)
     failures: dict[int, int] = field(default_factory=dict)
     later: list[tuple[float, int]] = field(default_factory=list)
     retry_s: dict[int, float] = field(default_factory=dict)  # owner -> end of its back-off

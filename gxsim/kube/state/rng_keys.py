@@ -9,13 +9,13 @@ from collections.abc import Mapping, Sequence
 
 import numpy as np
 
-from gxsim.kube.state import ClusterState, kind_of, workload_of
+from gxsim.kube.state import ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.util.rng import part_key
 
 NO_ORDINAL = -1  # Ordinal of ReplicaSet pods.
 
 
-def draw_keys_of(state: ClusterState) -> dict[str, tuple[int, ...]]:
+def get_draw_keys(state: ClusterState) -> dict[str, tuple[int, ...]]:
     """Return the random stream keys of each Deployment's ReplicaSet and pods, by ``namespace/name``."""
     return {
         name: (state.owner_draw_key[owner], *state.pod_draw_key[pods].tolist())
@@ -23,7 +23,7 @@ def draw_keys_of(state: ClusterState) -> dict[str, tuple[int, ...]]:
     }
 
 
-def take_draw_keys(state: ClusterState, keys: Mapping[str, Sequence[int]]) -> None:
+def set_draw_keys(state: ClusterState, keys: Mapping[str, Sequence[int]]) -> None:
     """Make the Deployments in *state* use the random stream *keys* of another state. Call this before any draw."""
     if not keys:
         return
@@ -39,7 +39,7 @@ def _replica_sets(state: ClusterState) -> dict[str, tuple[int, list[int]]]:
     """Return the ReplicaSet row and pod rows of each Deployment that is not in the middle of a rollout."""
     pods_by_workload = defaultdict[str, list[int]](list)
     for pod in np.flatnonzero(state.pod_active).tolist():
-        if kind_of(state, pod) == "Deployment":
-            pods_by_workload[workload_of(state, pod)].append(pod)
+        if pod_workload_kind(state, pod) == "Deployment":
+            pods_by_workload[pod_workload_key(state, pod)].append(pod)
     owners = {name: set(state.pod_owner[pods].tolist()) for name, pods in pods_by_workload.items()}
     return {name: (owners[name].pop(), pods) for name, pods in pods_by_workload.items() if len(owners[name]) == 1}

@@ -7,18 +7,18 @@ from dataclasses import dataclass, field, replace
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.state.applied_objects import AppliedObjects, versions_of
+from gxsim.kube.state.applied_objects import AppliedObjects, service_versions
 from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.kube.state.columns import NO_OWNER, ORIGIN_SCHEDULER
-from gxsim.kube.state.label_index import LabelIndex, headings_of_pod, index_of_selectors
-from gxsim.kube.state.names import pods_by_root, roots
+from gxsim.kube.state.label_index import LabelIndex, build_selector_index, pod_index_keys
+from gxsim.kube.state.ownership import pod_top_owners, pods_by_top_owner
 from gxsim.kube.state.volume_nodes import disk_nodes, pinning_volumes
 from gxsim.model.k8s.cluster import Cluster, Service
 
 # Reason for a Service that has neither a selector nor endpoints.
 NO_ENDPOINTS = "it has no selector, so its pods are unknown"
 ONLY_WITH_SERVICE = ("Job", "CronJob", "DaemonSet")  # Kinds that can have an outage only if a Service selects them.
-Periods = list[tuple[float, list[int]]]  # (start time, member pod rows) for each period
+MemberPeriods = list[tuple[float, list[int]]]  # (start time, member pod rows) for each period
 
 
 @dataclass(slots=True)
@@ -29,34 +29,38 @@ class ServiceIndex:
     # namespace -> Service key -> Service
     in_namespace: Mapping[str, Mapping[str, Service]] = field(default_factory=dict)
     selectors: LabelIndex = field(default_factory=LabelIndex)
-    services_of: list[tuple[str, ...]] = field(default_factory=list)  # template row -> Service keys
-    templates_of: dict[str, tuple[int, ...]] = field(default_factory=dict)  # Service key -> template rows
+    services_by_template: list[tuple[str, ...]] = field(default_factory=list)  # template row -> Service keys
+    templates_by_service: dict[str, tuple[int, ...]] = field(default_factory=dict)  # Service key -> template rows
 
     def copy(self) -> "ServiceIndex":
-        return replace(self, services_of=self.services_of.copy(), templates_of=self.templates_of.copy())
+        return replace(
+            self,
+            services_by_template=self.services_by_template.copy(),
+            templates_by_service=self.templates_by_service.copy(),
+        )
 
 
 def service_index(state: ClusterState) -> ServiceIndex:
     """Return the Service index, updated for the state's current Services and templates."""
-    index = state.records.take(ServiceIndex)
+    index = state.records.get_or_create(ServiceIndex)
     if index.services is not state.cluster.services:
         in_namespace = defaultdict[str, dict[str, Service]](dict)
         for service in state.cluster.services:
             in_namespace[service.namespace][service.key] = service
         index.services, index.in_namespace = state.cluster.services, in_namespace
-        index.selectors = index_of_selectors((service.namespace, service.selector) for service in index.services)
-        index.services_of, index.templates_of = [], {}
-    for row in range(len(index.services_of), len(state.templates)):
+        index.selectors = build_selector_index((service.namespace, service.selector) for service in index.services)
+        index.services_by_template, index.templates_by_service = [], {}
+    for row in range(len(index.services_by_template), len(state.templates)):
         template = state.templates[row]
-        positions = index.selectors.numbers(headings_of_pod(template.namespace, template.labels))
+        positions = index.selectors.lookup(pod_index_keys(template.namespace, template.labels))
         candidates = [index.services[position] for position in positions]
-        index.services_of.append(tuple(service.key for service in candidates if service.reaches(template)))
-        for key in index.services_of[row]:
-            index.templates_of[key] = (*index.templates_of.get(key, ()), row)
+        index.services_by_template.append(tuple(service.key for service in candidates if service.reaches(template)))
+        for key in index.services_by_template[row]:
+            index.templates_by_service[key] = (*index.templates_by_service.get(key, ()), row)
     return index
 
 
-def selected(state: ClusterState, service: Service) -> NDArray[np.bool_]:
+def service_pod_mask(state: ClusterState, service: Service) -> NDArray[np.bool_]:
     """Return a (pods,) mask of the pods behind *service*, using its endpoints if it has no selector."""
     if service.selector is None:
         return _pods_named(state, set(service.endpoints or ()))
@@ -65,11 +69,11 @@ def selected(state: ClusterState, service: Service) -> NDArray[np.bool_]:
     if index.in_namespace.get(service.namespace, {}).get(service.key) is not service:
         return np.array([service.reaches(template) for template in state.templates], bool)[state.pod_template]
     reached = np.zeros(len(state.templates), bool)
-    reached[list(index.templates_of.get(service.key, ()))] = True
+    reached[list(index.templates_by_service.get(service.key, ()))] = True
     return reached[state.pod_template]
 
 
-def lacking_ports(state: ClusterState, service: Service) -> list[str]:
+def find_unresolved_target_ports(state: ClusterState, service: Service) -> list[str]:
     """Return the Service's target port names if it selects pods but none has such a port, else an empty list."""
     templates = (state.templates[row] for row in np.unique(state.pod_template).tolist())
     matching = [template for template in templates if service.selects(template)]
@@ -79,7 +83,7 @@ def lacking_ports(state: ClusterState, service: Service) -> list[str]:
 
 
 @dataclass(frozen=True, slots=True)
-class Members:
+class PodMembership:
     """Membership of a set of pods over time.
 
     Row ``i`` of the (periods, pods) mask ``pods`` applies from ``from_s[i]``.
@@ -98,25 +102,27 @@ class Members:
         return np.searchsorted(self.from_s, times_s, side="right") - 1
 
 
-def members_of(state: ClusterState, service: Service) -> Members:
+def service_membership(state: ClusterState, service: Service) -> PodMembership:
     """Return the pods behind *service* over the run, during which the Service may have been created or changed."""
-    times_s, versions = zip(*versions_of(state, service), strict=True)
-    masks = [selected(state, version) if version else np.zeros(len(state.pod_names), bool) for version in versions]
-    return Members(np.array(times_s), np.array(masks))
+    times_s, versions = zip(*service_versions(state, service), strict=True)
+    masks = [
+        service_pod_mask(state, version) if version else np.zeros(len(state.pod_names), bool) for version in versions
+    ]
+    return PodMembership(np.array(times_s), np.array(masks))
 
 
-def member_rows(state: ClusterState, services: Iterable[Service]) -> dict[str, Periods]:
+def service_member_periods(state: ClusterState, services: Iterable[Service]) -> dict[str, MemberPeriods]:
     """Return the pod rows behind each of *services* over the run, by Service key."""
     index, selected_rows = service_index(state), defaultdict[str, list[int]](list)
     for pod, template in enumerate(state.pod_template.tolist()):
-        for key in index.services_of[template]:
+        for key in index.services_by_template[template]:
             selected_rows[key].append(pod)
-    changed = {change.after.key for change in state.records.take(AppliedObjects).services}
+    changed = {change.after.key for change in state.records.get_or_create(AppliedObjects).services}
     rows = {}
     for service in services:
         key = service.key
         if service.selector is None or key in changed:
-            members = members_of(state, service)
+            members = service_membership(state, service)
             masks = zip(members.from_s.tolist(), members.pods, strict=True)
             rows[key] = [(from_s, np.flatnonzero(mask).tolist()) for from_s, mask in masks]
         else:
@@ -124,7 +130,7 @@ def member_rows(state: ClusterState, services: Iterable[Service]) -> dict[str, P
     return rows
 
 
-def ever(periods: Periods) -> list[int]:
+def all_member_pods(periods: MemberPeriods) -> list[int]:
     """Return the sorted rows of the pods that are members in any of *periods*."""
     return periods[0][1] if len(periods) == 1 else sorted({pod for _, pods in periods for pod in pods})
 
@@ -139,11 +145,11 @@ def one_off_pods(state: ClusterState) -> NDArray[np.bool_]:
     one_off[one_off] = [state.templates[template].runs_to_completion for template in state.pod_template[one_off]]
     for service in state.cluster.services if one_off.any() else ():
         if service.owner is None:
-            one_off &= ~selected(state, service)
+            one_off &= ~service_pod_mask(state, service)
     return one_off
 
 
-def shown_namespaces(cluster: Cluster) -> frozenset[str]:
+def namespaces_with_known_pods(cluster: Cluster) -> frozenset[str]:
     """Return the namespaces whose pods are all in the snapshot.
 
     A namespace qualifies if the snapshot has some of its pods, or if none of its controllers reports any. It still
@@ -164,9 +170,9 @@ def pods_on_unknown_nodes(state: ClusterState) -> NDArray[np.bool_]:
     These pods use capacity, but on nodes that gxsim picked. DaemonSet pods and pods with a node-local volume are
     excluded because their nodes can be inferred.
     """
-    shown = shown_namespaces(state.cluster)
+    shown = namespaces_with_known_pods(state.cluster)
     is_partial = shown or state.cluster.lacks("Pod")
-    placed = np.unique(roots(state)[state.pod_origin == ORIGIN_SCHEDULER]) if is_partial else ()
+    placed = np.unique(pod_top_owners(state)[state.pod_origin == ORIGIN_SCHEDULER]) if is_partial else ()
     unknown = [
         owner
         for owner in np.asarray(placed, int).tolist()
@@ -175,27 +181,27 @@ def pods_on_unknown_nodes(state: ClusterState) -> NDArray[np.bool_]:
         and state.owners[owner].kind != "DaemonSet"
         and state.owners[owner].namespace not in shown
     ]
-    is_unknown = np.isin(roots(state), unknown)
+    is_unknown = np.isin(pod_top_owners(state), unknown)
     unpinned = [pod for pod in np.flatnonzero(is_unknown).tolist() if not _has_local_volume(state, pod)]
-    return np.isin(roots(state), roots(state)[unpinned]) if unknown else is_unknown
+    return np.isin(pod_top_owners(state), pod_top_owners(state)[unpinned]) if unknown else is_unknown
 
 
 def _has_local_volume(state: ClusterState, pod: int) -> bool:
     return any(len(disk_nodes(state, volume)) == 1 for volume in pinning_volumes(state, pod))
 
 
-def lasting_services(state: ClusterState) -> dict[str, Periods]:
+def long_running_services(state: ClusterState) -> dict[str, MemberPeriods]:
     """Return each Service's pod rows over the run by ``namespace/name``, excluding Services of one-off work."""
-    members = member_rows(state, state.cluster.services)
+    members = service_member_periods(state, state.cluster.services)
     owned = [service.key for service in state.cluster.services if service.owner is not None]
     one_off = one_off_pods(state) if owned else np.zeros(0, bool)
-    temporary = {name for name in owned if (pods := ever(members[name])) and one_off[pods].all()}
+    temporary = {name for name in owned if (pods := all_member_pods(members[name])) and one_off[pods].all()}
     return {name: periods for name, periods in members.items() if name not in temporary}
 
 
-def lasting_workloads(state: ClusterState, *, but: Collection[str] = ("Job", "CronJob")) -> dict[str, list[int]]:
+def long_running_workloads(state: ClusterState, *, but: Collection[str] = ("Job", "CronJob")) -> dict[str, list[int]]:
     """Return the pod rows of each workload and long-running bare pod by key, excluding the kinds in *but*."""
-    pods_by_owner, one_off, members = pods_by_root(state), one_off_pods(state), dict[str, list[int]]()
+    pods_by_owner, one_off, members = pods_by_top_owner(state), one_off_pods(state), dict[str, list[int]]()
     for index, owner in enumerate(state.owners):
         if owner.parent == NO_OWNER and owner.kind not in but:
             members.setdefault(owner.key, []).extend(pods_by_owner[index])
@@ -207,15 +213,15 @@ def lasting_workloads(state: ClusterState, *, but: Collection[str] = ("Job", "Cr
 
 def workloads_without_service(state: ClusterState) -> dict[str, list[int]]:
     """Return the pod rows of each long-running workload that no Service selects, excluding DaemonSets."""
-    served = set[int]().union(*map(ever, lasting_services(state).values()))
-    workloads = lasting_workloads(state, but=ONLY_WITH_SERVICE)
+    served = set[int]().union(*map(all_member_pods, long_running_services(state).values()))
+    workloads = long_running_workloads(state, but=ONLY_WITH_SERVICE)
     return {name: pods for name, pods in workloads.items() if served.isdisjoint(pods)}
 
 
 def services_of_pods(state: ClusterState, pods: NDArray[np.bool_]) -> set[str]:
     """Return the keys of the long-running Services that ever included a pod in the mask *pods*."""
-    members = lasting_services(state) if pods.any() else {}
-    return {name for name, periods in members.items() if pods[ever(periods)].any()}
+    members = long_running_services(state) if pods.any() else {}
+    return {name for name, periods in members.items() if pods[all_member_pods(periods)].any()}
 
 
 def _pods_named(state: ClusterState, names: Collection[str]) -> NDArray[np.bool_]:
@@ -229,13 +235,13 @@ def _pods_named(state: ClusterState, names: Collection[str]) -> NDArray[np.bool_
     return mask
 
 
-def with_unknown_pods(state: ClusterState) -> dict[str, str]:
+def services_with_unknown_pods(state: ClusterState) -> dict[str, str]:
     """Return the selectorless Services whose pods are unknown, as ``namespace/name`` -> reason."""
     reasons = {}
     for service in state.cluster.services:
         name = service.key
         if service.selector is None and service.endpoints is None:
             reasons[name] = NO_ENDPOINTS
-        elif service.endpoints and not service.outside_endpoints and not selected(state, service).any():
+        elif service.endpoints and not service.outside_endpoints and not service_pod_mask(state, service).any():
             reasons[name] = "it has no selector, and its endpoints refer to pods that are not in the input"
     return reasons

@@ -21,7 +21,7 @@ class Storage:
         self.unclaimed: dict[str, Volume] = {}  # PVs without a claimRef.
         self._claimed: dict[str, tuple[Volume, ...]] = {}  # PVs by the PVC key in their claimRef.
         for volume in volumes:
-            self._file(volume)
+            self._index_volume(volume)
         self.deletions: Counter[str] = Counter()  # Number of deletions by PVC key.
         self.revision = 0
         self.touched_claims = list(self.claims)
@@ -32,10 +32,10 @@ class Storage:
         self.revision += 1
 
     def put_volume(self, volume: Volume) -> None:
-        self._file(volume)
+        self._index_volume(volume)
         self.revision += 1
 
-    def volumes_of(self, key: str) -> tuple[Volume, ...]:
+    def volumes_for_claim(self, key: str) -> tuple[Volume, ...]:
         """Return the PVs whose claimRef names the PVC *key*, whether or not the PVC is bound to them."""
         return self._claimed.get(key, ())
 
@@ -47,24 +47,24 @@ class Storage:
 
     def release_claim(self, key: str) -> None:
         """Delete the PVC *key* and mark its PV as Released, so that a new PVC with the same name cannot bind to it."""
-        for volume in self.volumes_of(key):
+        for volume in self.volumes_for_claim(key):
             self.put_volume(replace(volume, phase=RELEASED, claim_uid=RELEASED))
         self.delete_claim(key)
 
     def delete_volume(self, name: str) -> None:
-        self._unfile(self.volumes.pop(name))
+        self._unindex_volume(self.volumes.pop(name))
         self.revision += 1
 
-    def _file(self, volume: Volume) -> None:
+    def _index_volume(self, volume: Volume) -> None:
         if volume.name in self.volumes:
-            self._unfile(self.volumes[volume.name])
+            self._unindex_volume(self.volumes[volume.name])
         self.volumes[volume.name] = volume
         if volume.claim:
-            self._claimed[volume.claim] = (*self.volumes_of(volume.claim), volume)
+            self._claimed[volume.claim] = (*self.volumes_for_claim(volume.claim), volume)
         else:
             self.unclaimed[volume.name] = volume
 
-    def _unfile(self, volume: Volume) -> None:
+    def _unindex_volume(self, volume: Volume) -> None:
         if volume.claim:
             self._claimed[volume.claim] = tuple(other for other in self._claimed[volume.claim] if other is not volume)
         else:

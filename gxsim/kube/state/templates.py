@@ -11,14 +11,14 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.pod import PodTemplate
 
 
-class Templates:
+class TemplateRegistry:
     """Pod templates in registration order, with their requests as array rows.
 
     ``requests`` has shape (capacity, resources) and ``scored`` has shape (capacity, 2). Both grow on demand.
     """
 
     def __init__(self, resources: int):
-        self.nouns: list[PodTemplate] = []
+        self.templates: list[PodTemplate] = []
         self.requests = np.zeros((64, resources), np.int64)
         self.scored = np.zeros((64, 2), np.int64)
         self.in_namespace: dict[str, list[int]] = {}
@@ -29,8 +29,8 @@ class Templates:
         known = self._index.get(template)
         if known is not None:
             return known
-        row = self._index[template] = len(self.nouns)
-        self.nouns.append(template)
+        row = self._index[template] = len(self.templates)
+        self.templates.append(template)
         self.in_namespace.setdefault(template.namespace, []).append(row)
         if row >= len(self.requests):
             self.requests, self.scored = _doubled(self.requests), _doubled(self.scored)
@@ -38,10 +38,10 @@ class Templates:
         self.scored[row] = template.scored_requests
         return row
 
-    def copy(self) -> "Templates":
+    def copy(self) -> "TemplateRegistry":
         """Return an independent copy that shares the immutable templates."""
-        clone = Templates(self.requests.shape[1])
-        clone.nouns, clone._index = self.nouns.copy(), self._index.copy()
+        clone = TemplateRegistry(self.requests.shape[1])
+        clone.templates, clone._index = self.templates.copy(), self._index.copy()
         clone.in_namespace = {namespace: rows.copy() for namespace, rows in self.in_namespace.items()}
         clone.requests, clone.scored = self.requests.copy(), self.scored.copy()
         return clone

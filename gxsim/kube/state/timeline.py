@@ -11,11 +11,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.state import ENDPOINT_READY, NO_ENDPOINT, ClusterState, Event
-from gxsim.kube.state.columns import differ
+from gxsim.kube.state.columns import arrays_differ
 from gxsim.kube.state.degradation import Degradation
 from gxsim.kube.state.object_history import ObjectHistory
 from gxsim.model.k8s.node import Taint
-from gxsim.model.spec.fault import Effect
+from gxsim.model.spec.fault import FaultEffect
 from gxsim.util.kernels.intervals import combine
 
 NODE_QUANTITIES = ("node_exists", "node_ready", "node_down", "node_kubelet_down", "unschedulable")
@@ -51,7 +51,7 @@ class FaultEvent(NamedTuple):
     time_s: float
     fault: str
     action: str
-    effect: Effect
+    effect: FaultEffect
     by_operator: bool
     phrase: str
     targets: tuple[str, ...]
@@ -79,7 +79,7 @@ class Changes:
         values[self.rows[:until]] = self.values[:until]  # Later changes to a row overwrite earlier ones.
         return values
 
-    def of(self, row: int) -> tuple[NDArray, NDArray]:
+    def for_row(self, row: int) -> tuple[NDArray, NDArray]:
         """Return the times and values of the changes to *row*."""
         first, past = self._sorted.searchsorted((row, row + 1)).tolist()
         points = self._order[first:past]
@@ -125,7 +125,7 @@ class Timeline:
         changed = False
         for quantity in NODE_QUANTITIES:
             column = getattr(state, quantity)
-            if is_first or differ(self._last[quantity], column):
+            if is_first or arrays_differ(self._last[quantity], column):
                 if quantity == "node_down" and not is_first:
                     flipped = np.append(column != self._last[quantity], False)  # The extra entry is for PENDING (-1).
                     touched += flipped[state.pod_node].nonzero()[0].tolist()
@@ -141,8 +141,8 @@ class Timeline:
         """Log the *values* that differ from the last logged ones, and return True if any did. *rows* must be sorted."""
         last = self._last.get(quantity)
         if last is None or (len(rows) and len(last) <= rows[-1]):
-            last = self._last[quantity] = self._extended(quantity, last, values.dtype)
-        if not differ(last[rows], values):
+            last = self._last[quantity] = self._grow_buffer(quantity, last, values.dtype)
+        if not arrays_differ(last[rows], values):
             return False
         is_new = last[rows] != values
         rows, values = rows[is_new], values[is_new]
@@ -156,7 +156,7 @@ class Timeline:
     def level(self, key: LevelKey, now: float, value: float) -> None:
         """Record that the time series *key* has *value* from *now* on. Consecutive equal values are stored once."""
         times, values = self._levels.setdefault(key, ([], []))
-        if values and values[-1] == value and not self._grows(key):
+        if values and values[-1] == value and not self._is_growing(key):
             return
         if times and times[-1] == now:
             values[-1] = value
@@ -164,7 +164,7 @@ class Timeline:
         times.append(now)
         values.append(value)
 
-    def _grows(self, key: LevelKey) -> bool:
+    def _is_growing(self, key: LevelKey) -> bool:
         """Return True if the level *key* has a nonzero rate, so that repeating its last value is a change."""
         rates = self._levels.get((RATES[key[0]], *key[1:])) if key[0] in RATES else None
         return bool(rates and rates[1][-1])
@@ -199,7 +199,7 @@ class Timeline:
         count = len(self.node_names) if quantity in NODE_QUANTITIES else len(self.pod_names)
         return self.changes(quantity).at(time_s, count, BLANKS.get(quantity, 0))
 
-    def written_endpoints(self, pods: NDArray[np.bool_]) -> Changes:
+    def selectorless_endpoints(self, pods: NDArray[np.bool_]) -> Changes:
         """Return the endpoint changes of the masked *pods* in a Service without a selector.
 
         Such endpoints stay ready until the pod starts terminating, because no controller removes them when it is not
@@ -230,7 +230,7 @@ class Timeline:
         logged = [self.changes(q).times_s for q in quantities]
         return np.unique(np.concatenate([*logged, [0.0, self.horizon_s]]))
 
-    def _extended(self, quantity: str, last: NDArray | None, dtype: np.dtype) -> NDArray:
+    def _grow_buffer(self, quantity: str, last: NDArray | None, dtype: np.dtype) -> NDArray:
         """Return *last* padded with blank values, leaving spare capacity for new pods."""
         capacity = len(self.node_names) if quantity in NODE_QUANTITIES else 2 * len(self.state.pod_names)
         grown = np.full(capacity, BLANKS.get(quantity, 0), dtype)

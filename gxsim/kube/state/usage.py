@@ -9,10 +9,10 @@ from numpy.typing import NDArray
 
 from gxsim.kube.state.cluster_state import ClusterState
 from gxsim.kube.state.columns import CPU, MEMORY, PENDING
-from gxsim.kube.state.names import workload_of
+from gxsim.kube.state.ownership import pod_workload_key
 from gxsim.model.k8s.metrics import HostUsage, Usage
 from gxsim.model.k8s.names import split_key
-from gxsim.model.spec.model import host_usage_of, usage_of
+from gxsim.model.spec.model import find_host_usage, find_usage
 
 
 class UsageCoverage(NamedTuple):
@@ -38,13 +38,13 @@ class PodUsage:
 
     def __init__(self, configured: Sequence[Usage]):
         self._entries = configured
-        self._stated: dict[str, Usage | None] = {}
+        self._configured_cache: dict[str, Usage | None] = {}
 
-    def of_workload(self, state: ClusterState, workload: str) -> Usage | None:
+    def for_workload(self, state: ClusterState, workload: str) -> Usage | None:
         """Return the usage of a new pod of *workload* (``namespace/name``), or None if it is unknown."""
         return self._in_model(workload) or state.cluster.measured.workloads.get(workload)
 
-    def of_pod(self, state: ClusterState, pod: int) -> Usage | None:
+    def for_pod(self, state: ClusterState, pod: int) -> Usage | None:
         """Return the usage of *pod*, or None if it is unknown.
 
         Measurements are per pod because a primary and its standby can differ tenfold. A replacement pod with the same
@@ -53,10 +53,10 @@ class PodUsage:
         measured = state.cluster.measured
         if not (self._entries or measured.pods or measured.workloads):
             return None
-        workload = workload_of(state, pod)
+        workload = pod_workload_key(state, pod)
         return self._in_model(workload) or measured.pods.get(state.pod_key(pod)) or measured.workloads.get(workload)
 
-    def p95_of(self, state: ClusterState, workload: str) -> Usage | None:
+    def p95_for_workload(self, state: ClusterState, workload: str) -> Usage | None:
         """Return the measured p95 usage per pod of *workload*, or None if unknown or overridden by the Model."""
         return None if self._in_model(workload) else state.cluster.measured.p95.get(workload)
 
@@ -64,16 +64,16 @@ class PodUsage:
         """Return True if a container's measured memory usage exceeds its limit in *pod*."""
         if not state.cluster.measured.containers:
             return False
-        workload = workload_of(state, pod)
+        workload = pod_workload_key(state, pod)
         used = {} if self._in_model(workload) else state.cluster.measured.containers.get(workload, {})
         containers = state.templates[state.pod_template[pod]].containers
         return any(used.get(container.name, 0) > container.limits.get("memory", math.inf) for container in containers)
 
     def _in_model(self, workload: str) -> Usage | None:
-        if workload not in self._stated:
+        if workload not in self._configured_cache:
             namespace, name = split_key(workload)
-            self._stated[workload] = usage_of(self._entries, namespace, name)
-        return self._stated[workload]
+            self._configured_cache[workload] = find_usage(self._entries, namespace, name)
+        return self._configured_cache[workload]
 
 
 def pod_usage(state: ClusterState, configured: Sequence[Usage], pods: Sequence[int] | None = None) -> NDArray[np.int64]:
@@ -82,7 +82,7 @@ def pod_usage(state: ClusterState, configured: Sequence[Usage], pods: Sequence[i
     if not (configured or state.cluster.measured.pods or state.cluster.measured.workloads):
         return np.zeros((len(pods), 2), np.int64)
     usage = PodUsage(configured)
-    return _columns([usage.of_pod(state, pod) for pod in pods])
+    return _to_array([usage.for_pod(state, pod) for pod in pods])
 
 
 def has_pod_usage(state: ClusterState, configured: Sequence[Usage]) -> NDArray[np.bool_]:
@@ -90,12 +90,12 @@ def has_pod_usage(state: ClusterState, configured: Sequence[Usage]) -> NDArray[n
     if not (configured or state.cluster.measured.pods or state.cluster.measured.workloads):
         return np.zeros(len(state.pod_names), bool)
     usage = PodUsage(configured)
-    return np.array([usage.of_pod(state, pod) is not None for pod in range(len(state.pod_names))], bool)
+    return np.array([usage.for_pod(state, pod) is not None for pod in range(len(state.pod_names))], bool)
 
 
 def host_usage(state: ClusterState, configured: Sequence[HostUsage]) -> NDArray[np.int64]:
     """Return each node's CPU and memory usage outside pods, with shape (nodes, 2); 0 where it is unknown."""
-    return _columns(_host_entries(state, configured))
+    return _to_array(_host_entries(state, configured))
 
 
 def has_host_usage(state: ClusterState, configured: Sequence[HostUsage]) -> NDArray[np.bool_]:
@@ -122,7 +122,7 @@ class Overuse(NamedTuple):
     nodes: int
 
 
-def overuse(
+def find_worst_overuse(
     state: ClusterState, configured: Sequence[Usage], nodes: NDArray[np.integer] | None = None
 ) -> Overuse | None:
     """Find the node whose pods' usage most exceeds its allocatable memory or, failing that, CPU.
@@ -141,9 +141,9 @@ def overuse(
 
 def _host_entries(state: ClusterState, configured: Sequence[HostUsage]) -> list[HostUsage | None]:
     measured = state.cluster.measured.hosts
-    return [host_usage_of(configured, node.labels) or measured.get(node.name) for node in state.nodes]
+    return [find_host_usage(configured, node.labels) or measured.get(node.name) for node in state.nodes]
 
 
-def _columns(entries: Sequence[Usage | HostUsage | None]) -> NDArray[np.int64]:
+def _to_array(entries: Sequence[Usage | HostUsage | None]) -> NDArray[np.int64]:
     rows = [(entry.cpu_milli, entry.memory_bytes) if entry else (0, 0) for entry in entries]
     return np.array(rows, np.int64).reshape(-1, 2)

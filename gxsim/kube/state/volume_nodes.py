@@ -27,18 +27,18 @@ def disk_nodes(state: ClusterState, volume: Volume) -> list[int]:
         return []
     if LOCAL_SOURCES & volume.spec.keys():
         return volume_nodes(state, volume)
-    return list(state.node_lookup.selected(volume.node_affinity, _names_host))
+    return list(state.node_lookup.selected(volume.node_affinity, _selects_by_hostname))
 
 
 def pinning_volumes(state: ClusterState, pod: int) -> list[Volume]:
     """Return the pod's PVs from the input that have a node affinity, excluding ephemeral volumes."""
     template = state.templates[state.pod_template[pod]]
-    claims = map(state.storage.claims.get, template.lasting_claim_keys)
+    claims = map(state.storage.claims.get, template.persistent_claim_keys)
     volumes = (state.storage.volumes.get(claim.volume) for claim in claims if claim)
     return [volume for volume in volumes if volume and volume.node_affinity and not volume.is_new]
 
 
-def area_of(volume: Volume) -> str:
+def describe_volume_topology(volume: Volume) -> str:
     """Describe the location of a network disk, such as ``zone eu-west-1b``.
 
     It is empty if the node affinity does not show it.
@@ -47,17 +47,17 @@ def area_of(volume: Volume) -> str:
     values: dict[str, dict[str, None]] = {}
     for expression in (expression for term in terms for expression in term.expressions):
         if expression.operator == "In" and any(expression.values):
-            values.setdefault(_last_word(expression.key), {}).update(dict.fromkeys(expression.values))
+            values.setdefault(_label_suffix(expression.key), {}).update(dict.fromkeys(expression.values))
     smallest = next((word for word in (*AREAS, *values) if word in values), "")
     return f"{smallest} {' or '.join(values[smallest])}" if smallest else ""
 
 
-def _names_host(term: NodeSelectorTerm, name: str, labels: Mapping[str, str]) -> bool:
+def _selects_by_hostname(term: NodeSelectorTerm, name: str, labels: Mapping[str, str]) -> bool:
     """Return True if *term* selects this node by its host name rather than by its zone or region."""
     hosts = (name, labels.get(HOSTNAME, name))
-    keys = [expression.key for expression in term.expressions if _last_word(expression.key) not in AREAS]
+    keys = [expression.key for expression in term.expressions if _label_suffix(expression.key) not in AREAS]
     return term.matches(name, labels) and (bool(term.fields) or any(labels.get(key) in hosts for key in keys))
 
 
-def _last_word(key: str) -> str:
+def _label_suffix(key: str) -> str:
     return key.rpartition("/")[2]

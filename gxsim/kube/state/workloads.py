@@ -4,12 +4,12 @@ import math
 from dataclasses import dataclass, field
 from typing import ClassVar, NamedTuple
 
-from gxsim.kube.state.records import CONTROLLERS, Log, NodeLog
+from gxsim.kube.state.records import CONTROLLERS, LogCursor, NodeLogCursor
 from gxsim.model.k8s.job import JobEnd
 from gxsim.model.k8s.node import Taint
 from gxsim.model.k8s.pod import PodTemplate
 
-Progress = tuple[int, int, int, int]  # (revision, old replicas, new replicas, available new replicas)
+RolloutProgress = tuple[int, int, int, int]  # (revision, old replicas, new replicas, available new replicas)
 
 
 # ---- stored in the API server, so it survives controller restarts ---------------------------------------------------
@@ -20,7 +20,7 @@ class Rollouts:
     """Rollout status of each Deployment. ``desired`` is its replica count when its ReplicaSets were last scaled."""
 
     desired: dict[int, int] = field(default_factory=dict)
-    progress: dict[int, tuple[Progress, float]] = field(default_factory=dict)  # Last progress and its time.
+    progress: dict[int, tuple[RolloutProgress, float]] = field(default_factory=dict)  # Last progress and its time.
     complete: dict[int, int] = field(default_factory=dict)  # ReplicaSet of the last completed rollout.
     revisions: dict[int, int] = field(default_factory=dict)  # ReplicaSet -> last revision that used it
 
@@ -81,7 +81,7 @@ class JobStatus:
     # time of the last failure, and the failed pod, which keeps its finalizer until it is replaced.
     index_failures: dict[int, tuple[int, int]] = field(default_factory=dict)
     index_failure_s: dict[int, float] = field(default_factory=dict)
-    awaiting_successor: dict[int, int] = field(default_factory=dict)
+    awaiting_replacement: dict[int, int] = field(default_factory=dict)
     end: JobEnd | None = None  # Set with the FailureTarget or SuccessCriteriaMet condition.
     ended_s: float | None = None  # Time of the Complete or Failed condition.
     complete: bool = False
@@ -93,15 +93,15 @@ class Jobs:
 
     statuses: dict[int, JobStatus] = field(default_factory=dict)
     scheduled_unix_s: dict[int, float] = field(default_factory=dict)
-    left_out_unix_s: dict[int, float] = field(default_factory=dict)
+    skipped_unix_s: dict[int, float] = field(default_factory=dict)
 
-    def is_over(self, job: int) -> bool:
+    def is_finished(self, job: int) -> bool:
         """Return True if *job* has completed or failed."""
         return job in self.statuses and self.statuses[job].ended_s is not None
 
     def is_decided(self, job: int) -> bool:
         """Return True if *job* will create no more pods because its outcome is decided."""
-        return self.is_over(job) or (job in self.statuses and self.statuses[job].end is not None)
+        return self.is_finished(job) or (job in self.statuses and self.statuses[job].end is not None)
 
 
 # ---- memory of the DaemonSet controller -----------------------------------------------------------------------------
@@ -111,17 +111,17 @@ class Jobs:
 class DaemonNodes:
     """Memory of the DaemonSet controller.
 
-    ``pauses`` maps (DaemonSet, node) to the length and start of the back-off after a failed pod. ``open_nodes`` maps
+    ``backoffs`` maps (DaemonSet, node) to the length and start of the back-off after a failed pod. ``dirty_nodes`` maps
     each DaemonSet to the nodes that its next sync must examine; a DaemonSet without an entry examines all nodes.
     """
 
     process: ClassVar[str] = CONTROLLERS
-    pauses: dict[tuple[int, int], tuple[float, float]] = field(default_factory=dict)
+    backoffs: dict[tuple[int, int], tuple[float, float]] = field(default_factory=dict)
     # node -> (taints, exists) as last seen
     seen: dict[int, tuple[tuple[Taint, ...], bool]] = field(default_factory=dict)
     label_revision: int = 0
-    open_nodes: dict[int, set[int]] = field(default_factory=dict)
+    dirty_nodes: dict[int, set[int]] = field(default_factory=dict)
     daemon_sets: list[int] = field(default_factory=list)  # Owner rows.
-    nodes: NodeLog = field(default_factory=NodeLog)
-    owners: Log = field(default_factory=Log)
-    pods: Log = field(default_factory=Log)
+    nodes: NodeLogCursor = field(default_factory=NodeLogCursor)
+    owners: LogCursor = field(default_factory=LogCursor)
+    pods: LogCursor = field(default_factory=LogCursor)

@@ -6,7 +6,7 @@ from contextvars import ContextVar
 
 from gxsim.kube.apiserver.kinds import Identity
 from gxsim.loader.apply.hooks import retaining_tool
-from gxsim.loader.files.documents import Document, subject_of
+from gxsim.loader.files.documents import Document, describe_document
 from gxsim.loader.objects.precedence import snapshot_files
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, Note
 
@@ -14,7 +14,7 @@ _EXISTING: ContextVar[Mapping[Identity, Sequence[Document]]] = ContextVar("exist
 
 
 @contextmanager
-def applied_after(documents: Iterable[Document], notes: Iterable[Note]) -> Iterator[None]:
+def with_existing_objects(documents: Iterable[Document], notes: Iterable[Note]) -> Iterator[None]:
     """Treat *documents* as already applied while loading in this context, except those that *notes* list as left out.
 
     Existing objects keep their quota and node ports, regardless of where new objects appear in the files.
@@ -22,7 +22,7 @@ def applied_after(documents: Iterable[Document], notes: Iterable[Note]) -> Itera
     left_out = {note.subject for note in notes if note.category == LEFT_OUT}
     existing: dict[Identity, list[Document]] = {}
     for document in documents:
-        if document.identity and not (left_out and subject_of(document) in left_out):
+        if document.identity and not (left_out and describe_document(document) in left_out):
             existing.setdefault(document.identity, []).append(document)
     token = _EXISTING.set(existing)
     try:
@@ -51,7 +51,7 @@ def find_retained(documents: Sequence[Document], notes: list[Note]) -> list[Docu
     for identity, manifest in _manifests_among([version for group in existing.values() for version in group]).items():
         if identity not in applied and (tool := retaining_tool([version.value for version in existing[identity]])):
             reason = f"removed from the manifests but annotated for {tool} to keep, so it stays in the cluster"
-            notes.append(Note(category=ASSUMED, subject=subject_of(manifest), reason=reason, first=True))
+            notes.append(Note(category=ASSUMED, subject=describe_document(manifest), reason=reason, first=True))
             retained.append(manifest)
     return retained
 

@@ -4,42 +4,47 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from gxsim.kube.apiserver.default_values import DEFAULTS
-from gxsim.kube.decode.pods import pod_template
-from gxsim.loader.control_plane.releases import UNNAMED, release_of
+from gxsim.kube.decode.pods import decode_pod_template
+from gxsim.loader.control_plane.releases import DEFAULT_RELEASE, detect_release
 from gxsim.loader.control_plane.versions import LIMIT_PER_INDEX, POD_REPLACEMENT_POLICY, RULES, SUCCESS_POLICY
 from gxsim.loader.files.documents import Document
-from gxsim.loader.objects.precedence import is_returned
+from gxsim.loader.objects.precedence import is_from_server
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
 
-MAX_UNAVAILABLE = (
+MAX_UNAVAILABLE_REASON = (
     "rollingUpdate.maxUnavailable needs a feature gate that is assumed off; set "
     "controlPlane.maxUnavailableStatefulSet in a Model"
 )
-POD_LEVEL = "pod-level resources need a feature gate that is assumed off; set controlPlane.podLevelResources in a Model"
+POD_LEVEL_REASON = (
+    "pod-level resources need a feature gate that is assumed off; set controlPlane.podLevelResources in a Model"
+)
 
 
-def without_gated_fields(cluster: Cluster, model: Model, documents: Sequence[Document]) -> Cluster:
+def drop_gated_fields(cluster: Cluster, model: Model, documents: Sequence[Document]) -> Cluster:
     """Return *cluster* without the fields that the Model's control plane does not support, with a note for each.
 
     *documents* are the cluster's source documents. Pod-level resources and unmodelled fields stay if a live object has
     them, because that shows that their gate is on.
     """
-    if not model.control_plane.pod_level_resources and not any(map(_has_pod_level, _stored_templates(cluster))):
+    if not model.control_plane.pod_level_resources and not any(map(_has_pod_level_resources, _live_templates(cluster))):
         cluster = _without_pod_level(cluster)
     if not model.control_plane.max_unavailable_stateful_set:
         affected = [w for w in cluster.workloads if w.kind == "StatefulSet" and w.max_unavailable != 1]
-        notes = [_note(f"StatefulSet {workload.key}", MAX_UNAVAILABLE, workload.source) for workload in affected]
+        notes = [
+            _no_effect_note(f"StatefulSet {workload.key}", MAX_UNAVAILABLE_REASON, workload.source)
+            for workload in affected
+        ]
         cluster = replace(cluster, notes=(*cluster.notes, *notes))
-    return _without_unmodelled(_without_job_fields(cluster, model), model, documents)
+    return _mark_gated_as_no_effect(_without_job_fields(cluster, model), model, documents)
 
 
 def _without_job_fields(cluster: Cluster, model: Model) -> Cluster:
     """Drop the fields of Job manifests that the cluster's Kubernetes version does not have yet."""
-    cluster_release = release_of(model, cluster.nodes)
-    if cluster_release is UNNAMED:
+    cluster_release = detect_release(model, cluster.nodes)
+    if cluster_release is DEFAULT_RELEASE:
         return cluster
     workloads, notes = list(cluster.workloads), list(cluster.notes)
     for rule in (rule for rule in RULES if rule.name in JOB_FIELDS and not rule.applies(cluster_release.release)):
@@ -47,7 +52,7 @@ def _without_job_fields(cluster: Cluster, model: Model) -> Cluster:
             if not workload.uid and (stored := JOB_FIELDS[rule.name](workload)) is not workload:
                 reason = f"{rule.name} needs a feature gate that is off by default; {cluster_release.reason}"
                 workloads[row] = stored
-                notes.append(_note(f"{workload.kind} {workload.key}", reason, workload.source))
+                notes.append(_no_effect_note(f"{workload.kind} {workload.key}", reason, workload.source))
     return replace(cluster, workloads=tuple(workloads), notes=tuple(notes))
 
 
@@ -76,17 +81,17 @@ JOB_FIELDS = {
 }
 
 
-def _without_unmodelled(cluster: Cluster, model: Model, documents: Sequence[Document]) -> Cluster:
+def _mark_gated_as_no_effect(cluster: Cluster, model: Model, documents: Sequence[Document]) -> Cluster:
     """Change the notes on unmodelled fields to "no effect" if the cluster's version would drop those fields."""
-    cluster_release = release_of(model, cluster.nodes)
-    if cluster_release is UNNAMED:
+    cluster_release = detect_release(model, cluster.nodes)
+    if cluster_release is DEFAULT_RELEASE:
         return cluster
     dropped: dict[Note, Note] = {}
     for rule in (rule for rule in RULES if rule.fields and not rule.applies(cluster_release.release)):
         entries = [entry for entry in cluster.unmodelled if entry.field in rule.fields]
         sources = {entry.source for entry in entries}
         if entries and not any(
-            document.source in sources and isinstance(document.value, dict) and is_returned(document.value)
+            document.source in sources and isinstance(document.value, dict) and is_from_server(document.value)
             for document in documents
         ):
             reason = f"{rule.name} needs a feature gate that is off by default; {cluster_release.reason}"
@@ -103,45 +108,58 @@ def _without_unmodelled(cluster: Cluster, model: Model, documents: Sequence[Docu
     return replace(cluster, services=services, unmodelled=unmodelled, notes=notes)
 
 
-def _stored_templates(cluster: Cluster) -> Iterator[PodTemplate]:
+def _live_templates(cluster: Cluster) -> Iterator[PodTemplate]:
     """Yield the templates of the snapshot's pods and workloads, as they were before manifests were applied."""
     yield from (pod.template for pod in cluster.pods if pod.uid)
     yield from ((workload.live or workload).template for workload in cluster.workloads if workload.uid)
 
 
-def _has_pod_level(template: PodTemplate) -> bool:
+def _has_pod_level_resources(template: PodTemplate) -> bool:
     return bool((template.manifest.get("spec") or {}).get("resources"))
 
 
 def _without_pod_level(cluster: Cluster) -> Cluster:
     """Drop pod-level resources (dropDisabledPodLevelResources in kubernetes pkg/api/pod/util.go)."""
     notes = [
-        *(_note(f"{w.kind} {w.key}", POD_LEVEL, w.source) for w in cluster.workloads if _has_pod_level(w.template)),
-        *(_note(f"Pod {pod.key}", POD_LEVEL, pod.source) for pod in cluster.pods if _has_pod_level(pod.template)),
+        *(
+            _no_effect_note(f"{w.kind} {w.key}", POD_LEVEL_REASON, w.source)
+            for w in cluster.workloads
+            if _has_pod_level_resources(w.template)
+        ),
+        *(
+            _no_effect_note(f"Pod {pod.key}", POD_LEVEL_REASON, pod.source)
+            for pod in cluster.pods
+            if _has_pod_level_resources(pod.template)
+        ),
     ]
     if not notes:
         return cluster
     return replace(
         cluster,
-        workloads=tuple(_stored_workload(w) if _has_pod_level(w.template) else w for w in cluster.workloads),
-        pods=tuple(replace(p, template=_stored(p.template)) if _has_pod_level(p.template) else p for p in cluster.pods),
+        workloads=tuple(
+            _workload_without_pod_level(w) if _has_pod_level_resources(w.template) else w for w in cluster.workloads
+        ),
+        pods=tuple(
+            replace(p, template=_template_without_pod_level(p.template)) if _has_pod_level_resources(p.template) else p
+            for p in cluster.pods
+        ),
         notes=(*cluster.notes, *notes),
     )
 
 
-def _stored_workload(workload: Workload) -> Workload:
+def _workload_without_pod_level(workload: Workload) -> Workload:
     """Drop the workload's pod-level resources. If they were the only template change, no rollout starts."""
-    template, live = _stored(workload.template), workload.live
+    template, live = _template_without_pod_level(workload.template), workload.live
     if live is None or live.template.manifest != template.manifest:
         return replace(workload, template=template)
     return replace(workload, template=live.template, live=None if live.replicas == workload.replicas else live)
 
 
-def _stored(template: PodTemplate) -> PodTemplate:
+def _template_without_pod_level(template: PodTemplate) -> PodTemplate:
     spec = {name: value for name, value in template.manifest["spec"].items() if name != "resources"}
-    stored = pod_template(template.namespace, template.manifest["metadata"], spec)
+    stored = decode_pod_template(template.namespace, template.manifest["metadata"], spec)
     return replace(stored, node_name=template.node_name, written=template.written)
 
 
-def _note(subject: str, reason: str, source: str) -> Note:
+def _no_effect_note(subject: str, reason: str, source: str) -> Note:
     return Note(category=NO_EFFECT, subject=subject, reason=reason, source=source)

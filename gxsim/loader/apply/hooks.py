@@ -6,7 +6,7 @@ from typing import Any
 # helm.sh/docs/topics/charts_hooks ("before-hook-creation" is the default deletion policy),
 # argo-cd.readthedocs.io/en/stable/user-guide/resource_hooks.
 HOOKS = {"helm.sh/hook": "Helm", "argocd.argoproj.io/hook": "Argo CD"}
-NAMED_ANEW = "gxsim/named-anew"  # gxsim's annotation for a chart's Job whose name changes with every release
+RENAMED_PER_RELEASE = "gxsim/named-anew"  # gxsim's annotation for a chart's Job whose name changes with every release
 _SYNC_OPTIONS = "argocd.argoproj.io/sync-options"  # argo-cd.readthedocs.io/en/stable/user-guide/sync-options
 _FORCE = "kustomize.toolkit.fluxcd.io/force"  # label or annotation; fluxcd.io/flux/components/kustomize/kustomizations
 _PRUNE = "kustomize.toolkit.fluxcd.io/prune"  # likewise
@@ -14,17 +14,17 @@ _RESOURCE_POLICY = "helm.sh/resource-policy"  # Update in helm pkg/kube/client.g
 _TRACKING_ID = "argocd.argoproj.io/tracking-id"
 
 
-def remaking_tool(manifest: Mapping[str, Any]) -> str:
+def recreating_tool(manifest: Mapping[str, Any]) -> str:
     """Return the tool that updates this object by deleting and recreating it, or "".
 
     Immutability then does not apply.
     """
-    annotations, labels = (_mapping(_mapping(manifest, "metadata"), name) for name in ("annotations", "labels"))
+    annotations, labels = (_get_mapping(_get_mapping(manifest, "metadata"), name) for name in ("annotations", "labels"))
     if {"Replace=true", "Force=true"} <= _sync_options(annotations):
         return "Argo CD"
     if any(str(marks.get(_FORCE)).lower() == "enabled" for marks in (annotations, labels)):
         return "Flux"
-    if NAMED_ANEW in annotations:
+    if RENAMED_PER_RELEASE in annotations:
         return "Helm"
     return next((tool for name, tool in HOOKS.items() if name in annotations), "")
 
@@ -36,8 +36,8 @@ def retaining_tool(versions: Sequence[Mapping[str, Any]]) -> str:
     """
     annotations, labels = dict[str, Any](), dict[str, Any]()
     for version in versions:
-        annotations.update(_mapping(_mapping(version, "metadata"), "annotations"))
-        labels.update(_mapping(_mapping(version, "metadata"), "labels"))
+        annotations.update(_get_mapping(_get_mapping(version, "metadata"), "annotations"))
+        labels.update(_get_mapping(_get_mapping(version, "metadata"), "labels"))
     if "Prune=false" in _sync_options(annotations):
         return "Argo CD"
     if any(str(marks.get(_PRUNE)).lower() == "disabled" for marks in (annotations, labels)):
@@ -50,5 +50,5 @@ def _sync_options(annotations: Mapping[str, Any]) -> set[str]:
     return {option.strip() for option in str(annotations.get(_SYNC_OPTIONS)).split(",")}
 
 
-def _mapping(value: Mapping[str, Any], name: str) -> Mapping[str, Any]:
+def _get_mapping(value: Mapping[str, Any], name: str) -> Mapping[str, Any]:
     return inner if isinstance(inner := value.get(name), dict) else {}

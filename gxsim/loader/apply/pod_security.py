@@ -8,34 +8,36 @@ from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from gxsim.kube.apiserver.pod_security import ENFORCE, PREFIX, Standard, standard_of
+from gxsim.kube.apiserver.pod_security import ENFORCE, PREFIX, PodSecurityStandard, standard_from_labels
 from gxsim.kube.apiserver.pod_security_enforcement import (
-    enforced_in,
+    enforced_standard,
     new_pod,
     pod_security_denial,
     remaining_violations,
-    repairs_of,
+    required_repairs,
     runtime_class,
 )
 from gxsim.kube.decode.pods import epoch_s
-from gxsim.loader.control_plane.releases import ClusterRelease, release_of
+from gxsim.loader.control_plane.releases import ClusterRelease, detect_release
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.pod_owners import REVISION_LABEL
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.pod import Pod
-from gxsim.model.k8s.pod_security import Key, NamespaceSecurity, Repair, WorkloadSecurity
+from gxsim.model.k8s.pod_security import Key, NamespaceSecurity, WebhookMutation, WorkloadSecurity
 from gxsim.model.k8s.snapshot_header import WITH_SECURITY_CONTEXTS
 from gxsim.model.spec.model import Model
 from gxsim.util.units import listed
 
 LABEL = f"{PREFIX}{ENFORCE}"
 SUBJECT = "Pod Security"  # prefix of every note's subject
-ON_SINCE = 23  # the minor version in which the PodSecurity feature gate became beta (CHANGELOG-1.23)
-DROPPED = "the anonymised snapshot lacks securityContext, so new pods are assumed to comply; take a new snapshot"
+ENABLED_SINCE_MINOR = 23  # the minor version in which the PodSecurity feature gate became beta (CHANGELOG-1.23)
+NO_SECURITY_CONTEXT_REASON = (
+    "the anonymised snapshot lacks securityContext, so new pods are assumed to comply; take a new snapshot"
+)
 
 
-class Objects:
+class NamespaceIndex:
     """The documents, workloads and live pods of a cluster, indexed by namespace. An object's last document wins."""
 
     def __init__(self, cluster: Cluster, documents: Iterable[Document], namespaces: Container[str]):
@@ -66,7 +68,7 @@ class Objects:
 
 
 @dataclass(frozen=True, slots=True)
-class Before:
+class ClusterBeforeEdit:
     """A cluster and its documents before an edit. Running pods were created from these templates, not edited ones."""
 
     cluster: Cluster
@@ -74,30 +76,30 @@ class Before:
 
 
 def with_pod_security(
-    cluster: Cluster, model: Model, documents: Sequence[Document], before: Before | None = None
+    cluster: Cluster, model: Model, documents: Sequence[Document], before: ClusterBeforeEdit | None = None
 ) -> Cluster:
     """Return *cluster* with Pod Security settings and notes for each namespace that enforces a level.
 
     Pass *before* for an edited cluster, so that running pods are compared with the templates they came from.
     """
-    enforcing = {name: standard for name in cluster.namespaces if (standard := enforced_in(cluster, name)).rank}
+    enforcing = {name: standard for name in cluster.namespaces if (standard := enforced_standard(cluster, name)).rank}
     if not enforcing:
         return cluster
-    release, objects = release_of(model, cluster.nodes), Objects(cluster, documents, enforcing)
-    running = Objects(before.cluster, before.documents, enforcing) if before else objects
+    release, objects = detect_release(model, cluster.nodes), NamespaceIndex(cluster, documents, enforcing)
+    running = NamespaceIndex(before.cluster, before.documents, enforcing) if before else objects
     settings, notes = {}, list[Note]()
     for name, standard in sorted(enforcing.items()):
-        namespace = Namespace(name, standard, release, objects, running)
+        namespace = EnforcingNamespace(name, standard, release, objects, running)
         settings[name] = namespace.security()
         notes += namespace.notes(settings[name])
     return replace(cluster, pod_security=settings, notes=(*cluster.notes, *notes))
 
 
-def without_refused_pods(cluster: Cluster, existing: Container[str]) -> Cluster:
+def drop_rejected_pods(cluster: Cluster, existing: Container[str]) -> Cluster:
     """Return *cluster* without the new bare pods that Pod Security rejects. Pods with *existing* keys are kept."""
     pods = cluster.pods if cluster.pod_security else ()
     notes = {}
-    for pod in (pod for pod in pods if not _has_run(pod) and pod.key not in existing):
+    for pod in (pod for pod in pods if not _was_created(pod) and pod.key not in existing):
         if denial := pod_security_denial(cluster, pod.template, ("Pod", pod.template.namespace, pod.name)):
             subject, reason = f"Pod {pod.key}", str(replace(denial, plural="pods", name=pod.name))
             notes[pod.key] = Note(category=LEFT_OUT, subject=subject, reason=reason, source=pod.source, first=True)
@@ -107,7 +109,7 @@ def without_refused_pods(cluster: Cluster, existing: Container[str]) -> Cluster:
     return replace(cluster, pods=admitted, notes=(*cluster.notes, *notes.values()))
 
 
-def _has_run(pod: Pod) -> bool:
+def _was_created(pod: Pod) -> bool:
     """Return True unless *pod* is a bare pod manifest that has yet to be created."""
     return bool(pod.uid or pod.owner or pod.static or pod.created_unix_s) or pod.phase != "Pending"
 
@@ -118,17 +120,17 @@ def template_path(kind: str) -> tuple[str, ...]:
 
 
 @dataclass(frozen=True, slots=True)
-class Namespace:
+class EnforcingNamespace:
     """A namespace that enforces a Pod Security level.
 
     ``objects`` is the state after any edit, ``running`` before it.
     """
 
     name: str
-    standard: Standard
+    standard: PodSecurityStandard
     release: ClusterRelease
-    objects: Objects
-    running: Objects
+    objects: NamespaceIndex
+    running: NamespaceIndex
 
     @property
     def minor(self) -> int:
@@ -136,24 +138,27 @@ class Namespace:
 
     def security(self) -> NamespaceSecurity:
         """Infer the namespace's exemptions and webhook mutations from its running pods."""
-        exempt = frozenset(runtime_class(pod.template) for pod in self._admitted_anyway())
-        if self.minor < ON_SINCE or self.name in self.running.without_contexts or "" in exempt:
-            return NamespaceSecurity(server_minor=self.minor, is_judged=False)
-        repairs = self._repairs()
-        top_level = (workload for workload in self.objects.workloads[self.name].values() if self._is_top(workload))
+        exempt = frozenset(runtime_class(pod.template) for pod in self._exempt_pods())
+        if self.minor < ENABLED_SINCE_MINOR or self.name in self.running.without_contexts or "" in exempt:
+            return NamespaceSecurity(server_minor=self.minor, is_enforced=False)
+        repairs = self._infer_mutations()
+        top_level = (
+            workload for workload in self.objects.workloads[self.name].values() if self._is_top_level(workload)
+        )
         return NamespaceSecurity(
             server_minor=self.minor,
             exempt_classes=exempt,
-            repairs=frozenset[Repair]().union(*repairs.values()),
+            repairs=frozenset[WebhookMutation]().union(*repairs.values()),
             workloads={
-                workload.full_key: self._workload(workload, repairs.get(workload.full_key)) for workload in top_level
+                workload.full_key: self._workload_security(workload, repairs.get(workload.full_key))
+                for workload in top_level
             },
         )
 
-    def _is_top(self, workload: Workload) -> bool:
-        return _top(workload, self.objects.workloads[self.name]) is workload
+    def _is_top_level(self, workload: Workload) -> bool:
+        return _top_level_owner(workload, self.objects.workloads[self.name]) is workload
 
-    def _workload(self, workload: Workload, repairs: frozenset[Repair] | None) -> WorkloadSecurity:
+    def _workload_security(self, workload: Workload, repairs: frozenset[WebhookMutation] | None) -> WorkloadSecurity:
         document, path = self.objects.documents.get(workload.full_key), template_path(workload.kind)
         violations = self.standard.violations(new_pod(workload.template), self.minor)
         fixes = [violation.fixes[0] for violation in violations]
@@ -167,27 +172,29 @@ class Namespace:
 
     # ---- evidence from running pods ---------------------------------------------------------------------------------
 
-    def _repairs(self) -> dict[Key, frozenset[Repair]]:
+    def _infer_mutations(self) -> dict[Key, frozenset[WebhookMutation]]:
         """Return, per workload, the template violations that its newest pod lacks because a webhook fixed them."""
         repairs, workloads = {}, self.running.workloads[self.name]
         for pod in self.running.newest_pods(self.name):
-            if creator := _maker(pod, workloads):
+            if creator := _source_workload(pod, workloads):
                 unmutated = new_pod((creator.live or creator).template)
                 violations = self.standard.violations(unmutated, self.minor)
                 stored = self.standard.violations(new_pod(pod.template), self.minor) if violations else ()
                 repaired = (
                     violation for violation in violations if all(violation.check != other.check for other in stored)
                 )
-                mutations = frozenset(repair for violation in repaired for repair in repairs_of(violation, unmutated))
-                repairs[_top(creator, workloads).full_key] = mutations
+                mutations = frozenset(
+                    repair for violation in repaired for repair in required_repairs(violation, unmutated)
+                )
+                repairs[_top_level_owner(creator, workloads).full_key] = mutations
         return repairs
 
-    def _admitted_anyway(self) -> list[Pod]:
+    def _exempt_pods(self) -> list[Pod]:
         """Return the pods that violate the enforced level but were created after its label was set."""
         document = self.running.live.get(("Namespace", "", self.name))
-        if document is None or (labelled_s := _labelled_s(document)) is None:
+        if document is None or (labelled_s := _label_time_unix_s(document)) is None:
             return []
-        standard = standard_of(document.value["metadata"].get("labels") or {})
+        standard = standard_from_labels(document.value["metadata"].get("labels") or {})
         later = (pod for pod in self.running.newest_pods(self.name) if (pod.created_unix_s or 0.0) > labelled_s)
         return [pod for pod in later if standard.violations(new_pod(pod.template), self.minor)]
 
@@ -195,35 +202,37 @@ class Namespace:
 
     def notes(self, security: NamespaceSecurity) -> Iterator[Note]:
         """Yield the assumptions and unknowns that affect whether new pods are rejected."""
-        if self.minor < ON_SINCE:
-            yield self._note(NO_EFFECT, f"disabled by default before v1.{ON_SINCE}; {self.release.reason}")
+        if self.minor < ENABLED_SINCE_MINOR:
+            yield self._note(NO_EFFECT, f"disabled by default before v1.{ENABLED_SINCE_MINOR}; {self.release.reason}")
             return
         if self.name in self.running.without_contexts:
-            yield replace(self._note(UNKNOWN, DROPPED), first=True)
+            yield replace(self._note(UNKNOWN, NO_SECURITY_CONTEXT_REASON), first=True)
             return
-        for pod in self._admitted_anyway()[:1]:
-            exempt = f"RuntimeClass {runtime_class(pod.template)}" if security.is_judged else "the namespace"
+        for pod in self._exempt_pods()[:1]:
+            exempt = f"RuntimeClass {runtime_class(pod.template)}" if security.is_enforced else "the namespace"
             reason = (
                 f"{exempt} is assumed exempt: Pod {pod.name} violates the level but was created after the label was set"
             )
             yield self._note(ASSUMED, reason)
-        rejected = self._violating(security)
-        violating_as_written = self._violating(replace(security, repairs=frozenset(), workloads={}))
+        rejected = self._violating_workloads(security)
+        violating_as_written = self._violating_workloads(replace(security, repairs=frozenset(), workloads={}))
         if mutated := [name for name in violating_as_written if name not in rejected]:
             reason = "violate it as written; a webhook is assumed to mutate new pods like the running ones"
             yield self._note(ASSUMED, f"the pods of {listed(mutated, 3)} {reason}")
         if rejected:
             exemptions = "assumed not to be exempt"
             yield self._note(ASSUMED, f"new pods of {listed(rejected, 3)} violate it; {exemptions}")
-        if self._violating(replace(security, server_minor=None)) != rejected:
+        if self._violating_workloads(replace(security, server_minor=None)) != rejected:
             yield self._note(
                 ASSUMED,
                 f"evaluated with the rules of v1.{self.minor}, which differ from later versions; {self.release.reason}",
             )
 
-    def _violating(self, security: NamespaceSecurity) -> list[str]:
+    def _violating_workloads(self, security: NamespaceSecurity) -> list[str]:
         """Return ``Kind name`` of each workload whose new pods are rejected under *security*."""
-        workloads = (workload for workload in self.objects.workloads[self.name].values() if self._is_top(workload))
+        workloads = (
+            workload for workload in self.objects.workloads[self.name].values() if self._is_top_level(workload)
+        )
         return [
             f"{workload.kind} {workload.name}"
             for workload in workloads
@@ -238,13 +247,13 @@ class Namespace:
         return Note(category=category, subject=subject, reason=reason, source=source)
 
 
-def _top(workload: Workload, workloads: Mapping[Key, Workload]) -> Workload:
+def _top_level_owner(workload: Workload, workloads: Mapping[Key, Workload]) -> Workload:
     """Return the owner of *workload* among *workloads*, such as a ReplicaSet's Deployment, or else itself."""
     owner = workload.owner
     return workloads.get((owner.kind, workload.namespace, owner.name), workload) if owner else workload
 
 
-def _maker(pod: Pod, workloads: Mapping[Key, Workload]) -> Workload | None:
+def _source_workload(pod: Pod, workloads: Mapping[Key, Workload]) -> Workload | None:
     """Return the workload whose current template *pod* was created from, or None if that is uncertain."""
     assert pod.owner is not None
     kind, namespace, name = pod.owner.kind, pod.template.namespace, pod.owner.name
@@ -260,10 +269,10 @@ def _maker(pod: Pod, workloads: Mapping[Key, Workload]) -> Workload | None:
     rollout_stalled = (
         live.refused is not None or live.paused or live.update_strategy == "OnDelete" or live.present_pods == 0
     )
-    return workload if not rollout_stalled and live.template.runs_like(pod.template) else None
+    return workload if not rollout_stalled and live.template.matches_running_pod(pod.template) else None
 
 
-def _labelled_s(namespace: Document) -> float | None:
+def _label_time_unix_s(namespace: Document) -> float | None:
     """Return the latest time at which the enforce label may have changed, or None if ``managedFields`` do not say.
 
     The time of a ``managedFields`` entry is that of the last change to any field of its manager.

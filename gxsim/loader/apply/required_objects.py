@@ -16,22 +16,22 @@ from dataclasses import replace
 from functools import cache
 from typing import TypeVar
 
-from gxsim.kube.apiserver.admission_context import name_of, namespace_of
+from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.kube.apiserver.pod_references import (
     ACCOUNT,
     IN_EACH_NAMESPACE,
     FieldPath,
     Object,
-    Required,
+    RequiredObject,
     _keys_in,
+    find_absent_references,
     find_references,
+    has_missing_reference,
     is_missing,
-    lacking_objects,
-    lacks_for_certain,
     referenced_name,
 )
 from gxsim.loader.files.documents import Document
-from gxsim.loader.objects.precedence import is_returned
+from gxsim.loader.objects.precedence import is_from_server
 from gxsim.model.base.notes import ABOUT_START_UPS, ASSUMED, LEFT_OUT, Note
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.denial import SERVICE_ACCOUNT_NAME, Denial
@@ -41,7 +41,7 @@ Key = tuple[str, str, str]  # kind, namespace, name
 User = TypeVar("User", Workload, Pod)
 
 
-def whole_lists(objects: Iterable[tuple[Document, Object]]) -> frozenset[tuple[str, str]]:
+def find_complete_lists(objects: Iterable[tuple[Document, Object]]) -> frozenset[tuple[str, str]]:
     """Return the (kind, namespace) pairs that *objects* list completely.
 
     ``gxsim snapshot`` keeps only some ConfigMaps.
@@ -52,17 +52,19 @@ def whole_lists(objects: Iterable[tuple[Document, Object]]) -> frozenset[tuple[s
     for document, obj in objects:
         kind = obj["kind"]
         sizes[document.file] += 1
-        if not (kind in ("Pod", "Secret") or (kind in IN_EACH_NAMESPACE and name_of(obj) == IN_EACH_NAMESPACE[kind])):
+        if not (
+            kind in ("Pod", "Secret") or (kind in IN_EACH_NAMESPACE and object_name(obj) == IN_EACH_NAMESPACE[kind])
+        ):
             continue
-        if not (kind in document.origin.kinds if document.origin else is_returned(obj)):
+        if not (kind in document.origin.kinds if document.origin else is_from_server(obj)):
             continue
         if kind == "Secret":
-            secrets[document.file, namespace_of(obj)].add(name_of(obj))
+            secrets[document.file, object_namespace(obj)].add(object_name(obj))
         elif kind == "Pod":
-            pods[document.file, namespace_of(obj)].append(obj)
-            all_pods[namespace_of(obj)].append(obj)
+            pods[document.file, object_namespace(obj)].append(obj)
+            all_pods[object_namespace(obj)].append(obj)
         else:
-            lists.add((kind, namespace_of(obj)))
+            lists.add((kind, object_namespace(obj)))
     needed_by_all = cache(lambda namespace: _needed_secrets(all_pods[namespace]))
     for (file, namespace), names in secrets.items():
         file_pods = pods[file, namespace]
@@ -92,28 +94,28 @@ def with_required_objects(
     ]
     pods = [pod for pod in cluster.pods if not pod.node_name and not pod.uid and pod.owner is None]
     users: list[Workload | Pod] = [*workloads, *pods]
-    absent_by_template = {user.template: [*lacking_objects(cluster, user.template)] for user in users}
+    absent_by_template = {user.template: [*find_absent_references(cluster, user.template)] for user in users}
     namespaces = {template.namespace for template, lacking in absent_by_template.items() if lacking}
     old = {workload.template for workload in before} | {
         workload.live.template for workload in workloads if workload.live
     }
     old |= {pod.template for pod in cluster.pods if namespaces and pod.node_name and pod.ready}
     old_templates = [template for template in old if template.namespace in namespaces and not _is_marked(template)]
-    used = {required for template in old_templates for required in lacking_objects(cluster, template)}
-    notes, changed = dict[Required, Note](), _repaired(cluster)
+    used = {required for template in old_templates for required in find_absent_references(cluster, template)}
+    notes, changed = dict[RequiredObject, Note](), _unmark_satisfied(cluster)
     for user in users:
         for required in (required for required in absent_by_template[user.template] if required not in used):
             missing = is_missing(cluster, required)
             notes.setdefault(required, _note(required, user.source, missing=missing, first=bool(old)))
             if missing:
-                changed.setdefault(user.template, _marked(user.template, required))
+                changed.setdefault(user.template, _mark_missing(user.template, required))
     if changed:
         cluster = replace(
             cluster, workloads=_with_templates(cluster.workloads, changed), pods=_with_templates(cluster.pods, changed)
         )
     rejected = [pod for pod in cluster.pods if changed and pod.template.refusal and pod.owner is None]
     cluster = replace(cluster, pods=tuple(pod for pod in cluster.pods if pod not in rejected)) if rejected else cluster
-    return cluster, [*map(_left_out, rejected), *notes.values()]
+    return cluster, [*map(_left_out_note, rejected), *notes.values()]
 
 
 def _with_templates(users: Iterable[User], changed: Mapping[PodTemplate, PodTemplate]) -> tuple[User, ...]:
@@ -125,17 +127,17 @@ def _is_marked(template: PodTemplate) -> bool:
     return bool(template.unconfigured or (template.refusal and template.refusal.pod_field == SERVICE_ACCOUNT_NAME))
 
 
-def _repaired(cluster: Cluster) -> dict[PodTemplate, PodTemplate]:
+def _unmark_satisfied(cluster: Cluster) -> dict[PodTemplate, PodTemplate]:
     """Map each marked template whose missing object has since been added to an unmarked copy."""
     marked = (workload.template for workload in cluster.workloads if _is_marked(workload.template))
     return {
         template: replace(template, unconfigured="", refusal=template.refusal if template.unconfigured else None)
         for template in marked
-        if not lacks_for_certain(cluster, template)
+        if not has_missing_reference(cluster, template)
     }
 
 
-def reference_path(template: PodTemplate, required: Required) -> FieldPath:
+def reference_path(template: PodTemplate, required: RequiredObject) -> FieldPath:
     """Return the path, relative to the pod spec, of the field that references *required*, or () if none does."""
     for kind, reference, path in find_references(template.manifest["spec"]):
         if (kind, referenced_name(reference)) != (required.kind, required.name) or reference.get("optional"):
@@ -149,7 +151,7 @@ def _has_new_template(workload: Workload) -> bool:
     return workload.live.template is not workload.template if workload.live else not workload.uid
 
 
-def _marked(template: PodTemplate, required: Required) -> PodTemplate:
+def _mark_missing(template: PodTemplate, required: RequiredObject) -> PodTemplate:
     """Return *template* marked so that its pods are rejected (no ServiceAccount) or cannot start (other kinds)."""
     if required.kind == ACCOUNT:
         denial = Denial(problem=required.message, pod_field=SERVICE_ACCOUNT_NAME)
@@ -157,7 +159,7 @@ def _marked(template: PodTemplate, required: Required) -> PodTemplate:
     return replace(template, unconfigured=required.message)
 
 
-def _note(required: Required, source: str, *, missing: bool, first: bool) -> Note:
+def _note(required: RequiredObject, source: str, *, missing: bool, first: bool) -> Note:
     """Build the note that *required* is *missing* or assumed to exist.
 
     Missing objects and *first* notes lead the answer.
@@ -173,7 +175,7 @@ def _note(required: Required, source: str, *, missing: bool, first: bool) -> Not
     )
 
 
-def _left_out(pod: Pod) -> Note:
+def _left_out_note(pod: Pod) -> Note:
     subject = f"Pod {pod.template.namespace}/{pod.name}"
     reason = f'pods "{pod.name}" is forbidden: {pod.template.refusal}'
     return Note(category=LEFT_OUT, subject=subject, reason=reason, source=pod.source, first=True)

@@ -8,12 +8,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import name_of, namespace_of
+from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.kube.apiserver.default_values import DEFAULTS
 from gxsim.kube.apiserver.kinds import Identity
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.objects import READ_ERRORS
-from gxsim.loader.objects.precedence import is_returned
+from gxsim.loader.objects.precedence import is_from_server
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.node import K3S_ARGUMENTS
 
@@ -21,22 +21,22 @@ Object = Mapping[str, Any]
 Applied = dict[Identity, tuple[Document, dict[str, Any]]]
 NAMESPACE = "kube-system"
 PREFIX = "svclb-"
-OF_SERVICE = ("svccontroller.k3s.cattle.io/svcnamespace", "svccontroller.k3s.cattle.io/svcname")  # on its pods
-ENABLED = "svccontroller.k3s.cattle.io/enablelb"  # if any node has this label, only nodes with "true" are used
-TOLERATED = (
+SERVICE_LABELS = ("svccontroller.k3s.cattle.io/svcnamespace", "svccontroller.k3s.cattle.io/svcname")  # on its pods
+ENABLE_LABEL = "svccontroller.k3s.cattle.io/enablelb"  # if any node has this label, only nodes with "true" are used
+TOLERATIONS = (
     {"key": "node-role.kubernetes.io/master", "operator": "Exists", "effect": "NoSchedule"},
     {"key": "node-role.kubernetes.io/control-plane", "operator": "Exists", "effect": "NoSchedule"},
     {"key": "CriticalAddonsOnly", "operator": "Exists"},
 )
 
 
-def served_by(labels: Mapping[str, str]) -> tuple[str, str] | None:
+def service_of_lb_pod(labels: Mapping[str, str]) -> tuple[str, str] | None:
     """Return the namespace and name of the Service that a ServiceLB pod with *labels* serves, or None."""
-    namespace, name = map(labels.get, OF_SERVICE)
+    namespace, name = map(labels.get, SERVICE_LABELS)
     return (namespace, name) if namespace and name else None
 
 
-def follow_services(applied: Applied, replaced: Applied) -> None:
+def sync_service_lb(applied: Applied, replaced: Applied) -> None:
     """Update the ServiceLB DaemonSets in *applied* to match their Services' ports.
 
     If a Service is no longer a LoadBalancer, its DaemonSet and pods are deleted. The old versions of updated DaemonSets
@@ -45,25 +45,27 @@ def follow_services(applied: Applied, replaced: Applied) -> None:
     gone = set[tuple[str, str]]()
     for key in [key for key in applied if key[1] == "DaemonSet"]:
         old = applied[key][1]
-        served = _served(old)
+        served = _service_key(old)
         if served is None or ("", "Service", *served) not in applied:
             continue
         document, service = applied["", "Service", *served]
         with suppress(*READ_ERRORS):  # a malformed object is reported when it is parsed
-            if not _is_balanced(service):
+            if not _is_default_load_balancer(service):
                 gone.add(served)
             elif (new := _with_ports(old, service)) is not None:
                 replaced.setdefault(key, applied[key])
                 applied[key] = document, new
-    for key in [key for key, (_, obj) in applied.items() if gone and _served(obj) in gone]:
+    for key in [key for key, (_, obj) in applied.items() if gone and _service_key(obj) in gone]:
         del applied[key]
 
 
-def _served(obj: Object) -> tuple[str, str] | None:
+def _service_key(obj: Object) -> tuple[str, str] | None:
     """Return the namespace and name of the Service if *obj* is a ServiceLB DaemonSet or pod, otherwise None."""
-    if obj["kind"] in ("DaemonSet", "Pod") and name_of(obj).startswith(PREFIX):
+    if obj["kind"] in ("DaemonSet", "Pod") and object_name(obj).startswith(PREFIX):
         with suppress(*READ_ERRORS):
-            return served_by((obj["spec"]["template"] if obj["kind"] == "DaemonSet" else obj)["metadata"]["labels"])
+            return service_of_lb_pod(
+                (obj["spec"]["template"] if obj["kind"] == "DaemonSet" else obj)["metadata"]["labels"]
+            )
     return None
 
 
@@ -82,43 +84,43 @@ def _with_ports(daemon_set: Object, service: Object) -> dict[str, Any] | None:
     return {**daemon_set, "spec": {**daemon_set["spec"], "template": template}}
 
 
-def service_lb(objects: Sequence[Object]) -> Iterator[tuple[int, dict[str, Any], Note]]:
+def create_service_lb_daemon_sets(objects: Sequence[Object]) -> Iterator[tuple[int, dict[str, Any], Note]]:
     """Yield the index in *objects*, a new DaemonSet and a note for each LoadBalancer Service that needs one on K3s."""
     nodes = [obj for obj in objects if obj["kind"] == "Node"]
-    services = [i for i, obj in enumerate(objects) if obj["kind"] == "Service" and _is_balanced(obj)]
+    services = [i for i, obj in enumerate(objects) if obj["kind"] == "Service" and _is_default_load_balancer(obj)]
     if not services or not any(_is_k3s(node) for node in nodes) or _is_disabled(nodes):
         return
-    present = [obj for obj in objects if obj["kind"] in ("DaemonSet", "Pod") and name_of(obj).startswith(PREFIX)]
-    new = [index for index in services if not any(_is_for(obj, objects[index]) for obj in present)]
-    if not present and any(_was_balanced(objects[index]) for index in new):
+    present = [obj for obj in objects if obj["kind"] in ("DaemonSet", "Pod") and object_name(obj).startswith(PREFIX)]
+    new = [index for index in services if not any(_serves(obj, objects[index]) for obj in present)]
+    if not present and any(_is_live_load_balancer(objects[index]) for index in new):
         return  # another controller serves them, such as MetalLB
-    labelled = any(ENABLED in (node["metadata"].get("labels") or {}) for node in nodes)
-    first = {name_of(objects[index]): index for index in reversed(new)}  # first index of each Service name
+    labelled = any(ENABLE_LABEL in (node["metadata"].get("labels") or {}) for node in nodes)
+    first = {object_name(objects[index]): index for index in reversed(new)}  # first index of each Service name
     for index in new:
         service = objects[index]
-        daemon_set = _daemon_set(service, labelled=labelled, is_second=first[name_of(service)] != index)
-        place = f"Service {namespace_of(service)}/{name_of(service)}"
+        daemon_set = _daemon_set(service, labelled=labelled, is_second=first[object_name(service)] != index)
+        place = f"Service {object_namespace(service)}/{object_name(service)}"
         reason = f"created by K3s ServiceLB, which binds the ports of {place} on every node"
         yield (
             index,
             daemon_set,
-            Note(category=ASSUMED, subject=f"DaemonSet {NAMESPACE}/{name_of(daemon_set)}", reason=reason),
+            Note(category=ASSUMED, subject=f"DaemonSet {NAMESPACE}/{object_name(daemon_set)}", reason=reason),
         )
 
 
-def _is_for(obj: Object, service: Object) -> bool:
+def _serves(obj: Object, service: Object) -> bool:
     """Return True if the ServiceLB DaemonSet or pod *obj* belongs to *service*, by labels or else by name."""
-    if served := _served(obj):
-        return served == (namespace_of(service), name_of(service))
-    return name_of(obj).startswith(f"{PREFIX}{name_of(service)}-")
+    if served := _service_key(obj):
+        return served == (object_namespace(service), object_name(service))
+    return object_name(obj).startswith(f"{PREFIX}{object_name(service)}-")
 
 
-def _was_balanced(service: Object) -> bool:
+def _is_live_load_balancer(service: Object) -> bool:
     """Return True if *service* is already a LoadBalancer in its cluster. A newly converted one has an empty status."""
-    return is_returned(service) and (service.get("status") or {}).get("loadBalancer") != {}
+    return is_from_server(service) and (service.get("status") or {}).get("loadBalancer") != {}
 
 
-def _is_balanced(service: Object) -> bool:
+def _is_default_load_balancer(service: Object) -> bool:
     spec = service.get("spec") or {}
     return spec.get("type") == "LoadBalancer" and not spec.get("loadBalancerClass")
 
@@ -138,15 +140,15 @@ def _daemon_set(service: Object, *, labelled: bool, is_second: bool) -> dict[str
 
     If any node is *labelled* for ServiceLB, the pods run only on enabled nodes.
     """
-    name = f"{PREFIX}{name_of(service)}-{namespace_of(service) if is_second else 'new'}"
-    labels = {"app": name, **dict(zip(OF_SERVICE, (namespace_of(service), name_of(service)), strict=True))}
+    name = f"{PREFIX}{object_name(service)}-{object_namespace(service) if is_second else 'new'}"
+    labels = {"app": name, **dict(zip(SERVICE_LABELS, (object_namespace(service), object_name(service)), strict=True))}
     spec: dict[str, Any] = {
         "priorityClassName": "system-node-critical",  # DefaultLBPriorityClassName in k3s pkg/cloudprovider
-        "tolerations": list(TOLERATED),
+        "tolerations": list(TOLERATIONS),
         "containers": [_container(port) for port in service["spec"].get("ports") or ()],
     }
     if labelled:
-        spec["nodeSelector"] = {ENABLED: "true"}
+        spec["nodeSelector"] = {ENABLE_LABEL: "true"}
     return {
         "apiVersion": "apps/v1",
         "kind": "DaemonSet",

@@ -7,28 +7,28 @@ from contextvars import ContextVar
 from dataclasses import fields, replace
 
 from gxsim.loader.nodes.node_shape import SOURCE as NODE_SHAPES
-from gxsim.model.base.notes import ASSUMED, Note, unknown_without
+from gxsim.model.base.notes import ASSUMED, Note, missing_kind_note
 from gxsim.model.k8s.cluster import Claim, Cluster, StorageClass, Volume
-from gxsim.model.k8s.volume_drivers import CLASSES, HAND_MADE, LOCAL_PATH, UNKNOWN_DISKS, why_not_provisioned
+from gxsim.model.k8s.volume_drivers import CLASSES, LOCAL_PATH, STATIC_PROVISIONER, UNKNOWN_DISKS, why_not_provisioned
 
 # PVC annotations: AnnStorageProvisioner and its old name (k8s.io/component-helpers/storage/volume/pv_helpers.go).
-PROVISIONER = ("volume.kubernetes.io/storage-provisioner", "volume.beta.kubernetes.io/storage-provisioner")
+PROVISIONER_ANNOTATIONS = ("volume.kubernetes.io/storage-provisioner", "volume.beta.kubernetes.io/storage-provisioner")
 DEFAULT = "default"  # name of the default class if no PVC names one
 # The scheduler's message for a pod with an unbound PVC whose class binds immediately or does not exist (PreFilter in
 # kubernetes pkg/scheduler/framework/plugins/volumebinding/volume_binding.go).
-UNBOUND = "unbound immediate PersistentVolumeClaims"
-NO_CLASS = unknown_without("StorageClass", "StorageClasses", "new PVCs stay Pending")  # for hand-written nodes
-_IS_PART: ContextVar[bool] = ContextVar("is_part", default=False)
+UNBOUND_MESSAGE = "unbound immediate PersistentVolumeClaims"
+NO_CLASS = missing_kind_note("StorageClass", "StorageClasses", "new PVCs stay Pending")  # for hand-written nodes
+_ASSUME_PLATFORM_CLASSES: ContextVar[bool] = ContextVar("is_part", default=False)
 
 
 @contextmanager
-def as_part_of_cluster() -> Iterator[None]:
+def assume_platform_classes() -> Iterator[None]:
     """Assume in this context that the platform provides every StorageClass needed, as it does for a repository."""
-    token = _IS_PART.set(True)
+    token = _ASSUME_PLATFORM_CLASSES.set(True)
     try:
         yield
     finally:
-        _IS_PART.reset(token)
+        _ASSUME_PLATFORM_CLASSES.reset(token)
 
 
 def with_storage_classes(cluster: Cluster) -> tuple[Cluster, list[Note]]:
@@ -41,8 +41,8 @@ def with_storage_classes(cluster: Cluster) -> tuple[Cluster, list[Note]]:
     pending PVC or manifest names exists. The same applies to clusters of node shapes, and within
     ``assume_platform_classes`` unless a snapshot lists the classes.
     """
-    cluster, notes = _with_shown_classes(cluster)
-    if not _IS_PART.get() or "StorageClass" in cluster.exported_kinds:
+    cluster, notes = _with_inferred_classes(cluster)
+    if not _ASSUME_PLATFORM_CLASSES.get() or "StorageClass" in cluster.exported_kinds:
         return cluster, notes
     cluster, assumed = with_platform_classes(cluster)
     return cluster, [*(note for note in notes if note is not NO_CLASS), *map(note_on_class, assumed)]
@@ -57,44 +57,48 @@ def with_platform_classes(cluster: Cluster) -> tuple[Cluster, list[StorageClass]
         default = f"{DEFAULT}-of-cluster" if DEFAULT in known else DEFAULT
     fallback_provisioner = LOCAL_PATH if _has_local_path(cluster) else UNKNOWN_DISKS
     assumed = [
-        replace(_class_of(name, CLASSES.get(name, fallback_provisioner), assumed=True), default=name == default)
-        for name in _needed(cluster, default)
+        replace(_inferred_class(name, CLASSES.get(name, fallback_provisioner), assumed=True), default=name == default)
+        for name in _needed_classes(cluster, default)
         if name not in known | static_classes
     ]
     if not assumed:
         return cluster, []
     claims = cluster.claims
     if any(storage_class.default for storage_class in assumed):
-        claims = tuple(replace(claim, storage_class=default) if _lacks_class(claim) else claim for claim in claims)
+        claims = tuple(
+            replace(claim, storage_class=default) if _needs_default_class(claim) else claim for claim in claims
+        )
     return replace(cluster, storage_classes=(*cluster.storage_classes, *assumed), claims=claims), assumed
 
 
-def _with_shown_classes(cluster: Cluster) -> tuple[Cluster, list[Note]]:
+def _with_inferred_classes(cluster: Cluster) -> tuple[Cluster, list[Note]]:
     """Add the classes that the input's PVCs imply and, if it lists no classes, those that its workloads need."""
     if cluster.storage_classes or "StorageClass" in cluster.exported_kinds:
-        classes = _of_claims(cluster, {storage_class.name for storage_class in cluster.storage_classes})
+        classes = _classes_from_pvcs(cluster, {storage_class.name for storage_class in cluster.storage_classes})
         return replace(cluster, storage_classes=(*cluster.storage_classes, *classes.values())), []
-    classes = _of_claims(cluster, set())
+    classes = _classes_from_pvcs(cluster, set())
     storage_class = {name for name, storage_class in classes.items() if not storage_class.assumed}
     is_local = _has_local_path(cluster)
     if not classes and is_local:
-        classes["local-path"] = _class_of("local-path", LOCAL_PATH, assumed=True)
+        classes["local-path"] = _inferred_class("local-path", LOCAL_PATH, assumed=True)
     only_node_shapes = bool(cluster.nodes) and all(node.source == NODE_SHAPES for node in cluster.nodes)
     if not (only_node_shapes or any(pod.uid for pod in cluster.pods) or any(node.uid for node in cluster.nodes)):
-        stays_pending = not classes and not cluster.volumes and _needed(cluster, DEFAULT)
+        stays_pending = not classes and not cluster.volumes and _needed_classes(cluster, DEFAULT)
         return replace(cluster, storage_classes=tuple(classes.values())), [NO_CLASS] if stays_pending else []
-    default = _default_name(cluster, classes)
-    needed = _needed(cluster, default)
+    default = _likely_default_class(cluster, classes)
+    needed = _needed_classes(cluster, default)
     for name in needed:
-        provisioner = classes[name].provisioner if name in classes else _likely(cluster, name)
+        provisioner = classes[name].provisioner if name in classes else _likely_provisioner(cluster, name)
         if not provisioner and not (cluster.volumes or any(claim.bound for claim in cluster.claims)):
             provisioner = LOCAL_PATH if is_local else UNKNOWN_DISKS
         if provisioner:
-            classes.setdefault(name, _class_of(name, provisioner, assumed=True))
+            classes.setdefault(name, _inferred_class(name, provisioner, assumed=True))
             classes[name] = replace(classes[name], default=name == default)
-    for name in _immediate(cluster) & classes.keys():
+    for name in _immediate_binding_classes(cluster) & classes.keys():
         classes[name] = replace(classes[name], binding_mode="Immediate")
-    claims = (replace(claim, storage_class=default) if _lacks_class(claim) else claim for claim in cluster.claims)
+    claims = (
+        replace(claim, storage_class=default) if _needs_default_class(claim) else claim for claim in cluster.claims
+    )
     notes = [
         note_on_class(known)
         for name, known in classes.items()
@@ -111,7 +115,7 @@ def note_on_class(assumed: StorageClass) -> Note:
     return Note(category=ASSUMED, subject=f"StorageClass {assumed.name}", reason=reason, missing=("StorageClass",))
 
 
-def _of_claims(cluster: Cluster, known: Collection[str]) -> dict[str, StorageClass]:
+def _classes_from_pvcs(cluster: Cluster, known: Collection[str]) -> dict[str, StorageClass]:
     """Infer the classes that PVCs name and that are not *known*, keyed by name."""
     classes: dict[str, StorageClass] = {}
     for claim in cluster.claims:
@@ -119,9 +123,11 @@ def _of_claims(cluster: Cluster, known: Collection[str]) -> dict[str, StorageCla
         if not name or name in known:
             continue
         annotations = (claim.manifest.get("metadata") or {}).get("annotations") or {}
-        annotated = next((annotations[key] for key in PROVISIONER if key in annotations), "")
-        if annotated or (claim.bound and name not in classes and _likely(cluster, name)):
-            classes[name] = _class_of(name, annotated or _likely(cluster, name), assumed=not annotated)
+        annotated = next((annotations[key] for key in PROVISIONER_ANNOTATIONS if key in annotations), "")
+        if annotated or (claim.bound and name not in classes and _likely_provisioner(cluster, name)):
+            classes[name] = _inferred_class(
+                name, annotated or _likely_provisioner(cluster, name), assumed=not annotated
+            )
     return classes
 
 
@@ -134,7 +140,7 @@ def _has_local_path(cluster: Cluster) -> bool:
     return runs or any("+k3s" in node.kubelet_version for node in cluster.nodes)
 
 
-def _likely(cluster: Cluster, name: str) -> str:
+def _likely_provisioner(cluster: Cluster, name: str) -> str:
     """Return the most likely provisioner of the class *name*, or "" if nothing suggests one."""
     provisioners = [(volume.storage_class, _provisioner(volume)) for volume in cluster.volumes if volume.claim]
     same_class = next((provisioner for class_name, provisioner in reversed(provisioners) if class_name == name), "")
@@ -147,19 +153,19 @@ def _provisioner(volume: Volume) -> str:
     return volume.csi_driver or (LOCAL_PATH if volume.node_affinity is not None else "")
 
 
-def _class_of(name: str, provisioner: str, *, assumed: bool) -> StorageClass:
+def _inferred_class(name: str, provisioner: str, *, assumed: bool) -> StorageClass:
     mode = "WaitForFirstConsumer"
     return StorageClass(name=name, provisioner=provisioner, binding_mode=mode, missing=True, assumed=assumed)
 
 
-def _default_name(cluster: Cluster, names: Collection[str]) -> str:
+def _likely_default_class(cluster: Cluster, names: Collection[str]) -> str:
     """Return the name of the class that a PVC without ``storageClassName`` most likely gets."""
     live = (claim for claim in cluster.claims if claim.uid or claim.bound)
     usual = Counter(claim.storage_class for claim in live if claim.storage_class).most_common(1)
     return next((name for name, _ in usual if name), next(iter(names), DEFAULT))
 
 
-def _needed(cluster: Cluster, default: str) -> dict[str, bool]:
+def _needed_classes(cluster: Cluster, default: str) -> dict[str, bool]:
     """Map each class that PVC templates or unbound PVCs need to True if a manifest creates new volumes of it."""
     classes: dict[str, bool] = {}
     for workload in cluster.workloads:
@@ -178,26 +184,26 @@ def _needed(cluster: Cluster, default: str) -> dict[str, bool]:
     return {name: is_new for name, is_new in classes.items() if name}
 
 
-def _immediate(cluster: Cluster) -> set[str]:
+def _immediate_binding_classes(cluster: Cluster) -> set[str]:
     """Return the classes of the unbound PVCs that the scheduler reported as binding immediately."""
-    unschedulable = (pod for pod in cluster.pods if UNBOUND in pod.unschedulable)
+    unschedulable = (pod for pod in cluster.pods if UNBOUND_MESSAGE in pod.unschedulable)
     keys = {key for pod in unschedulable for key in pod.template.claim_keys}
     return {
         claim.storage_class or "" for claim in cluster.claims if claim.key in keys and claim.uid and not claim.bound
     }
 
 
-def _lacks_class(claim: Claim) -> bool:
+def _needs_default_class(claim: Claim) -> bool:
     """Return True if *claim* comes from a manifest and omits ``storageClassName``."""
     return claim.storage_class is None and not claim.uid and not claim.bound
 
 
-def notes_on_refused_claims(cluster: Cluster) -> Iterator[Note]:
+def notes_on_unprovisionable_pvcs(cluster: Cluster) -> Iterator[Note]:
     """Yield a note for each PVC or volumeClaimTemplate that its class's provisioner cannot satisfy."""
     classes = {
         storage_class.name: storage_class
         for storage_class in cluster.storage_classes
-        if storage_class.provisioner not in ("", HAND_MADE)
+        if storage_class.provisioner not in ("", STATIC_PROVISIONER)
     }
     claims = [(f"PersistentVolumeClaim {claim.key}", claim) for claim in cluster.claims if not claim.volume]
     for workload in cluster.workloads:

@@ -9,12 +9,12 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from gxsim.loader.control_plane.flags import ETCD_QUOTA, FIELDS
-from gxsim.loader.control_plane.releases import UNNAMED, ClusterRelease, release_of
-from gxsim.loader.control_plane.version_concerns import Question
-from gxsim.loader.control_plane.versions import RULES, Rule
+from gxsim.loader.control_plane.releases import DEFAULT_RELEASE, ClusterRelease, detect_release
+from gxsim.loader.control_plane.version_concerns import RuleContext
+from gxsim.loader.control_plane.versions import RULES, VersionRule
 from gxsim.loader.files.fields import WRITERS
 from gxsim.model.base.fields import python_names, unit_of
-from gxsim.model.base.notes import ABOUT_ETCD, ABOUT_NODE_LOSS, ASSUMED, NOT_MODELLED, UNKNOWN, Note
+from gxsim.model.base.notes import ABOUT_ETCD, ABOUT_NODE_FAILURE, ASSUMED, NOT_MODELLED, UNKNOWN, Note
 from gxsim.model.k8s.control_plane import ETCD_QUOTA_BYTES, ControlPlane, Kubelet
 from gxsim.model.k8s.node import Node
 from gxsim.model.spec.model import Model
@@ -24,13 +24,13 @@ from gxsim.util.units import format_quantity
 MEMORY_THRESHOLD = "kubelet.memoryAvailable"
 
 
-def given_fields(spec: Mapping[str, Any]) -> frozenset[str]:
+def configured_field_names(spec: Mapping[str, Any]) -> frozenset[str]:
     """Return the control plane and kubelet fields that a Model's *spec* sets, as in ``controlPlane.leader``."""
     return frozenset(f"{part}.{name}" for part in ("controlPlane", "kubelet") for name in spec.get(part) or ())
 
 
-def with_assumed(
-    model: Model, context: Question, configured_fields: Collection[str] = ()
+def with_cluster_defaults(
+    model: Model, context: RuleContext, configured_fields: Collection[str] = ()
 ) -> tuple[Model, tuple[Note, ...]]:
     """Return *model* with its unset fields taken from the cluster's flags and release, and the notes.
 
@@ -54,16 +54,19 @@ def with_assumed(
                 value=flag.text,
                 reason=f"from a flag of {flag.subject}",
                 source=flag.source,
-                about=ABOUT_NODE_LOSS,
+                about=ABOUT_NODE_FAILURE,
             )
         )
-    control_plane_release, kubelet_release = release_of(model, nodes), release_of(model, nodes, of_kubelets=True)
+    control_plane_release, kubelet_release = (
+        detect_release(model, nodes),
+        detect_release(model, nodes, of_kubelets=True),
+    )
     for rule in RULES:
-        cluster_release = kubelet_release if rule.of_kubelets else control_plane_release
-        if not rule.applies(cluster_release.release) or (rule.needs_version and cluster_release is UNNAMED):
+        cluster_release = kubelet_release if rule.uses_kubelet_version else control_plane_release
+        if not rule.applies(cluster_release.release) or (rule.needs_version and cluster_release is DEFAULT_RELEASE):
             continue
         values = {path: value for path, value in rule.values.items() if path not in configured_fields}
-        if MEMORY_THRESHOLD in values and not _reserve_memory(nodes, values[MEMORY_THRESHOLD]):
+        if MEMORY_THRESHOLD in values and not _all_reserve_memory(nodes, values[MEMORY_THRESHOLD]):
             del values[MEMORY_THRESHOLD]
         for path, value in values.items():
             part, name = path.split(".")
@@ -92,7 +95,7 @@ def _quota_note(database: HostGrowth, default_bytes: int) -> Note:
 
 
 def _notes_on_rule(
-    rule: Rule, values: Mapping[str, Any], cluster_release: ClusterRelease, context: Question
+    rule: VersionRule, values: Mapping[str, Any], cluster_release: ClusterRelease, context: RuleContext
 ) -> Iterator[Note]:
     """Yield a note wherever *rule* affects the input: on the *values* it set, or that it is not simulated."""
     reason = f"{rule.effect}; {cluster_release.reason}"
@@ -100,7 +103,7 @@ def _notes_on_rule(
         if not rule.values:
             yield Note(category=NOT_MODELLED, subject=subject, reason=reason, source=source, about=about)
         elif values:
-            setting, value = rule.setting or next(iter(values)), written(values)
+            setting, value = rule.setting or next(iter(values)), format_model_values(values)
             yield Note(
                 category=ASSUMED,
                 subject=setting,
@@ -111,7 +114,7 @@ def _notes_on_rule(
             )
 
 
-def _reserve_memory(nodes: Sequence[Node], threshold_bytes: int) -> bool:
+def _all_reserve_memory(nodes: Sequence[Node], threshold_bytes: int) -> bool:
     """Return True if every node withholds at least *threshold_bytes* of memory from pods.
 
     A kubelet subtracts its eviction threshold from allocatable memory, so a node that withholds less cannot have that
@@ -126,14 +129,14 @@ def _with_fields(part: Any, values: Mapping[str, Any]) -> Any:
     return dataclasses.replace(part, **{names[name]: value for name, value in values.items()})
 
 
-def written(values: Mapping[str, Any]) -> str:
+def format_model_values(values: Mapping[str, Any]) -> str:
     """Format *values* as a Model file would. If there are several, each is prefixed with its name."""
     if len(values) == 1:
-        return _text(*next(iter(values.items())))
-    return ", ".join(f"{path.split('.')[1]} {_text(path, value)}" for path, value in values.items())
+        return _format_value(*next(iter(values.items())))
+    return ", ".join(f"{path.split('.')[1]} {_format_value(path, value)}" for path, value in values.items())
 
 
-def _text(path: str, value: Any) -> str:
+def _format_value(path: str, value: Any) -> str:
     if isinstance(value, bool):
         return str(value).lower()
     part, name = path.split(".")

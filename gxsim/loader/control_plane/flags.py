@@ -7,7 +7,7 @@ from typing import Any
 
 from gxsim.kube.apiserver.admission_context import AdmissionContext
 from gxsim.kube.decode.pods import MIRROR
-from gxsim.loader.files.documents import Document, subject_of
+from gxsim.loader.files.documents import Document, describe_document
 from gxsim.loader.objects.objects import READ_ERRORS
 from gxsim.model.base.notes import NOT_MODELLED, Note
 from gxsim.model.k8s.control_plane import Flag
@@ -15,7 +15,7 @@ from gxsim.model.k8s.node import K3S_ARGUMENTS
 from gxsim.util.units import duration_s
 
 PROCESSES = ("kube-controller-manager", "kube-apiserver", "etcd")
-GATED = ("kube-controller-manager", "kube-apiserver", "kube-scheduler")
+PROCESSES_WITH_FEATURE_GATES = ("kube-controller-manager", "kube-apiserver", "kube-scheduler")
 FEATURE_GATES = re.compile(r"--feature-gates(?:=|\s+)['\"]?(\w+=\w+(?:,\s*\w+=\w+)*)")
 PLUGINS = re.compile(r"--enable-admission-plugins(?:=|\s+)['\"]?([\w,]+)")
 NUMBER = re.compile(r"--([a-z-]+)(?:=|\s+)['\"]?(\d[\w.]*)")
@@ -39,27 +39,27 @@ FIELDS = {
 NOT_READY, UNREACHABLE = "default-not-ready-toleration-seconds", "default-unreachable-toleration-seconds"
 
 
-def _k3s_flag(processes: Collection[str]) -> re.Pattern[str]:
+def _k3s_flag_pattern(processes: Collection[str]) -> re.Pattern[str]:
     """Compile a pattern that extracts the flags for *processes* from the arguments of K3s."""
     return re.compile(rf'"--(?:{"|".join(processes)})-arg","([^"]+)"')
 
 
-K3S_FLAG = _k3s_flag(PROCESSES)
+K3S_FLAG = _k3s_flag_pattern(PROCESSES)
 
 
-def with_command_lines(
+def select_control_plane_objects(
     objects: Iterable[tuple[Document, Mapping[str, Any]]],
 ) -> Iterator[tuple[Document, Mapping[str, Any]]]:
     """Yield the objects that may show flags: all Nodes, and the Pods that may belong to the control plane."""
     for document, obj in objects:
         try:
-            if document.kind == "Node" or (document.kind == "Pod" and _may_be_of_control_plane(obj["metadata"])):
+            if document.kind == "Node" or (document.kind == "Pod" and _may_be_control_plane_pod(obj["metadata"])):
                 yield document, obj
         except READ_ERRORS:  # reported when the object is parsed
             continue
 
 
-def flags_of(objects: Iterable[tuple[Document, Mapping[str, Any]]]) -> tuple[Flag, ...]:
+def read_flags(objects: Iterable[tuple[Document, Mapping[str, Any]]]) -> tuple[Flag, ...]:
     """Return the known numeric flags in *objects*. If several nodes set a flag, the first one wins."""
     flags: dict[str, Flag] = {}
     for document, obj in objects:
@@ -68,11 +68,11 @@ def flags_of(objects: Iterable[tuple[Document, Mapping[str, Any]]]) -> tuple[Fla
         except READ_ERRORS:  # reported when the object is parsed
             continue
         for name, text in NUMBER.findall(line):
-            value = _number(text) if name in (*FIELDS, NOT_READY, UNREACHABLE) else None
+            value = _parse_number(text) if name in (*FIELDS, NOT_READY, UNREACHABLE) else None
             if value == 0 and FIELDS.get(name) == ETCD_QUOTA:
                 continue  # 0 selects etcd's default
             if value is not None:
-                flags.setdefault(name, Flag(name, text, value, subject_of(document), document.source))
+                flags.setdefault(name, Flag(name, text, value, describe_document(document), document.source))
     return tuple(flags.values())
 
 
@@ -81,7 +81,7 @@ def notes_on_feature_gates(objects: Iterable[tuple[Document, Mapping[str, Any]]]
     notes: dict[str, Note] = {}
     for document, obj in objects:
         try:
-            line = _command_line(obj, GATED) if obj["kind"] in ("Node", "Pod") else ""
+            line = _command_line(obj, PROCESSES_WITH_FEATURE_GATES) if obj["kind"] in ("Node", "Pod") else ""
         except READ_ERRORS:  # reported when the object is parsed
             continue
         for gate in (gate.strip() for gates in FEATURE_GATES.findall(line) for gate in gates.split(",")):
@@ -95,7 +95,7 @@ def enables_plugin(obj: Mapping[str, Any], name: str) -> bool:
     return any(name in names.split(",") for names in PLUGINS.findall(_command_line(obj, ("kube-apiserver",))))
 
 
-def with_tolerations(context: AdmissionContext, flags: Iterable[Flag]) -> AdmissionContext:
+def with_default_tolerations(context: AdmissionContext, flags: Iterable[Flag]) -> AdmissionContext:
     """Return *context* with the default not-ready and unreachable toleration seconds from *flags*."""
     seconds = {flag.name: int(flag.value) for flag in flags}
     return replace(
@@ -111,12 +111,12 @@ def _command_line(obj: Mapping[str, Any], processes: Collection[str]) -> str:
     annotations = metadata.get("annotations") or {}
     if obj["kind"] == "Node":
         arguments = annotations.get(K3S_ARGUMENTS)
-        flags = _k3s_flag(processes).findall(arguments) if arguments else []
+        flags = _k3s_flag_pattern(processes).findall(arguments) if arguments else []
         return " ".join(f"--{flag.removeprefix('--')}" for flag in flags)
-    return command_line(obj.get("spec") or {}, processes) if _may_be_of_control_plane(metadata) else ""
+    return command_line(obj.get("spec") or {}, processes) if _may_be_control_plane_pod(metadata) else ""
 
 
-def _may_be_of_control_plane(pod_metadata: Mapping[str, Any]) -> bool:
+def _may_be_control_plane_pod(pod_metadata: Mapping[str, Any]) -> bool:
     """Return True for static pods and pods in kube-system. Others may host another cluster's control plane."""
     return pod_metadata.get("namespace") == "kube-system" or MIRROR in (pod_metadata.get("annotations") or {})
 
@@ -128,7 +128,7 @@ def command_line(pod_spec: Mapping[str, Any], names: Collection[str]) -> str:
     return " ".join(str(word) for part in parts for word in part)
 
 
-def _number(text: str) -> float | None:
+def _parse_number(text: str) -> float | None:
     """Parse an integer, a float or a duration (in seconds). Return None if *text* is none of them."""
     try:
         if text.isdecimal():

@@ -12,21 +12,21 @@ from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from gxsim.loader.control_plane.flags import command_line
-from gxsim.model.base.notes import ABOUT_NODE_LOSS, ABOUT_SERVERS, ASSUMED, Note, NoteCode
+from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_NODE_FAILURE, ASSUMED, Note, NoteCode
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import Pod
 from gxsim.model.spec.model import ConsensusGroup, Model
 from gxsim.util.units import listed
 
-NAME = "etcd"
+ETCD_GROUP_NAME = "etcd"
 # Set by K3s and RKE2 on servers with embedded etcd (k3s pkg/server/etcd.go), and by RKE1 on etcd nodes.
-ETCD = "node-role.kubernetes.io/etcd"
+ETCD_LABEL = "node-role.kubernetes.io/etcd"
 # Labels of nodes with an API server, in order: kubeadm; kubeadm before 1.20 (LabelNodeRoleOldControlPlane in kubernetes
 # cmd/kubeadm/app/constants) and OpenShift; RKE1; kOps (RoleLabelAPIServer16 in pkg/nodelabels); Typhoon
 # (docs/architecture/operating-systems); MicroK8s (--node-labels in /var/snap/microk8s/current/args/kubelet).
 MICROK8S = "node.kubernetes.io/microk8s-controlplane"
-CONTROL_PLANE = (
+CONTROL_PLANE_LABELS = (
     "node-role.kubernetes.io/control-plane",
     "node-role.kubernetes.io/master",
     "node-role.kubernetes.io/controlplane",
@@ -34,66 +34,68 @@ CONTROL_PLANE = (
     "node.kubernetes.io/controller",
     MICROK8S,
 )
-ROLES = (ETCD, *CONTROL_PLANE)
+CONTROL_PLANE_ROLE_LABELS = (ETCD_LABEL, *CONTROL_PLANE_LABELS)
 
 API_SERVER = "kube-apiserver"
 CONTROLLERS = ("kube-controller-manager", "kube-scheduler")
 ETCD_PROGRAMS = ("etcd", "etcd-manager")  # kOps uses etcd-manager
 ETCD_SERVERS = re.compile(r"--etcd-servers(?:=|\s+)['\"]?([^\s'\"]+)")
-LOCAL = ("", "localhost", "127.0.0.1", "::1")  # the API server's own node; "" is a Unix socket
+LOCAL_HOSTS = ("", "localhost", "127.0.0.1", "::1")  # the API server's own node; "" is a Unix socket
 
 
-class Place(NamedTuple):
+class MemberLocations(NamedTuple):
     """The names of the ``nodes`` that run a component, and the number of its members ``outside`` the cluster."""
 
     nodes: tuple[str, ...] = ()
     outside: int = 0
 
 
-class Etcd(NamedTuple):
+class EtcdTopology(NamedTuple):
     """Where etcd runs, the evidence for that, and any assumption. ``locations`` is empty with an external datastore."""
 
-    place: Place
+    locations: MemberLocations
     source: str
     assumed: str = ""
 
 
-def with_servers(model: Model, cluster: Cluster) -> tuple[Model, tuple[Note, ...]]:
+def with_control_plane_nodes(model: Model, cluster: Cluster) -> tuple[Model, tuple[Note, ...]]:
     """Return *model* with the detected control-plane nodes and etcd group, and notes on the assumptions.
 
     A Model that already defines the etcd group is returned unchanged.
     """
-    if _names_servers(model):
+    if _defines_control_plane(model):
         return model, ()
-    pods_by_program = _programs(cluster.pods)
+    pods_by_program = _control_plane_pods(cluster.pods)
     original = model.control_plane
     api_servers = (
-        Place(original.servers, original.servers_outside)
+        MemberLocations(original.servers, original.servers_outside)
         if original.servers
-        else _api_servers(cluster, pods_by_program)
+        else _find_api_servers(cluster, pods_by_program)
     )
     if not api_servers.nodes:
-        return model, (_note("Control plane", _why_outside(cluster), ABOUT_NODE_LOSS),)
-    etcd = _etcd(cluster, api_servers, pods_by_program)
-    if etcd.place.nodes:
+        return model, (_note("Control plane", _external_reason(cluster), ABOUT_NODE_FAILURE),)
+    etcd = _find_etcd(cluster, api_servers, pods_by_program)
+    if etcd.locations.nodes:
         group = ConsensusGroup(
-            name=NAME,
-            protocol="k3s" if any(ETCD in node.labels for node in cluster.nodes) else "etcd",
-            nodes=etcd.place.nodes,
-            outside=etcd.place.outside,
+            name=ETCD_GROUP_NAME,
+            protocol="k3s" if any(ETCD_LABEL in node.labels for node in cluster.nodes) else "etcd",
+            nodes=etcd.locations.nodes,
+            outside=etcd.locations.outside,
             control_plane=True,
             source=etcd.source,
         )
         model = dataclasses.replace(model, consensus_groups=(*model.consensus_groups, group))
-    if api_servers != Place(etcd.place.nodes):
+    if api_servers != MemberLocations(etcd.locations.nodes):
         control_plane = dataclasses.replace(original, servers=api_servers.nodes, servers_outside=api_servers.outside)
         model = dataclasses.replace(model, control_plane=control_plane)
-    caveat = "" if pods_by_program or original.servers else _doubt(cluster, api_servers.nodes)
+    caveat = "" if pods_by_program or original.servers else _label_caveat(cluster, api_servers.nodes)
     assumed = {"Control plane": caveat, "etcd": etcd.assumed}
-    return model, tuple(_note(subject, reason, ABOUT_SERVERS) for subject, reason in assumed.items() if reason)
+    return model, tuple(
+        _note(subject, reason, ABOUT_CONTROL_PLANE_NODES) for subject, reason in assumed.items() if reason
+    )
 
 
-def without_nodes(model: Model, removed_nodes: Collection[str]) -> tuple[Model, tuple[Note, ...]]:
+def remove_nodes_from_model(model: Model, removed_nodes: Collection[str]) -> tuple[Model, tuple[Note, ...]]:
     """Return *model* after the orderly removal of *removed_nodes* from its groups, domains and control plane.
 
     Also return a note if the control plane loses a node.
@@ -123,13 +125,13 @@ def without_nodes(model: Model, removed_nodes: Collection[str]) -> tuple[Model, 
     return model, (Note(category=ASSUMED, subject="Control plane", reason=reason, first=True, code=code),)
 
 
-def run_outside(model: Model) -> bool:
+def has_external_control_plane(model: Model) -> bool:
     """Return True if the control plane runs on none of the nodes, as in EKS, GKE and AKS."""
-    return not _names_servers(model) and not model.control_plane.servers
+    return not _defines_control_plane(model) and not model.control_plane.servers
 
 
-def _names_servers(model: Model) -> bool:
-    return any(group.control_plane or group.name == NAME for group in model.consensus_groups)
+def _defines_control_plane(model: Model) -> bool:
+    return any(group.control_plane or group.name == ETCD_GROUP_NAME for group in model.consensus_groups)
 
 
 def _note(subject: str, reason: str, about: str) -> Note:
@@ -139,25 +141,25 @@ def _note(subject: str, reason: str, about: str) -> Note:
 # ---- API servers ----------------------------------------------------------------------------------------------------
 
 
-def _api_servers(cluster: Cluster, pods_by_program: Mapping[str, Sequence[Pod]]) -> Place:
+def _find_api_servers(cluster: Cluster, pods_by_program: Mapping[str, Sequence[Pod]]) -> MemberLocations:
     """Locate the API servers by their pods, or else by node labels and endpoint addresses."""
     running = {pod.node_name for name in (API_SERVER, *CONTROLLERS) for pod in pods_by_program.get(name, ())}
     if running:
-        return Place(tuple(sorted(running)))
-    labelled = {node.name for node in cluster.nodes if any(role in node.labels for role in CONTROL_PLANE)}
-    listening = _place(_nodes_by_host(cluster.api_servers, cluster))
+        return MemberLocations(tuple(sorted(running)))
+    labelled = {node.name for node in cluster.nodes if any(role in node.labels for role in CONTROL_PLANE_LABELS)}
+    listening = _to_locations(_nodes_by_host(cluster.api_servers, cluster))
     names = labelled | set(listening.nodes)
     if not names:
-        return Place(tuple(sorted(node.name for node in cluster.nodes if ETCD in node.labels)))
+        return MemberLocations(tuple(sorted(node.name for node in cluster.nodes if ETCD_LABEL in node.labels)))
     # k0s controllers and agentless K3s servers are not nodes. A labelled node may advertise another address.
     outside = listening.outside - len(labelled - set(listening.nodes)) if listening.nodes else 0
-    return Place(tuple(sorted(names)), max(0, outside))
+    return MemberLocations(tuple(sorted(names)), max(0, outside))
 
 
-def _doubt(cluster: Cluster, nodes: Sequence[str]) -> str:
+def _label_caveat(cluster: Cluster, nodes: Sequence[str]) -> str:
     """Return a caveat if other evidence conflicts with labels that put the control plane on *nodes*, or ""."""
     assumption = f"assumed to run on {listed(nodes, 3)}, based on node labels"
-    if cluster.api_servers and not _place(_nodes_by_host(cluster.api_servers, cluster)).nodes:
+    if cluster.api_servers and not _to_locations(_nodes_by_host(cluster.api_servers, cluster)).nodes:
         return f"{assumption}, although no node has an API server address ({listed(cluster.api_servers, 3)})"
     if not cluster.api_servers and any("+k0s" in node.kubelet_version for node in cluster.nodes):
         # docs.k0sproject.io/stable/FAQ: "Why doesn't kubectl get nodes list the k0s controllers?"
@@ -165,7 +167,7 @@ def _doubt(cluster: Cluster, nodes: Sequence[str]) -> str:
     return ""
 
 
-def _why_outside(cluster: Cluster) -> str:
+def _external_reason(cluster: Cluster) -> str:
     if cluster.api_servers:
         addresses = listed(cluster.api_servers, 3)
         return f"assumed external and always up, because no node has an API server address ({addresses})"
@@ -175,48 +177,52 @@ def _why_outside(cluster: Cluster) -> str:
 # ---- etcd -----------------------------------------------------------------------------------------------------------
 
 
-def _etcd(cluster: Cluster, api_servers: Place, pods_by_program: Mapping[str, Sequence[Pod]]) -> Etcd:
+def _find_etcd(
+    cluster: Cluster, api_servers: MemberLocations, pods_by_program: Mapping[str, Sequence[Pod]]
+) -> EtcdTopology:
     """Locate etcd by ``--etcd-servers``, its pods or node labels. Otherwise assume it is stacked on *api_servers*."""
     hosts = list(dict.fromkeys(host for pod in pods_by_program.get(API_SERVER, ()) for host in _etcd_hosts(pod)))
-    remote = [host for host in hosts if host not in LOCAL]
+    remote = [host for host in hosts if host not in LOCAL_HOSTS]
     if remote:
-        return _by_address(cluster, api_servers, remote)
+        return _etcd_by_address(cluster, api_servers, remote)
     running = {pod.node_name for name in ETCD_PROGRAMS for pod in pods_by_program.get(name, ())}
     if running:
-        return Etcd(Place(tuple(sorted(running))), "etcd static pods")
-    labelled = tuple(sorted(node.name for node in cluster.nodes if ETCD in node.labels))
+        return EtcdTopology(MemberLocations(tuple(sorted(running))), "etcd static pods")
+    labelled = tuple(sorted(node.name for node in cluster.nodes if ETCD_LABEL in node.labels))
     if labelled:
-        return Etcd(Place(labelled, api_servers.outside), f"node label {ETCD}")
+        return EtcdTopology(MemberLocations(labelled, api_servers.outside), f"node label {ETCD_LABEL}")
     nodes = [node for node in cluster.nodes if node.name in api_servers.nodes]
-    if _share_database(nodes):
-        return Etcd(Place(), "", "K3s servers without the etcd role use an external datastore, assumed always up")
-    stacked = Etcd(api_servers, "control-plane nodes")
+    if _has_external_datastore(nodes):
+        return EtcdTopology(
+            MemberLocations(), "", "K3s servers without the etcd role use an external datastore, assumed always up"
+        )
+    stacked = EtcdTopology(api_servers, "control-plane nodes")
     if hosts or len(api_servers.nodes) + api_servers.outside == 1:
         return stacked
     if any(MICROK8S in node.labels for node in nodes):
-        return stacked._replace(assumed=_dqlite(len(nodes)))
+        return stacked._replace(assumed=_dqlite_assumption(len(nodes)))
     return stacked._replace(assumed="assumed to run on every control-plane node; the input does not show it")
 
 
-def _by_address(cluster: Cluster, api_servers: Place, hosts: Sequence[str]) -> Etcd:
+def _etcd_by_address(cluster: Cluster, api_servers: MemberLocations, hosts: Sequence[str]) -> EtcdTopology:
     """Locate etcd from the *hosts* in ``--etcd-servers``.
 
     If no host matches a node and there is one per API server, they are assumed to be the control-plane nodes' names in
     another network.
     """
     source, nodes = "the API server's --etcd-servers flag", _nodes_by_host(hosts, cluster)
-    locations = _place(nodes)
+    locations = _to_locations(nodes)
     if not locations.outside:
-        return Etcd(locations, source)
+        return EtcdTopology(locations, source)
     if not locations.nodes and len(hosts) == len(api_servers.nodes) and not any(_is_ip(host) for host in hosts):
-        return Etcd(api_servers, source, f"{listed(hosts, 3)} are assumed to be the control-plane nodes")
+        return EtcdTopology(api_servers, source, f"{listed(hosts, 3)} are assumed to be the control-plane nodes")
     external = [host for host, node in nodes.items() if not node]
     members = f"its member{'s' if len(external) > 1 else ''} at {listed(external, 3)}"
     verbs = "are external and" if len(external) > 1 else "is external and"
-    return Etcd(locations, source, f"{members} {verbs} assumed always up")
+    return EtcdTopology(locations, source, f"{members} {verbs} assumed always up")
 
 
-def _share_database(servers: Collection[Node]) -> bool:
+def _has_external_datastore(servers: Collection[Node]) -> bool:
     """Return True if K3s *servers* without the etcd role must share an external datastore, so one is enough.
 
     K3s gives that role to servers with embedded etcd, and SQLite supports only one server (docs.k3s.io/datastore).
@@ -224,7 +230,7 @@ def _share_database(servers: Collection[Node]) -> bool:
     return len(servers) > 1 and all("+k3s" in node.kubelet_version for node in servers)
 
 
-def _dqlite(node_count: int) -> str:
+def _dqlite_assumption(node_count: int) -> str:
     """Describe the assumed voters of MicroK8s' dqlite, or return "" if all nodes are known to vote.
 
     dqlite keeps three voters, and only one in a smaller cluster (minVoters in go-dqlite app/roles.go).
@@ -241,7 +247,7 @@ def _dqlite(node_count: int) -> str:
 # ---- pods and addresses ---------------------------------------------------------------------------------------------
 
 
-def _programs(pods: Iterable[Pod]) -> dict[str, list[Pod]]:
+def _control_plane_pods(pods: Iterable[Pod]) -> dict[str, list[Pod]]:
     """Group this cluster's control plane pods by container name.
 
     These are static pods, and API servers in kube-system. Other pods may be a second scheduler or another cluster's
@@ -268,18 +274,20 @@ def _nodes_by_host(hosts: Sequence[str], cluster: Cluster) -> dict[str, str]:
     """Map each address or host name to the node that has it or runs a pod that has it, or to ""."""
     if not hosts:
         return {}
-    known = {_normal(ip): pod.node_name for pod in cluster.pods for ip in pod.ips}
-    known |= {_normal(address): node.name for node in cluster.nodes for address in (node.name, *node.addresses)}
-    return {host: known.get(_normal(host), "") for host in hosts}
+    known = {_normalize_address(ip): pod.node_name for pod in cluster.pods for ip in pod.ips}
+    known |= {
+        _normalize_address(address): node.name for node in cluster.nodes for address in (node.name, *node.addresses)
+    }
+    return {host: known.get(_normalize_address(host), "") for host in hosts}
 
 
-def _place(nodes: Mapping[str, str]) -> Place:
+def _to_locations(nodes: Mapping[str, str]) -> MemberLocations:
     """Summarise a host-to-node mapping. Hosts without a node count as outside the cluster."""
     names = list(nodes.values())
-    return Place(tuple(sorted({name for name in names if name})), names.count(""))
+    return MemberLocations(tuple(sorted({name for name in names if name})), names.count(""))
 
 
-def _normal(address: str) -> str:
+def _normalize_address(address: str) -> str:
     return str(ip_address(address)) if _is_ip(address) else address.lower().rstrip(".")
 
 

@@ -6,13 +6,15 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from gxsim.loader.control_plane.flags import enables_plugin
-from gxsim.loader.control_plane.nodes import ROLES
+from gxsim.loader.control_plane.nodes import CONTROL_PLANE_ROLE_LABELS
 from gxsim.loader.objects.objects import READ_ERRORS
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.release import AKS_LABEL, MANAGED, Release
 from gxsim.model.spec.model import Model
 
-MOST_SKEW = 3  # Minor versions that a kubelet may lag (kubernetes.io, version skew policy). Virtual kubelets lag more.
+MAX_KUBELET_SKEW = (
+    3  # Minor versions that a kubelet may lag (kubernetes.io, version skew policy). Virtual kubelets lag more.
+)
 
 
 class ClusterRelease(NamedTuple):
@@ -24,10 +26,10 @@ class ClusterRelease(NamedTuple):
 
 
 # matches the defaults of ControlPlane and Kubelet
-UNNAMED = ClusterRelease(Release(33, "k3s"), "no node reports its version")
+DEFAULT_RELEASE = ClusterRelease(Release(33, "k3s"), "no node reports its version")
 
 
-def release_of(model: Model, nodes: Sequence[Node], *, of_kubelets: bool = False) -> ClusterRelease:
+def detect_release(model: Model, nodes: Sequence[Node], *, of_kubelets: bool = False) -> ClusterRelease:
     """Return the release of the control plane or, with *of_kubelets*, of the oldest kubelet.
 
     The Model overrides the nodes. Control-plane nodes take precedence, and among them the newest, because no kubelet is
@@ -39,13 +41,13 @@ def release_of(model: Model, nodes: Sequence[Node], *, of_kubelets: bool = False
         node_releases(nodes), key=lambda entry: (not has_control_plane_label(entry[0]), -entry[1].minor, entry[0].name)
     )
     if not releases:
-        return UNNAMED
+        return DEFAULT_RELEASE
     node, release = releases[0]
     distribution = release.distribution
     if distribution in MANAGED and has_control_plane_label(node):  # the provider's build on self-managed machines
         distribution = ""
     if of_kubelets:
-        kubelets = [entry for entry in releases if entry[1].minor >= release.minor - MOST_SKEW]
+        kubelets = [entry for entry in releases if entry[1].minor >= release.minor - MAX_KUBELET_SKEW]
         node, release = min(kubelets, key=lambda entry: entry[1].minor)
     reason = f"{node.name} runs {node.kubelet_version}"
     return ClusterRelease(replace(release, distribution=distribution), reason, node.source)
@@ -73,7 +75,7 @@ def tolerates_extended_resources(objects: Iterable[Mapping[str, Any]]) -> bool:
                 return True
             if obj["kind"] == "Node":
                 labels = obj["metadata"].get("labels") or {}
-                has_control_plane_node |= any(role in labels for role in ROLES)
+                has_control_plane_node |= any(role in labels for role in CONTROL_PLANE_ROLE_LABELS)
                 version = obj["status"]["nodeInfo"]["kubeletVersion"]
                 is_managed |= AKS_LABEL in labels or Release.parse(version).distribution in MANAGED
     return is_managed and not has_control_plane_node
@@ -81,4 +83,4 @@ def tolerates_extended_resources(objects: Iterable[Mapping[str, Any]]) -> bool:
 
 def has_control_plane_label(node: Node) -> bool:
     """Return True if *node* has a control-plane or etcd role label."""
-    return any(role in node.labels for role in ROLES)
+    return any(role in node.labels for role in CONTROL_PLANE_ROLE_LABELS)

@@ -17,15 +17,15 @@ from gxsim.kube.apiserver.defaulting import without_nulls
 from gxsim.kube.apiserver.validation.scheduling import scheduling_violations
 from gxsim.kube.decode.pods import topology_spread_constraint
 from gxsim.kube.decode.selectors import node_selector, node_selector_term
-from gxsim.kube.scheduler.registry import filters_of, weights_of
+from gxsim.kube.scheduler.registry import enabled_filters, score_weights
 from gxsim.loader.control_plane import scheduler_fields as declared
-from gxsim.loader.files.documents import Document, read_one, steps
-from gxsim.loader.files.fields import unknown_name
+from gxsim.loader.files.documents import Document, read_one, split_path
+from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.typed_values import check_kind, read_typed
 from gxsim.model.k8s.cluster import Unmodelled
 from gxsim.model.k8s.control_plane import POD_BACKOFF
 from gxsim.model.k8s.pod import PreferredNodeTerm
-from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, SYSTEM_SPREAD, Profile, ScoringStrategy
+from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, SYSTEM_SPREAD, SchedulerProfile, ScoringStrategy
 
 Steps = tuple[str | int, ...]
 
@@ -38,45 +38,45 @@ _OTHERS = (_GATES, "PrioritySort", _PREEMPTION, "DefaultBinder", "DynamicResourc
 class SchedulerConfiguration:
     """The profiles of a configuration file, and its settings that are not simulated."""
 
-    profiles: tuple[Profile, ...]
+    profiles: tuple[SchedulerProfile, ...]
     unmodelled: tuple[Unmodelled, ...] = ()
 
-    def profile(self, scheduler_name: str = "default-scheduler") -> Profile:
+    def profile(self, scheduler_name: str = "default-scheduler") -> SchedulerProfile:
         """Return the profile for pods with this ``schedulerName``. Raises ScenarioError if there is none."""
         for profile in self.profiles:
             if profile.scheduler_name == scheduler_name:
                 others = tuple(other.scheduler_name for other in self.profiles if other is not profile)
                 return replace(profile, other_names=others)
         names = [profile.scheduler_name for profile in self.profiles]
-        raise ScenarioError("profiles", f"profile {scheduler_name!r} not found; {unknown_name(scheduler_name, names)}")
+        raise ScenarioError("profiles", f"profile {scheduler_name!r} not found; {suggest_name(scheduler_name, names)}")
 
 
 def read_scheduler_configuration(path: str | Path, digests: dict[str, str] | None = None) -> SchedulerConfiguration:
     """Read a KubeSchedulerConfiguration file. Raises ScenarioError for unknown fields, plugins and values."""
-    return scheduler_configuration_of(read_one(path, digests))
+    return parse_scheduler_configuration(read_one(path, digests))
 
 
-def scheduler_configuration_of(document: Document) -> SchedulerConfiguration:
+def parse_scheduler_configuration(document: Document) -> SchedulerConfiguration:
     """Convert a KubeSchedulerConfiguration document. Raises ScenarioError for unknown fields, plugins and values."""
-    return _Reader(document).configuration()
+    return _SchedulerConfigParser(document).parse()
 
 
-class _Reader:
+class _SchedulerConfigParser:
     """Converts one document and collects its unmodelled settings."""
 
     def __init__(self, document: Document):
         self._document = document
-        self._weights = weights_of(DEFAULT_PROFILE)  # looked up late, because plugins may be registered after import
+        self._weights = score_weights(DEFAULT_PROFILE)  # looked up late, because plugins may be registered after import
         self._plugins_at: dict[str, tuple[str, ...]] = {  # the extension points that a Profile distinguishes
             "preEnqueue": (_GATES,),
-            "filter": filters_of(DEFAULT_PROFILE),
+            "filter": enabled_filters(DEFAULT_PROFILE),
             "postFilter": (_PREEMPTION,),
             "score": tuple(self._weights),
         }
         self._known = tuple(dict.fromkeys((*self._plugins_at["filter"], *self._plugins_at["score"], *_OTHERS)))
         self._unmodelled: list[Unmodelled] = []
 
-    def configuration(self) -> SchedulerConfiguration:
+    def parse(self) -> SchedulerConfiguration:
         check_kind(self._document, "KubeSchedulerConfiguration", _VERSION)
         given = read_typed(declared.KubeSchedulerConfiguration, self._document, without_nulls(self._document.value))
         self._list_percentage((), given.percentage_of_nodes_to_score)
@@ -86,7 +86,7 @@ class _Reader:
         election, durations = given.leader_election, ("lease_duration", "renew_deadline", "retry_period")
         self._list_changed(("leaderElection",), election, durations, "set controlPlane.{} in a Model instead")
         entries = given.profiles or (declared.Profile(),)
-        profiles = tuple(self._profile(("profiles", i), profile) for i, profile in enumerate(entries))
+        profiles = tuple(self._parse_profile(("profiles", i), profile) for i, profile in enumerate(entries))
         names = [p.scheduler_name for p in profiles]
         for index, name in enumerate(names):
             if name in names[:index]:
@@ -95,11 +95,11 @@ class _Reader:
                 )
         return SchedulerConfiguration(profiles=profiles, unmodelled=tuple(self._unmodelled))
 
-    def _profile(self, path: Steps, given: declared.Profile) -> Profile:
+    def _parse_profile(self, path: Steps, given: declared.Profile) -> SchedulerProfile:
         self._list_percentage(path, given.percentage_of_nodes_to_score)
-        result = Profile(scheduler_name=given.scheduler_name)
+        result = SchedulerProfile(scheduler_name=given.scheduler_name)
         if given.plugins != declared.Plugins():
-            active = self._active((*path, "plugins"), given.plugins)
+            active = self._enabled_plugins((*path, "plugins"), given.plugins)
             result = replace(
                 result,
                 filters=tuple(active["filter"]),
@@ -108,19 +108,19 @@ class _Reader:
                 preemption=_PREEMPTION in active["postFilter"],
             )
         for i, entry in enumerate(given.plugin_config):
-            result = self._configured((*path, "pluginConfig", i), entry, result)
+            result = self._apply_plugin_config((*path, "pluginConfig", i), entry, result)
         return result
 
     # ---- which plugins run -------------------------------------------------------------------------------------
 
-    def _active(self, path: Steps, plugins: declared.Plugins) -> dict[str, dict[str, int]]:
+    def _enabled_plugins(self, path: Steps, plugins: declared.Plugins) -> dict[str, dict[str, int]]:
         """Map each extension point to its enabled plugins and their weights, in execution order."""
         sets = {}
         for point in fields(plugins):
             name, given = point.encode_name, getattr(plugins, point.name)
             if given != declared.PluginSet() and name not in ("multiPoint", *self._plugins_at, "queueSort", "bind"):
                 self._list_unmodelled((*path, name), "determined by the plugin's filter or score setting")
-            sets[name] = self._set((*path, name), given)
+            sets[name] = self._parse_plugin_set((*path, name), given)
         multi_enabled, multi_disabled = sets["multiPoint"]
         active = {}
         for name, supported in self._plugins_at.items():
@@ -139,7 +139,7 @@ class _Reader:
                     active[name][plugin] = added.get(plugin, weight)
         return active
 
-    def _set(self, path: Steps, given: declared.PluginSet) -> tuple[dict[str, int], set[str]]:
+    def _parse_plugin_set(self, path: Steps, given: declared.PluginSet) -> tuple[dict[str, int], set[str]]:
         """Return the enabled plugins with their weights, and the disabled names, in which ``*`` means all."""
         for i, plugin in enumerate(given.enabled):
             self._check_name((*path, "enabled", i), plugin.name)
@@ -150,11 +150,13 @@ class _Reader:
 
     def _check_name(self, path: Steps, name: str) -> None:
         if name not in self._known:
-            raise self._document.error((*path, "name"), f"unknown plugin {name!r}; {unknown_name(name, self._known)}")
+            raise self._document.error((*path, "name"), f"unknown plugin {name!r}; {suggest_name(name, self._known)}")
 
     # ---- plugin arguments --------------------------------------------------------------------------------------
 
-    def _configured(self, path: Steps, entry: declared.PluginConfig, profile: Profile) -> Profile:
+    def _apply_plugin_config(
+        self, path: Steps, entry: declared.PluginConfig, profile: SchedulerProfile
+    ) -> SchedulerProfile:
         """Return *profile* with one ``pluginConfig`` entry applied."""
         self._check_name(path, entry.name)
         args_path = (*path, "args")
@@ -204,7 +206,7 @@ class _Reader:
     def _check_pod_fields(self, path: Steps, depth: int, **spec: Any) -> None:
         """Validate *spec* as pod scheduling fields. In an error, *path* replaces the first *depth* path steps."""
         for violation in scheduling_violations("", spec):
-            raise self._document.error((*path, *steps(violation.path)[depth:]), violation.message)
+            raise self._document.error((*path, *split_path(violation.path)[depth:]), violation.message)
 
     # ---- unmodelled settings -----------------------------------------------------------------------------------
 

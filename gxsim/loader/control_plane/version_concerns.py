@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 
 from gxsim.kube.apiserver.cron import EVERY
 from gxsim.loader.control_plane.releases import has_control_plane_label, node_releases
-from gxsim.loader.files.documents import Document, subject_of
+from gxsim.loader.files.documents import Document, describe_document
 from gxsim.model.base.notes import ABOUT_PRESSURE, ABOUT_RUN_TIMES
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.spec.fault import Fault
@@ -22,7 +22,7 @@ RESIZING = ("PodResizePending", "PodResizeInProgress")  # pod conditions
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Question:
+class RuleContext:
     """The input that version rules are checked against: the cluster, its documents and any Scenario."""
 
     cluster: Cluster = field(default_factory=Cluster)
@@ -45,30 +45,30 @@ class Concern(NamedTuple):
     about: str = ""
 
 
-Concerns = Callable[[Question], list[Concern]]
+ConcernFinder = Callable[[RuleContext], list[Concern]]
 
 
-def answers_about(about: str) -> Concerns:
+def answers_about(about: str) -> ConcernFinder:
     """Return a finder that reports the rule for any input, in answers on the topic *about*."""
     return lambda context: [Concern(about=about)]
 
 
-def shortages(context: Question) -> list[Concern]:
+def shortages(context: RuleContext) -> list[Concern]:
     """Report the rule in every answer if a fault consumes memory or disk, otherwise only under node pressure."""
     return [Concern(about="" if context.faults(*SHORTAGES) else ABOUT_PRESSURE)]
 
 
-def kubelet_restarts(context: Question) -> list[Concern]:
+def kubelet_restarts(context: RuleContext) -> list[Concern]:
     """Report the rule if a fault affects a kubelet."""
     return [Concern()] if context.faults("kubelet") else []
 
 
-def reboots(context: Question) -> list[Concern]:
+def reboots(context: RuleContext) -> list[Concern]:
     """Report the rule if a fault reboots a node."""
     return [Concern()] if context.faults(*REBOOTS) else []
 
 
-def local_schedules(context: Question) -> list[Concern]:
+def local_schedules(context: RuleContext) -> list[Concern]:
     """Report the rule if an active CronJob without a time zone runs only at certain hours or on certain days."""
     for cron in (workload.cron for workload in context.cluster.workloads):
         if cron is None or cron.time_zone or cron.suspend or cron.schedule.startswith((EVERY, "@hourly")):
@@ -78,12 +78,12 @@ def local_schedules(context: Question) -> list[Concern]:
     return []
 
 
-def storage_capacities(context: Question) -> list[Concern]:
+def storage_capacities(context: RuleContext) -> list[Concern]:
     """Report the rule if the cluster has CSIStorageCapacity objects."""
     return [Concern()] if context.cluster.csi_storage_capacities else []
 
 
-def parallel_rollouts(context: Question) -> list[Concern]:
+def parallel_rollouts(context: RuleContext) -> list[Concern]:
     """Report each StatefulSet with ``podManagementPolicy: Parallel`` that a manifest or fault may roll out."""
     return [
         Concern(f"StatefulSet {workload.key}", workload.source)
@@ -94,7 +94,7 @@ def parallel_rollouts(context: Question) -> list[Concern]:
     ]
 
 
-def wide_outages(context: Question) -> list[Concern]:
+def wide_outages(context: RuleContext) -> list[Concern]:
     """Report the rule if a fault partitions the network or may stop the control plane, a zone or a region."""
     control_plane_nodes = {node.name for node in context.cluster.nodes if has_control_plane_label(node)}
     targets = [fault.selector.nodes for fault in context.faults(*NODE_STOPS)]
@@ -102,20 +102,20 @@ def wide_outages(context: Question) -> list[Concern]:
     return [Concern("NodeControllerLeaseCircuitBreaker")] if stops_control_plane or context.faults(*OUTAGES) else []
 
 
-def resizing_pods(context: Question) -> list[Concern]:
+def resizing_pods(context: RuleContext) -> list[Concern]:
     """Report each pod of the snapshot with an unfinished in-place resize."""
     pods = (document for document in context.documents if document.kind == "Pod")
-    return [Concern(subject_of(pod), pod.source) for pod in pods if _resizes(pod.value)]
+    return [Concern(describe_document(pod), pod.source) for pod in pods if _is_resizing(pod.value)]
 
 
-def _resizes(obj: Any) -> bool:
+def _is_resizing(obj: Any) -> bool:
     """Return True if the unvalidated pod *obj* has a resize condition."""
     status = obj.get("status")
     conditions = status.get("conditions") if isinstance(status, dict) else None
     return isinstance(conditions, list) and any(isinstance(c, dict) and c.get("type") in RESIZING for c in conditions)
 
 
-def features_of_newer_nodes(context: Question) -> list[Concern]:
+def features_of_newer_nodes(context: RuleContext) -> list[Concern]:
     """Report the workloads with ``restartPolicyRules`` if node versions differ. Older nodes may lack the feature."""
     if len({release.minor for _, release in node_releases(context.cluster.nodes)}) < 2:
         return []

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from gxsim.loader.control_plane import version_concerns as where
-from gxsim.model.base.notes import ABOUT_CONTROL_PLANE, ABOUT_NODE_LOSS
+from gxsim.model.base.notes import ABOUT_CONTROL_PLANE, ABOUT_NODE_FAILURE
 from gxsim.model.k8s.release import DISTRIBUTIONS, MANAGED, Release
 
 SIMULATED, NOT_SIMULATED, NO_CHANGE = "simulated", "not simulated", "changes no answer"
@@ -19,7 +19,7 @@ MEBIBYTE = 2**20
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Rule:
+class VersionRule:
     """The behaviour of ``distributions`` in the versions from ``since`` up to ``before``, each as (minor, patch).
 
     Rules with the same ``name`` are mutually exclusive. ``values`` sets Model fields by their YAML names, and
@@ -38,7 +38,7 @@ class Rule:
     status: str = SIMULATED
     values: Mapping[str, Any] = field(default_factory=dict)
     setting: str = ""
-    concerns: where.Concerns | None = None
+    concerns: where.ConcernFinder | None = None
     fields: tuple[str, ...] = ()
     needs_version: bool = False
 
@@ -46,12 +46,14 @@ class Rule:
         return release.distribution in self.distributions and self.since <= (release.minor, release.patch) < self.before
 
     @property
-    def of_kubelets(self) -> bool:
+    def uses_kubelet_version(self) -> bool:
         """True if the rule depends on the version of the kubelets and not of the control plane."""
         return any(path.startswith("kubelet.") for path in self.values)
 
 
-def _thresholds(memory_mebibytes: int, nodefs: float, imagefs: float, inodes: float, reclaim: float) -> dict[str, Any]:
+def _eviction_thresholds(
+    memory_mebibytes: int, nodefs: float, imagefs: float, inodes: float, reclaim: float
+) -> dict[str, Any]:
     return {
         "kubelet.memoryAvailable": memory_mebibytes * MEBIBYTE,
         "kubelet.nodefsAvailable": nodefs,
@@ -61,36 +63,36 @@ def _thresholds(memory_mebibytes: int, nodefs: float, imagefs: float, inodes: fl
     }
 
 
-def _gate(name: str) -> str:
+def _gate_source(name: str) -> str:
     return f"{name} in pkg/features/kube_features.go"
 
 
 _GRACE_SOURCE = "NodeMonitorGracePeriod in pkg/controller/nodelifecycle/config/v1alpha1/defaults.go"
 _AKS_SOURCE = "AKS, page node-resource-reservations; for disks, --eviction-hard in published flags of its kubelets"
-_RESTART_SOURCE = f"{_gate('ChangeContainerStatusOnKubeletRestart')}; pkg/kubelet/prober/prober_manager.go"
+_RESTART_SOURCE = f"{_gate_source('ChangeContainerStatusOnKubeletRestart')}; pkg/kubelet/prober/prober_manager.go"
 _JOB_FIELD = "earlier versions drop the field, which is reported as having no effect"
 POD_REPLACEMENT_POLICY, LIMIT_PER_INDEX = "podReplacementPolicy of Jobs", "backoffLimitPerIndex of Jobs"
 SUCCESS_POLICY = "successPolicy of Jobs"
 
 RULES = (
     # ---- the control plane ------------------------------------------------------------------------------------------
-    Rule(
+    VersionRule(
         name="node monitor grace period",
         before=(32, 0),
         values={"controlPlane.nodeMonitorGracePeriod": 40.0},
         effect="the default before Kubernetes 1.32",
         source=_GRACE_SOURCE,
-        concerns=where.answers_about(ABOUT_NODE_LOSS),
+        concerns=where.answers_about(ABOUT_NODE_FAILURE),
     ),
-    Rule(
+    VersionRule(
         name="node monitor grace period",
         since=(32, 0),
         values={"controlPlane.nodeMonitorGracePeriod": 50.0},
         effect="the default since Kubernetes 1.32",
         source=_GRACE_SOURCE,
-        concerns=where.answers_about(ABOUT_NODE_LOSS),
+        concerns=where.answers_about(ABOUT_NODE_FAILURE),
     ),
-    Rule(
+    VersionRule(
         name="control-plane processes",
         distributions=("k3s",),
         values={"controlPlane.singleProcess": True},
@@ -98,7 +100,7 @@ RULES = (
         source="k3s pkg/executor/embed/embed.go, earlier pkg/daemons/executor/embed.go",
         concerns=where.answers_about(ABOUT_CONTROL_PLANE),
     ),
-    Rule(
+    VersionRule(
         name="control-plane processes",
         distributions=("", "rke2", *MANAGED),
         values={"controlPlane.singleProcess": False},
@@ -106,25 +108,25 @@ RULES = (
         source="rke2 pkg/executor/staticpod/staticpod.go; the static pods of kubeadm",
         concerns=where.answers_about(ABOUT_CONTROL_PLANE),
     ),
-    Rule(
+    VersionRule(
         name="control-plane location",
         distributions=MANAGED,
         effect="node failures do not affect it; the same applies if no node has a control-plane role, pod or address",
         source="the nodes in the input",
     ),
-    Rule(
+    VersionRule(
         name="control-plane datastore",
         distributions=("k3s",),
         effect="servers without the etcd role share an external datastore, so one server is enough",
         source="docs.k3s.io/datastore",
     ),
-    Rule(
+    VersionRule(
         name="Node of a terminated instance",
         distributions=MANAGED,
         effect="the Node is deleted; the same applies to any node with a cloud providerID",
         source="cloud-provider controllers/nodelifecycle/node_lifecycle_controller.go",
     ),
-    Rule(
+    VersionRule(
         name="terminated pod garbage collection",
         distributions=("rke2",),
         values={"controlPlane.terminatedPodGcThreshold": 1000},
@@ -132,7 +134,7 @@ RULES = (
         source="ControllerManager in rke2 pkg/executor/staticpod/staticpod.go, earlier pkg/podexecutor/staticpod.go",
         concerns=where.answers_about(ABOUT_CONTROL_PLANE),
     ),
-    Rule(
+    VersionRule(
         name="CronJob time zone",
         distributions=("k3s",),
         values={"controlPlane.timeZone": "UTC"},
@@ -140,7 +142,7 @@ RULES = (
         source="kubernetes.io, page CronJob; K3s is a process of the host",
         concerns=where.local_schedules,
     ),
-    Rule(
+    VersionRule(
         name="CronJob time zone",
         distributions=("", "rke2", *MANAGED),
         values={"controlPlane.timeZone": "UTC"},
@@ -148,14 +150,14 @@ RULES = (
         source="kubernetes.io, page CronJob",
         concerns=where.local_schedules,
     ),
-    Rule(
+    VersionRule(
         name="Job completion",
         before=(31, 0),
         values={"controlPlane.jobEndWaitsForPods": False},
         effect="before Kubernetes 1.31 a Job is Complete or Failed while its pods are still terminating",
         source="CHANGELOG-1.31, pull request 125510",
     ),
-    Rule(
+    VersionRule(
         name="failed pods during a back-off",
         before=(32, 0),
         values={"controlPlane.jobBackoffKeepsPods": False},
@@ -163,7 +165,7 @@ RULES = (
         "kept until replaced and delays a drain",
         source="kubernetes#139428; recordings of v1.36.2",
     ),
-    Rule(
+    VersionRule(
         name="failed pods during a back-off, fixed",
         since=(36, 3),
         values={"controlPlane.jobBackoffKeepsPods": False},
@@ -171,25 +173,25 @@ RULES = (
         "after June 2026, enable this fix in a Model",
         source="kubernetes#139428, pull requests 139457, 139642, 139751 and 139752; recordings of v1.36.2",
     ),
-    Rule(
+    VersionRule(
         name=POD_REPLACEMENT_POLICY,
         since=(29, 0),
         effect=_JOB_FIELD,
-        source=_gate("JobPodReplacementPolicy"),
+        source=_gate_source("JobPodReplacementPolicy"),
     ),
-    Rule(
+    VersionRule(
         name=LIMIT_PER_INDEX,
         since=(29, 0),
         effect=_JOB_FIELD,
-        source=_gate("JobBackoffLimitPerIndex"),
+        source=_gate_source("JobBackoffLimitPerIndex"),
     ),
-    Rule(
+    VersionRule(
         name=SUCCESS_POLICY,
         since=(31, 0),
         effect=_JOB_FIELD,
-        source=_gate("JobSuccessPolicy"),
+        source=_gate_source("JobSuccessPolicy"),
     ),
-    Rule(
+    VersionRule(
         name="maxUnavailable of StatefulSets",
         since=(35, 0),
         before=(35, 4),
@@ -197,15 +199,15 @@ RULES = (
         effect="same as in v1.37 and later",
         source="CHANGELOG-1.35, pull request 137926",
     ),
-    Rule(
+    VersionRule(
         name="maxUnavailable of StatefulSets",
         since=(37, 0),
         values={"controlPlane.maxUnavailableStatefulSet": True},
         effect="a rollout replaces up to that many pods at once; in other versions the field is reported as having "
         "no effect",
-        source=f"{_gate('MaxUnavailableStatefulSet')}; pkg/controller/statefulset/stateful_set_control.go",
+        source=f"{_gate_source('MaxUnavailableStatefulSet')}; pkg/controller/statefulset/stateful_set_control.go",
     ),
-    Rule(
+    VersionRule(
         name="stuck rollouts of StatefulSets",
         since=(35, 0),
         before=(35, 4),
@@ -214,31 +216,31 @@ RULES = (
         source="CHANGELOG-1.35, pull request 137926",
         concerns=where.parallel_rollouts,
     ),
-    Rule(
+    VersionRule(
         name="stale node leases",
         since=(37, 0),
         status=NOT_SIMULATED,
         effect="controllers verify a stale Lease against the live one, and may crash when a full disruption ends",
-        source=f"{_gate('NodeControllerLeaseCircuitBreaker')}; kubernetes#141572",
+        source=f"{_gate_source('NodeControllerLeaseCircuitBreaker')}; kubernetes#141572",
         concerns=where.wide_outages,
     ),
     # ---- the scheduler ----------------------------------------------------------------------------------------------
-    Rule(
+    VersionRule(
         name="scheduler back-off",
         before=(33, 0),
         values={"controlPlane.schedulerPopFromBackoff": False},
         effect="an unschedulable pod is retried after 1s, doubling up to 10s",
-        source=_gate("SchedulerPopFromBackoffQ"),
+        source=_gate_source("SchedulerPopFromBackoffQ"),
     ),
-    Rule(
+    VersionRule(
         name="pod-level resources",
         before=(34, 0),
         values={"controlPlane.podLevelResources": False},
         effect="dropped from manifests and reported as having no effect, unless the snapshot uses them",
-        source=f"{_gate('PodLevelResources')}; dropDisabledPodLevelResources in pkg/api/pod/util.go",
+        source=f"{_gate_source('PodLevelResources')}; dropDisabledPodLevelResources in pkg/api/pod/util.go",
         needs_version=True,
     ),
-    Rule(
+    VersionRule(
         name="balanced allocation score",
         since=(36, 0),
         values={"controlPlane.scoresChangeOfBalance": True},
@@ -246,88 +248,88 @@ RULES = (
         source="CHANGELOG-1.36, pull request 135573; balancedResourceScorer in pkg/scheduler/framework/plugins/"
         "noderesources/balanced_allocation.go",
     ),
-    Rule(
+    VersionRule(
         name="storage capacity score",
         since=(37, 0),
         values={"controlPlane.storageCapacityScoring": True},
         effect="nodes with more storage capacity score higher; new volumes are assumed not to reduce it",
-        source=f"{_gate('StorageCapacityScoring')}; pkg/scheduler/framework/plugins/volumebinding/scorer.go",
+        source=f"{_gate_source('StorageCapacityScoring')}; pkg/scheduler/framework/plugins/volumebinding/scorer.go",
         concerns=where.storage_capacities,
     ),
-    Rule(
+    VersionRule(
         name="node declared features",
         since=(36, 0),
         status=NOT_SIMULATED,
         effect="whether older nodes declare the features that its pods need",
-        source=_gate("NodeDeclaredFeatures"),
+        source=_gate_source("NodeDeclaredFeatures"),
         concerns=where.features_of_newer_nodes,
     ),
-    Rule(
+    VersionRule(
         name="dynamic resource allocation",
         since=(34, 0),
         status=NOT_SIMULATED,
         effect="pods with resourceClaims run only where their devices are",
-        source=_gate("DynamicResourceAllocation"),
+        source=_gate_source("DynamicResourceAllocation"),
         fields=("resourceClaims",),
     ),
-    Rule(
+    VersionRule(
         name="gang scheduling",
         since=NEVER,
         status=NOT_SIMULATED,
         effect="pods with a workloadRef or schedulingGroup are scheduled together",
-        source=_gate("GenericWorkload"),
+        source=_gate_source("GenericWorkload"),
         fields=("workloadRef", "schedulingGroup"),
     ),
     # ---- kubelets ---------------------------------------------------------------------------------------------------
-    Rule(
+    VersionRule(
         name="eviction thresholds",
         distributions=("",),
         setting="kubelet.evictionHard",
-        values=_thresholds(100, 0.10, 0.15, 0.05, 0.0),
+        values=_eviction_thresholds(100, 0.10, 0.15, 0.05, 0.0),
         effect="the kubelet defaults",
         source="DefaultEvictionHard in pkg/kubelet/eviction/defaults_linux.go",
         concerns=where.shortages,
     ),
-    Rule(
+    VersionRule(
         name="eviction thresholds",
         distributions=("k3s", "rke2"),
         setting="kubelet.evictionHard",
-        values=_thresholds(0, 0.05, 0.05, 0.0, 0.10),
+        values=_eviction_thresholds(0, 0.05, 0.05, 0.0, 0.10),
         effect="the K3s and RKE2 defaults",
         source="defaultKubeletConfig in k3s pkg/daemons/agent/agent.go",
         concerns=where.shortages,
     ),
-    Rule(
+    VersionRule(
         name="eviction thresholds",
         distributions=("eks", "gke"),
         setting="kubelet.evictionHard",
-        values=_thresholds(100, 0.10, 0.0, 0.05, 0.0),
+        values=_eviction_thresholds(100, 0.10, 0.0, 0.05, 0.0),
         effect="the EKS and GKE defaults",
         source="defaultKubeletSubConfig in amazon-eks-ami nodeadm/internal/kubelet/config.go; published "
         "configurations of kubelets of GKE",
         concerns=where.shortages,
     ),
-    Rule(
+    VersionRule(
         name="eviction thresholds",
         distributions=("aks",),
         before=(29, 0),
         setting="kubelet.evictionHard",
-        values=_thresholds(750, 0.10, 0.0, 0.05, 0.0),
+        values=_eviction_thresholds(750, 0.10, 0.0, 0.05, 0.0),
         effect="the AKS defaults before 1.29",
         source=_AKS_SOURCE,
         concerns=where.shortages,
     ),
-    Rule(
+    VersionRule(
         name="eviction thresholds",
         distributions=("aks",),
         since=(29, 0),
         setting="kubelet.evictionHard",
-        values=_thresholds(100, 0.10, 0.0, 0.05, 0.0),
+        values=_eviction_thresholds(100, 0.10, 0.0, 0.05, 0.0),
         effect="the AKS defaults since 1.29",
         source=_AKS_SOURCE,
         concerns=where.shortages,
     ),
-    Rule(
+    VersionRule(
         name="kubelet restart",
         before=(35, 0),
         values={"kubelet.restartResetsReadiness": True},
@@ -335,7 +337,7 @@ RULES = (
         source=_RESTART_SOURCE,
         concerns=where.kubelet_restarts,
     ),
-    Rule(
+    VersionRule(
         name="kubelet restart",
         since=(35, 0),
         values={"kubelet.restartResetsReadiness": False},
@@ -343,7 +345,7 @@ RULES = (
         source=_RESTART_SOURCE,
         concerns=where.kubelet_restarts,
     ),
-    Rule(
+    VersionRule(
         name="graceful node shutdown",
         distributions=("eks",),
         since=(34, 0),
@@ -352,7 +354,7 @@ RULES = (
         source="withVersionToggles in amazon-eks-ami nodeadm/internal/kubelet/config.go",
         concerns=where.reboots,
     ),
-    Rule(
+    VersionRule(
         name="graceful node shutdown",
         distributions=("gke",),
         since=(20, 0),
@@ -362,76 +364,76 @@ RULES = (
         "kubelets have no shutdownGracePeriod",
         concerns=where.reboots,
     ),
-    Rule(
+    VersionRule(
         name="tolerations for extended resources",
         distributions=("eks", "gke", "aks"),
         effect="a pod that requests a GPU tolerates the taint of the same name; the same applies if an API server "
         "flag enables ExtendedResourceToleration",
         source="AKS, FAQ on admission controllers; EKS, aws/containers-roadmap 739; GKE, guide to GPUs",
     ),
-    Rule(
+    VersionRule(
         name="in-place pod resize",
         since=(33, 0),
         status=NOT_SIMULATED,
         effect="completion of the resize; the larger of the old and new requests is used throughout",
-        source=_gate("InPlacePodVerticalScaling"),
+        source=_gate_source("InPlacePodVerticalScaling"),
         concerns=where.resizing_pods,
     ),
-    Rule(
+    VersionRule(
         name="container restart rules",
         since=(35, 0),
         status=NOT_SIMULATED,
         effect="restartPolicyRules select the exit codes that restart a container or, from v1.36, the whole pod",
-        source=_gate("ContainerRestartRules and RestartAllContainersOnContainerExits"),
+        source=_gate_source("ContainerRestartRules and RestartAllContainersOnContainerExits"),
         fields=("restartPolicyRules",),
     ),
-    Rule(
+    VersionRule(
         name="traffic distribution",
         since=(31, 0),
         status=NOT_SIMULATED,
         effect="trafficDistribution prefers endpoints in the same zone or, from v1.34, on the same node (applied "
         "to requests, not to the dependency graph)",
-        source=_gate("ServiceTrafficDistribution and PreferSameTrafficDistribution"),
+        source=_gate_source("ServiceTrafficDistribution and PreferSameTrafficDistribution"),
         fields=("trafficDistribution",),
     ),
     # ---- rules that no answer mentions ------------------------------------------------------------------------------
-    Rule(
+    VersionRule(
         name="memory throttling",
         since=(37, 0),
         status=NO_CHANGE,
         effect="the gate is on, but throttling requires memoryThrottlingFactor on the kubelet",
-        source=f"{_gate('MemoryQoS')}; kubernetes.io, blog of 2026-09-14",
+        source=f"{_gate_source('MemoryQoS')}; kubernetes.io, blog of 2026-09-14",
     ),
-    Rule(
+    VersionRule(
         name="maximum crash loop back-off",
         since=(35, 0),
         status=NO_CHANGE,
         effect="configurable per kubelet; set kubelet.crashBackoffCap in a Model",
-        source=_gate("KubeletCrashLoopBackOffMax"),
+        source=_gate_source("KubeletCrashLoopBackOffMax"),
     ),
-    Rule(
+    VersionRule(
         name="swap",
         since=(30, 0),
         status=NO_CHANGE,
         effect="pods do not swap unless the kubelet sets swapBehavior: LimitedSwap",
-        source=_gate("NodeSwap"),
+        source=_gate_source("NodeSwap"),
     ),
-    Rule(
+    VersionRule(
         name="horizontal autoscaling",
         since=(35, 0),
         status=NO_CHANGE,
         effect="an HPA can set its own tolerance and, from v1.37, scale to 0; gxsim applies these settings in "
         "every version",
-        source=_gate("HPAConfigurableTolerance and HPAScaleToZero"),
+        source=_gate_source("HPAConfigurableTolerance and HPAScaleToZero"),
     ),
-    Rule(
+    VersionRule(
         name="scheduler optimisations",
         since=(35, 0),
         status=NO_CHANGE,
         effect="the scheduler nominates a pod's expected node early and reuses scores for identical pods",
-        source=_gate("NominatedNodeNameForExpectation and OpportunisticBatching"),
+        source=_gate_source("NominatedNodeNameForExpectation and OpportunisticBatching"),
     ),
-    Rule(
+    VersionRule(
         name="other feature gates",
         since=NEVER,
         status=NO_CHANGE,

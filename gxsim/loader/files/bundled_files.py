@@ -12,24 +12,24 @@ from typing import Any, TypeVar
 from gxsim.errors import ScenarioError
 
 T = TypeVar("T")
-Carried = dict[tuple[str, str], Any]  # (purpose, path) -> the result of reading, or its error
+FileBundle = dict[tuple[str, str], Any]  # (purpose, path) -> the result of reading, or its error
 
-_CARRIED: ContextVar[tuple[Carried, bool] | None] = ContextVar("carried", default=None)
+_BUNDLE: ContextVar[tuple[FileBundle, bool] | None] = ContextVar("carried", default=None)
 
 
 @contextmanager
-def carrying(files: Carried, *, has_disk: bool) -> Iterator[None]:
+def use_bundle(files: FileBundle, *, has_disk: bool) -> Iterator[None]:
     """Record reads in *files* within this context if the machine *has_disk*. Otherwise replay them from *files*."""
-    token = _CARRIED.set((files, has_disk))
+    token = _BUNDLE.set((files, has_disk))
     try:
         yield
     finally:
-        _CARRIED.reset(token)
+        _BUNDLE.reset(token)
 
 
-def carried(purpose: str, path: Path, read: Callable[[], T]) -> T:
+def read_bundled(purpose: str, path: Path, read: Callable[[], T]) -> T:
     """Call *read* for *path*, or replay its recorded result within ``use_bundle``. Raises ScenarioError."""
-    if (context := _CARRIED.get()) is None:
+    if (context := _BUNDLE.get()) is None:
         return read()
     (files, has_disk), key = context, (purpose, path.as_posix())
     if has_disk:

@@ -5,24 +5,24 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any
 
-_KNOWN: ContextVar[dict[str, dict[Hashable, Any]] | None] = ContextVar("known", default=None)
-_OF_OBJECTS = ("stored", "objects", "fields")  # per-object steps; their keys never collide
+_CACHES: ContextVar[dict[str, dict[Hashable, Any]] | None] = ContextVar("known", default=None)
+_PER_OBJECT_STEPS = ("stored", "objects", "fields")  # per-object steps; their keys never collide
 
 
 @contextmanager
-def equal_parts_read_once(objects: dict[Hashable, Any] | None = None) -> Iterator[None]:
+def shared_load_cache(objects: dict[Hashable, Any] | None = None) -> Iterator[None]:
     """Share the results for equal files and objects among all inputs loaded in this context.
 
     If *objects* is given, per-object results are stored in it and outlive the context.
     """
-    token = _KNOWN.set({} if objects is None else dict.fromkeys(_OF_OBJECTS, objects))
+    token = _CACHES.set({} if objects is None else dict.fromkeys(_PER_OBJECT_STEPS, objects))
     try:
         yield
     finally:
-        _KNOWN.reset(token)
+        _CACHES.reset(token)
 
 
-def results_of(step: str) -> dict[Hashable, Any] | None:
+def cache_for(step: str) -> dict[Hashable, Any] | None:
     """Return the cache of one loading *step*, or None outside ``shared_load_cache``."""
-    caches = _KNOWN.get()
+    caches = _CACHES.get()
     return None if caches is None else caches.setdefault(step, {})

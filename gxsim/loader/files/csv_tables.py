@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.bundled_files import carried
-from gxsim.loader.files.files import EXCEL_ENCODING, nearest_file, text_of
+from gxsim.loader.files.bundled_files import read_bundled
+from gxsim.loader.files.files import EXCEL_ENCODING, nearest_file, read_text_file
 from gxsim.loader.files.size_limits import check_rows
 from gxsim.util.csv_table import CsvTable, HeaderTest, parse_table
 
@@ -19,7 +19,7 @@ def read_table(
     digests: dict[str, str] | None = None,
 ) -> CsvTable:
     """Read *file* with ``parse_table``. *digests* receives its SHA-256. Raises ScenarioError."""
-    text = carried("table", file, lambda: _read_text(file, field, digests))
+    text = read_bundled("table", file, lambda: _read_text(file, field, digests))
     check_rows(str(file), text.count("\n"))
     return parse_table(str(file), text, columns, is_header=is_header, field=field)
 
@@ -27,4 +27,4 @@ def read_table(
 def _read_text(file: Path, field: str, digests: dict[str, str] | None) -> str:
     if not file.exists():
         raise ScenarioError(field or str(file), f"file {str(file)!r} not found{nearest_file(file)}")
-    return text_of(file, digests, otherwise=EXCEL_ENCODING)
+    return read_text_file(file, digests, otherwise=EXCEL_ENCODING)

@@ -5,16 +5,21 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any
 
-from gxsim.kube.apiserver.kinds import kind_of
-from gxsim.kube.apiserver.versions import in_current_version
+from gxsim.kube.apiserver.kinds import lookup_kind
+from gxsim.kube.apiserver.versions import convert_to_current_version
 
 _NAMESPACE: ContextVar[str] = ContextVar("namespace", default="")
 _NEVER_APPLIED = ("gxsim/", ".config.k8s.io/")  # apiVersion parts of gxsim's and other tools' config files
-_OF_CLUSTER = ("Cluster", "CustomResource", "AdminNetworkPolicy", "BaselineAdminNetworkPolicy")  # prefixes of kinds
+_CLUSTER_SCOPED_PREFIXES = (
+    "Cluster",
+    "CustomResource",
+    "AdminNetworkPolicy",
+    "BaselineAdminNetworkPolicy",
+)  # prefixes of kinds
 
 
 @contextmanager
-def applied_in(namespace: str) -> Iterator[None]:
+def use_default_namespace(namespace: str) -> Iterator[None]:
     """Put manifests without a namespace into *namespace* while reading in this context."""
     token = _NAMESPACE.set(namespace)
     try:
@@ -23,7 +28,7 @@ def applied_in(namespace: str) -> Iterator[None]:
         _NAMESPACE.reset(token)
 
 
-def applied_namespace() -> str:
+def current_default_namespace() -> str:
     """Return the namespace set by ``use_default_namespace``, or "" outside that context."""
     return _NAMESPACE.get()
 
@@ -39,6 +44,6 @@ def in_namespace(value: Any, namespace: str) -> Any:
         return value
     if any(part in value["apiVersion"] for part in _NEVER_APPLIED):
         return value
-    kind = kind_of(in_current_version(value))
-    is_namespaced = kind.namespaced if kind else not value["kind"].startswith(_OF_CLUSTER)
+    kind = lookup_kind(convert_to_current_version(value))
+    is_namespaced = kind.namespaced if kind else not value["kind"].startswith(_CLUSTER_SCOPED_PREFIXES)
     return value | {"metadata": metadata | {"namespace": namespace}} if is_namespaced else value

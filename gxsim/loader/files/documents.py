@@ -13,27 +13,45 @@ import msgspec
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.decoding import read_json
-from gxsim.kube.apiserver.field_errors import Violation
-from gxsim.kube.apiserver.kinds import KINDS, Identity, identity, kind_of
-from gxsim.kube.apiserver.live_types import wrong_type
-from gxsim.kube.apiserver.versions import in_current_version
-from gxsim.loader.files.cache import results_of
-from gxsim.loader.files.default_namespace import applied_namespace, in_namespace
-from gxsim.loader.files.files import LARGE_BYTES, STDIN, SUFFIXES, Passage, Text, large_file, skipped, texts
-from gxsim.loader.files.pagination import Pages, origin_of
+from gxsim.kube.apiserver.field_errors import FieldError
+from gxsim.kube.apiserver.kinds import KINDS, Identity, identity, lookup_kind
+from gxsim.kube.apiserver.live_types import find_type_error
+from gxsim.kube.apiserver.versions import convert_to_current_version
+from gxsim.loader.files.cache import cache_for
+from gxsim.loader.files.default_namespace import current_default_namespace, in_namespace
+from gxsim.loader.files.files import (
+    LARGE_BYTES,
+    STDIN,
+    SUFFIXES,
+    FileRange,
+    InputText,
+    note_skipped_file,
+    read_texts,
+    stat_large_file,
+)
+from gxsim.loader.files.list_metadata import PaginationTracker, read_snapshot_header
 from gxsim.loader.files.strip_fields import drop_unread
 from gxsim.loader.usage_formats.detect import QueriedUsage, is_usage, read_usage
 from gxsim.loader.usage_formats.series import USAGE_SERIES, UsageFile
 from gxsim.model.base.notes import LEFT_OUT, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.k8s.export_command import SNAPSHOT
 from gxsim.model.k8s.metrics import GROUP
-from gxsim.model.k8s.snapshot_header import Origin
-from gxsim.util.interning import SharedParts
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
+from gxsim.util.interning import Interner
 
-__all__ = ["STDIN", "SUFFIXES", "Document", "dotted_path", "read", "read_one", "steps", "subject_of"]
+__all__ = [
+    "STDIN",
+    "SUFFIXES",
+    "Document",
+    "describe_document",
+    "dotted_path",
+    "read_documents",
+    "read_one",
+    "split_path",
+]
 
 VARIABLE = re.compile(rb"\$\{(?P<inner>(?P<name>\w+)(?::?[=-](?P<default>[^{}\n]*))?)\}")  # default as in sh
-_MESSAGE = re.compile(rb"(Warning|error|Error from server)\b.*: |[EW]\d{4} ")  # kubectl's stderr
+_KUBECTL_STDERR = re.compile(rb"(Warning|error|Error from server)\b.*: |[EW]\d{4} ")  # kubectl's stderr
 _CONFLICT = re.compile(rb"^<{7} ", re.MULTILINE)
 # What `kubectl cluster-info dump` prints between its objects, and in some versions after them
 # (k8s.io/kubectl/pkg/cmd/clusterinfo/clusterinfo_dump.go).
@@ -47,7 +65,7 @@ _ITEMS = re.compile(rb'"items"\s*:\s*\[\s*')
 _JSON = re.compile(rb"[ \t\r\n]*[{\[]")
 _ARRAY_OF_OBJECTS = re.compile(rb"\[\s*[{\]]")
 # What ends up in a file when kubectl fails or runs without -o json.
-_PRINTED = re.compile(
+_KUBECTL_TEXT_OUTPUT = re.compile(
     rb"\s*(?:(?P<error>(?:Error from server|error:|Unable to connect to the server|The connection to the server)[^\n]*)"
     rb"|(?P<table>NAME(?:SPACE)? +[A-Z][^\n]*)|(?P<description>Name:  +[^\n]*\n\w+:  )"
     # `kubectl cluster-info dump` before 1.14 prints Go field names and no kinds.
@@ -55,17 +73,17 @@ _PRINTED = re.compile(
 )
 # Custom resources and their definitions in a troubleshoot.sh support bundle.
 _BUNDLED_CUSTOM_RESOURCES = re.compile(r"(?:^|/)cluster-resources/custom-resource(?:s/|-definitions\.)")
-_WRITTEN_BY_HAND = 1 << 20  # larger JSON is generated, so it has no duplicate keys
+_MAX_HANDWRITTEN_BYTES = 1 << 20  # larger JSON is generated, so it has no duplicate keys
 _LINE_END = b"\n"
 _DAMAGED = "the snapshot is corrupt; save it again"
 _ENDS_EARLY = "the file is truncated; save it again"
 _EMPTY = "the input is empty; check the command that produced it"
 _DECODER = json.JSONDecoder()
-_SHORT = {"pvs": "PersistentVolume", "pvcs": "PersistentVolumeClaim", "ingress": "Ingress"}
+_SHORT_NAMES = {"pvs": "PersistentVolume", "pvcs": "PersistentVolumeClaim", "ingress": "Ingress"}
 _RESOURCES = {
     **{kind.plural: kind for kind in KINDS.values()},
     **{kind.name.lower(): kind for kind in KINDS.values()},
-    **{name: KINDS[kind] for name, kind in _SHORT.items()},
+    **{name: KINDS[kind] for name, kind in _SHORT_NAMES.items()},
 }
 SUGGESTED_PATCH = "# Suggested by gxsim."  # first line of the patches that --out writes; skipped in folders
 
@@ -87,9 +105,9 @@ class Document:
         node: Any = None,
         line: int = 1,
         *,
-        raw: msgspec.Raw | Passage | None = None,
+        raw: msgspec.Raw | FileRange | None = None,
         named: bool = True,
-        origin: Origin | None = None,
+        origin: SnapshotHeader | None = None,
     ):
         self.value = value
         self._identity: Identity | None = None
@@ -101,7 +119,7 @@ class Document:
         self.origin = origin
         kind = value.get("kind") if isinstance(value, dict) else None
         self.kind = kind if isinstance(kind, str) else ""
-        self.is_live = _is_returned(value) and isinstance(value.get("apiVersion"), str)
+        self.is_live = _is_live(value) and isinstance(value.get("apiVersion"), str)
 
     def __repr__(self) -> str:
         return f"<Document {self.source}>"
@@ -110,7 +128,7 @@ class Document:
         """Return a document with a new *value* and the same source location."""
         return Document(value, self.file, self._node, self.line, raw=self._raw, named=self.named, origin=self.origin)
 
-    def in_file(self, text: Text) -> "Document":
+    def in_file(self, text: InputText) -> "Document":
         """Return this document attributed to *text*, a file with identical content."""
         if (text.name, text.named) == (self.file, self.named):
             return self
@@ -123,7 +141,7 @@ class Document:
         """The object's group, kind, namespace and name in its current API version, or None if it is not an object."""
         if self._identity is None and isinstance(self.value, dict):
             is_object = isinstance(self.value.get("apiVersion"), str) and isinstance(self.value.get("kind"), str)
-            self._identity = identity(in_current_version(self.value)) if is_object else None
+            self._identity = identity(convert_to_current_version(self.value)) if is_object else None
         return self._identity
 
     @property
@@ -137,7 +155,7 @@ class Document:
     def at(self, path: Sequence[str | int]) -> str:
         """Return ``file:line`` of the field at *path*, or of its nearest existing parent."""
         document, path = self.written_at(path)
-        return f"{document.file}:{document.line + document._lines_to(path)}"
+        return f"{document.file}:{document.line + document._line_offset(path)}"
 
     def text_at(self, path: Sequence[str | int]) -> str:
         """Return the YAML source text of the scalar at *path*, or "" if it is unknown."""
@@ -148,33 +166,33 @@ class Document:
         """Return True if the scalar at *path* is a literal block (``|``), so its lines match those of the file."""
         return getattr(self._node_at(path), "style", None) == "|"
 
-    def _lines_to(self, path: Sequence[str | int]) -> int:
+    def _line_offset(self, path: Sequence[str | int]) -> int:
         """Count the lines from the start of the document to the field at *path*, or to its nearest parent."""
         if self._raw is not None:
             text = bytes(self._raw).decode()
             return _lines_before(text, path) if text else 0
-        nodes = self._nodes(path)
+        nodes = self._nodes_along(path)
         return int(nodes[-1].start_mark.line - nodes[0].start_mark.line) if nodes else 0
 
     def _node_at(self, path: Sequence[str | int]) -> Any:
         """Return the YAML node at *path*, or None."""
         document, path = self.written_at(path)
-        nodes = document._nodes(path)
+        nodes = document._nodes_along(path)
         return nodes[-1] if len(nodes) > len(path) else None
 
-    def _nodes(self, path: Sequence[str | int]) -> list[Any]:
+    def _nodes_along(self, path: Sequence[str | int]) -> list[Any]:
         """Return the YAML nodes from the root along *path*, as far as they exist."""
         if self._node is None:
             return []
-        from gxsim.loader.files.yaml_values import child, node_of  # start-up time
+        from gxsim.loader.files.yaml_values import child, compose_node  # start-up time
 
         nodes = [self._node]
-        if isinstance(self._node, Passage):
-            from gxsim.loader.files.yaml_lists import as_document  # start-up time
+        if isinstance(self._node, FileRange):
+            from gxsim.loader.files.yaml_parts import as_document  # start-up time
 
-            nodes = [node_of(as_document(text)) if (text := bytes(self._node)) else None]
+            nodes = [compose_node(as_document(text)) if (text := bytes(self._node)) else None]
         elif isinstance(self._node, bytes):
-            nodes = [node_of(self._node)]
+            nodes = [compose_node(self._node)]
         if nodes[0] is None:
             return []
         for step in path:
@@ -201,12 +219,12 @@ def dotted_path(path: Sequence[str | int]) -> str:
     return text
 
 
-def steps(path: str) -> list[str | int]:
+def split_path(path: str) -> list[str | int]:
     """Split a path such as ``spec.containers[0].name`` into keys and indices. Non-numeric brackets are keys."""
     return [int(step) if step.isdecimal() else step for step in re.findall(r"[^.\[\]]+", path)]
 
 
-def read(
+def read_documents(
     paths: Sequence[str | Path],
     digests: dict[str, str] | None = None,
     variables: Mapping[str, str] | None = None,
@@ -225,30 +243,30 @@ def read(
     """
     file_notes = [] if notes is None else notes
     documents: list[Document] = []
-    damaged: list[tuple[Document, Violation]] = []
-    pages, shared, cached = Pages(), SharedParts(), results_of("read")
+    damaged: list[tuple[Document, FieldError]] = []
+    pages, shared, cached = PaginationTracker(), Interner(), cache_for("read")
     for path in paths:
         if isinstance(path, QueriedUsage):
             documents.append(_usage_document(str(path), path.usage))
             continue
-        file_key = str(path), large_file(path), whole, *(variables or {}).items()
+        file_key = str(path), stat_large_file(path), whole, *(variables or {}).items()
         if cached and file_key in cached:
             name, digest, file_documents = cached[file_key]
             if digests is not None:
                 digests[name] = digest
             documents += file_documents
             continue
-        for text in texts(path, file_notes):
+        for text in read_texts(path, file_notes):
             if not text.named and text.data.startswith(SUGGESTED_PATCH.encode()):
                 continue
             if (not text.data or text.data.isspace()) and str(path) != os.devnull:
                 if text.named:
                     raise ScenarioError(text.name, _EMPTY)
-                file_notes.append(skipped(text.name, _EMPTY))
+                file_notes.append(note_skipped_file(text.name, _EMPTY))
             has_usage = is_usage(text.data)
-            printed = None if has_usage else _PRINTED.match(text.data)
+            printed = None if has_usage else _KUBECTL_TEXT_OUTPUT.match(text.data)
             if printed and (text.named or printed["internal"]):
-                raise ScenarioError(text.name, f"expected YAML or JSON, got {_printed(printed)}")
+                raise ScenarioError(text.name, f"expected YAML or JSON, got {_describe_kubectl_output(printed)}")
             digest = "" if digests is None and cached is None else hashlib.sha256(text.data).hexdigest()
             if digests is not None:
                 digests[text.name] = digest
@@ -261,13 +279,13 @@ def read(
                 continue
             first, counts_before = len(documents), (len(file_notes), len(damaged), pages.seen)
             for document in _parse_or_skip(text, variables or {}, file_notes, pages):
-                if _is_returned(document.value):
-                    if problem := wrong_type(document.value):
+                if _is_live(document.value):
+                    if problem := find_type_error(document.value):
                         damaged.append((document, problem))
                         continue
                     if not whole:
                         drop_unread(document.value)
-                    if kind_of(document.value):
+                    if lookup_kind(document.value):
                         shared.add(document.value)
                 documents.append(document)
             # these name the file, so do not cache
@@ -277,20 +295,20 @@ def read(
                     cached[file_key] = text.name, digest, cached[key]
     pages.check()
     for document, problem in damaged:
-        reason, where = f"{problem}; {_DAMAGED}", document.at(steps(problem.path))
+        reason, where = f"{problem}; {_DAMAGED}", document.at(split_path(problem.path))
         if notes is None or not documents or document.value["kind"] == "Node":
-            raise ScenarioError(f"{where}: {subject_of(document)}", reason)
+            raise ScenarioError(f"{where}: {describe_document(document)}", reason)
         notes.append(
             Note(
                 category=LEFT_OUT,
-                subject=subject_of(document),
+                subject=describe_document(document),
                 reason=reason,
                 source=where,
                 first=True,
-                field_path=tuple(steps(problem.path)),
+                field_path=tuple(split_path(problem.path)),
             )
         )
-    if namespace := applied_namespace():
+    if namespace := current_default_namespace():
         return [
             document if document.is_live else document.with_value(in_namespace(document.value, namespace))
             for document in documents
@@ -298,7 +316,7 @@ def read(
     return documents
 
 
-def _usage_documents(text: Text, notes: list[Note], *, whole: bool) -> Iterator[Document]:
+def _usage_documents(text: InputText, notes: list[Note], *, whole: bool) -> Iterator[Document]:
     """Yield the usage document in *text*. On errors, raise if the user named the file, and otherwise skip it.
 
     Usage data is an error if *whole* objects are requested.
@@ -312,7 +330,7 @@ def _usage_documents(text: Text, notes: list[Note], *, whole: bool) -> Iterator[
     except ScenarioError as error:
         if text.named:
             raise
-        notes.append(skipped(text.name, error.problem))
+        notes.append(note_skipped_file(text.name, error.problem))
 
 
 def _usage_document(name: str, usage: UsageFile, *, named: bool = True) -> Document:
@@ -320,13 +338,13 @@ def _usage_document(name: str, usage: UsageFile, *, named: bool = True) -> Docum
     return Document(value, name, named=named)
 
 
-def _is_returned(value: Any) -> bool:
+def _is_live(value: Any) -> bool:
     """Return True if *value* is an object with a uid or resourceVersion, so an API server returned it."""
     metadata = value.get("metadata") if isinstance(value, dict) and isinstance(value.get("kind"), str) else None
     return isinstance(metadata, dict) and bool(metadata.get("uid") or metadata.get("resourceVersion"))
 
 
-def subject_of(document: Document) -> str:
+def describe_document(document: Document) -> str:
     """Return a label such as ``Deployment shop/web``, omitting the parts that the object lacks."""
     value = document.value
     if not isinstance(value, dict):
@@ -339,7 +357,7 @@ def subject_of(document: Document) -> str:
     return f"{value.get('kind') or 'object'} {prefix}{name}".rstrip()
 
 
-def _printed(match: re.Match[bytes]) -> str:
+def _describe_kubectl_output(match: re.Match[bytes]) -> str:
     """Describe what kubectl printed instead of objects, and how to fix it."""
     if match["error"]:
         return f"a kubectl error message: {match['error'].decode(errors='replace')}"
@@ -354,41 +372,45 @@ def _printed(match: re.Match[bytes]) -> str:
 
 def read_one(path: str | Path, digests: dict[str, str] | None = None) -> Document:
     """Read a file that must contain exactly one document. Raises ScenarioError."""
-    documents = read([path], digests)
+    documents = read_documents([path], digests)
     if len(documents) != 1:
         raise ScenarioError(str(path), f"expected one document, found {len(documents)}")
     return documents[0]
 
 
-def _value_of(variable: re.Match[bytes], variables: Mapping[str, str]) -> bytes:
+def _substitute_variable(variable: re.Match[bytes], variables: Mapping[str, str]) -> bytes:
     """Look up a ``${...}`` match by its name, then by the full text in the braces. An unknown variable is kept."""
     names = (variable[part].decode(errors="replace") for part in ("name", "inner"))
     return next((variables[name].encode() for name in names if name in variables), variable[0])
 
 
-def _parse_or_skip(text: Text, variables: Mapping[str, str], notes: list[Note], pages: Pages) -> Iterable[Document]:
+def _parse_or_skip(
+    text: InputText, variables: Mapping[str, str], notes: list[Note], pages: PaginationTracker
+) -> Iterable[Document]:
     """Parse *text*. Custom resources in a support bundle are optional, and its redactor can break their syntax."""
-    documents = _documents(text, variables, notes, pages)
+    documents = _parse(text, variables, notes, pages)
     if text.named or not _BUNDLED_CUSTOM_RESOURCES.search(Path(text.name).absolute().as_posix()):
         return documents
     try:
         return list(documents)
     except ScenarioError as error:
-        notes.append(skipped(text.name, f"skipped: {error.problem}"))
+        notes.append(note_skipped_file(text.name, f"skipped: {error.problem}"))
         return ()
 
 
-def _documents(text: Text, variables: Mapping[str, str], notes: list[Note], pages: Pages) -> Iterator[Document]:
+def _parse(
+    text: InputText, variables: Mapping[str, str], notes: list[Note], pages: PaginationTracker
+) -> Iterator[Document]:
     """Substitute *variables* in *text* and parse it as JSON or YAML. Lists are reported to *pages*."""
     data = text.data
     if variables:
-        data = VARIABLE.sub(lambda match: _value_of(match, variables), data)
-    values = _if_json(data)
+        data = VARIABLE.sub(lambda match: _substitute_variable(match, variables), data)
+    values = _try_json_values(data)
     if not values and (b"\n====" in data or b"\nCluster" in data):
         data = _LOGS.sub(lambda match: b"\n" * match[0].count(b"\n"), data)
     if _JSON.match(data):
         try:
-            yield from _json(text, data, values or list(_json_values(data)), notes, pages)
+            yield from _parse_json(text, data, values or list(_json_values(data)), notes, pages)
             return
         except RecursionError:
             raise ScenarioError(text.name, "nested too deeply") from None
@@ -397,7 +419,7 @@ def _documents(text: Text, variables: Mapping[str, str], notes: list[Note], page
             if text.name.lower().endswith(".json") or error.cut_off:
                 hint = _message_hint(data)
                 raise ScenarioError(f"{text.name}:{error.line}", f"{error.problem}{hint}") from None
-    yield from _yaml(text, data, notes, pages)
+    yield from _parse_yaml(text, data, notes, pages)
 
 
 @functools.lru_cache(maxsize=1)
@@ -419,7 +441,7 @@ def _message_hint(data: bytes) -> str:
     if _CONFLICT.search(data):
         return "; resolve the git merge conflict first"
     lines = data.strip().splitlines() or [b""]
-    message = next((line for line in (lines[0], lines[-1]) if _MESSAGE.match(line)), None)
+    message = next((line for line in (lines[0], lines[-1]) if _KUBECTL_STDERR.match(line)), None)
     if not message:
         return ""
     return f"; save it without 2>&1, which added this kubectl message: {message.decode(errors='replace')}"
@@ -428,7 +450,7 @@ def _message_hint(data: bytes) -> str:
 # ---- YAML ----------------------------------------------------------------------------------------------------------
 
 
-def _yaml(text: Text, data: bytes, notes: list[Note], pages: Pages) -> Iterator[Document]:
+def _parse_yaml(text: InputText, data: bytes, notes: list[Note], pages: PaginationTracker) -> Iterator[Document]:
     """Yield the YAML documents in *data*. Raises ScenarioError with a hint at the likely cause."""
     from gxsim.loader.files.yaml_values import YamlError  # start-up time
 
@@ -447,12 +469,12 @@ def _yaml(text: Text, data: bytes, notes: list[Note], pages: Pages) -> Iterator[
         raise ScenarioError(where, f"invalid YAML: {error.problem}{hint}") from None
 
 
-def _yaml_documents(text: Text, data: bytes, notes: list[Note], pages: Pages) -> Iterator[Document]:
+def _yaml_documents(text: InputText, data: bytes, notes: list[Note], pages: PaginationTracker) -> Iterator[Document]:
     """Yield the YAML documents in *data*, noting duplicate keys and signs of truncation. Raises YamlError."""
-    from gxsim.loader.files.yaml_lists import lists_without_items, manifests_read_once, read_items  # start-up time
+    from gxsim.loader.files.yaml_parts import lists_without_items, parse_manifests_cached, read_items  # start-up time
     from gxsim.loader.files.yaml_values import yaml_documents
 
-    values, deferred_items = manifests_read_once(data), dict[int, Any]()
+    values, deferred_items = parse_manifests_cached(data), dict[int, Any]()
     if not values:
         values, deferred_items = lists_without_items(data) if len(data) >= LARGE_BYTES else (yaml_documents(data), {})
     if b"\n  creationTimestamp: " in data and not data.endswith(b"\n"):
@@ -466,16 +488,16 @@ def _yaml_documents(text: Text, data: bytes, notes: list[Note], pages: Pages) ->
         if appended and _is_manifest(value):
             problem = "missing --- between objects, so kubectl would read only the last one; add ---"
             raise ScenarioError(f"{text.name}:{line}", problem)
-        notes += _repeated_notes(text.name, value, repeated, "invalid YAML: ")
-        yield from _opened(Document(value, text.name, node, line, named=text.named), node, pages)
+        notes += _duplicate_key_notes(text.name, value, repeated, "invalid YAML: ")
+        yield from _flatten(Document(value, text.name, node, line, named=text.named), node, pages)
         if number not in deferred_items:
             continue
-        header, origin = _header(value), origin_of(value.get("metadata"), f"{text.name}:{line}")
+        header, origin = _item_header(value), read_snapshot_header(value.get("metadata"), f"{text.name}:{line}")
         for item, bounds in read_items(data, deferred_items[number]):
-            notes += _repeated_notes(text.name, value, item.repeated, "invalid YAML: ")
-            location = Passage(text.stored, *bounds) if bounds and text.stored and data is text.data else item.node
+            notes += _duplicate_key_notes(text.name, value, item.repeated, "invalid YAML: ")
+            location = FileRange(text.stored, *bounds) if bounds and text.stored and data is text.data else item.node
             obj = {**header, **item.value} if isinstance(item.value, dict) else item.value
-            yield from _opened(
+            yield from _flatten(
                 Document(obj, text.name, location, item.line, named=text.named, origin=origin), location, pages
             )
 
@@ -486,30 +508,30 @@ def _is_manifest(value: Any) -> bool:
     return isinstance(metadata, dict) and "items" not in value and not {"uid", "creationTimestamp"} & metadata.keys()
 
 
-def _is_own(value: Any) -> bool:
+def _is_gxsim_document(value: Any) -> bool:
     return isinstance(value, dict) and str(value.get("apiVersion")).startswith("gxsim/")
 
 
-def _repeated_notes(name: str, value: Any, repeated: Sequence[tuple[int, str]], problem: str = "") -> list[Note]:
+def _duplicate_key_notes(name: str, value: Any, repeated: Sequence[tuple[int, str]], problem: str = "") -> list[Note]:
     """Return a note per (line, key) in *repeated*.
 
     In gxsim's own documents, raise with the prefix *problem* instead.
     """
-    if repeated and _is_own(value):
+    if repeated and _is_gxsim_document(value):
         line, key = repeated[0]
         raise ScenarioError(f"{name}:{line}", f"{problem}duplicate key {key!r}")
     reason = "duplicate key; using the last value"
     return [Note(category=NO_EFFECT, subject=key, reason=reason, source=f"{name}:{line}") for line, key in repeated]
 
 
-def _opened(document: Document, node: Any, pages: Pages) -> Iterator[Document]:
+def _flatten(document: Document, node: Any, pages: PaginationTracker) -> Iterator[Document]:
     """Yield each item of a list as a document with its own line. Yield any other document itself."""
     value = document.value
     if isinstance(value, list) and all(isinstance(item, dict) for item in value):
         items, header = value, {}
     elif isinstance(value, dict) and _is_list(value.get("kind"), value.get("items", ())):
-        items, header = value["items"] or [], _header(value)
-        pages.see(value["kind"], value.get("metadata"), document.source)
+        items, header = value["items"] or [], _item_header(value)
+        pages.record(value["kind"], value.get("metadata"), document.source)
     else:
         if isinstance(value, dict) and not {"apiVersion", "kind"} & set(value) and "metadata" in value:
             document = document.with_value({**value, **implied_header(document.file)})
@@ -518,12 +540,14 @@ def _opened(document: Document, node: Any, pages: Pages) -> Iterator[Document]:
     from gxsim.loader.files.yaml_values import child  # start-up time
 
     items_node = node if isinstance(value, list) else child(node, "items")
-    origin = (origin_of(value.get("metadata"), document.source) if isinstance(value, dict) else None) or document.origin
+    origin = (
+        read_snapshot_header(value.get("metadata"), document.source) if isinstance(value, dict) else None
+    ) or document.origin
     for index, item in enumerate(items):
         item_node = child(items_node, index)
         item = {**header, **item} if isinstance(item, dict) else item
         line = item_node.start_mark.line + 1 if item_node else document.line
-        yield from _opened(
+        yield from _flatten(
             Document(item, document.file, item_node, line, named=document.named, origin=origin), item_node, pages
         )
 
@@ -532,7 +556,7 @@ def _is_list(kind: Any, items: Any) -> bool:
     return isinstance(kind, str) and kind.endswith("List") and (items is None or isinstance(items, list))
 
 
-def _header(value: Mapping[str, Any]) -> dict[str, Any]:
+def _item_header(value: Mapping[str, Any]) -> dict[str, Any]:
     """Return the ``apiVersion`` and ``kind`` that a typed list such as ``PodList`` implies for its items."""
     if value["kind"] == "List":
         return {}
@@ -542,7 +566,7 @@ def _header(value: Mapping[str, Any]) -> dict[str, Any]:
 # ---- JSON ----------------------------------------------------------------------------------------------------------
 
 
-class _Head(msgspec.Struct):
+class _ListHead(msgspec.Struct):
     """The fields that tell a list from an object. Items stay undecoded."""
 
     kind: Any = None
@@ -558,7 +582,7 @@ class _JsonValue(NamedTuple):
     end: int
     line: int
     items: list[msgspec.Raw] | None = None
-    head: _Head | None = None
+    head: _ListHead | None = None
 
 
 class _JsonError(Exception):
@@ -567,13 +591,13 @@ class _JsonError(Exception):
         self.problem, self.line, self.cut_off = problem, line, cut_off
 
 
-_HEAD = msgspec.json.Decoder(_Head)
+_HEAD = msgspec.json.Decoder(_ListHead)
 _RAWS = msgspec.json.Decoder(list[msgspec.Raw])
 _RAW = msgspec.json.Decoder(msgspec.Raw)
 _VALUE = msgspec.json.Decoder()
 
 
-def _if_json(data: bytes) -> list[_JsonValue]:
+def _try_json_values(data: bytes) -> list[_JsonValue]:
     """Return the top-level values of *data*, or [] unless all of it is JSON."""
     try:
         return list(_json_values(data)) if _JSON.match(data) else []
@@ -584,14 +608,14 @@ def _if_json(data: bytes) -> list[_JsonValue]:
 def _json_values(data: bytes) -> Iterator[_JsonValue]:
     """Yield the top-level values of *data*. ``kubectl get -o json >> FILE`` produces several."""
     offset, line = 0, 1
-    while (begin := _after_space(data, offset)) < len(data):
+    while (begin := _skip_separator(data, offset)) < len(data):
         line += data.count(b"\n", offset, begin)
         try:
             value = _json_value(data, begin, len(data), line)
         except msgspec.DecodeError as error:
             trailing = _TRAILING.search(str(error))
             if trailing is None:
-                raise _malformed(error, data, begin) from None
+                raise _to_json_error(error, data, begin) from None
             value = _json_value(data, begin, begin + int(trailing[1]) - 1, line)  # msgspec counts from 1
             line += data.count(b"\n", begin, value.end)
         yield value
@@ -610,62 +634,71 @@ def _json_value(data: bytes, begin: int, end: int, line: int) -> _JsonValue:
     return _JsonValue(begin, end, line)
 
 
-def _json(text: Text, data: bytes, values: list[_JsonValue], notes: list[Note], pages: Pages) -> Iterator[Document]:
+def _parse_json(
+    text: InputText, data: bytes, values: list[_JsonValue], notes: list[Note], pages: PaginationTracker
+) -> Iterator[Document]:
     """Lazily decode *values* into documents, and note duplicate keys in files that may be hand-written."""
-    is_short = len(data) < _WRITTEN_BY_HAND
+    is_short = len(data) < _MAX_HANDWRITTEN_BYTES
     may_be_manifests = is_short and b'"uid"' not in data
     for value in values:
         documents = []
         for document in _json_documents(text, data, value, {}, pages):
             documents.append(document)
             yield document
-        if may_be_manifests or (len(documents) == 1 and (is_short or _is_own(documents[0].value))):
-            notes += _repeated_in(text.name, _RAW.decode(memoryview(data)[value.begin : value.end]), value.line)
+        if may_be_manifests or (len(documents) == 1 and (is_short or _is_gxsim_document(documents[0].value))):
+            notes += _json_duplicate_key_notes(
+                text.name, _RAW.decode(memoryview(data)[value.begin : value.end]), value.line
+            )
 
 
 def _json_documents(
-    text: Text,
+    text: InputText,
     data: bytes,
     outer: _JsonValue,
     header: Mapping[str, Any],
-    pages: Pages,
-    origin: Origin | None = None,
+    pages: PaginationTracker,
+    origin: SnapshotHeader | None = None,
 ) -> Iterator[Document]:
     """Yield each item of a JSON list as a document with its own line. Yield any other value as one document."""
     if outer.items is None:
         raw = _RAW.decode(memoryview(data)[outer.begin : outer.end])
-        yield _json_document(text, raw, _decoded(text.name, raw, outer.line), outer.line, header, origin)
+        yield _json_document(text, raw, _decode(text.name, raw, outer.line), outer.line, header, origin)
         return
     if head := outer.head:
-        header = _header({"kind": head.kind, "apiVersion": head.apiVersion})
-        metadata = _decoded(text.name, head.metadata, outer.line) if head.metadata else None
-        origin = origin_of(metadata, f"{text.name}:{outer.line}") or origin
-        pages.see(head.kind, metadata, f"{text.name}:{outer.line}")
+        header = _item_header({"kind": head.kind, "apiVersion": head.apiVersion})
+        metadata = _decode(text.name, head.metadata, outer.line) if head.metadata else None
+        origin = read_snapshot_header(metadata, f"{text.name}:{outer.line}") or origin
+        pages.record(head.kind, metadata, f"{text.name}:{outer.line}")
     begin, line = outer.begin, outer.line
-    offset = _first_item(data, outer)
+    offset = _first_item_offset(data, outer)
     for raw in outer.items:
         line += data.count(b"\n", begin, offset)
-        begin, end, value = offset, offset + len(raw), _decoded(text.name, raw, line)
+        begin, end, value = offset, offset + len(raw), _decode(text.name, raw, line)
         if isinstance(value, list) or (isinstance(value, dict) and "items" in value):
             inner = _json_value(bytes(raw), 0, len(raw), line)
             yield from _json_documents(text, bytes(raw), inner, header, pages, origin)
         else:
-            location = Passage(text.stored, begin, end) if text.stored and data is text.data else raw
+            location = FileRange(text.stored, begin, end) if text.stored and data is text.data else raw
             yield _json_document(text, location, value, line, header, origin)
-        offset = _after_space(data, end)
+        offset = _skip_separator(data, end)
 
 
-def _first_item(data: bytes, outer: _JsonValue) -> int:
+def _first_item_offset(data: bytes, outer: _JsonValue) -> int:
     """Return the byte offset in *data* of the first item of the list *outer*."""
     if not outer.items or outer.head is None:
-        return _after_space(data, outer.begin + 1)
+        return _skip_separator(data, outer.begin + 1)
     first = bytes(outer.items[0])
     offsets = (match.end() for match in _ITEMS.finditer(data, outer.begin, outer.end))
     return next((offset for offset in offsets if data.startswith(first, offset)), 0) or data.find(first, outer.begin)
 
 
 def _json_document(
-    text: Text, raw: msgspec.Raw | Passage, value: Any, line: int, header: Mapping[str, Any], origin: Origin | None
+    text: InputText,
+    raw: msgspec.Raw | FileRange,
+    value: Any,
+    line: int,
+    header: Mapping[str, Any],
+    origin: SnapshotHeader | None,
 ) -> Document:
     """Build a document, taking a missing ``apiVersion`` and ``kind`` from *header* or else from the file name."""
     if isinstance(value, dict):
@@ -675,7 +708,7 @@ def _json_document(
     return Document(value, text.name, None, line, raw=raw, named=text.named, origin=origin)
 
 
-def _decoded(file: str, raw: msgspec.Raw, line: int) -> Any:
+def _decode(file: str, raw: msgspec.Raw, line: int) -> Any:
     """Decode syntactically valid JSON. Raises ScenarioError, for example for a number too large for a float."""
     try:
         return _VALUE.decode(raw)
@@ -683,20 +716,20 @@ def _decoded(file: str, raw: msgspec.Raw, line: int) -> Any:
         raise ScenarioError(f"{file}:{line}", f"invalid JSON: {_AT_BYTE.sub('', str(error))}") from None
 
 
-def _repeated_in(file: str, raw: msgspec.Raw, line: int) -> list[Note]:
+def _json_duplicate_key_notes(file: str, raw: msgspec.Raw, line: int) -> list[Note]:
     """Return notes on the duplicate keys of a JSON object. msgspec silently keeps the last value."""
     text = bytes(raw).decode()
-    lines = [(line + _lines_before(text, steps(path)), path) for path in read_json(text)[1]]
-    return _repeated_notes(file, _decoded(file, raw, line), lines) if lines else []
+    lines = [(line + _lines_before(text, split_path(path)), path) for path in read_json(text)[1]]
+    return _duplicate_key_notes(file, _decode(file, raw, line), lines) if lines else []
 
 
-def _after_space(data: bytes, offset: int) -> int:
+def _skip_separator(data: bytes, offset: int) -> int:
     """Return the offset of the next value, skipping whitespace and commas."""
     gap = _GAP.match(data, offset)
     return gap.end() if gap else offset
 
 
-def _malformed(error: msgspec.DecodeError, data: bytes, begin: int) -> _JsonError:
+def _to_json_error(error: msgspec.DecodeError, data: bytes, begin: int) -> _JsonError:
     if "truncated" in str(error):
         return _JsonError(_ENDS_EARLY, data.count(b"\n") + 1, True)
     position = _AT_BYTE.search(str(error))
@@ -709,48 +742,48 @@ def _lines_before(text: str, path: Sequence[str | int]) -> int:
     """Count the newlines before the field at *path* in a JSON text, or before its nearest existing parent."""
     offset = begin = 0
     for step in path:
-        field = _key_of(text, offset, step) if isinstance(step, str) else _item_of(text, offset, step)
+        field = _find_key(text, offset, step) if isinstance(step, str) else _find_item(text, offset, step)
         if field is None:
             break
         begin, offset = field
     return text.count("\n", 0, begin)
 
 
-def _key_of(text: str, offset: int, key: str) -> tuple[int, int] | None:
+def _find_key(text: str, offset: int, key: str) -> tuple[int, int] | None:
     """Return the offsets of *key* and its value in the JSON object at *offset*, or None."""
     if text[offset] != "{":
         return None
-    position, offset = None, _space(text, offset + 1)
+    position, offset = None, _skip_whitespace(text, offset + 1)
     while text[offset] == '"':
         name, end = _DECODER.raw_decode(text, offset)
-        value = _space(text, _space(text, end) + 1)
+        value = _skip_whitespace(text, _skip_whitespace(text, end) + 1)
         if name == key:
             position = offset, value  # the last duplicate wins
         _, end = _DECODER.raw_decode(text, value)
-        offset = _space(text, end)
+        offset = _skip_whitespace(text, end)
         if text[offset] != ",":
             break
-        offset = _space(text, offset + 1)
+        offset = _skip_whitespace(text, offset + 1)
     return position
 
 
-def _item_of(text: str, offset: int, index: int) -> tuple[int, int] | None:
+def _find_item(text: str, offset: int, index: int) -> tuple[int, int] | None:
     """Return the offset of item *index* in the JSON array at *offset*, twice to match ``_find_key``, or None."""
     if text[offset] != "[":
         return None
-    offset = _space(text, offset + 1)
+    offset = _skip_whitespace(text, offset + 1)
     for _ in range(index):
         if text[offset] == "]":
             return None
         _, end = _DECODER.raw_decode(text, offset)
-        offset = _space(text, end)
+        offset = _skip_whitespace(text, end)
         if text[offset] != ",":
             return None
-        offset = _space(text, offset + 1)
+        offset = _skip_whitespace(text, offset + 1)
     return None if text[offset] == "]" else (offset, offset)
 
 
-def _space(text: str, offset: int) -> int:
+def _skip_whitespace(text: str, offset: int) -> int:
     while text[offset] in " \t\r\n":
         offset += 1
     return offset

@@ -15,33 +15,33 @@ from pathlib import PurePath
 from typing import Any
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.cache import results_of
+from gxsim.loader.files.cache import cache_for
 from gxsim.loader.files.documents import Document
-from gxsim.model.base.fields import file_name, unit_of
+from gxsim.model.base.fields import unit_of, yaml_name
 from gxsim.model.spec.expectation import CitedExpectation, Expectation
 from gxsim.util.units import (
-    TwoMeanings,
+    AmbiguousValueError,
     bytes_per_s,
     cpu_milli,
     duration_s,
-    fraction,
     human_bytes,
     human_duration,
-    own_bytes,
-    refuse_comma,
-    refuse_missing_unit,
+    parse_bytes,
+    parse_percentage,
+    reject_comma,
+    reject_missing_unit,
     since_midnight_s,
 )
 
 Path = tuple[str | int, ...]
-LARGEST_AMOUNT = 2**63 - 1  # of a quantity (k8s.io/apimachinery pkg/api/resource/quantity.go)
-MOST_NAMES = 40  # listed in an error if none is close
+MAX_QUANTITY = 2**63 - 1  # of a quantity (k8s.io/apimachinery pkg/api/resource/quantity.go)
+MAX_LISTED_NAMES = 40  # listed in an error if none is close
 _UNITS = {
     "duration": (duration_s, "a duration such as 250ms, 5m or 2h"),
-    "bytes": (own_bytes, "a quantity such as 512Mi or 20G"),
+    "bytes": (parse_bytes, "a quantity such as 512Mi or 20G"),
     "cpu": (cpu_milli, "a CPU quantity such as 500m or 2"),
     "rate": (bytes_per_s, "a rate such as 10mbit, 1mbps (bytes) or 2Mi"),
-    "percentage": (fraction, "a percentage from 0 to 100, such as 5 or 5%"),
+    "percentage": (parse_percentage, "a percentage from 0 to 100, such as 5 or 5%"),
 }
 WRITERS = {"duration": human_duration, "bytes": human_bytes}  # by unit
 _PLAIN = {str: "a string", int: "an integer", float: "a number", bool: "true or false"}
@@ -58,7 +58,7 @@ def read_fields(cls: type, document: Document, path: Path = ()) -> Any:
         raise document.error(path, "nested too deeply") from None
 
 
-def unknown_name(name: object, known: Collection[str]) -> str:
+def suggest_name(name: object, known: Collection[str]) -> str:
     """Return an error hint for an unknown *name*: the closest of the *known* names, or else a list of them."""
     close = nearest_name(name, known)
     return f"did you mean {close!r}?" if close else expected_names(known)
@@ -66,8 +66,8 @@ def unknown_name(name: object, known: Collection[str]) -> str:
 
 def expected_names(known: Collection[str]) -> str:
     """Format ``expected one of a, b`` with up to MAX_LISTED_NAMES of the *known* names."""
-    more = ", …" if len(known) > MOST_NAMES else ""
-    return f"expected one of {', '.join([*known][:MOST_NAMES])}{more}" if known else "the input has none"
+    more = ", …" if len(known) > MAX_LISTED_NAMES else ""
+    return f"expected one of {', '.join([*known][:MAX_LISTED_NAMES])}{more}" if known else "the input has none"
 
 
 def nearest_name(name: object, known: Collection[str]) -> str:
@@ -85,25 +85,28 @@ def _value_at(document: Document, path: Path) -> Any:
 @cache
 def _declaration(cls: type) -> tuple[dict[str, Any], dict[str, dataclasses.Field]]:
     """Return the type hints of *cls* by Python name, and its fields by YAML name."""
-    return typing.get_type_hints(cls), {file_name(f.name, f.metadata.get("name")): f for f in dataclasses.fields(cls)}
+    return typing.get_type_hints(cls), {yaml_name(f.name, f.metadata.get("name")): f for f in dataclasses.fields(cls)}
 
 
 def _read_object(cls: type, value: Any, document: Document, path: Path) -> Any:
     """Decode a mapping as the dataclass *cls*. The result is cached, because edited documents share mappings."""
-    if (cached := results_of("fields")) is None:
-        return _new_object(cls, value, document, path)
+    if (cached := cache_for("fields")) is None:
+        return _read_object_uncached(cls, value, document, path)
     if (key := (cls, id(value))) not in cached:
-        cached[key] = _new_object(cls, value, document, path), value  # keep value alive so that its id is not reused
+        cached[key] = (
+            _read_object_uncached(cls, value, document, path),
+            value,
+        )  # keep value alive so that its id is not reused
     return cached[key][0]
 
 
-def _new_object(cls: type, value: Any, document: Document, path: Path) -> Any:
+def _read_object_uncached(cls: type, value: Any, document: Document, path: Path) -> Any:
     if not isinstance(value, dict):
         raise document.error(path, f"expected a mapping of {cls.__name__} fields, got {_quoted(value)}")
     hints, declared = _declaration(cls)
     for name in value:
         if name not in declared:
-            raise document.error((*path, name), f"unknown field; {unknown_name(name, list(declared))}")
+            raise document.error((*path, name), f"unknown field; {suggest_name(name, list(declared))}")
     values = {}
     for name, field in declared.items():
         if name in value:
@@ -194,20 +197,20 @@ def _read_scalar(hint: Any, value: Any, field: dataclasses.Field, document: Docu
         return math.inf
     is_number = hint in (int, float)
     unit = unit_of(field.name) if is_number else ""
-    convert, expected = _UNITS[unit] if unit else (partial(_of_type, hint), _PLAIN[hint])
+    convert, expected = _UNITS[unit] if unit else (partial(_require_type, hint), _PLAIN[hint])
     if hint is float and field.metadata.get("le") == 1 and str(value).endswith("%"):
         convert, expected = _UNITS["percentage"]  # 50% is 0.5
     if field.metadata.get("time_of_day"):
         convert, expected = since_midnight_s, "a time of day such as 14:30, or a duration such as 2h"
     try:
         if is_number:
-            refuse_comma(value)
+            reject_comma(value)
         if unit == "bytes" and not field.metadata.get("small"):
-            refuse_missing_unit(value)
+            reject_missing_unit(value)
         result = hint(convert(value))
-        if unit in ("cpu", "bytes") and abs(result) > LARGEST_AMOUNT:
+        if unit in ("cpu", "bytes") and abs(result) > MAX_QUANTITY:
             raise ValueError
-    except TwoMeanings as error:
+    except AmbiguousValueError as error:
         raise document.error(path, str(error)) from None
     except (ValueError, TypeError):
         raise document.error(path, f"expected {expected}, got {_as_written(value, document, path)}") from None
@@ -215,7 +218,7 @@ def _read_scalar(hint: Any, value: Any, field: dataclasses.Field, document: Docu
     return result
 
 
-def _of_type(hint: type, value: Any) -> Any:
+def _require_type(hint: type, value: Any) -> Any:
     """Return *value* if it has the scalar type *hint*, otherwise raise TypeError. An int is a valid float."""
     fits = isinstance(value, hint) or (hint is float and isinstance(value, int))
     if not fits or (isinstance(value, bool) and hint is not bool):
@@ -227,7 +230,7 @@ def _check_bounds(value: Any, field: dataclasses.Field, document: Document, path
     declared = field.metadata
     choices = declared.get("choices")
     if choices and value not in choices:
-        raise document.error(path, f"unknown value {value!r}; {unknown_name(value, choices)}")
+        raise document.error(path, f"unknown value {value!r}; {suggest_name(value, choices)}")
     if isinstance(value, str):
         return
     for bound, fits, words in (
@@ -237,14 +240,14 @@ def _check_bounds(value: Any, field: dataclasses.Field, document: Document, path
     ):
         limit = declared.get(bound)
         if limit is not None and not fits(limit):
-            expected, actual = (in_unit(number, field) for number in (limit, value))
+            expected, actual = (format_in_unit(number, field) for number in (limit, value))
             suggestion = (
                 f"; did you mean {value / 100:g}?" if bound == "le" and limit == 1 and 2 <= value <= 100 else ""
             )
             raise document.error(path, f"expected {words} {expected}, got {actual}{suggestion}")
 
 
-def in_unit(number: float, field: dataclasses.Field) -> str:
+def format_in_unit(number: float, field: dataclasses.Field) -> str:
     """Format *number* in the unit of *field*, such as ``5m`` or ``2 GiB``."""
     return WRITERS.get(unit_of(field.name), "{:,.10g}".format)(number) if number else "0"
 
@@ -252,17 +255,17 @@ def in_unit(number: float, field: dataclasses.Field) -> str:
 def _as_written(value: Any, document: Document, path: Path) -> str:
     """Format *value* for an error. Numbers keep their source text, because YAML reads ``010`` as 8."""
     text = document.text_at(path) if type(value) in (int, float) else ""
-    return _cut(text) if text else _quoted(value)
+    return _truncate(text) if text else _quoted(value)
 
 
 def _quoted(value: Any) -> str:
-    return _cut(repr(value))
+    return _truncate(repr(value))
 
 
-def _cut(text: str) -> str:
+def _truncate(text: str) -> str:
     return text if len(text) <= 60 else text[:57] + "..."
 
 
-def items_of(value: Any) -> list[Any]:
+def as_list(value: Any) -> list[Any]:
     """Return *value* as a list. A string, path or number becomes a list of one."""
     return [value] if isinstance(value, str | PurePath | float | int) else list(value)

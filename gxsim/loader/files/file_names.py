@@ -11,7 +11,7 @@ from pathlib import Path, PurePath
 from gxsim.model.base.notes import Note
 
 
-def names_in_documents(
+def portable_names(
     files: Iterable[str], inputs: Sequence[str | Path] = (), folder: Path | None = None, referenced: Iterable[str] = ()
 ) -> dict[str, str]:
     """Map each path in *files* to its name in stored results.
@@ -48,15 +48,15 @@ def _distinct_names(lengths: dict[PurePath, int], taken: Collection[str]) -> dic
         lengths = lengths | {path: lengths[path] + 1 for path in colliding}
 
 
-def source_in_documents(source: str, names: Mapping[str, str]) -> str:
+def portable_source(source: str, names: Mapping[str, str]) -> str:
     """Replace the file in *source*, which is ``file:line`` or a file, with its entry in *names*."""
     file, colon, line = source.rpartition(":")
     return names[source] if source in names else f"{names.get(file, file)}{colon}{line}"
 
 
-def note_in_documents(note: Note, names: Mapping[str, str]) -> Note:
+def portable_note(note: Note, names: Mapping[str, str]) -> Note:
     """Return *note* with every file path replaced by its entry in *names*."""
-    source = source_in_documents(note.source, names)
+    source = portable_source(note.source, names)
     if not note.files:
         return replace(note, source=source)
     files = re.compile(rf"(?<![\w./-])(?:{'|'.join(map(re.escape, note.files))})(?![\w/-])")

@@ -16,8 +16,8 @@ from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.cache import results_of
-from gxsim.loader.files.skipped_files import recorded
+from gxsim.loader.files.cache import cache_for
+from gxsim.loader.files.skipped_files import record_skipped
 from gxsim.loader.usage_formats.detect import is_usage
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.util.memory_files import find_memory_file
@@ -31,11 +31,20 @@ _ARCHIVES = (".tar", ".tgz", ".zip", ".tar.gz", ".tar.bz2", ".tbz2", ".tar.xz", 
 _COMPRESSED = (".gz", ".bz2", ".xz")
 _TEXT = ".txt"  # appended by Windows editors
 _HEADER = re.compile(r'(?:^|\{)apiVersion:|"apiVersion"\s*:', re.MULTILINE)
-_OF_TOOLS = (".git", ".venv", ".terraform", ".cache", ".kube", "..", "._", "__MACOSX")  # ..data is a mounted ConfigMap
-_MARK = re.compile("(?:^|(?<=[\n}]))\ufeff")
+_TOOL_PREFIXES = (
+    ".git",
+    ".venv",
+    ".terraform",
+    ".cache",
+    ".kube",
+    "..",
+    "._",
+    "__MACOSX",
+)  # ..data is a mounted ConfigMap
+_BYTE_ORDER_MARK = re.compile("(?:^|(?<=[\n}]))\ufeff")
 _FIRST_BYTES = 4096
-_MOST_LAYERS = 3  # a download or an artifact store may add a compression layer
-_NO_INPUT = (".md", ".adoc", ".rst", ".html")  # documentation that quotes manifests
+_MAX_COMPRESSION_LAYERS = 3  # a download or an artifact store may add a compression layer
+_DOC_SUFFIXES = (".md", ".adoc", ".rst", ".html")  # documentation that quotes manifests
 _COMPRESSED_MAGIC = (b"\x1f\x8b", b"BZh", b"\xfd7zXZ")
 
 
@@ -47,7 +56,7 @@ class StoredFile(NamedTuple):
     modified_ns: int
 
 
-class Passage(NamedTuple):
+class FileRange(NamedTuple):
     """A byte range of a large file. It is not kept in memory, but read again to find the line of an error.
 
     The file is not memory-mapped: a Case can outlive it in a notebook, and overwriting a mapped file kills the process.
@@ -60,14 +69,14 @@ class Passage(NamedTuple):
     def __bytes__(self) -> bytes:
         """Read the range. Return no bytes if the file was deleted or changed."""
         with suppress(OSError), self.file.path.open("rb") as stream:
-            if _stored(self.file.path) == self.file:
+            if _stat(self.file.path) == self.file:
                 stream.seek(self.begin)
                 return stream.read(self.end - self.begin)
         return b""
 
 
 @dataclass(frozen=True, slots=True)
-class Text:
+class InputText:
     """The content of one input file, in UTF-8 without a byte-order mark.
 
     ``name`` is the file name, prefixed with that of its archive. ``named`` is True if the user named the file itself
@@ -80,11 +89,11 @@ class Text:
     stored: StoredFile | None = None
 
 
-class Substitute(NamedTuple):
+class FolderOverride(NamedTuple):
     """Texts, by folder, that replace the resolved files and folders in ``paths``, such as rendered charts."""
 
     paths: frozenset[Path]
-    texts: Mapping[Path, Sequence[Text]]
+    texts: Mapping[Path, Sequence[InputText]]
 
     def has(self, path: Path) -> bool:
         """Return True if *path* resolves to one of the replaced paths."""
@@ -95,11 +104,11 @@ class Substitute(NamedTuple):
         return bool(self.paths) and any(self.has(folder / part) for part in path.relative_to(folder).parents)
 
 
-_SUBSTITUTE: ContextVar[Substitute] = ContextVar("substitute")
+_SUBSTITUTE: ContextVar[FolderOverride] = ContextVar("substitute")
 
 
 @contextmanager
-def substituted(substitute: Substitute) -> Iterator[None]:
+def override_folders(substitute: FolderOverride) -> Iterator[None]:
     """Apply *substitute* to the folders that are read in this context."""
     token = _SUBSTITUTE.set(substitute)
     try:
@@ -108,39 +117,39 @@ def substituted(substitute: Substitute) -> Iterator[None]:
         _SUBSTITUTE.reset(token)
 
 
-def texts(path: str | Path, notes: list[Note]) -> Iterator[Text]:
+def read_texts(path: str | Path, notes: list[Note]) -> Iterator[InputText]:
     """Yield the texts of a file, folder, archive or ``-``, in name order. Skipped files are added to *notes*.
 
     Within folders and archives, only .yaml, .yml and .json files are read, compressed or not. Raises ScenarioError if
     *path* is missing or unreadable.
     """
     if str(path) == STDIN:
-        yield from _unpacked("<stdin>", _standard_input(), notes)
+        yield from _unpack("<stdin>", _standard_input(), notes)
         return
     if file := find_memory_file(path):
-        yield Text(file.name, file.read(), named=True)
+        yield InputText(file.name, file.read(), named=True)
         return
     location = Path(path)
     if location.is_dir():
-        yield from _of_folder(location, notes)
+        yield from _read_folder(location, notes)
     elif location.exists():
-        content = _bytes_of(location)
-        yield from (_in_file(text, location, content) for text in _unpacked(str(location), content, notes))
+        content = _read_bytes(location)
+        yield from (_link_to_file(text, location, content) for text in _unpack(str(location), content, notes))
     else:
         if str(path).startswith(("http:/", "https:/")):
             raise ScenarioError(str(path), "URLs are not supported; use curl -sL URL | gxsim … -f -")
         raise ScenarioError(str(path), "no such file or folder" + nearest_file(location))
 
 
-def text_of(file: Path, digests: dict[str, str] | None = None, *, otherwise: str = "") -> str:
+def read_text_file(file: Path, digests: dict[str, str] | None = None, *, otherwise: str = "") -> str:
     """Decompress and decode one *file*. *digests* receives its SHA-256.
 
     *otherwise* is the encoding to use if the file is not Unicode. Without it, such a file raises ScenarioError.
     """
-    content = _bytes_of(file)
+    content = _read_bytes(file)
     if digests is not None:
         digests[str(file)] = hashlib.sha256(content).hexdigest()
-    text = _utf8(str(file), _decompressed(str(file), content), otherwise).decode()
+    text = _to_utf8(str(file), _decompress_layers(str(file), content), otherwise).decode()
     if "\0" in text:
         raise ScenarioError(str(file), "not a text file; export spreadsheets as CSV")
     return text
@@ -157,94 +166,94 @@ def nearest_file(path: Path) -> str:
 def _standard_input() -> bytes:
     if sys.stdin is None:
         raise ScenarioError(STDIN, "standard input is closed")
-    cached, stream = results_of("standard input"), getattr(sys.stdin, "buffer", None)
+    cached, stream = cache_for("standard input"), getattr(sys.stdin, "buffer", None)
     cached = {} if cached is None else cached  # both sides of a diff may read it
     if STDIN not in cached:
         cached[STDIN] = stream.read() if stream is not None else sys.stdin.read().encode()
     return bytes(cached[STDIN])
 
 
-def _bytes_of(file: Path) -> bytes:
+def _read_bytes(file: Path) -> bytes:
     try:
         return file.read_bytes()
     except OSError as error:
         raise ScenarioError(str(file), f"cannot be read: {error.strerror}") from None
 
 
-def skipped(name: str, reason: str) -> Note:
+def note_skipped_file(name: str, reason: str) -> Note:
     """Record and return a note that a likely input file in a folder or archive was skipped."""
-    return recorded(Note(category=NO_EFFECT, subject=name, reason=reason, files=(name,), first=True))
+    return record_skipped(Note(category=NO_EFFECT, subject=name, reason=reason, files=(name,), first=True))
 
 
 def has_manifests(path: Path) -> bool:
     """Return True if *path* is a file, or a folder that contains a visible YAML or JSON file."""
     inner = (file.relative_to(path) for file in path.rglob("*") if file.is_file())
-    return path.is_file() or any(_is_manifest(file.name) and not _is_hidden(file.parts) for file in inner)
+    return path.is_file() or any(_has_manifest_suffix(file.name) and not _is_hidden(file.parts) for file in inner)
 
 
-def _of_folder(folder: Path, notes: list[Note]) -> Iterator[Text]:
+def _read_folder(folder: Path, notes: list[Note]) -> Iterator[InputText]:
     """Yield the texts of the manifests in *folder*, in name order. Skipped files are added to *notes*."""
     chosen, skipped_notes = list[Path](), list[Note]()
-    substitute = _SUBSTITUTE.get(Substitute(frozenset(), {}))
+    substitute = _SUBSTITUTE.get(FolderOverride(frozenset(), {}))
     yield from substitute.texts.get(folder, ())
     for path in sorted(folder.rglob("*")):
         parts = path.relative_to(folder).parts
         if substitute.has(path):
             continue
         if substitute.surrounds(path, folder):
-            is_manifest = path.is_file() and _is_manifest(path.name) and not _is_hidden(parts)
+            is_manifest = path.is_file() and _has_manifest_suffix(path.name) and not _is_hidden(parts)
             reason = "not listed in the kustomization; pass it with -f to include it" if is_manifest else ""
-            if reason and _is_of_unused_kustomization(path, folder, substitute):
-                skipped_notes.append(replace(skipped(str(path), reason), first=False))
+            if reason and _is_in_unused_kustomization(path, folder, substitute):
+                skipped_notes.append(replace(note_skipped_file(str(path), reason), first=False))
                 continue
         elif path.is_symlink() and not path.is_file():
             reason = _why_not_followed(parts, is_folder=path.is_dir())
         elif not path.is_file():
             continue
-        elif _is_manifest(path.name) and not _is_hidden(parts):
+        elif _has_manifest_suffix(path.name) and not _is_hidden(parts):
             chosen.append(path)
             continue
         else:
-            reason = _why_skipped(parts, partial(_begin_of, path))
+            reason = _why_skipped(parts, partial(_read_head, path))
         if reason:
-            skipped_notes.append(skipped(str(path), reason))
+            skipped_notes.append(note_skipped_file(str(path), reason))
     if not chosen and folder not in substitute.texts and not any(map(substitute.has, folder.rglob("*"))):
         inside = f"; skipped {skipped_notes[0].subject}: {skipped_notes[0].reason}" if skipped_notes else ""
         raise ScenarioError(str(folder), f"the folder contains no {', '.join(SUFFIXES)} file{inside}")
     notes += skipped_notes
     packed_bytes = unpacked_bytes = 0
     for file in _without_overlays(chosen, folder, notes):
-        data = _decompressed(str(file), packed := _bytes_of(file))
+        data = _decompress_layers(str(file), packed := _read_bytes(file))
         if data is not packed:
-            from gxsim.loader.files.archives import check_growth  # start-up time
+            from gxsim.loader.files.archives import check_expansion  # start-up time
 
             packed_bytes, unpacked_bytes = packed_bytes + len(packed), unpacked_bytes + len(data)
-            check_growth(str(folder), packed_bytes, unpacked_bytes)
-        yield _in_file(Text(str(file), _utf8(str(file), data), named=False), file, packed)
+            check_expansion(str(folder), packed_bytes, unpacked_bytes)
+        yield _link_to_file(InputText(str(file), _to_utf8(str(file), data), named=False), file, packed)
 
 
-def _is_of_unused_kustomization(path: Path, folder: Path, substitute: Substitute) -> bool:
+def _is_in_unused_kustomization(path: Path, folder: Path, substitute: FolderOverride) -> bool:
     """Return True if *path* belongs to a kustomization that was not rendered, such as an optional component."""
     files = (folder / part / name for part in path.relative_to(folder).parents for name in KUSTOMIZATIONS)
     return any(file.is_file() and not substitute.has(file) for file in files)
 
 
-def _in_file(text: Text, file: Path, content: bytes) -> Text:
+def _link_to_file(text: InputText, file: Path, content: bytes) -> InputText:
     """Set ``stored`` on a large *text* that is the unchanged *content* of a regular file. Pipes cannot be reread."""
     if text.data is not content or len(content) < LARGE_BYTES or not file.is_file():
         return text
-    return replace(text, stored=_stored(file.absolute()))
+    return replace(text, stored=_stat(file.absolute()))
 
 
-def large_file(path: str | Path) -> StoredFile | None:
+def stat_large_file(path: str | Path) -> StoredFile | None:
     """Return the size and modification time of *path* if it is a large file, otherwise None."""
     with suppress(OSError, ValueError):  # reported when it is read
-        if str(path) != STDIN and (file := _stored(Path(path).absolute())).size_bytes >= LARGE_BYTES:
+        if str(path) != STDIN and (file := _stat(Path(path).absolute())).size_bytes >= LARGE_BYTES:
             return file
     return None
 
 
-def _stored(file: Path) -> StoredFile:
+def _stat(file: Path) -> StoredFile:
     status = file.stat()
     return StoredFile(file, status.st_size, status.st_mtime_ns)
 
@@ -255,7 +264,7 @@ def _why_not_followed(parts: tuple[str, ...], *, is_folder: bool) -> str:
         return ""
     if is_folder:
         return "symbolic links to folders are not followed; pass it with -f to include it"
-    return "symbolic link, not followed" if _is_manifest(parts[-1]) or "." not in parts[-1] else ""
+    return "symbolic link, not followed" if _has_manifest_suffix(parts[-1]) or "." not in parts[-1] else ""
 
 
 def _why_skipped(parts: tuple[str, ...], read_head: Callable[[], bytes]) -> str:
@@ -265,29 +274,29 @@ def _why_skipped(parts: tuple[str, ...], read_head: Callable[[], bytes]) -> str:
     """
     name = parts[-1].lower()
     if _is_hidden(parts):
-        is_tool_file = any(part.startswith(_OF_TOOLS) for part in parts)
-        looks_like_input = not is_tool_file and _is_manifest(name) and _may_be_manifest(read_head())
+        is_tool_file = any(part.startswith(_TOOL_PREFIXES) for part in parts)
+        looks_like_input = not is_tool_file and _has_manifest_suffix(name) and _may_be_manifest(read_head())
         return "hidden files and folders are skipped; pass it with -f to include it" if looks_like_input else ""
     if name.endswith(_ARCHIVES):
         return "archives inside a folder are skipped; pass it with -f to include it"
     is_text = name.endswith(_TEXT) and name.removesuffix(_TEXT).endswith(SUFFIXES)
-    if is_text or (not name.endswith(_NO_INPUT) and _may_be_manifest(read_head())):
+    if is_text or (not name.endswith(_DOC_SUFFIXES) and _may_be_manifest(read_head())):
         return "not a .yaml, .yml or .json file; pass it with -f to include it"
-    if not name.endswith(_NO_INPUT) and is_usage(_decoded(read_head()).encode()):
+    if not name.endswith(_DOC_SUFFIXES) and is_usage(_decode_head(read_head()).encode()):
         return "usage data inside a folder or archive is skipped; pass it with -f to include it"
     return ""
 
 
 def _may_be_manifest(head: bytes) -> bool:
     """Return True if a file that starts with *head* is compressed or has an ``apiVersion``, in any encoding."""
-    return head.startswith(_COMPRESSED_MAGIC) or bool(_HEADER.search(_decoded(head)))
+    return head.startswith(_COMPRESSED_MAGIC) or bool(_HEADER.search(_decode_head(head)))
 
 
-def _decoded(head: bytes) -> str:
+def _decode_head(head: bytes) -> str:
     return head.decode(json.detect_encoding(head), "ignore")
 
 
-def _begin_of(file: Path) -> bytes:
+def _read_head(file: Path) -> bytes:
     with suppress(OSError), file.open("rb") as opened:
         return opened.read(_FIRST_BYTES)
     return b""
@@ -305,55 +314,55 @@ def _without_overlays(files: list[Path], folder: Path, notes: list[Note]) -> lis
     overlay_folder = folder.joinpath(*parts[: parts.index("overlays") + 1])
     reason = f"overlays are alternative environments; choose one, such as -f {overlays[0].parent}"
     named = (str(overlay_folder), str(overlays[0].parent))
-    notes.append(recorded(Note(category=NO_EFFECT, subject=str(overlay_folder), reason=reason, files=named)))
+    notes.append(record_skipped(Note(category=NO_EFFECT, subject=str(overlay_folder), reason=reason, files=named)))
     chosen = set(files) - set(overlays)
     return [file for file in files if file in chosen]
 
 
-def _unpacked(name: str, data: bytes, notes: list[Note]) -> Iterator[Text]:
+def _unpack(name: str, data: bytes, notes: list[Note]) -> Iterator[InputText]:
     """Yield the members of an archive, or else *data* as one text. The format is detected from the content."""
-    packed_bytes, data = len(data), _decompressed(name, data)
+    packed_bytes, data = len(data), _decompress_layers(name, data)
     if not data.startswith(b"PK\x03\x04") and data[257:262] != b"ustar":
         is_csv = ".csv" in Path(name.lower()).suffixes
-        yield Text(name, _utf8(name, data, EXCEL_ENCODING if is_csv else ""), named=True)
+        yield InputText(name, _to_utf8(name, data, EXCEL_ENCODING if is_csv else ""), named=True)
         return
-    from gxsim.loader.files.archives import check_growth, members  # start-up time
+    from gxsim.loader.files.archives import archive_members, check_expansion  # start-up time
 
     count = unpacked_bytes = 0
-    for member, content in members(name, data, packed_bytes):
+    for member, content in archive_members(name, data, packed_bytes):
         parts, inner = PurePosixPath(member).parts or (member,), f"{name}/{member.removeprefix('./')}"
         if content is None:
             reason = _why_not_followed(parts, is_folder=False)
-        elif _is_manifest(member) and not _is_hidden(parts):
+        elif _has_manifest_suffix(member) and not _is_hidden(parts):
             count += 1
-            text = _decompressed(inner, content, packed_bytes)
+            text = _decompress_layers(inner, content, packed_bytes)
             unpacked_bytes += len(text)
-            check_growth(name, packed_bytes, unpacked_bytes)
-            yield Text(inner, _utf8(inner, text), named=False)
+            check_expansion(name, packed_bytes, unpacked_bytes)
+            yield InputText(inner, _to_utf8(inner, text), named=False)
             continue
         else:
             reason = _why_skipped(parts, BytesIO(content[:_FIRST_BYTES]).getvalue)
         if reason:
-            notes.append(skipped(inner, reason))
+            notes.append(note_skipped_file(inner, reason))
     if not count:
         raise ScenarioError(name, f"the archive contains no {', '.join(SUFFIXES)} file")
 
 
-def _decompressed(name: str, data: bytes, packed_bytes: int = 0) -> bytes:
+def _decompress_layers(name: str, data: bytes, packed_bytes: int = 0) -> bytes:
     """Remove all compression layers from *data*. *packed_bytes* is the size of its archive, if it has one."""
     if not data.startswith(_COMPRESSED_MAGIC):
         return data
-    from gxsim.loader.files.archives import decompressed  # start-up time
+    from gxsim.loader.files.archives import decompress  # start-up time
 
     packed_bytes = packed_bytes or len(data)
-    for _ in range(_MOST_LAYERS):
-        data = decompressed(name, data, packed_bytes)
+    for _ in range(_MAX_COMPRESSION_LAYERS):
+        data = decompress(name, data, packed_bytes)
         if not data.startswith(_COMPRESSED_MAGIC):
             return data
-    raise ScenarioError(name, f"more than {_MOST_LAYERS} layers of compression; extract it first")
+    raise ScenarioError(name, f"more than {_MAX_COMPRESSION_LAYERS} layers of compression; extract it first")
 
 
-def _is_manifest(name: str) -> bool:
+def _has_manifest_suffix(name: str) -> bool:
     name = name.lower()
     while name.endswith(_COMPRESSED):
         name = name.rpartition(".")[0]
@@ -365,7 +374,7 @@ def _is_hidden(parts: tuple[str, ...]) -> bool:
     return any((part.startswith(".") and part not in (".", "..")) or part == "__MACOSX" for part in parts)
 
 
-def _utf8(name: str, data: bytes, otherwise: str = "") -> bytes:
+def _to_utf8(name: str, data: bytes, otherwise: str = "") -> bytes:
     """Convert *data* to UTF-8 without byte-order marks. *otherwise* is the fallback encoding.
 
     UTF-16 and UTF-32 are detected by their marks or zero bytes. PowerShell before version 6 redirects output as UTF-16.
@@ -384,4 +393,4 @@ def _utf8(name: str, data: bytes, otherwise: str = "") -> bytes:
         raise ScenarioError(f"{name}:{line}", problem) from None
     if encoding == "utf-8" and "\ufeff" not in text:
         return data
-    return _MARK.sub("", text).encode()
+    return _BYTE_ORDER_MARK.sub("", text).encode()

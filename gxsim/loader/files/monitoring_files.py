@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
-from gxsim.loader.files.bundled_files import carried
+from gxsim.loader.files.bundled_files import read_bundled
 from gxsim.loader.files.documents import Document
 from gxsim.model.base.notes import NO_EFFECT, Note
 
@@ -18,13 +18,13 @@ OPERATOR_KINDS = (
     *("Alertmanager", "AlertmanagerConfig"),
 )
 # The fields of Config in prometheus config/config.go.
-OF_PROMETHEUS = (
+PROMETHEUS_CONFIG_FIELDS = (
     *("global", "runtime", "alerting", "rule_files", "scrape_config_files", "scrape_configs"),
     *("storage", "tracing", "remote_write", "remote_read", "otlp"),
 )
 
 
-def format_of(value: Any, *, is_meant: bool = False) -> str:
+def detect_monitoring_format(value: Any, *, is_meant: bool = False) -> str:
     """Return RULES, PROMETHEUS or ALERTMANAGER if *value* is such a file, otherwise "".
 
     Other programs, such as Promtail and Helm, use the same field names. If the user named the file (*is_meant*), it
@@ -37,7 +37,7 @@ def format_of(value: Any, *, is_meant: bool = False) -> str:
         has_rules = any(isinstance(group, dict) and "rules" in group for group in groups)
         return RULES if is_meant or has_rules else ""
     if not value.keys().isdisjoint(("scrape_configs", "rule_files", "alerting")):
-        return PROMETHEUS if is_meant or value.keys() <= set(OF_PROMETHEUS) else ""
+        return PROMETHEUS if is_meant or value.keys() <= set(PROMETHEUS_CONFIG_FIELDS) else ""
     return ALERTMANAGER if "route" in value and (is_meant or "receivers" in value) else ""
 
 
@@ -60,13 +60,13 @@ def has_rules_outside_groups(value: Any) -> bool:
     return any(is_rule(entry) or is_group(entry) for entry in (value if isinstance(value, list) else [value]))
 
 
-def files_beside(document: Document, pattern: str) -> list[Path]:
+def resolve_rule_files(document: Document, pattern: str) -> list[Path]:
     """Return the files that match a ``rule_files`` *pattern*, relative to the prometheus.yml in *document*.
 
     An absolute path refers to the container and matches nothing.
     """
     folder = Path(document.file).parent
-    return carried("pattern", folder / pattern, lambda: _files_in(folder, pattern))
+    return read_bundled("pattern", folder / pattern, lambda: _files_in(folder, pattern))
 
 
 def _files_in(folder: Path, pattern: str) -> list[Path]:
@@ -79,10 +79,10 @@ def named_rule_files(documents: Iterable[Document]) -> Iterator[Path]:
     for document in documents:
         patterns = document.value.get("rule_files")
         for pattern in patterns if isinstance(patterns, list) else ():
-            yield from files_beside(document, str(pattern))
+            yield from resolve_rule_files(document, str(pattern))
 
 
-def is_of_operator(document: Document) -> bool:
+def is_operator_object(document: Document) -> bool:
     """Return True if *document* is a Prometheus Operator object with a spec. Snapshots omit these specs."""
     if document.kind not in OPERATOR_KINDS or "spec" not in document.value:
         return False
@@ -90,6 +90,6 @@ def is_of_operator(document: Document) -> bool:
     return is_in_group and isinstance(document.value.get("metadata"), dict)
 
 
-def note_on(document: Document) -> Note:
+def note_on_monitoring_file(document: Document) -> Note:
     """Build the note that a monitoring file has no effect in commands that evaluate no alerts."""
     return Note(category=NO_EFFECT, subject=document.file, reason=ONLY_FOR_ALERTS, files=(document.file,))

@@ -3,15 +3,15 @@
 import re
 from collections.abc import Iterable, Sequence
 
-from gxsim.errors import ScenarioError, with_short_numbers
-from gxsim.kube.apiserver.field_errors import Violation
-from gxsim.loader.files.documents import Document, steps, subject_of, value_at
+from gxsim.errors import ScenarioError, abbreviate_long_numbers
+from gxsim.kube.apiserver.field_errors import FieldError
+from gxsim.loader.files.documents import Document, describe_document, split_path, value_at
 from gxsim.model.base.notes import LEFT_OUT, NO_EFFECT, Note
 
 _VARIABLE = re.compile(r"\$\{(\w+)\}")
 
 
-class Flaws:
+class ProblemCollector:
     """Notes on the objects of one input. With *strict*, the first problem raises a ScenarioError instead.
 
     With *allow_all_rejected*, a rejected manifest is a valid result, so the input needs no accepted object.
@@ -31,7 +31,7 @@ class Flaws:
 
         Raise if it is *needed* for a right answer.
         """
-        subject, reason = subject_of(document), with_short_numbers(reason)
+        subject, reason = describe_document(document), abbreviate_long_numbers(reason)
         where = f"{document.at(path)}: {subject}" if isinstance(document.value, dict) else document.source
         error = ScenarioError(where, reason)
         if self._strict or needed:
@@ -45,12 +45,12 @@ class Flaws:
                 source=document.at(path),
                 first=True,
                 field_path=tuple(path),
-                rejection=with_short_numbers(rejection),
+                rejection=abbreviate_long_numbers(rejection),
             )
         )
 
-    def refuse(
-        self, document: Document, violations: Sequence[Violation], *, needed: bool = False, is_update: bool = False
+    def reject(
+        self, document: Document, violations: Sequence[FieldError], *, needed: bool = False, is_update: bool = False
     ) -> None:
         """Leave out an object or update that the API server rejects, at the line of the first violation."""
         first = violations[0]
@@ -61,20 +61,22 @@ class Flaws:
         path = f"{first.path}: " if first.path else ""
         problem = f"{path}{first.message}{hint}"
         effect = "; the live object is unchanged" if is_update and not variable else ""
-        self.leave_out(document, steps(first.path), problem + effect + more, needed=needed, rejection=problem + more)
-        has_variable = variable or _VARIABLE.search(str(value_at(document.value, steps(first.path))))
+        self.leave_out(
+            document, split_path(first.path), problem + effect + more, needed=needed, rejection=problem + more
+        )
+        has_variable = variable or _VARIABLE.search(str(value_at(document.value, split_path(first.path))))
         if not has_variable and not document.is_live:
             self._has_rejected_manifest = True
 
-    def drop_field(self, document: Document, field: Violation) -> None:
+    def drop_field(self, document: Document, field: FieldError) -> None:
         """Note an unknown field, which is dropped as the API server would drop it."""
         hint = f"; {field.hint}" if field.hint else ""
-        reason, where = f"{field.path}: {field.message}{hint}", document.at(steps(field.path))
+        reason, where = f"{field.path}: {field.message}{hint}", document.at(split_path(field.path))
         if self._strict:
-            raise ScenarioError(f"{where}: {subject_of(document)}", reason)
-        self.notes.append(Note(category=NO_EFFECT, subject=subject_of(document), reason=reason, source=where))
+            raise ScenarioError(f"{where}: {describe_document(document)}", reason)
+        self.notes.append(Note(category=NO_EFFECT, subject=describe_document(document), reason=reason, source=where))
 
-    def check_rest(self, accepted_count: int) -> None:
+    def raise_if_nothing_left(self, accepted_count: int) -> None:
         """Raise the first problem if no object was accepted."""
         if (
             self._first is not None
@@ -84,17 +86,17 @@ class Flaws:
             raise self._first
 
 
-def refuse_left_out(notes: Iterable[Note]) -> None:
+def raise_if_any_left_out(notes: Iterable[Note]) -> None:
     """Raise a ScenarioError for the first object that was left out."""
     for note in notes:
         if note.category == LEFT_OUT:
             raise ScenarioError(f"{note.source}: {note.subject}" if note.source else note.subject, note.reason)
 
 
-def refuse_if_left_out(notes: Iterable[Note], name: str) -> None:
+def raise_if_left_out(notes: Iterable[Note], name: str) -> None:
     """Raise ScenarioError if an object called *name*, such as ``shop/web``, was left out.
 
     Call this when a name is not found, so that the error points at the invalid manifest and not at the name.
     """
     name = name.rpartition("/")[2]
-    refuse_left_out(note for note in notes if note.subject.endswith((f"/{name}", f" {name}")))
+    raise_if_any_left_out(note for note in notes if note.subject.endswith((f"/{name}", f" {name}")))

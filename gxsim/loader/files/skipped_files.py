@@ -20,7 +20,7 @@ def skipped_files() -> Iterator[list[Note]]:
         _SKIPPED.reset(token)
 
 
-def recorded(note: Note) -> Note:
+def record_skipped(note: Note) -> Note:
     """Add *note* to the active ``skipped_files`` list, if there is one, and return it."""
     _SKIPPED.get([]).append(note)
     return note

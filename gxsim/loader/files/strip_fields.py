@@ -8,10 +8,10 @@ from typing import Any, TypedDict
 
 import msgspec
 
-from gxsim.kube.apiserver.merge import is_of_applier
+from gxsim.kube.apiserver.merge import is_applier_entry
 
 # CRD schemas and old templates are among the largest objects in a cluster.
-_OF_DEFINITIONS = ("group", "names", "scope")  # the only CRD spec fields that are read
+_CRD_SPEC_FIELDS = ("group", "names", "scope")  # the only CRD spec fields that are read
 _HELM_RELEASE = "helm.sh/release.v1"  # the Secret type that holds a packed chart (helm pkg/storage/driver/secrets.go)
 
 
@@ -23,7 +23,7 @@ class _Condition(TypedDict, total=False):
     lastTransitionTime: Any
 
 
-class _Run(TypedDict, total=False):
+class _ContainerState(TypedDict, total=False):
     startedAt: Any
     finishedAt: Any
     reason: Any
@@ -33,8 +33,8 @@ class _ContainerStatus(TypedDict, total=False):
     name: Any
     ready: Any
     restartCount: Any
-    state: dict[str, _Run | None] | None
-    lastState: dict[str, _Run | None] | None
+    state: dict[str, _ContainerState | None] | None
+    lastState: dict[str, _ContainerState | None] | None
     resources: Any
     allocatedResources: Any
 
@@ -56,13 +56,13 @@ def drop_unread(obj: dict[str, Any]) -> None:
     """Remove unused fields from the live *obj* in place. Its field types must already have been checked."""
     kind, metadata = obj["kind"], obj["metadata"]
     if kind != "Namespace" and isinstance(managers := metadata.get("managedFields"), list):
-        metadata["managedFields"] = [entry for entry in managers if isinstance(entry, dict) and is_of_applier(entry)]
+        metadata["managedFields"] = [entry for entry in managers if isinstance(entry, dict) and is_applier_entry(entry)]
     if kind == "Pod":
         if obj.get("apiVersion") == "v1" and obj.get("status"):
             obj["status"] = msgspec.convert(obj["status"], _PodStatus)
     elif kind == "Secret" and obj.get("type") == _HELM_RELEASE:
         obj.pop("data", None)
     elif kind == "CustomResourceDefinition" and isinstance(spec := obj.get("spec"), dict):
-        obj["spec"] = {name: spec[name] for name in _OF_DEFINITIONS if name in spec}
+        obj["spec"] = {name: spec[name] for name in _CRD_SPEC_FIELDS if name in spec}
     elif kind == "ControllerRevision" and str(obj.get("apiVersion")).startswith("apps/"):
         obj.pop("data", None)

@@ -16,7 +16,7 @@ from msgspec.structs import FieldInfo, fields
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import Document, dotted_path
-from gxsim.loader.files.fields import unknown_name
+from gxsim.loader.files.fields import suggest_name
 
 T = TypeVar("T")
 Path = tuple[str | int, ...]
@@ -31,7 +31,7 @@ _PLAIN = {
 }
 
 
-class Misfit(ScenarioError, ValueError):
+class InvalidFieldError(ScenarioError, ValueError):
     """A value that does not match its declared type. ``steps`` is the path to it."""
 
     def __init__(self, steps: Path, problem: str):
@@ -53,74 +53,76 @@ def read_typed(cls: type[T], document: Document, value: Any, path: Path = ()) ->
     Raises ScenarioError with file, line and path for an unknown, missing or wrongly typed field.
     """
     try:
-        return exactly_typed(cls, value, path)
-    except Misfit as error:
+        return convert_exact(cls, value, path)
+    except InvalidFieldError as error:
         raise document.error(error.steps, error.problem) from None
 
 
-def exactly_typed(cls: type[T], value: Any, path: Path = ()) -> T:
+def convert_exact(cls: type[T], value: Any, path: Path = ()) -> T:
     """Convert *value*, found at *path*, to *cls*. Raises InvalidFieldError, also for unknown fields."""
     try:
-        result = typed(cls, value)
-        for unknown in _strangers(cls, value, ()):
+        result = convert_typed(cls, value)
+        for unknown in _unknown_fields(cls, value, ()):
             raise unknown
-    except Misfit as error:
-        raise Misfit((*path, *error.steps), error.problem) from None
+    except InvalidFieldError as error:
+        raise InvalidFieldError((*path, *error.steps), error.problem) from None
     return result
 
 
-def typed(cls: type[T], value: Any, *, strict: bool = True) -> T:
+def convert_typed(cls: type[T], value: Any, *, strict: bool = True) -> T:
     """Convert *value* to *cls*, ignoring unknown fields. Raises InvalidFieldError.
 
     Unless *strict*, strings are accepted as numbers, as in CSV.
     """
     try:
-        return convert(value, cls, strict=strict, dec_hook=_of)
+        return convert(value, cls, strict=strict, dec_hook=_decode_custom)
     except ValidationError as error:
-        raise _misfit(cls, value, (), error, strict) from None
+        raise _explain_error(cls, value, (), error, strict) from None
 
 
-def _of(cls: Any, value: Any) -> Any:
+def _decode_custom(cls: Any, value: Any) -> Any:
     return cls.of(value)
 
 
-def _misfit(kind: Any, value: Any, path: Path, error: ValidationError, strict: bool) -> Misfit:
+def _explain_error(kind: Any, value: Any, path: Path, error: ValidationError, strict: bool) -> InvalidFieldError:
     """Describe the innermost part of *value* that does not match the type *kind*. *error* is for the whole value."""
-    for step, part, part_kind in _parts(kind, value):
+    for step, part, part_kind in _typed_children(kind, value):
         try:
-            convert(part, part_kind, strict=strict, dec_hook=_of)
+            convert(part, part_kind, strict=strict, dec_hook=_decode_custom)
         except ValidationError as inner:
-            return _misfit(part_kind, part, (*path, step), inner, strict)
-    plain = _plain(kind)
-    declared = _declared(plain)
+            return _explain_error(part_kind, part, (*path, step), inner, strict)
+    plain = _unwrap(kind)
+    declared = _struct_fields(plain)
     if get_origin(plain) is Literal:
-        return Misfit(path, f"unknown value {value!r}; {unknown_name(value, get_args(plain))}")
+        return InvalidFieldError(path, f"unknown value {value!r}; {suggest_name(value, get_args(plain))}")
     if isinstance(value, dict) and declared:
         missing = next((name for name, field in declared.items() if field.required and name not in value), None)
         if missing is None:
-            return Misfit(path, str(error))  # from the type's __post_init__
+            return InvalidFieldError(path, str(error))  # from the type's __post_init__
         misspelt = get_close_matches(missing, [name for name in value if name not in declared], n=1)
         if misspelt:
-            return Misfit((*path, *misspelt), f"unknown field; did you mean {missing!r}?")
-        return Misfit(path, f"missing field {missing!r}")
+            return InvalidFieldError((*path, *misspelt), f"unknown field; did you mean {missing!r}?")
+        return InvalidFieldError(path, f"missing field {missing!r}")
     if isinstance(plain, type) and plain not in _PLAIN and not declared:
-        return Misfit(path, str(error))  # from the class's `of`
-    return Misfit(path, f"expected {_expected(kind)}, got {value!r:.60}")
+        return InvalidFieldError(path, str(error))  # from the class's `of`
+    return InvalidFieldError(path, f"expected {_expected(kind)}, got {value!r:.60}")
 
 
-def _strangers(kind: Any, value: Any, path: Path) -> Iterator[Misfit]:
+def _unknown_fields(kind: Any, value: Any, path: Path) -> Iterator[InvalidFieldError]:
     """Yield an error for each undeclared field in *value*, recursively."""
-    if isinstance(value, dict) and (declared := _declared(_plain(kind))):
+    if isinstance(value, dict) and (declared := _struct_fields(_unwrap(kind))):
         names = (name for name in value if name not in declared)
-        yield from (Misfit((*path, name), f"unknown field; {unknown_name(name, list(declared))}") for name in names)
-    for step, part, part_kind in _parts(kind, value):
-        yield from _strangers(part_kind, part, (*path, step))
+        yield from (
+            InvalidFieldError((*path, name), f"unknown field; {suggest_name(name, list(declared))}") for name in names
+        )
+    for step, part, part_kind in _typed_children(kind, value):
+        yield from _unknown_fields(part_kind, part, (*path, step))
 
 
-def _parts(kind: Any, value: Any) -> Iterator[tuple[str | int, Any, Any]]:
+def _typed_children(kind: Any, value: Any) -> Iterator[tuple[str | int, Any, Any]]:
     """Yield the key or index, value and declared type of each child of *value*."""
-    plain = _plain(kind)
-    declared, arguments = _declared(plain), get_args(plain)
+    plain = _unwrap(kind)
+    declared, arguments = _struct_fields(plain), get_args(plain)
     if isinstance(value, dict):
         if declared:
             yield from ((name, value[name], field.type) for name, field in declared.items() if name in value)
@@ -132,18 +134,18 @@ def _parts(kind: Any, value: Any) -> Iterator[tuple[str | int, Any, Any]]:
 
 
 @cache
-def _declared(plain: Any) -> dict[str, FieldInfo]:
+def _struct_fields(plain: Any) -> dict[str, FieldInfo]:
     """Return the fields of a Struct type by YAML name, or {} for any other type."""
     is_struct = isinstance(plain, type) and issubclass(plain, Struct)
     return {field.encode_name: field for field in fields(plain)} if is_struct else {}
 
 
-def _plain(kind: Any) -> Any:
+def _unwrap(kind: Any) -> Any:
     """Strip ``Annotated`` and ``| None`` from a type."""
     if get_origin(kind) is Annotated:
-        return _plain(get_args(kind)[0])
+        return _unwrap(get_args(kind)[0])
     if get_origin(kind) in (types.UnionType, Union):
-        return _plain(get_args(kind)[0])
+        return _unwrap(get_args(kind)[0])
     return kind
 
 
@@ -152,5 +154,5 @@ def _expected(kind: Any) -> str:
     if get_origin(kind) in (types.UnionType, Union):
         return _expected(get_args(kind)[0])
     descriptions = (meta.description for meta in getattr(kind, "__metadata__", ()) if isinstance(meta, Meta))
-    plain = _plain(kind)
+    plain = _unwrap(kind)
     return next(filter(None, descriptions), None) or _PLAIN.get(get_origin(plain) or plain, "a mapping")

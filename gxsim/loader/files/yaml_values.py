@@ -14,9 +14,9 @@ from typing import Any, NamedTuple
 import yaml
 from yaml.composer import Composer
 
-from gxsim.model.base.input_limits import TIMES, at_most
+from gxsim.model.base.input_limits import LIMIT_FACTOR, format_limit
 
-Repeated = tuple[int, str]  # the line and name of a duplicate key
+DuplicateKey = tuple[int, str]  # the line and name of a duplicate key
 
 _Loader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _PLAIN = "plain"  # the tag given to untagged, unquoted scalars
@@ -29,12 +29,12 @@ _WORDS: dict[str, Any] = {
     **dict.fromkeys(("false", "False", "FALSE", "no", "No", "NO", "off", "Off", "OFF"), False),
 }
 # goyaml.v2 rejects documents of this many values if most come from aliases (allowedAliasRatio in decode.go).
-MOST_VALUES = 4_000_000 * TIMES
-MOST_LETTERS = 50_000_000 * TIMES  # in those values; an API server accepts 3 MB per object
-MOST_DIGITS = 300  # a longer number does not fit a float
+MAX_VALUES = 4_000_000 * LIMIT_FACTOR
+MAX_CHARACTERS = 50_000_000 * LIMIT_FACTOR  # in those values; an API server accepts 3 MB per object
+MAX_DIGITS = 300  # a longer number does not fit a float
 # These prevent parsing a document's lines separately: a directive, and line breaks that only YAML counts.
 _ACROSS_LINES = (b"%TAG", *(end.encode() for end in "\x85\u2028\u2029"))
-_BEGUN = object()  # placeholder for a value that is still being built
+_IN_PROGRESS = object()  # placeholder for a value that is still being built
 _NOT_FINITE = re.compile(r"[-+]?\.(inf|Inf|INF)|\.(nan|NaN|NAN)")
 _INTEGER = re.compile(r"([-+]?)(?:0b([01]+)|0[xX]([0-9a-fA-F]+)|0[oO]?([0-7]+)|(0|[1-9][0-9]*))")
 _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?")
@@ -59,7 +59,7 @@ class YamlDocument(NamedTuple):
     value: Any
     line: int
     node: yaml.Node | bytes
-    repeated: list[Repeated]
+    repeated: list[DuplicateKey]
     appended: bool
 
 
@@ -75,13 +75,13 @@ def yaml_documents(text: bytes, *, has_aliases: bool = True) -> list[YamlDocumen
     except RecursionError:
         raise YamlError("nested too deeply") from None
     try:
-        return list(_documents(_AnchorsAgain, text, has_aliases=has_aliases))
+        return list(_documents(_AnchorRedefiningLoader, text, has_aliases=has_aliases))
     except yaml.YAMLError as error:
         raise _error(error) from None
 
 
 @functools.lru_cache(maxsize=16)
-def node_of(text: bytes) -> yaml.Node:
+def compose_node(text: bytes) -> yaml.Node:
     """Return the node tree of the first document in *text*."""
     loader = _KubernetesLoader(text)
     loader.check_node()
@@ -100,7 +100,7 @@ def child(node: yaml.Node | None, step: str | int) -> yaml.Node | None:
     return None
 
 
-def can_be_cut(text: bytes) -> bool:
+def can_split_by_lines(text: bytes) -> bool:
     """Return True if a range of lines of *text* has the same meaning when parsed alone."""
     return not any(mark in text for mark in _ACROSS_LINES)
 
@@ -108,13 +108,13 @@ def can_be_cut(text: bytes) -> bool:
 def _documents(loader_class: Any, text: bytes, *, has_aliases: bool) -> Iterator[YamlDocument]:
     loader = loader_class(text)
     expanded = Counter[str]()
-    lines = text.splitlines(keepends=True) if loader_class is _KubernetesLoader and can_be_cut(text) else []
+    lines = text.splitlines(keepends=True) if loader_class is _KubernetesLoader and can_split_by_lines(text) else []
     try:
         while loader.check_node():
-            nodes = _appended(loader.get_node())
+            nodes = _split_concatenated(loader.get_node())
             for index, node in enumerate(nodes):
-                repeated: list[Repeated] = []
-                values = _Values(loader, repeated)
+                repeated: list[DuplicateKey] = []
+                values = _ValueBuilder(loader, repeated)
                 value = values.value(node)
                 if values.has_aliases:
                     if not has_aliases:
@@ -134,26 +134,28 @@ def _check_aliases(node: yaml.Node, expanded: Counter[str], text_length: int) ->
 
     A file may always have as many values as it has characters, because each value takes at least one.
     """
-    for unit, size, bound in zip(("values", "letters"), _size(node, {}), (MOST_VALUES, MOST_LETTERS), strict=True):
+    for unit, size, bound in zip(
+        ("values", "letters"), _expanded_size(node, {}), (MAX_VALUES, MAX_CHARACTERS), strict=True
+    ):
         expanded[unit] += size
         limit = max(bound, text_length)
         if expanded[unit] > limit:
-            raise YamlError(f"aliases expand to {expanded[unit]:,} {unit}; expected {at_most(limit)}", 1)
+            raise YamlError(f"aliases expand to {expanded[unit]:,} {unit}; expected {format_limit(limit)}", 1)
 
 
-def _size(node: yaml.Node, memo: dict[int, tuple[int, int]]) -> tuple[int, int]:
+def _expanded_size(node: yaml.Node, memo: dict[int, tuple[int, int]]) -> tuple[int, int]:
     """Count the values and characters of *node* with all aliases expanded. *memo* is keyed by node id."""
     if isinstance(node, yaml.ScalarNode):
         return 1, len(node.value)
     if id(node) not in memo:
         mapping = isinstance(node, yaml.MappingNode)
-        sizes = [_size(item[1] if mapping else item, memo) for item in node.value]
-        keys = sum(_size(key, memo)[1] for key, _ in node.value) if mapping else 0
+        sizes = [_expanded_size(item[1] if mapping else item, memo) for item in node.value]
+        keys = sum(_expanded_size(key, memo)[1] for key, _ in node.value) if mapping else 0
         memo[id(node)] = 1 + sum(values for values, _ in sizes), keys + sum(letters for _, letters in sizes)
     return memo[id(node)]
 
 
-def _appended(root: yaml.Node) -> list[yaml.Node]:
+def _split_concatenated(root: yaml.Node) -> list[yaml.Node]:
     """Split a document into the objects that were concatenated without ``---``.
 
     ``kubectl get -o yaml >> FILE`` produces one mapping whose keys start over. A duplicate key inside an incomplete
@@ -197,7 +199,7 @@ class _KubernetesLoader(_Loader):
         return _MAP if kind is yaml.MappingNode else _SEQ
 
 
-class _AnchorsAgain(Composer, _KubernetesLoader):
+class _AnchorRedefiningLoader(Composer, _KubernetesLoader):
     """A slower loader with the Python composer, which allows an anchor to be redefined."""
 
     def __init__(self, text: bytes):
@@ -210,29 +212,29 @@ class _AnchorsAgain(Composer, _KubernetesLoader):
         return super().compose_node(parent, index)
 
 
-class _Values:
+class _ValueBuilder:
     """Builds plain values from the nodes of one document. All aliases of a node share one value."""
 
-    def __init__(self, loader: Any, repeated: list[Repeated]):
+    def __init__(self, loader: Any, repeated: list[DuplicateKey]):
         self._loader = loader
         self._repeated = repeated
-        self._made: dict[int, Any] = {}
+        self._built: dict[int, Any] = {}
         self.has_aliases = False
 
     def value(self, node: yaml.Node) -> Any:
         tag = node.tag
         if tag == _PLAIN:
-            return _scalar(node.value)
+            return _resolve_scalar(node.value)
         if isinstance(node, yaml.ScalarNode):
             return self._loader.construct_object(node, deep=True) if tag in _RESOLVED else node.value
-        result = self._made.get(id(node))
-        if result is _BEGUN:
+        result = self._built.get(id(node))
+        if result is _IN_PROGRESS:
             raise yaml.MarkedYAMLError(problem="recursive alias", problem_mark=node.start_mark)
         if result is None:
-            self._made[id(node)] = _BEGUN
+            self._built[id(node)] = _IN_PROGRESS
             is_mapping = isinstance(node, yaml.MappingNode)
             result = self._mapping(node) if is_mapping else [self.value(item) for item in node.value]
-            self._made[id(node)] = result
+            self._built[id(node)] = result
         else:
             self.has_aliases = True
         return result
@@ -246,7 +248,7 @@ class _Values:
                 if key == "<<":
                     merged += value_node.value if value_node.tag == _SEQ else [value_node]
                     continue
-                key = _key(key)
+                key = _json_key(key)
             elif not isinstance(key, str):
                 raise yaml.MarkedYAMLError(
                     problem="a key must not be a list or a mapping", problem_mark=key_node.start_mark
@@ -262,20 +264,20 @@ class _Values:
 
 
 @functools.lru_cache(maxsize=1 << 12)
-def _key(text: str) -> str:
+def _json_key(text: str) -> str:
     """Convert a key as JSON would: ``8080: x`` has the key "8080", and ``on: x`` the key "true"."""
-    value = _scalar(text)
+    value = _resolve_scalar(text)
     if isinstance(value, bool) or value is None:
         return {True: "true", False: "false", None: "null"}[value]
     return str(value)
 
 
 @functools.lru_cache(maxsize=1 << 16)
-def _scalar(text: str) -> Any:
+def _resolve_scalar(text: str) -> Any:
     """Convert an unquoted scalar to None, a bool, a number or a string."""
     if text in _WORDS:
         return _WORDS[text]
-    if text[0] not in "+-.0123456789" or len(text) > MOST_DIGITS:
+    if text[0] not in "+-.0123456789" or len(text) > MAX_DIGITS:
         return text
     if _NOT_FINITE.fullmatch(text):
         return float(text.replace(".", "", 1))

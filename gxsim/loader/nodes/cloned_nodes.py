@@ -7,73 +7,80 @@ from dataclasses import replace
 from typing import Any
 
 from gxsim.errors import Argument, ScenarioError
-from gxsim.loader.files.documents import Document, subject_of
-from gxsim.loader.files.fields import items_of, unknown_name
-from gxsim.loader.files.size_limits import MOST_NODES
-from gxsim.loader.nodes.node_shape import EXAMPLE, SOURCE, written_fields
-from gxsim.loader.nodes.typed_nodes import Present, without_types
+from gxsim.loader.files.documents import Document, describe_document
+from gxsim.loader.files.fields import as_list, suggest_name
+from gxsim.loader.files.size_limits import MAX_NODES
+from gxsim.loader.nodes.node_shape import EXAMPLE, SOURCE, split_shape
+from gxsim.loader.nodes.typed_nodes import ExistingNode, resolve_machine_type
 from gxsim.loader.objects.node_autoscalers import TAINTS
-from gxsim.model.base.input_limits import at_most
+from gxsim.model.base.input_limits import format_limit
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.model.k8s.node import Node, labels_of_twin
+from gxsim.model.k8s.node import Node, labels_for_clone
 
 CORDON = "node.kubernetes.io/unschedulable"  # the taint of a cordoned node
 # Taints that describe one node's current state: conditions and the cordon (kubernetes.io, "Taints and Tolerations"),
 # shutdown (k8s.io/cloud-provider api/well_known_taints.go) and Karpenter's disruption (pkg/apis/v1/taints.go).
-_PASSING = ("node.kubernetes.io/", "node.cloudprovider.kubernetes.io/", "karpenter.sh/disrupt", *TAINTS)
+_TRANSIENT_TAINT_PREFIXES = (
+    "node.kubernetes.io/",
+    "node.cloudprovider.kubernetes.io/",
+    "karpenter.sh/disrupt",
+    *TAINTS,
+)
 
 
-def is_lasting(key: str) -> bool:
+def is_pool_taint(key: str) -> bool:
     """Return True if a taint with this *key* belongs to the node pool, so that a new node has it too."""
-    return not key.startswith(_PASSING)
+    return not key.startswith(_TRANSIENT_TAINT_PREFIXES)
 
 
-def with_twins(documents: Sequence[Document], shapes: Sequence[str]) -> tuple[list[Document], list[str]]:
+def expand_node_clones(documents: Sequence[Document], shapes: Sequence[str]) -> tuple[list[Document], list[str]]:
     """Return *documents* plus the node clones that *shapes* request, and the remaining shapes. Raises ScenarioError."""
     result = list(documents)
-    texts = [text for shape in items_of(shapes) for text in plain_shapes(Argument("node_shapes", shape), documents)]
-    for shape in filter(asks_for_twins, texts):
-        where, nodes = Argument("node_shapes", shape), by_name(result, "Node")
-        name, count = name_and_count(where)
+    texts = [text for shape in as_list(shapes) for text in resolve_shape(Argument("node_shapes", shape), documents)]
+    for shape in filter(is_clone_shape, texts):
+        where, nodes = Argument("node_shapes", shape), documents_by_name(result, "Node")
+        name, count = parse_clone_shape(where)
         if not nodes:
             raise ScenarioError(where, "the input has no node to copy; specify one, for example ", EXAMPLE)
         if name.removeprefix("node/") not in nodes:
-            raise ScenarioError(where, f"node {name!r} not found; {unknown_name(name, list(nodes))}")
-        result += twins(result, nodes[name.removeprefix("node/")], count)
-    return result, [shape for shape in texts if not asks_for_twins(shape)]
+            raise ScenarioError(where, f"node {name!r} not found; {suggest_name(name, list(nodes))}")
+        result += clone_node_documents(result, nodes[name.removeprefix("node/")], count)
+    return result, [shape for shape in texts if not is_clone_shape(shape)]
 
 
-def plain_shapes(shape: Argument, documents: Sequence[Document]) -> list[str]:
+def resolve_shape(shape: Argument, documents: Sequence[Document]) -> list[str]:
     """Expand a *shape* that names a machine type or node, given the Nodes in *documents*. Raises ScenarioError."""
-    return without_types(shape, [Present.written(*entry) for entry in by_name(documents, "Node").items()])
+    return resolve_machine_type(
+        shape, [ExistingNode.from_document(*entry) for entry in documents_by_name(documents, "Node").items()]
+    )
 
 
-def asks_for_twins(shape: str) -> bool:
+def is_clone_shape(shape: str) -> bool:
     """Return True if *shape* has the field ``like``."""
-    return any(name == "like" for name, _ in written_fields(shape))
+    return any(name == "like" for name, _ in split_shape(shape))
 
 
-def name_and_count(shape: Argument) -> tuple[str, int]:
+def parse_clone_shape(shape: Argument) -> tuple[str, int]:
     """Parse ``like=NAME,count=N`` into the node name and count. Raises ScenarioError."""
-    written = written_fields(shape.value)
+    written = split_shape(shape.value)
     fields = {"count": "1", **dict(written)}
     if fields.keys() != {"like", "count"} or len(dict(written)) < len(written) or not fields["count"].isdecimal():
         raise ScenarioError(shape, "expected like=NAME or like=NAME,count=2")
     count = int(fields["count"])
     if count < 1:
         raise ScenarioError(shape, f"expected a count of at least 1, got {count}")
-    if count > MOST_NODES:
-        raise ScenarioError(shape, f"{count:,} nodes; gxsim simulates {at_most(MOST_NODES)}")
+    if count > MAX_NODES:
+        raise ScenarioError(shape, f"{count:,} nodes; gxsim simulates {format_limit(MAX_NODES)}")
     return fields["like"], count
 
 
-def twins(documents: Sequence[Document], node: Document, count: int) -> list[Document]:
+def clone_node_documents(documents: Sequence[Document], node: Document, count: int) -> list[Document]:
     """Return documents for *count* clones of *node*, with names that *documents* do not use.
 
     Each clone also gets copies of the node's CSINode and CSIStorageCapacity objects.
     """
-    name, taken = node.value["metadata"]["name"], by_name(documents, "Node")
-    originals = [document.value for document in (node, by_name(documents, "CSINode").get(name)) if document]
+    name, taken = node.value["metadata"]["name"], documents_by_name(documents, "Node")
+    originals = [document.value for document in (node, documents_by_name(documents, "CSINode").get(name)) if document]
     names = (twin for number in itertools.count(1) if (twin := f"{name}-twin-{number}") not in taken)
     source = SOURCE if node.file == SOURCE else "add_node"
     capacities = [document.value for document in documents if name in _topology(document.value).values()]
@@ -81,8 +88,8 @@ def twins(documents: Sequence[Document], node: Document, count: int) -> list[Doc
         Document(value, source)
         for twin in itertools.islice(names, count)
         for value in (
-            *(_twin(original, twin) for original in originals),
-            *(_capacity(original, name, twin) for original in capacities),
+            *(_clone_object(original, twin) for original in originals),
+            *(_clone_capacity(original, name, twin) for original in capacities),
         )
     ]
 
@@ -95,7 +102,7 @@ def _topology(value: Any) -> Mapping[str, Any]:
     return labels if isinstance(labels, dict) else {}
 
 
-def _capacity(value: Mapping[str, Any], node: str, clone: str) -> dict[str, Any]:
+def _clone_capacity(value: Mapping[str, Any], node: str, clone: str) -> dict[str, Any]:
     """Copy the CSIStorageCapacity *value* of *node* for the node named *clone*."""
     original = value["metadata"]
     metadata = {
@@ -108,13 +115,13 @@ def _capacity(value: Mapping[str, Any], node: str, clone: str) -> dict[str, Any]
     return {**value, "metadata": metadata, "nodeTopology": {"matchLabels": labels}}
 
 
-def by_name(documents: Sequence[Document], kind: str) -> dict[str, Document]:
+def documents_by_name(documents: Sequence[Document], kind: str) -> dict[str, Document]:
     """Return the last document of each object of the cluster-scoped *kind*, by name."""
-    subjects = ((*subject_of(document).partition(" "), document) for document in documents)
+    subjects = ((*describe_document(document).partition(" "), document) for document in documents)
     return {name: document for document_kind, _, name, document in subjects if document_kind == kind and name}
 
 
-def _twin(value: Mapping[str, Any], name: str) -> dict[str, Any]:
+def _clone_object(value: Mapping[str, Any], name: str) -> dict[str, Any]:
     """Copy a Node or CSINode under a new *name*, without its identity, conditions and transient taints."""
     clone = copy.deepcopy(dict(value))
     metadata = clone["metadata"]
@@ -122,11 +129,11 @@ def _twin(value: Mapping[str, Any], name: str) -> dict[str, Any]:
         metadata.pop(field, None)
     original, metadata["name"] = metadata["name"], name
     if clone["kind"] == "Node":
-        metadata["labels"] = labels_of_twin(metadata.get("labels") or {}, original, name)
+        metadata["labels"] = labels_for_clone(metadata.get("labels") or {}, original, name)
         spec = clone.get("spec") or {}
         spec.pop("providerID", None)
         spec.pop("unschedulable", None)
-        spec["taints"] = [taint for taint in spec.get("taints") or () if is_lasting(str(taint.get("key")))]
+        spec["taints"] = [taint for taint in spec.get("taints") or () if is_pool_taint(str(taint.get("key")))]
         (clone.get("status") or {}).pop("conditions", None)  # a new machine is healthy
         if network := spec.pop("podCIDR", None):  # podCIDRs are kept, so that the clone's pod network has the same size
             spec["podCIDRs"] = spec.get("podCIDRs") or [network]
@@ -155,11 +162,11 @@ def _replacement(node: Node, name: str) -> Node:
     """
     return Node(
         name=name,
-        labels=labels_of_twin(node.labels, node.name, name),
+        labels=labels_for_clone(node.labels, node.name, name),
         annotations=node.annotations,
         allocatable=node.allocatable,
         capacity=node.capacity,
-        taints=tuple(taint for taint in node.taints if is_lasting(taint.key)),
+        taints=tuple(taint for taint in node.taints if is_pool_taint(taint.key)),
         kubelet_version=node.kubelet_version,
         pod_networks=node.pod_networks,
         source=node.source,

@@ -7,7 +7,7 @@ from gxsim.loader.nodes.node_shape import SOURCE, attach_limit
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import Cluster, CSINode
 from gxsim.model.k8s.node import HOSTNAME, Node
-from gxsim.model.k8s.volume_drivers import ZONE, attaches, is_csi
+from gxsim.model.k8s.volume_drivers import ZONE, driver_attaches, is_csi
 from gxsim.util.units import counted, listed
 
 
@@ -22,10 +22,12 @@ def with_csi_nodes(cluster: Cluster, nodes: Sequence[Node]) -> tuple[Cluster, li
     shaped = [node for node in shaped if attach_limit(node) is not None or (csi_nodes and node.name not in csi_nodes)]
     if not shaped:
         return cluster, []
-    lowest, drivers = _least_limits(cluster.csi_nodes), _attaching_drivers(cluster)
+    lowest, drivers = _lowest_limits(cluster.csi_nodes), _attaching_drivers(cluster)
     keys = {driver: keys for csi_node in cluster.csi_nodes for driver, keys in csi_node.topology_keys.items()}
     others = [node for node in cluster.nodes if node.source != SOURCE]
-    labelled = _with_labels(shaped, others, sorted({key for driver_keys in keys.values() for key in driver_keys}))
+    labelled = _with_topology_labels(
+        shaped, others, sorted({key for driver_keys in keys.values() for key in driver_keys})
+    )
     notes = []
     for node in labelled.values():
         configured = attach_limit(node)
@@ -37,7 +39,7 @@ def with_csi_nodes(cluster: Cluster, nodes: Sequence[Node]) -> tuple[Cluster, li
         }
         csi_nodes[node.name] = CSINode(name=node.name, limits=limits, topology_keys=topology, assumed=True)
         if configured is None and lowest:
-            notes.append(Note(category=ASSUMED, subject=f"CSINode {node.name}", reason=_reason(lowest)))
+            notes.append(Note(category=ASSUMED, subject=f"CSINode {node.name}", reason=_assumed_limit_reason(lowest)))
     all_nodes = tuple(labelled.get(node.name, node) for node in cluster.nodes)
     return replace(cluster, nodes=all_nodes, csi_nodes=tuple(csi_nodes.values())), notes
 
@@ -54,12 +56,12 @@ def notes_on_missing_drivers(cluster: Cluster) -> Iterator[Note]:
             yield Note(category=ASSUMED, subject=f"CSI driver {driver}", reason=reason)
 
 
-def _reason(limits: Mapping[str, int]) -> str:
+def _assumed_limit_reason(limits: Mapping[str, int]) -> str:
     amounts = listed([f"{counted(limit, 'volume')} of {driver}" for driver, limit in limits.items()])
     return f"attaches {amounts}, the lowest limit among the other nodes; set volumes=N in the node shape to override"
 
 
-def _least_limits(csi_nodes: Sequence[CSINode]) -> dict[str, int]:
+def _lowest_limits(csi_nodes: Sequence[CSINode]) -> dict[str, int]:
     """Return the lowest attach limit of each driver across *csi_nodes*."""
     lowest: dict[str, int] = {}
     for csi_node in csi_nodes:
@@ -71,12 +73,14 @@ def _attaching_drivers(cluster: Cluster) -> list[str]:
     """Return the drivers of the cluster's StorageClasses and PVs that attach volumes to nodes."""
     names = {storage_class.provisioner for storage_class in cluster.storage_classes}
     names |= {volume.csi_driver for volume in cluster.volumes}
-    return [name for name in sorted(names) if attaches(name, cluster.csi_drivers, otherwise=is_csi(name, cluster))]
+    return [
+        name for name in sorted(names) if driver_attaches(name, cluster.csi_drivers, otherwise=is_csi(name, cluster))
+    ]
 
 
-def _with_labels(shaped: Sequence[Node], others: Sequence[Node], keys: Sequence[str]) -> dict[str, Node]:
+def _with_topology_labels(shaped: Sequence[Node], others: Sequence[Node], keys: Sequence[str]) -> dict[str, Node]:
     """Return the *shaped* nodes by name, with each label in *keys* whose value can be inferred from *others*."""
-    node_name_keys = [key for key in keys if _names_its_node(key, others)]
+    node_name_keys = [key for key in keys if _is_node_name_label(key, others)]
     zones = {node.labels.get(ZONE) for node in shaped}
     by_zone = {zone: dict(labels_of_zone(zone, others, keys)) for zone in zones}
     return {
@@ -87,7 +91,7 @@ def _with_labels(shaped: Sequence[Node], others: Sequence[Node], keys: Sequence[
     }
 
 
-def _names_its_node(key: str, nodes: Sequence[Node]) -> bool:
+def _is_node_name_label(key: str, nodes: Sequence[Node]) -> bool:
     """Return True if the label *key* equals the node's name wherever it is set, as with local disk drivers."""
     labelled = [node for node in nodes if key in node.labels]
     return bool(labelled) and all(node.labels[key] in (node.name, node.labels.get(HOSTNAME)) for node in labelled)

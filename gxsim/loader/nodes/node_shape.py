@@ -6,14 +6,14 @@ from collections import Counter
 from collections.abc import Container, Mapping, Sequence
 
 from gxsim.errors import Argument, ScenarioError
-from gxsim.loader.files.fields import unknown_name
-from gxsim.loader.files.size_limits import MOST_NODES
+from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.files.size_limits import MAX_NODES
 from gxsim.loader.nodes.machine_types import TYPE_LABELS, MachineType, machine_types
 from gxsim.loader.nodes.prices import PRICE, read_price
-from gxsim.model.base.input_limits import at_most
+from gxsim.model.base.input_limits import format_limit
 from gxsim.model.k8s.node import HUGE_PAGES, Node, is_extended
 from gxsim.model.k8s.volume_drivers import ZONE
-from gxsim.util.units import cpu_milli, own_bytes, whole
+from gxsim.util.units import cpu_milli, parse_bytes, parse_whole_quantity
 
 # The default disk fits ordinary pods. Managed services give nodes 20 to 128 GiB.
 DEFAULTS = {"count": "1", "name": "node", "pods": "110", "storage": "100Gi", "zone": ""}
@@ -24,13 +24,13 @@ LABEL = "label:"  # prefix of the fields that set node labels
 VOLUMES = "volumes"  # the attach limit per CSI driver
 ATTACH_LIMIT = "gxsim/attach-limit"  # annotation that stores that limit, also in exported manifests
 EXAMPLE = Argument("node_shapes", "count=4,cpu=16,memory=64Gi", "gxsim.load")
-LEAST_BYTES = 2**20  # a smaller disk means that the unit was forgotten
-LEAST_CPU_MILLI, LEAST_MEMORY_BYTES = 100, 100 * 2**20  # less than the kubelet and runtime use themselves
-MOST_CPU_MILLI = 8192 * 1000  # Linux's maximum on x86-64 (NR_CPUS in arch/x86/Kconfig)
+MIN_DISK_BYTES = 2**20  # a smaller disk means that the unit was forgotten
+MIN_CPU_MILLI, MIN_MEMORY_BYTES = 100, 100 * 2**20  # less than the kubelet and runtime use themselves
+MAX_CPU_MILLI = 8192 * 1000  # Linux's maximum on x86-64 (NR_CPUS in arch/x86/Kconfig)
 SOURCE = "node_shapes"  # the ``source`` of nodes built from a shape
 
 
-def nodes_of_shape(shape: str, taken: Container[str] = ()) -> tuple[Node, ...]:
+def build_nodes(shape: str, taken: Container[str] = ()) -> tuple[Node, ...]:
     """Build Ready, untainted nodes from *shape*, named ``NAME-0`` and up, skipping *taken* names.
 
     ``cpu`` and ``memory`` are required. The defaults are ``count=1``, ``name=node``, ``pods=110`` and
@@ -38,9 +38,9 @@ def nodes_of_shape(shape: str, taken: Container[str] = ()) -> tuple[Node, ...]:
     such as ``hugepages-2Mi``, the attach limit ``volumes``, an hourly ``price``, and ``label:KEY``. A machine ``type``
     supplies omitted fields, and may come first without its field name. Raises ScenarioError.
     """
-    given = _fields(shape)
+    given = _parse_fields(shape)
     machine = _machine_type(shape, given)
-    fields = {**DEFAULTS, **_fields_of(machine), **given}
+    fields = {**DEFAULTS, **_machine_type_fields(machine), **given}
     extended = {name: amount for name, amount in fields.items() if is_extended(name) and not name.startswith(LABEL)}
     missing = [name for name in REQUIRED if name not in fields]
     if missing:
@@ -50,16 +50,19 @@ def nodes_of_shape(shape: str, taken: Container[str] = ()) -> tuple[Node, ...]:
     try:
         allocatable = {
             "cpu": cpu_milli(fields["cpu"]),
-            "memory": own_bytes(fields["memory"]),
-            "ephemeral-storage": own_bytes(fields["storage"]),
-            "pods": whole(fields["pods"]),
-            **{name: (own_bytes if HUGE_PAGES in name else whole)(amount) for name, amount in extended.items()},
+            "memory": parse_bytes(fields["memory"]),
+            "ephemeral-storage": parse_bytes(fields["storage"]),
+            "pods": parse_whole_quantity(fields["pods"]),
+            **{
+                name: (parse_bytes if HUGE_PAGES in name else parse_whole_quantity)(amount)
+                for name, amount in extended.items()
+            },
         }
-        numbers = {name: whole(fields[name]) for name in ("count", VOLUMES) if name in fields}
+        numbers = {name: parse_whole_quantity(fields[name]) for name in ("count", VOLUMES) if name in fields}
         read_price(fields.get("price", "0"))
     except ValueError as error:
         raise ScenarioError(Argument("node_shapes", shape), str(error)) from None
-    _check_sense(shape, fields, allocatable | numbers)
+    _check_plausible(shape, fields, allocatable | numbers)
     names = (name for number in itertools.count() if (name := f"{fields['name']}-{number}") not in taken)
     annotations = {ATTACH_LIMIT: str(numbers[VOLUMES])} if VOLUMES in numbers else {}
     annotations |= {PRICE: fields["price"]} if "price" in fields else {}
@@ -88,7 +91,7 @@ def _machine_type(shape: str, fields: Mapping[str, str]) -> MachineType | None:
     return machine
 
 
-def _fields_of(machine: MachineType | None) -> dict[str, str]:
+def _machine_type_fields(machine: MachineType | None) -> dict[str, str]:
     if machine is None:
         return {}
     fields = {
@@ -101,7 +104,7 @@ def _fields_of(machine: MachineType | None) -> dict[str, str]:
     return {name: value for name, value in fields.items() if value}
 
 
-def written_fields(shape: str) -> list[tuple[str, str]]:
+def split_shape(shape: str) -> list[tuple[str, str]]:
     """Split *shape* into unvalidated (name, value) pairs. A leading bare word is the machine type."""
     parts = (part.partition("=") for part in _with_named_type(shape).split(","))
     return [(name.strip() if LABEL in name else name.strip().lower(), value.strip()) for name, _, value in parts]
@@ -117,17 +120,17 @@ def attach_limit(node: Node) -> int | None:
     return int(node.annotations[ATTACH_LIMIT]) if ATTACH_LIMIT in node.annotations else None
 
 
-def _check_sense(shape: str, fields: Mapping[str, str], amounts: Mapping[str, int]) -> None:
+def _check_plausible(shape: str, fields: Mapping[str, str], amounts: Mapping[str, int]) -> None:
     """Raise ScenarioError for an amount that no real node has, and suggest the likely unit."""
-    if amounts["count"] > MOST_NODES:
-        problem = f"{amounts['count']:,} nodes; gxsim simulates {at_most(MOST_NODES)}"
+    if amounts["count"] > MAX_NODES:
+        problem = f"{amounts['count']:,} nodes; gxsim simulates {format_limit(MAX_NODES)}"
         raise ScenarioError(Argument("node_shapes", shape), problem)
-    if amounts["cpu"] > MOST_CPU_MILLI:
+    if amounts["cpu"] > MAX_CPU_MILLI:
         problem = f"{fields['cpu']} CPUs is implausible for a node; did you mean {amounts['cpu'] // 1000}m?"
         raise ScenarioError(Argument("node_shapes", shape), problem)
-    minimum = dict.fromkeys(amounts, 0) | {"cpu": LEAST_CPU_MILLI, "memory": LEAST_MEMORY_BYTES, "count": 1}
+    minimum = dict.fromkeys(amounts, 0) | {"cpu": MIN_CPU_MILLI, "memory": MIN_MEMORY_BYTES, "count": 1}
     if amounts["ephemeral-storage"]:
-        minimum["ephemeral-storage"] = LEAST_BYTES
+        minimum["ephemeral-storage"] = MIN_DISK_BYTES
     for name, amount in amounts.items():
         if amount < minimum[name]:
             name = "storage" if name == "ephemeral-storage" else name
@@ -141,7 +144,7 @@ def _check_sense(shape: str, fields: Mapping[str, str], amounts: Mapping[str, in
             raise ScenarioError(Argument("node_shapes", shape), problem)
 
 
-def _fields(shape: str) -> dict[str, str]:
+def _parse_fields(shape: str) -> dict[str, str]:
     """Parse *shape* into its fields. Raises ScenarioError for unknown, empty or conflicting ones."""
     fields = dict[str, str]()
     for part in _with_named_type(shape).split(","):
@@ -157,7 +160,7 @@ def _fields(shape: str) -> dict[str, str]:
         if name not in (*DEFAULTS, *REQUIRED, VOLUMES, "price", TYPE) and not (
             is_extended(name) or name.startswith(LABEL)
         ):
-            problem = f"unknown field {name!r}; {unknown_name(name, [*REQUIRED, *DEFAULTS, 'gpu', VOLUMES, 'price'])}"
+            problem = f"unknown field {name!r}; {suggest_name(name, [*REQUIRED, *DEFAULTS, 'gpu', VOLUMES, 'price'])}"
             raise ScenarioError(Argument("node_shapes", shape), problem)
         if fields.setdefault(name, value) != value:
             raise ScenarioError(Argument("node_shapes", shape), f"{name} is set twice: {fields[name]} and {value}")
@@ -174,9 +177,9 @@ def _node(
     return Node(name=name, labels=labels, annotations=annotations, allocatable=amounts, capacity=amounts, source=SOURCE)
 
 
-def nodes_of_shapes(shapes: Sequence[str], taken: Container[str] = ()) -> tuple[Node, ...]:
+def build_nodes_from_shapes(shapes: Sequence[str], taken: Container[str] = ()) -> tuple[Node, ...]:
     """Build the nodes of several shapes, skipping *taken* names. Raises ScenarioError if two shapes share a name."""
-    nodes = tuple(node for shape in shapes for node in nodes_of_shape(shape, taken))
+    nodes = tuple(node for shape in shapes for node in build_nodes(shape, taken))
     duplicate = next((name for name, count in Counter(node.name for node in nodes).items() if count > 1), None)
     if duplicate is not None:
         raise ScenarioError(

@@ -30,7 +30,7 @@ def read_price(text: str) -> Price:
     return Price(float(match[1]), (match[2] or "").upper())
 
 
-def price_of(node: Node) -> Price | None:
+def node_price(node: Node) -> Price | None:
     """Return the hourly price of *node*, or None if unknown. Raises ValueError for an invalid annotation."""
     if PRICE in node.annotations:
         return read_price(node.annotations[PRICE])
@@ -44,12 +44,12 @@ def price_of(node: Node) -> Price | None:
 def checked_price(node: Node) -> Price | None:
     """Return the price like ``node_price``, but raise ScenarioError with the node's location."""
     try:
-        return price_of(node)
+        return node_price(node)
     except ValueError as error:
         raise ScenarioError(node.source or f"Node {node.name}", f"annotation {PRICE}: {error}") from None
 
 
-def in_one_currency(nodes: Sequence[Node]) -> tuple[list[Node], list[Note]]:
+def assume_common_currency(nodes: Sequence[Node]) -> tuple[list[Node], list[Note]]:
     """Give prices without a currency the one that all others share. Return the nodes and a note on that.
 
     Raises ScenarioError for an invalid price.
@@ -68,7 +68,7 @@ def in_one_currency(nodes: Sequence[Node]) -> tuple[list[Node], list[Note]]:
     return named, [Note(category=ASSUMED, subject="prices without a currency", reason=reason, first=True)]
 
 
-def per_month(prices: Iterable[Price | None]) -> float | None:
+def monthly_cost(prices: Iterable[Price | None]) -> float | None:
     """Return the monthly total of hourly *prices*, or None if one is unknown or the currencies differ."""
     prices = [*prices]
     known = [price for price in prices if price]
@@ -77,7 +77,7 @@ def per_month(prices: Iterable[Price | None]) -> float | None:
     return HOURS_PER_MONTH * sum(price.per_hour for price in known)
 
 
-def money(amount: float | None, currency: str) -> str:
+def format_money(amount: float | None, currency: str) -> str:
     """Format an amount as ``280 USD``, ``8.50`` or ``unknown``."""
     if amount is None:
         return "unknown"

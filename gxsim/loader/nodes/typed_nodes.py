@@ -9,19 +9,19 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from gxsim.errors import Argument, ScenarioError
-from gxsim.loader.control_plane.nodes import ROLES
+from gxsim.loader.control_plane.nodes import CONTROL_PLANE_ROLE_LABELS
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.files.fields import nearest_name
-from gxsim.loader.files.size_limits import MOST_NODES
+from gxsim.loader.files.size_limits import MAX_NODES
 from gxsim.loader.nodes.machine_types import PLATFORMS, machine_type_of, machine_types
-from gxsim.loader.nodes.node_shape import SOURCE, TYPE, written_fields
+from gxsim.loader.nodes.node_shape import SOURCE, TYPE, split_shape
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.volume_drivers import ZONE
 from gxsim.util.units import human_bytes, human_cpu, listed
 
 
-class Present(NamedTuple):
+class ExistingNode(NamedTuple):
     """A node that already exists. ``is_plain`` means Ready, untainted and not cordoned.
 
     ``is_shaped`` means that it was built from a shape, so it says nothing about the cluster's node pools.
@@ -33,27 +33,27 @@ class Present(NamedTuple):
     is_shaped: bool
 
     @classmethod
-    def of(cls, node: Node) -> "Present":
+    def from_node(cls, node: Node) -> "ExistingNode":
         return cls(
             node.name, node.labels, node.ready and not (node.taints or node.unschedulable), node.source == SOURCE
         )
 
     @classmethod
-    def written(cls, name: str, document: Document) -> "Present":
+    def from_document(cls, name: str, document: Document) -> "ExistingNode":
         labels = document.value["metadata"].get("labels")
         is_barred = any(value_at(document.value, ("spec", field)) for field in ("taints", "unschedulable"))
         return cls(name, labels if isinstance(labels, dict) else {}, not is_barred, document.file == SOURCE)
 
 
-def without_types(shape: Argument, nodes: Sequence[Present]) -> list[str]:
+def resolve_machine_type(shape: Argument, nodes: Sequence[ExistingNode]) -> list[str]:
     """Expand a *shape* that names a machine type or a node into per-zone shapes. Return any other shape as is.
 
     New nodes go to the zones with the fewest *nodes*, as in a multi-zone node pool. Raises ScenarioError.
     """
-    fields = dict(written_fields(shape.value))
+    fields = dict(split_shape(shape.value))
     count = fields.pop("count", "1")
     # rejected when the shape is parsed
-    if TYPE not in fields or not count.isdecimal() or not 0 < int(count) <= MOST_NODES:
+    if TYPE not in fields or not count.isdecimal() or not 0 < int(count) <= MAX_NODES:
         return [shape.value]
     name = fields[TYPE]
     if any(node.name == name.removeprefix("node/") for node in nodes) and len(fields) == 1:
@@ -68,7 +68,7 @@ def without_types(shape: Argument, nodes: Sequence[Present]) -> list[str]:
         nearest = nearest_name(name, [*filter(None, names), *(node.name for node in nodes)])
         hint = f"did you mean {nearest!r}?" if nearest else "specify its resources, such as cpu=8,memory=32Gi"
         raise ScenarioError(shape, f"{name!r} is not a node or a known machine type; {hint}")
-    workers = [node for node in same_type if node.labels.keys().isdisjoint(ROLES)]
+    workers = [node for node in same_type if node.labels.keys().isdisjoint(CONTROL_PLANE_ROLE_LABELS)]
     originals = [node for node in workers if node.is_plain] or workers or ([] if table_entry else same_type)
     originals = [node for node in originals if fields.get("zone") in (None, node.labels.get(ZONE))]
     if originals and fields.keys() <= {TYPE, "zone"}:
@@ -77,7 +77,7 @@ def without_types(shape: Argument, nodes: Sequence[Present]) -> list[str]:
         }
         return [
             f"like={by_zone[zone]},count={zone_count}"
-            for zone, zone_count in _spread(by_zone, nodes, int(count)).items()
+            for zone, zone_count in _spread_over_zones(by_zone, nodes, int(count)).items()
         ]
     zones = {node.labels[ZONE] for node in nodes if ZONE in node.labels}
     if not zones or not fields.keys().isdisjoint(("zone", "name")):
@@ -85,11 +85,11 @@ def without_types(shape: Argument, nodes: Sequence[Present]) -> list[str]:
     others = ",".join(f"{field}={value}" for field, value in fields.items())
     return [
         f"{others},zone={zone},name={re.sub('[^a-z0-9]+', '-', f'{name}-{zone}'.lower())},count={zone_count}"
-        for zone, zone_count in _spread(zones, nodes, int(count)).items()
+        for zone, zone_count in _spread_over_zones(zones, nodes, int(count)).items()
     ]
 
 
-def _spread(zones: Iterable[str], nodes: Sequence[Present], count: int) -> Counter[str]:
+def _spread_over_zones(zones: Iterable[str], nodes: Sequence[ExistingNode], count: int) -> Counter[str]:
     """Assign *count* new nodes to *zones*, always to the zone with the fewest nodes. Return the count per zone."""
     have, added, names = Counter(node.labels.get(ZONE, "") for node in nodes), Counter[str](), sorted(zones)
     for _ in range(count):

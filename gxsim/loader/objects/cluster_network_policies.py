@@ -9,10 +9,10 @@ from typing import Annotated, Any, Literal
 from msgspec import Meta, Struct, field, to_builtins
 
 from gxsim.kube.apiserver.default_values import DEFAULT_PROTOCOL
-from gxsim.kube.apiserver.syntax import network
+from gxsim.kube.apiserver.syntax import parse_cidr
 from gxsim.kube.apiserver.validation.metadata import selector_violations
-from gxsim.kube.decode.selectors import selector_of
-from gxsim.loader.files.typed_values import Misfit, Path, exactly_typed
+from gxsim.kube.decode.selectors import selector_from_dict
+from gxsim.loader.files.typed_values import InvalidFieldError, Path, convert_exact
 from gxsim.model.k8s.network_policy import (
     ACCEPT,
     ADMIN,
@@ -54,12 +54,12 @@ class _Pods(_Fields):
     pod_selector: _Selector | None = None
 
 
-class _Subject(_Fields):
+class _PolicySubject(_Fields):
     namespaces: _Selector | None = None
     pods: _Pods | None = None
 
 
-class _Target(_Subject):
+class _EgressPeer(_PolicySubject):
     nodes: _Selector | None = None
     networks: list[str] | None = None
     domain_names: list[str] | None = None
@@ -75,14 +75,14 @@ class _Port(_Fields):
     range: _Range | None = None
 
 
-class _OfProtocol(_Fields):
+class _ProtocolPort(_Fields):
     destination_port: _Port
 
 
 class _Protocol(_Fields):
-    tcp: _OfProtocol | None = None
-    udp: _OfProtocol | None = None
-    sctp: _OfProtocol | None = None
+    tcp: _ProtocolPort | None = None
+    udp: _ProtocolPort | None = None
+    sctp: _ProtocolPort | None = None
     destination_named_port: str | None = None
 
 
@@ -93,61 +93,61 @@ class _Rule(_Fields, kw_only=True):
 
 
 class _Ingress(_Rule, kw_only=True):
-    peers: list[_Subject] = field(name="from")
+    peers: list[_PolicySubject] = field(name="from")
 
 
 class _Egress(_Rule, kw_only=True):
-    peers: list[_Target] = field(name="to")
+    peers: list[_EgressPeer] = field(name="to")
 
 
 class _Spec(_Fields):
     tier: Literal["Admin", "Baseline"]
     priority: Priority
-    subject: _Subject
+    subject: _PolicySubject
     ingress: list[_Ingress] | None = None
     egress: list[_Egress] | None = None
 
 
-class _EarlierNumber(_Fields):
+class _V1Alpha1PortNumber(_Fields):
     port: Number
     protocol: Protocol | None = None
 
 
-class _EarlierRange(_Range):
+class _V1Alpha1PortRange(_Range):
     protocol: Protocol | None = None
 
 
-class _EarlierPort(_Fields):
-    port_number: _EarlierNumber | None = None
-    port_range: _EarlierRange | None = None
+class _V1Alpha1Port(_Fields):
+    port_number: _V1Alpha1PortNumber | None = None
+    port_range: _V1Alpha1PortRange | None = None
     named_port: str | None = None
 
 
-class _EarlierRule(_Fields, kw_only=True):
+class _V1Alpha1Rule(_Fields, kw_only=True):
     name: str | None = None
     action: Literal["Allow", "Deny", "Pass"]
-    ports: list[_EarlierPort] | None = None
+    ports: list[_V1Alpha1Port] | None = None
 
 
-class _EarlierIngress(_EarlierRule, kw_only=True):
-    peers: list[_Subject] = field(name="from")
+class _V1Alpha1Ingress(_V1Alpha1Rule, kw_only=True):
+    peers: list[_PolicySubject] = field(name="from")
 
 
-class _EarlierEgress(_EarlierRule, kw_only=True):
-    peers: list[_Target] = field(name="to")
+class _V1Alpha1Egress(_V1Alpha1Rule, kw_only=True):
+    peers: list[_EgressPeer] = field(name="to")
 
 
 class _BaselineSpec(_Fields):
-    subject: _Subject
-    ingress: list[_EarlierIngress] | None = None
-    egress: list[_EarlierEgress] | None = None
+    subject: _PolicySubject
+    ingress: list[_V1Alpha1Ingress] | None = None
+    egress: list[_V1Alpha1Egress] | None = None
 
 
 class _AdminSpec(_BaselineSpec, kw_only=True):
     priority: Priority
 
 
-_AnyRule = _Ingress | _Egress | _EarlierIngress | _EarlierEgress
+_AnyRule = _Ingress | _Egress | _V1Alpha1Ingress | _V1Alpha1Egress
 _SPECS: dict[str, type[_Spec | _BaselineSpec]] = {
     "ClusterNetworkPolicy": _Spec,
     "AdminNetworkPolicy": _AdminSpec,
@@ -155,11 +155,11 @@ _SPECS: dict[str, type[_Spec | _BaselineSpec]] = {
 }
 
 
-def cluster_network_policy(obj: Mapping[str, Any], source: str = "") -> NetworkPolicy:
+def parse_cluster_network_policy(obj: Mapping[str, Any], source: str = "") -> NetworkPolicy:
     """Convert a policy of any of the three kinds. Raises InvalidFieldError if the API server would reject it."""
     if not (obj.get("metadata") or {}).get("name"):
-        raise Misfit(("metadata",), "missing field 'name'")
-    spec: _Spec | _BaselineSpec = exactly_typed(_SPECS[obj["kind"]], obj.get("spec") or {}, ("spec",))
+        raise InvalidFieldError(("metadata",), "missing field 'name'")
+    spec: _Spec | _BaselineSpec = convert_exact(_SPECS[obj["kind"]], obj.get("spec") or {}, ("spec",))
     _check_one_field(spec.subject, ("spec", "subject"))
     if isinstance(spec, _Spec):
         tier: str = spec.tier
@@ -192,13 +192,13 @@ def _rules(rules: Sequence[_AnyRule], side: str, peers: str) -> tuple[PolicyRule
     return tuple(converted) or None
 
 
-def _peers(peers: Sequence[_Subject], path: Path) -> Peers:
+def _peers(peers: Sequence[_PolicySubject], path: Path) -> Peers:
     if not peers:
-        raise Misfit(path, "expected at least one peer; use {namespaces: {}} to match every pod")
+        raise InvalidFieldError(path, "expected at least one peer; use {namespaces: {}} to match every pod")
     pods, blocks, nodes, names = [], list[IPBlock](), [], list[str]()
     for number, peer in enumerate(peers):
         _check_one_field(peer, (*path, number))
-        if not isinstance(peer, _Target) or peer.pods is not None or peer.namespaces is not None:
+        if not isinstance(peer, _EgressPeer) or peer.pods is not None or peer.namespaces is not None:
             pods.append(_selection(peer, (*path, number)))
         elif peer.nodes is not None:
             nodes.append(_selector(peer.nodes, (*path, number, "nodes")))
@@ -209,12 +209,12 @@ def _peers(peers: Sequence[_Subject], path: Path) -> Peers:
 
 
 def _block(cidr: str, path: Path) -> IPBlock:
-    if network(cidr) is None:
-        raise Misfit(path, f"expected a CIDR such as 10.0.0.0/8, got {cidr!r}")
+    if parse_cidr(cidr) is None:
+        raise InvalidFieldError(path, f"expected a CIDR such as 10.0.0.0/8, got {cidr!r}")
     return IPBlock(cidr)
 
 
-def _selection(subject: _Subject, path: Path) -> PodSelection:
+def _selection(subject: _PolicySubject, path: Path) -> PodSelection:
     if subject.pods is None:
         return PodSelection(namespaces=_selector(subject.namespaces, (*path, "namespaces")))
     return PodSelection(
@@ -226,17 +226,17 @@ def _selection(subject: _Subject, path: Path) -> PodSelection:
 def _selector(selector: _Selector | None, path: Path) -> LabelSelector:
     written = to_builtins(selector)
     for violation in selector_violations("selector", written):
-        raise Misfit(path, violation.message)
-    return selector_of(written)
+        raise InvalidFieldError(path, violation.message)
+    return selector_from_dict(written)
 
 
 def _ports(rule: _AnyRule, path: Path) -> Iterator[PolicyPort]:
     if isinstance(rule, _Rule):
-        return (_of_protocol(protocol, (*path, "protocols", n)) for n, protocol in enumerate(rule.protocols or ()))
-    return (_earlier_port(port, (*path, "ports", n)) for n, port in enumerate(rule.ports or ()))
+        return (_protocol_port(protocol, (*path, "protocols", n)) for n, protocol in enumerate(rule.protocols or ()))
+    return (_v1alpha1_port(port, (*path, "ports", n)) for n, port in enumerate(rule.ports or ()))
 
 
-def _of_protocol(protocol: _Protocol, path: Path) -> PolicyPort:
+def _protocol_port(protocol: _Protocol, path: Path) -> PolicyPort:
     _check_one_field(protocol, path)
     for name, given in (("tcp", protocol.tcp), ("udp", protocol.udp), ("sctp", protocol.sctp)):
         if given is not None:
@@ -245,22 +245,22 @@ def _of_protocol(protocol: _Protocol, path: Path) -> PolicyPort:
             if port.number is not None:
                 return PolicyPort(protocol=name.upper(), first=port.number, last=port.number)
             assert port.range is not None
-            return _of_range(name.upper(), port.range, (*path, "range"))
+            return _port_range(name.upper(), port.range, (*path, "range"))
     return PolicyPort(protocol="", name=protocol.destination_named_port or "")
 
 
-def _earlier_port(port: _EarlierPort, path: Path) -> PolicyPort:
+def _v1alpha1_port(port: _V1Alpha1Port, path: Path) -> PolicyPort:
     _check_one_field(port, path)
     if number := port.port_number:
         return PolicyPort(protocol=number.protocol or DEFAULT_PROTOCOL, first=number.port, last=number.port)
     if port.port_range:
-        return _of_range(port.port_range.protocol or DEFAULT_PROTOCOL, port.port_range, (*path, "portRange"))
+        return _port_range(port.port_range.protocol or DEFAULT_PROTOCOL, port.port_range, (*path, "portRange"))
     return PolicyPort(protocol="", name=port.named_port or "")
 
 
-def _of_range(protocol: str, ports: _Range, path: Path) -> PolicyPort:
+def _port_range(protocol: str, ports: _Range, path: Path) -> PolicyPort:
     if ports.end < ports.start:
-        raise Misfit(path, f"end must be greater than start ({ports.start}), got {ports.end}")
+        raise InvalidFieldError(path, f"end must be greater than start ({ports.start}), got {ports.end}")
     return PolicyPort(protocol=protocol, first=ports.start, last=ports.end)
 
 
@@ -268,4 +268,4 @@ def _check_one_field(value: _Fields, path: Path) -> None:
     """Raise InvalidFieldError unless exactly one field of *value* is set."""
     fields = to_builtins(value)
     if sum(given not in (None, "") for given in fields.values()) != 1:
-        raise Misfit(path, f"expected exactly one of {', '.join(fields)}")
+        raise InvalidFieldError(path, f"expected exactly one of {', '.join(fields)}")

@@ -6,14 +6,14 @@ from contextlib import suppress
 from dataclasses import asdict
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import namespace_of
-from gxsim.kube.decode.selectors import selector_of
+from gxsim.kube.apiserver.admission_context import object_namespace
+from gxsim.kube.decode.selectors import selector_from_dict
 from gxsim.model.k8s.network_policy import (
     ACCEPT,
+    CNI_TIER,
     DENY,
     EGRESS,
     INGRESS,
-    OF_PLUGIN,
     NetworkPolicy,
     PodSelection,
     PolicyRule,
@@ -35,23 +35,27 @@ KINDS = {
 }
 # Cilium's ingress and egress rules only allow; deny rules have separate lists (docs.cilium.io, Deny Policies).
 _ONLY_ALLOWS = "cilium.io"
-_SOURCES = ("k8s:", "any:")  # Cilium's prefixes for label keys
-_NOT_OF_PODS = re.compile(r":|^io\.(cilium|kubernetes)\.|projectcalico\.org/")  # labels that the plugin adds
+_LABEL_SOURCE_PREFIXES = ("k8s:", "any:")  # Cilium's prefixes for label keys
+_PLUGIN_LABEL = re.compile(r":|^io\.(cilium|kubernetes)\.|projectcalico\.org/")  # labels that the plugin adds
 _EQUALS = re.compile(r"""\s*([\w./-]+)\s*==\s*['"]([\w.-]*)['"]\s*""")  # Calico's simplest selector
 
 
-def plugin_policy(obj: Object, source: str = "") -> NetworkPolicy:
+def parse_cni_policy(obj: Object, source: str = "") -> NetworkPolicy:
     """Convert a CNI policy to a NetworkPolicy with one rule per direction and action that it may take.
 
     If the selector is not understood, the policy applies to all pods.
     """
     group = str(obj["apiVersion"]).rpartition("/")[0]
-    namespace = namespace_of(obj) if KINDS[group][obj["kind"]] else ""
+    namespace = object_namespace(obj) if KINDS[group][obj["kind"]] else ""
     pods, actions = LabelSelector(), {INGRESS: [ACCEPT, DENY], EGRESS: [ACCEPT, DENY]}
     with suppress(AttributeError, TypeError, ValueError):
         specs = [spec for spec in (obj.get("spec"), *(obj.get("specs") or ())) if spec]
         pods = LabelSelector(tuple(_requirements(specs[0]))) if len(specs) == 1 else pods
-        actions = {side: side_actions for side in actions if (side_actions := _actions(specs, side, group)) is not None}
+        actions = {
+            side: side_actions
+            for side in actions
+            if (side_actions := _possible_actions(specs, side, group)) is not None
+        }
     ingress, egress = (
         tuple(PolicyRule(path=side, action=action) for action in actions[side]) if side in actions else None
         for side in (INGRESS, EGRESS)
@@ -60,7 +64,7 @@ def plugin_policy(obj: Object, source: str = "") -> NetworkPolicy:
         kind=f"{obj['kind']}.{group}" if obj["kind"] in ("NetworkPolicy", "ClusterNetworkPolicy") else obj["kind"],
         namespace=namespace,
         name=str(obj["metadata"].get("name") or ""),
-        tier=OF_PLUGIN,
+        tier=CNI_TIER,
         subject=PodSelection(namespace=namespace, pods=pods),
         ingress=ingress,
         egress=egress,
@@ -68,9 +72,9 @@ def plugin_policy(obj: Object, source: str = "") -> NetworkPolicy:
     )
 
 
-def plain_spec(obj: Object) -> Object:
+def minimal_spec(obj: Object) -> Object:
     """Return a spec that holds only what ``parse_cni_policy`` reads from *obj*."""
-    policy = plugin_policy(obj)
+    policy = parse_cni_policy(obj)
     expressions = [asdict(requirement) for requirement in policy.subject.pods.requirements]
     sides = {side: rules for side in (INGRESS, EGRESS) if (rules := policy.rules(side)) is not None}
     lists: Object = {
@@ -81,17 +85,19 @@ def plain_spec(obj: Object) -> Object:
 
 def _requirements(spec: Object) -> Iterator[Requirement]:
     """Yield the pod label requirements of *spec* that are understood. The real selector may be narrower."""
-    given = selector_of(spec.get("endpointSelector") or spec.get("podSelector")).requirements
+    given = selector_from_dict(spec.get("endpointSelector") or spec.get("podSelector")).requirements
     terms = [_EQUALS.fullmatch(term) for term in str(spec.get("selector") or "").split("&&")]
     if all(terms):
         given += tuple(Requirement(term[1], "In", (term[2],)) for term in terms if term)
     for requirement in given:
-        key = requirement.key.partition(":")[2] if requirement.key.startswith(_SOURCES) else requirement.key
-        if not _NOT_OF_PODS.search(key):
+        key = (
+            requirement.key.partition(":")[2] if requirement.key.startswith(_LABEL_SOURCE_PREFIXES) else requirement.key
+        )
+        if not _PLUGIN_LABEL.search(key):
             yield Requirement(key, requirement.operator, requirement.values)
 
 
-def _actions(specs: Sequence[Object], side: str, group: str) -> list[str] | None:
+def _possible_actions(specs: Sequence[Object], side: str, group: str) -> list[str] | None:
     """Return the actions that *specs* may take on ingress or egress (*side*), or None if they do not cover it."""
     allows, denies = (any(spec.get(name) for spec in specs) for name in (side, f"{side}Deny"))
     if group == _ONLY_ALLOWS:

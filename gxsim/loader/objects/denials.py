@@ -8,7 +8,7 @@ from gxsim.model.k8s.denial import (
     POD_SECURITY,
     PRIORITY_CLASS_NAME,
     QUOTA_EXCEEDED,
-    QUOTA_UNSTATED,
+    QUOTA_UNSPECIFIED,
     RUNTIME_CLASS_NAME,
     SERVICE_ACCOUNT_NAME,
     WEBHOOK,
@@ -32,7 +32,7 @@ POD_FIELDS = {
 }
 
 
-def denial_of(message: str) -> Denial:
+def parse_denial(message: str) -> Denial:
     """Parse the *message* of a condition or Event into a Denial."""
     denial = _parse_rule(CONTROLLER.split(message, maxsplit=1)[-1])
     pod_field = next((field for word, field in POD_FIELDS.items() if word in denial.problem), "")
@@ -52,7 +52,7 @@ def _parse_rule(text: str) -> Denial:
         rule, quota = QUOTA_EXCEEDED, exceeded["quota"]
         resources = tuple(part.partition("=")[0] for part in (exceeded["resources"] or "").split(",") if part)
     elif unstated := UNSTATED.match(problem):
-        rule, quota = QUOTA_UNSTATED, unstated["quota"]
+        rule, quota = QUOTA_UNSPECIFIED, unstated["quota"]
         resources = tuple(part.partition(" ")[0] for part in unstated["resources"].split("; "))
     elif problem.startswith(INSECURE):
         rule = POD_SECURITY

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from gxsim.kube.decode import structs as kubernetes
-from gxsim.kube.decode.structs import fields_of
+from gxsim.kube.decode.structs import decode_struct
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.pod import Pod
 
@@ -18,7 +18,7 @@ SKIP_MIRROR, LEADER = "endpointslice.kubernetes.io/skip-mirror", "control-plane.
 
 
 @dataclass(frozen=True, slots=True)
-class Address:
+class EndpointAddress:
     """One ready endpoint: its IP addresses and, if it has a targetRef, the target's kind and ``namespace/name``."""
 
     ips: tuple[str, ...]
@@ -27,19 +27,19 @@ class Address:
 
 
 @dataclass(frozen=True, slots=True)
-class WrittenEndpoints:
+class ServiceEndpoints:
     """The ready endpoints of one Endpoints object or EndpointSlice.
 
     ``mirrored`` marks a slice that was mirrored from Endpoints. ``is_live`` means that an API server returned it.
     """
 
     service: tuple[str, str]
-    addresses: tuple[Address, ...]
-    copied: bool
-    returned: bool
+    addresses: tuple[EndpointAddress, ...]
+    mirrored: bool
+    is_live: bool
 
 
-def written_endpoints(obj: Mapping[str, Any]) -> WrittenEndpoints | None:
+def parse_endpoints(obj: Mapping[str, Any]) -> ServiceEndpoints | None:
     """Convert an Endpoints object or EndpointSlice. Return None for other kinds and for objects that proxies ignore.
 
     Endpoints count only if they would be mirrored to EndpointSlices (shouldMirror in kubernetes
@@ -48,12 +48,12 @@ def written_endpoints(obj: Mapping[str, Any]) -> WrittenEndpoints | None:
     group = str(obj.get("apiVersion")).rpartition("/")[0]
     if KINDS.get(obj["kind"]) != group:
         return None
-    metadata = fields_of(kubernetes.ObjectMeta, obj["metadata"])
+    metadata = decode_struct(kubernetes.ObjectMeta, obj["metadata"])
     namespace, labels = metadata.namespace, metadata.labels or {}
     if obj["kind"] == "Endpoints":
         if labels.get(SKIP_MIRROR) == "true" or LEADER in (metadata.annotations or {}):
             return None
-        subsets = fields_of(kubernetes.Endpoints, obj).subsets or ()
+        subsets = decode_struct(kubernetes.Endpoints, obj).subsets or ()
         addresses = [
             _address((address.ip,), address.target_ref, namespace)
             for part in subsets
@@ -61,24 +61,24 @@ def written_endpoints(obj: Mapping[str, Any]) -> WrittenEndpoints | None:
         ]
         name = metadata.name
     else:
-        endpoints = fields_of(kubernetes.EndpointSlice, obj).endpoints or ()
+        endpoints = decode_struct(kubernetes.EndpointSlice, obj).endpoints or ()
         ready = [
             endpoint for endpoint in endpoints if endpoint.conditions is None or endpoint.conditions.ready is not False
         ]
         addresses = [_address(tuple(endpoint.addresses or ()), endpoint.target_ref, namespace) for endpoint in ready]
         name = str(labels.get(SERVICE_NAME, ""))  # may have any type in a corrupt export
     copied = labels.get(MANAGED_BY) == MIRRORING
-    return WrittenEndpoints((namespace, name), tuple(addresses), copied, returned=bool(metadata.uid))
+    return ServiceEndpoints((namespace, name), tuple(addresses), copied, is_live=bool(metadata.uid))
 
 
-def _address(ips: tuple[str, ...], target: kubernetes.TargetReference | None, namespace: str) -> Address:
+def _address(ips: tuple[str, ...], target: kubernetes.TargetReference | None, namespace: str) -> EndpointAddress:
     if target is None or not target.name:
-        return Address(ips)
-    return Address(ips, target.kind or "Pod", f"{target.namespace or namespace}/{target.name}")
+        return EndpointAddress(ips)
+    return EndpointAddress(ips, target.kind or "Pod", f"{target.namespace or namespace}/{target.name}")
 
 
 def with_endpoints(
-    services: Iterable[Service], records: Sequence[WrittenEndpoints], pods: Sequence[Pod]
+    services: Iterable[Service], records: Sequence[ServiceEndpoints], pods: Sequence[Pod]
 ) -> Iterator[Service]:
     """Yield *services*, with the pods and external addresses from *records* set on those without a selector.
 
@@ -86,11 +86,11 @@ def with_endpoints(
     any record, because its controller rewrites them (syncService in kubernetes
     pkg/controller/endpointslice/endpointslice_controller.go).
     """
-    by_service = defaultdict[tuple[str, str], list[WrittenEndpoints]](list)
+    by_service = defaultdict[tuple[str, str], list[ServiceEndpoints]](list)
     for endpoints in records:
         by_service[endpoints.service].append(endpoints)
-    complete = {endpoints.service[0] for endpoints in records if endpoints.returned}
-    everywhere = any(endpoints.returned and endpoints.service == API_SERVERS for endpoints in records)
+    complete = {endpoints.service[0] for endpoints in records if endpoints.is_live}
+    everywhere = any(endpoints.is_live and endpoints.service == API_SERVERS for endpoints in records)
     by_ip: Mapping[str, str] | None = None
     for service in services:
         key = (service.namespace, service.name)
@@ -105,17 +105,17 @@ def with_endpoints(
             yield replace(service, endpoints=()) if everywhere or service.namespace in complete else service
 
 
-def api_server_addresses(records: Iterable[WrittenEndpoints]) -> tuple[str, ...]:
+def api_server_addresses(records: Iterable[ServiceEndpoints]) -> tuple[str, ...]:
     """Return the IP addresses that the API servers publish as endpoints of ``default/kubernetes``."""
     servers = (endpoints for endpoints in records if endpoints.service == API_SERVERS)
     addresses = (address for endpoints in servers for address in endpoints.addresses)
     return tuple(dict.fromkeys(ip for address in addresses for ip in address.ips))
 
 
-def _with_addresses(service: Service, records: Collection[WrittenEndpoints], by_ip: Mapping[str, str]) -> Service:
+def _with_addresses(service: Service, records: Collection[ServiceEndpoints], by_ip: Mapping[str, str]) -> Service:
     """Return *service* with its endpoint pods and external addresses. Originals override mirrored slices."""
-    if any(not endpoints.copied for endpoints in records):
-        records = [endpoints for endpoints in records if not endpoints.copied]
+    if any(not endpoints.mirrored for endpoints in records):
+        records = [endpoints for endpoints in records if not endpoints.mirrored]
     names, outside = dict[str, None](), dict[str, None]()
     for address in (address for endpoints in records for address in endpoints.addresses):
         if address.kind == "Pod":

@@ -5,26 +5,26 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import namespace_of
+from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.kube.apiserver.default_values import DEFAULTS
 from gxsim.kube.apiserver.defaulting import default_fields
-from gxsim.kube.apiserver.field_errors import Violation
-from gxsim.kube.apiserver.live_types import wrong_type
-from gxsim.kube.apiserver.validation.scaling import autoscaler_violations
-from gxsim.kube.apiserver.versions import in_current_version
+from gxsim.kube.apiserver.field_errors import FieldError
+from gxsim.kube.apiserver.live_types import find_type_error
+from gxsim.kube.apiserver.validation.scaling import hpa_violations
+from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.kube.decode.pods import owner_reference
-from gxsim.kube.decode.structs import ObjectMeta, fields_of
+from gxsim.kube.decode.structs import ObjectMeta, decode_struct
 from gxsim.loader.files.documents import Document
-from gxsim.loader.objects.precedence import is_returned
+from gxsim.loader.objects.precedence import is_from_server
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.hpa import (
     AVERAGE_VALUE,
     UTILIZATION,
     VALUE,
-    Autoscaler,
     Behavior,
-    Metric,
+    HorizontalPodAutoscaler,
+    HpaMetric,
     ScalingPolicy,
     ScalingRules,
 )
@@ -51,7 +51,7 @@ def with_autoscaled_replicas(cluster: Cluster) -> tuple[Cluster, list[Note]]:
                 reason = f"{KIND} {autoscaler.name} sets {replicas} replicas instead of {workload.replicas}"
                 subject = f"{workload.kind} {workload.key}"
                 notes.append(Note(category=ASSUMED, subject=subject, reason=reason, source=workload.source))
-                workload = _scaled(workload, replicas)
+                workload = _with_replicas(workload, replicas)
         workloads.append(workload)
     return replace(cluster, workloads=tuple(workloads)), notes
 
@@ -62,63 +62,65 @@ def _live_replicas(workload: Workload) -> int:
     return workload.replicas if workload.uid else 0
 
 
-def _scaled(workload: Workload, replicas: int) -> Workload:
+def _with_replicas(workload: Workload, replicas: int) -> Workload:
     """Return *workload* with *replicas*. ``live`` is the snapshot's version, or None if that is now identical."""
     live = workload.live or (workload if workload.uid else None)
     same = live is not None and live.template is workload.template and live.replicas == replicas
     return replace(workload, replicas=replicas, live=None if same else live)
 
 
-def refusal(obj: dict[str, Any]) -> Violation | None:
+def find_hpa_violation(obj: dict[str, Any]) -> FieldError | None:
     """Return why the API server rejects the HPA *obj*. Missing fields pass, since a live HPA may supply them."""
-    if (problem := wrong_type(obj)) or is_returned(obj):
+    if (problem := find_type_error(obj)) or is_from_server(obj):
         return problem
     spec = {name: value for name, value in (obj.get("spec") or {}).items() if value is not None}
     if spec.get("minReplicas") == 0:  # valid with the feature gate HPAScaleToZero
         del spec["minReplicas"]
-    spec = _current_spec({**obj, "spec": spec})
+    spec = _v2_spec({**obj, "spec": spec})
     paths = tuple(f"spec.{name}" for name in ("minReplicas", "maxReplicas", "metrics", "behavior") if name in spec)
     defaulted = default_fields({"apiVersion": "autoscaling/v2", "kind": KIND, "spec": spec})
-    return next((violation for violation in autoscaler_violations(defaulted) if violation.path.startswith(paths)), None)
+    return next((violation for violation in hpa_violations(defaulted) if violation.path.startswith(paths)), None)
 
 
-def autoscalers_of(documents: Sequence[Document]) -> Iterator[Autoscaler]:
+def parse_hpas(documents: Sequence[Document]) -> Iterator[HorizontalPodAutoscaler]:
     """Yield each HPA after merging all of its *documents*, which must be in the order of application."""
     specs: dict[tuple[str, str], tuple[dict[str, Any], Document]] = {}
     for document in documents:
         value = document.value
-        if document.kind != KIND or refusal(value):
+        if document.kind != KIND or find_hpa_violation(value):
             continue
-        key = namespace_of(value), str((value.get("metadata") or {}).get("name"))
+        key = object_namespace(value), str((value.get("metadata") or {}).get("name"))
         if key in specs:
             before = specs[key][0]
         else:
-            before = {"metrics": None} if is_returned(value) else {}
-        specs[key] = {**before, **_current_spec(value)}, document
+            before = {"metrics": None} if is_from_server(value) else {}
+        specs[key] = {**before, **_v2_spec(value)}, document
     for (namespace, name), (spec, document) in specs.items():
         target, max_replicas = spec.get("scaleTargetRef") or {}, spec.get("maxReplicas")
         if isinstance(max_replicas, int):
             min_replicas = spec.get("minReplicas")
             metrics, behavior = _metrics_and_behavior(spec)
-            yield Autoscaler(
+            yield HorizontalPodAutoscaler(
                 name=name,
                 target=(str(target.get("kind")), namespace, str(target.get("name"))),
-                least=DEFAULTS["HorizontalPodAutoscalerSpec"]["minReplicas"] if min_replicas is None else min_replicas,
-                most=max_replicas,
-                applied=not is_returned(document.value),
+                min_replicas=DEFAULTS["HorizontalPodAutoscalerSpec"]["minReplicas"]
+                if min_replicas is None
+                else min_replicas,
+                max_replicas=max_replicas,
+                applied=not is_from_server(document.value),
                 metrics=metrics,
                 behavior=behavior,
-                owner=owner_reference(fields_of(ObjectMeta, document.value.get("metadata") or {})),
+                owner=owner_reference(decode_struct(ObjectMeta, document.value.get("metadata") or {})),
                 source=document.source,
             )
 
 
-def _current_spec(obj: dict[str, Any]) -> dict[str, Any]:
+def _v2_spec(obj: dict[str, Any]) -> dict[str, Any]:
     """Convert the spec to autoscaling/v2. ``metrics`` is None if they are in v1 annotations, which are not read.
 
     Empty metrics are omitted. An API server always returns some, so an older anonymised snapshot has dropped them.
     """
-    spec = dict((in_current_version(obj) if obj.get("apiVersion") else obj).get("spec") or {})
+    spec = dict((convert_to_current_version(obj) if obj.get("apiVersion") else obj).get("spec") or {})
     if not spec.get("metrics"):
         spec.pop("metrics", None)
     if (percent := spec.pop(CPU_TARGET, None)) is not None:
@@ -129,19 +131,23 @@ def _current_spec(obj: dict[str, Any]) -> dict[str, Any]:
     return spec
 
 
-def _metrics_and_behavior(spec: dict[str, Any]) -> tuple[tuple[Metric, ...], Behavior | None]:
+def _metrics_and_behavior(spec: dict[str, Any]) -> tuple[tuple[HpaMetric, ...], Behavior | None]:
     """Return the defaulted metrics and behavior of *spec*, or ((), None) if they are unknown or invalid."""
     if spec.get("metrics", ()) is None:
         return (), None
     obj = default_fields({"apiVersion": "autoscaling/v2", "kind": KIND, "spec": spec})
-    if any(violation.path.startswith(("spec.metrics", "spec.behavior")) for violation in autoscaler_violations(obj)):
+    if any(violation.path.startswith(("spec.metrics", "spec.behavior")) for violation in hpa_violations(obj)):
         return (), None
     rules = obj["spec"].get("behavior")
-    behavior = Behavior(up=_rules(rules["scaleUp"]), down=_rules(rules["scaleDown"])) if rules else None
-    return tuple(map(_metric, obj["spec"]["metrics"])), behavior
+    behavior = (
+        Behavior(up=_parse_scaling_rules(rules["scaleUp"]), down=_parse_scaling_rules(rules["scaleDown"]))
+        if rules
+        else None
+    )
+    return tuple(map(_parse_metric, obj["spec"]["metrics"])), behavior
 
 
-def _metric(entry: dict[str, Any]) -> Metric:
+def _parse_metric(entry: dict[str, Any]) -> HpaMetric:
     source = entry[entry["type"][0].lower() + entry["type"][1:]]
     target, identifier = source["target"], source.get("metric") or source
     if "averageUtilization" in target and "metric" not in source:
@@ -151,7 +157,7 @@ def _metric(entry: dict[str, Any]) -> Metric:
         target_type = VALUE if "averageValue" not in target or is_whole else AVERAGE_VALUE
         amount = math.ceil(1000 * parse_quantity(target["value" if target_type == VALUE else "averageValue"]))
     selector = identifier.get("selector")
-    return Metric(
+    return HpaMetric(
         source=entry["type"],
         name=identifier["name"],
         target_type=target_type,
@@ -162,7 +168,7 @@ def _metric(entry: dict[str, Any]) -> Metric:
     )
 
 
-def _rules(rules: dict[str, Any]) -> ScalingRules:
+def _parse_scaling_rules(rules: dict[str, Any]) -> ScalingRules:
     return ScalingRules(
         policies=tuple(
             ScalingPolicy(type=policy["type"], value=policy["value"], period_s=policy["periodSeconds"])

@@ -21,7 +21,7 @@ NAMES = (RPS, RPM, BURST_MULTIPLIER, NEXT_UPSTREAM, TRIES, TRY_FOR, READ_TIMEOUT
 WITH_VALUE = frozenset(f"{NGINX}/{name}" for name in (*NAMES, CANARY))
 # These make ingress-nginx or Traefik call another server before forwarding a request.
 AUTH_URL = "auth-url"
-CALLING_OTHERS = (AUTH_URL, "router.middlewares")
+EXTERNAL_CALL_NAMES = (AUTH_URL, "router.middlewares")
 # The arguments of proxy_next_upstream (ngx_http_proxy_module).
 CONDITIONS = frozenset(
     "error timeout invalid_header non_idempotent off".split()
@@ -35,25 +35,25 @@ _HARMLESS = """*cors* *rewrite* use-regex app-root strip-path preserve-* *ssl-re
     load-balancer-name backends forwarding-rule https-* target-proxy url-map static-ip proxy-ssl-*""".split()
 
 
-def deciding(annotations: Mapping[str, Any]) -> dict[str, str]:
+def relevant_annotations(annotations: Mapping[str, Any]) -> dict[str, str]:
     """Return the ingress controller annotations that can affect which requests fail."""
-    return {key: str(value) for key, value in annotations.items() if _decides(str(key)) and value != "false"}
+    return {key: str(value) for key, value in annotations.items() if _is_relevant(str(key)) and value != "false"}
 
 
-def _decides(key: str) -> bool:
+def _is_relevant(key: str) -> bool:
     domain, _, name = key.partition("/")
     return domain in DOMAINS and not any(fnmatchcase(name, pattern) for pattern in _HARMLESS)
 
 
-def with_read_annotations(obj: dict[str, Any]) -> dict[str, Any]:
+def strip_ingress_annotations(obj: dict[str, Any]) -> dict[str, Any]:
     """Drop the unused annotations of an Ingress for a snapshot, because snippets and headers may hold passwords."""
     annotations = obj["metadata"].get("annotations")
     if obj["kind"] != "Ingress" or not isinstance(annotations, dict):
         return obj
-    return {**obj, "metadata": {**obj["metadata"], "annotations": read_annotations(annotations)}}
+    return {**obj, "metadata": {**obj["metadata"], "annotations": retained_annotations(annotations)}}
 
 
-def read_annotations(annotations: Mapping[str, Any]) -> dict[str, str]:
+def retained_annotations(annotations: Mapping[str, Any]) -> dict[str, str]:
     """Return the Ingress annotations that gxsim uses. Relevant ones that it does not simulate get an empty value."""
-    kept = {key: value if key in WITH_VALUE else "" for key, value in deciding(annotations).items()}
+    kept = {key: value if key in WITH_VALUE else "" for key, value in relevant_annotations(annotations).items()}
     return kept | {key: value for key, value in annotations.items() if key == CLASS_ANNOTATION}

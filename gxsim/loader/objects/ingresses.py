@@ -5,10 +5,10 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from gxsim.kube.apiserver.admission_context import name_of, namespace_of
-from gxsim.kube.apiserver.versions import in_current_version
+from gxsim.kube.apiserver.admission_context import object_name, object_namespace
+from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.loader.files.documents import Document
-from gxsim.loader.objects.ingress_annotations import CLASS_ANNOTATION, deciding
+from gxsim.loader.objects.ingress_annotations import CLASS_ANNOTATION, relevant_annotations
 from gxsim.loader.objects.precedence import identity_of
 from gxsim.model.k8s.cluster import Cluster
 
@@ -19,7 +19,7 @@ ACTION_PORT = "use-annotation"  # the AWS Load Balancer Controller's marker for 
 Object = Mapping[str, Any]
 
 
-class Backend(NamedTuple):
+class RouteBackend(NamedTuple):
     """A ``service`` that the route ``kind`` and ``name`` sends requests to. Both names are ``namespace/name``.
 
     ``parent`` is the IngressClass or Gateway, and ``controller`` the IngressClass's controller. Both are "" if unknown.
@@ -36,17 +36,17 @@ class Backend(NamedTuple):
     port: int | str = 0
 
 
-def backends_of(documents: Iterable[Document]) -> list[Backend]:
+def find_backends(documents: Iterable[Document]) -> list[RouteBackend]:
     """Return the backends of the Ingresses and HTTPRoutes in *documents*. The last version of an object wins."""
     objects = {
-        key: in_current_version(document.value)
+        key: convert_to_current_version(document.value)
         for document in documents
         if document.kind in (INGRESS, HTTP_ROUTE, "IngressClass")
         if (key := identity_of(document))
     }.values()
-    classes = {name_of(obj): obj for obj in objects if obj["kind"] == "IngressClass"}
-    backends = [backend for obj in objects if obj["kind"] == INGRESS for backend in _of_ingress(obj, classes)]
-    backends += [backend for obj in objects if obj["kind"] == HTTP_ROUTE for backend in _of_route(obj)]
+    classes = {object_name(obj): obj for obj in objects if obj["kind"] == "IngressClass"}
+    backends = [backend for obj in objects if obj["kind"] == INGRESS for backend in _ingress_backends(obj, classes)]
+    backends += [backend for obj in objects if obj["kind"] == HTTP_ROUTE for backend in _http_route_backends(obj)]
     return list(dict.fromkeys(backends))
 
 
@@ -54,7 +54,7 @@ def with_routed_ports(cluster: Cluster, documents: Iterable[Document]) -> Cluste
     """Return *cluster* with ``called_ports`` set on each multi-port Service that a route in *documents* targets."""
     multi_port = {service.key for service in cluster.services if len(service.ports) > 1}
     ports = defaultdict[str, tuple[int | str, ...]](tuple)
-    for backend in backends_of(documents) if multi_port else ():
+    for backend in find_backends(documents) if multi_port else ():
         if backend.port and backend.service in multi_port:
             ports[backend.service] += (backend.port,)
     if not ports:
@@ -66,34 +66,39 @@ def with_routed_ports(cluster: Cluster, documents: Iterable[Document]) -> Cluste
     return replace(cluster, services=tuple(services))
 
 
-def _of_ingress(ingress: Object, classes: Mapping[str, Object]) -> Iterator[Backend]:
-    namespace = namespace_of(ingress)
-    defaults = [name for name, obj in classes.items() if "true" in _at(obj, "metadata", "annotations", DEFAULT_CLASS)]
-    configured = [*_at(ingress, "spec", "ingressClassName"), *_at(ingress, "metadata", "annotations", CLASS_ANNOTATION)]
+def _ingress_backends(ingress: Object, classes: Mapping[str, Object]) -> Iterator[RouteBackend]:
+    namespace = object_namespace(ingress)
+    defaults = [
+        name for name, obj in classes.items() if "true" in _values_at(obj, "metadata", "annotations", DEFAULT_CLASS)
+    ]
+    configured = [
+        *_values_at(ingress, "spec", "ingressClassName"),
+        *_values_at(ingress, "metadata", "annotations", CLASS_ANNOTATION),
+    ]
     parent = str(next(iter([*configured, *defaults]), ""))
-    controller = str(next(_at(classes.get(parent), "spec", "controller"), ""))
+    controller = str(next(_values_at(classes.get(parent), "spec", "controller"), ""))
     services = [
         service
-        for service in _at(ingress, "spec", "rules", "http", "paths", "backend", "service")
+        for service in _values_at(ingress, "spec", "rules", "http", "paths", "backend", "service")
         if _is_named(service)
     ]
-    given = next(_at(ingress, "metadata", "annotations"), None)
-    annotations = tuple(deciding(given).items()) if isinstance(given, dict) else ()
-    for service in services or filter(_is_named, _at(ingress, "spec", "defaultBackend", "service")):
-        port = _port([*_at(service, "port", "number"), *_at(service, "port", "name")])
-        key, name = f"{namespace}/{service['name']}", f"{namespace}/{name_of(ingress)}"
-        yield Backend(key, INGRESS, name, parent, controller, annotations, port)
+    given = next(_values_at(ingress, "metadata", "annotations"), None)
+    annotations = tuple(relevant_annotations(given).items()) if isinstance(given, dict) else ()
+    for service in services or filter(_is_named, _values_at(ingress, "spec", "defaultBackend", "service")):
+        port = _port([*_values_at(service, "port", "number"), *_values_at(service, "port", "name")])
+        key, name = f"{namespace}/{service['name']}", f"{namespace}/{object_name(ingress)}"
+        yield RouteBackend(key, INGRESS, name, parent, controller, annotations, port)
 
 
-def _of_route(route: Object) -> Iterator[Backend]:
+def _http_route_backends(route: Object) -> Iterator[RouteBackend]:
     """Yield the backends of a Gateway's route. Mesh routes, whose parent is a Service, are skipped."""
-    namespace = namespace_of(route)
-    gateways = [ref for ref in _at(route, "spec", "parentRefs") if _is_of_kind(ref, "Gateway")]
-    for ref in _at(route, "spec", "rules", "backendRefs") if gateways else ():
+    namespace = object_namespace(route)
+    gateways = [ref for ref in _values_at(route, "spec", "parentRefs") if _is_of_kind(ref, "Gateway")]
+    for ref in _values_at(route, "spec", "rules", "backendRefs") if gateways else ():
         if _is_of_kind(ref, "Service") and ref.get("weight") != 0:
             service = f"{ref.get('namespace') or namespace}/{ref['name']}"
-            name, gateway = f"{namespace}/{name_of(route)}", str(gateways[0]["name"])
-            yield Backend(service, HTTP_ROUTE, name, gateway, port=_port(_at(ref, "port")))
+            name, gateway = f"{namespace}/{object_name(route)}", str(gateways[0]["name"])
+            yield RouteBackend(service, HTTP_ROUTE, name, gateway, port=_port(_values_at(ref, "port")))
 
 
 def _port(values: Iterable[Any]) -> int | str:
@@ -108,12 +113,12 @@ def _is_of_kind(reference: Any, default: str) -> bool:
     return isinstance(reference, dict) and "name" in reference and reference.get("kind", default) == default
 
 
-def _at(value: Any, *path: str) -> Iterator[Any]:
+def _values_at(value: Any, *path: str) -> Iterator[Any]:
     """Yield the values at *path*, descending into every list on the way. Unexpected shapes yield nothing."""
     if isinstance(value, list):
         for item in value:
-            yield from _at(item, *path)
+            yield from _values_at(item, *path)
     elif path and isinstance(value, dict):
-        yield from _at(value.get(path[0]), *path[1:])
+        yield from _values_at(value.get(path[0]), *path[1:])
     elif not path and value is not None:
         yield value

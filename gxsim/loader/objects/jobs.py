@@ -11,11 +11,11 @@ from gxsim.model.k8s.job import (
     JobProgress,
     JobRules,
     SuccessRule,
-    index_ranges,
+    parse_index_ranges,
 )
 
 
-def job_rules(spec: kubernetes.JobSpec) -> JobRules:
+def parse_job_rules(spec: kubernetes.JobSpec) -> JobRules:
     """Extract the completion mode, per-index limits, pod failure policy and success policy from a Job's *spec*."""
     failures = spec.pod_failure_policy.rules if spec.pod_failure_policy else None
     successes = spec.success_policy.rules if spec.success_policy else None
@@ -28,7 +28,7 @@ def job_rules(spec: kubernetes.JobSpec) -> JobRules:
     )
 
 
-def job_progress(status: kubernetes.WorkloadStatus) -> JobProgress:
+def parse_job_progress(status: kubernetes.WorkloadStatus) -> JobProgress:
     """Extract the completed and failed indexes and the final condition from a Job's *status*."""
     ends = (
         JobEnd(condition.type in (COMPLETE, SUCCESS_CRITERIA_MET), condition.reason or "", condition.message or "")
@@ -36,8 +36,8 @@ def job_progress(status: kubernetes.WorkloadStatus) -> JobProgress:
         if condition.status == "True" and condition.type in (COMPLETE, FAILED, SUCCESS_CRITERIA_MET, FAILURE_TARGET)
     )
     return JobProgress(
-        completed_indexes=index_ranges(status.completed_indexes or ""),
-        failed_indexes=index_ranges(status.failed_indexes or ""),
+        completed_indexes=parse_index_ranges(status.completed_indexes or ""),
+        failed_indexes=parse_index_ranges(status.failed_indexes or ""),
         end=next(ends, None),
     )
 
@@ -56,5 +56,5 @@ def _failure_rule(rule: kubernetes.PodFailureRule) -> FailureRule:
 
 
 def _success_rule(rule: kubernetes.SuccessRule) -> SuccessRule:
-    indexes = None if rule.succeeded_indexes is None else index_ranges(rule.succeeded_indexes)
+    indexes = None if rule.succeeded_indexes is None else parse_index_ranges(rule.succeeded_indexes)
     return SuccessRule(indexes=indexes, count=rule.succeeded_count)

@@ -3,12 +3,12 @@
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import namespace_of
+from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.kube.apiserver.decoding import with_zero_values
 from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE, DEFAULTS
-from gxsim.kube.apiserver.kinds import kind_of
-from gxsim.kube.apiserver.syntax import network
-from gxsim.kube.decode.selectors import selector_of
+from gxsim.kube.apiserver.kinds import lookup_kind
+from gxsim.kube.apiserver.syntax import parse_cidr
+from gxsim.kube.decode.selectors import selector_from_dict
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects import cni_policies as plugin_policies
 from gxsim.model.base.notes import NO_EFFECT, Note
@@ -36,17 +36,17 @@ PEERS = {INGRESS: "from", EGRESS: "to"}
 
 def is_network_policy(obj: Object) -> bool:
     """Return True if ``parse_network_policy`` supports *obj*."""
-    return obj["kind"].endswith("NetworkPolicy") and _reader(obj) is not None
+    return obj["kind"].endswith("NetworkPolicy") and _parser_for(obj) is not None
 
 
-def network_policy(obj: Object, source: str = "") -> NetworkPolicy:
+def parse_network_policy(obj: Object, source: str = "") -> NetworkPolicy:
     """Convert a Kubernetes, cluster-wide or CNI policy. *obj* must satisfy ``is_network_policy``."""
-    parse = _reader(obj)
+    parse = _parser_for(obj)
     assert parse is not None
     return parse(obj, source)
 
 
-def notes_on_unstated_namespaces(cluster: Cluster, documents: Iterable[Document]) -> Iterator[Note]:
+def notes_on_missing_namespaces(cluster: Cluster, documents: Iterable[Document]) -> Iterator[Note]:
     """Yield a note for each policy without a namespace that selects no pods in ``default`` but would elsewhere."""
     policies = [policy for policy in cluster.network_policies if policy.namespace == DEFAULT_NAMESPACE]
     if not policies:
@@ -73,28 +73,28 @@ def notes_on_unstated_namespaces(cluster: Cluster, documents: Iterable[Document]
             yield Note(category=NO_EFFECT, subject=policy.title, reason=reason, source=policy.source, first=True)
 
 
-def _reader(obj: Object) -> Callable[[Object, str], NetworkPolicy] | None:
+def _parser_for(obj: Object) -> Callable[[Object, str], NetworkPolicy] | None:
     group = str(obj.get("apiVersion")).rpartition("/")[0]
     if group == GROUP and obj["kind"] in CLUSTER_KINDS:
         from gxsim.loader.objects.cluster_network_policies import (
-            cluster_network_policy,  # imported late: few inputs have one
+            parse_cluster_network_policy,  # imported late: few inputs have one
         )
 
-        return cluster_network_policy
+        return parse_cluster_network_policy
     if obj["kind"] in plugin_policies.KINDS.get(group, ()):
-        return plugin_policies.plugin_policy
-    return _namespaced_policy if kind_of(obj) else None
+        return plugin_policies.parse_cni_policy
+    return _namespaced_policy if lookup_kind(obj) else None
 
 
 def _namespaced_policy(obj: Object, source: str) -> NetworkPolicy:
     """Convert a NetworkPolicy. Rules for a direction that is not in ``policyTypes`` are ignored."""
-    namespace, spec = namespace_of(obj), with_zero_values(obj, obj["kind"]).get("spec") or {}
+    namespace, spec = object_namespace(obj), with_zero_values(obj, obj["kind"]).get("spec") or {}
     types = spec.get("policyTypes") or ["Ingress", *(["Egress"] if spec.get(EGRESS) else [])]
     ingress, egress = (_rules(spec, side, namespace) if side.title() in types else None for side in PEERS)
     return NetworkPolicy(
         namespace=namespace,
         name=obj["metadata"]["name"],
-        subject=PodSelection(namespace=namespace, pods=selector_of(spec.get("podSelector"))),
+        subject=PodSelection(namespace=namespace, pods=selector_from_dict(spec.get("podSelector"))),
         ingress=ingress,
         egress=egress,
         source=source,
@@ -118,16 +118,16 @@ def _rule(rule: Object, path: str, field: str, namespace: str) -> PolicyRule:
 
 def _block(written: Object) -> IPBlock:
     block = IPBlock(written["cidr"], tuple(written.get("except") or ()))
-    if not all(map(network, (block.cidr, *block.excepted))):
+    if not all(map(parse_cidr, (block.cidr, *block.excepted))):
         raise ValueError(f"ipBlock {block.cidr}: expected CIDRs such as 10.0.0.0/8")
     return block
 
 
 def _selection(peer: Object, namespace: str) -> PodSelection:
-    pods, namespaces = selector_of(peer.get("podSelector")), peer.get("namespaceSelector")
+    pods, namespaces = selector_from_dict(peer.get("podSelector")), peer.get("namespaceSelector")
     if namespaces is None:
         return PodSelection(namespace=namespace, pods=pods)
-    return PodSelection(namespaces=selector_of(namespaces), pods=pods)
+    return PodSelection(namespaces=selector_from_dict(namespaces), pods=pods)
 
 
 def _port(written: Object) -> PolicyPort:

@@ -18,7 +18,7 @@ AUTOPILOT_NODE = "gk3-"  # node name prefix in GKE Autopilot; other GKE clusters
 TAINTS = ("ToBeDeletedByClusterAutoscaler", "DeletionCandidateOfClusterAutoscaler")
 
 
-def autoscaler_of(cluster: Cluster) -> str:
+def detect_node_autoscaler(cluster: Cluster) -> str:
     """Return the name of the cluster's node autoscaler, or "". Fargate does not count: it serves only some pods."""
     return next((name for name in _autoscalers(cluster) if name != FARGATE), "")
 

@@ -5,7 +5,7 @@ from typing import Any
 
 from gxsim.model.base.notes import ABOUT_SERVICES
 from gxsim.model.k8s.cluster import Unmodelled
-from gxsim.model.k8s.network_policy import OF_PLUGIN, NetworkPolicy
+from gxsim.model.k8s.network_policy import CNI_TIER, NetworkPolicy
 
 Object = Mapping[str, Any]
 
@@ -37,15 +37,15 @@ def unmodelled_parts(obj: Object, source: str) -> Iterator[Unmodelled]:
         if not metadata.get("uid") and any(port and port not in NODE_PORTS for port in ports):
             reason = "whether its nodePort is allowed (the default range is 30000-32767)"
             yield Unmodelled(kind=kind, name=name, source=source, reason=reason)
-        for field, reason in _of_service(spec, metadata.get("annotations") or {}):
+        for field, reason in _service_reasons(spec, metadata.get("annotations") or {}):
             yield Unmodelled(kind=kind, name=name, source=source, reason=reason, about=ABOUT_SERVICES, field=field)
     elif kind == "StatefulSet":
-        for reason in _of_stateful_set(spec):
+        for reason in _stateful_set_reasons(spec):
             yield Unmodelled(kind=kind, name=name, source=source, reason=reason)
-    elif kind == "PersistentVolumeClaim" and _waits_for_source(spec):
+    elif kind == "PersistentVolumeClaim" and _has_pending_data_source(spec):
         yield Unmodelled(kind=kind, name=name, source=source, reason=NO_SOURCE)
     elif kind in ("Job", "CronJob"):
-        for reason in _of_job(spec["jobTemplate"]["spec"] if kind == "CronJob" else spec):
+        for reason in _job_reasons(spec["jobTemplate"]["spec"] if kind == "CronJob" else spec):
             yield Unmodelled(kind=kind, name=name, source=source, reason=reason)
 
 
@@ -58,7 +58,7 @@ def _is_uncounted(key: str) -> bool:
 
 def unmodelled_policy(policy: NetworkPolicy) -> Iterator[Unmodelled]:
     """Yield an entry for *policy* if it is a CNI policy, whose rules are not evaluated."""
-    if policy.tier == OF_PLUGIN:
+    if policy.tier == CNI_TIER:
         yield Unmodelled(kind=policy.kind, name=policy.key, source=policy.source, reason=UNREAD_RULES)
 
 
@@ -67,7 +67,7 @@ def has_topology_mode(annotations: Object) -> bool:
     return any(str(annotations.get(name)).lower() == "auto" for name in TOPOLOGY_MODES)
 
 
-def _of_service(spec: Object, annotations: Object) -> Iterator[tuple[str, str]]:
+def _service_reasons(spec: Object, annotations: Object) -> Iterator[tuple[str, str]]:
     """Yield each unmodelled field with its reason.
 
     Requests follow traffic policies, but the dependency graph does not.
@@ -84,17 +84,17 @@ def _of_service(spec: Object, annotations: Object) -> Iterator[tuple[str, str]]:
         yield "loadBalancerSourceRanges", "loadBalancerSourceRanges (client filtering)"
 
 
-def _of_stateful_set(spec: Object) -> Iterator[str]:
-    if any(_waits_for_source(claim.get("spec") or {}) for claim in spec.get("volumeClaimTemplates") or ()):
+def _stateful_set_reasons(spec: Object) -> Iterator[str]:
+    if any(_has_pending_data_source(claim.get("spec") or {}) for claim in spec.get("volumeClaimTemplates") or ()):
         yield NO_SOURCE
 
 
-def _waits_for_source(claim: Object) -> bool:
+def _has_pending_data_source(claim: Object) -> bool:
     """Return True if a PVC spec has a data source and no volume yet."""
     return not claim.get("volumeName") and bool(claim.get("dataSource") or claim.get("dataSourceRef"))
 
 
-def _of_job(spec: Object) -> Iterator[str]:
+def _job_reasons(spec: Object) -> Iterator[str]:
     if spec.get("managedBy") not in (None, JOB_CONTROLLER):
         yield "its managedBy"
     rules = (spec.get("podFailurePolicy") or {}).get("rules") or ()

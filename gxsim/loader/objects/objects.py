@@ -5,33 +5,38 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import namespace_of
+from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.kube.apiserver.default_values import DEFAULTS
 from gxsim.kube.apiserver.kind_defaults import with_job_defaults
-from gxsim.kube.apiserver.kinds import KINDS, kind_of
-from gxsim.kube.apiserver.syntax import network
+from gxsim.kube.apiserver.kinds import KINDS, lookup_kind
+from gxsim.kube.apiserver.syntax import parse_cidr
 from gxsim.kube.decode import structs as kubernetes
 from gxsim.kube.decode.pods import (
     WRITTEN,
-    amounts,
     claim_template,
-    class_of,
+    decode_amounts,
+    decode_pod,
+    decode_pod_template,
     epoch_s,
     owner_reference,
-    pod,
-    pod_template,
     requested_bytes,
+    storage_class_name,
 )
 from gxsim.kube.decode.selectors import equal_labels, label_selector, node_selector
-from gxsim.kube.decode.structs import fields_of
-from gxsim.loader.files.cache import results_of
-from gxsim.loader.objects.denials import denial_of
-from gxsim.loader.objects.endpoints import api_server_addresses, with_endpoints, written_endpoints
-from gxsim.loader.objects.jobs import job_progress, job_rules
-from gxsim.loader.objects.network_policies import is_network_policy, network_policy
+from gxsim.kube.decode.structs import decode_struct
+from gxsim.loader.files.cache import cache_for
+from gxsim.loader.objects.denials import parse_denial
+from gxsim.loader.objects.endpoints import api_server_addresses, parse_endpoints, with_endpoints
+from gxsim.loader.objects.jobs import parse_job_progress, parse_job_rules
+from gxsim.loader.objects.network_policies import is_network_policy, parse_network_policy
 from gxsim.loader.objects.not_modelled import has_topology_mode, unmodelled_parts, unmodelled_policy
-from gxsim.loader.objects.pod_fields import unmodelled_fields
-from gxsim.loader.objects.webhooks import Configuration, configuration, is_configuration, with_webhooks
+from gxsim.loader.objects.unmodelled_pod_fields import unmodelled_fields
+from gxsim.loader.objects.webhooks import (
+    FailClosedConfiguration,
+    is_webhook_configuration,
+    parse_webhook_configuration,
+    with_webhooks,
+)
 from gxsim.model.base.notes import ABOUT_PATHS
 from gxsim.model.k8s.cluster import (
     CONFIGURING_KINDS,
@@ -54,22 +59,22 @@ from gxsim.model.k8s.cluster import (
 )
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.node import Image, Node, Taint
-from gxsim.model.k8s.pod import SAVED_NEEDS
+from gxsim.model.k8s.pod import SAVED_DEPENDENCIES
 from gxsim.model.k8s.selectors import LabelSelector, NodeSelector, NodeSelectorTerm, Requirement
 from gxsim.model.k8s.webhook import NAMESPACE_LABEL
 
 Object = Mapping[str, Any]
 
 
-def node(obj: Object, source: str = "") -> Node:
+def parse_node(obj: Object, source: str = "") -> Node:
     """Convert a Node. Allocatable falls back to capacity, and a node without a Ready condition is Ready."""
-    parsed = fields_of(kubernetes.Node, obj)
+    parsed = decode_struct(kubernetes.Node, obj)
     metadata, spec, status = (
         parsed.metadata,
         parsed.spec or kubernetes.NodeSpec(),
         parsed.status or kubernetes.NodeStatus(),
     )
-    capacity = amounts(status.capacity)
+    capacity = decode_amounts(status.capacity)
     ready = next((c for c in status.conditions or () if c.type == "Ready"), kubernetes.Condition(status="True"))
     return Node(
         name=metadata.name,
@@ -77,7 +82,7 @@ def node(obj: Object, source: str = "") -> Node:
         labels={k: str(v) for k, v in (metadata.labels or {}).items()},
         annotations={k: str(v) for k, v in (metadata.annotations or {}).items()},
         capacity=capacity,
-        allocatable=amounts(status.allocatable) or capacity,
+        allocatable=decode_amounts(status.allocatable) or capacity,
         taints=tuple(
             Taint(t.key, str(t.value or ""), t.effect or "", epoch_s(t.time_added)) for t in spec.taints or ()
         ),
@@ -98,12 +103,12 @@ def _pod_networks(spec: kubernetes.NodeSpec) -> tuple[str, ...]:
     """Return the node's pod CIDRs, one per IP family. Raises ValueError with the API server's message."""
     given = spec.pod_cidrs or ([spec.pod_cidr] if spec.pod_cidr else [])
     for number, written in enumerate(given):
-        if network(written) is None:
+        if parse_cidr(written) is None:
             raise ValueError(f'spec.podCIDRs[{number}]: Invalid value: "{written}": must be valid CIDR')
     return tuple(given)
 
 
-def _own_pod_spec(workload_spec: Object, template: Object) -> Object:
+def _effective_pod_spec(workload_spec: Object, template: Object) -> Object:
     """Return the pod spec of *template* without the volumes that ``volumeClaimTemplates`` override.
 
     See updateStorage in kubernetes pkg/controller/statefulset/stateful_set_utils.go.
@@ -115,14 +120,14 @@ def _own_pod_spec(workload_spec: Object, template: Object) -> Object:
     return {**spec, "volumes": [volume for volume in spec["volumes"] if volume["name"] not in claimed]}
 
 
-def workload(obj: Object, source: str = "") -> Workload:
+def parse_workload(obj: Object, source: str = "") -> Workload:
     """Convert a Deployment, StatefulSet, DaemonSet, ReplicaSet, ReplicationController, Job or CronJob."""
     kind, raw_spec = obj["kind"], obj.get("spec") or {}
-    metadata = fields_of(kubernetes.ObjectMeta, obj["metadata"])
-    spec = fields_of(kubernetes.WorkloadSpec, raw_spec)
-    status = fields_of(kubernetes.WorkloadStatus, obj.get("status") or {})
+    metadata = decode_struct(kubernetes.ObjectMeta, obj["metadata"])
+    spec = decode_struct(kubernetes.WorkloadSpec, raw_spec)
+    status = decode_struct(kubernetes.WorkloadStatus, obj.get("status") or {})
     template_owner_spec = raw_spec["jobTemplate"]["spec"] if kind == "CronJob" else raw_spec
-    job = fields_of(kubernetes.JobSpec, with_job_defaults(template_owner_spec))
+    job = decode_struct(kubernetes.JobSpec, with_job_defaults(template_owner_spec))
     template = template_owner_spec.get("template") or {}
     strategy = spec.strategy or spec.update_strategy or kubernetes.Strategy()
     rolling = strategy.rolling_update or kubernetes.RollingUpdate()
@@ -130,10 +135,10 @@ def workload(obj: Object, source: str = "") -> Workload:
     default_max_unavailable = 1 if kind == "StatefulSet" else rolling_defaults["maxUnavailable"]
     retention = spec.persistent_volume_claim_retention_policy or kubernetes.ClaimRetentionPolicy()
     history = spec.revision_history_limit
-    end = _end(status) if kind == "Job" else None
-    pod_spec = _own_pod_spec(raw_spec, template)
-    pods = pod_template(metadata.namespace, template.get("metadata") or {}, pod_spec, template.get(WRITTEN))
-    if saved := (metadata.annotations or {}).get(SAVED_NEEDS):
+    end = _final_condition(status) if kind == "Job" else None
+    pod_spec = _effective_pod_spec(raw_spec, template)
+    pods = decode_pod_template(metadata.namespace, template.get("metadata") or {}, pod_spec, template.get(WRITTEN))
+    if saved := (metadata.annotations or {}).get(SAVED_DEPENDENCIES):
         pods = replace(pods, saved_needs=str(saved))
     return Workload(
         kind=kind,
@@ -151,8 +156,8 @@ def workload(obj: Object, source: str = "") -> Workload:
         update_strategy=strategy.type or DEFAULTS["DeploymentStrategy"]["type"],
         partition=None if strategy.type and not strategy.rolling_update else rolling.partition or 0,
         first_ordinal=(spec.ordinals.start or 0) if spec.ordinals else 0,
-        max_surge=_or(rolling.max_surge, rolling_defaults["maxSurge"]),
-        max_unavailable=_or(rolling.max_unavailable, default_max_unavailable),
+        max_surge=_or_default(rolling.max_surge, rolling_defaults["maxSurge"]),
+        max_unavailable=_or_default(rolling.max_unavailable, default_max_unavailable),
         min_ready_s=spec.min_ready_seconds or 0.0,
         progress_deadline_s=spec.progress_deadline_seconds,
         revision_history_limit=None if history == DEFAULTS["DeploymentSpec"]["revisionHistoryLimit"] else history,
@@ -163,11 +168,11 @@ def workload(obj: Object, source: str = "") -> Workload:
         active_deadline_s=job.active_deadline_seconds,
         ttl_s=job.ttl_seconds_after_finished,
         pod_replacement_policy=job.pod_replacement_policy,
-        job_rules=job_rules(job),
-        job_progress=job_progress(status),
+        job_rules=parse_job_rules(job),
+        job_progress=parse_job_progress(status),
         suspend=job.suspend,
         finished=end is not None,
-        cron=_cron_schedule(fields_of(kubernetes.CronJobSpec, raw_spec)) if kind == "CronJob" else None,
+        cron=_cron_schedule(decode_struct(kubernetes.CronJobSpec, raw_spec)) if kind == "CronJob" else None,
         created_unix_s=epoch_s(metadata.creation_timestamp),
         update_revision=status.update_revision or (metadata.annotations or {}).get(REVISION) or "",
         current_revision=status.current_revision or "",
@@ -179,7 +184,7 @@ def workload(obj: Object, source: str = "") -> Workload:
         last_schedule_unix_s=epoch_s(status.last_schedule_time),
         last_success_unix_s=epoch_s(status.last_successful_time),
         present_pods=_present_pods(kind, status),
-        refused=_refused(kind, spec.replicas, status),
+        refused=_creation_denial(kind, spec.replicas, status),
         source=source,
     )
 
@@ -199,7 +204,7 @@ def _present_pods(kind: str, status: kubernetes.WorkloadStatus) -> int | None:
     return 0 if count is None and (status.observed_generation or status.conditions) else count
 
 
-def _refused(kind: str, replicas: int, status: kubernetes.WorkloadStatus) -> Denial | None:
+def _creation_denial(kind: str, replicas: int, status: kubernetes.WorkloadStatus) -> Denial | None:
     """Return why the cluster rejects the workload's new pods, or None if *status* shows no rejection.
 
     ReplicaSets and ReplicationControllers keep a condition until a creation succeeds, and Deployments copy it
@@ -210,7 +215,7 @@ def _refused(kind: str, replicas: int, status: kubernetes.WorkloadStatus) -> Den
     conditions = [c for c in status.conditions or () if c.type == "ReplicaFailure" and c.status == "True"]
     failure = next((c for c in conditions if c.reason == "FailedCreate"), None)
     if failure is not None:
-        return denial_of(failure.message or "")
+        return parse_denial(failure.message or "")
     counts = {
         "StatefulSet": (status.replicas, replicas),
         "DaemonSet": (status.current_number_scheduled, status.desired_number_scheduled or 0),
@@ -220,14 +225,14 @@ def _refused(kind: str, replicas: int, status: kubernetes.WorkloadStatus) -> Den
     return None if pods is None or pods >= desired else Denial(problem="")
 
 
-def _with_reasons(workloads: Iterable[Workload], events: Iterable[Object]) -> Iterator[Workload]:
+def _with_event_denials(workloads: Iterable[Workload], events: Iterable[Object]) -> Iterator[Workload]:
     """Yield *workloads*, filling in unexplained denials from their FailedCreate *events*."""
     denials: dict[tuple[str | None, ...], Denial] = {}
     for event in events:
         about = event.get("involvedObject") or event.get("regarding") or {}
         message = str(event.get("message") or event.get("note") or "")
         key = (about.get("kind"), about.get("namespace"), about.get("name"))
-        denials[key] = denial_of(message)
+        denials[key] = parse_denial(message)
     for workload in workloads:
         denial = denials.get(workload.full_key)
         unexplained = workload.refused is not None and not workload.refused.problem
@@ -240,7 +245,7 @@ def _workload_selector(kind: str, selector: Object | None) -> LabelSelector | No
         return None
     if kind == "ReplicationController":
         return equal_labels(selector)
-    return label_selector(fields_of(kubernetes.LabelSelector, selector))
+    return label_selector(decode_struct(kubernetes.LabelSelector, selector))
 
 
 def _cron_schedule(spec: kubernetes.CronJobSpec) -> CronSchedule:
@@ -255,14 +260,14 @@ def _cron_schedule(spec: kubernetes.CronJobSpec) -> CronSchedule:
     )
 
 
-def _end(status: kubernetes.WorkloadStatus) -> kubernetes.Condition | None:
+def _final_condition(status: kubernetes.WorkloadStatus) -> kubernetes.Condition | None:
     """Return a Job's Complete or Failed condition, or None if it has not finished."""
     final = (c for c in status.conditions or () if c.type in ("Complete", "Failed") and c.status == "True")
     return next(final, None)
 
 
-def claim(obj: Object, source: str = "") -> Claim:
-    parsed = fields_of(kubernetes.PersistentVolumeClaim, obj)
+def parse_pvc(obj: Object, source: str = "") -> Claim:
+    parsed = decode_struct(kubernetes.PersistentVolumeClaim, obj)
     metadata, spec = parsed.metadata, parsed.spec or kubernetes.ClaimSpec()
     phase = parsed.status.phase if parsed.status else None
     annotations = metadata.annotations or {}
@@ -270,7 +275,7 @@ def claim(obj: Object, source: str = "") -> Claim:
     return Claim(
         namespace=metadata.namespace,
         name=metadata.name,
-        storage_class=class_of(metadata, spec.storage_class_name),
+        storage_class=storage_class_name(metadata, spec.storage_class_name),
         size_bytes=requested_bytes(spec.resources),
         access_modes=tuple(spec.access_modes or ()),
         selector=label_selector(spec.selector),
@@ -286,14 +291,14 @@ def claim(obj: Object, source: str = "") -> Claim:
     )
 
 
-def volume(obj: Object, source: str = "") -> Volume:
-    parsed = fields_of(kubernetes.PersistentVolume, obj)
+def parse_pv(obj: Object, source: str = "") -> Volume:
+    parsed = decode_struct(kubernetes.PersistentVolume, obj)
     metadata, spec = parsed.metadata, parsed.spec or kubernetes.VolumeSpec()
     reference, csi = spec.claim_ref, spec.csi or kubernetes.CSISource()
     return Volume(
         name=metadata.name,
-        storage_class=class_of(metadata, spec.storage_class_name) or "",
-        size_bytes=amounts(spec.capacity).get("storage", 0),
+        storage_class=storage_class_name(metadata, spec.storage_class_name) or "",
+        size_bytes=decode_amounts(spec.capacity).get("storage", 0),
         access_modes=tuple(spec.access_modes or ()),
         node_affinity=node_selector(spec.node_affinity.required) if spec.node_affinity else None,
         labels=metadata.labels or {},
@@ -308,8 +313,8 @@ def volume(obj: Object, source: str = "") -> Volume:
     )
 
 
-def storage_class(obj: Object, source: str = "") -> StorageClass:
-    parsed = fields_of(kubernetes.StorageClass, obj)
+def parse_storage_class(obj: Object, source: str = "") -> StorageClass:
+    parsed = decode_struct(kubernetes.StorageClass, obj)
     annotations, topologies = parsed.metadata.annotations or {}, parsed.allowed_topologies
     return StorageClass(
         name=parsed.metadata.name,
@@ -324,8 +329,8 @@ def storage_class(obj: Object, source: str = "") -> StorageClass:
     )
 
 
-def service(obj: Object, source: str = "") -> Service:
-    parsed = fields_of(kubernetes.Service, obj)
+def parse_service(obj: Object, source: str = "") -> Service:
+    parsed = decode_struct(kubernetes.Service, obj)
     metadata, spec = parsed.metadata, parsed.spec or kubernetes.ServiceSpec()
     return Service(
         namespace=metadata.namespace,
@@ -354,9 +359,9 @@ def service(obj: Object, source: str = "") -> Service:
     )
 
 
-def disruption_budget(obj: Object, source: str = "") -> PodDisruptionBudget:
-    parsed = fields_of(kubernetes.PodDisruptionBudget, obj)
-    metadata, spec = parsed.metadata, parsed.spec or kubernetes.BudgetSpec()
+def parse_pdb(obj: Object, source: str = "") -> PodDisruptionBudget:
+    parsed = decode_struct(kubernetes.PodDisruptionBudget, obj)
+    metadata, spec = parsed.metadata, parsed.spec or kubernetes.PDBSpec()
     return PodDisruptionBudget(
         namespace=metadata.namespace,
         name=metadata.name,
@@ -370,16 +375,16 @@ def disruption_budget(obj: Object, source: str = "") -> PodDisruptionBudget:
     )
 
 
-def csi_node(obj: Object, source: str = "") -> CSINode:
-    parsed = fields_of(kubernetes.CSINode, obj)
+def parse_csi_node(obj: Object, source: str = "") -> CSINode:
+    parsed = decode_struct(kubernetes.CSINode, obj)
     drivers = (parsed.spec.drivers if parsed.spec else None) or ()
     limits = {d.name: d.allocatable.count for d in drivers if d.allocatable and d.allocatable.count is not None}
     topology_keys = {driver.name: tuple(driver.topology_keys or ()) for driver in drivers}
     return CSINode(name=parsed.metadata.name, limits=limits, topology_keys=topology_keys)
 
 
-def csi_driver(obj: Object, source: str = "") -> CSIDriver:
-    parsed = fields_of(kubernetes.CSIDriver, obj)
+def parse_csi_driver(obj: Object, source: str = "") -> CSIDriver:
+    parsed = decode_struct(kubernetes.CSIDriver, obj)
     spec = parsed.spec or kubernetes.CSIDriverSpec()
     return CSIDriver(
         name=parsed.metadata.name,
@@ -388,20 +393,20 @@ def csi_driver(obj: Object, source: str = "") -> CSIDriver:
     )
 
 
-def csi_storage_capacity(obj: Object, source: str = "") -> CSIStorageCapacity:
-    parsed = fields_of(kubernetes.CSIStorageCapacity, obj)
+def parse_csi_storage_capacity(obj: Object, source: str = "") -> CSIStorageCapacity:
+    parsed = decode_struct(kubernetes.CSIStorageCapacity, obj)
     largest = parsed.capacity if parsed.maximum_volume_size is None else parsed.maximum_volume_size
     return CSIStorageCapacity(
         name=parsed.metadata.name,
         storage_class=parsed.storage_class_name or "",
         node_topology=label_selector(parsed.node_topology),
-        limit_bytes=None if largest is None else amounts({"storage": largest})["storage"],
-        capacity_bytes=amounts({"storage": parsed.capacity or 0})["storage"],
+        limit_bytes=None if largest is None else decode_amounts({"storage": largest})["storage"],
+        capacity_bytes=decode_amounts({"storage": parsed.capacity or 0})["storage"],
     )
 
 
-def priority_class(obj: Object, source: str = "") -> PriorityClass:
-    parsed = fields_of(kubernetes.PriorityClass, obj)
+def parse_priority_class(obj: Object, source: str = "") -> PriorityClass:
+    parsed = decode_struct(kubernetes.PriorityClass, obj)
     return PriorityClass(
         name=parsed.metadata.name,
         value=parsed.value or 0,
@@ -419,32 +424,32 @@ WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Replicatio
 POLICIES = ("NetworkPolicy", "Role", "ClusterRole", "RoleBinding", "ClusterRoleBinding", "ServiceAccount")
 PARTLY_MODELLED = {"HorizontalPodAutoscaler": "scaling with load; only minReplicas and maxReplicas apply"}
 # Kinds that need no Cluster entry and no note. Anything that gxsim uses from them is read separately.
-NAMED_ONLY = (
+PASSIVE_KINDS = (
     *("ConfigMap", "Secret", "Endpoints", "EndpointSlice", "Event", "Lease", "ControllerRevision", "PodTemplate"),
     *("CustomResourceDefinition", "APIService", "IngressClass", "RuntimeClass", "ComponentStatus", "VolumeAttachment"),
     *("CertificateSigningRequest", "FlowSchema", "PriorityLevelConfiguration", "NodeMetrics", "PodMetrics"),
 )
 
 READERS: dict[str, tuple[str, Callable[[Object, str], Any]]] = {
-    "Node": ("nodes", node),
-    "Pod": ("pods", pod),
-    "Service": ("services", service),
-    "PersistentVolumeClaim": ("claims", claim),
-    "PersistentVolume": ("volumes", volume),
-    "StorageClass": ("storage_classes", storage_class),
-    "CSINode": ("csi_nodes", csi_node),
-    "CSIDriver": ("csi_drivers", csi_driver),
-    "CSIStorageCapacity": ("csi_storage_capacities", csi_storage_capacity),
-    "PodDisruptionBudget": ("disruption_budgets", disruption_budget),
-    "PriorityClass": ("priority_classes", priority_class),
+    "Node": ("nodes", parse_node),
+    "Pod": ("pods", decode_pod),
+    "Service": ("services", parse_service),
+    "PersistentVolumeClaim": ("claims", parse_pvc),
+    "PersistentVolume": ("volumes", parse_pv),
+    "StorageClass": ("storage_classes", parse_storage_class),
+    "CSINode": ("csi_nodes", parse_csi_node),
+    "CSIDriver": ("csi_drivers", parse_csi_driver),
+    "CSIStorageCapacity": ("csi_storage_capacities", parse_csi_storage_capacity),
+    "PodDisruptionBudget": ("disruption_budgets", parse_pdb),
+    "PriorityClass": ("priority_classes", parse_priority_class),
     "ResourceQuota": ("quotas", _as_written),
     "LimitRange": ("limit_ranges", _as_written),
-    **dict.fromkeys(WORKLOADS, ("workloads", workload)),
+    **dict.fromkeys(WORKLOADS, ("workloads", parse_workload)),
     **dict.fromkeys(POLICIES, ("", _as_written)),
 }
 
 
-def cluster(
+def assemble_cluster(
     objects: Iterable[Object | tuple[Object, str]],
     on_error: Callable[[int, Exception], None] | None = None,
 ) -> Cluster:
@@ -459,38 +464,38 @@ def cluster(
     endpoints = []
     events: list[Object] = []
     configuring: list[Object] = []
-    webhook_configurations: list[Configuration] = []
+    webhook_configurations: list[FailClosedConfiguration] = []
     taken_unix_s = 0.0
-    index, cached = 0, results_of("objects")
+    index, cached = 0, cache_for("objects")
     for entry in objects:
         obj, source = entry if isinstance(entry, tuple) else (entry, "")
         try:
-            newest_s, typed = _read(obj, source, cached)
+            newest_s, typed = _convert(obj, source, cached)
             taken_unix_s = max(taken_unix_s, newest_s)
             kind, metadata = obj["kind"], obj.get("metadata")
             metadata = metadata if isinstance(metadata, dict) else {}
             if kind == "Namespace":
                 namespaces[metadata["name"]] = metadata.get("labels") or {}
             elif kind in ("Endpoints", "EndpointSlice"):
-                endpoints.append(written_endpoints(obj))
+                endpoints.append(parse_endpoints(obj))
             elif is_network_policy(obj):
-                fields["network_policies"].append(policy := network_policy(obj, source))
+                fields["network_policies"].append(policy := parse_network_policy(obj, source))
                 fields["unmodelled"] += unmodelled_policy(policy)
                 if policy.namespace:
                     implied_namespaces[policy.namespace] = {NAMESPACE_LABEL: policy.namespace}
-            elif kind in READERS and (kind not in KINDS or kind_of(obj)):
+            elif kind in READERS and (kind not in KINDS or lookup_kind(obj)):
                 if field := READERS[kind][0]:
                     fields[field].append(typed)
                 fields["unmodelled"] += unmodelled_parts(obj, source)
                 if metadata.get("namespace"):
                     implied_namespaces[metadata["namespace"]] = {NAMESPACE_LABEL: metadata["namespace"]}
-            elif is_configuration(obj):
-                webhook_configurations.append(configuration(obj, source))
+            elif is_webhook_configuration(obj):
+                webhook_configurations.append(parse_webhook_configuration(obj, source))
             elif kind == "Event" and obj.get("reason") == "FailedCreate":
                 events.append(obj)
             elif kind in CONFIGURING_KINDS:
                 configuring.append(obj)
-            elif kind not in NAMED_ONLY:
+            elif kind not in PASSIVE_KINDS:
                 name = str(metadata.get("name") or "")
                 if kind in READERS:  # same kind in another group, such as Service.serving.knative.dev
                     kind = f"{kind}.{str(obj.get('apiVersion')).rpartition('/')[0]}"
@@ -508,36 +513,36 @@ def cluster(
     fields["services"] = list(with_endpoints(fields["services"], written, fields["pods"]))
     fields["unmodelled"] += unmodelled_fields(fields["workloads"], fields["pods"])
     if events:
-        fields["workloads"] = list(_with_reasons(fields["workloads"], events))
+        fields["workloads"] = list(_with_event_denials(fields["workloads"], events))
     lists: dict[str, Any] = {name: tuple(values) for name, values in fields.items()}
     result = Cluster(
         namespaces=implied_namespaces | namespaces,
         api_servers=api_server_addresses(written),
         taken_unix_s=taken_unix_s or None,
-        configurations=configurations_of(configuring),
+        configurations=index_configurations(configuring),
         notes=tuple(entry.note for entry in fields["unmodelled"]),
         **lists,
     )
     return with_webhooks(result, webhook_configurations, namespaces.keys())
 
 
-def _read(obj: Object, source: str, cached: dict[Hashable, Any] | None) -> tuple[float, Any]:
+def _convert(obj: Object, source: str, cached: dict[Hashable, Any] | None) -> tuple[float, Any]:
     """Return the newest timestamp of *obj* and its converted form, or None. *cached* holds earlier results by id."""
     if cached and id(obj) in cached:
         newest_s, typed, _ = cached[id(obj)]
         return newest_s, typed if getattr(typed, "source", source) == source else replace(typed, source=source)
     newest_s, kind = newest_unix_s(obj), obj["kind"]
     field, parse = READERS.get(kind, ("", _as_written))
-    typed = parse(obj, source) if field and (kind not in KINDS or kind_of(obj)) else None
+    typed = parse(obj, source) if field and (kind not in KINDS or lookup_kind(obj)) else None
     if cached is not None:
         cached[id(obj)] = newest_s, typed, obj
     return newest_s, typed
 
 
-def configurations_of(objects: Iterable[Object]) -> Configurations:
+def index_configurations(objects: Iterable[Object]) -> Configurations:
     """Index the ConfigMaps and Secrets in *objects* by kind, namespace and name, without copying or decoding them."""
     return {
-        (obj["kind"], namespace_of(obj), str(obj["metadata"].get("name"))): obj
+        (obj["kind"], object_namespace(obj), str(obj["metadata"].get("name"))): obj
         for obj in objects
         if obj["kind"] in CONFIGURING_KINDS and isinstance(obj.get("metadata"), dict)
     }
@@ -550,7 +555,7 @@ def newest_unix_s(obj: Object) -> float:
     mean anything.
     """
     kind, status, spec = obj["kind"], obj.get("status") or {}, obj.get("spec") or {}
-    if kind not in READERS and kind not in NAMED_ONLY and kind != "Namespace":
+    if kind not in READERS and kind not in PASSIVE_KINDS and kind != "Namespace":
         return 0.0
     times = [(obj.get("metadata") or {}).get("creationTimestamp")]
     if kind == "Lease":
@@ -568,7 +573,7 @@ def newest_unix_s(obj: Object) -> float:
     return max([epoch_s(time) or 0.0 for time in set(times) if time] or [0.0])
 
 
-def _or(value: Any, default: Any) -> Any:
+def _or_default(value: Any, default: Any) -> Any:
     return default if value is None else value
 
 

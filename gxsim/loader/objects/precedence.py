@@ -11,8 +11,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from gxsim.kube.apiserver.kinds import Identity, identity
-from gxsim.kube.apiserver.merge import without_identity
-from gxsim.kube.apiserver.versions import in_current_version
+from gxsim.kube.apiserver.merge import strip_server_fields
+from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.loader.files.documents import Document
 from gxsim.model.base.notes import ASSUMED, Note
 
@@ -22,20 +22,20 @@ def identity_of(document: Document) -> Identity | None:
     return document.identity
 
 
-def is_returned(obj: Mapping[str, Any]) -> bool:
+def is_from_server(obj: Mapping[str, Any]) -> bool:
     """Return True if *obj* has a uid or resourceVersion, which only an API server assigns."""
     metadata = obj.get("metadata") or {}
     return bool(metadata.get("uid") or metadata.get("resourceVersion"))
 
 
-def manifests_last(documents: Sequence[Document], notes: list[Note] | None = None) -> list[Document]:
+def in_apply_order(documents: Sequence[Document], notes: list[Note] | None = None) -> list[Document]:
     """Return *documents* in the order of application: live objects first, then manifests.
 
     Edited exports are converted to manifests, and unchanged duplicates are dropped. *notes* receives one note per file
     with edited exports.
     """
     live = [document for document in documents if document.is_live]
-    exports = _exports(live) if len({document.file for document in live}) > 1 else {}
+    exports = _find_duplicate_exports(live) if len({document.file for document in live}) > 1 else {}
     snapshot = [document for document in live if id(document) not in exports]
     edited = dict[str, str]()
     manifests = []
@@ -57,7 +57,7 @@ def is_live(value: Any) -> bool:
     """Return True if *value*, which may be anything, is an object that an API server returned."""
     if not isinstance(value, dict) or not isinstance(value.get("metadata"), dict):
         return False
-    return isinstance(value.get("apiVersion"), str) and isinstance(value.get("kind"), str) and is_returned(value)
+    return isinstance(value.get("apiVersion"), str) and isinstance(value.get("kind"), str) and is_from_server(value)
 
 
 def snapshot_files(documents: Iterable[Document]) -> set[str]:
@@ -68,7 +68,7 @@ def snapshot_files(documents: Iterable[Document]) -> set[str]:
     return {file for file, names in kinds.items() if {"Node", "Pod"} <= names}
 
 
-def _exports(documents: Sequence[Document]) -> dict[int, Document]:
+def _find_duplicate_exports(documents: Sequence[Document]) -> dict[int, Document]:
     """Map the id of each document that duplicates a live object from another file to the original document."""
     counts, snapshots = Counter(document.file for document in documents), snapshot_files(documents)
 
@@ -78,7 +78,7 @@ def _exports(documents: Sequence[Document]) -> dict[int, Document]:
 
     originals, first = dict[int, Document](), dict[Identity, Document]()
     for document in sorted(documents, key=rank):
-        original = first.setdefault(identity(in_current_version(document.value)), document)
+        original = first.setdefault(identity(convert_to_current_version(document.value)), document)
         if original.file != document.file and document.file not in snapshots:
             originals[id(document)] = original
     return originals
@@ -86,7 +86,7 @@ def _exports(documents: Sequence[Document]) -> dict[int, Document]:
 
 def as_manifest(obj: Mapping[str, Any]) -> dict[str, Any]:
     """Return *obj* without its server-set fields. A Node keeps its resources, so that users can edit them."""
-    manifest = without_identity(obj)
+    manifest = strip_server_fields(obj)
     if obj["kind"] == "Node":
         status = obj.get("status") or {}
         manifest["status"] = {name: status[name] for name in ("allocatable", "capacity") if name in status}

@@ -3,12 +3,17 @@
 from collections.abc import Collection, Iterable, Iterator
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES, AdmissionContext, missing_priority_class, name_of
-from gxsim.kube.apiserver.mutation import refused_overhead, refused_priority
-from gxsim.loader.files.documents import Document, subject_of
+from gxsim.kube.apiserver.admission_context import (
+    SYSTEM_PRIORITIES,
+    AdmissionContext,
+    missing_priority_class,
+    object_name,
+)
+from gxsim.kube.apiserver.mutation import check_overhead, check_priority
+from gxsim.loader.files.documents import Document, describe_document
 from gxsim.loader.objects.objects import WORKLOADS
-from gxsim.loader.objects.precedence import is_returned
-from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Note, unknown_without
+from gxsim.loader.objects.precedence import is_from_server
+from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Note, missing_kind_note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.denial import PRIORITY_CLASS_NAME, RUNTIME_CLASS_NAME, Denial
 from gxsim.model.k8s.pod import PodTemplate
@@ -16,22 +21,22 @@ from gxsim.model.k8s.pod import PodTemplate
 Object = dict[str, Any]
 
 
-def shown_priority_classes(objects: Collection[Object], known: Iterable[Object]) -> list[Object]:
+def infer_priority_classes(objects: Collection[Object], known: Iterable[Object]) -> list[Object]:
     """Return the PriorityClasses that the live pods in *objects* imply, unless the *known* classes are complete.
 
     Admission copies the class's value into each pod, and assigns the global default to pods without a class. A
     recreated class may have a new value, so the newest pod wins.
     """
-    names = {name_of(priority_class) for priority_class in known}
+    names = {object_name(priority_class) for priority_class in known}
     if names >= SYSTEM_PRIORITIES.keys():
         return []
-    pods = [obj for obj in objects if obj["kind"] == "Pod" and is_returned(obj)]
-    if not any(_part(pod, "spec").get("priorityClassName") for pod in pods):
+    pods = [obj for obj in objects if obj["kind"] == "Pod" and is_from_server(obj)]
+    if not any(_get_mapping(pod, "spec").get("priorityClassName") for pod in pods):
         return []
     classes, default = dict[str, Object](), ""
     without_class = _owners_without_class(objects)
     for pod in sorted(pods, key=lambda pod: str(pod["metadata"].get("creationTimestamp") or "")):
-        spec = _part(pod, "spec")
+        spec = _get_mapping(pod, "spec")
         name = spec.get("priorityClassName") or ""
         if name and name not in names | SYSTEM_PRIORITIES.keys() and spec.get("priority") is not None:
             inferred = {"value": spec["priority"], "preemptionPolicy": spec.get("preemptionPolicy")}
@@ -47,40 +52,44 @@ def _owners_without_class(objects: Iterable[Object]) -> set[str]:
     """Return the uids of the live workloads whose pod template names no PriorityClass."""
     owners = set()
     for obj in objects:
-        template = _part(_part(obj, "spec"), "template") if obj["kind"] in WORKLOADS and is_returned(obj) else {}
-        if template and not _part(template, "spec").get("priorityClassName"):
+        template = (
+            _get_mapping(_get_mapping(obj, "spec"), "template")
+            if obj["kind"] in WORKLOADS and is_from_server(obj)
+            else {}
+        )
+        if template and not _get_mapping(template, "spec").get("priorityClassName"):
             owners.add(str(obj["metadata"].get("uid") or ""))
     return owners - {""}
 
 
-def _part(obj: Object, name: str) -> Object:
+def _get_mapping(obj: Object, name: str) -> Object:
     """Return the field *name* of an unvalidated object, or {} if it is absent or not a mapping."""
     value = obj.get(name)
     return value if isinstance(value, dict) else {}
 
 
-def refusal_of_stated(obj: Object, context: AdmissionContext, *, beside_live: bool) -> Denial | None:
+def find_priority_or_overhead_denial(obj: Object, context: AdmissionContext, *, has_snapshot: bool) -> Denial | None:
     """Return why admission rejects the explicit priority or overhead of the new pods of *obj*, or None.
 
     Manifests alone are assumed to include any default PriorityClass. If the input *has_snapshot*, the cluster may have
     one that was not exported, so an uncertain rejection returns None.
     """
     spec = _spec_of_new_pods(obj)
-    priority = refused_priority(spec, context)
-    if priority and (not beside_live or _knows_class(spec, context)):
+    priority = check_priority(spec, context)
+    if priority and (not has_snapshot or _knows_class(spec, context)):
         return Denial(problem=priority, pod_field=PRIORITY_CLASS_NAME)
-    overhead = refused_overhead(spec, context)
+    overhead = check_overhead(spec, context)
     return Denial(problem=overhead, pod_field=RUNTIME_CLASS_NAME) if overhead else None
 
 
 def _knows_class(spec: Object, context: AdmissionContext) -> bool:
     """Return True if *context* has the PriorityClass that a pod with *spec* gets, or lists all classes."""
-    has_all = {name_of(priority_class) for priority_class in context.priority_classes} >= SYSTEM_PRIORITIES.keys()
+    has_all = {object_name(priority_class) for priority_class in context.priority_classes} >= SYSTEM_PRIORITIES.keys()
     return has_all or context.priority_class(spec.get("priorityClassName") or "") is not None
 
 
-def notes_on_stated_priorities(
-    objects: Iterable[tuple[Document, Object]], context: AdmissionContext, *, refused: bool
+def notes_on_explicit_priorities(
+    objects: Iterable[tuple[Document, Object]], context: AdmissionContext, *, rejected: bool
 ) -> Iterator[Note]:
     """Yield a note for each Pod or workload whose explicit priority differs from that of its class.
 
@@ -88,27 +97,27 @@ def notes_on_stated_priorities(
     """
     for document, obj in objects:
         spec = _spec_of_new_pods(obj)
-        if spec and (problem := refused_priority(spec, context)):
+        if spec and (problem := check_priority(spec, context)):
             unless = "" if _knows_class(spec, context) else " unless a default PriorityClass has the same value"
-            subject = f"priority of {subject_of(document)}"
+            subject = f"priority of {describe_document(document)}"
             reason = f"the API server would reject its pods{unless}: {problem}"
-            reason += "" if refused else "; gxsim uses the computed value"
-            category = ASSUMED if refused else NO_EFFECT
+            reason += "" if rejected else "; gxsim uses the computed value"
+            category = ASSUMED if rejected else NO_EFFECT
             yield Note(category=category, subject=subject, reason=reason, source=document.source, first=True)
 
 
 def _spec_of_new_pods(obj: Object) -> Object:
     """Return the spec of the pods that *obj* will create, or {} for an admitted pod or a controller-owned object."""
-    spec = _part(obj, "spec")
+    spec = _get_mapping(obj, "spec")
     if obj["metadata"].get("ownerReferences") and obj["kind"] in ("Pod", "ReplicaSet", "Job"):
         return {}
     if obj["kind"] == "Pod":
-        return {} if is_returned(obj) or _part(obj, "status").get("phase") else spec
-    owner_spec = _part(_part(spec, "jobTemplate"), "spec") if obj["kind"] == "CronJob" else spec
-    return _part(_part(owner_spec, "template"), "spec")
+        return {} if is_from_server(obj) or _get_mapping(obj, "status").get("phase") else spec
+    owner_spec = _get_mapping(_get_mapping(spec, "jobTemplate"), "spec") if obj["kind"] == "CronJob" else spec
+    return _get_mapping(_get_mapping(owner_spec, "template"), "spec")
 
 
-def notes_on_priorities(cluster: Cluster) -> Iterator[Note]:
+def notes_on_unknown_priorities(cluster: Cluster) -> Iterator[Note]:
     """Yield a note for each PriorityClass of new pods whose value the input does not reveal."""
     known = {priority_class.name for priority_class in cluster.priority_classes}
     templates = [
@@ -122,7 +131,7 @@ def notes_on_priorities(cluster: Cluster) -> Iterator[Note]:
             sources.setdefault(template.priority_class_name, source)
     for name, source in sources.items():
         if missing_priority_class(name, known) is None:
-            yield unknown_without("PriorityClass", f"PriorityClass {name}", "its value is assumed to be 0", source)
+            yield missing_kind_note("PriorityClass", f"PriorityClass {name}", "its value is assumed to be 0", source)
 
 
 def _is_unresolved(template: PodTemplate) -> bool:

@@ -8,14 +8,25 @@ from typing import Any
 
 from msgspec import field
 
-from gxsim.kube.apiserver.admission_context import namespace_of
+from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.kube.apiserver.decoding import with_zero_values
-from gxsim.kube.apiserver.kinds import KINDS, kind_of
+from gxsim.kube.apiserver.kinds import KINDS, lookup_kind
 from gxsim.kube.decode.selectors import label_selector
-from gxsim.kube.decode.structs import Fields, LabelSelector, ObjectMeta, fields_of
-from gxsim.loader.objects.precedence import is_returned
+from gxsim.kube.decode.structs import Fields, LabelSelector, ObjectMeta, decode_struct
+from gxsim.loader.objects.precedence import is_from_server
 from gxsim.model.base.notes import LEFT_OUT, Note
-from gxsim.model.k8s.rbac import ACCOUNT, BUILT_IN, RBAC_KINDS, ROLE_KINDS, Binding, Lines, Role, Rule, Subject, Written
+from gxsim.model.k8s.rbac import (
+    ACCOUNT,
+    BUILT_IN,
+    RBAC_KINDS,
+    ROLE_KINDS,
+    Binding,
+    RawObject,
+    RbacRule,
+    RbacSubject,
+    Role,
+    SourceLocator,
+)
 
 # The objects that kube-apiserver creates at start-up (kubernetes plugin/pkg/auth/authorizer/rbac/bootstrappolicy), one
 # per line. They come from tests/truth/admission/rbac/bootstrap.json.gz, without the additions of OpenShift's fork
@@ -54,14 +65,14 @@ class _Binding(Fields):
     subjects: list[_Reference] | None = None
 
 
-def roles_and_bindings(objects: Iterable[Written]) -> tuple[list[Role | Binding], list[Note]]:
+def parse_roles_and_bindings(objects: Iterable[RawObject]) -> tuple[list[Role | Binding], list[Note]]:
     """Convert the roles and bindings among *objects*. Also return a note for each that cannot be read."""
     result, notes = [], []
     for obj, lines in objects:
-        if obj["kind"] not in RBAC_KINDS or kind_of(obj) is None:
+        if obj["kind"] not in RBAC_KINDS or lookup_kind(obj) is None:
             continue
         try:
-            result.append(_read(with_zero_values(obj, obj["kind"]), lines))
+            result.append(_parse_role_or_binding(with_zero_values(obj, obj["kind"]), lines))
         except ValueError as error:
             subject = f"{obj['kind']} {obj['metadata'].get('name')}"
             notes.append(
@@ -73,14 +84,17 @@ def roles_and_bindings(objects: Iterable[Written]) -> tuple[list[Role | Binding]
 @cache
 def bootstrap_policy() -> tuple[Role | Binding, ...]:
     """Return the roles and bindings that an API server creates at start-up."""
-    return tuple(_read(json.loads(line), None) for line in BOOTSTRAP_POLICY.read_text(encoding="utf-8").splitlines())
+    return tuple(
+        _parse_role_or_binding(json.loads(line), None)
+        for line in BOOTSTRAP_POLICY.read_text(encoding="utf-8").splitlines()
+    )
 
 
-def _read(obj: Mapping[str, Any], lines: Lines | None) -> Role | Binding:
+def _parse_role_or_binding(obj: Mapping[str, Any], lines: SourceLocator | None) -> Role | Binding:
     kind = obj["kind"]
-    parsed: _Role | _Binding = fields_of(_Role, obj) if kind in ROLE_KINDS else fields_of(_Binding, obj)
-    name, namespace = parsed.metadata.name, namespace_of(obj) if KINDS[kind].namespaced else ""
-    common: dict[str, Any] = {"kind": kind, "name": name, "namespace": namespace, "is_live": is_returned(obj)}
+    parsed: _Role | _Binding = decode_struct(_Role, obj) if kind in ROLE_KINDS else decode_struct(_Binding, obj)
+    name, namespace = parsed.metadata.name, object_namespace(obj) if KINDS[kind].namespaced else ""
+    common: dict[str, Any] = {"kind": kind, "name": name, "namespace": namespace, "is_live": is_from_server(obj)}
     common["source"] = lines.source if lines else BUILT_IN
     if isinstance(parsed, _Binding):
         subjects = tuple(dict.fromkeys(_subject(subject, namespace) for subject in parsed.subjects or ()))
@@ -94,8 +108,8 @@ def _read(obj: Mapping[str, Any], lines: Lines | None) -> Role | Binding:
     )
 
 
-def _rule(rule: _Rule, role: str, index: int, lines: Lines | None) -> Rule:
-    return Rule(
+def _rule(rule: _Rule, role: str, index: int, lines: SourceLocator | None) -> RbacRule:
+    return RbacRule(
         verbs=tuple(rule.verbs or ()),
         api_groups=tuple(rule.api_groups or ()),
         resources=tuple(rule.resources or ()),
@@ -107,6 +121,6 @@ def _rule(rule: _Rule, role: str, index: int, lines: Lines | None) -> Rule:
     )
 
 
-def _subject(subject: _Reference, namespace: str) -> Subject:
+def _subject(subject: _Reference, namespace: str) -> RbacSubject:
     """Convert a binding's subject. A ServiceAccount without a namespace gets the binding's *namespace*."""
-    return Subject(subject.kind, subject.name, (subject.namespace or namespace) if subject.kind == ACCOUNT else "")
+    return RbacSubject(subject.kind, subject.name, (subject.namespace or namespace) if subject.kind == ACCOUNT else "")

@@ -7,7 +7,7 @@ from typing import Any
 
 from gxsim.kube.decode import structs as kubernetes
 from gxsim.kube.decode.selectors import label_selector
-from gxsim.kube.decode.structs import fields_of
+from gxsim.kube.decode.structs import decode_struct
 from gxsim.model.base.notes import ABOUT_SERVICES, ASSUMED, Note
 from gxsim.model.k8s.cluster import Cluster, Unmodelled
 from gxsim.model.k8s.selectors import LabelSelector
@@ -21,7 +21,7 @@ DECISIONS = "the decisions and mutations of its webhooks"
 
 
 @dataclass(frozen=True, slots=True)
-class Request:
+class AdmissionRequest:
     """A request to version v1 of the API ``group``."""
 
     operation: str
@@ -30,22 +30,22 @@ class Request:
     group: str = ""
 
 
-NEW_POD = Request("CREATE", "pods")
-UNFOLLOWED = {  # other requests in a run; gxsim admits them even while their webhook is down
-    "evictions": Request("CREATE", "pods", "eviction"),
-    "pod deletions": Request("DELETE", "pods"),
-    "pod bindings": Request("CREATE", "pods", "binding"),
-    "new PVCs": Request("CREATE", "persistentvolumeclaims"),
-    "new ReplicaSets": Request("CREATE", "replicasets", group="apps"),
-    "new Jobs": Request("CREATE", "jobs", group="batch"),
+NEW_POD = AdmissionRequest("CREATE", "pods")
+UNSIMULATED_REQUESTS = {  # other requests in a run; gxsim admits them even while their webhook is down
+    "evictions": AdmissionRequest("CREATE", "pods", "eviction"),
+    "pod deletions": AdmissionRequest("DELETE", "pods"),
+    "pod bindings": AdmissionRequest("CREATE", "pods", "binding"),
+    "new PVCs": AdmissionRequest("CREATE", "persistentvolumeclaims"),
+    "new ReplicaSets": AdmissionRequest("CREATE", "replicasets", group="apps"),
+    "new Jobs": AdmissionRequest("CREATE", "jobs", group="batch"),
 }
 RULE_WORDS = frozenset(  # every word that can make a rule match one of these requests
-    ("*", "v1", "Namespaced", "Cluster", *chain.from_iterable(map(astuple, (NEW_POD, *UNFOLLOWED.values()))))
+    ("*", "v1", "Namespaced", "Cluster", *chain.from_iterable(map(astuple, (NEW_POD, *UNSIMULATED_REQUESTS.values()))))
 )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Configuration:
+class FailClosedConfiguration:
     """A webhook configuration. ``closed`` holds its webhooks with ``failurePolicy: Fail``."""
 
     kind: str
@@ -58,21 +58,25 @@ class Configuration:
         return Unmodelled(kind=self.kind, name=self.name, source=self.source, reason=reason, about=about)
 
 
-def is_configuration(obj: Mapping[str, Any]) -> bool:
+def is_webhook_configuration(obj: Mapping[str, Any]) -> bool:
     """Return True if *obj* is a ValidatingWebhookConfiguration or MutatingWebhookConfiguration."""
     return obj["kind"] in WEBHOOK_KINDS and str(obj.get("apiVersion") or GROUP).partition("/")[0] == GROUP
 
 
-def configuration(obj: Mapping[str, Any], source: str) -> Configuration:
+def parse_webhook_configuration(obj: Mapping[str, Any], source: str) -> FailClosedConfiguration:
     """Convert a webhook configuration. Raises ValueError for a malformed field."""
-    parsed = fields_of(kubernetes.WebhookConfiguration, obj)
+    parsed = decode_struct(kubernetes.WebhookConfiguration, obj)
     policy, timeout_s = BETA_DEFAULTS if obj.get("apiVersion") == f"{GROUP}/v1beta1" else DEFAULTS
     closed = tuple(hook for hook in parsed.webhooks or () if (hook.failure_policy or policy) == "Fail")
     name = parsed.metadata.name
-    return Configuration(kind=obj["kind"], name=name, closed=closed, default_timeout_s=timeout_s, source=source)
+    return FailClosedConfiguration(
+        kind=obj["kind"], name=name, closed=closed, default_timeout_s=timeout_s, source=source
+    )
 
 
-def with_webhooks(cluster: Cluster, configurations: Iterable[Configuration], declared: Collection[str]) -> Cluster:
+def with_webhooks(
+    cluster: Cluster, configurations: Iterable[FailClosedConfiguration], declared: Collection[str]
+) -> Cluster:
     """Return *cluster* with the webhooks whose outage blocks pod creation, in call order, and notes on all webhooks.
 
     *declared* names the namespaces that have a Namespace object in the input.
@@ -84,7 +88,7 @@ def with_webhooks(cluster: Cluster, configurations: Iterable[Configuration], dec
             webhook = _webhook(config, hook)
             if webhook is None:
                 assumptions = ["assumed available because it is called by URL"]
-            elif unknown := _unknown_pods(cluster, webhook.service):
+            elif unknown := _why_availability_unknown(cluster, webhook.service):
                 assumptions = [f"assumed available because its Service {webhook.service} {unknown}"]
             else:
                 webhooks.append(webhook)
@@ -102,7 +106,7 @@ def with_webhooks(cluster: Cluster, configurations: Iterable[Configuration], dec
     )
 
 
-def _webhook(config: Configuration, hook: kubernetes.Webhook) -> Webhook | None:
+def _webhook(config: FailClosedConfiguration, hook: kubernetes.Webhook) -> Webhook | None:
     """Convert *hook*, or return None if it is called by URL and not through a Service."""
     service = hook.client_config.service
     if service is None:
@@ -121,36 +125,38 @@ def _webhook(config: Configuration, hook: kubernetes.Webhook) -> Webhook | None:
     )
 
 
-def _unmodelled(config: Configuration) -> Iterator[Unmodelled]:
+def _unmodelled(config: FailClosedConfiguration) -> Iterator[Unmodelled]:
     yield config.unmodelled(DECISIONS)
-    requests = [name for name, asked in UNFOLLOWED.items() if any(_is_called(hook, asked) for hook in config.closed)]
+    requests = [
+        name for name, asked in UNSIMULATED_REQUESTS.items() if any(_is_called(hook, asked) for hook in config.closed)
+    ]
     if requests:
         yield config.unmodelled(f"rejection of {listed(requests)} while its webhook is down", ABOUT_SERVICES)
 
 
-def _is_called(hook: kubernetes.Webhook, request: Request) -> bool:
+def _is_called(hook: kubernetes.Webhook, request: AdmissionRequest) -> bool:
     """Return True if a rule of *hook* matches the namespaced *request*.
 
     Source: Matcher in k8s.io/apiserver pkg/admission/plugin/webhook/predicates/rules/rules.go.
     """
     return any(
         rule.scope in ("*", "Namespaced")
-        and _has(rule.operations, request.operation)
-        and _has(rule.api_groups, request.group)
-        and _has(rule.api_versions, "v1")
+        and _matches_value(rule.operations, request.operation)
+        and _matches_value(rule.api_groups, request.group)
+        and _matches_value(rule.api_versions, "v1")
         and any(
-            _has([resource], request.resource) and _has([subresource], request.subresource)
+            _matches_value([resource], request.resource) and _matches_value([subresource], request.subresource)
             for resource, _, subresource in (written.partition("/") for written in rule.resources or ())
         )
         for rule in hook.rules or ()
     )
 
 
-def _has(values: Collection[str] | None, value: str) -> bool:
+def _matches_value(values: Collection[str] | None, value: str) -> bool:
     return values is not None and ("*" in values or value in values)
 
 
-def _unknown_pods(cluster: Cluster, key: str) -> str:
+def _why_availability_unknown(cluster: Cluster, key: str) -> str:
     """Return why the input cannot show whether the Service *key* is up, or "" if it can."""
     service = next((service for service in cluster.services if service.key == key), None)
     if service is None:

@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from gxsim.errors import Argument, ScenarioError
-from gxsim.loader.control_plane.nodes import ROLES
+from gxsim.loader.control_plane.nodes import CONTROL_PLANE_ROLE_LABELS
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.objects.objects import READ_ERRORS
-from gxsim.loader.render.template_values import actions_of
+from gxsim.loader.render.template_values import parse_actions
 from gxsim.model.k8s.release import Release
 
 _REFUSAL = re.compile(r"chart requires kubeVersion: (.+?) which is incompatible")  # helm pkg/action/action.go
@@ -24,7 +24,7 @@ _BUILT_IN_GROUP = re.compile(
 _OPENSHIFT = ".openshift.io"
 
 
-class Availability(NamedTuple):
+class ApiAvailability(NamedTuple):
     """Whether the cluster serves an API, and whether that is only assumed."""
 
     is_served: bool
@@ -32,7 +32,7 @@ class Availability(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Capabilities:
+class HelmCapabilities:
     """What the input says about Helm's ``.Capabilities``.
 
     ``api_versions`` is the cluster's complete list, or empty if that is unknown. The remaining fields are partial
@@ -45,24 +45,24 @@ class Capabilities:
     crd_groups: frozenset[str] = frozenset()
     is_openshift: bool = False
 
-    def availability(self, api: str) -> Availability:
+    def availability(self, api: str) -> ApiAvailability:
         """Decide whether the cluster serves *api*, which is ``group/version`` or ``group/version/Kind``."""
         match = _API.fullmatch(api)
         assert match is not None
         group = match["group"] or ""
         if api in self.api_versions or match["group_version"] in self.api_versions | self.used_versions:
-            return Availability(True)
+            return ApiAvailability(True)
         if _BUILT_IN_GROUP.fullmatch(group):
-            return Availability(not match["unstable"])
+            return ApiAvailability(not match["unstable"])
         if self.api_versions:
-            return Availability(False)
+            return ApiAvailability(False)
         if group.endswith(_OPENSHIFT):  # charts test these to detect the platform, and then drop security contexts
-            return Availability(self.is_openshift, is_assumed=True)
+            return ApiAvailability(self.is_openshift, is_assumed=True)
         is_aggregated = group.endswith("metrics.k8s.io")  # served without a CRD
-        return Availability(not self.crd_groups or group in self.crd_groups or is_aggregated, is_assumed=True)
+        return ApiAvailability(not self.crd_groups or group in self.crd_groups or is_aggregated, is_assumed=True)
 
 
-UNKNOWN_CLUSTER = Capabilities()
+UNKNOWN_CLUSTER = HelmCapabilities()
 
 
 def parse_api_versions(texts: Iterable[str]) -> frozenset[str]:
@@ -74,14 +74,14 @@ def parse_api_versions(texts: Iterable[str]) -> frozenset[str]:
     return frozenset(apis)
 
 
-def detect_capabilities(documents: Sequence[Document], api_versions: frozenset[str] = frozenset()) -> Capabilities:
+def detect_capabilities(documents: Sequence[Document], api_versions: frozenset[str] = frozenset()) -> HelmCapabilities:
     """Collect the capabilities that *documents* show. *api_versions* override those that a snapshot recorded."""
     live = [document for document in documents if document.is_live]
     recorded = next((document.origin.api_versions for document in live if document.origin), ())
     crds = (document.value for document in live if document.kind == "CustomResourceDefinition")
     nodes = (document.value for document in live if document.kind == "Node")
-    return Capabilities(
-        kube_version=kube_version_of(documents),
+    return HelmCapabilities(
+        kube_version=detect_kube_version(documents),
         api_versions=api_versions or frozenset(recorded),
         used_versions=frozenset(document.value["apiVersion"] for document in live),
         crd_groups=frozenset(value_at(crd, ("spec", "group")) for crd in crds),
@@ -89,7 +89,7 @@ def detect_capabilities(documents: Sequence[Document], api_versions: frozenset[s
     )
 
 
-def kube_version_of(documents: Sequence[Document]) -> str:
+def detect_kube_version(documents: Sequence[Document]) -> str:
     """Return the Model's Kubernetes version, or else that of the newest control-plane node or node, or ""."""
     versions = list[tuple[int, int, int]]()
     for document in (document for document in documents if document.kind in ("Model", "Node")):
@@ -97,14 +97,16 @@ def kube_version_of(documents: Sequence[Document]) -> str:
             if document.kind == "Model":
                 rank, version = 2, document.value["spec"]["kubernetes"]
             else:
-                rank = any(role in (document.value["metadata"].get("labels") or ()) for role in ROLES)
+                rank = any(
+                    role in (document.value["metadata"].get("labels") or ()) for role in CONTROL_PLANE_ROLE_LABELS
+                )
                 version = document.value["status"]["nodeInfo"]["kubeletVersion"]
             release = Release.parse(str(version))
             versions.append((rank, release.minor, release.patch))
     return "v1.{}.{}".format(*max(versions)[1:]) if versions else ""
 
 
-def refusing_constraint(problem: str) -> str:
+def violated_kube_version(problem: str) -> str:
     """Return the chart's ``kubeVersion`` constraint if Helm's error *problem* is about it, otherwise ""."""
     return match[1] if (match := _REFUSAL.search(problem)) else ""
 
@@ -124,7 +126,7 @@ def find_tested_apis(templates: Iterable[str]) -> list[str]:
     for template in templates:
         if "apiversions" not in template.lower():
             continue
-        for action in actions_of(template):
+        for action in parse_actions(template):
             if "apiversions" in action.text.lower() or ":=" in action.text:
                 literals.update(_LITERAL.findall(action.text))
     return sorted(filter(_API.fullmatch, literals))

@@ -10,16 +10,16 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from gxsim.loader.files.documents import VARIABLE, Document, subject_of
+from gxsim.loader.files.documents import VARIABLE, Document, describe_document
 from gxsim.loader.objects.precedence import identity_of
-from gxsim.loader.render.template_values import Action, actions_of
+from gxsim.loader.render.template_values import TemplateAction, parse_actions
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, Note
 
 ValuePath = tuple[str, ...]
-ABOUT_STAND_INS = "stand-ins"  # topic of notes that are shown even if a change has no effect
+ABOUT_PLACEHOLDERS = "stand-ins"  # topic of notes that are shown even if a change has no effect
 
 # Keyed by the suffix of a field name. Two replicas are the minimum that exercises anti-affinity and spread rules.
-STAND_INS = {
+PLACEHOLDERS = {
     r"replicas|replicacount": "2",
     r"port|count|available|surge|seconds|threshold": "1",
     r"cpu": "100m",
@@ -27,7 +27,7 @@ STAND_INS = {
     r"storage|size": "1Gi",
 }
 FREE_TEXT = ("annotations", "args", "command", "data", "env", "image", "stringData")  # fields in which ${NAME} is valid
-DECRYPTING = ("ksops", "SopsSecretGenerator")  # kustomize plugins that need a decryption key
+DECRYPTION_PLUGINS = ("ksops", "SopsSecretGenerator")  # kustomize plugins that need a decryption key
 
 # Helm 3 and 4 errors for `required` and `fail`, a missing parent value, and values.schema.json.
 _FAILED = re.compile(r"execution error at \((?P<file>[^:()]+):(?P<line>\d+):\d+\): (?P<message>.*?)(?: Use --debug|$)")
@@ -44,20 +44,20 @@ _QUOTED = re.compile(r"\"(?:\\.|[^\"\\])*\"")
 _SWITCH = re.compile(r"(enabled?|create)$", re.IGNORECASE)  # a missing switch means off and needs no placeholder
 
 
-def stand_in(field: str, otherwise: str = "stand-in") -> str:
+def placeholder_for(field: str, otherwise: str = "stand-in") -> str:
     """Return a valid placeholder value for the field named *field*, or *otherwise* if any text will do."""
-    return next((text for end, text in STAND_INS.items() if re.search(f"({end})$", field.lower())), otherwise)
+    return next((text for end, text in PLACEHOLDERS.items() if re.search(f"({end})$", field.lower())), otherwise)
 
 
-def stand_in_note(subject: str, assumed: str, remedy: str = "") -> Note:
+def placeholder_note(subject: str, assumed: str, remedy: str = "") -> Note:
     """Build the note that *subject* is missing and *assumed* is used. *remedy* is the option that sets it."""
     reason = f"not provided; assumed {assumed}" + (f"; set it with {remedy}" if remedy else "")
-    return doubt(subject, reason)
+    return prominent_assumption(subject, reason)
 
 
-def doubt(subject: str, reason: str) -> Note:
+def prominent_assumption(subject: str, reason: str) -> Note:
     """Build an assumption note that leads the answer, even if a change has no effect."""
-    return Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_STAND_INS, first=True)
+    return Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_PLACEHOLDERS, first=True)
 
 
 # ---- charts ---------------------------------------------------------------------------------------------------------
@@ -76,11 +76,11 @@ def required_values(problem: str, files: Sequence[Path], folder: Path, chart: st
     subcharts = tuple(re.findall(r"/charts/([^/]+)", failed["file"]))  # aliases
     template = "/templates/" + failed["file"].rpartition("/templates/")[2]
     paths: list[str] = _UPGRADE_PASSWORD.findall(problem)
-    for name, text in templates_of(files, folder):
+    for name, text in read_templates(files, folder):
         if name.endswith(template) and (empty := _EMPTY.search(problem)):
             paths += _secrets_in(text, int(empty["line"]), failed["path"] if failed.re is _NIL else "")
-        for action in actions_of(text) if failed.re is not _EMPTY else ():
-            asked = _asked_by(action)
+        for action in parse_actions(text) if failed.re is not _EMPTY else ():
+            asked = _values_required_by(action)
             if failed.re is _NIL:
                 paths += [path for path in asked if path == failed["path"]]
             elif f'"{failed["message"]}"' in action.text:
@@ -91,7 +91,7 @@ def required_values(problem: str, files: Sequence[Path], folder: Path, chart: st
     return [path if path[0] == "global" else (*subcharts, *path) for path in steps]
 
 
-def _asked_by(action: Action) -> list[str]:
+def _values_required_by(action: TemplateAction) -> list[str]:
     """Return the values whose absence can make *action* fail: the argument of ``required``, or guards of ``fail``."""
     words = set(re.findall(r"(?<![\w.$])\w+", _QUOTED.sub("", action.text)))
     if "required" in words:
@@ -117,7 +117,7 @@ def _required_by_schemas(problem: str, chart: str) -> Iterator[ValuePath]:
             yield from ((*filter(None, steps), name) for name in re.findall(r"[\w-]+", names or single_name))
 
 
-def templates_of(files: Sequence[Path], folder: Path) -> Iterator[tuple[str, str]]:
+def read_templates(files: Sequence[Path], folder: Path) -> Iterator[tuple[str, str]]:
     """Yield the name and text of each chart template, including those in packed subcharts."""
     for file in files:
         if file.suffix == ".tgz":
@@ -129,7 +129,7 @@ def templates_of(files: Sequence[Path], folder: Path) -> Iterator[tuple[str, str
             yield f"/{Path(os.path.relpath(file, folder)).as_posix()}", file.read_text("utf-8", "replace")
 
 
-def values_text(paths: Sequence[ValuePath]) -> str:
+def placeholder_values_json(paths: Sequence[ValuePath]) -> str:
     """Return the text of a values file with a placeholder at each of *paths*."""
     values = dict[str, Any]()
     for *parents, name in paths:
@@ -138,7 +138,7 @@ def values_text(paths: Sequence[ValuePath]) -> str:
             if not isinstance(inner.get(step), dict):
                 inner[step] = {}
             inner = inner[step]
-        text = stand_in(name)
+        text = placeholder_for(name)
         inner.setdefault(name, int(text) if text.isdecimal() else text)
     return json.dumps(values)
 
@@ -151,15 +151,15 @@ def missing_secrets(file: Path, content: Mapping[str, Any]) -> list[Path]:
     names = [
         name.rpartition("=")[2]
         for key, fields in (("secretGenerator", ("env", "envs", "files")), ("configMapGenerator", ("env", "envs")))
-        for generator in _listed(content.get(key), dict)
+        for generator in _items_of_type(content.get(key), dict)
         for field in fields
-        for name in _listed(generator.get(field), str)
+        for name in _items_of_type(generator.get(field), str)
     ]
     paths = (Path(os.path.normpath(file.parent / name)) for name in names if name)
     return [path for path in paths if not os.path.lexists(path)]
 
 
-def _listed(value: Any, kind: type) -> list[Any]:
+def _items_of_type(value: Any, kind: type) -> list[Any]:
     return [item for item in (value if isinstance(value, list) else [value]) if isinstance(item, kind)]
 
 
@@ -193,7 +193,9 @@ def missing_variables(
     subjects = {note.subject for note in notes if note.category == LEFT_OUT}
     placeholders = dict[str, str]()
     for document in (
-        document for document in documents if subjects and not document.is_live and subject_of(document) in subjects
+        document
+        for document in documents
+        if subjects and not document.is_live and describe_document(document) in subjects
     ):
         counterparts = (
             candidate.value
@@ -222,5 +224,5 @@ def _variables(field: str, value: Any, other: Any) -> Iterator[tuple[str, str]]:
             elif is_whole and isinstance(other, str | int | float) and "${" not in str(other):
                 text = str(other)
             elif is_whole:
-                text = stand_in(field, text)
+                text = placeholder_for(field, text)
             yield match["inner"].decode(), text

@@ -14,38 +14,38 @@ from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
 from gxsim.errors import Argument, ScenarioError
-from gxsim.loader.apply.hooks import NAMED_ANEW
+from gxsim.loader.apply.hooks import RENAMED_PER_RELEASE
 from gxsim.loader.files.default_namespace import in_namespace
-from gxsim.loader.files.files import KUSTOMIZATIONS, SUFFIXES, Substitute, Text
+from gxsim.loader.files.files import KUSTOMIZATIONS, SUFFIXES, FolderOverride, InputText
 from gxsim.loader.render.helm_capabilities import (
     UNKNOWN_CLUSTER,
-    Capabilities,
+    HelmCapabilities,
     find_tested_apis,
-    refusing_constraint,
     versions_near,
+    violated_kube_version,
 )
 from gxsim.loader.render.placeholders import (
-    DECRYPTING,
+    DECRYPTION_PLUGINS,
     ValuePath,
     copy_below,
-    doubt,
     missing_secrets,
     path_below,
+    placeholder_for,
+    placeholder_note,
+    placeholder_values_json,
+    prominent_assumption,
+    read_templates,
     required_values,
-    stand_in,
-    stand_in_note,
-    templates_of,
-    values_text,
 )
 from gxsim.loader.render.subcharts import (
     CHART,
     SUBCHARTS,
     VALUES,
     chart_files,
-    entries_in,
-    mapping_in,
+    read_entries,
+    read_mapping,
     template_file,
-    with_dependencies,
+    vendor_dependencies,
 )
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Note
 from gxsim.model.k8s.release import LATEST_PATCH
@@ -74,7 +74,7 @@ class ChartRelease(NamedTuple):
 
 
 @dataclass(slots=True, kw_only=True)
-class Rendered:
+class RenderedObject:
     """An object printed by Helm or kustomize, and the ``source`` file that the tool attributes it to."""
 
     value: dict[str, Any]
@@ -108,16 +108,16 @@ class Rendering:
     named: ChartRelease | None = None
     values: Sequence[Path] = ()
     kube_version: str = ""
-    capabilities: Capabilities = UNKNOWN_CLUSTER
+    capabilities: HelmCapabilities = UNKNOWN_CLUSTER
     is_upgrade: bool = False
     # only an install could be rendered, and the templates distinguish it from an upgrade
     is_upgrade_unknown: bool = False
-    objects: list[Rendered] = field(default_factory=list)
+    objects: list[RenderedObject] = field(default_factory=list)
     missing_values: list[ValuePath] = field(default_factory=list)
     notes: list[Note] = field(default_factory=list)
 
     @property
-    def place(self) -> tuple[Path, str]:
+    def match_key(self) -> tuple[Path, str]:
         """The relative folder and chart name, which identify the counterpart on the other side of a diff."""
         return self.folder.relative_to(self.given), self.chart
 
@@ -126,7 +126,7 @@ class Rendering:
         """True for a chart, or for a kustomization with ``helmCharts``."""
         return bool(self.release) or any(_charts_in(file) for file in self.files if file.name in KUSTOMIZATIONS)
 
-    def name_of(self, source: Path) -> str:
+    def display_name(self, source: Path) -> str:
         """Return the name for the rendered output of *source*.
 
         It is marked because its lines differ from the file's.
@@ -134,21 +134,21 @@ class Rendering:
         suffix = f" {self.number}" if self.number > 1 else ""
         return f"{source} (rendered{suffix})"
 
-    def render(self) -> list[Rendered]:
+    def render(self) -> list[RenderedObject]:
         """Run the tool and return the objects. Raises ScenarioError.
 
         If a chart's ``kubeVersion`` excludes the cluster's version, retry with one that it allows and add a note.
         """
-        render_objects, cluster_version = _of_chart if self.release else _of_kustomization, self.kube_version
+        render_objects, cluster_version = _render_chart if self.release else _render_kustomization, self.kube_version
         try:
             return [*render_objects(self)]
         except ScenarioError as error:
-            first_error, constraint = error, refusing_constraint(str(error))
+            first_error, constraint = error, violated_kube_version(str(error))
         for self.kube_version in versions_near(constraint):
             try:
                 objects = [*render_objects(self)]
             except ScenarioError as error:
-                if refusing_constraint(str(error)):
+                if violated_kube_version(str(error)):
                     continue
                 raise
             subject = f"Kubernetes version for {f'chart {self.chart}' if self.chart else 'helmCharts'}"
@@ -156,7 +156,9 @@ class Rendering:
             if cluster_version:
                 shown_version = cluster_version.removesuffix(f".{LATEST_PATCH}")
                 self.notes.append(
-                    doubt(subject, f"{reason}; Helm would reject the chart on this cluster, which runs {shown_version}")
+                    prominent_assumption(
+                        subject, f"{reason}; Helm would reject the chart on this cluster, which runs {shown_version}"
+                    )
                 )
             else:
                 self.notes.append(Note(category=ASSUMED, subject=subject, reason=reason))
@@ -164,11 +166,11 @@ class Rendering:
         raise first_error
 
 
-def renderings_of(
+def render_all(
     paths: Sequence[str | Path],
     values: Sequence[Path] = (),
     releases: Sequence[ChartRelease] = (),
-    capabilities: Capabilities = UNKNOWN_CLUSTER,
+    capabilities: HelmCapabilities = UNKNOWN_CLUSTER,
     is_installed: Callable[[Rendering], bool] = lambda _: False,
 ) -> list[Rendering]:
     """Render the kustomizations and charts in *paths*. Raises ScenarioError.
@@ -186,13 +188,13 @@ def renderings_of(
             )
             rendering.kube_version = capabilities.kube_version
             if not _kustomization_in(folder):
-                rendering.chart, rendering.values = str(mapping_in(folder / CHART).get("name") or folder.name), values
-                rendering.named = _release_among(releases, rendering)
+                rendering.chart, rendering.values = str(read_mapping(folder / CHART).get("name") or folder.name), values
+                rendering.named = _find_release(releases, rendering)
                 _, rendering.namespace, name = rendering.named or ChartRelease()
-                rendering.release = name or _release(folder)
+                rendering.release = name or _default_release_name(folder)
                 rendering.files += values
                 rendering.is_upgrade = is_installed(rendering)
-                if mapping_in(folder / CHART).get("type") == "library":
+                if read_mapping(folder / CHART).get("type") == "library":
                     renderings.append(rendering)
                     continue
             elif _is_component(folder) and folder != given:
@@ -210,7 +212,7 @@ def renderings_of(
     return renderings
 
 
-def folder_meant(path: str | Path) -> str | Path:
+def to_render_folder(path: str | Path) -> str | Path:
     """Return the parent folder if *path* is a kustomization file or Chart.yaml, otherwise *path*."""
     return Path(path).parent if Path(path).name in (*KUSTOMIZATIONS, CHART) and Path(path).is_file() else path
 
@@ -223,23 +225,23 @@ def files_to_render(paths: Sequence[str | Path]) -> dict[Path, list[Path]]:
 def check_tools(paths: Sequence[str | Path], values: Sequence[Path]) -> None:
     """Raise ScenarioError, with the command to run by hand, if *paths* need a tool that is not installed."""
     for folder in files_to_render(paths):
-        _command(folder, values)
+        _render_command(folder, values)
 
 
-def substitute_of(renderings: Sequence[Rendering]) -> Substitute:
+def folder_override(renderings: Sequence[Rendering]) -> FolderOverride:
     """Build the override that makes the loader read the rendered objects instead of their source files."""
-    texts = dict[Path, list[Text]]()
+    texts = dict[Path, list[InputText]]()
     for rendering in renderings:
         texts.setdefault(rendering.given, []).extend(
-            Text(rendering.name_of(rendered.source), _text_of(rendered.value), named=False)
+            InputText(rendering.display_name(rendered.source), _serialize(rendered.value), named=False)
             for rendered in rendering.objects
         )
-    return Substitute(
+    return FolderOverride(
         frozenset(path.resolve() for rendering in renderings for path in (rendering.folder, *rendering.files)), texts
     )
 
 
-def _text_of(value: dict[str, Any]) -> bytes:
+def _serialize(value: dict[str, Any]) -> bytes:
     """Serialise *value* as JSON, or as YAML if it has a variable, so that ``${REPLICAS}`` can become a number."""
     text = json.dumps(value, default=str)
     if "${" not in text:
@@ -256,7 +258,7 @@ def _roots(given: Path) -> dict[Path, list[Path]]:
         folder = Path(name)
         subfolders[:] = sorted(subfolder for subfolder in subfolders if not subfolder.startswith("."))
         if file := _kustomization_in(folder):
-            files_by_folder[folder] = _files_of(file, [])
+            files_by_folder[folder] = _collect_files(file, [])
             subfolders.clear()
         elif (folder / CHART).is_file():
             files_by_folder[folder] = chart_files(folder)
@@ -268,26 +270,26 @@ def _roots(given: Path) -> dict[Path, list[Path]]:
 
 def _is_component(folder: Path) -> bool:
     file = _kustomization_in(folder)
-    return file is not None and mapping_in(file).get("kind") == "Component"
+    return file is not None and read_mapping(file).get("kind") == "Component"
 
 
 def _kustomization_in(folder: Path) -> Path | None:
     return next((folder / name for name in KUSTOMIZATIONS if os.path.isfile(folder / name)), None)
 
 
-def _files_of(kustomization: Path, files: list[Path]) -> list[Path]:
+def _collect_files(kustomization: Path, files: list[Path]) -> list[Path]:
     """Append *kustomization* and every file that it references, recursively, to *files*, and return that list."""
     files.append(kustomization)
-    content = mapping_in(kustomization)
+    content = read_mapping(kustomization)
     for key, value in content.items():
-        for word in _words(value):
+        for word in _strings_in(value):
             path = Path(os.path.normpath(kustomization.parent / word.rpartition("=")[2]))
             inner = _kustomization_in(path) if key in ("resources", "bases", "components", *_PLUGINS) else None
             if inner and inner.resolve() not in map(Path.resolve, files):
-                _files_of(inner, files)
+                _collect_files(inner, files)
             elif os.path.isfile(path) and path not in files:
                 files.append(path)
-                plugin_words = _words(mapping_in(path)) if key in _PLUGINS else ()
+                plugin_words = _strings_in(read_mapping(path)) if key in _PLUGINS else ()
                 referenced = (kustomization.parent / text.rpartition("=")[2] for text in plugin_words)
                 files += [Path(os.path.normpath(file)) for file in referenced if os.path.isfile(file)]
     for chart in _charts_in(kustomization):
@@ -300,45 +302,45 @@ def _charts_in(kustomization: Path) -> list[Path]:
 
     Source: absChartHome in kustomize api/internal/builtins/HelmChartInflationGenerator.go.
     """
-    settings = mapping_in(kustomization).get("helmGlobals")
+    settings = read_mapping(kustomization).get("helmGlobals")
     home = kustomization.parent / str((isinstance(settings, dict) and settings.get("chartHome")) or SUBCHARTS)
     folders = []
-    for chart in entries_in(kustomization, "helmCharts"):
+    for chart in read_entries(kustomization, "helmCharts"):
         pulled = f"{chart.get('name')}-{chart['version']}" if chart.get("repo") and chart.get("version") else ""
         folders.append(Path(os.path.normpath(home / pulled / str(chart.get("name")))))
     return folders
 
 
-def _words(value: Any) -> Iterator[str]:
+def _strings_in(value: Any) -> Iterator[str]:
     if isinstance(value, str):
         yield value
     elif isinstance(value, dict | list):
         for item in value.values() if isinstance(value, dict) else value:
-            yield from _words(item)
+            yield from _strings_in(item)
 
 
 def _is_plain(folder: Path) -> bool:
     """Return True if the kustomization in *folder* only lists the manifests there, so it needs no tool."""
     file = _kustomization_in(folder)
-    if file is None or (content := mapping_in(file)).keys() - {"apiVersion", "kind", "metadata", "resources"}:
+    if file is None or (content := read_mapping(file)).keys() - {"apiVersion", "kind", "metadata", "resources"}:
         return False
     present = {path for path in folder.rglob("*") if path.suffix in SUFFIXES} - {file}
-    listed = {folder / name for name in _words(content.get("resources"))}
-    return listed == present or (listed <= present and not _kustomize())
+    listed = {folder / name for name in _strings_in(content.get("resources"))}
+    return listed == present or (listed <= present and not _kustomize_command())
 
 
-def _kustomize() -> list[str]:
+def _kustomize_command() -> list[str]:
     """Return the installed command that builds a kustomization, or []."""
     return next((words for words in (["kustomize", "build"], ["kubectl", "kustomize"]) if shutil.which(words[0])), [])
 
 
-def _release(folder: Path) -> str:
+def _default_release_name(folder: Path) -> str:
     """Return the chart's name if it is a valid release name, otherwise the default of ``helm template``."""
-    name = str(mapping_in(folder / CHART).get("name") or "").lower()
+    name = str(read_mapping(folder / CHART).get("name") or "").lower()
     return name if re.fullmatch(r"[a-z0-9]([a-z0-9-]{0,51}[a-z0-9])?", name) else "release-name"
 
 
-def _release_among(releases: Sequence[ChartRelease], chart: Rendering) -> ChartRelease | None:
+def _find_release(releases: Sequence[ChartRelease], chart: Rendering) -> ChartRelease | None:
     """Return the release setting for *chart*: by folder, or else by name, or else the default, or None."""
     folder = chart.folder.resolve()
     matching = [release for release in releases if Path(release.chart).parts and folder.match(release.chart)]
@@ -346,24 +348,24 @@ def _release_among(releases: Sequence[ChartRelease], chart: Rendering) -> ChartR
     return next(iter(matching), None)
 
 
-def _command(folder: Path, values: Sequence[Path] = (), release: str = "", namespace: str = "") -> list[str]:
+def _render_command(folder: Path, values: Sequence[Path] = (), release: str = "", namespace: str = "") -> list[str]:
     """Return the command that renders *folder*, without the path. Raises ScenarioError if the tool is missing."""
     if _kustomization_in(folder):
-        tool, command = "kustomize or kubectl", _kustomize() or ["kubectl", "kustomize"]
+        tool, command = "kustomize or kubectl", _kustomize_command() or ["kubectl", "kustomize"]
     else:
         options = [word for file in values for word in ("--values", str(file))]
         if namespace:
             options += ["--namespace", namespace]
-        tool, command = "helm", ["helm", "template", *options, release or _release(folder)]
+        tool, command = "helm", ["helm", "template", *options, release or _default_release_name(folder)]
     if not shutil.which(command[0]):
         instead = f"render both sides and compare the two files: {shlex.join([*command, str(folder)])} > new.yaml"
         raise ScenarioError(str(folder), f"requires {tool}, {MISSING_TOOL}; install it, or {instead}")
     return command
 
 
-def _of_kustomization(rendering: Rendering) -> Iterator[Rendered]:
+def _render_kustomization(rendering: Rendering) -> Iterator[RenderedObject]:
     """Build a kustomization and yield its objects with their source files. Raises ScenarioError."""
-    folder, command = rendering.folder, _command(rendering.folder)
+    folder, command = rendering.folder, _render_command(rendering.folder)
     if rendering.runs_helm:
         command.append("--enable-helm")
     if rendering.runs_helm and not shutil.which("helm"):
@@ -372,75 +374,79 @@ def _of_kustomization(rendering: Rendering) -> Iterator[Rendered]:
         # A wrapper kustomization requests the origin annotations, so the user's files stay untouched.
         wrapper = Path(temporary).resolve() / "around"
         wrapper.mkdir()
-        built = _with_stand_ins(rendering, wrapper.parent / "copy")
+        built = _prepare_build_folder(rendering, wrapper.parent / "copy")
         content = {"resources": [os.path.relpath(built, wrapper)], "buildMetadata": ["originAnnotations"]}
         (wrapper / KUSTOMIZATIONS[0]).write_text(json.dumps(content))
-        printed = _built(rendering, command, wrapper, built)
-    for value in _objects(printed, folder):
+        printed = _run_kustomize(rendering, command, wrapper, built)
+    for value in _parse_objects(printed, folder):
         metadata = value.get("metadata", {})
         origin = (metadata.get("annotations") or {}).pop(_ORIGIN, "")
         if not metadata.get("annotations"):
             metadata.pop("annotations", None)
-        origin_fields = next(_objects(origin, folder), {})
+        origin_fields = next(_parse_objects(origin, folder), {})
         path = origin_fields.get("path") or origin_fields.get("configuredIn")
         source = _kustomization_in(folder) or folder
         if path and "repo" not in origin_fields:
             source = Path(os.path.normpath(folder / os.path.relpath(wrapper / path, built)))
-        yield Rendered(value=value, source=source)
+        yield RenderedObject(value=value, source=source)
 
 
-def _built(rendering: Rendering, command: Sequence[str], wrapper: Path, folder: Path) -> str:
+def _run_kustomize(rendering: Rendering, command: Sequence[str], wrapper: Path, folder: Path) -> str:
     """Return the output of building the *wrapper* kustomization. If that fails, build *folder* directly."""
     try:
-        return _printed([*command, str(wrapper)], rendering.folder)
+        return _run([*command, str(wrapper)], rendering.folder)
     except ScenarioError as error:
         if _OUTSIDE in str(error) and "--load-restrictor" not in command:
             reason = "reads files outside its folder, so it was built with --load-restrictor LoadRestrictionsNone"
             rendering.notes.append(Note(category=ASSUMED, subject="a kustomization", reason=reason))
-            return _built(rendering, [*command, "--load-restrictor", "LoadRestrictionsNone"], wrapper, folder)
+            return _run_kustomize(rendering, [*command, "--load-restrictor", "LoadRestrictionsNone"], wrapper, folder)
     # This gives errors with the user's paths, and works with versions that lack origin annotations.
-    return _printed([*command, str(folder)], rendering.folder)
+    return _run([*command, str(folder)], rendering.folder)
 
 
-def _with_stand_ins(rendering: Rendering, top: Path) -> Path:
+def _prepare_build_folder(rendering: Rendering, top: Path) -> Path:
     """Return the folder to build: the original, or a copy in *top* that needs no missing secrets or keys.
 
     A kustomization with charts is always copied, because kustomize pulls them into its folder.
     """
-    contents = {file: mapping_in(file) for file in rendering.files if file.name in KUSTOMIZATIONS}
+    contents = {file: read_mapping(file) for file in rendering.files if file.name in KUSTOMIZATIONS}
     missing = [path for file, content in contents.items() for path in missing_secrets(file, content)]
     plugins = {
         file: names
         for file, content in contents.items()
-        if (names := [name for name in _words(content.get("generators")) if _decrypts(file.parent / name)])
+        if (
+            names := [
+                name for name in _strings_in(content.get("generators")) if _is_decryption_plugin(file.parent / name)
+            ]
+        )
     }
     if not missing and not plugins and not rendering.runs_helm:
         return rendering.folder.resolve()
     copy_below(top, rendering.files, missing)
-    rendering.notes += [stand_in_note(f"file {path.name}", "empty") for path in missing]
+    rendering.notes += [placeholder_note(f"file {path.name}", "empty") for path in missing]
     for file in (file for file in contents if _charts_in(file)):
         for chart in (chart for chart in _charts_in(file) if (chart / CHART).is_file()):
-            with_dependencies(chart, path_below(top, chart))
+            vendor_dependencies(chart, path_below(top, chart))
         settings = {"kubeVersion": rendering.kube_version, "apiVersions": _resolve_api_versions(rendering)}
         if defaults := {name: value for name, value in settings.items() if value}:
-            charts = [defaults | chart for chart in entries_in(file, "helmCharts")]
+            charts = [defaults | chart for chart in read_entries(file, "helmCharts")]
             contents[file] = contents[file] | {"helmCharts": charts}
             path_below(top, file).write_text(json.dumps(contents[file], default=str))
     for file, names in plugins.items():
-        others = [name for name in _words(contents[file]["generators"]) if name not in names]
+        others = [name for name in _strings_in(contents[file]["generators"]) if name not in names]
         path_below(top, file).write_text(json.dumps(contents[file] | {"generators": others}, default=str))
-        rendering.notes += [stand_in_note(f"key for the Secrets of {name}", "unnecessary") for name in names]
+        rendering.notes += [placeholder_note(f"key for the Secrets of {name}", "unnecessary") for name in names]
     return path_below(top, rendering.folder)
 
 
-def _decrypts(generator: Path) -> bool:
-    return os.path.isfile(generator) and mapping_in(generator).get("kind") in DECRYPTING
+def _is_decryption_plugin(generator: Path) -> bool:
+    return os.path.isfile(generator) and read_mapping(generator).get("kind") in DECRYPTION_PLUGINS
 
 
 def _resolve_api_versions(rendering: Rendering) -> list[str]:
     """Return the APIs to declare to Helm, and note those that are only assumed to be served or absent."""
     capabilities = rendering.capabilities
-    templates = (text for _, text in templates_of(rendering.files, rendering.folder))
+    templates = (text for _, text in read_templates(rendering.files, rendering.folder))
     tested = {api: capabilities.availability(api) for api in find_tested_apis(templates)}
     assumptions = []
     for is_served, state in ((True, "served"), (False, "absent")):
@@ -448,47 +454,49 @@ def _resolve_api_versions(rendering: Rendering) -> list[str]:
             assumptions.append(f"{', '.join(apis)} assumed {state}")
     if assumptions:
         subject = f"APIs for chart {rendering.chart}" if rendering.chart else "APIs for helmCharts"
-        rendering.notes.append(doubt(subject, f"{'; '.join(assumptions)}; set them with --api-versions"))
+        rendering.notes.append(prominent_assumption(subject, f"{'; '.join(assumptions)}; set them with --api-versions"))
     served = {api for api, status in tested.items() if status.is_served}
     return sorted(served | capabilities.api_versions | capabilities.used_versions)
 
 
-def _chart_text(chart: Rendering) -> str:
+def _run_helm(chart: Rendering) -> str:
     """Return the output of ``helm template``, retrying with a placeholder for each missing required value."""
     with TemporaryDirectory(prefix="gxsim-") as temporary:
         file = Path(temporary) / "values.json"
-        folder = os.path.abspath(with_dependencies(chart.folder, Path(temporary) / "chart"))
+        folder = os.path.abspath(vendor_dependencies(chart.folder, Path(temporary) / "chart"))
         cluster = ["--kube-version", chart.kube_version] if chart.kube_version else []
         cluster += [word for api in _resolve_api_versions(chart) for word in ("--api-versions", api)]
         if chart.is_upgrade:
             cluster.append("--is-upgrade")
         while True:
-            file.write_text(values_text(chart.missing_values))
+            file.write_text(placeholder_values_json(chart.missing_values))
             values = [*chart.values, file] if chart.missing_values else [*chart.values]
-            *command, release = _command(chart.folder, values, chart.release, chart.namespace)
+            *command, release = _render_command(chart.folder, values, chart.release, chart.namespace)
             try:
-                return _printed([*command, *cluster, release, folder], chart.folder)
+                return _run([*command, *cluster, release, folder], chart.folder)
             except ScenarioError as error:
                 if (
-                    refusing_constraint(str(error))
+                    violated_kube_version(str(error))
                     or "helm dependency" in str(error)
                     or "missing in charts/" in str(error)
                 ):
                     raise
                 asked = required_values(str(error), chart.files, chart.folder, chart.chart)
-                path = next((path for path in asked if path not in chart.missing_values and _lacks(chart, path)), None)
+                path = next(
+                    (path for path in asked if path not in chart.missing_values and _is_value_unset(chart, path)), None
+                )
                 if path is None:
                     remedy = "; if a value is missing, provide it with ", Argument("values", "FILE")
                     raise ScenarioError(*error.args, *remedy) from None
                 chart.missing_values.append(path)
                 subject = f"value {'.'.join(path)} of chart {chart.chart}"
-                chart.notes.append(stand_in_note(subject, stand_in(path[-1]), "--values"))
+                chart.notes.append(placeholder_note(subject, placeholder_for(path[-1]), "--values"))
 
 
-def _lacks(chart: Rendering, path: ValuePath) -> bool:
+def _is_value_unset(chart: Rendering, path: ValuePath) -> bool:
     """Return True if the value at *path* is absent, null or "" after applying the chart's values files."""
     for file in (*reversed(chart.values), chart.folder / VALUES):
-        parent: Any = mapping_in(file) if file.is_file() and file.read_bytes().strip() else None
+        parent: Any = read_mapping(file) if file.is_file() and file.read_bytes().strip() else None
         for step in path[:-1]:
             parent = parent.get(step) if isinstance(parent, dict) else None
         if isinstance(parent, dict) and path[-1] in parent:
@@ -496,29 +504,29 @@ def _lacks(chart: Rendering, path: ValuePath) -> bool:
     return True
 
 
-def _of_chart(chart: Rendering) -> Iterator[Rendered]:
+def _render_chart(chart: Rendering) -> Iterator[RenderedObject]:
     """Render a chart and yield its objects with their template files. Raises ScenarioError."""
     try:
-        output = _chart_text(chart)
+        output = _run_helm(chart)
     except ScenarioError as error:
         # An upgrade may depend on what lookup reads from the cluster, and under helm template it reads nothing.
-        templates = [text for _, text in templates_of(chart.files, chart.folder)]
+        templates = [text for _, text in read_templates(chart.files, chart.folder)]
         uses_lookup = any(map(_LOOKUP.search, templates))
-        if not (chart.is_upgrade and uses_lookup) or refusing_constraint(str(error)):
+        if not (chart.is_upgrade and uses_lookup) or violated_kube_version(str(error)):
             raise
         chart.is_upgrade = False
         chart.is_upgrade_unknown = any(map(_RELEASE_STATE.search, templates))
-        output = _chart_text(chart)
+        output = _run_helm(chart)
         reason = "rendered as an install because its lookup calls fail in helm template --is-upgrade"
-        chart.notes.append(doubt(f"upgrade of chart {chart.chart}", reason))
+        chart.notes.append(prominent_assumption(f"upgrade of chart {chart.chart}", reason))
     parts = [CHART, *_SOURCE.split(output)]
     for name, text in zip(parts[::2], parts[1::2], strict=True):
         source = template_file(chart.folder, name)
-        for value in _objects(text, chart.folder):
-            yield Rendered(value=in_namespace(value, chart.namespace), source=source)
+        for value in _parse_objects(text, chart.folder):
+            yield RenderedObject(value=in_namespace(value, chart.namespace), source=source)
 
 
-def _printed(command: Sequence[str], folder: Path) -> str:
+def _run(command: Sequence[str], folder: Path) -> str:
     """Run *command* and return its standard output. Raises ScenarioError about *folder* if it fails."""
     try:
         done = subprocess.run(
@@ -531,7 +539,7 @@ def _printed(command: Sequence[str], folder: Path) -> str:
     return done.stdout
 
 
-def _objects(text: str, folder: Path) -> Iterator[dict[str, Any]]:
+def _parse_objects(text: str, folder: Path) -> Iterator[dict[str, Any]]:
     from gxsim.loader.files.yaml_values import YamlError, yaml_documents  # start-up time
 
     try:
@@ -540,7 +548,7 @@ def _objects(text: str, folder: Path) -> Iterator[dict[str, Any]]:
         raise ScenarioError(str(folder), f"the rendered output is invalid YAML: {error.problem}") from None
 
 
-def remove_chance(old: Sequence[Rendering], new: Sequence[Rendering]) -> None:
+def mask_random_values(old: Sequence[Rendering], new: Sequence[Rendering]) -> None:
     """Copy values from *old* into *new* wherever rendering *old* twice differs: passwords, times and checksums.
 
     Render *old* before *new*. A time that differs between them then also differs in the second rendering of *old*.
@@ -549,41 +557,41 @@ def remove_chance(old: Sequence[Rendering], new: Sequence[Rendering]) -> None:
         (rendering, other) for rendering in old for other in new if rendering.objects and rendering.runs_helm
     ):
         if (before.chart, before.release) != (after.chart, after.release) or not (
-            before.chart or before.place == after.place
+            before.chart or before.match_key == after.match_key
         ):
             continue
-        rerendered, by_position = _by_place(before.render(), before), _by_place(after.objects, after)
+        rerendered, by_position = _by_position(before.render(), before), _by_position(after.objects, after)
         by_identity = {rendered.identity: rendered for rendered in after.objects}
-        for position, first in _by_place(before.objects, before).items():
+        for position, first in _by_position(before.objects, before).items():
             if second := rerendered.get(position):
                 counterpart = (
                     by_identity.get(first.identity) if first.identity == second.identity else by_position.get(position)
                 )
                 if counterpart:
-                    counterpart.value = _without_chance(first.value, second.value, counterpart.value)
+                    counterpart.value = _mask_differences(first.value, second.value, counterpart.value)
                 if (
                     counterpart
                     and first.identity[0] == "Job"
-                    and (first.identity != second.identity or _is_dated(counterpart))
+                    and (first.identity != second.identity or _has_per_release_name(counterpart))
                 ):
-                    first.value, counterpart.value = _named_anew(first.value), _named_anew(counterpart.value)
+                    first.value, counterpart.value = _mark_renamed(first.value), _mark_renamed(counterpart.value)
 
 
-def _is_dated(rendered: Rendered) -> bool:
+def _has_per_release_name(rendered: RenderedObject) -> bool:
     """Return True if the object's name matches a name in its template that uses the release revision or the time."""
     names = _DATED_NAME.findall(rendered.source.read_text("utf-8", "replace")) if rendered.source.is_file() else []
     patterns = (".*".join(map(re.escape, re.split(r"\{\{.*?\}\}", name.strip().strip("\"'")))) for name in names)
     return any(re.fullmatch(pattern, rendered.identity[2]) for pattern in patterns)
 
 
-def _named_anew(value: dict[str, Any]) -> dict[str, Any]:
+def _mark_renamed(value: dict[str, Any]) -> dict[str, Any]:
     metadata = value.get("metadata")
     if not isinstance(metadata, dict) or not isinstance(annotations := metadata.get("annotations") or {}, dict):
         return value
-    return {**value, "metadata": {**metadata, "annotations": {**annotations, NAMED_ANEW: "true"}}}
+    return {**value, "metadata": {**metadata, "annotations": {**annotations, RENAMED_PER_RELEASE: "true"}}}
 
 
-def _by_place(objects: Sequence[Rendered], chart: Rendering) -> dict[tuple[Path, str, int], Rendered]:
+def _by_position(objects: Sequence[RenderedObject], chart: Rendering) -> dict[tuple[Path, str, int], RenderedObject]:
     """Index *objects* by template, kind and ordinal, because their names may be random."""
     counts, by_position = Counter[tuple[Path, str]](), {}
     for rendered in objects:
@@ -593,12 +601,12 @@ def _by_place(objects: Sequence[Rendered], chart: Rendering) -> dict[tuple[Path,
     return by_position
 
 
-def _without_chance(first: Any, second: Any, new: Any) -> Any:
+def _mask_differences(first: Any, second: Any, new: Any) -> Any:
     """Return *new* with the value from *first* wherever *first* and *second* differ."""
     if first == second or not type(first) is type(second) is type(new):
         return new
     if isinstance(new, dict):
-        return {key: _without_chance(first.get(key), second.get(key), value) for key, value in new.items()}
+        return {key: _mask_differences(first.get(key), second.get(key), value) for key, value in new.items()}
     if isinstance(new, list):
-        return [*map(_without_chance, first, second, new), *new[min(len(first), len(second)) :]]
+        return [*map(_mask_differences, first, second, new), *new[min(len(first), len(second)) :]]
     return first

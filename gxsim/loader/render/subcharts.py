@@ -7,13 +7,13 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from gxsim.loader.files.documents import read
+from gxsim.loader.files.documents import read_documents
 
 CHART, VALUES, SUBCHARTS = "Chart.yaml", "values.yaml", "charts"
 _LOCAL = "file://"  # helm.sh/docs/helm/helm_dependency
 
 
-class Dependency(NamedTuple):
+class ChartDependency(NamedTuple):
     """An entry of ``dependencies``. ``locked`` is the version in the lock file."""
 
     name: str
@@ -23,39 +23,39 @@ class Dependency(NamedTuple):
     locked: str
 
 
-def mapping_in(file: Path) -> dict[str, Any]:
+def read_mapping(file: Path) -> dict[str, Any]:
     """Return the first mapping in *file*, or {}. Raises ScenarioError."""
-    return next((document.value for document in read([file]) if isinstance(document.value, dict)), {})
+    return next((document.value for document in read_documents([file]) if isinstance(document.value, dict)), {})
 
 
-def file_of_dependencies(chart: Path) -> Path:
+def dependencies_file(chart: Path) -> Path:
     """Return the file that lists the dependencies: requirements.yaml in apiVersion v1, otherwise Chart.yaml."""
     return chart / "requirements.yaml" if (chart / "requirements.yaml").is_file() else chart / CHART
 
 
-def entries_in(file: Path, key: str = "dependencies") -> list[dict[str, Any]]:
+def read_entries(file: Path, key: str = "dependencies") -> list[dict[str, Any]]:
     """Return the mappings that *file* lists under *key*, or [] if the file is missing or empty."""
-    entries = mapping_in(file).get(key) if file.is_file() and file.read_bytes().strip() else None
+    entries = read_mapping(file).get(key) if file.is_file() and file.read_bytes().strip() else None
     return [entry for entry in entries if isinstance(entry, dict)] if isinstance(entries, list) else []
 
 
-def dependencies_of(chart: Path) -> list[Dependency]:
+def read_dependencies(chart: Path) -> list[ChartDependency]:
     """Return the dependencies of the chart in the folder *chart*. Raises ScenarioError."""
-    file = file_of_dependencies(chart)
-    locked = {str(entry.get("name")): str(entry.get("version")) for entry in entries_in(file.with_suffix(".lock"))}
-    fields = ([str(entry.get(key) or "") for key in Dependency._fields[:-1]] for entry in entries_in(file))
-    return [Dependency(name, alias, version, url, locked.get(name, "")) for name, alias, version, url in fields]
+    file = dependencies_file(chart)
+    locked = {str(entry.get("name")): str(entry.get("version")) for entry in read_entries(file.with_suffix(".lock"))}
+    fields = ([str(entry.get(key) or "") for key in ChartDependency._fields[:-1]] for entry in read_entries(file))
+    return [ChartDependency(name, alias, version, url, locked.get(name, "")) for name, alias, version, url in fields]
 
 
-def archives_of(chart: Path, name: str) -> list[Path]:
+def find_archives(chart: Path, name: str) -> list[Path]:
     """Return the archives of the dependency *name* in *chart*, in any version."""
     pattern = re.compile(rf"{re.escape(name)}-v?\d+(\.\d+)*([-+].*)?\.tgz")
     return [file for file in sorted((chart / SUBCHARTS).glob("*.tgz")) if pattern.fullmatch(file.name)]
 
 
-def local_dependencies(chart: Path) -> dict[Dependency, Path]:
+def local_dependencies(chart: Path) -> dict[ChartDependency, Path]:
     """Map each ``file://`` dependency of *chart* to its folder, if that holds a chart."""
-    named = (dependency for dependency in dependencies_of(chart) if dependency.repository.startswith(_LOCAL))
+    named = (dependency for dependency in read_dependencies(chart) if dependency.repository.startswith(_LOCAL))
     folders = {
         dependency: Path(os.path.normpath(chart / dependency.repository.removeprefix(_LOCAL))) for dependency in named
     }
@@ -67,37 +67,37 @@ def chart_files(chart: Path, ancestors: tuple[Path, ...] = ()) -> list[Path]:
     if chart.resolve() in ancestors:
         return []
     files = sorted(path for path in chart.rglob("*") if path.is_file() and ".git" not in path.relative_to(chart).parts)
-    for owner in (chart, *_unpacked(chart)):
+    for owner in (chart, *_subchart_folders(chart)):
         for dependency, folder in local_dependencies(owner).items():
-            replaced = archives_of(owner, dependency.name)
+            replaced = find_archives(owner, dependency.name)
             files = [file for file in files if file not in replaced] + chart_files(
                 folder, (*ancestors, chart.resolve())
             )
     return [*dict.fromkeys(files)]
 
 
-def _unpacked(chart: Path) -> Iterator[Path]:
+def _subchart_folders(chart: Path) -> Iterator[Path]:
     """Yield the unpacked subcharts of *chart*, at any depth."""
     for file in sorted(chart.glob(f"{SUBCHARTS}/*/{CHART}")):
         yield file.parent
-        yield from _unpacked(file.parent)
+        yield from _subchart_folders(file.parent)
 
 
-def with_dependencies(chart: Path, copy: Path) -> Path:
+def vendor_dependencies(chart: Path, copy: Path) -> Path:
     """Return the folder to render: *chart*, or a new *copy* that includes its local dependencies if it has any."""
-    if not any(map(local_dependencies, (chart, *_unpacked(chart)))):
+    if not any(map(local_dependencies, (chart, *_subchart_folders(chart)))):
         return chart
-    _copy(chart, copy, ())
+    _copy_chart(chart, copy, ())
     return copy
 
 
-def _copy(chart: Path, copy: Path, ancestors: tuple[Path, ...]) -> None:
+def _copy_chart(chart: Path, copy: Path, ancestors: tuple[Path, ...]) -> None:
     """Copy *chart* to *copy*, replacing the archives of local dependencies with their folders."""
     if chart.resolve() in ancestors:
         return
     local = local_dependencies(chart)
-    inner = {folder.resolve(): folder.name for folder in _unpacked(chart) if folder.parent.parent == chart}
-    replaced = {file.name for dependency in local for file in archives_of(chart, dependency.name)} | {*inner.values()}
+    inner = {folder.resolve(): folder.name for folder in _subchart_folders(chart) if folder.parent.parent == chart}
+    replaced = {file.name for dependency in local for file in find_archives(chart, dependency.name)} | {*inner.values()}
 
     def left_out(folder: str, names: list[str]) -> set[str]:
         broken = {name for name in names if not Path(folder, name).exists()}
@@ -108,7 +108,7 @@ def _copy(chart: Path, copy: Path, ancestors: tuple[Path, ...]) -> None:
     folders = [folder for folder, name in inner.items() if name not in names] + [*map(Path.resolve, local.values())]
     # Helm identifies a subchart by its Chart.yaml, not its folder
     for number, folder in enumerate(dict.fromkeys(folders)):
-        _copy(
+        _copy_chart(
             folder,
             copy / SUBCHARTS / inner.get(folder, f"{folder.name.lstrip('._')}-{number}"),
             (*ancestors, chart.resolve()),

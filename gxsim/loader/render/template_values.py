@@ -19,7 +19,7 @@ _KEYWORD = re.compile(r"(else\b)? *(if|with|range|define|block|end)?\b *(.*)", r
 _VALUES = ".Values."
 
 
-class Action(NamedTuple):
+class TemplateAction(NamedTuple):
     """One ``{{ }}`` action: the ``values`` it uses, and those of its enclosing ``conditions``, innermost first."""
 
     line: int
@@ -33,7 +33,7 @@ class _Block(NamedTuple):
     conditions: list[str]
 
 
-def actions_of(template: str) -> Iterator[Action]:
+def parse_actions(template: str) -> Iterator[TemplateAction]:
     """Yield the actions of *template* in order. Values are dotted paths such as ``auth.key``."""
     blocks, variables = [_Block("", [])], dict[str, str | None]({"$": ""})
     line, counted = 1, 0
@@ -50,7 +50,9 @@ def actions_of(template: str) -> Iterator[Action]:
         if declaration:
             variables[declaration[1]] = None if keyword == "range" else first
         values = [chain.removeprefix(_VALUES) for chain in chains if chain and chain.startswith(_VALUES)]
-        yield Action(line, match[1], values, [value for block in reversed(blocks) for value in block.conditions])
+        yield TemplateAction(
+            line, match[1], values, [value for block in reversed(blocks) for value in block.conditions]
+        )
         if is_else or keyword not in (None, "end"):
             dot = {"with": first, "range": None, "define": "", "block": ""}.get(keyword or "", blocks[-1].dot)
             blocks.append(_Block(dot, [*(ended.conditions if ended else ()), *values]))

@@ -6,14 +6,21 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from gxsim.loader.files.documents import Document, read_one
-from gxsim.loader.files.fields import unknown_name
+from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.files.files import nearest_file
-from gxsim.loader.scenario.kinds import CLUSTER, bundled, bundled_files, named_in, read_kind, scenario_names
+from gxsim.loader.scenario.kinds import (
+    CLUSTER,
+    attribute_errors_to,
+    bundled_files,
+    bundled_folder,
+    read_kind,
+    scenario_names,
+)
 from gxsim.model.spec.scenario import Scenario
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Layer:
+class ScenarioLayer:
     """A Scenario or one of its bases. ``is_bundled`` is True if it was reached through a bundled scenario's name."""
 
     document: Document
@@ -33,33 +40,33 @@ class Layer:
         return [*scenario.manifests, *scenario.overlays, *scenario.patches, *filter(None, single)]
 
 
-def layers_of(document: Document, digests: dict[str, str] | None = None) -> list[Layer]:
+def load_layers(document: Document, digests: dict[str, str] | None = None) -> list[ScenarioLayer]:
     """Return the Scenario in *document* and its bases, root first. *digests* receives the hashes of their files.
 
     Raises ScenarioError if a base is missing, is not a Scenario, or forms a cycle.
     """
-    layers = [Layer(document=document, scenario=read_kind(document, "Scenario"))]
+    layers = [ScenarioLayer(document=document, scenario=read_kind(document, "Scenario"))]
     while (last := layers[-1]).scenario.base:
-        file, is_bundled = _file_of_base(last)
+        file, is_bundled = _resolve_base(last)
         if os.path.realpath(file) in (os.path.realpath(layer.document.file) for layer in layers):
             cycle = " > ".join([*(Path(layer.document.file).name for layer in layers), file.name])
             raise last.document.error(("spec", "base"), f"circular base scenarios: {cycle}")
-        with named_in(last.document, "base"):
+        with attribute_errors_to(last.document, "base"):
             base = read_one(file, digests)
         if base.kind != "Scenario":
             actual = f"a {base.kind}" if base.kind else "none"
             raise last.document.error(("spec", "base"), f"expected a Scenario, but {file} contains {actual}")
         scenario = read_kind(base, "Scenario")
-        layers.append(Layer(document=base, scenario=scenario, is_bundled=is_bundled or last.is_bundled))
+        layers.append(ScenarioLayer(document=base, scenario=scenario, is_bundled=is_bundled or last.is_bundled))
     return layers[::-1]
 
 
-def has_manifests(layers: Iterable[Layer]) -> bool:
+def has_manifests(layers: Iterable[ScenarioLayer]) -> bool:
     """Return True if any layer lists manifests, so that the Scenario needs no cluster from ``-f``."""
     return any(layer.scenario.manifests for layer in layers)
 
 
-def _file_of_base(layer: Layer) -> tuple[Path, bool]:
+def _resolve_base(layer: ScenarioLayer) -> tuple[Path, bool]:
     """Return the file of the layer's base, and whether it is bundled. Raises ScenarioError."""
     name, names = layer.scenario.base, [CLUSTER, *scenario_names()]
     file = layer.folder / name
@@ -70,7 +77,7 @@ def _file_of_base(layer: Layer) -> tuple[Path, bool]:
         is_copy = (layer.folder / f"{CLUSTER}.yaml").is_file() and (layer.folder / CLUSTER).is_dir()
         if is_copy and copy.is_file() and copy != Path(layer.document.file):
             return copy, layer.is_bundled
-        return bundled() / copy.name, True
+        return bundled_folder() / copy.name, True
     if name in bundled_files():
         return bundled_files()[name], True
     if file.is_dir():
@@ -78,5 +85,5 @@ def _file_of_base(layer: Layer) -> tuple[Path, bool]:
     elif file.suffix:
         problem = f"no such file: {name}{nearest_file(file)}"
     else:
-        problem = f"no such scenario file or bundled scenario: {name}; {unknown_name(name, names)}"
+        problem = f"no such scenario file or bundled scenario: {name}; {suggest_name(name, names)}"
     raise layer.document.error(("spec", "base"), problem)

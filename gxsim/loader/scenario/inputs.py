@@ -10,25 +10,32 @@ from itertools import filterfalse
 from pathlib import Path, PurePath
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.documents import STDIN, Document, read
-from gxsim.loader.files.fields import unknown_name
-from gxsim.loader.files.files import text_of
-from gxsim.loader.files.monitoring_files import format_of, named_rule_files, note_on
-from gxsim.loader.files.skipped_files import recorded
-from gxsim.loader.scenario.kinds import API_VERSION, CLUSTER, KINDS, bundled_files, lists_needs_only, unknown_scenario
+from gxsim.loader.files.documents import STDIN, Document, read_documents
+from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.files.files import read_text_file
+from gxsim.loader.files.monitoring_files import detect_monitoring_format, named_rule_files, note_on_monitoring_file
+from gxsim.loader.files.skipped_files import record_skipped
+from gxsim.loader.scenario.kinds import (
+    API_VERSION,
+    CLUSTER,
+    KINDS,
+    bundled_files,
+    has_only_dependencies,
+    suggest_scenario,
+)
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.util.units import listed
 
 Input = str | Path
 
 SCHEDULER = "KubeSchedulerConfiguration"
-OTHERS = ("BenchSuite", "BenchBaseline", "Claims", "Study")
+NON_CLUSTER_KINDS = ("BenchSuite", "BenchBaseline", "Claims", "Study")
 
 _DISCOVERY = ("APIGroupList", "APIResourceList", "APIVersions")  # API discovery responses
 
 
 @dataclass(slots=True)
-class Inputs:
+class InputDocuments:
     """The documents of an input, by role.
 
     ``own`` holds the Scenarios, Models, Placements and scheduler configurations by kind. ``needs`` holds the Models
@@ -46,7 +53,7 @@ class Inputs:
     named_files: set[str] = field(default_factory=set)
     whole: bool = False
 
-    def copy(self) -> "Inputs":
+    def copy(self) -> "InputDocuments":
         """Return a copy with new containers that share the documents."""
         parts = {
             attribute.name: copy(getattr(self, attribute.name))
@@ -61,39 +68,42 @@ class Inputs:
         non_objects = list[Document]()
         for path in paths:
             digests: dict[str, str] = {}
-            documents = read([path_of(path)], digests, self.variables, self.notes, whole=self.whole)
-            already_read = {_normal(name) for name in self.digests}
+            documents = read_documents(
+                [resolve_input_path(path)], digests, self.variables, self.notes, whole=self.whole
+            )
+            already_read = {_normalize_path(name) for name in self.digests}
             for document in documents:
                 if document.named:
-                    self.named_files.add(_normal(document.file))
-                if _normal(document.file) in already_read or self._take_monitoring(document):
+                    self.named_files.add(_normalize_path(document.file))
+                if _normalize_path(document.file) in already_read or self._add_if_monitoring(document):
                     continue
                 if document.named or _is_object(document):
-                    self._sort(document)
+                    self._classify(document)
                 else:
                     non_objects.append(document)
             self.digests |= digests
-        self._note_strangers(non_objects)
+        self._note_non_objects(non_objects)
 
-    def _take_monitoring(self, document: Document) -> bool:
+    def _add_if_monitoring(self, document: Document) -> bool:
         """Add *document* if it is a Prometheus or Alertmanager file, and return whether it is one."""
-        if self.whole or document.kind or not format_of(document.value, is_meant=document.named):
+        if self.whole or document.kind or not detect_monitoring_format(document.value, is_meant=document.named):
             return False
         if all(
-            (_normal(other.file), other.line) != (_normal(document.file), document.line) for other in self.monitoring
+            (_normalize_path(other.file), other.line) != (_normalize_path(document.file), document.line)
+            for other in self.monitoring
         ):
             self.monitoring.append(document)
-            self.notes.append(note_on(document))
+            self.notes.append(note_on_monitoring_file(document))
         return True
 
     def digest_rule_files(self) -> None:
         """Add the rule files that a prometheus.yml references to ``digests``. Unreadable ones are reported later."""
         for file in named_rule_files(self.monitoring):
-            if _normal(str(file)) not in map(_normal, self.digests):
+            if _normalize_path(str(file)) not in map(_normalize_path, self.digests):
                 with suppress(ScenarioError):
-                    text_of(file, self.digests)
+                    read_text_file(file, self.digests)
 
-    def _note_strangers(self, documents: Iterable[Document]) -> None:
+    def _note_non_objects(self, documents: Iterable[Document]) -> None:
         """Add a note on the files that hold no Kubernetes object, except empty files and JSON Schemas."""
         files = dict.fromkeys(
             document.file for document in documents if document.value is not None and not _is_schema(document)
@@ -102,7 +112,7 @@ class Inputs:
             names = listed([PurePath(name).name for name in files], 3)
             subject = "1 file" if len(files) == 1 else f"{len(files)} files"
             reason = f"no Kubernetes object in {names}"
-            self.notes.append(recorded(Note(category=NO_EFFECT, subject=subject, reason=reason, first=True)))
+            self.notes.append(record_skipped(Note(category=NO_EFFECT, subject=subject, reason=reason, first=True)))
 
     def add_objects(self, paths: Sequence[Input], own_files: Iterable[Input] = ()) -> list[Document]:
         """Read the manifests at *paths*, which a Scenario lists, into ``objects`` and return them.
@@ -115,24 +125,25 @@ class Inputs:
         for path in paths:
             path_documents = [document for document in self.objects if _is_within(document.file, path)]
             if not path_documents or Path(path).exists():
-                already_read = {_normal(document.file) for document in path_documents}
-                explained = {_normal(str(file)) for file in (*self.digests, *own_files)}
-                documents = read([path], self.digests, self.variables, self.notes)
-                new = self._manifests(
-                    [document for document in documents if _normal(document.file) not in already_read], explained
+                already_read = {_normalize_path(document.file) for document in path_documents}
+                explained = {_normalize_path(str(file)) for file in (*self.digests, *own_files)}
+                documents = read_documents([path], self.digests, self.variables, self.notes)
+                new = self._select_manifests(
+                    [document for document in documents if _normalize_path(document.file) not in already_read],
+                    explained,
                 )
                 self.objects += new
                 path_documents += new
             result += path_documents
         return result
 
-    def _manifests(self, documents: Iterable[Document], explained: Container[str]) -> list[Document]:
+    def _select_manifests(self, documents: Iterable[Document], explained: Container[str]) -> list[Document]:
         """Return the manifests among *documents*. The others get a note, unless their file is in *explained*."""
         manifests, non_objects = list[Document](), list[Document]()
-        for document in filterfalse(self._take_monitoring, documents):
-            if document.named or (_is_object(document) and not _is_own(document)):
+        for document in filterfalse(self._add_if_monitoring, documents):
+            if document.named or (_is_object(document) and not _is_configuration(document)):
                 manifests.append(document)
-            elif _normal(document.file) in explained:
+            elif _normalize_path(document.file) in explained:
                 continue
             elif _is_object(document):
                 reason = f"a {document.kind} is not a manifest"
@@ -141,27 +152,27 @@ class Inputs:
                 )
             else:
                 non_objects.append(document)
-        self._note_strangers(non_objects)
+        self._note_non_objects(non_objects)
         return manifests
 
-    def forget(self, files: Iterable[str]) -> None:
+    def remove_files(self, files: Iterable[str]) -> None:
         """Remove the documents that came from *files*."""
-        if names := set(map(_normal, files)):
+        if names := set(map(_normalize_path, files)):
             for documents in (self.objects, self.needs, *self.own.values()):
-                documents[:] = [document for document in documents if _normal(document.file) not in names]
+                documents[:] = [document for document in documents if _normalize_path(document.file) not in names]
 
-    def named(self, kind: str) -> list[Document]:
+    def explicitly_named(self, kind: str) -> list[Document]:
         """Return the documents of *kind* whose file the user named directly, not through a folder."""
-        return [document for document in self.own[kind] if _normal(document.file) in self.named_files]
+        return [document for document in self.own[kind] if _normalize_path(document.file) in self.named_files]
 
-    def chosen(self, kind: str) -> Document | None:
+    def choose(self, kind: str) -> Document | None:
         """Choose the document of *kind* to use, and note the others. The last one named directly wins.
 
         Otherwise the shallowest file with the shortest name wins: ``model.yaml`` before ``model-retrying.yaml``. Return
         None if there is none, or if a folder has several Scenarios.
         """
         documents = self.own[kind]
-        named = self.named(kind)
+        named = self.explicitly_named(kind)
         if len(named) > 1 and kind == "Scenario":
             raise named[1].error((), f"found a second Scenario in addition to {named[0].file}; pass only one")
         if named:
@@ -185,7 +196,7 @@ class Inputs:
                 )
         return chosen
 
-    def _sort(self, document: Document) -> None:
+    def _classify(self, document: Document) -> None:
         """File *document* under one of gxsim's kinds or as a cluster object.
 
         Raises ScenarioError for an unknown kind.
@@ -199,12 +210,14 @@ class Inputs:
             raise document.error(("apiVersion",), f"expected {API_VERSION!r}, got {version!r}")
         elif not version.startswith("gxsim/"):
             self.objects.append(document)
-        elif kind == "Model" and lists_needs_only(document):
+        elif kind == "Model" and has_only_dependencies(document):
             self.needs.append(document)
         elif kind in KINDS:
             self.own[kind].append(document)
-        elif kind not in OTHERS and not kind.endswith("Result"):
-            raise document.error(("kind",), f"unknown kind {kind!r}; {unknown_name(kind, [*KINDS, *OTHERS])}")
+        elif kind not in NON_CLUSTER_KINDS and not kind.endswith("Result"):
+            raise document.error(
+                ("kind",), f"unknown kind {kind!r}; {suggest_name(kind, [*KINDS, *NON_CLUSTER_KINDS])}"
+            )
         elif document.named:
             raise document.error(("kind",), f"a {kind} does not describe a cluster; expected one of {', '.join(KINDS)}")
         else:
@@ -213,7 +226,7 @@ class Inputs:
             self.notes.append(Note(category=NO_EFFECT, subject=document.file, reason=reason, files=files))
 
 
-def path_of(path: Input) -> Input:
+def resolve_input_path(path: Input) -> Input:
     """Return *path* if it exists, or else the file of the bundled scenario with that name, or else *path*.
 
     Raises ScenarioError with a suggestion for an unknown name that starts with ``gx/``.
@@ -223,7 +236,7 @@ def path_of(path: Input) -> Input:
     if file := bundled_files().get(str(path)):
         return file
     if str(path).startswith(f"{CLUSTER}/"):
-        raise ScenarioError(str(path), f"no such file or bundled scenario; {unknown_scenario(path)}")
+        raise ScenarioError(str(path), f"no such file or bundled scenario; {suggest_scenario(path)}")
     return path
 
 
@@ -236,7 +249,7 @@ def _is_object(document: Document) -> bool:
     return len(header) == 2 or bool(header and "metadata" in value) or _is_kustomization(document.file)
 
 
-def _is_own(document: Document) -> bool:
+def _is_configuration(document: Document) -> bool:
     """Return True if *document* configures gxsim or the scheduler and is not a cluster object."""
     return str(document.value.get("apiVersion")).startswith("gxsim/") or document.kind == SCHEDULER
 
@@ -249,17 +262,17 @@ def _is_kustomization(file: str) -> bool:
     return PurePath(file).stem.lower() == "kustomization"
 
 
-def _normal(file: str) -> str:
-    return _normal_in("" if os.path.isabs(file) else os.getcwd(), file)
+def _normalize_path(file: str) -> str:
+    return _normalize_path_in("" if os.path.isabs(file) else os.getcwd(), file)
 
 
 @functools.lru_cache(maxsize=1 << 12)
-def _normal_in(folder: str, file: str) -> str:
+def _normalize_path_in(folder: str, file: str) -> str:
     return os.path.normpath(os.path.join(folder, file)) if file != "<stdin>" else file
 
 
 def _is_within(file: str, path: Input) -> bool:
-    name, folder = _normal(file), _normal(str(path))
+    name, folder = _normalize_path(file), _normalize_path(str(path))
     return name == folder or name.startswith(folder + os.sep)
 
 

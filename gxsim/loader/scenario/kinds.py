@@ -15,32 +15,32 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.documents import STDIN, Document, read_one, steps
-from gxsim.loader.files.fields import read_fields, unknown_name
+from gxsim.loader.files.documents import STDIN, Document, read_one, split_path
+from gxsim.loader.files.fields import read_fields, suggest_name
 from gxsim.loader.files.size_limits import check_steps
 from gxsim.model.base.fields import python_names
 from gxsim.model.spec.dependencies import LocatedNeed
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.placement import Placement
 from gxsim.model.spec.scenario import Scenario
-from gxsim.util.units import clock_s
+from gxsim.util.units import parse_time_of_day_s
 
 DAY_S = 86_400
-_HALF_OF_DAY = re.compile(r"[\d:]+\s*[ap]m", re.ASCII | re.IGNORECASE)
+_AM_PM_TIME = re.compile(r"[\d:]+\s*[ap]m", re.ASCII | re.IGNORECASE)
 
 
-def with_times_from_start(scenario: Document) -> Document:
+def resolve_times_of_day(scenario: Document) -> Document:
     """Replace each time-of-day ``at`` with the offset until the clock first shows it. Raises ScenarioError."""
     spec = scenario.value["spec"]
     if not isinstance(spec, dict) or not isinstance(spec.get("faults"), list):
         return scenario
-    faults = [_from_start(fault, index, scenario) for index, fault in enumerate(spec["faults"])]
+    faults = [_with_offset(fault, index, scenario) for index, fault in enumerate(spec["faults"])]
     return scenario.with_value({**scenario.value, "spec": {**spec, "faults": faults}})
 
 
-def _from_start(fault: Any, index: int, scenario: Document) -> Any:
+def _with_offset(fault: Any, index: int, scenario: Document) -> Any:
     at = fault.get("at") if isinstance(fault, dict) else None
-    if not isinstance(at, str) or not _HALF_OF_DAY.fullmatch(at.strip()):
+    if not isinstance(at, str) or not _AM_PM_TIME.fullmatch(at.strip()):
         return fault
     path, spec = ("spec", "faults", index, "at"), scenario.value["spec"]
     if "clock" not in spec:
@@ -52,7 +52,7 @@ def _from_start(fault: Any, index: int, scenario: Document) -> Any:
 
 def _clock_s(text: object, scenario: Document, path: tuple[str | int, ...]) -> int:
     try:
-        return clock_s(str(text))
+        return parse_time_of_day_s(str(text))
     except ValueError as error:
         raise scenario.error(path, str(error)) from None
 
@@ -65,7 +65,7 @@ KINDS = {"Scenario": Scenario, "Model": Model, "Placement": Placement}
 
 
 @cache
-def bundled() -> Path:
+def bundled_folder() -> Path:
     """Return the folder of the bundled scenarios, in the installed package or in a checkout."""
     packaged = Path(str(resources.files("gxsim"))) / "scenarios"
     return packaged if packaged.is_dir() else packaged.parent.parent / "scenarios"
@@ -78,32 +78,32 @@ def find_scenario(path: str | Path) -> Path:
         return file
     if bundled_file := bundled_files().get(str(path)):
         return bundled_file
-    raise ScenarioError(str(path), f"no such scenario file or bundled scenario; {unknown_scenario(path)}")
+    raise ScenarioError(str(path), f"no such scenario file or bundled scenario; {suggest_scenario(path)}")
 
 
 def bundled_files() -> dict[str, Path]:
     """Map each bundled name to its file: the cluster, its scenarios, and the unlisted days before incidents."""
-    files = {name: bundled() / f"{Path(name).name}.yaml" for name in (CLUSTER, *scenario_names())}
-    return files | {BEFORE + file.stem: file for file in sorted((bundled() / BEFORE_FOLDER).glob("[0-9]*.yaml"))}
+    files = {name: bundled_folder() / f"{Path(name).name}.yaml" for name in (CLUSTER, *scenario_names())}
+    return files | {BEFORE + file.stem: file for file in sorted((bundled_folder() / BEFORE_FOLDER).glob("[0-9]*.yaml"))}
 
 
-def unknown_scenario(name: str | Path) -> str:
+def suggest_scenario(name: str | Path) -> str:
     """Return an error hint with the bundled names that resemble *name*."""
     days = [candidate for candidate in bundled_files() if candidate.startswith(BEFORE)]
-    return unknown_name(name, days if str(name).startswith(BEFORE) else scenario_names())
+    return suggest_name(name, days if str(name).startswith(BEFORE) else scenario_names())
 
 
 def scenario_names() -> list[str]:
     """Return the sorted names of the bundled scenarios. NAME.yaml is called ``gx/NAME``."""
-    return sorted(f"gx/{file.stem}" for file in bundled().glob("*.yaml") if file.stem != CLUSTER)
+    return sorted(f"gx/{file.stem}" for file in bundled_folder().glob("*.yaml") if file.stem != CLUSTER)
 
 
 def bundled_name(path: str | Path) -> str:
     """Return the bundled name of the file at *path*, or "" if it is not a bundled scenario."""
     file = Path(path).resolve()
-    if file.parent == (bundled() / BEFORE_FOLDER).resolve() and BEFORE + file.stem in bundled_files():
+    if file.parent == (bundled_folder() / BEFORE_FOLDER).resolve() and BEFORE + file.stem in bundled_files():
         return BEFORE + file.stem
-    if file.parent != bundled().resolve() or file.suffix != ".yaml":
+    if file.parent != bundled_folder().resolve() or file.suffix != ".yaml":
         return ""
     return file.stem if file.stem == CLUSTER else f"{CLUSTER}/{file.stem}"
 
@@ -113,7 +113,7 @@ def incident_names() -> list[str]:
     return [name for name in scenario_names() if re.match(r"gx/\d{4}-\d\d-\d\d-", name)]
 
 
-def questions() -> dict[str, str]:
+def scenario_questions() -> dict[str, str]:
     """Return the question of each bundled scenario by name, without reading the files that it references."""
     return {name: read_kind(read_one(find_scenario(name)), "Scenario").question for name in scenario_names()}
 
@@ -126,17 +126,17 @@ def read_kind(document: Document, kind: str) -> Any:
         raise document.error(("metadata",), "metadata must contain only a name")
     if kind == "Scenario":
         check_steps(document)
-    result = read_fields(KINDS[kind], with_times_from_start(document) if kind == "Scenario" else document, ("spec",))
+    result = read_fields(KINDS[kind], resolve_times_of_day(document) if kind == "Scenario" else document, ("spec",))
     return dataclasses.replace(result, name=str(metadata.get("name") or Path(document.file).stem))
 
 
 @contextmanager
-def located(*documents: Document) -> Iterator[None]:
+def locate_errors(*documents: Document) -> Iterator[None]:
     """Add file and line to errors raised in this context about a field of one of the gxsim *documents*."""
     try:
         yield
     except ScenarioError as error:
-        path = [] if ":" in error.path else steps(error.path)
+        path = [] if ":" in error.path else split_path(error.path)
         for document in documents:
             if path and path[0] in python_names(KINDS[document.value["kind"]]):
                 raise document.error(("spec", *path), error.problem) from None
@@ -144,7 +144,7 @@ def located(*documents: Document) -> Iterator[None]:
 
 
 @contextmanager
-def named_in(scenario: Document, field: str) -> Iterator[None]:
+def attribute_errors_to(scenario: Document, field: str) -> Iterator[None]:
     """Attribute whole-file errors raised in this context to the *field* of *scenario* that references the file."""
     try:
         yield
@@ -165,18 +165,18 @@ def check_header(document: Document, kind: str) -> None:
     known = ("apiVersion", "kind", "metadata", "spec")
     for name in value:
         if name not in known:
-            raise document.error((name,), f"unknown field; {unknown_name(name, known)}")
+            raise document.error((name,), f"unknown field; {suggest_name(name, known)}")
     if "spec" not in value:
         raise document.error((), "missing field 'spec'")
 
 
-def lists_needs_only(document: Document) -> bool:
+def has_only_dependencies(document: Document) -> bool:
     """Return True if the Model in *document* has only ``needs``, as ``gxsim graph -o yaml`` prints."""
     spec = document.value.get("spec")
     return isinstance(spec, dict) and spec.keys() == {"needs"}
 
 
-def with_needs(model: Model, documents: Iterable[Document]) -> Model:
+def with_dependencies_from(model: Model, documents: Iterable[Document]) -> Model:
     """Return *model* with the ``needs`` of all Models in *documents*, each with its location. Raises ScenarioError."""
     needs = [
         LocatedNeed(**asdict(need), at=f"{document.at(('spec', 'needs', index))}: spec.needs[{index}]")

@@ -18,7 +18,7 @@ from gxsim.util.units import listed
 ROUNDING = 0.005  # tolerance per share, because many are written in whole percent
 
 
-def without_other_requests(model: Model) -> tuple[Model, tuple[Note, ...]]:
+def normalize_path_shares(model: Model) -> tuple[Model, tuple[Note, ...]]:
     """Scale the request rates down to the share that the paths cover. Return the Model and a note if that is partial.
 
     Raises ScenarioError if the shares exceed 100%.
@@ -26,24 +26,24 @@ def without_other_requests(model: Model) -> tuple[Model, tuple[Note, ...]]:
     shares = [path.share for path in model.paths]
     total, rounding = sum(shares), ROUNDING * sum(share > 0 for share in shares) + 1e-9
     if total > 1 + rounding:
-        raise _too_much(model.paths, total, rounding)
+        raise _excess_share_error(model.paths, total, rounding)
     if not 0 < total < 1 - rounding:
         return model, ()
     paths = tuple(dataclasses.replace(path, share=path.share / total) for path in model.paths)
-    populations = tuple(_part_of(population, total) for population in model.populations)
+    populations = tuple(_scale_population(population, total) for population in model.populations)
     reason = f"The Model's paths cover {_percent(total)} of the requests; the rest are not simulated"
     note = Note(category=ASSUMED, subject="requests", reason=reason, about=ABOUT_REQUESTS)
     return dataclasses.replace(model, paths=paths, populations=populations), (note,)
 
 
-def notes_on_waiting_users(model: Model) -> tuple[Note, ...]:
+def notes_on_closed_loop_users(model: Model) -> tuple[Note, ...]:
     """Return a note on the closed-loop populations, whose rate is known only by simulating their requests."""
     names = [population.name for population in model.populations if population.users]
     reason = "closed-loop users have no fixed rate, so storage growth, HPAs and standalone ledger runs ignore them"
     return (Note(category=UNKNOWN, subject=f"request rate of {listed(names)}", reason=reason),) if names else ()
 
 
-def _too_much(paths: Sequence[Path], total: float, rounding: float) -> ScenarioError:
+def _excess_share_error(paths: Sequence[Path], total: float, rounding: float) -> ScenarioError:
     """Build the error at the first share that takes the total above 100%, suggesting normalised shares."""
     sums = (sum(path.share for path in paths[: index + 1]) for index in range(len(paths)))
     first = next(index for index, reached in enumerate(sums) if reached > 1 + rounding)
@@ -52,13 +52,13 @@ def _too_much(paths: Sequence[Path], total: float, rounding: float) -> ScenarioE
     return ScenarioError(f"paths[{first}].share", problem)
 
 
-def _part_of(population: Population, share: float) -> Population:
+def _scale_population(population: Population, share: float) -> Population:
     """Return *population* with only this *share* of its requests."""
-    trace = population.trace and _part_of_trace(population.trace, share)
+    trace = population.trace and _thin_trace(population.trace, share)
     return dataclasses.replace(population, rate=population.rate * share, trace=trace)
 
 
-def _part_of_trace(trace: Trace, share: float) -> Trace:
+def _thin_trace(trace: Trace, share: float) -> Trace:
     """Scale the rates of *trace* by *share*, or keep that share of its requests, evenly spread."""
     if trace.rates:
         return dataclasses.replace(trace, rates=tuple(rate * share for rate in trace.rates))

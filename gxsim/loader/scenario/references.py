@@ -10,9 +10,9 @@ from fnmatch import fnmatchcase
 from typing import Any, NamedTuple
 
 from gxsim.loader.files.documents import Document, dotted_path
-from gxsim.loader.files.fields import expected_names, nearest_name, unknown_name
+from gxsim.loader.files.fields import expected_names, nearest_name, suggest_name
 from gxsim.loader.objects.pod_owners import workload_key
-from gxsim.model.base.fields import file_name
+from gxsim.model.base.fields import yaml_name
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.metrics import HostUsage, Usage
@@ -21,14 +21,14 @@ from gxsim.model.spec.model import ConsensusGroup, Model
 from gxsim.model.spec.placement import Placement
 from gxsim.model.spec.storage import Backup, Growth, HostGrowth, Store
 from gxsim.model.spec.users import Edge, Population
-from gxsim.util.glob_patterns import Patterns
+from gxsim.util.glob_patterns import GlobPatterns
 
 NO_LABELS = "its labels match nothing in the input"
 Path = tuple[str | int, ...]
-Known = Mapping[str, Collection[str]]  # valid names by category, as in spec(names=...)
+KnownNames = Mapping[str, Collection[str]]  # valid names by category, as in spec(names=...)
 
 
-class WrongName(NamedTuple):
+class UnknownReference(NamedTuple):
     """A ``name`` at ``path`` that is not among the ``known`` names of its ``kind``.
 
     Names in ``siblings`` are already in the same list, so they are not suggested.
@@ -38,15 +38,15 @@ class WrongName(NamedTuple):
     kind: str
     name: str
     known: Collection[str]
-    beside: Collection[str] = ()
+    siblings: Collection[str] = ()
 
     @property
     def nearest(self) -> str:
-        return nearest_name(self.name, [name for name in self.known if name not in self.beside] or self.known)
+        return nearest_name(self.name, [name for name in self.known if name not in self.siblings] or self.known)
 
     @property
     def problem(self) -> str:
-        hint = unknown_name(self.name, [self.nearest]) if self.nearest else expected_names(self.known)
+        hint = suggest_name(self.name, [self.nearest]) if self.nearest else expected_names(self.known)
         return f"{self.kind} {self.name!r} not found; {hint}"
 
     def note(self, document: Document) -> Note:
@@ -60,7 +60,7 @@ class WrongName(NamedTuple):
         return Note(category=NO_EFFECT, subject=dotted_path(self.path), reason=reason, source=source, first=is_near)
 
 
-def names_in(cluster: Cluster, model: Model) -> Known:
+def known_names(cluster: Cluster, model: Model) -> KnownNames:
     """Return every name that a field of *model* or of a Placement can refer to, by category."""
     services = [service.key for service in cluster.services]
     known = {
@@ -68,34 +68,34 @@ def names_in(cluster: Cluster, model: Model) -> Known:
         "region": [region.name for region in model.network.regions] if model.network else [],
         "Service": services,
         "Service or edge": [*services, *(edge.name for edge in model.edges)],
-        "workload": _workloads(cluster) if model.ledgers else [],
+        "workload": _workload_keys(cluster) if model.ledgers else [],
         "namespace": list(cluster.namespaces),
         "consensus group": [group.name for group in model.consensus_groups],
     }
     return {kind: dict.fromkeys(names) for kind, names in known.items()}
 
 
-def problems_of_run(model: Model, cluster: Cluster, data_planes: Collection[str]) -> Iterator[tuple[Path, str]]:
+def find_run_problems(model: Model, cluster: Cluster, data_planes: Collection[str]) -> Iterator[tuple[Path, str]]:
     """Yield the path and message of each unknown or duplicate name in the Model parts that *data_planes* need."""
-    known, first = names_in(cluster, model), dict[tuple[str | int, str], Path]()
-    for path, part in _read_in_run(model, cluster, data_planes):
-        yield from ((wrong.path, wrong.problem) for wrong in wrong_names(part, known, path))
+    known, first = known_names(cluster, model), dict[tuple[str | int, str], Path]()
+    for path, part in _parts_used_in_run(model, cluster, data_planes):
+        yield from ((wrong.path, wrong.problem) for wrong in find_unknown_references(part, known, path))
         if isinstance(part, ConsensusGroup | Edge | Ledger | Population):
             other = first.setdefault((path[0], part.name), path)
             if other != path:
                 yield (*path, "name"), f"{part.name!r} is already the name of {dotted_path(other)}"
     network = model.network
-    yield from _twice(
+    yield from _find_conflicts(
         ("network", "regions"), ((region.name, region) for region in (network.regions if network else ()))
     )
     links = ((" and ".join(sorted(link.between)), link.delay_s) for link in (network.links if network else ()))
-    yield from _twice(("network", "links"), links)
+    yield from _find_conflicts(("network", "links"), links)
     if "traffic" in data_planes:
-        yield from _twice(("paths",), ((route.name, route) for route in model.paths))
-        yield from _problems_of_steps(model)
+        yield from _find_conflicts(("paths",), ((route.name, route) for route in model.paths))
+        yield from _find_step_problems(model)
 
 
-def _twice(list_path: Path, entries: Iterable[tuple[str, Any]]) -> Iterator[tuple[Path, str]]:
+def _find_conflicts(list_path: Path, entries: Iterable[tuple[str, Any]]) -> Iterator[tuple[Path, str]]:
     """Yield a problem for each (name, entry) that differs from an earlier entry with that name."""
     first = dict[str, tuple[int, Any]]()
     for index, (name, entry) in enumerate(entries):
@@ -104,14 +104,14 @@ def _twice(list_path: Path, entries: Iterable[tuple[str, Any]]) -> Iterator[tupl
             yield (*list_path, index), f"conflicts with {dotted_path((*list_path, other))}, which also defines {name}"
 
 
-def _problems_of_steps(model: Model) -> Iterator[tuple[Path, str]]:
+def _find_step_problems(model: Model) -> Iterator[tuple[Path, str]]:
     """Yield problems for misspelled steps, steps without a station, and populations at a node without their edge."""
     for wrong in _unmatched_steps(model):
         if nearest_name(wrong.name, wrong.known):
             yield wrong.path, wrong.problem
     for index, route in enumerate(model.paths):
         for number, step in enumerate(route.steps if route.share > 0 else ()):
-            if model.station_of(step) is None:
+            if model.find_station(step) is None:
                 problem = f"step {step!r} has no service time; add an entry under stations"
                 yield ("paths", index, "steps", number), problem
         first = next((edge for edge in model.edges if edge.name == route.steps[0]), None)
@@ -124,7 +124,7 @@ def _problems_of_steps(model: Model) -> Iterator[tuple[Path, str]]:
                 yield ("populations", number, "edge"), problem
 
 
-def _read_in_run(model: Model, cluster: Cluster, data_planes: Collection[str]) -> Iterator[tuple[Path, Any]]:
+def _parts_used_in_run(model: Model, cluster: Cluster, data_planes: Collection[str]) -> Iterator[tuple[Path, Any]]:
     """Yield the Model parts that a run uses, with their paths.
 
     Unused paths and ledgers without orderers are skipped.
@@ -148,28 +148,28 @@ def _read_in_run(model: Model, cluster: Cluster, data_planes: Collection[str]) -
             yield ("ledgers", index), ledger
 
 
-def wrong_names(value: Any, known: Known, path: Path = ()) -> Iterator[WrongName]:
+def find_unknown_references(value: Any, known: KnownNames, path: Path = ()) -> Iterator[UnknownReference]:
     """Yield the references in *value*, located at *path*, that are not among the *known* names."""
     if isinstance(value, tuple):
         for index, item in enumerate(value):
-            yield from wrong_names(item, known, (*path, index))
+            yield from find_unknown_references(item, known, (*path, index))
     for field in dataclasses.fields(value) if dataclasses.is_dataclass(value) else ():
-        part, field_path = getattr(value, field.name), (*path, file_name(field.name, field.metadata.get("name")))
+        part, field_path = getattr(value, field.name), (*path, yaml_name(field.name, field.metadata.get("name")))
         kind = field.metadata.get("names")
         if not kind:
-            yield from wrong_names(part, known, field_path)
+            yield from find_unknown_references(part, known, field_path)
             continue
-        for where, name in _texts(part, field_path):
+        for where, name in _names_with_paths(part, field_path):
             if name and name not in known[kind]:
-                yield WrongName(where, kind, name, known[kind], beside=part if isinstance(part, tuple) else ())
+                yield UnknownReference(where, kind, name, known[kind], siblings=part if isinstance(part, tuple) else ())
 
 
-def notes_on_idle_entries(model: Model, cluster: Cluster, document: Document) -> Iterator[Note]:
+def notes_on_unmatched_entries(model: Model, cluster: Cluster, document: Document) -> Iterator[Note]:
     """Yield a note for each Model entry whose pattern or labels match nothing in *cluster*.
 
     Entries for namespaces outside the input get none unless they look misspelled, because the input may be partial.
     """
-    workloads = _workloads(cluster)
+    workloads = _workload_keys(cluster)
     namespaces = {workload.partition("/")[0] for workload in workloads}
     parts: Mapping[str, Sequence[Usage | Growth | Backup | Store]] = {
         "usage": model.usage,
@@ -217,9 +217,13 @@ def _notes_on_pods_with_data(model: Model, cluster: Cluster, document: Document)
         path = ("spec", "stores", index, "podsWithData")
         if store.replicas or not store.pods_with_data:
             raise document.error(path, "requires at least one pod and replicas: 0; omit it if every pod has the data")
-        matching = [workload for workload in cluster.workloads if store.is_about(workload.namespace, workload.name)]
+        matching = [
+            workload for workload in cluster.workloads if store.matches_workload(workload.namespace, workload.name)
+        ]
         stateful_sets = {workload.name: workload for workload in matching if workload.kind == "StatefulSet"}
-        bare = (pod for pod in cluster.pods if not pod.owner and store.is_about(pod.template.namespace, pod.name))
+        bare = (
+            pod for pod in cluster.pods if not pod.owner and store.matches_workload(pod.template.namespace, pod.name)
+        )
         pods = [
             f"{name}-{workload.first_ordinal + number}"
             for name, workload in stateful_sets.items()
@@ -239,24 +243,26 @@ def _notes_on_pods_with_data(model: Model, cluster: Cluster, document: Document)
                     if stateful_sets
                     else f"Deployment or bare pod {store.workload}"
                 )
-                raise document.error((*path, position), f"{pod!r} is not a {what}; {unknown_name(pod, pods)}")
-            yield WrongName((*path[1:], position), "pod", pod, pods, store.pods_with_data).note(document)
+                raise document.error((*path, position), f"{pod!r} is not a {what}; {suggest_name(pod, pods)}")
+            yield UnknownReference((*path[1:], position), "pod", pod, pods, store.pods_with_data).note(document)
 
 
-def notes_on_repeated_entries(value: Model | Placement, document: Document) -> Iterator[Note]:
+def notes_on_shadowed_entries(value: Model | Placement, document: Document) -> Iterator[Note]:
     """Yield a note for each entry that is overridden by a different entry with the same target."""
     if isinstance(value, Placement):
         pods = [(index, "/".join(entry.key), entry) for index, entry in enumerate(value.pods)]
-        yield from _repeated("pods", reversed(pods), document)
+        yield from _shadowed_notes("pods", reversed(pods), document)
     else:
         usage = [(index, f"{entry.namespace}/{entry.workload}", entry) for index, entry in enumerate(value.usage)]
-        yield from _repeated("usage", usage, document)
-        yield from _repeated("stations", [(i, entry.step, entry) for i, entry in enumerate(value.stations)], document)
+        yield from _shadowed_notes("usage", usage, document)
+        yield from _shadowed_notes(
+            "stations", [(i, entry.step, entry) for i, entry in enumerate(value.stations)], document
+        )
         rates = [(index, entry.target, entry) for index, entry in enumerate(value.failure_rates)]
-        yield from _repeated("failureRates", rates, document)
+        yield from _shadowed_notes("failureRates", rates, document)
 
 
-def _repeated(part: str, entries: Iterable[tuple[int, str, Any]], document: Document) -> Iterator[Note]:
+def _shadowed_notes(part: str, entries: Iterable[tuple[int, str, Any]], document: Document) -> Iterator[Note]:
     """Yield notes on the overridden (index, subject, entry) items of the list *part*. The first match wins."""
     winners, patterns = dict[str, tuple[int, Any]](), list[str]()
     for index, subject, entry in entries:
@@ -272,17 +278,20 @@ def _repeated(part: str, entries: Iterable[tuple[int, str, Any]], document: Docu
 
 def _unmatched(
     patterns: Sequence[str], names: Collection[str], field: tuple[str, str], kind: str
-) -> Iterator[WrongName]:
+) -> Iterator[UnknownReference]:
     """Yield the *patterns* that match none of *names*. Names that another specific pattern covers are not suggested."""
-    narrow, every = Patterns(pattern for pattern in patterns if pattern.rpartition("/")[2] != "*"), Patterns(patterns)
+    narrow, every = (
+        GlobPatterns(pattern for pattern in patterns if pattern.rpartition("/")[2] != "*"),
+        GlobPatterns(patterns),
+    )
     others = [name for name in names if narrow.first(name) is None]
     matched = {index for name in names for index in every.matching(name)}
     for index, pattern in enumerate(patterns):
         if index not in matched:
-            yield WrongName((field[0], index, field[1]), kind, pattern, others)
+            yield UnknownReference((field[0], index, field[1]), kind, pattern, others)
 
 
-def _unmatched_steps(model: Model) -> Iterator[WrongName]:
+def _unmatched_steps(model: Model) -> Iterator[UnknownReference]:
     steps = sorted({step for route in model.paths for step in route.steps})
     return _unmatched([station.step for station in model.stations], steps, ("stations", "step"), "path step")
 
@@ -295,7 +304,7 @@ def _is_present(group: ConsensusGroup, cluster: Cluster) -> bool:
     return bool(group.nodes or group.outside) or any(group.selects_node(node.labels) for node in cluster.nodes)
 
 
-def _workloads(cluster: Cluster) -> list[str]:
+def _workload_keys(cluster: Cluster) -> list[str]:
     """Return ``namespace/name`` of each workload and bare pod, including workloads known only from their pods."""
     keys = [workload.full_key for workload in cluster.workloads]
     described = set(keys)
@@ -308,13 +317,13 @@ def _workloads(cluster: Cluster) -> list[str]:
     return sorted({f"{namespace}/{name}" for _, namespace, name in keys})
 
 
-def _texts(value: Any, path: Path) -> Iterator[tuple[Path, str]]:
+def _names_with_paths(value: Any, path: Path) -> Iterator[tuple[Path, str]]:
     """Yield each string in *value* with its path. For a mapping to numbers, yield the keys."""
     if isinstance(value, str):
         yield path, value
     elif isinstance(value, Mapping):
         for key, part in value.items():
-            yield from _texts(part if isinstance(part, str | tuple) else key, (*path, key))
+            yield from _names_with_paths(part if isinstance(part, str | tuple) else key, (*path, key))
     else:
         for index, part in enumerate(value):
-            yield from _texts(part, (*path, index))
+            yield from _names_with_paths(part, (*path, index))

@@ -6,11 +6,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from gxsim.loader.files.documents import STDIN, Document, read_one
-from gxsim.loader.files.file_names import names_in_documents
-from gxsim.loader.scenario.bases import Layer
-from gxsim.loader.scenario.inputs import SCHEDULER, Input, Inputs
-from gxsim.loader.scenario.kinds import bundled, named_in
-from gxsim.loader.scenario.patches import notes_on_unused, patched_objects, patched_own, patches_of
+from gxsim.loader.files.file_names import portable_names
+from gxsim.loader.scenario.bases import ScenarioLayer
+from gxsim.loader.scenario.inputs import SCHEDULER, Input, InputDocuments
+from gxsim.loader.scenario.kinds import attribute_errors_to, bundled_folder
+from gxsim.loader.scenario.patches import notes_on_unused_patches, patch_gxsim_document, patch_objects, read_patches
 
 # kind -> the Scenario field that references it
 FIELDS = {"Model": "model", "Placement": "placement", SCHEDULER: "scheduler"}
@@ -21,8 +21,8 @@ BUNDLED = "gxsim/scenarios"  # the folder of a bundled base in stored results
 class ScenarioFiles:
     """Reads the files of a Scenario's ``layers``, root first, into ``inputs``. Without a Scenario there are none."""
 
-    inputs: Inputs
-    layers: Sequence[Layer] = ()
+    inputs: InputDocuments
+    layers: Sequence[ScenarioLayer] = ()
     _patches: list[list[Document]] = field(default_factory=list)
 
     def add_objects(self) -> list[Document]:
@@ -31,57 +31,57 @@ class ScenarioFiles:
         A base's patches do not affect what later layers add. Raises ScenarioError.
         """
         inputs, overlays = self.inputs, list[Document]()
-        self._patches = [patches_of(layer, inputs) for layer in self.layers]
+        self._patches = [read_patches(layer, inputs) for layer in self.layers]
         patch_files = {patch.file for patches in self._patches for patch in patches}
         references = (
             (layer.folder, getattr(layer.scenario, name)) for layer in self.layers for name in FIELDS.values()
         )
         own_files = [folder / name for folder, name in references if name]
         for layer, patches in zip(self.layers, self._patches, strict=True):
-            with named_in(layer.document, "manifests"):
-                inputs.add_objects([_beside(name, layer.folder) for name in layer.scenario.manifests], own_files)
-            with named_in(layer.document, "overlays"):
-                paths = [_beside(name, layer.folder) for name in layer.scenario.overlays]
+            with attribute_errors_to(layer.document, "manifests"):
+                inputs.add_objects([_resolve(name, layer.folder) for name in layer.scenario.manifests], own_files)
+            with attribute_errors_to(layer.document, "overlays"):
+                paths = [_resolve(name, layer.folder) for name in layer.scenario.overlays]
                 overlays += inputs.add_objects(paths, own_files)
-            inputs.forget(patch_files)  # they may be inside a manifests folder
-            changed = dict(zip(inputs.objects, patched_objects(inputs.objects, patches, inputs.notes), strict=True))
+            inputs.remove_files(patch_files)  # they may be inside a manifests folder
+            changed = dict(zip(inputs.objects, patch_objects(inputs.objects, patches, inputs.notes), strict=True))
             inputs.objects = [*filter(None, changed.values())]
             overlays = [*filter(None, map(changed.get, overlays))]
         return overlays
 
-    def chosen(self, kind: str) -> Document | None:
+    def choose(self, kind: str) -> Document | None:
         """Return the document of *kind*: the user's, or else the last that a layer references, or else one in a folder.
 
         Patches from the referencing layer onwards are applied, except to a document that the user named.
         """
         referencing = [index for index, layer in enumerate(self.layers) if getattr(layer.scenario, FIELDS[kind])]
         patches = [patch for patches in self._patches[max(referencing, default=0) :] for patch in patches]
-        if self.inputs.named(kind) and (named := self.inputs.chosen(kind)):
-            self.inputs.notes += notes_on_unused(named, patches)
+        if self.inputs.explicitly_named(kind) and (named := self.inputs.choose(kind)):
+            self.inputs.notes += notes_on_unused_patches(named, patches)
             return named
         if not referencing:
-            return patched_own(self.inputs.chosen(kind), kind, patches)
+            return patch_gxsim_document(self.inputs.choose(kind), kind, patches)
         layer = self.layers[referencing[-1]]
-        with named_in(layer.document, FIELDS[kind]):
+        with attribute_errors_to(layer.document, FIELDS[kind]):
             document = read_one(layer.folder / getattr(layer.scenario, FIELDS[kind]), self.inputs.digests)
-        return patched_own(document, kind, patches)
+        return patch_gxsim_document(document, kind, patches)
 
-    def names(self, files: Iterable[str], paths: Sequence[str]) -> dict[str, str]:
+    def portable_names(self, files: Iterable[str], paths: Sequence[str]) -> dict[str, str]:
         """Map each of *files* to its name in stored results. *paths* are the user's arguments."""
         given = [path for path in paths if Path(path).exists()]
         if not self.layers:
-            return names_in_documents([*files, *given], given)
+            return portable_names([*files, *given], given)
         top, referenced = self.layers[-1], list[str]()
         folder = Path()  # the layer's folder, relative to the top scenario
         for layer in (layer for layer in reversed(self.layers) if not layer.is_bundled):
             referenced += [str(folder / name) for name in (*layer.paths, layer.scenario.base) if name]
             folder = (folder / layer.scenario.base).parent
-        names = names_in_documents(files, given, top.folder, referenced)
-        if self.layers[0].is_bundled and not os.path.samefile(top.folder, home := bundled()):
+        names = portable_names(files, given, top.folder, referenced)
+        if self.layers[0].is_bundled and not os.path.samefile(top.folder, home := bundled_folder()):
             inside = (Path(file) for file in names if Path(file).is_relative_to(home))
             names |= {str(file): f"{BUNDLED}/{file.relative_to(home).as_posix()}" for file in inside}
         return names
 
 
-def _beside(name: str, folder: Path) -> Input:
+def _resolve(name: str, folder: Path) -> Input:
     return name if name == STDIN else folder / name

@@ -8,18 +8,22 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from gxsim.kube.apiserver.kinds import kind_of
+from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.merge import MERGE_KEYS
-from gxsim.kube.apiserver.versions import in_current_version
+from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.loader.files.documents import Document
-from gxsim.loader.files.fields import Path, unknown_name
+from gxsim.loader.files.fields import Path, suggest_name
 
 DIRECTIVE = "$patch"
 DELETE, MERGE, REPLACE = DIRECTIVES = ("delete", "merge", "replace")
-_NOT_READ = ("$retainKeys", "$setElementOrder/", "$deleteFromPrimitiveList/")  # kubectl generates these directives
-_OF_PLACED_PODS = ("namespace", "pod", "deployment")
+_UNSUPPORTED_DIRECTIVES = (
+    "$retainKeys",
+    "$setElementOrder/",
+    "$deleteFromPrimitiveList/",
+)  # kubectl generates these directives
+_PLACEMENT_MERGE_KEYS = ("namespace", "pod", "deployment")
 
-Places = Mapping[Path, tuple[Document, Path]]
+FieldSources = Mapping[Path, tuple[Document, Path]]
 
 
 class PatchedDocument(Document):
@@ -30,7 +34,7 @@ class PatchedDocument(Document):
 
     __slots__ = ("_places",)
 
-    def __init__(self, value: Any, original: Document, places: Places):
+    def __init__(self, value: Any, original: Document, places: FieldSources):
         super().__init__(value, original.file, None, original.line, named=original.named, origin=original.origin)
         self._places = places
 
@@ -43,20 +47,20 @@ class PatchedDocument(Document):
         return document.written_at((*there, *path[length:]))
 
 
-def patched(original: Document, patch: Document) -> Document:
+def apply_patch(original: Document, patch: Document) -> Document:
     """Return *original* with *patch* applied. Raises ScenarioError at a patch field that cannot be applied."""
     merge = _Merge(original, patch, _merge_keys(original))
     changes = {name: value for name, value in patch.value.items() if name not in ("apiVersion", "kind")}
     header = {name: original.value[name] for name in ("apiVersion", "kind")}
-    return PatchedDocument(header | merge.value(original.value, changes, _Step()), original, merge.places)
+    return PatchedDocument(header | merge.merge_value(original.value, changes, _MergePaths()), original, merge.places)
 
 
-def directive_of(patch: Document, value: Any, path: Path = ()) -> str:
+def patch_directive(patch: Document, value: Any, path: Path = ()) -> str:
     """Return the ``$patch`` directive in *value*, or "". Raises ScenarioError at *path* for an unknown one."""
     if not isinstance(value, dict) or DIRECTIVE not in value:
         return ""
     if value[DIRECTIVE] not in DIRECTIVES:
-        problem = f"unknown value {value[DIRECTIVE]!r}; {unknown_name(value[DIRECTIVE], DIRECTIVES)}"
+        problem = f"unknown value {value[DIRECTIVE]!r}; {suggest_name(value[DIRECTIVE], DIRECTIVES)}"
         raise patch.error((*path, DIRECTIVE), problem)
     return str(value[DIRECTIVE])
 
@@ -64,23 +68,23 @@ def directive_of(patch: Document, value: Any, path: Path = ()) -> str:
 def _merge_keys(original: Document) -> Mapping[str, tuple[str, ...]]:
     """Return the merge keys of the lists in *original* that are merged by default, by field name."""
     if original.kind == "Placement":
-        return {"pods": _OF_PLACED_PODS}
-    if kind_of(in_current_version(original.value)) is None or original.kind == "EndpointSlice":
+        return {"pods": _PLACEMENT_MERGE_KEYS}
+    if lookup_kind(convert_to_current_version(original.value)) is None or original.kind == "EndpointSlice":
         return {}
     keys = {name: (key,) for name, key in MERGE_KEYS.items()}
     return keys | {"ports": ("port",)} if original.kind == "Service" else keys
 
 
 @dataclass(frozen=True, slots=True)
-class _Step:
+class _MergePaths:
     """The path of one field in the result, the original and the patch. They differ because list items move."""
 
     result: Path = ()
     original: Path = ()
     patch: Path = ()
 
-    def into(self, result: str | int, original: str | int, patch: str | int) -> "_Step":
-        return _Step((*self.result, result), (*self.original, original), (*self.patch, patch))
+    def into(self, result: str | int, original: str | int, patch: str | int) -> "_MergePaths":
+        return _MergePaths((*self.result, result), (*self.original, original), (*self.patch, patch))
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,44 +96,44 @@ class _Merge:
     keys: Mapping[str, tuple[str, ...]]
     places: dict[Path, tuple[Document, Path]] = field(default_factory=dict)
 
-    def value(self, old: Any, new: Any, at: _Step) -> Any:
+    def merge_value(self, old: Any, new: Any, at: _MergePaths) -> Any:
         """Merge the patch value *new* into *old*, which is None if the original lacks the field."""
         if isinstance(new, dict):
-            is_merged = isinstance(old, dict) and directive_of(self.patch, new, at.patch) != REPLACE
-            self._place(at, is_old=is_merged or not at.result)
-            return self._mapping(old if is_merged else {}, new, at)
+            is_merged = isinstance(old, dict) and patch_directive(self.patch, new, at.patch) != REPLACE
+            self._record_source(at, is_old=is_merged or not at.result)
+            return self._merge_mapping(old if is_merged else {}, new, at)
         if isinstance(new, list):
-            return self._list(old if isinstance(old, list) else [], new, at)
-        self._place(at, is_old=type(old) is type(new) and old == new)
+            return self._merge_list(old if isinstance(old, list) else [], new, at)
+        self._record_source(at, is_old=type(old) is type(new) and old == new)
         return new
 
-    def _place(self, at: _Step, *, is_old: bool) -> None:
+    def _record_source(self, at: _MergePaths, *, is_old: bool) -> None:
         self.places[at.result] = (self.original, at.original) if is_old else (self.patch, at.patch)
 
-    def _mapping(self, old: Mapping[str, Any], new: Mapping[str, Any], at: _Step) -> dict[str, Any]:
-        directive_of(self.patch, new, at.patch)
+    def _merge_mapping(self, old: Mapping[str, Any], new: Mapping[str, Any], at: _MergePaths) -> dict[str, Any]:
+        patch_directive(self.patch, new, at.patch)
         result = dict(old)
         for name, value in new.items():
             inner = at.into(name, name, name)
-            if str(name).startswith(_NOT_READ):
+            if str(name).startswith(_UNSUPPORTED_DIRECTIVES):
                 raise self.patch.error(inner.patch, f"unsupported directive; use {DIRECTIVE}: {REPLACE}")
-            if value is None or directive_of(self.patch, value, inner.patch) == DELETE:
+            if value is None or patch_directive(self.patch, value, inner.patch) == DELETE:
                 result.pop(name, None)
-                self._place(inner, is_old=False)
+                self._record_source(inner, is_old=False)
             elif name != DIRECTIVE:
-                result[name] = self.value(old.get(name), value, inner)
+                result[name] = self.merge_value(old.get(name), value, inner)
         return result
 
-    def _list(self, old: Sequence[Any], new: Sequence[Any], at: _Step) -> list[Any]:
+    def _merge_list(self, old: Sequence[Any], new: Sequence[Any], at: _MergePaths) -> list[Any]:
         """Merge or replace a list. New items come first, followed by the remaining items of *old* in order."""
         items = dict(enumerate(new))
         directive_indices = [
             index for index, item in items.items() if isinstance(item, dict) and item.keys() == {DIRECTIVE}
         ]
-        directives = {directive_of(self.patch, items.pop(index), (*at.patch, index)) for index in directive_indices}
+        directives = {patch_directive(self.patch, items.pop(index), (*at.patch, index)) for index in directive_indices}
         keys = self.keys.get(str(at.patch[-1]), ("name",) if MERGE in directives else ())
         is_merged = bool(keys) and not directives & {REPLACE, DELETE}
-        self._place(at, is_old=is_merged and bool(old))
+        self._record_source(at, is_old=is_merged and bool(old))
         old = old if is_merged else ()
         added, changed = list[int](), dict[int, int]()
         for index, item in items.items():
@@ -137,22 +141,26 @@ class _Merge:
             if position is None:
                 added.append(index)
             elif changed.setdefault(position, index) != index:
-                raise self.patch.error((*at.patch, index), f"duplicate item {_name(item, keys)}; merge the two")
-        result = [self.value(None, items[index], at.into(position, 0, index)) for position, index in enumerate(added)]
+                raise self.patch.error(
+                    (*at.patch, index), f"duplicate item {_merge_key_text(item, keys)}; merge the two"
+                )
+        result = [
+            self.merge_value(None, items[index], at.into(position, 0, index)) for position, index in enumerate(added)
+        ]
         for position, item in enumerate(old):
             if position not in changed:
-                self._place(at.into(len(result), position, 0), is_old=True)
+                self._record_source(at.into(len(result), position, 0), is_old=True)
                 result.append(item)
             elif items[changed[position]].get(DIRECTIVE) != DELETE:
                 result.append(
-                    self.value(item, items[changed[position]], at.into(len(result), position, changed[position]))
+                    self.merge_value(item, items[changed[position]], at.into(len(result), position, changed[position]))
                 )
         return result
 
     def _match(self, old: Sequence[Any], item: Any, keys: tuple[str, ...], path: Path) -> int | None:
         """Return the index in *old* of the item that the patch *item* at *path* refers to, or None if it is new."""
-        is_deleted, name = directive_of(self.patch, item, path) == DELETE, _name(item, keys)
-        matches = [index for index, candidate in enumerate(old) if name and _name(candidate, keys) == name]
+        is_deleted, name = patch_directive(self.patch, item, path) == DELETE, _merge_key_text(item, keys)
+        matches = [index for index, candidate in enumerate(old) if name and _merge_key_text(candidate, keys) == name]
         if len(matches) > 1 or (matches and "protocol" in item and path[-2] == "ports"):  # TCP and UDP can share a port
             matches = [index for index in matches if old[index].get("protocol", "TCP") == item.get("protocol", "TCP")]
         if len(matches) > 1:
@@ -168,12 +176,12 @@ class _Merge:
         if not name and (is_deleted or (old and path[-2] in self.keys)):
             raise self.patch.error(path, f"the item must include its merge key: {', '.join(keys)}")
         if is_deleted and not matches:
-            names = [candidate_name for candidate in old if (candidate_name := _name(candidate, keys))]
-            raise self.patch.error(path, f"cannot delete item {name!r}: not found; {unknown_name(name, names)}")
+            names = [candidate_name for candidate in old if (candidate_name := _merge_key_text(candidate, keys))]
+            raise self.patch.error(path, f"cannot delete item {name!r}: not found; {suggest_name(name, names)}")
         return matches[0] if matches else None
 
 
-def _name(item: Any, keys: Sequence[str]) -> str:
+def _merge_key_text(item: Any, keys: Sequence[str]) -> str:
     """Return the values of the merge *keys* in *item* as text, or "" if it has none of them."""
     given = {key: item[key] for key in keys if item.get(key) is not None} if isinstance(item, dict) else {}
     return ", ".join(f"{key} {value}" if len(keys) > 1 else str(value) for key, value in given.items())

@@ -9,22 +9,22 @@ import numpy as np
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.apiserver.kinds import KINDS as API_KINDS
 from gxsim.kube.state import NO_OWNER, ClusterState, Owner
-from gxsim.kube.state.selection import selected
-from gxsim.loader.files.fields import unknown_name
-from gxsim.loader.files.problems import refuse_if_left_out
+from gxsim.kube.state.selection import service_pod_mask
+from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.files.problems import raise_if_left_out
 from gxsim.model.k8s.names import NamespacedName
 from gxsim.model.k8s.node import REGION_LABELS, ZONE_LABELS, Node
 from gxsim.model.spec.model import FailureDomain
 
 
-def domain_rows(name: str, domains: Sequence[FailureDomain], nodes: Sequence[Node], path: str) -> list[int]:
+def failure_domain_nodes(name: str, domains: Sequence[FailureDomain], nodes: Sequence[Node], path: str) -> list[int]:
     """Return the row indices of the *nodes* in the failure domain *name*. *path* is the field that refers to it.
 
     Raises ScenarioError unless exactly one domain has that name and the cluster has its nodes and labels.
     """
     indices = [index for index, domain in enumerate(domains) if domain.name == name]
     if not indices:
-        hint = unknown_name(name, [d.name for d in domains]) if domains else "define it under failureDomains in a Model"
+        hint = suggest_name(name, [d.name for d in domains]) if domains else "define it under failureDomains in a Model"
         raise ScenarioError(path, f"failure domain {name!r} not found; {hint}")
     domain, domain_path = domains[indices[0]], f"failureDomains[{indices[0]}]"
     if len(indices) > 1:
@@ -34,7 +34,7 @@ def domain_rows(name: str, domains: Sequence[FailureDomain], nodes: Sequence[Nod
         others = [other for other in names if other not in domain.nodes] or names
         if node not in names:
             raise ScenarioError(
-                f"{domain_path}.nodes[{index}]", f"node {node!r} not found; {unknown_name(node, others)}"
+                f"{domain_path}.nodes[{index}]", f"node {node!r} not found; {suggest_name(node, others)}"
             )
     check_node_labels(domain.node_selector, nodes, f"{domain_path}.nodeSelector")
     rows = [row for row, node in enumerate(nodes) if domain.has(node)]
@@ -49,9 +49,9 @@ def check_node_labels(labels: Mapping[str, str], nodes: Sequence[Node], path: st
         values = sorted({node.labels[key] for node in nodes if key in node.labels})
         if not values:
             keys = sorted({key for node in nodes for key in node.labels})
-            raise ScenarioError(path, f"node label {key!r} not found; {unknown_name(key, keys)}")
+            raise ScenarioError(path, f"node label {key!r} not found; {suggest_name(key, keys)}")
         if value not in values:
-            raise ScenarioError(f"{path}.{key}", f"no node has {key} set to {value!r}; {unknown_name(value, values)}")
+            raise ScenarioError(f"{path}.{key}", f"no node has {key} set to {value!r}; {suggest_name(value, values)}")
 
 
 DOMAIN = "FailureDomain"  # defined in a Model
@@ -93,7 +93,7 @@ HASHES = {  # ReplicaSet pod labels that reveal the owner's kind; the value is t
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Target(NamespacedName):
+class ObjectTarget(NamespacedName):
     """A named object, with the row indices of the ``nodes``, ``owners`` or ``pods`` that it covers.
 
     ``like`` is the kind that gxsim simulates it as, if that differs: StatefulSet for a StrimziPodSet.
@@ -108,7 +108,7 @@ class Target(NamespacedName):
     pods: tuple[int, ...] = ()
 
     @property
-    def written(self) -> str:
+    def qualified_name(self) -> str:
         """The unambiguous name, such as ``shop/deploy/cart`` or ``zone/a``."""
         kind = KINDS.get(self.kind, (self.kind.lower(),))[0]
         return "/".join(part for part in (self.namespace, kind, self.name) if part)
@@ -116,151 +116,157 @@ class Target(NamespacedName):
 
 def find_target(
     state: ClusterState, text: str, namespace: str = "", *, domains: Sequence[FailureDomain] = ()
-) -> Target:
+) -> ObjectTarget:
     """Resolve a name such as ``worker-2``, ``deploy/cart``, ``shop/cart`` or ``shop/deploy/cart``.
 
     The kind may also come first or include its group, as in ``deployment.apps/cart``. A *namespace* restricts the
     namespaced objects. Raises ScenarioError for an unknown or ambiguous name, or an object without pods.
     """
-    known = [target for target in targets(state) if namespace in ("", target.namespace) or target.nodes]
-    known += [Target(kind=DOMAIN, name=name) for name in dict.fromkeys(domain.name for domain in domains)]
-    absent_owners = [target for target in _makers(state) if namespace in ("", target.namespace)]
-    target = choose(text, known) or choose(text, absent_owners)
+    known = [target for target in list_targets(state) if namespace in ("", target.namespace) or target.nodes]
+    known += [ObjectTarget(kind=DOMAIN, name=name) for name in dict.fromkeys(domain.name for domain in domains)]
+    absent_owners = [target for target in _absent_controllers(state) if namespace in ("", target.namespace)]
+    target = match_one(text, known) or match_one(text, absent_owners)
     if target is None:
-        refuse_if_left_out(state.cluster.notes, text)
-        if any(means(text, target) for target in _without_selector(state) if namespace in ("", target.namespace)):
+        raise_if_left_out(state.cluster.notes, text)
+        if any(
+            matches_target(text, target)
+            for target in _services_without_pods(state)
+            if namespace in ("", target.namespace)
+        ):
             raise ScenarioError(text, "the Service has no selector and no known endpoint pods")
-        raise ScenarioError(text, f"not found in the input; {_nearest(text, [*known, *absent_owners])}")
+        raise ScenarioError(text, f"not found in the input; {_suggest_target(text, [*known, *absent_owners])}")
     if target.kind == DOMAIN:
-        return replace(target, nodes=tuple(domain_rows(target.name, domains, state.nodes, text)))
+        return replace(target, nodes=tuple(failure_domain_nodes(target.name, domains, state.nodes, text)))
     if target.nodes:
         return target
-    pods = _pods(state, target)
+    pods = _pod_rows(state, target)
     if not pods:
-        refuse_if_left_out(state.cluster.notes, text)
+        raise_if_left_out(state.cluster.notes, text)
         raise ScenarioError(text, f"the {target.kind} has no pods")
     return replace(target, pods=pods)
 
 
 def find_node(state: ClusterState, text: str) -> int:
     """Return the row index of the node named by ``worker-2`` or ``node/worker-2``. Raises ScenarioError."""
-    target = choose(text, (target for target in targets(state) if target.kind == "Node"))
+    target = match_one(text, (target for target in list_targets(state) if target.kind == "Node"))
     if target is None:
-        raise ScenarioError(text, f"node not found; {unknown_name(text, list(state.node_index))}")
+        raise ScenarioError(text, f"node not found; {suggest_name(text, list(state.node_index))}")
     return target.nodes[0]
 
 
 def find_pods(state: ClusterState, text: str) -> tuple[int, ...]:
     """Return the row indices of the named pod, or of the named workload's active pods. Raises ScenarioError."""
-    known = [target for target in targets(state) if target.kind == "Pod" or target.owners]
-    workloads = [target for target in known if target.owners and means(text, target)]
-    with_pods = [target for target in workloads if _pods(state, target)]
-    target = choose(text, (target for target in known if not target.owners)) or choose(text, with_pods)
-    target = target or choose(text, _makers(state))
+    known = [target for target in list_targets(state) if target.kind == "Pod" or target.owners]
+    workloads = [target for target in known if target.owners and matches_target(text, target)]
+    with_pods = [target for target in workloads if _pod_rows(state, target)]
+    target = match_one(text, (target for target in known if not target.owners)) or match_one(text, with_pods)
+    target = target or match_one(text, _absent_controllers(state))
     if target is None and workloads:
         raise ScenarioError(text, f"the {workloads[0].kind} has no pods")
     if target is None:
         names = sorted({f"{target.namespace}/{target.name}" for target in known})
-        raise ScenarioError(text, f"pod or workload not found; {unknown_name(text, names)}")
-    return _pods(state, target)
+        raise ScenarioError(text, f"pod or workload not found; {suggest_name(text, names)}")
+    return _pod_rows(state, target)
 
 
-def choose(text: str, known: Iterable[Target], where: Argument | None = None) -> Target | None:
+def match_one(text: str, known: Iterable[ObjectTarget], where: Argument | None = None) -> ObjectTarget | None:
     """Return the target in *known* that *text* names, or None.
 
     If several match, raise ScenarioError at *where* or *text* with their qualified names.
     """
-    matches = [target for target in known if means(text, target)]
+    matches = [target for target in known if matches_target(text, target)]
     if len(matches) > 1:
         spans_namespaces = len({target.namespace for target in matches}) > 1
         names = [
-            target.written if spans_namespaces else target.written.removeprefix(f"{target.namespace}/")
+            target.qualified_name if spans_namespaces else target.qualified_name.removeprefix(f"{target.namespace}/")
             for target in matches
         ]
         raise ScenarioError(where or text, f"matches {len(matches)} objects; use {' or '.join(names)}")
     return matches[0] if matches else None
 
 
-def targets(state: ClusterState) -> Iterator[Target]:
+def list_targets(state: ClusterState) -> Iterator[ObjectTarget]:
     """Yield every object that can be named, nodes first. ``pods`` is not filled in."""
     for row, node in enumerate(state.nodes):
-        yield Target(kind="Node", name=node.name, nodes=(row,))
+        yield ObjectTarget(kind="Node", name=node.name, nodes=(row,))
     for kind in LABELS:
         rows_by_location: dict[str, list[int]] = {}
         for row, node in enumerate(state.nodes):
-            if location := place_of(node, kind):
+            if location := node_location(node, kind):
                 rows_by_location.setdefault(location, []).append(row)
-        yield from (Target(kind=kind, name=name, nodes=tuple(rows)) for name, rows in rows_by_location.items())
-    yield from _of_owners((index, _itself(owner)) for index, owner in enumerate(state.owners) if not owner.deleted)
+        yield from (ObjectTarget(kind=kind, name=name, nodes=tuple(rows)) for name, rows in rows_by_location.items())
+    yield from _group_owners(
+        (index, _owner_target(owner)) for index, owner in enumerate(state.owners) if not owner.deleted
+    )
     for service in state.cluster.services:
         if service.selector is not None or service.endpoints:
-            yield Target(kind="Service", name=service.name, namespace=service.namespace)
+            yield ObjectTarget(kind="Service", name=service.name, namespace=service.namespace)
     for pod in np.flatnonzero(state.pod_active).tolist():
-        yield Target(
+        yield ObjectTarget(
             kind="Pod", name=state.pod_names[pod], namespace=state.templates[state.pod_template[pod]].namespace
         )
 
 
-def place_of(node: Node, kind: str) -> str:
+def node_location(node: Node, kind: str) -> str:
     """Return the zone or region of *node*, or "". *kind* is Zone or Region."""
     return next((node.labels[label] for label in LABELS[kind] if label in node.labels), "")
 
 
-def _of_owners(named: Iterable[tuple[int, Target]]) -> Iterator[Target]:
+def _group_owners(named: Iterable[tuple[int, ObjectTarget]]) -> Iterator[ObjectTarget]:
     """Merge the owner rows that share a target. Pods with their own volumes each have a separate owner row."""
-    rows: dict[Target, list[int]] = {}
+    rows: dict[ObjectTarget, list[int]] = {}
     for index, target in named:
         rows.setdefault(target, []).append(index)
     return (replace(target, owners=tuple(owners)) for target, owners in rows.items())
 
 
-def _itself(owner: Owner) -> Target:
+def _owner_target(owner: Owner) -> ObjectTarget:
     """Return the target that names *owner*. A stand-in for an unknown controller takes that controller's name."""
     reference = owner.workload.owner
     if reference is None or owner.workload.selector is not None or reference.kind == owner.kind:
         kind = owner.kind_in_cluster
         like = "" if kind == owner.kind else owner.kind
-        return Target(kind=kind, name=owner.name, namespace=owner.namespace, like=like)
-    return Target(kind=reference.kind, name=reference.name, namespace=owner.namespace, like=owner.kind)
+        return ObjectTarget(kind=kind, name=owner.name, namespace=owner.namespace, like=like)
+    return ObjectTarget(kind=reference.kind, name=reference.name, namespace=owner.namespace, like=owner.kind)
 
 
-def top_controller(owner: Owner) -> Target:
+def top_controller(owner: Owner) -> ObjectTarget:
     """Return the object that controls a top-level workload, even if it is not in the input, or else the workload."""
-    return _maker(owner) or _itself(owner)
+    return _controller_target(owner) or _owner_target(owner)
 
 
-def workload_target(owner: Owner) -> Target:
+def workload_target(owner: Owner) -> ObjectTarget:
     """Return the target that names a top-level workload. An orphaned ReplicaSet takes its controller's name."""
-    return top_controller(owner) if owner.kind == "ReplicaSet" else _itself(owner)
+    return top_controller(owner) if owner.kind == "ReplicaSet" else _owner_target(owner)
 
 
-def _makers(state: ClusterState) -> Iterator[Target]:
+def _absent_controllers(state: ClusterState) -> Iterator[ObjectTarget]:
     """Yield the controllers that own workloads but are not in the input, such as the Rollout of ReplicaSets."""
     top_level = ((index, owner) for index, owner in enumerate(state.owners) if owner.parent == NO_OWNER)
-    named = ((index, _maker(owner)) for index, owner in top_level if not owner.deleted)
-    return _of_owners((index, target) for index, target in named if target is not None)
+    named = ((index, _controller_target(owner)) for index, owner in top_level if not owner.deleted)
+    return _group_owners((index, target) for index, target in named if target is not None)
 
 
-def _maker(owner: Owner) -> Target | None:
+def _controller_target(owner: Owner) -> ObjectTarget | None:
     """Return a workload's controller from its owner reference or its ReplicaSet's hash suffix, or None."""
     reference, labels = owner.workload.owner, owner.template.labels
     if reference is not None and (reference.kind, reference.name) != (owner.kind, owner.name):
-        return Target(kind=reference.kind, name=reference.name, namespace=owner.namespace)
+        return ObjectTarget(kind=reference.kind, name=reference.name, namespace=owner.namespace)
     for label, kind in HASHES.items():
         if owner.kind == "ReplicaSet" and label in labels and owner.name.endswith(f"-{labels[label]}"):
             name = owner.name.removesuffix(f"-{labels[label]}")
-            return Target(kind=kind, name=name, namespace=owner.namespace)
+            return ObjectTarget(kind=kind, name=name, namespace=owner.namespace)
     return None
 
 
-def _without_selector(state: ClusterState) -> Iterator[Target]:
+def _services_without_pods(state: ClusterState) -> Iterator[ObjectTarget]:
     """Yield the selectorless Services without known pods, including ExternalName Services."""
     for service in state.cluster.services:
         if service.selector is None and not service.endpoints:
-            yield Target(kind="Service", name=service.name, namespace=service.namespace)
+            yield ObjectTarget(kind="Service", name=service.name, namespace=service.namespace)
 
 
-def _pods(state: ClusterState, target: Target) -> tuple[int, ...]:
+def _pod_rows(state: ClusterState, target: ObjectTarget) -> tuple[int, ...]:
     """Return the row indices of the active pods of a workload or Service, or that of the pod itself."""
     active = np.flatnonzero(state.pod_active).tolist()
     if target.owners:
@@ -272,10 +278,10 @@ def _pods(state: ClusterState, target: Target) -> tuple[int, ...]:
     if target.kind == "Pod":
         return tuple(pod for pod in active if state.pod_key(pod) == f"{target.namespace}/{target.name}")
     service = next(s for s in state.cluster.services if (s.namespace, s.name) == (target.namespace, target.name))
-    return tuple(np.flatnonzero(selected(state, service) & state.pod_active).tolist())
+    return tuple(np.flatnonzero(service_pod_mask(state, service) & state.pod_active).tolist())
 
 
-def means(text: str, target: Target) -> bool:
+def matches_target(text: str, target: ObjectTarget) -> bool:
     """Return True if *text* names *target* in any spelling that ``find_target`` accepts."""
     *before, name = text.split("/")
     if name != target.name or len(before) > 2:
@@ -289,10 +295,14 @@ def means(text: str, target: Target) -> bool:
     return not before or before[0] == target.namespace or any(is_kind(before[0], kind) for kind in kinds)
 
 
-def names_workload(text: str, owner: Owner) -> bool:
+def matches_workload(text: str, owner: Owner) -> bool:
     """Return True if *text* names the workload *owner* or its controller."""
-    as_simulated = Target(kind=owner.kind, name=owner.name, namespace=owner.namespace)
-    return any(means(text, target) for target in (as_simulated, _itself(owner), _maker(owner)) if target is not None)
+    as_simulated = ObjectTarget(kind=owner.kind, name=owner.name, namespace=owner.namespace)
+    return any(
+        matches_target(text, target)
+        for target in (as_simulated, _owner_target(owner), _controller_target(owner))
+        if target is not None
+    )
 
 
 def is_kind(word: str, kind: str) -> bool:
@@ -312,20 +322,20 @@ def is_kind(word: str, kind: str) -> bool:
     )
 
 
-def is_of_cluster(text: str) -> bool:
+def is_cluster_scoped(text: str) -> bool:
     """Return True if *text* starts with a cluster-scoped kind, as in ``node/worker-2``."""
     word, slash, _ = text.partition("/")
     return bool(slash) and any(is_kind(word, kind.name) for kind in API_KINDS.values() if not kind.namespaced)
 
 
-def _nearest(text: str, known: Sequence[Target]) -> str:
+def _suggest_target(text: str, known: Sequence[ObjectTarget]) -> str:
     """Return an error hint with the closest name, qualified if it would be ambiguous, or else the node names."""
-    if "=" in text and (by_label := _by_label(text, known)):
+    if "=" in text and (by_label := _suggest_for_label(text, known)):
         return f"did you mean {by_label!r}?"
     nodes = [target.name for target in known if target.kind == "Node"]
     near = [name for name in nodes if name.startswith(f"{text}.")][:1] or get_close_matches(text, nodes, n=1)
     if not near:
-        by_spelling: dict[str, list[Target]] = {}
+        by_spelling: dict[str, list[ObjectTarget]] = {}
         for target in known:
             if "/" in text:
                 for name in _spellings(target):
@@ -334,7 +344,7 @@ def _nearest(text: str, known: Sequence[Target]) -> str:
                 by_spelling.setdefault(target.name, []).append(target)
         near = get_close_matches(text, list(by_spelling), n=1)
         if near and len(by_spelling[near[0]]) > 1:
-            near = get_close_matches(text, [target.written for target in by_spelling[near[0]]], n=1, cutoff=0.0)
+            near = get_close_matches(text, [target.qualified_name for target in by_spelling[near[0]]], n=1, cutoff=0.0)
     if near:
         return f"did you mean {near[0]!r}?"
     if not nodes:
@@ -342,16 +352,16 @@ def _nearest(text: str, known: Sequence[Target]) -> str:
     return f"available nodes: {', '.join(nodes[:6])}{' …' if len(nodes) > 6 else ''}"
 
 
-def _by_label(text: str, known: Sequence[Target]) -> str:
+def _suggest_for_label(text: str, known: Sequence[ObjectTarget]) -> str:
     """Translate a label such as ``topology.kubernetes.io/zone=b`` to the closest target, ``zone/b``, or ""."""
     key, _, value = text.partition("=")
     word = key.rpartition("/")[2].replace("hostname", "node")
-    of_kind = {target.name: target.written for target in known if is_kind(word, target.kind)}
+    of_kind = {target.name: target.qualified_name for target in known if is_kind(word, target.kind)}
     return next((of_kind[name] for name in get_close_matches(value, of_kind, n=1, cutoff=0.0)), "")
 
 
-def _spellings(target: Target) -> list[str]:
+def _spellings(target: ObjectTarget) -> list[str]:
     """Return the spellings of *target* that contain a slash."""
     if not target.namespace:
-        return [target.written]
-    return [target.written, target.written.partition("/")[2], f"{target.namespace}/{target.name}"]
+        return [target.qualified_name]
+    return [target.qualified_name, target.qualified_name.partition("/")[2], f"{target.namespace}/{target.name}"]

@@ -6,11 +6,11 @@ from dataclasses import dataclass, field
 from ipaddress import ip_address, ip_network
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import namespace_of
+from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.kube.decode.pods import epoch_s
 from gxsim.loader.files.documents import Document, value_at
 from gxsim.loader.objects.objects import READ_ERRORS, WORKLOADS, newest_unix_s
-from gxsim.loader.objects.precedence import is_returned
+from gxsim.loader.objects.precedence import is_from_server
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.model.k8s.snapshot_header import CLUSTER_NAMESPACE
 
@@ -18,7 +18,7 @@ Object = Mapping[str, Any]
 
 WITH_STATUS = (*WORKLOADS, "PodDisruptionBudget")  # kinds whose status reveals an unedited export
 # RFC 5737 ranges stand in for public addresses, although Python treats them as private.
-FOR_DOCUMENTATION = tuple(map(ip_network, ("192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24")))
+DOCUMENTATION_NETWORKS = tuple(map(ip_network, ("192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24")))
 
 
 @dataclass(slots=True)
@@ -77,7 +77,7 @@ class ClusterFile:
         name, uid = str(metadata.get("name")), str(metadata.get("uid") or "")
         references = {_key(reference): reference["uid"] for reference in _references(obj) if reference.get("uid")}
         self.references |= references
-        self.is_state |= is_returned(obj)
+        self.is_state |= is_from_server(obj)
         self.uids |= {uid} - {""} | owner_uids(obj) | {*references.values()}
         if uid and kind in ("Pod", "PersistentVolumeClaim", "Service"):
             self.referred[_key({"kind": kind, **metadata})] = uid
@@ -87,19 +87,19 @@ class ClusterFile:
             if owner["kind"] == "Node" and owner["apiVersion"] == "v1":
                 self.node_uids[owner["name"]] = owner["uid"]
             elif owner["kind"] in (*WORKLOADS, "Service"):
-                self.controllers[f"{owner['kind']} {namespace_of(obj)}/{owner['name']}"] = owner["uid"]
+                self.controllers[f"{owner['kind']} {object_namespace(obj)}/{owner['name']}"] = owner["uid"]
         if kind == "Pod":
             self._add_pod(obj)
-        elif kind == "PersistentVolume" and (hosts := _only_hosts(obj)):
+        elif kind == "PersistentVolume" and (hosts := _pinned_hosts(obj)):
             self.volume_hosts[next(map(_key, _references(obj)))] = hosts
         if kind == "Node":
             self.seen_unix_s = max(self.seen_unix_s, newest_unix_s(obj))
             self.nodes[name] = obj
             self.node_uids |= {name: uid} if uid else {}
-        elif (kind, namespace_of(obj), name) == ("Service", "default", "kubernetes"):
+        elif (kind, object_namespace(obj), name) == ("Service", "default", "kubernetes"):
             self.api_uid = uid
         elif kind in WITH_STATUS:
-            self.workloads[f"{kind} {namespace_of(obj)}/{name}"] = obj
+            self.workloads[f"{kind} {object_namespace(obj)}/{name}"] = obj
 
     def _add_pod(self, pod: Object) -> None:
         """Record the node of *pod* and of its PVCs."""
@@ -108,10 +108,10 @@ class ClusterFile:
             self.host_ips[node] = status["hostIP"]
         if not node or status.get("phase") != "Running":
             return
-        self.pod_nodes[f"{namespace_of(pod)}/{pod['metadata']['name']}"] = node
+        self.pod_nodes[f"{object_namespace(pod)}/{pod['metadata']['name']}"] = node
         for volume in pod["spec"].get("volumes") or ():
             if claim := volume.get("persistentVolumeClaim"):
-                self.claim_nodes[f"PersistentVolumeClaim {namespace_of(pod)}/{claim['claimName']}"] = node
+                self.claim_nodes[f"PersistentVolumeClaim {object_namespace(pod)}/{claim['claimName']}"] = node
 
     def is_same_cluster(self, other: "ClusterFile") -> bool:
         """Return True if both files provably show one cluster: by kube-system, a shared uid or a shared node."""
@@ -121,10 +121,10 @@ class ClusterFile:
             return True
         # Without uids, a node's creation time identifies it.
         common = (self.nodes.keys() & other.nodes.keys()) - (self.node_uids.keys() & other.node_uids.keys())
-        times = [(created(self.nodes[name]), created(other.nodes[name])) for name in common]
+        times = [(creation_timestamp(self.nodes[name]), creation_timestamp(other.nodes[name])) for name in common]
         return any(first and first == second for first, second in times)
 
-    def signs(self, *, addresses: bool) -> Iterator[str]:
+    def fingerprints(self, *, addresses: bool) -> Iterator[str]:
         """Yield the values that another file of this cluster may share: uids and, with *addresses*, node addresses."""
         yield from self.uids | {self.cluster} - {""}
         if addresses:
@@ -132,7 +132,7 @@ class ClusterFile:
             yield from (f"{name} {ip}" for name, ip in (self.host_ips | nodes).items())
 
 
-_NOTHING_SAID = ClusterFile("")
+_NO_EVIDENCE = ClusterFile("")
 
 
 def fits_any_cluster(document: Document) -> bool:
@@ -141,7 +141,7 @@ def fits_any_cluster(document: Document) -> bool:
     with suppress(*READ_ERRORS):  # a malformed object is reported when it is parsed
         file.add(document.value)
     file.workloads.clear()  # only their uids identify a cluster
-    return not document.is_live and file == _NOTHING_SAID
+    return not document.is_live and file == _NO_EVIDENCE
 
 
 def cluster_uid(document: Document) -> str:
@@ -161,11 +161,11 @@ def internal_ip(node: Object) -> str:
         listed = (node.get("status") or {}).get("addresses") or ()
         addresses = [address["address"] for address in listed if address["type"] == "InternalIP"]
         if len(addresses) == 1 and (only := ip_address(addresses[0])).is_private:
-            return "" if any(only in network for network in FOR_DOCUMENTATION) else addresses[0]
+            return "" if any(only in network for network in DOCUMENTATION_NETWORKS) else addresses[0]
     return ""
 
 
-def _only_hosts(volume: Object) -> Sequence[str]:
+def _pinned_hosts(volume: Object) -> Sequence[str]:
     """Return the host names that a local *volume* is pinned to, or () if it is not pinned."""
     terms = ((volume["spec"].get("nodeAffinity") or {}).get("required") or {}).get("nodeSelectorTerms") or ()
     rules = [rule for term in terms for rule in term.get("matchExpressions") or ()] if len(terms) == 1 else []
@@ -191,14 +191,14 @@ def owner_uids(obj: Object) -> set[str]:
     return {str(owner["uid"]) for owner in obj["metadata"].get("ownerReferences") or () if owner.get("uid")}
 
 
-def exists(node: Object) -> bool:
+def was_in_cluster(node: Object) -> bool:
     """Return True if *node* came from a cluster, because it has a uid or a timestamp."""
     return bool(node["metadata"].get("uid") or newest_unix_s(node))
 
 
-def made_s(node: Object) -> float:
-    return epoch_s(created(node)) or 0.0
+def created_unix_s(node: Object) -> float:
+    return epoch_s(creation_timestamp(node)) or 0.0
 
 
-def created(node: Object) -> str:
+def creation_timestamp(node: Object) -> str:
     return value_at(node, ("metadata", "creationTimestamp"))

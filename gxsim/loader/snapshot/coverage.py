@@ -3,16 +3,16 @@
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
-from gxsim.kube.apiserver.admission_context import namespace_of
-from gxsim.loader.files.documents import Document, subject_of, value_at
+from gxsim.kube.apiserver.admission_context import object_namespace
+from gxsim.loader.files.documents import Document, describe_document, value_at
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.model.k8s.export_command import BESIDE_PODS
+from gxsim.model.k8s.export_command import POD_NAMESPACE_KINDS
 from gxsim.model.k8s.snapshot_header import UNKNOWN_KIND
 from gxsim.util.units import counted
 
 
-def partial_kinds(documents: Iterable[Document]) -> dict[str, frozenset[str]]:
+def find_partial_kinds(documents: Iterable[Document]) -> dict[str, frozenset[str]]:
     """Map each kind that was exported for only some namespaces to the omitted namespaces that have pods.
 
     A ``gxsim snapshot`` file declares its scope. Any other file with pods covers the namespaces of its objects, as with
@@ -21,8 +21,8 @@ def partial_kinds(documents: Iterable[Document]) -> dict[str, frozenset[str]]:
     files: dict[str, dict[str, set[str]]] = defaultdict(lambda: defaultdict(set))
     origins = {}
     for document in documents:
-        if document.is_live and document.kind in BESIDE_PODS:
-            files[document.file][document.kind].add(namespace_of(document.value))
+        if document.is_live and document.kind in POD_NAMESPACE_KINDS:
+            files[document.file][document.kind].add(object_namespace(document.value))
             origins[document.file] = document.origin
     with_pods = {namespace for kinds in files.values() for namespace in kinds.get("Pod", ())}
     lacking: dict[str, frozenset[str]] = {}
@@ -32,12 +32,12 @@ def partial_kinds(documents: Iterable[Document]) -> dict[str, frozenset[str]]:
         if origin is not None:
             names |= {*origin.kinds, *(kind for kind, why in origin.not_listed.items() if why == UNKNOWN_KIND)}
             covered = {origin.namespace} if origin.namespace else with_pods
-        for name in BESIDE_PODS & names:
+        for name in POD_NAMESPACE_KINDS & names:
             lacking[name] = lacking.get(name, frozenset(with_pods)) - covered
     return {name: namespaces for name, namespaces in lacking.items() if namespaces}
 
 
-def notes_on_lacking_pods(cluster: Cluster, documents: Iterable[Document]) -> Iterator[Note]:
+def notes_on_edited_replicas(cluster: Cluster, documents: Iterable[Document]) -> Iterator[Note]:
     """Yield a note for each exported workload with more replicas in its spec than in its status, as after an edit.
 
     There is none if the status explains the gap, or if manifests start a rollout, which creates those pods.
@@ -48,9 +48,9 @@ def notes_on_lacking_pods(cluster: Cluster, documents: Iterable[Document]) -> It
         desired, present = (value_at(document.value, (part, "replicas")) for part in ("spec", "status"))
         if not (desired.isdecimal() and present.isdecimal() and int(present) < int(desired)):
             continue
-        key = (document.kind, namespace_of(document.value), value_at(document.value, ("metadata", "name")))
+        key = (document.kind, object_namespace(document.value), value_at(document.value, ("metadata", "name")))
         workload = next((workload for workload in cluster.workloads if workload.full_key == key), None)
         if workload and workload.created_unix_s is not None and not (workload.refused and workload.refused.problem):
             reason = f"starts with the {counted(int(present), 'pod')} in its status, not the {desired} in spec.replicas"
             reason += "; remove status, uid and creationTimestamp to treat it as a manifest"
-            yield Note(category=ASSUMED, subject=subject_of(document), reason=reason, source=document.source)
+            yield Note(category=ASSUMED, subject=describe_document(document), reason=reason, source=document.source)

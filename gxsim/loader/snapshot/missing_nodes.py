@@ -6,7 +6,7 @@ from enum import Enum, auto
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.nodes.node_shape import EXAMPLE
-from gxsim.model.base.notes import ASSUMED, LEFT_OUT, PLACED_ANEW, Note, unknown_without
+from gxsim.model.base.notes import ASSUMED, LEFT_OUT, PLACEMENT_SIMULATED, Note, missing_kind_note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import HOSTNAME, Node
 from gxsim.model.k8s.pod import Pod
@@ -47,7 +47,7 @@ def resolve_missing_nodes(cluster: Cluster, policy: MissingNodes, *, has_shapes:
         cluster = replace(cluster, pods_of_absent_nodes=tuple(running))
         notes = list(_notes_on_rescheduled(cluster, running))
     elif policy is MissingNodes.PLACEHOLDERS and not (names or cluster.applied_kinds) and _are_live(running):
-        note = unknown_without("Node", "Nodes", "capacity, zones and roles are unknown")
+        note = missing_kind_note("Node", "Nodes", "capacity, zones and roles are unknown")
         return _add_placeholders(cluster, orphans), [note]
     else:
         raise _missing_nodes_error(cluster, running)
@@ -107,7 +107,7 @@ def _notes_on_rescheduled(cluster: Cluster, pods: Sequence[Pod]) -> Iterator[Not
             yield Note(category=LEFT_OUT, subject=f"Pod {pod.key}", reason=reason, source=pod.source, first=True)
     if pods and cluster.nodes:
         subject = f"nodes of {counted(len(pods), 'pod')}"
-        yield Note(category=ASSUMED, subject=subject, reason=PLACED_ANEW, missing=("Node",))
+        yield Note(category=ASSUMED, subject=subject, reason=PLACEMENT_SIMULATED, missing=("Node",))
 
 
 def _missing_nodes_error(cluster: Cluster, pods: Sequence[Pod]) -> ScenarioError:

@@ -12,18 +12,18 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
-from gxsim.kube.apiserver.admission_context import namespace_of
+from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.kube.apiserver.kinds import Identity, identity
-from gxsim.loader.apply.applied import OVER
-from gxsim.loader.apply.earlier_states import WITH_GENERATION, is_earlier, is_untouched
-from gxsim.loader.files.documents import Document, subject_of
+from gxsim.loader.apply.inferred_workloads import TERMINAL_PHASES
+from gxsim.loader.apply.unedited_exports import KINDS_WITH_GENERATION, is_earlier_state, is_unedited
+from gxsim.loader.files.documents import Document, describe_document
 from gxsim.loader.objects.objects import READ_ERRORS, newest_unix_s
 from gxsim.loader.objects.pod_owners import HASH_LABEL, REVISION_LABEL, Key, workload_key
 from gxsim.loader.snapshot.same_cluster import ClusterFile
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, Note
 from gxsim.util.units import listed
 
-_BY_CONTROLLERS = (HASH_LABEL, REVISION_LABEL, "pod-template-generation")  # labels that differ between revisions
+_REVISION_LABELS = (HASH_LABEL, REVISION_LABEL, "pod-template-generation")  # labels that differ between revisions
 _WORKLOADS = ("Deployment", "ReplicaSet", "StatefulSet")  # their pod count does not depend on the nodes
 
 Object = Mapping[str, Any]
@@ -57,9 +57,7 @@ class _Outdated:
     gone: bool
 
 
-def without_outdated(
-    documents: Sequence[Document], notes: list[Note], files: Mapping[str, ClusterFile]
-) -> list[Document]:
+def drop_outdated(documents: Sequence[Document], notes: list[Note], files: Mapping[str, ClusterFile]) -> list[Document]:
     """Return *documents* without the objects and states that a newer file of the same cluster supersedes.
 
     *notes* receives the deletions and superseded snapshots. *files* has the cluster evidence of each file.
@@ -67,23 +65,23 @@ def without_outdated(
     if len({document.file for document in documents if document.is_live}) < 2:
         return list(documents)
     exports = _exports(documents)
-    earlier = {id(entry.document): entry for entry in _earlier(exports)}
-    earlier |= {id(entry.document): entry for entry in _beside_earlier(exports, earlier)}
+    earlier = {id(entry.document): entry for entry in _find_earlier_states(exports)}
+    earlier |= {id(entry.document): entry for entry in _find_objects_of_earlier_exports(exports, earlier)}
     if not earlier and sum("Pod" in export.kinds or "Node" in export.kinds for export in exports) < 2:
         return list(documents)
     for export in exports:
         export.newest_unix_s = _newest_unix_s(export)
-    _put_in_order(earlier.values())
+    _order_by_generation(earlier.values())
     exports.sort(key=lambda export: export.newest_unix_s)
-    outdated = earlier | {id(entry.document): entry for entry in _replaced(exports)}
+    outdated = earlier | {id(entry.document): entry for entry in _find_superseded(exports)}
     # A single pod may have been fetched by name.
     for newer in (export for export in exports if export.is_snapshot or len(export.pods) > 1):
         for older in exports:
             if older.newest_unix_s < newer.newest_unix_s and _are_comparable(older, newer, files):
-                missing = (document for document in _missing(older, newer) if id(document) not in outdated)
+                missing = (document for document in _find_deleted(older, newer) if id(document) not in outdated)
                 outdated |= {id(document): _Outdated(document, older, newer, gone=True) for document in missing}
-    outdated |= {id(entry.document): entry for entry in _surplus(exports, outdated)}
-    outdated |= {id(entry.document): entry for entry in _emptied(exports, outdated)}
+    outdated |= {id(entry.document): entry for entry in _find_surplus_pods(exports, outdated)}
+    outdated |= {id(entry.document): entry for entry in _find_emptied_workloads(exports, outdated)}
     nodes = list(_missing_nodes(exports, outdated, files))
     outdated |= {id(node.document): node for node in nodes if node.gone}
     notes += (*_notes(outdated.values()), *_notes_on_kept_nodes(node for node in nodes if not node.gone))
@@ -116,23 +114,23 @@ def _are_comparable(older: _Export, newer: _Export, files: Mapping[str, ClusterF
     return older_file is not None and newer_file is not None and older_file.is_same_cluster(newer_file)
 
 
-def _earlier(exports: Sequence[_Export]) -> Iterator[_Outdated]:
+def _find_earlier_states(exports: Sequence[_Export]) -> Iterator[_Outdated]:
     """Yield the unedited workloads for which another file has a later state."""
     states = defaultdict[Identity, list[tuple[_Export, Document]]](list)
     for export in exports:
-        for kind in WITH_GENERATION:
+        for kind in KINDS_WITH_GENERATION:
             for key, document in export.kinds.get(kind, {}).items():
                 states[key].append((export, document))
     for versions in states.values():
         for export, document in versions:
             for newer, later in versions:
-                is_state = newer.is_snapshot or is_untouched(later.value)  # otherwise it is a manifest to apply
-                if newer is not export and is_state and is_earlier(document.value, later.value):
+                is_state = newer.is_snapshot or is_unedited(later.value)  # otherwise it is a manifest to apply
+                if newer is not export and is_state and is_earlier_state(document.value, later.value):
                     yield _Outdated(document, export, newer, gone=False)
                     break
 
 
-def _put_in_order(earlier: Iterable[_Outdated]) -> None:
+def _order_by_generation(earlier: Iterable[_Outdated]) -> None:
     """Make each file count as newer than those with *earlier* workload states, even without a newer timestamp."""
     pairs = {(entry.older.file, entry.newer.file): entry for entry in earlier}
     for (older, newer), entry in pairs.items():
@@ -140,7 +138,9 @@ def _put_in_order(earlier: Iterable[_Outdated]) -> None:
             entry.newer.newest_unix_s = max(entry.newer.newest_unix_s, entry.older.newest_unix_s + 1.0)
 
 
-def _beside_earlier(exports: Sequence[_Export], earlier: Mapping[int, _Outdated]) -> Iterator[_Outdated]:
+def _find_objects_of_earlier_exports(
+    exports: Sequence[_Export], earlier: Mapping[int, _Outdated]
+) -> Iterator[_Outdated]:
     """Yield the other objects of a file that has *earlier* workloads and pods. Nobody exports pods to edit them."""
     for export in exports:
         newer = next((entry.newer for entry in earlier.values() if entry.older is export), None)
@@ -152,12 +152,12 @@ def _beside_earlier(exports: Sequence[_Export], earlier: Mapping[int, _Outdated]
             for key, document in objects.items()
             if kind != "Pod" and id(document) not in earlier and key in newer.kinds.get(kind, {})
         ]
-        workloads = [pair for pair in common if pair[0].value["kind"] in WITH_GENERATION]
+        workloads = [pair for pair in common if pair[0].value["kind"] in KINDS_WITH_GENERATION]
         if all(document.value.get("spec") == later.value.get("spec") for document, later in workloads):
             yield from (_Outdated(document, export, newer, gone=False) for document, _ in common)
 
 
-def _replaced(exports: Sequence[_Export]) -> Iterator[_Outdated]:
+def _find_superseded(exports: Sequence[_Export]) -> Iterator[_Outdated]:
     """Yield the older states of the objects that several files have.
 
     Only pods and the objects of an older snapshot are superseded. Any other older copy may be an export that was edited
@@ -177,7 +177,7 @@ def _replaced(exports: Sequence[_Export]) -> Iterator[_Outdated]:
                 yield _Outdated(document, export, newest, gone=False)
 
 
-def _missing(older: _Export, newer: _Export) -> Iterator[Document]:
+def _find_deleted(older: _Export, newer: _Export) -> Iterator[Document]:
     """Yield the objects of *older* that *newer* would contain if they still existed."""
     if older.is_snapshot and newer.is_snapshot:
         for kind, objects in older.kinds.items():
@@ -187,10 +187,15 @@ def _missing(older: _Export, newer: _Export) -> Iterator[Document]:
     elif newer.pods:
         pods = [document.value for document in newer.pods.values()]
         namespaces, phases = {key[2] for key in newer.pods}, {_phase(pod) for pod in pods}
-        common = set() if newer.is_snapshot else set.intersection(*map(_selectable, pods))
+        common = set() if newer.is_snapshot else set.intersection(*map(_selector_terms, pods))
         for key, document in older.pods.items():
             pod = document.value
-            if key not in newer.pods and key[2] in namespaces and _phase(pod) in phases and common <= _selectable(pod):
+            if (
+                key not in newer.pods
+                and key[2] in namespaces
+                and _phase(pod) in phases
+                and common <= _selector_terms(pod)
+            ):
                 yield document
 
 
@@ -210,13 +215,15 @@ def _missing_nodes(
         nodes = newer.kinds.get("Node", {})
         if len(nodes) < 2 and not newer.is_snapshot:  # a single Node may have been fetched by name
             continue
-        common = set() if newer.is_snapshot else set.intersection(*(_selectable(node.value) for node in nodes.values()))
+        common = (
+            set() if newer.is_snapshot else set.intersection(*(_selector_terms(node.value) for node in nodes.values()))
+        )
         for older in exports:
             if older.newest_unix_s < newer.newest_unix_s and _are_comparable(older, newer, files):
                 for key, node in older.kinds.get("Node", {}).items():
                     if key not in nodes and id(node) not in seen:
                         seen.add(id(node))
-                        is_covered = key[3] in vacated or common <= _selectable(node.value)
+                        is_covered = key[3] in vacated or common <= _selector_terms(node.value)
                         yield _Outdated(node, older, newer, gone=key[3] not in occupied and is_covered)
 
 
@@ -224,14 +231,14 @@ def _phase(pod: Object) -> Any:
     return (pod.get("status") or {}).get("phase")
 
 
-def _selectable(obj: Object) -> set[tuple[str, str]]:
+def _selector_terms(obj: Object) -> set[tuple[str, str]]:
     """Return the labels and node name by which ``kubectl get`` may have selected *obj*."""
     labels = obj["metadata"].get("labels") or {}
-    terms = {(str(name), str(value)) for name, value in labels.items() if name not in _BY_CONTROLLERS}
+    terms = {(str(name), str(value)) for name, value in labels.items() if name not in _REVISION_LABELS}
     return {*terms, ("spec.nodeName", str((obj.get("spec") or {}).get("nodeName")))}
 
 
-def _surplus(exports: Sequence[_Export], outdated: Collection[int]) -> Iterator[_Outdated]:
+def _find_surplus_pods(exports: Sequence[_Export], outdated: Collection[int]) -> Iterator[_Outdated]:
     """Yield the pods from older files of each workload that has more pods than it wants."""
     desired = defaultdict[Key, int](int)
     for _, document in _workloads(exports):
@@ -247,7 +254,7 @@ def _surplus(exports: Sequence[_Export], outdated: Collection[int]) -> Iterator[
                     yield _Outdated(document, export, newest, gone=True)
 
 
-def _emptied(exports: Sequence[_Export], outdated: Mapping[int, _Outdated]) -> Iterator[_Outdated]:
+def _find_emptied_workloads(exports: Sequence[_Export], outdated: Mapping[int, _Outdated]) -> Iterator[_Outdated]:
     """Yield the workloads that only one file has and whose pods are all gone. They were deleted or scaled to 0."""
     pods = _pods_by_workload(exports)
     workloads = defaultdict[Key, list[tuple[_Export, Document]]](list)
@@ -285,14 +292,14 @@ def _pods_by_workload(exports: Sequence[_Export]) -> dict[Key, list[tuple[_Expor
 
 
 def _key(obj: Object) -> Key:
-    return obj["kind"], namespace_of(obj), str(obj["metadata"].get("name"))
+    return obj["kind"], object_namespace(obj), str(obj["metadata"].get("name"))
 
 
 def _owner_key(obj: Object) -> Key | None:
     """Return the key of the controller of *obj*, or None."""
     for owner in obj["metadata"].get("ownerReferences") or ():
         if owner.get("controller"):
-            return str(owner.get("kind")), namespace_of(obj), str(owner.get("name"))
+            return str(owner.get("kind")), object_namespace(obj), str(owner.get("name"))
     return None
 
 
@@ -304,7 +311,7 @@ def _replicas(workload: Object) -> int:
 
 def is_active(pod: Object) -> bool:
     """Return True if *pod* has not finished and is not being deleted."""
-    return _phase(pod) not in OVER and not pod["metadata"].get("deletionTimestamp")
+    return _phase(pod) not in TERMINAL_PHASES and not pod["metadata"].get("deletionTimestamp")
 
 
 def _notes_on_kept_nodes(nodes: Iterable[_Outdated]) -> Iterator[Note]:
@@ -332,7 +339,7 @@ def _notes(outdated: Iterable[_Outdated]) -> Iterator[Note]:
             reason = f"{lacking} in the newer {entry.newer.file}; assumed deleted"
             yield Note(
                 category=ASSUMED,
-                subject=subject_of(entry.document),
+                subject=describe_document(entry.document),
                 reason=reason,
                 source=entry.document.source,
                 files=(entry.newer.file,),
@@ -341,6 +348,6 @@ def _notes(outdated: Iterable[_Outdated]) -> Iterator[Note]:
         reason = f"superseded by a newer snapshot of the same cluster, {newer}"
         yield Note(category=NO_EFFECT, subject=older, reason=reason, files=(older, newer))
     for (older, newer), documents in states.items():
-        names = listed([subject_of(document) for document in documents], 3)
+        names = listed([describe_document(document) for document in documents], 3)
         reason = f"superseded by {newer}"
         yield Note(category=NO_EFFECT, subject=f"{names} in {older}", reason=reason, files=(older, newer))

@@ -19,26 +19,26 @@ from pathlib import PurePath
 from typing import Any
 
 from gxsim.errors import ScenarioError
-from gxsim.kube.apiserver.admission_context import namespace_of
+from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.kube.decode.pods import epoch_s
-from gxsim.loader.apply.earlier_states import is_untouched
-from gxsim.loader.files.documents import Document, subject_of, value_at
+from gxsim.loader.apply.unedited_exports import is_unedited
+from gxsim.loader.files.documents import Document, describe_document, value_at
 from gxsim.loader.objects.objects import READ_ERRORS, newest_unix_s
-from gxsim.loader.objects.objects import node as read_node
+from gxsim.loader.objects.objects import parse_node as read_node
 from gxsim.loader.objects.precedence import snapshot_files
 from gxsim.loader.snapshot.cluster_files import (
     ClusterFile,
     cluster_uid,
-    created,
-    exists,
+    created_unix_s,
+    creation_timestamp,
     fits_any_cluster,
     internal_ip,
-    made_s,
     owner_uids,
+    was_in_cluster,
 )
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.node import HOSTNAME
-from gxsim.model.k8s.snapshot_header import CLUSTER_NAMESPACE, Origin
+from gxsim.model.k8s.snapshot_header import CLUSTER_NAMESPACE, SnapshotHeader
 from gxsim.util.units import listed, parse_quantity
 
 Object = Mapping[str, Any]
@@ -46,7 +46,7 @@ Object = Mapping[str, Any]
 # Node fields that are immutable once set (ValidateNodeUpdate in kubernetes pkg/apis/core/validation/validation.go) or
 # that the kubelet reads from the machine (MachineInfo in pkg/kubelet/nodestatus/setters.go). Capacity, addresses and
 # versions are excluded, because they can change over time.
-_FIXED = {
+_IMMUTABLE_NODE_FIELDS = {
     "creationTimestamp": ("metadata", "creationTimestamp"),
     "providerID": ("spec", "providerID"),
     "podCIDR": ("spec", "podCIDR"),
@@ -54,39 +54,39 @@ _FIXED = {
     "machineID": ("status", "nodeInfo", "machineID"),
 }
 _REGION = ("metadata", "labels", "topology.kubernetes.io/region")
-KERNELS_SHARE = 0.05  # a different kernel changes a machine's usable memory by less than this
+MEMORY_TOLERANCE = 0.05  # a different kernel changes a machine's usable memory by less than this
 # Clouds whose controller manages one region and deletes unknown Nodes once they are NotReady (MonitorNodes in
 # kubernetes staging/src/k8s.io/cloud-provider/controllers/nodelifecycle/node_lifecycle_controller.go). Multi-region
 # clusters, which K3s allows, have another providerID or none.
-_OF_ONE_REGION = ("aws", "gce", "azure")
+_SINGLE_REGION_CLOUDS = ("aws", "gce", "azure")
 # Set on all nodes by AKS (learn.microsoft.com/azure/aks/use-labels) and eksctl (pkg/apis/eksctl.io/v1alpha5).
-_OF_CLUSTER = ("kubernetes.azure.com/cluster", "alpha.eksctl.io/cluster-name")
-_IN_EACH_CLUSTER = ("Node", "Pod", "Service", "Deployment", "DaemonSet")  # kinds that can reveal per-cluster singletons
+_CLUSTER_NAME_LABELS = ("kubernetes.azure.com/cluster", "alpha.eksctl.io/cluster-name")
+_SINGLETON_KINDS = ("Node", "Pod", "Service", "Deployment", "DaemonSet")  # kinds that can reveal per-cluster singletons
 TO_APPLY = "pass only one of them, or apply the second with gxsim whatif --apply"
 
 
-def files_of_one_cluster(documents: Sequence[Document], notes: list[Note]) -> dict[str, ClusterFile]:
+def check_same_cluster(documents: Sequence[Document], notes: list[Note]) -> dict[str, ClusterFile]:
     """Raise ScenarioError if *documents* come from two clusters. Otherwise return each file's evidence, by name.
 
     The result is empty if at most one file has evidence. *notes* receives the files that are assumed, without proof, to
     be from the same cluster.
     """
     origins = _check_kube_system(documents)
-    _check_repeated(documents, origins)
-    _check_written_twice(documents, origins)
+    _check_singletons(documents, origins)
+    _check_duplicate_nodes(documents, origins)
     counts = Counter(document.file for document in documents)
     largest = max(counts, key=counts.__getitem__, default="")
     if all(fits_any_cluster(document) for document in documents if document.file != largest):
         return {}
-    _check_replaced_names(documents)
-    names = _names(documents)
+    _check_anonymised_names(documents)
+    names = _group_names(documents)
     if len(set(names.values())) < 2:
         return {}
     files, pods = {name: ClusterFile(name) for name in names.values()}, defaultdict[str, set[str]](set)
     for document in documents:
         file = files[names[document.file]]
         file.cluster = file.cluster or cluster_uid(document)
-        file.context = origins.get(document.file, Origin()).context
+        file.context = origins.get(document.file, SnapshotHeader()).context
         with suppress(*READ_ERRORS):  # a malformed object is reported when it is parsed
             file.add(document.value)
             if document.value["kind"] == "Pod":
@@ -94,30 +94,32 @@ def files_of_one_cluster(documents: Sequence[Document], notes: list[Note]) -> di
     for first, second in combinations([file for file in files.values() if file.nodes or file.node_uids], 2):
         if first.is_same_cluster(second):
             continue
-        if difference := next(_differences(first, second), ""):
-            raise _refusal(first.name, second.name, difference, origins)
+        if difference := next(_node_differences(first, second), ""):
+            raise _different_clusters_error(first.name, second.name, difference, origins)
         if first.nodes and second.nodes and first.nodes.keys().isdisjoint(second.nodes):
             _check_pools(first, second, pods, origins)
     _check_api_services(files.values(), origins)
-    _check_pods(files.values(), origins)
+    _check_references(files.values(), origins)
     _check_workloads(files.values(), origins)
     _check_volumes(files.values(), origins)
     _check_states(files.values())
-    notes += _unrelated(files.values())
+    notes += _notes_on_unrelated(files.values())
     return {file: files[name] for file, name in names.items()}
 
 
-def _names(documents: Sequence[Document]) -> dict[str, str]:
+def _group_names(documents: Sequence[Document]) -> dict[str, str]:
     """Map each file to the name it counts under: its own, or its folder's if that has one file per object."""
     counts = Counter(document.file for document in documents)
     named = {document.file for document in documents if document.named}
     nodes = Counter(
-        (PurePath(document.file).parent, subject_of(document)) for document in documents if document.kind == "Node"
+        (PurePath(document.file).parent, describe_document(document))
+        for document in documents
+        if document.kind == "Node"
     )
     named |= {
         document.file
         for document in documents
-        if document.kind == "Node" and nodes[PurePath(document.file).parent, subject_of(document)] > 1
+        if document.kind == "Node" and nodes[PurePath(document.file).parent, describe_document(document)] > 1
     }
     return {file: file if count > 1 or file in named else str(PurePath(file).parent) for file, count in counts.items()}
 
@@ -125,9 +127,9 @@ def _names(documents: Sequence[Document]) -> dict[str, str]:
 # ---- the uid of kube-system ----------------------------------------------------------------------------------------
 
 
-def _check_kube_system(documents: Sequence[Document]) -> dict[str, Origin]:
+def _check_kube_system(documents: Sequence[Document]) -> dict[str, SnapshotHeader]:
     """Raise ScenarioError if kube-system has two uids. Otherwise return the snapshot header of each file."""
-    files, origins = dict[str, str](), dict[str, Origin]()
+    files, origins = dict[str, str](), dict[str, SnapshotHeader]()
     for document in documents:
         if document.origin:
             origins.setdefault(document.file, document.origin)
@@ -135,14 +137,14 @@ def _check_kube_system(documents: Sequence[Document]) -> dict[str, Origin]:
         if uid and files.setdefault(uid, document.file) and len(files) > 1:
             (first, first_file), (second, second_file) = files.items()
             difference = f"Namespace {CLUSTER_NAMESPACE} has uid {first} in the first and {second} in the second"
-            raise _refusal(first_file, second_file, difference, origins)
+            raise _different_clusters_error(first_file, second_file, difference, origins)
     return origins
 
 
 # ---- anonymised names ----------------------------------------------------------------------------------------------
 
 
-def _check_replaced_names(documents: Sequence[Document]) -> None:
+def _check_anonymised_names(documents: Sequence[Document]) -> None:
     """Raise ScenarioError if anonymisation gave one object two names, so that it would count twice.
 
     Objects that a user copied under a new name with the same uid are allowed.
@@ -156,7 +158,7 @@ def _check_replaced_names(documents: Sequence[Document]) -> None:
         if (
             first_name != second_name
             and first.file != document.file
-            and _have_replaced_names(first, document, snapshots)
+            and _is_either_anonymised(first, document, snapshots)
         ):
             kind = document.value["kind"]
             problem = f"anonymisation named the same {kind} {first_name} in the first and {second_name} in the second"
@@ -164,7 +166,7 @@ def _check_replaced_names(documents: Sequence[Document]) -> None:
             raise ScenarioError(f"{first.file} and {document.file}", f"{problem}; {advice}")
 
 
-def _have_replaced_names(first: Document, second: Document, snapshots: Collection[str]) -> bool:
+def _is_either_anonymised(first: Document, second: Document, snapshots: Collection[str]) -> bool:
     """Return True if either document is from an anonymised snapshot, which keeps no resourceVersion."""
     versions = [bool(document.value["metadata"].get("resourceVersion")) for document in (first, second)]
     exported = [bool(document.origin) or document.file in snapshots for document in (first, second)]
@@ -174,39 +176,41 @@ def _have_replaced_names(first: Document, second: Document, snapshots: Collectio
 # ---- nodes ---------------------------------------------------------------------------------------------------------
 
 
-def _check_repeated(documents: Sequence[Document], origins: Mapping[str, Origin]) -> None:
+def _check_singletons(documents: Sequence[Document], origins: Mapping[str, SnapshotHeader]) -> None:
     """Raise ScenarioError if one file has two uids for an object that a cluster has once, so it mixes contexts."""
     nodes, uids = dict[tuple[str, str], Object](), dict[tuple[str, str], str]()
-    for document in (document for document in documents if document.is_live and document.kind in _IN_EACH_CLUSTER):
-        named = _in_each_cluster(document.value)
+    for document in (document for document in documents if document.is_live and document.kind in _SINGLETON_KINDS):
+        named = _singleton_uids(document.value)
         if document.value["kind"] == "Node":
-            subject = subject_of(document)
+            subject = describe_document(document)
             first = nodes.setdefault((document.file, subject), document.value)
             with suppress(*READ_ERRORS):
                 both = ((first, document.value), (document.value, first))
                 # A node that was replaced under the same name did not overlap in time with its replacement.
-                if all(made_s(node) <= newest_unix_s(other) for node, other in both):
+                if all(created_unix_s(node) <= newest_unix_s(other) for node, other in both):
                     named[subject] = str(document.value["metadata"].get("uid") or "")
         for subject, uid in named.items():
             first_uid = uids.setdefault((document.file, subject), uid) if uid else ""
             if first_uid != uid:
                 difference = f"{subject} appears twice, with uids {first_uid} and {uid}"
-                raise _refusal(document.file, document.file, difference, origins)
+                raise _different_clusters_error(document.file, document.file, difference, origins)
 
 
-def _check_written_twice(documents: Sequence[Document], origins: Mapping[str, Origin]) -> None:
+def _check_duplicate_nodes(documents: Sequence[Document], origins: Mapping[str, SnapshotHeader]) -> None:
     """Raise ScenarioError if one file has two different Nodes with the same name and no uid."""
     nodes = dict[tuple[str, str], Object]()
     for document in (document for document in documents if document.kind == "Node" and not document.is_live):
-        first = nodes.setdefault((document.file, subject_of(document)), document.value)
+        first = nodes.setdefault((document.file, describe_document(document)), document.value)
         with suppress(*READ_ERRORS):
-            if first is not document.value and (difference := next(_differing(first, document.value), "")):
-                raise _refusal(document.file, document.file, f"a Node appears twice: {difference}", origins)
+            if first is not document.value and (difference := next(_immutable_differences(first, document.value), "")):
+                raise _different_clusters_error(
+                    document.file, document.file, f"a Node appears twice: {difference}", origins
+                )
 
 
-def _in_each_cluster(obj: Object) -> dict[str, str]:
+def _singleton_uids(obj: Object) -> dict[str, str]:
     """Return the uids of objects that are usually as old as the cluster: *obj* itself, or a pod's DaemonSet."""
-    kind, namespace, metadata = obj["kind"], namespace_of(obj), obj["metadata"]
+    kind, namespace, metadata = obj["kind"], object_namespace(obj), obj["metadata"]
     if kind == "Pod" and namespace == CLUSTER_NAMESPACE:
         owners = [owner for owner in metadata.get("ownerReferences") or () if owner.get("kind") == "DaemonSet"]
         return {f"DaemonSet {namespace}/{owner.get('name')}": str(owner.get("uid") or "") for owner in owners}
@@ -216,18 +220,18 @@ def _in_each_cluster(obj: Object) -> dict[str, str]:
     return {}
 
 
-def _differences(first: ClusterFile, second: ClusterFile) -> Iterator[str]:
+def _node_differences(first: ClusterFile, second: ClusterFile) -> Iterator[str]:
     """Yield evidence that nodes with the same name in both files are different nodes."""
     for name, uid in first.node_uids.items():
         if second.node_uids.get(name, uid) != uid:
             yield f"Node {name} has uid {uid} in the first and {second.node_uids[name]} in the second"
     for name, node in first.nodes.items():
         if name in second.nodes:
-            yield from _differing(node, second.nodes[name])
+            yield from _immutable_differences(node, second.nodes[name])
 
 
 def _check_pools(
-    first: ClusterFile, second: ClusterFile, pods: Mapping[str, set[str]], origins: Mapping[str, Origin]
+    first: ClusterFile, second: ClusterFile, pods: Mapping[str, set[str]], origins: Mapping[str, SnapshotHeader]
 ) -> None:
     """Raise ScenarioError if two files with disjoint nodes are different clusters and not just different pools.
 
@@ -240,44 +244,46 @@ def _check_pools(
         return
     shared = sorted(first.workloads.keys() & second.workloads.keys())
     difference = (
-        next(_shared_networks(first, second), "") or _other_regions(first, second) or _other_labels(first, second)
+        next(_shared_pod_cidrs(first, second), "")
+        or _region_difference(first, second)
+        or _cluster_label_difference(first, second)
     )
     if first_owners and second_owners:
         difference = "they have different nodes, and no workload runs on both sets"
     elif shared:
         difference = f"they have different nodes, but both contain {shared[0]}"
-    elif _is_whole(first, second, pods) or _is_whole(second, first, pods):
+    elif _would_cover(first, second, pods) or _would_cover(second, first, pods):
         difference = "a DaemonSet runs on every node of one but not on the older nodes of the other"
     if difference:
-        raise _refusal(first.name, second.name, difference, origins)
+        raise _different_clusters_error(first.name, second.name, difference, origins)
 
 
-def _is_whole(file: ClusterFile, other: ClusterFile, pods: Mapping[str, set[str]]) -> bool:
+def _would_cover(file: ClusterFile, other: ClusterFile, pods: Mapping[str, set[str]]) -> bool:
     """Return True if a DaemonSet in *file* would have pods on the nodes of *other* if they were one cluster."""
     daemons = {uid for name, uid in file.controllers.items() if name.startswith(f"DaemonSet {CLUSTER_NAMESPACE}/")}
     on_each = daemons.intersection(*(pods.get(name, ()) for name in file.nodes))
-    return bool(on_each) and all(made_s(node) < file.seen_unix_s for node in other.nodes.values())
+    return bool(on_each) and all(created_unix_s(node) < file.seen_unix_s for node in other.nodes.values())
 
 
-def _check_api_services(files: Iterable[ClusterFile], origins: Mapping[str, Origin]) -> None:
+def _check_api_services(files: Iterable[ClusterFile], origins: Mapping[str, SnapshotHeader]) -> None:
     """Raise ScenarioError if the Service ``default/kubernetes`` has different uids in unrelated files."""
     for first, second in combinations([file for file in files if file.api_uid], 2):
         if first.api_uid != second.api_uid and not first.is_same_cluster(second):
             difference = f"Service default/kubernetes has uid {first.api_uid} in the first and {second.api_uid}"
-            raise _refusal(first.name, second.name, f"{difference} in the second", origins)
+            raise _different_clusters_error(first.name, second.name, f"{difference} in the second", origins)
 
 
-def _check_pods(files: Iterable[ClusterFile], origins: Mapping[str, Origin]) -> None:
+def _check_references(files: Iterable[ClusterFile], origins: Mapping[str, SnapshotHeader]) -> None:
     """Raise ScenarioError if one file references an object or node by another uid or address than a second has."""
-    named = [(file, _named_by_objects(file), _named_by_pods(file)) for file in files]
+    named = [(file, _defined_values(file), _referenced_values(file)) for file in files]
     for (first, defined, _), (second, _, referenced) in permutations(named, 2):
         differing = next((name for name, value in referenced.items() if defined.get(name, value) != value), "")
         if differing and not second.is_same_cluster(first):
             values = f"{defined[differing]} in the first but referenced as {referenced[differing]} in the second"
-            raise _refusal(first.name, second.name, f"{differing} is {values}", origins)
+            raise _different_clusters_error(first.name, second.name, f"{differing} is {values}", origins)
 
 
-def _named_by_objects(file: ClusterFile) -> dict[str, str]:
+def _defined_values(file: ClusterFile) -> dict[str, str]:
     """Return the object uids and node addresses that *file* defines, keyed by their description."""
     uids = {name: str(workload["metadata"].get("uid") or "") for name, workload in file.workloads.items()}
     addresses = {name: address for name, node in file.nodes.items() if (address := internal_ip(node))}
@@ -285,7 +291,7 @@ def _named_by_objects(file: ClusterFile) -> dict[str, str]:
     return known | {f"the address of Node {name}": ip for name, ip in (addresses | file.host_ips).items()}
 
 
-def _named_by_pods(file: ClusterFile) -> dict[str, str]:
+def _referenced_values(file: ClusterFile) -> dict[str, str]:
     """Return the uids of other files' objects and the node addresses that *file* references, by description."""
     defined = file.workloads.keys() | file.referred.keys()
     named = file.controllers | file.references
@@ -293,7 +299,7 @@ def _named_by_pods(file: ClusterFile) -> dict[str, str]:
     return uids | {f"the address of Node {name}": ip for name, ip in file.host_ips.items()}
 
 
-def _check_workloads(files: Iterable[ClusterFile], origins: Mapping[str, Origin]) -> None:
+def _check_workloads(files: Iterable[ClusterFile], origins: Mapping[str, SnapshotHeader]) -> None:
     """Raise ScenarioError if an unedited workload export comes from another cluster.
 
     An edited export is a manifest, wherever it came from.
@@ -303,12 +309,12 @@ def _check_workloads(files: Iterable[ClusterFile], origins: Mapping[str, Origin]
         for name, workload in file.workloads.items():
             first = first_files.setdefault(name, file)
             uids = [str(version["metadata"].get("uid") or "") for version in (first.workloads[name], workload)]
-            if all(uids) and uids[0] != uids[1] and is_untouched(workload) and not file.is_same_cluster(first):
+            if all(uids) and uids[0] != uids[1] and is_unedited(workload) and not file.is_same_cluster(first):
                 difference = f"{name} has uid {uids[0]} in the first and {uids[1]} in the second"
-                raise _refusal(first.name, file.name, difference, origins, TO_APPLY)
+                raise _different_clusters_error(first.name, file.name, difference, origins, TO_APPLY)
 
 
-def _check_volumes(files: Collection[ClusterFile], origins: Mapping[str, Origin]) -> None:
+def _check_volumes(files: Collection[ClusterFile], origins: Mapping[str, SnapshotHeader]) -> None:
     """Raise ScenarioError if a pod runs on a node that cannot reach its volume from another file."""
     nodes = {name: node for file in files for name, node in file.nodes.items()}
     for first, second in permutations(files, 2):
@@ -317,7 +323,7 @@ def _check_volumes(files: Collection[ClusterFile], origins: Mapping[str, Origin]
             host = value_at(nodes.get(name, {}), ("metadata", "labels", HOSTNAME))
             if host and host not in hosts and not first.is_same_cluster(second):
                 difference = f"{claim} is on {hosts[0]} in the first, but its pod is on {name} in the second"
-                raise _refusal(first.name, second.name, difference, origins)
+                raise _different_clusters_error(first.name, second.name, difference, origins)
 
 
 def _check_states(files: Iterable[ClusterFile]) -> None:
@@ -333,14 +339,14 @@ def _check_states(files: Iterable[ClusterFile]) -> None:
             raise ScenarioError(f"{first.name} and {second.name}", f"{problem}; pass only one of them")
 
 
-def _unrelated(files: Iterable[ClusterFile]) -> Iterator[Note]:
+def _notes_on_unrelated(files: Iterable[ClusterFile]) -> Iterator[Note]:
     """Yield a note on the files that share no uid or node address with the others.
 
     Two contexts may name one cluster, but addresses alone cannot then tell it from a copy.
     """
     states = [file for file in files if file.is_state]
     contexts = sorted({file.context for file in states} - {""})
-    groups = _connected({file.name: file.signs(addresses=len(contexts) < 2) for file in states})
+    groups = _connected_components({file.name: file.fingerprints(addresses=len(contexts) < 2) for file in states})
     if len(groups) < 2:
         return
     main = max(groups, key=lambda names: sum(len(file.uids) for file in states if file.name in names))
@@ -351,7 +357,7 @@ def _unrelated(files: Iterable[ClusterFile]) -> Iterator[Note]:
     yield Note(category=ASSUMED, subject=listed(others, 3), reason=reason, files=(main[0], *others))
 
 
-def _connected(fingerprints: Mapping[str, Iterable[str]]) -> list[list[str]]:
+def _connected_components(fingerprints: Mapping[str, Iterable[str]]) -> list[list[str]]:
     """Group the names in *fingerprints* that share a value, directly or transitively."""
     parents = dict[tuple[str, str], tuple[str, str]]()
 
@@ -369,28 +375,28 @@ def _connected(fingerprints: Mapping[str, Iterable[str]]) -> list[list[str]]:
     return list(groups.values())
 
 
-def _differing(first: Object, second: Object) -> Iterator[str]:
+def _immutable_differences(first: Object, second: Object) -> Iterator[str]:
     """Yield the immutable fields in which two Nodes with one name differ. Without uids, compare all fields.
 
     A hand-written Node next to an exported one is a manifest for it, so only immutable fields count.
     """
-    exist, subject = [exists(first), exists(second)], f"Node {first['metadata']['name']}"
-    values = {name: (value_at(first, path), value_at(second, path)) for name, path in _FIXED.items()}
+    exist, subject = [was_in_cluster(first), was_in_cluster(second)], f"Node {first['metadata']['name']}"
+    values = {name: (value_at(first, path), value_at(second, path)) for name, path in _IMMUTABLE_NODE_FIELDS.items()}
     values = {name: pair for name, pair in values.items() if all(pair)}
     if exist[0] == exist[1] and not (first["metadata"].get("uid") or second["metadata"].get("uid")):
         with suppress(*READ_ERRORS):  # a malformed object is reported when it is parsed
-            first_values, second_values = _content(first), _content(second)
+            first_values, second_values = _scheduling_fields(first), _scheduling_fields(second)
             values |= {
                 name: (first_values.get(name, "absent"), second_values.get(name, "absent"))
                 for name in first_values | second_values
             }
     why = "" if any(exist) else ", and no timestamp shows which is newer"
     for name, (before, after) in values.items():
-        if _differ(before, after, name, KERNELS_SHARE if all(exist) else 0.0):
+        if _values_differ(before, after, name, MEMORY_TOLERANCE if all(exist) else 0.0):
             yield f"the {name} of {subject} is {before} in the first and {after} in the second{why}"
 
 
-def _content(obj: Object) -> dict[str, str]:
+def _scheduling_fields(obj: Object) -> dict[str, str]:
     """Return the Node fields that affect scheduling as written, keyed by their description."""
     node, status = read_node(obj), obj.get("status") or {}
     capacity = status.get("capacity") or status.get("allocatable") or {}
@@ -404,19 +410,21 @@ def _content(obj: Object) -> dict[str, str]:
     }
 
 
-def _shared_networks(first: ClusterFile, second: ClusterFile) -> Iterator[str]:
+def _shared_pod_cidrs(first: ClusterFile, second: ClusterFile) -> Iterator[str]:
     """Yield the pod CIDRs that two nodes hold at once. A cluster reuses one only after its node is gone."""
-    owners = {value_at(node, _FIXED["podCIDR"]): node for node in first.nodes.values()}
+    owners = {value_at(node, _IMMUTABLE_NODE_FIELDS["podCIDR"]): node for node in first.nodes.values()}
     seen_s = [file.seen_unix_s for file in (first, second)]
     for node in second.nodes.values():
-        network = value_at(node, _FIXED["podCIDR"])
+        network = value_at(node, _IMMUTABLE_NODE_FIELDS["podCIDR"])
         owner = owners.get(network) if network else None
-        if owner and all((epoch_s(created(holder)) or 0) <= seen_s[1 - i] for i, holder in enumerate((owner, node))):
+        if owner and all(
+            (epoch_s(creation_timestamp(holder)) or 0) <= seen_s[1 - i] for i, holder in enumerate((owner, node))
+        ):
             names = f"{owner['metadata']['name']} in the first and {node['metadata']['name']} in the second"
             yield f"pod CIDR {network} belongs to Node {names}"
 
 
-def _other_regions(first: ClusterFile, second: ClusterFile) -> str:
+def _region_difference(first: ClusterFile, second: ClusterFile) -> str:
     """Describe the difference if the files' nodes are in different cloud regions or projects, or return ""."""
     regions = [{region for node in file.nodes.values() if (region := _region(node))} for file in (first, second)]
     if not all(regions) or not regions[0].isdisjoint(regions[1]):
@@ -425,9 +433,9 @@ def _other_regions(first: ClusterFile, second: ClusterFile) -> str:
     return f"the nodes are in {first_regions} in the first and in {second_regions} in the second"
 
 
-def _other_labels(first: ClusterFile, second: ClusterFile) -> str:
+def _cluster_label_difference(first: ClusterFile, second: ClusterFile) -> str:
     """Describe the difference if the files' nodes carry different cluster name labels, or return ""."""
-    for label in _OF_CLUSTER:
+    for label in _CLUSTER_NAME_LABELS:
         first_names, second_names = (
             {value_at(node, ("metadata", "labels", label)) for node in file.nodes.values()} for file in (first, second)
         )
@@ -438,14 +446,14 @@ def _other_labels(first: ClusterFile, second: ClusterFile) -> str:
 
 def _region(node: Object) -> str:
     """Describe the cloud, region and project of *node*, or return "" if its cluster may span regions."""
-    cloud, _, rest = value_at(node, _FIXED["providerID"]).partition("://")
+    cloud, _, rest = value_at(node, _IMMUTABLE_NODE_FIELDS["providerID"]).partition("://")
     region = value_at(node, _REGION)
-    if cloud not in _OF_ONE_REGION or not region:
+    if cloud not in _SINGLE_REGION_CLOUDS or not region:
         return ""
     return f"{cloud} {region}, project {rest.partition('/')[0]}" if cloud == "gce" else f"{cloud} {region}"
 
 
-def _differ(first: str, second: str, name: str, tolerance: float) -> bool:
+def _values_differ(first: str, second: str, name: str, tolerance: float) -> bool:
     """Return True if two values of the field *name* differ. 4 equals 4000m, and memory has a relative *tolerance*."""
     try:
         amounts = parse_quantity(first), parse_quantity(second)
@@ -454,17 +462,21 @@ def _differ(first: str, second: str, name: str, tolerance: float) -> bool:
     return abs(amounts[0] - amounts[1]) > Fraction(tolerance if name.endswith("memory") else 0) * max(amounts)
 
 
-def _refusal(
-    first: str, second: str, difference: str, origins: Mapping[str, Origin], advice: str = "pass only one of them"
+def _different_clusters_error(
+    first: str,
+    second: str,
+    difference: str,
+    origins: Mapping[str, SnapshotHeader],
+    advice: str = "pass only one of them",
 ) -> ScenarioError:
     """Build the error that names two files, their context and time, and the *difference* between them."""
-    described = [_described(name, origins.get(name, Origin())) for name in (first, second)]
+    described = [_describe_file(name, origins.get(name, SnapshotHeader())) for name in (first, second)]
     return ScenarioError(
         " and ".join(dict.fromkeys(described)), f"the objects come from two different clusters: {difference}; {advice}"
     )
 
 
-def _described(name: str, origin: Origin) -> str:
+def _describe_file(name: str, origin: SnapshotHeader) -> str:
     recorded = (f"context {origin.context}" if origin.context else "", f"taken {origin.time}" if origin.time else "")
     text = ", ".join(part for part in recorded if part)
     return f"{name} ({text})" if text else name

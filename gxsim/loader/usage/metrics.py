@@ -16,15 +16,15 @@ from msgspec import Struct
 
 from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.loader.files.documents import Document
-from gxsim.loader.files.problems import Flaws
-from gxsim.loader.files.typed_values import Misfit, typed
+from gxsim.loader.files.problems import ProblemCollector
+from gxsim.loader.files.typed_values import InvalidFieldError, convert_typed
 from gxsim.loader.objects.pod_owners import Key
-from gxsim.loader.usage.pod_workloads import parents_of, workloads_of
-from gxsim.loader.usage.workload_usage import MOST_LISTED, Amounts, SampledUsage, sampled_usage
-from gxsim.loader.usage_formats.series import MOST, USAGE_SERIES, UsageFile
+from gxsim.loader.usage.pod_workloads import owning_workloads, workload_owners
+from gxsim.loader.usage.workload_usage import MAX_LISTED, Amounts, SampledUsage, summarize_series
+from gxsim.loader.usage_formats.series import MAX_USAGE, USAGE_SERIES, UsageFile
 from gxsim.model.base.notes import ABOUT_USAGE, ASSUMED, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.model.k8s.metrics import GROUP, MEASURED, NODE_METRICS, POD_METRICS, HostUsage, Measured, Usage
+from gxsim.model.k8s.metrics import GROUP, MEASURED, NODE_METRICS, POD_METRICS, HostUsage, MeasuredUsage, Usage
 from gxsim.model.k8s.pod import VPA_UPDATES, Pod
 from gxsim.util.units import counted, human_bytes, human_cpu, listed, parse_quantity
 
@@ -33,7 +33,7 @@ class _Amount(float):
     @classmethod
     def of(cls, value: object) -> "_Amount":
         amount = parse_quantity(value)
-        if not 0 <= 1000 * amount < MOST:
+        if not 0 <= 1000 * amount < MAX_USAGE:
             raise ValueError(f"implausible usage value {value!r}")
         return cls(amount)
 
@@ -86,13 +86,15 @@ def is_metrics(document: Document) -> bool:
     return has_metrics_kind and str(document.value.get("apiVersion")).startswith(f"{GROUP}/")
 
 
-def with_metrics(cluster: Cluster, documents: Sequence[Document], flaws: Flaws) -> Cluster:
+def with_metrics(cluster: Cluster, documents: Sequence[Document], flaws: ProblemCollector) -> Cluster:
     """Return *cluster* with the measured usage of its running pods and nodes. Series override metrics objects.
 
     *flaws* receives a note on the time of measurement, and the unreadable documents.
     """
-    sampled = sampled_usage(cluster, [document for document in documents if document.kind == USAGE_SERIES], flaws.notes)
-    metrics = _readable((document for document in documents if document.kind != USAGE_SERIES), flaws)
+    sampled = summarize_series(
+        cluster, [document for document in documents if document.kind == USAGE_SERIES], flaws.notes
+    )
+    metrics = _parse_metrics((document for document in documents if document.kind != USAGE_SERIES), flaws)
     newest = {sample.key: sample for sample in sorted(metrics, key=lambda sample: sample.time)}
     running = [pod for pod in cluster.pods if pod.node_name and pod.phase == "Running"]
     pod_metrics = {pod.key: newest[pod.key] for pod in running if pod.key in newest}
@@ -102,15 +104,15 @@ def with_metrics(cluster: Cluster, documents: Sequence[Document], flaws: Flaws) 
         flaws.notes.append(Note(category=NO_EFFECT, subject=counted(len(newest), "measurement"), reason=reason))
     sampled_pods = {pod.key: sampled.pods[pod.key] for pod in running if pod.key in sampled.pods}
     pods, nodes = (
-        _completed(first, {key: sample.amounts for key, sample in second.items()})
+        _merge_complete(first, {key: sample.amounts for key, sample in second.items()})
         for first, second in ((sampled_pods, pod_metrics), (sampled.nodes, node_metrics))
     )
-    means = _completed(sampled.workloads, _means(cluster, running, pods))
+    means = _merge_complete(sampled.workloads, _workload_means(cluster, running, pods))
     incomplete = sampled.workloads.keys() & _top_workloads(cluster) - means.keys() if sampled.workloads else ()
-    flaws.notes += _notes_on_halves({key: sampled.workloads[key] for key in incomplete})
+    flaws.notes += _notes_on_missing_resource({key: sampled.workloads[key] for key in incomplete})
     if not (pods or nodes or means):
         return cluster
-    fully_sampled = {*_completed(sampled_pods, {}), *_completed(sampled.nodes, {})}
+    fully_sampled = {*_merge_complete(sampled_pods, {}), *_merge_complete(sampled.nodes, {})}
     source = _source(
         sampled, [sample.time for key, sample in (pod_metrics | node_metrics).items() if key not in fully_sampled]
     )
@@ -124,14 +126,16 @@ def with_metrics(cluster: Cluster, documents: Sequence[Document], flaws: Flaws) 
     memory = {
         key: {part.name: part.usage.memory for part in sample.containers or ()} for key, sample in pod_metrics.items()
     }
-    containers = _most_memory(cluster, running, {**memory, **sampled.containers})
+    containers = _max_container_memory(cluster, running, {**memory, **sampled.containers})
     measured = _measured(cluster, running, pods=pods, means=means, nodes=nodes, source=source)
     flaws.notes += _notes_on_hosts(cluster, running, measured)
-    p95 = _entries(_completed(sampled.p95, {}), source)
-    return replace(cluster, measured=replace(measured, containers=containers, p95=p95, most_memory=sampled.most_memory))
+    p95 = _entries(_merge_complete(sampled.p95, {}), source)
+    return replace(
+        cluster, measured=replace(measured, containers=containers, p95=p95, most_memory=sampled.max_memory_bytes)
+    )
 
 
-def _completed(first: Mapping[str, Amounts], second: Mapping[str, Amounts]) -> dict[str, Amounts]:
+def _merge_complete(first: Mapping[str, Amounts], second: Mapping[str, Amounts]) -> dict[str, Amounts]:
     """Fill the gaps in *first* from *second*, and keep the entries that have both CPU and memory."""
     amounts = {
         **second,
@@ -140,18 +144,18 @@ def _completed(first: Mapping[str, Amounts], second: Mapping[str, Amounts]) -> d
     return {key: values for key, values in amounts.items() if not np.isnan(values).any()}
 
 
-def _notes_on_halves(workloads: Mapping[str, Amounts]) -> Iterator[Note]:
+def _notes_on_missing_resource(workloads: Mapping[str, Amounts]) -> Iterator[Note]:
     """Yield a note that the usage of *workloads* is unknown because CPU or memory was not measured."""
     for resource, name in enumerate(("CPU", "memory")):
         if lacking := sorted(key for key, amounts in workloads.items() if np.isnan(amounts[resource])):
-            reason = f"both CPU and memory are required; add the {name} of {listed(lacking, MOST_LISTED // 3)}"
+            reason = f"both CPU and memory are required; add the {name} of {listed(lacking, MAX_LISTED // 3)}"
             yield Note(category=UNKNOWN, subject="usage", reason=reason, first=True)
 
 
-def _notes_on_hosts(cluster: Cluster, running: Sequence[Pod], measured: Measured) -> Iterator[Note]:
+def _notes_on_hosts(cluster: Cluster, running: Sequence[Pod], measured: MeasuredUsage) -> Iterator[Note]:
     """Yield a note if usage attributed to hosts may really belong to unmeasured pods."""
-    parents = parents_of(cluster)
-    nodes = {pod.node_name for pod in running if workloads_of(pod, parents)[0] not in measured.workloads}
+    parents = workload_owners(cluster)
+    nodes = {pod.node_name for pod in running if owning_workloads(pod, parents)[0] not in measured.workloads}
     hosts = [host for node, host in measured.hosts.items() if node in nodes and (host.cpu_milli or host.memory_bytes)]
     if hosts:
         cpu, memory = sum(host.cpu_milli for host in hosts), sum(host.memory_bytes for host in hosts)
@@ -161,43 +165,43 @@ def _notes_on_hosts(cluster: Cluster, running: Sequence[Pod], measured: Measured
 
 
 def _top_workloads(cluster: Cluster) -> set[str]:
-    parents = parents_of(cluster)
+    parents = workload_owners(cluster)
     tops = {workload.key for workload in cluster.workloads if workload.owner is None}
-    return tops | {workloads_of(pod, parents)[0] for pod in cluster.pods}
+    return tops | {owning_workloads(pod, parents)[0] for pod in cluster.pods}
 
 
 def _source(sampled: SampledUsage, times: Sequence[datetime]) -> str:
     """Describe when the series and the metrics objects at *times* were measured."""
     period = [datetime.fromtimestamp(time_s, UTC) for time_s in sampled.period_s]
-    parts = [_when(instants) for instants in (period, times) if instants]
-    if sampled.has_moments:
+    parts = [_format_period(instants) for instants in (period, times) if instants]
+    if sampled.has_untimed_samples:
         parts.append("at an unknown time")
     return f"{MEASURED} {' and '.join(parts)}"
 
 
-def _readable(documents: Iterable[Document], flaws: Flaws) -> Iterator[_Metrics]:
+def _parse_metrics(documents: Iterable[Document], flaws: ProblemCollector) -> Iterator[_Metrics]:
     for document in documents:
         try:
-            metrics = typed(_Metrics, document.value)
-        except Misfit as error:
+            metrics = convert_typed(_Metrics, document.value)
+        except InvalidFieldError as error:
             flaws.leave_out(document, error.steps, str(error))
             continue
         if metrics.parts:  # a pod has no usage until its containers were scraped twice
             yield metrics
 
 
-def _when(times: Sequence[datetime]) -> str:
+def _format_period(times: Sequence[datetime]) -> str:
     """Format *times* as one instant or a range. The measurements of one snapshot span a minute or two."""
     first, last = (f"{time:%Y-%m-%d %H:%M}" for time in (min(times), max(times)))
     is_instant = max(times) - min(times) < timedelta(minutes=5)
     return f"at {last} UTC" if is_instant else f"from {first} to {last} UTC"
 
 
-def _means(cluster: Cluster, running: Sequence[Pod], pods: Mapping[str, Amounts]) -> dict[str, Amounts]:
+def _workload_means(cluster: Cluster, running: Sequence[Pod], pods: Mapping[str, Amounts]) -> dict[str, Amounts]:
     """Return the mean usage of each workload's measured *pods*."""
-    parents, by_workload = parents_of(cluster), defaultdict[str, list[Amounts]](list)
+    parents, by_workload = workload_owners(cluster), defaultdict[str, list[Amounts]](list)
     for pod in running:
-        for workload in workloads_of(pod, parents) if pod.key in pods else ():
+        for workload in owning_workloads(pod, parents) if pod.key in pods else ():
             by_workload[workload].append(pods[pod.key])
     return {workload: np.mean(amounts, axis=0) for workload, amounts in by_workload.items()}
 
@@ -210,27 +214,27 @@ def _measured(
     means: Mapping[str, Amounts],
     nodes: Mapping[str, Amounts],
     source: str,
-) -> Measured:
+) -> MeasuredUsage:
     """Combine pod usage and workload *means*, and attribute the rest of each node's usage to its host.
 
     The estimates for unmeasured pods are scaled down to fit within their node's measurement, and added to *pods* if so.
     """
-    parents, on_node = parents_of(cluster), defaultdict[str, list[Pod]](list)
+    parents, on_node = workload_owners(cluster), defaultdict[str, list[Pod]](list)
     for pod in running:
         on_node[pod.node_name].append(pod)
     hosts = {}
     for node, total in nodes.items():
         rest = np.maximum(total - sum(pods[pod.key] for pod in on_node[node] if pod.key in pods), 0)
-        unmeasured = {pod.key: _likely(pod, parents, means) for pod in on_node[node] if pod.key not in pods}
+        unmeasured = {pod.key: _estimate_usage(pod, parents, means) for pod in on_node[node] if pod.key not in pods}
         estimated = sum(unmeasured.values(), np.zeros(2))
         share = np.minimum(rest / np.maximum(estimated, 1), 1)
         pods |= {key: share * amounts for key, amounts in unmeasured.items() if (share * amounts < amounts).any()}
         cpu_milli, memory_bytes = map(round, rest - share * estimated)
         hosts[node] = HostUsage(cpu_milli=cpu_milli, memory_bytes=memory_bytes, source=source)
-    return Measured(pods=_entries(pods, source), workloads=_entries(means, source), hosts=hosts)
+    return MeasuredUsage(pods=_entries(pods, source), workloads=_entries(means, source), hosts=hosts)
 
 
-def _most_memory(
+def _max_container_memory(
     cluster: Cluster, running: Sequence[Pod], pods: Mapping[str, Mapping[str, float]]
 ) -> dict[str, dict[str, int]]:
     """Return the highest memory usage of each container, capped at its limit, by workload and container name.
@@ -238,7 +242,7 @@ def _most_memory(
     *pods* has the usage by pod and container, where "" is the pod's total. Pods that a VerticalPodAutoscaler resized
     are skipped, because new pods get other limits than their template has.
     """
-    parents, highest = parents_of(cluster), defaultdict[str, dict[str, int]](dict)
+    parents, highest = workload_owners(cluster), defaultdict[str, dict[str, int]](dict)
     for pod in running:
         if pod.key not in pods or VPA_UPDATES in pod.template.annotations:
             continue
@@ -246,16 +250,16 @@ def _most_memory(
         memory = pods[pod.key]
         if [*memory] == [""] and len(limits) == 1 and not pod.template.init_containers:
             memory = dict.fromkeys(limits, memory[""])
-        for workload, name in product(workloads_of(pod, parents), memory):
+        for workload, name in product(owning_workloads(pod, parents), memory):
             used = round(min(memory[name], limits.get(name, math.inf)))
             highest[workload][name] = max(used, highest[workload].get(name, 0))
     return dict(highest)
 
 
-def _likely(pod: Pod, parents: Mapping[Key, Key | None], means: Mapping[str, Amounts]) -> Amounts:
+def _estimate_usage(pod: Pod, parents: Mapping[Key, Key | None], means: Mapping[str, Amounts]) -> Amounts:
     """Estimate an unmeasured pod's usage as its workload's mean, or else its requests."""
     requests = np.array([pod.template.requests.get(name, 0) for name in ("cpu", "memory")], float)
-    return means.get(workloads_of(pod, parents)[0], requests)
+    return means.get(owning_workloads(pod, parents)[0], requests)
 
 
 def _entries(amounts: Mapping[str, Amounts], source: str) -> dict[str, Usage]:

@@ -11,7 +11,7 @@ from gxsim.model.k8s.pod import Pod
 # Generated name parts have no vowels (k8s.io/apimachinery pkg/util/rand), unlike words.
 _LETTER = "[0-9bcdfghjklmnpqrstvwxz]"
 # The part of a pod's name after the workload's name and a dash.
-_ENDINGS = {
+_POD_NAME_SUFFIXES = {
     "StatefulSet": r"\d+",
     "DaemonSet": f"{_LETTER}{{5}}",
     "ReplicaSet": f"{_LETTER}{{5}}",
@@ -21,15 +21,15 @@ _ENDINGS = {
     "Deployment": f"{_LETTER}{{5,10}}-[a-z0-9]{{5}}",
 }
 # A name is truncated before its five random characters (k8s.io/apiserver pkg/storage/names/generate.go).
-LONGEST_NAME, LONGEST_BASE = 63, 58
+MAX_NAME_LENGTH, MAX_BASE_LENGTH = 63, 58
 
 
-def parents_of(cluster: Cluster) -> dict[Key, Key | None]:
+def workload_owners(cluster: Cluster) -> dict[Key, Key | None]:
     """Map the key of each workload to that of its owner, or to None."""
     return {workload.full_key: workload.owner_key for workload in cluster.workloads}
 
 
-def workloads_of(pod: Pod, parents: Mapping[Key, Key | None]) -> list[str]:
+def owning_workloads(pod: Pod, parents: Mapping[Key, Key | None]) -> list[str]:
     """Return ``namespace/name`` of the pod's top-level workload and its direct owner, or of a bare pod itself."""
     return list(dict.fromkeys(f"{namespace}/{name}" for _, namespace, name in _owners(pod, parents))) or [pod.key]
 
@@ -41,30 +41,30 @@ def _owners(pod: Pod, parents: Mapping[Key, Key | None]) -> tuple[Key, ...]:
     return parents.get(owner) or workload_key(owner, pod.template.labels.get(HASH_LABEL, ""), {}), owner
 
 
-class PodNames:
+class WorkloadLookup:
     """Looks up workloads, as ``namespace/name``, by pod name or workload name.
 
     ``containers`` has the container names of each existing pod.
     """
 
     def __init__(self, cluster: Cluster):
-        parents = parents_of(cluster)
+        parents = workload_owners(cluster)
         tops = {key: parent or key for key, parent in parents.items()}
         self._pods = defaultdict[str, dict[str, list[str]]](dict)
         self.containers = {pod.key: {container.name for container in pod.template.containers} for pod in cluster.pods}
         for pod in cluster.pods:
-            self._pods[pod.name][pod.template.namespace] = workloads_of(pod, parents)
+            self._pods[pod.name][pod.template.namespace] = owning_workloads(pod, parents)
             owners = _owners(pod, parents)
             tops |= {owner: owners[0] for owner in owners if owner not in parents}
         self._owners = defaultdict[str, list[tuple[Key, str]]](list)
         for key, (_, namespace, name) in tops.items():
             self._owners[key[2]].append((key, f"{namespace}/{name}"))
 
-    def of_present_pod(self, name: str) -> Mapping[str, list[str]]:
+    def by_existing_pod(self, name: str) -> Mapping[str, list[str]]:
         """Return the owning workloads of each existing pod called *name*, by namespace."""
         return self._pods.get(name, {})
 
-    def of_pod(self, name: str) -> Mapping[str, list[str]]:
+    def by_pod(self, name: str) -> Mapping[str, list[str]]:
         """Return the workloads of a pod called *name*, by namespace.
 
         Where no such pod exists, use the workload with the longest name that generates such pod names.
@@ -72,17 +72,17 @@ class PodNames:
         by_namespace = {}
         for dash in re.finditer("-", name):
             for (kind, namespace, _), workload in self._owners.get(name[: dash.start()], ()):
-                if kind in _ENDINGS and re.fullmatch(_ENDINGS[kind], name[dash.end() :]):
+                if kind in _POD_NAME_SUFFIXES and re.fullmatch(_POD_NAME_SUFFIXES[kind], name[dash.end() :]):
                     by_namespace[namespace] = [workload]
-        if len(name) == LONGEST_NAME:
-            by_namespace = self._of_cut_name(name[:LONGEST_BASE]) | by_namespace
-        return by_namespace | dict(self.of_present_pod(name))
+        if len(name) == MAX_NAME_LENGTH:
+            by_namespace = self._by_truncated_name(name[:MAX_BASE_LENGTH]) | by_namespace
+        return by_namespace | dict(self.by_existing_pod(name))
 
-    def of_workload(self, name: str) -> Mapping[str, list[str]]:
+    def by_workload(self, name: str) -> Mapping[str, list[str]]:
         """Return the top-level workload of each workload called *name*, by namespace."""
         return {namespace: [workload] for (_, namespace, _), workload in self._owners.get(name, ())}
 
-    def _of_cut_name(self, base: str) -> dict[str, list[str]]:
+    def _by_truncated_name(self, base: str) -> dict[str, list[str]]:
         """Return the workload whose pod names are truncated to *base*, for each namespace in which it is unique."""
         by_namespace = defaultdict[str, set[str]](set)
         for name, owners in self._owners.items():

@@ -17,7 +17,7 @@ import msgspec
 
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.usage_formats.detect import QueriedUsage
-from gxsim.loader.usage_formats.prometheus import LAST_UNIX_S, Reply, build_queries, read_answer
+from gxsim.loader.usage_formats.prometheus import LAST_UNIX_S, Reply, build_queries, read_response
 from gxsim.loader.usage_formats.series import UsageFile
 from gxsim.util.units import duration_s, human_duration
 
@@ -41,7 +41,7 @@ _QUERY_LIMIT = re.compile(
 )
 
 
-def queried_usage(address: str, since: str | float = "", selector: str = "") -> QueriedUsage:
+def query_usage(address: str, since: str | float = "", selector: str = "") -> QueriedUsage:
     """Fetch the usage of the last period *since*, such as ``7d``, for the series that match *selector*.
 
     Raises ScenarioError.
@@ -56,7 +56,7 @@ def queried_usage(address: str, since: str | float = "", selector: str = "") -> 
     if not PERIODS_S[0] <= period_s <= PERIODS_S[1]:
         raise ScenarioError(Argument("since"), f"expected a period from 1m to 366d, got {since!r}")
     queries = build_queries(_parse_selector(selector))
-    server = _Server(address)
+    server = _PrometheusClient(address)
     times_s = sample_times(server.now_s(), period_s)
     parts = [part for query in queries.values() for part in server.query_range(query, times_s)]
     series = [entry for part in parts for entry in part.series]
@@ -134,7 +134,7 @@ class _QueryTooLarge(ScenarioError):
     """The server rejected a query that may succeed on a shorter time range."""
 
 
-class _Server:
+class _PrometheusClient:
     """A client for one server. Errors start with its ``name``, and quoted responses are redacted."""
 
     def __init__(self, address: str):
@@ -173,7 +173,7 @@ class _Server:
                     raise ScenarioError(*error.args, "; select fewer series, for example with ", example) from None
                 points = len(window) // 2
             else:
-                yield read_answer(self.name, body)
+                yield read_response(self.name, body)
                 times_s = times_s[points:]
 
     def get(self, path: str, **parameters: str | int) -> bytes:

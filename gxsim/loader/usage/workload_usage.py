@@ -14,31 +14,31 @@ from numpy.typing import NDArray
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import Document, dotted_path
-from gxsim.loader.usage.pod_workloads import PodNames
+from gxsim.loader.usage.pod_workloads import WorkloadLookup
 from gxsim.loader.usage_formats.series import (
     CPU,
     LOOKBACK_S,
     MEMORY,
     PAUSE,
-    Samples,
-    Series,
-    Subject,
     UsageFile,
-    joined,
+    UsageSamples,
+    UsageSeries,
+    UsageSubject,
+    merge_series,
     pod_total,
 )
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.model.k8s.metrics import LEAST_MOMENTS, HostUsage, Usage
+from gxsim.model.k8s.metrics import MIN_P95_SAMPLES, HostUsage, Usage
 from gxsim.model.k8s.node import Node
 from gxsim.model.spec.model import Model, NodeUsage
 from gxsim.util.units import counted, human_bytes, human_cpu, listed
 
-ABSURD = 10  # times the largest node; a smaller excess may be a deliberate experiment
+IMPLAUSIBLE_FACTOR = 10  # times the largest node; a smaller excess may be a deliberate experiment
 UNITS: Mapping[str, tuple[Callable[[float], str], int]] = {"cpu": (human_cpu, 1000), "memory": (human_bytes, 1024)}
 
 
-def notes_on_usage(model: Model, nodes: Sequence[Node], document: Document) -> Iterator[Note]:
+def notes_on_excessive_usage(model: Model, nodes: Sequence[Node], document: Document) -> Iterator[Note]:
     """Yield a note for each usage entry in *model* that exceeds the largest node.
 
     Raises ScenarioError at the line in *document* if it is implausibly large.
@@ -58,14 +58,14 @@ def notes_on_usage(model: Model, nodes: Sequence[Node], document: Document) -> I
                 continue
             path = (part, index, resource)
             problem = f"{format_amount(used)} exceeds the capacity of the largest node ({format_amount(largest)})"
-            if used >= ABSURD * largest:
+            if used >= IMPLAUSIBLE_FACTOR * largest:
                 raise document.error(("spec", *path), f"{problem}; did you mean {format_amount(used / next_unit)}?")
             source = document.at(("spec", *path))
             yield Note(category=ASSUMED, subject=dotted_path(path), reason=problem, source=source)
 
 
 Amounts = NDArray[np.float64]  # (2,) CPU in millicores and memory in bytes; NaN if unknown
-MOST_LISTED = 10
+MAX_LISTED = 10
 FILES_APART_S = 10**6 * LOOKBACK_S  # offset that keeps the samples of files without timestamps apart
 
 
@@ -86,14 +86,14 @@ class SampledUsage:
     workloads: dict[str, Amounts] = field(default_factory=_by_name)
     nodes: dict[str, Amounts] = field(default_factory=_by_name)
     p95: dict[str, Amounts] = field(default_factory=_by_name)
-    most_memory: dict[str, int] = field(default_factory=dict)  # of any pod, by workload
+    max_memory_bytes: dict[str, int] = field(default_factory=dict)  # of any pod, by workload
     containers: dict[str, dict[str, float]] = field(default_factory=dict)
     period_s: tuple[float, ...] = ()
-    has_moments: bool = False
+    has_untimed_samples: bool = False
     incomplete: set[str] = field(default_factory=set)
 
 
-def sampled_usage(cluster: Cluster, documents: Sequence[Document], notes: list[Note]) -> SampledUsage:
+def summarize_series(cluster: Cluster, documents: Sequence[Document], notes: list[Note]) -> SampledUsage:
     """Summarise the series in *documents* for *cluster*. Timestamped series override those without times.
 
     *notes* receives the names that match nothing. Raises ScenarioError if a pod's namespace is ambiguous.
@@ -101,27 +101,27 @@ def sampled_usage(cluster: Cluster, documents: Sequence[Document], notes: list[N
     usage = SampledUsage()
     if not documents:
         return usage
-    names, matched = PodNames(cluster), {False: list[Series](), True: list[Series]()}
+    names, matched = WorkloadLookup(cluster), {False: list[UsageSeries](), True: list[UsageSeries]()}
     for number, document in enumerate(documents):
         file: UsageFile = document.value["usage"]
-        series = _matching(cluster, names, document, notes)
-        _check_size(cluster, series, document.file)
+        series = _match_series(cluster, names, document, notes)
+        _check_cpu_unit(cluster, series, document.file)
         apart_s = 0 if file.has_times else number * FILES_APART_S
         if apart_s:
             series = [entry._replace(times_s=entry.times_s + apart_s) for entry in series]
         matched[file.has_times] += series
-    untimed, history = (_take(usage, names, matched[has_times]) for has_times in (False, True))
-    usage.has_moments = bool(untimed)
+    untimed, history = (_accumulate(usage, names, matched[has_times]) for has_times in (False, True))
+    usage.has_untimed_samples = bool(untimed)
     usage.period_s = (min(history), max(history)) if history else ()
     if lacking := sorted(usage.incomplete - usage.pods.keys()):
-        reason = f"a container has no samples in {listed(lacking, MOST_LISTED // 3)}"
+        reason = f"a container has no samples in {listed(lacking, MAX_LISTED // 3)}"
         notes.append(
             Note(category=UNKNOWN, subject=f"usage of {counted(len(lacking), 'pod')}", reason=reason, first=True)
         )
     return usage
 
 
-def _matching(cluster: Cluster, names: PodNames, document: Document, notes: list[Note]) -> list[Series]:
+def _match_series(cluster: Cluster, names: WorkloadLookup, document: Document, notes: list[Note]) -> list[UsageSeries]:
     """Return the series in *document* that match a node or workload of *cluster*, with namespaces filled in."""
     file: UsageFile = document.value["usage"]
     note = partial(Note, subject=document.file, files=(document.file,))
@@ -131,9 +131,9 @@ def _matching(cluster: Cluster, names: PodNames, document: Document, notes: list
         notes.append(note(category=NO_EFFECT, reason="contains no samples", first=True))
     subjects = {series.subject: series.subject for series in file.series if series.subject.container != PAUSE}
     if file.may_be_containers:
-        subjects = _as_containers(names, subjects)
-    namespaces = _namespaces(names, subjects.values(), document)
-    nodes, resolved, unmatched = {node.name for node in cluster.nodes}, dict[Subject, Subject](), set[str]()
+        subjects = _reinterpret_as_containers(names, subjects)
+    namespaces = _infer_namespaces(names, subjects.values(), document)
+    nodes, resolved, unmatched = {node.name for node in cluster.nodes}, dict[UsageSubject, UsageSubject](), set[str]()
     for written, subject in subjects.items():
         subject = subject._replace(namespace=subject.namespace or namespaces.get(subject, ""))
         if subject.node in nodes or subject.namespace in _workloads(names, subject):
@@ -141,39 +141,43 @@ def _matching(cluster: Cluster, names: PodNames, document: Document, notes: list
         else:
             unmatched.add(f"node {subject.node}" if subject.node else _key(subject).lstrip("/"))
     if unmatched:
-        reason = f"no matching workload or node in the input: {listed(sorted(unmatched), MOST_LISTED)}"
+        reason = f"no matching workload or node in the input: {listed(sorted(unmatched), MAX_LISTED)}"
         subject_of_note = f"{counted(len(unmatched), 'name')} in {document.file}"
         notes.append(note(category=NO_EFFECT, subject=subject_of_note, reason=reason, first=True))
     return [series._replace(subject=resolved[series.subject]) for series in file.series if series.subject in resolved]
 
 
-def _key(subject: Subject) -> str:
+def _key(subject: UsageSubject) -> str:
     return f"{subject.namespace}/{subject.pod or subject.workload}"
 
 
-def _workloads(names: PodNames, subject: Subject) -> Mapping[str, list[str]]:
-    return names.of_pod(subject.pod) if subject.pod else names.of_workload(subject.workload)
+def _workloads(names: WorkloadLookup, subject: UsageSubject) -> Mapping[str, list[str]]:
+    return names.by_pod(subject.pod) if subject.pod else names.by_workload(subject.workload)
 
 
-def _as_containers(names: PodNames, subjects: Mapping[Subject, Subject]) -> dict[Subject, Subject]:
+def _reinterpret_as_containers(
+    names: WorkloadLookup, subjects: Mapping[UsageSubject, UsageSubject]
+) -> dict[UsageSubject, UsageSubject]:
     """Read the two name columns as pod and container, not namespace and pod, if that matches more pods."""
     pairs = [subject for subject in subjects if subject.namespace and not subject.container]
     if (
         sum(
-            bool(names.of_pod(subject.namespace)) - (subject.namespace in names.of_pod(subject.pod))
+            bool(names.by_pod(subject.namespace)) - (subject.namespace in names.by_pod(subject.pod))
             for subject in pairs
         )
         <= 0
     ):
         return dict(subjects)
-    swapped = {**subjects, **{subject: Subject(pod=subject.namespace, container=subject.pod) for subject in pairs}}
+    swapped = {**subjects, **{subject: UsageSubject(pod=subject.namespace, container=subject.pod) for subject in pairs}}
     return {written: subject for written, subject in swapped.items() if subject.container != PAUSE}
 
 
-def _namespaces(names: PodNames, subjects: Iterable[Subject], document: Document) -> dict[Subject, str]:
+def _infer_namespaces(
+    names: WorkloadLookup, subjects: Iterable[UsageSubject], document: Document
+) -> dict[UsageSubject, str]:
     """Infer the namespace of each subject without one. ``kubectl top`` without -A shows a single namespace."""
     possible = {
-        subject: set(names.of_present_pod(subject.pod) or _workloads(names, subject))
+        subject: set(names.by_existing_pod(subject.pod) or _workloads(names, subject))
         for subject in subjects
         if not (subject.namespace or subject.node)
     }
@@ -189,23 +193,27 @@ def _namespaces(names: PodNames, subjects: Iterable[Subject], document: Document
     return {subject: min(common or namespaces) for subject, namespaces in possible.items()}
 
 
-def _check_size(cluster: Cluster, all_series: Iterable[Series], file: str) -> None:
+def _check_cpu_unit(cluster: Cluster, all_series: Iterable[UsageSeries], file: str) -> None:
     """Raise ScenarioError if CPU values are so large that they must be in another unit."""
     largest = max((node.allocatable.get("cpu", 0) for node in cluster.nodes), default=0)
     for series in all_series:
-        if largest and series.resource == CPU and (series.values > ABSURD * largest).sum() > len(series.values) / 2:
-            peak_milli = int(joined([series]).values.max(initial=0))
+        if (
+            largest
+            and series.resource == CPU
+            and (series.values > IMPLAUSIBLE_FACTOR * largest).sum() > len(series.values) / 2
+        ):
+            peak_milli = int(merge_series([series]).values.max(initial=0))
             used = f"{series.subject.node or _key(series.subject)} uses {human_cpu(peak_milli)}"
             remedy = "expected cores, or millicores written as 250m"
             raise ScenarioError(file, f"{used} CPU, but the largest node has {human_cpu(largest)}; {remedy}")
 
 
-def _take(usage: SampledUsage, names: PodNames, series: Iterable[Series]) -> list[float]:
+def _accumulate(usage: SampledUsage, names: WorkloadLookup, series: Iterable[UsageSeries]) -> list[float]:
     """Add the statistics of *series* to *usage*. Return the first and last sample time of each pod or node."""
-    pooled, times_s = defaultdict[tuple[str, int], list[Samples]](list), list[float]()
+    pooled, times_s = defaultdict[tuple[str, int], list[UsageSamples]](list), list[float]()
     workloads = cache(lambda subject: _workloads(names, subject)[subject.namespace])
-    for subject, resource, all_containers in _by_pod(series):
-        containers = _whole(all_containers, names.containers.get(_key(subject), set()))
+    for subject, resource, all_containers in _group_by_pod(series):
+        containers = _complete_containers(all_containers, names.containers.get(_key(subject), set()))
         if not containers:
             usage.incomplete.update(_key(subject) for samples in all_containers.values() if len(samples.values))
             continue
@@ -226,13 +234,13 @@ def _take(usage: SampledUsage, names: PodNames, series: Iterable[Series]) -> lis
         values = np.concatenate([pod.values for pod in pods])
         usage.workloads[workload][resource] = values.mean()
         if resource == MEMORY:
-            usage.most_memory[workload] = round(float(values.max()))
-        if len(np.unique(np.concatenate([pod.times_s[:LEAST_MOMENTS] for pod in pods]))) >= LEAST_MOMENTS:
+            usage.max_memory_bytes[workload] = round(float(values.max()))
+        if len(np.unique(np.concatenate([pod.times_s[:MIN_P95_SAMPLES] for pod in pods]))) >= MIN_P95_SAMPLES:
             usage.p95[workload][resource] = np.percentile(values, 95)
     return times_s
 
 
-def _whole(containers: Mapping[str, Samples], expected: Set[str]) -> dict[str, Samples]:
+def _complete_containers(containers: Mapping[str, UsageSamples], expected: Set[str]) -> dict[str, UsageSamples]:
     """Return the containers with samples. If any in *containers* or *expected* has none, return only the pod total."""
     sampled = {name: samples for name, samples in containers.items() if len(samples.values)}
     named = sampled.keys() - {""}
@@ -241,12 +249,12 @@ def _whole(containers: Mapping[str, Samples], expected: Set[str]) -> dict[str, S
     return sampled
 
 
-def _by_pod(all_series: Iterable[Series]) -> Iterator[tuple[Subject, int, dict[str, Samples]]]:
+def _group_by_pod(all_series: Iterable[UsageSeries]) -> Iterator[tuple[UsageSubject, int, dict[str, UsageSamples]]]:
     """Yield each pod, workload or node with a resource and its samples by container."""
-    parts = defaultdict[tuple[Subject, int], dict[str, list[Series]]](dict)
+    parts = defaultdict[tuple[UsageSubject, int], dict[str, list[UsageSeries]]](dict)
     for series in all_series:
         parts[series.subject._replace(container=""), series.resource].setdefault(series.subject.container, []).append(
             series
         )
     for (subject, resource), by_container in parts.items():
-        yield subject, resource, {name: joined(pieces) for name, pieces in by_container.items()}
+        yield subject, resource, {name: merge_series(pieces) for name, pieces in by_container.items()}

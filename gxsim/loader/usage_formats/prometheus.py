@@ -11,13 +11,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.errors import Argument, ScenarioError
-from gxsim.loader.usage_formats.series import CPU, MEMORY, Series, Subject, UsageFile
+from gxsim.loader.usage_formats.series import CPU, MEMORY, UsageFile, UsageSeries, UsageSubject
 from gxsim.util.units import listed
 
 CPU_COUNTER, WORKING_SET = "container_cpu_usage_seconds_total", "container_memory_working_set_bytes"
 RESOURCES = {"cpu": CPU, "memory": MEMORY}
 CLUSTER_LABEL = "cluster"  # by convention, on a server that holds several clusters
-MOST_CORES, LEAST_BYTES = 2**10, 2**16  # heuristic bounds that tell cores from bytes in unlabelled series
+MAX_CORES, MIN_BYTES = 2**10, 2**16  # heuristic bounds that tell cores from bytes in unlabelled series
 LAST_UNIX_S = 1e11
 _BEGIN = re.compile(
     rb'\s*\{\s*(?:"status"\s*:\s*"(?:success|error)"\s*,\s*)?'
@@ -64,12 +64,12 @@ def build_queries(matchers: Sequence[str] = ()) -> dict[str, str]:
     }
 
 
-def is_answer(head: bytes) -> bool:
+def is_response(head: bytes) -> bool:
     """Return True if a file that starts with *head* is a Prometheus query response."""
     return bool(_BEGIN.match(head))
 
 
-def read_answer(file: str, data: bytes) -> UsageFile:
+def read_response(file: str, data: bytes) -> UsageFile:
     """Parse the response to a range or instant query into pod and node series. Raises ScenarioError."""
     try:
         reply = msgspec.json.decode(data, type=Reply)
@@ -94,12 +94,12 @@ def read_answer(file: str, data: bytes) -> UsageFile:
         )
     labelled = [_resource(file, labels) for _, labels, _ in named]
     unlabelled = [points[:, 1] for (*_, points), resource in zip(named, labelled, strict=True) if resource is None]
-    guess, assumed = _by_size(file, unlabelled)
+    guess, assumed = _guess_resource(file, unlabelled)
     series = []
     for (subject, labels, points), resource in zip(named, labelled, strict=True):
-        times_s, values = _rates(points) if labels.get("__name__") == CPU_COUNTER else points.T
+        times_s, values = _counter_rates(points) if labels.get("__name__") == CPU_COUNTER else points.T
         resource = guess if resource is None else resource
-        series.append(Series(subject, resource, times_s, values * 1000 if resource == CPU else values))
+        series.append(UsageSeries(subject, resource, times_s, values * 1000 if resource == CPU else values))
     unknown = tuple(f"Prometheus warning: {warning[:200]}" for warning in reply.warnings or ())
     if reply.is_partial:
         unknown += ("the server marked its response as partial",)
@@ -115,16 +115,16 @@ def _points(result: _Result) -> NDArray[np.float64]:
     return points
 
 
-def _subject(labels: Mapping[str, str]) -> Subject:
+def _subject(labels: Mapping[str, str]) -> UsageSubject:
     """Return the pod or node of a series, or an empty subject for other cgroups.
 
     Before 1.16 the label is ``pod_name``.
     """
     namespace, container = labels.get("namespace", ""), labels.get("container") or labels.get("container_name", "")
     if pod := labels.get("pod") or labels.get("pod_name"):
-        return Subject(namespace=namespace, pod=pod, container=container)
+        return UsageSubject(namespace=namespace, pod=pod, container=container)
     is_node = labels.get("id", "/") == "/" and not (namespace or container)
-    return Subject(node=labels.get("node", "") if is_node else "")
+    return UsageSubject(node=labels.get("node", "") if is_node else "")
 
 
 def _resource(file: str, labels: Mapping[str, str]) -> int | None:
@@ -137,18 +137,18 @@ def _resource(file: str, labels: Mapping[str, str]) -> int | None:
     return RESOURCES.get(labels.get("resource", ""))
 
 
-def _by_size(file: str, values: Sequence[NDArray[np.float64]]) -> tuple[int, tuple[str, ...]]:
+def _guess_resource(file: str, values: Sequence[NDArray[np.float64]]) -> tuple[int, tuple[str, ...]]:
     """Guess the resource of unlabelled *values* from their magnitude. Also return the assumption to report."""
     largest = max((float(part[np.isfinite(part)].max(initial=0)) for part in values), default=0)
-    if MOST_CORES < largest < LEAST_BYTES:
+    if MAX_CORES < largest < MIN_BYTES:
         raise ScenarioError(file, f"values up to {largest:.0f} are implausible as cores or bytes; {_QUERY}")
-    resource, words = (CPU, "CPU in cores") if largest <= MOST_CORES else (MEMORY, "memory in bytes")
+    resource, words = (CPU, "CPU in cores") if largest <= MAX_CORES else (MEMORY, "memory in bytes")
     if not values:
         return resource, ()
     return resource, (f"has no resource label; assumed to be {words} from the size of the values",)
 
 
-def _rates(points: NDArray[np.float64]) -> NDArray[np.float64]:
+def _counter_rates(points: NDArray[np.float64]) -> NDArray[np.float64]:
     """Return the (2, samples) times and per-second rates of a counter.
 
     A reset gives a negative rate, meaning unknown.

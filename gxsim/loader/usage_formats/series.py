@@ -11,12 +11,12 @@ from numpy.typing import NDArray
 
 USAGE_SERIES = "UsageSeries"  # the kind of the document that holds a UsageFile
 CPU, MEMORY = 0, 1
-MOST = 2.0**56  # of either resource: more than any machine has, yet a hundred of them fit in int64
+MAX_USAGE = 2.0**56  # of either resource: more than any machine has, yet a hundred of them fit in int64
 LOOKBACK_S = 300  # how long a sample stays valid: Prometheus' --query.lookback-delta
 PAUSE = "POD"  # the name of the pause container in cAdvisor and kubectl top
 
 
-class Subject(NamedTuple):
+class UsageSubject(NamedTuple):
     """The object measured: a ``pod`` or its ``container``, any pod of a ``workload``, or a ``node``."""
 
     namespace: str = ""
@@ -26,16 +26,16 @@ class Subject(NamedTuple):
     node: str = ""
 
 
-class Series(NamedTuple):
+class UsageSeries(NamedTuple):
     """The ``values`` of one ``resource`` at ``times_s``, in millicores or bytes. NaN means unknown."""
 
-    subject: Subject
+    subject: UsageSubject
     resource: int
     times_s: NDArray[np.float64]
     values: NDArray[np.float64]
 
 
-class Samples(NamedTuple):
+class UsageSamples(NamedTuple):
     """Known ``values`` at strictly increasing ``times_s``."""
 
     times_s: NDArray[np.float64]
@@ -50,7 +50,7 @@ class UsageFile:
     ``assumed`` and ``unknown`` are reasons to report as notes.
     """
 
-    series: Sequence[Series] = field(repr=False)
+    series: Sequence[UsageSeries] = field(repr=False)
     has_times: bool = True
     may_be_containers: bool = False
     assumed: tuple[str, ...] = ()
@@ -61,45 +61,45 @@ class UsageRows:
     """Collects the rows of a table into series."""
 
     def __init__(self) -> None:
-        self._rows = defaultdict[Subject, list[tuple[float, float, float]]](list)
+        self._rows = defaultdict[UsageSubject, list[tuple[float, float, float]]](list)
 
-    def add(self, subject: Subject, time_s: float | None, amounts: Sequence[float]) -> None:
+    def add(self, subject: UsageSubject, time_s: float | None, amounts: Sequence[float]) -> None:
         """Add CPU and memory *amounts* for *subject*. Without a time, each further row counts as a later sample."""
         rows = self._rows[subject]
         rows.append((len(rows) * LOOKBACK_S if time_s is None else time_s, amounts[CPU], amounts[MEMORY]))
 
-    def series(self) -> list[Series]:
+    def series(self) -> list[UsageSeries]:
         tables = ((subject, np.array(rows, float)) for subject, rows in self._rows.items())
         return [
-            Series(key, resource, rows[:, 0], rows[:, 1 + resource])
+            UsageSeries(key, resource, rows[:, 0], rows[:, 1 + resource])
             for key, rows in tables
             for resource in (CPU, MEMORY)
         ]
 
 
-def joined(parts: Iterable[Series]) -> Samples:
+def merge_series(parts: Iterable[UsageSeries]) -> UsageSamples:
     """Merge the known samples of *parts*, which measure the same thing. At equal times, keep the largest.
 
     A container has two series while it restarts, or if it is scraped twice.
     """
     times_s, values = map(np.concatenate, zip(*((part.times_s, part.values) for part in parts), strict=True))
-    is_known = (values >= 0) & (values < MOST)
+    is_known = (values >= 0) & (values < MAX_USAGE)
     times_s, values = times_s[is_known], values[is_known]
     if (np.diff(times_s) > 0).all():
-        return Samples(times_s, values)
+        return UsageSamples(times_s, values)
     order = np.lexsort((-values, times_s))
     times_s, first = np.unique(times_s[order], return_index=True)
-    return Samples(times_s, values[order][first])
+    return UsageSamples(times_s, values[order][first])
 
 
-def pod_total(containers: Mapping[str, Samples]) -> Samples:
+def pod_total(containers: Mapping[str, UsageSamples]) -> UsageSamples:
     """Sum the samples of a pod's *containers*. The unnamed total is used only if there are no named ones.
 
     Times at which a usually present container has no sample are dropped, because the sum would be too low.
     """
     parts = [samples for name, samples in containers.items() if name] or [containers[""]]
     if all(np.array_equal(part.times_s, parts[0].times_s) for part in parts[1:]):
-        return Samples(parts[0].times_s, np.sum([part.values for part in parts], axis=0))
+        return UsageSamples(parts[0].times_s, np.sum([part.values for part in parts], axis=0))
     times_s = reduce(np.union1d, (part.times_s for part in parts))
     total, is_complete = np.zeros(len(times_s)), np.ones(len(times_s), bool)
     for part in parts:
@@ -107,4 +107,4 @@ def pod_total(containers: Mapping[str, Samples]) -> Samples:
         is_fresh = (last >= 0) & (times_s - part.times_s[last] < LOOKBACK_S)
         total += np.where(is_fresh, part.values[last], 0)
         is_complete &= is_fresh | (is_fresh.mean() <= 0.5)
-    return Samples(times_s[is_complete], total[is_complete]) if is_complete.any() else Samples(times_s, total)
+    return UsageSamples(times_s[is_complete], total[is_complete]) if is_complete.any() else UsageSamples(times_s, total)

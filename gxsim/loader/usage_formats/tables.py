@@ -11,12 +11,12 @@ from datetime import UTC, datetime
 from functools import lru_cache
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.usage_formats.series import CPU, MEMORY, MOST, Subject, UsageFile, UsageRows
+from gxsim.loader.usage_formats.series import CPU, MAX_USAGE, MEMORY, UsageFile, UsageRows, UsageSubject
 from gxsim.util.csv_table import MAX_TITLE_LINES, SEPARATORS, parse_table, split_line
 from gxsim.util.units import parse_quantity
 
 NOT_KNOWN = ("<unknown>", "unknown", "", "nan", "null", "n/a", "#n/a")
-LEAST_MEMORY_BYTES = 2**16  # heuristic: no process uses less, so smaller values are in another unit
+MIN_MEMORY_BYTES = 2**16  # heuristic: no process uses less, so smaller values are in another unit
 # Lines between tables: kubectl messages, shell prompts, and the output of date in a loop.
 _MESSAGE = r"(?:[WEI]\d{4} |Warning: |[$#>] |PS |\d{10}\b|[^\n]{0,30}?\d:\d\d:\d\d)[^\n]*"
 _CPU_CELL = re.compile(r"\d+m|<unknown>")
@@ -86,7 +86,7 @@ def read_top(file: str, text: str) -> UsageFile:
             used = _amount(amounts[0], 1000), _amount(amounts[2 if is_node else 1], 1)
         except ValueError as error:
             raise ScenarioError(f"{file}:{number}", str(error)) from None
-        rows.add(Subject(**dict(zip(fields, names, strict=True))), None, used)
+        rows.add(UsageSubject(**dict(zip(fields, names, strict=True))), None, used)
     return UsageFile(series=rows.series(), has_times=False, may_be_containers=is_unsure)
 
 
@@ -113,7 +113,7 @@ def read_csv(file: str, text: str) -> UsageFile:
             raise table.error(line, str(error)) from None
     series = rows.series()
     memory = [entry.values for entry in series if entry.resource == MEMORY and (entry.values > 0).any()]
-    if memory and not any((values >= LEAST_MEMORY_BYTES).any() for values in memory):
+    if memory and not any((values >= MIN_MEMORY_BYTES).any() for values in memory):
         raise ScenarioError(
             file, "the memory values are too small to be bytes; add a unit (512Mi), or name the column memory_mib"
         )
@@ -136,15 +136,15 @@ def _amount_columns(headings: Sequence[str]) -> dict[str, tuple[int, int]]:
     return columns
 
 
-def _subject(row: Mapping[str, str]) -> Subject:
+def _subject(row: Mapping[str, str]) -> UsageSubject:
     for name in ("pod", "workload"):
         if row.get(name):
             namespace, _, object_name = row[name].rpartition("/")
             namespace = row.get("namespace") or namespace
-            return Subject(namespace=namespace, container=row.get("container", ""), **{name: object_name})
+            return UsageSubject(namespace=namespace, container=row.get("container", ""), **{name: object_name})
     if not row.get("node"):
         raise ValueError("the row has no pod, workload or node")
-    return Subject(node=row["node"])
+    return UsageSubject(node=row["node"])
 
 
 def _amount(cell: str, scale: int) -> float:
@@ -157,8 +157,8 @@ def _amount(cell: str, scale: int) -> float:
     except ValueError:
         if scale not in (1, 1000) or (scale == 1 and cell.endswith("m")):
             raise ValueError(f"expected a plain number in the column's unit, got {cell!r}") from None
-        amount = float(quantity) if (quantity := parse_quantity(cell)) < MOST else MOST
-    if not 0 <= scale * amount < MOST:
+        amount = float(quantity) if (quantity := parse_quantity(cell)) < MAX_USAGE else MAX_USAGE
+    if not 0 <= scale * amount < MAX_USAGE:
         raise ValueError(f"implausible usage value {cell!r}")
     return scale * amount
 

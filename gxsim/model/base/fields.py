@@ -5,9 +5,9 @@ from dataclasses import MISSING, field, fields
 from functools import cache
 from typing import Any
 
-FOR_READERS = "informational only"  # a reason for no_effect
+INFORMATIONAL = "informational only"  # a reason for no_effect
 
-MOST_SERVERS = 10_000_000  # threads or connections per pod; each one is tracked
+MAX_SERVERS = 10_000_000  # threads or connections per pod; each one is tracked
 
 SUFFIXES = {  # Python name suffix -> unit; the YAML name omits the suffix
     "_bytes_per_s": "rate",
@@ -67,7 +67,7 @@ def spec(
 
 
 @cache
-def file_name(python_name: str, declared: str | None = None) -> str:
+def yaml_name(python_name: str, declared: str | None = None) -> str:
     """Return a field's YAML name: *declared* if set, otherwise camelCase without the unit suffix."""
     if declared:
         return declared
@@ -79,7 +79,7 @@ def file_name(python_name: str, declared: str | None = None) -> str:
 
 def python_names(cls: type) -> dict[str, str]:
     """Map the YAML names of the fields of the dataclass *cls* to their Python names."""
-    return {file_name(field.name, field.metadata["name"]): field.name for field in fields(cls)}
+    return {yaml_name(field.name, field.metadata["name"]): field.name for field in fields(cls)}
 
 
 def unit_of(python_name: str) -> str:

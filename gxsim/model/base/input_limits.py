@@ -4,10 +4,10 @@ import os
 
 OPTION = "GXSIM_LIMITS"  # an environment variable, so that it applies to every command and to Python callers
 _VALUE = os.environ.get(OPTION, "")
-TIMES = max(1, int(_VALUE)) if _VALUE.isdecimal() and len(_VALUE) < 10 else 1  # multiplies every limit
-RAISE = f"; set {OPTION}={10 * TIMES} in the environment to raise the limit tenfold"
+LIMIT_FACTOR = max(1, int(_VALUE)) if _VALUE.isdecimal() and len(_VALUE) < 10 else 1  # multiplies every limit
+RAISE_LIMIT_HINT = f"; set {OPTION}={10 * LIMIT_FACTOR} in the environment to raise the limit tenfold"
 
 
-def at_most(bound: int) -> str:
+def format_limit(bound: int) -> str:
     """Format the end of a size error: the *bound*, and how to raise it."""
-    return f"at most {bound:,}{RAISE}"
+    return f"at most {bound:,}{RAISE_LIMIT_HINT}"

@@ -9,15 +9,15 @@ NOT_MODELLED = "not modelled"  # a kind or field that gxsim does not simulate
 NO_EFFECT = "without effect"  # a field that is set but changes nothing
 ASSUMED = "assumed"  # a value that the input lacks: inferred, from the version table, or a default
 UNKNOWN = "unknown"  # a value that cannot be determined; the reason says how to supply it
-PLACED_ANEW = "pod placement is simulated"  # the reason of an assumption
+PLACEMENT_SIMULATED = "pod placement is simulated"  # the reason of an assumption
 CATEGORIES = (LEFT_OUT, NOT_MODELLED, NO_EFFECT, ASSUMED, UNKNOWN)
 
 
 # Topics of assumptions. Each answer lists the notes on the topics that it depends on.
-ABOUT_NODE_LOSS = "node loss"
+ABOUT_NODE_FAILURE = "node loss"
 ABOUT_PRESSURE = "pressure"  # memory or disks run short
 ABOUT_CONTROL_PLANE = "control plane"  # its nodes or processes fail
-ABOUT_SERVERS = "servers"  # control-plane nodes fail
+ABOUT_CONTROL_PLANE_NODES = "servers"  # control-plane nodes fail
 ABOUT_SERVICES = "services"  # which pods back a Service
 ABOUT_START_UPS = "start-ups"  # how long a new pod takes to become Ready
 ABOUT_PULLS = "image pulls"  # how long image pulls take
@@ -27,7 +27,7 @@ ABOUT_ETCD = "etcd"  # when its database is full
 ABOUT_USAGE = "usage"  # measured CPU and memory
 ABOUT_REQUESTS = "requests"  # the request rate on the Model's paths
 ABOUT_PATHS = "paths"  # defaults for missing paths, populations or stations
-ABOUT_PLAYING = "playing"  # how faults are simulated, in an answer that combines several scenarios
+ABOUT_SIMULATION = "playing"  # how faults are simulated, in an answer that combines several scenarios
 # Every answer about Service outages depends on these, whatever the cause.
 ABOUT_OUTAGES = (ABOUT_SERVICES, ABOUT_START_UPS, ABOUT_PULLS, ABOUT_ATTACHMENTS, ABOUT_USAGE)
 
@@ -84,6 +84,6 @@ class Note:
     rejection: str = ""
 
 
-def unknown_without(kind: str, subject: str, assumption: str, source: str = "") -> Note:
+def missing_kind_note(kind: str, subject: str, assumption: str, source: str = "") -> Note:
     """Build a note that *subject* is unknown because the input lacks *kind*. *assumption* is what is used instead."""
     return Note(category=UNKNOWN, subject=subject, reason=assumption, source=source, missing=(kind,))

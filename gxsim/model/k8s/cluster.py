@@ -7,15 +7,15 @@ from typing import Any
 from gxsim.model.base.notes import NOT_MODELLED, Note
 from gxsim.model.k8s.control_plane import Flag
 from gxsim.model.k8s.denial import Denial
-from gxsim.model.k8s.hpa import Autoscaler
+from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 from gxsim.model.k8s.job import COUNT, JobProgress, JobRules
-from gxsim.model.k8s.metrics import Measured
+from gxsim.model.k8s.metrics import MeasuredUsage
 from gxsim.model.k8s.names import NamespacedName
 from gxsim.model.k8s.network_policy import NetworkPolicy
 from gxsim.model.k8s.node import Node, Taint
 from gxsim.model.k8s.pod import ClaimTemplate, Container, OwnerReference, Pod, PodTemplate
 from gxsim.model.k8s.pod_security import NamespaceSecurity
-from gxsim.model.k8s.rbac import Written
+from gxsim.model.k8s.rbac import RawObject
 from gxsim.model.k8s.selectors import LabelSelector, NodeSelector
 from gxsim.model.k8s.webhook import Webhook
 
@@ -109,8 +109,8 @@ class CronSchedule:
 
 
 # Kinds whose controllers replace their pods.
-REPLACING_PODS = ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet", "DaemonSet")
-WITH_REPLICAS = ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet")
+POD_REPLACING_KINDS = ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet", "DaemonSet")
+SCALABLE_KINDS = ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -231,7 +231,7 @@ class Workload(NamespacedName):
 
 
 WEB_PORTS = (80, 443)
-NOT_FOR_USERS = ("metrics", "webhook")  # substrings of port names
+INTERNAL_PORT_WORDS = ("metrics", "webhook")  # substrings of port names
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -242,9 +242,9 @@ class ServicePort:
     protocol: str = "TCP"
 
     @property
-    def is_for_users(self) -> bool:
+    def is_user_facing(self) -> bool:
         """True unless the port's name suggests that Prometheus or the API server calls it."""
-        return not any(word in self.name for word in NOT_FOR_USERS)
+        return not any(word in self.name for word in INTERNAL_PORT_WORDS)
 
     def is_port_of(self, template: PodTemplate) -> bool:
         """Return True if pods of *template* have the target port. A number always matches; a name must be declared.
@@ -284,7 +284,7 @@ class Service(NamespacedName):
     live: "Service | None" = None
     source: str = ""
 
-    def beside(self, live: "Service") -> "Service":
+    def as_update_of(self, live: "Service") -> "Service":
         """Return this Service with ``live`` set to its previous version, or to None if both reach the same pods."""
         if live is self and self.live is None:
             return self
@@ -295,18 +295,18 @@ class Service(NamespacedName):
     def _targets(self) -> set[tuple[Any, str]]:
         return {(port.target_port, port.protocol) for port in self.ports}
 
-    def container_in(self, template: PodTemplate) -> Container:
+    def serving_container(self, template: PodTemplate) -> Container:
         """Return the container of *template* that most likely serves this Service's requests."""
-        return self.containers_in(template)[0]
+        return self.serving_containers(template)[0]
 
-    def containers_in(self, template: PodTemplate) -> list[Container]:
+    def serving_containers(self, template: PodTemplate) -> list[Container]:
         """Return the containers of *template* that may serve this Service, most likely first.
 
         Candidates declare a called port, or any port of the Service if no called port is known.
         """
         called = [port for port in self.ports if port.port in self.called_ports or port.name in self.called_ports]
-        ports = sorted(called or self.ports, key=lambda port: (not port.is_for_users, port.port not in WEB_PORTS))
-        owners = [template.container_with(port.target_port) for port in ports] or [None]
+        ports = sorted(called or self.ports, key=lambda port: (not port.is_user_facing, port.port not in WEB_PORTS))
+        owners = [template.container_with_port(port.target_port) for port in ports] or [None]
         fallback = sorted(template.containers, key=lambda container: container.is_observer)
         by_name = {container.name: container for owner in owners for container in ([owner] if owner else fallback)}
         return list(by_name.values()) or [Container(name="")]
@@ -431,7 +431,7 @@ ADMITTING_KINDS = frozenset(
 )
 CONFIGURING_KINDS = frozenset({"ConfigMap", "Secret"})
 Configurations = Mapping[tuple[str, str, str], Mapping[str, Any]]  # by kind, namespace and name
-RUNNING_KINDS = frozenset({"Pod", *REPLACING_PODS})  # a snapshot of running workloads has at least one of these
+RUNNING_KINDS = frozenset({"Pod", *POD_REPLACING_KINDS})  # a snapshot of running workloads has at least one of these
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -505,7 +505,7 @@ class Cluster:
     csi_storage_capacities: tuple[CSIStorageCapacity, ...] = ()
     disruption_budgets: tuple[PodDisruptionBudget, ...] = ()
     priority_classes: tuple[PriorityClass, ...] = ()
-    autoscalers: tuple[Autoscaler, ...] = ()
+    autoscalers: tuple[HorizontalPodAutoscaler, ...] = ()
     network_policies: tuple[NetworkPolicy, ...] = ()
     quotas: tuple[Mapping[str, Any], ...] = ()
     limit_ranges: tuple[Mapping[str, Any], ...] = ()
@@ -522,11 +522,11 @@ class Cluster:
     exported_namespaces: frozenset[str] = frozenset()
     has_all_pods: bool = False
     later_manifests: Mapping[str, "Cluster"] = field(default_factory=dict)
-    measured: Measured = field(default_factory=Measured)
+    measured: MeasuredUsage = field(default_factory=MeasuredUsage)
     new_taints: Mapping[str, tuple[Taint, ...]] = field(default_factory=dict)
     runtime_classes: frozenset[str] | None = None
     configurations: Configurations = field(default_factory=dict, compare=False)
-    access_objects: tuple[Written, ...] = field(default=(), compare=False)
+    access_objects: tuple[RawObject, ...] = field(default=(), compare=False)
     accounts: frozenset[tuple[str, str]] = frozenset()
     whole_lists: frozenset[tuple[str, str]] = frozenset()
     with_standby: frozenset[str] = frozenset()
@@ -551,7 +551,7 @@ class Cluster:
             return True
         return bool(self.applied_kinds & (PLACING_KINDS | ADMITTING_KINDS | CONFIGURING_KINDS | {"Pod"}))
 
-    def beside(self, services: Iterable[Service], nodes: Iterable[Node]) -> "Cluster":
+    def as_update_of(self, services: Iterable[Service], nodes: Iterable[Node]) -> "Cluster":
         """Return the cluster with ``live`` Services and ``new_taints``, given the old *services* and *nodes*."""
         live = {(service.namespace, service.name): service for service in services}
         old_taints = {node.name: node.taints for node in nodes}
@@ -562,11 +562,11 @@ class Cluster:
         }
         return replace(
             self,
-            services=tuple(new.beside(live.get((new.namespace, new.name), new)) for new in self.services),
+            services=tuple(new.as_update_of(live.get((new.namespace, new.name), new)) for new in self.services),
             new_taints={name: new for name, new in taints.items() if new},
         )
 
-    def webhooks_of(self, services: Collection[str]) -> list[Webhook]:
+    def webhooks_calling(self, services: Collection[str]) -> list[Webhook]:
         """Return the webhooks that call any of *services*, given as ``namespace/name``."""
         return [webhook for webhook in self.webhooks if webhook.service in services]
 
@@ -588,11 +588,11 @@ class Cluster:
             return True
         return bool(self.exported_kinds & RUNNING_KINDS) and kind not in self.exported_kinds
 
-    def lists(self, kind: str, namespace: str = "") -> bool:
+    def has_exported(self, kind: str, namespace: str = "") -> bool:
         """Return True if the snapshot covers *kind*, in *namespace* if given, so absent objects do not exist."""
         return kind in self.exported_kinds and not self.lacks(kind, namespace)
 
-    def lacking(self, *kinds: str, namespace: str = "") -> tuple[str, ...]:
+    def missing_kinds(self, *kinds: str, namespace: str = "") -> tuple[str, ...]:
         """Return those of *kinds* that the snapshot lacks, for the ``missing`` field of a Note."""
         return tuple(kind for kind in kinds if self.lacks(kind, namespace))
 

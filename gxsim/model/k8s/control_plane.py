@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 from zoneinfo import ZoneInfo
 
-from gxsim.model.base.fields import file_name, spec
+from gxsim.model.base.fields import spec, yaml_name
 
 Duration = float | tuple[float, float]  # fixed, or a (minimum, maximum) range
 
@@ -365,7 +365,7 @@ class PodTiming:
     def __post_init__(self) -> None:
         for name, (min_s, max_s) in self.ranges_s.items():
             if not 0 <= min_s <= max_s < math.inf:
-                raise ValueError(f"{file_name(name)}: the range must list the shorter time first")
+                raise ValueError(f"{yaml_name(name)}: the range must list the shorter time first")
 
     @property
     def ranges_s(self) -> dict[str, tuple[float, float]]:

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 QUOTA_EXCEEDED = "quota exceeded"  # a ResourceQuota has too little left
-QUOTA_UNSTATED = "quota unstated"  # a ResourceQuota limits a resource that a container does not specify
+QUOTA_UNSPECIFIED = "quota unstated"  # a ResourceQuota limits a resource that a container does not specify
 LIMIT_RANGE = "LimitRange"
 POD_SECURITY = "Pod Security"  # the level that the namespace enforces
 INVALID = "invalid"  # validation failed after admission changed the object

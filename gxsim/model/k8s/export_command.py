@@ -9,7 +9,7 @@ from gxsim.model.k8s.rbac import RBAC_KINDS
 from gxsim.model.k8s.webhook import MUTATING, VALIDATING, WEBHOOK_KINDS
 
 NODE_LEASES = "kube-node-lease"  # the namespace of the node Leases
-EVERY = "*"  # all namespaces: such objects are in their driver's namespace, not that of the pods
+ALL_NAMESPACES = "*"  # all namespaces: such objects are in their driver's namespace, not that of the pods
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,7 +96,7 @@ EXPORTED_KINDS = (
         "CSIStorageCapacity",
         "csistoragecapacities",
         "drivers that track capacity, such as TopoLVM, may provision a volume on a full node",
-        namespace=EVERY,
+        namespace=ALL_NAMESPACES,
     ),
     ExportedKind("ResourceQuota", "quota", "no quota rejects new pods or objects"),
     ExportedKind(
@@ -133,12 +133,12 @@ EXPORTED_KINDS = (
         fields="reason=FailedCreate",
     ),
 )
-_WITHOUT_NAMESPACE = frozenset(
+_CLUSTER_SCOPED = frozenset(
     {"Node", "Namespace", "PersistentVolume", "StorageClass", "CSINode", "CSIDriver", "PriorityClass", "RuntimeClass"}
 ).union(WEBHOOK_KINDS, ["IngressClass", "ClusterRole", "ClusterRoleBinding"])
 # Kinds whose objects are in the same namespace as the pods that they affect.
-BESIDE_PODS = frozenset(
-    kind.name for kind in EXPORTED_KINDS if not kind.namespace and kind.name not in _WITHOUT_NAMESPACE
+POD_NAMESPACE_KINDS = frozenset(
+    kind.name for kind in EXPORTED_KINDS if not kind.namespace and kind.name not in _CLUSTER_SCOPED
 )
 # The kinds that are needed next once a kind is present, so that one command can fetch them all.
 NEEDED_WITH = {

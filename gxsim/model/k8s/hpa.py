@@ -9,7 +9,7 @@ RESOURCE_SOURCES = ("Resource", "ContainerResource")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Metric:
+class HpaMetric:
     """An entry of ``spec.metrics``. ``source`` is its ``type``.
 
     ``target`` is a percentage of requests for Utilization, and in thousandths otherwise. ``described_kind`` is the kind
@@ -29,12 +29,12 @@ class Metric:
         return self.source in RESOURCE_SOURCES and self.name == "cpu"
 
     @property
-    def is_of_pods(self) -> bool:
+    def is_per_pod(self) -> bool:
         """True if each pod has its own value."""
         return self.source in (*RESOURCE_SOURCES, "Pods")
 
     @property
-    def wording(self) -> str:
+    def event_name(self) -> str:
         """The metric's name in Events (computeStatusFor… in kubernetes pkg/controller/podautoscaler/horizontal.go)."""
         if self.target_type == UTILIZATION:
             return f"{self.name} {'container ' if self.container else ''}resource utilization (percentage of request)"
@@ -79,7 +79,7 @@ class Behavior:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Autoscaler:
+class HorizontalPodAutoscaler:
     """An HPA. ``target`` is the kind, namespace and name of its workload.
 
     ``applied`` is True if it comes from a manifest and not only from the snapshot. ``metrics`` is empty if the input
@@ -88,10 +88,10 @@ class Autoscaler:
 
     name: str
     target: tuple[str, str, str]
-    least: int
-    most: int
+    min_replicas: int
+    max_replicas: int
     applied: bool
-    metrics: tuple[Metric, ...] = ()
+    metrics: tuple[HpaMetric, ...] = ()
     behavior: Behavior | None = None
     owner: OwnerReference | None = field(default=None, compare=False)  # such as a KEDA ScaledObject
     source: str = field(default="", compare=False)
@@ -107,6 +107,6 @@ class Autoscaler:
         The load is unchanged, so the HPA returns to the previous count within its bounds. It leaves a workload with 0
         replicas alone (reconcileAutoscaler in kubernetes pkg/controller/podautoscaler/horizontal.go).
         """
-        if manifest == 0 and self.least != 0:
+        if manifest == 0 and self.min_replicas != 0:
             return 0
-        return min(max(live or manifest, self.least), self.most)
+        return min(max(live or manifest, self.min_replicas), self.max_replicas)

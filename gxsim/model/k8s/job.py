@@ -69,7 +69,7 @@ class JobProgress:
     end: JobEnd | None = None
 
 
-def index_ranges(text: str) -> tuple[range, ...]:
+def parse_index_ranges(text: str) -> tuple[range, ...]:
     """Parse indexes such as ``1,3-5``. Invalid parts are skipped, as in parseIndexesFromString."""
     ends = (part.split("-") for part in text.split(","))
     return tuple(range(int(end[0]), int(end[-1]) + 1) for end in ends if all(map(str.isdecimal, end)))

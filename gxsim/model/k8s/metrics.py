@@ -9,7 +9,7 @@ GROUP = "metrics.k8s.io"
 POD_METRICS, NODE_METRICS = "PodMetrics", "NodeMetrics"
 MEASURED = "measured"  # prefix of each measured entry's source
 TAKE_USAGE = "gxsim snapshot records it from kubectl top"
-LEAST_MOMENTS = 20  # samples needed for a 95th percentile
+MIN_P95_SAMPLES = 20  # samples needed for a 95th percentile
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -40,7 +40,7 @@ class HostUsage:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Measured:
+class MeasuredUsage:
     """Measured usage of ``pods`` and mean usage of ``workloads``, by ``namespace/name``, and of ``hosts``, by node.
 
     Each entry's ``source`` says when it was measured. The remaining fields are keyed by workload: ``containers`` has

@@ -36,7 +36,7 @@ K3S_SERVER = re.compile(r'\[\s*"server"')
 K3S_OTHER_PLUGIN = re.compile(r'"--flannel-backend(=|",\s*")none"')
 
 
-def plugin_of(image: str) -> str:
+def detect_cni_plugin(image: str) -> str:
     """Return the CNI plugin or policy agent that the path of *image* names, or ""."""
     path = image.partition("@")[0].rpartition(":")[0] if ":" in image.rpartition("/")[2].partition("@")[0] else image
     words = f"-{re.sub(r'[^a-z0-9]+', '-', path)}-"

@@ -11,7 +11,7 @@ LAST_PORT = 65_535
 ACCEPT, DENY, PASS = "Accept", "Deny", "Pass"
 # In evaluation order: Tier in kubernetes-sigs/network-policy-api apis/v1alpha2.
 ADMIN, NAMESPACED, BASELINE = "Admin", "NetworkPolicy", "Baseline"
-OF_PLUGIN = "plugin"  # pseudo-tier for the policies of CNI plugins such as Cilium and Calico, whose rules are not read
+CNI_TIER = "plugin"  # pseudo-tier for the policies of CNI plugins such as Cilium and Calico, whose rules are not read
 GROUP = "policy.networking.k8s.io"
 CLUSTER_KINDS = ("ClusterNetworkPolicy", "AdminNetworkPolicy", "BaselineAdminNetworkPolicy")  # in GROUP
 
@@ -107,4 +107,4 @@ class NetworkPolicy(NamespacedName):
             return False
         if self.tier in (ADMIN, BASELINE):
             return any(rule.action == DENY for rule in rules)
-        return self.tier == OF_PLUGIN or not any(rule.peers is None and not rule.ports for rule in rules)
+        return self.tier == CNI_TIER or not any(rule.peers is None and not rule.ports for rule in rules)

@@ -31,7 +31,7 @@ def _reasons(spec: Object) -> Iterator[tuple[str, str]]:
             yield "", message
 
 
-def idle_liveness_probes(spec: Object) -> list[str]:
+def find_broken_liveness_probes(spec: Object) -> list[str]:
     """Describe each liveness probe in *spec* that names an undeclared port. Such a probe never restarts anything."""
     return [
         why for container in spec.get("containers") or () for why in _probes_without_port(container, "livenessProbe")

@@ -74,7 +74,7 @@ class Node:
         return any(self.labels.get(key) == "true" for key in SPOT)
 
     @property
-    def goes_with_instance(self) -> bool:
+    def is_deleted_with_instance(self) -> bool:
         """True if a cloud controller manager deletes the Node once its instance is gone."""
         cloud, separator, _ = self.provider_id.partition("://")
         return bool(separator) and cloud not in WITHOUT_CLOUD
@@ -85,16 +85,16 @@ def zone_of(node: Node) -> str:
     return next((node.labels[key] for key in ZONE_LABELS if key in node.labels), "")
 
 
-def labels_of_twin(labels: Mapping[str, str], original: str, name: str) -> dict[str, str]:
+def labels_for_clone(labels: Mapping[str, str], original: str, name: str) -> dict[str, str]:
     """Copy the *labels* of the node *original* for its clone *name*, updating those that hold the node's name."""
     old_names = {original, labels.get(HOSTNAME)}
     return {
-        **{key: name if value in old_names and _names_node(key) else value for key, value in labels.items()},
+        **{key: name if value in old_names and _is_per_node_label(key) else value for key, value in labels.items()},
         HOSTNAME: name,
     }
 
 
-def _names_node(key: str) -> bool:
+def _is_per_node_label(key: str) -> bool:
     """Return True for keys such as ``topology.topolvm.io/node``. The value is not enough: a zone may share the name."""
     return key.lower().endswith(("node", "nodename", "nodeid", "host", "hostname"))
 

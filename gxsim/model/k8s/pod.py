@@ -11,8 +11,8 @@ from gxsim.model.k8s.selectors import LabelSelector, NodeSelector, NodeSelectorT
 
 # Annotation of pods whose requests a VerticalPodAutoscaler set (kubernetes/autoscaler, its admission controller).
 VPA_UPDATES = "vpaUpdates"
-SAVED_NEEDS = "gxsim/needs"  # annotation in which gxsim snapshot keeps the Services that dropped settings named
-UNCONFIGURED = "CreateContainerConfigError"  # pkg/kubelet/kuberuntime/kuberuntime_container.go
+SAVED_DEPENDENCIES = "gxsim/needs"  # annotation in which gxsim snapshot keeps the Services that dropped settings named
+CONFIG_ERROR = "CreateContainerConfigError"  # pkg/kubelet/kuberuntime/kuberuntime_container.go
 BACK_OFF = "CrashLoopBackOff"
 STARTING = ("ContainerCreating", "PodInitializing")  # transient waiting reasons of containers
 NODE_CONDITIONS = "node.kubernetes.io/"  # prefix of the taints for node conditions
@@ -129,7 +129,7 @@ class PreStop:
 
 
 # Heuristic: words in the name or image of a sidecar that only observes the application and serves no requests.
-OBSERVERS = frozenset(
+OBSERVER_WORDS = frozenset(
     ("exporter", "metrics", "log", "logs", "logger", "fluent", "fluentd", "promtail", "filebeat", "reloader")
 )
 
@@ -166,13 +166,13 @@ class Container:
     @property
     def is_observer(self) -> bool:
         """True if its name or image suggests a metrics exporter, log shipper or config reloader."""
-        return not OBSERVERS.isdisjoint(f"{self.name}-{self.image_name}".replace("_", "-").split("-"))
+        return not OBSERVER_WORDS.isdisjoint(f"{self.name}-{self.image_name}".replace("_", "-").split("-"))
 
-    def is_in(self, other: "Container") -> bool:
+    def is_subset_of(self, other: "Container") -> bool:
         """Return True if *other* has this container's image and all of its requests and limits."""
-        return self.image == other.image and self.is_sized_as(other)
+        return self.image == other.image and self.has_resources_in(other)
 
-    def is_sized_as(self, other: "Container") -> bool:
+    def has_resources_in(self, other: "Container") -> bool:
         """Return True if *other* has all of this container's requests and limits, with equal values."""
         return self.requests.items() <= other.requests.items() and self.limits.items() <= other.limits.items()
 
@@ -270,7 +270,7 @@ class PodTemplate:
     unconfigured: str = ""
     saved_needs: str = field(default="", repr=False)  # the SAVED_DEPENDENCIES annotation of its workload
 
-    def of_pod(self, name: str) -> "PodTemplate":
+    def for_pod(self, name: str) -> "PodTemplate":
         """Return this template with the PVC names that the pod *name* gets for its ephemeral volumes.
 
         Source: VolumeClaimName in k8s.io/component-helpers storage/ephemeral/ephemeral.go.
@@ -278,10 +278,10 @@ class PodTemplate:
         if not self.ephemeral_volumes:
             return self
         ephemeral = tuple(f"{name}-{volume.name}" for volume in self.ephemeral_volumes)
-        claims = (*self.lasting_claims, *ephemeral)
+        claims = (*self.persistent_claims, *ephemeral)
         return self if claims == self.claims else replace(self, claims=claims, ephemeral_claims=ephemeral)
 
-    def container_with(self, port: int | str) -> Container | None:
+    def container_with_port(self, port: int | str) -> Container | None:
         """Return the container that declares the *port* with this number or name, or None."""
         declared = (self.manifest.get("spec") or {}).get("containers") or ()
         for container, fields in zip(self.containers, declared, strict=False):
@@ -290,7 +290,7 @@ class PodTemplate:
         return None
 
     @property
-    def lasting_claims(self) -> tuple[str, ...]:
+    def persistent_claims(self) -> tuple[str, ...]:
         """The names of the PVCs that outlive the pod, which its replacement also mounts."""
         ephemeral = self.ephemeral_claims
         return tuple(name for name in self.claims if name not in ephemeral) if ephemeral else self.claims
@@ -301,11 +301,11 @@ class PodTemplate:
         return [f"{self.namespace}/{name}" for name in self.claims] if self.claims else []
 
     @property
-    def lasting_claim_keys(self) -> list[str]:
+    def persistent_claim_keys(self) -> list[str]:
         """The ``namespace/name`` of each PVC that outlives the pod."""
-        return [f"{self.namespace}/{name}" for name in self.lasting_claims] if self.claims else []
+        return [f"{self.namespace}/{name}" for name in self.persistent_claims] if self.claims else []
 
-    def makes(self, other: "PodTemplate") -> bool:
+    def could_create(self, other: "PodTemplate") -> bool:
         """Return True if *other* could be a pod of this template, given that admission only adds fields.
 
         This compares container images and resources, the node selector and pod anti-affinity.
@@ -313,14 +313,14 @@ class PodTemplate:
         containers = {container.name: container for container in other.containers}
         return (
             all(
-                container.name in containers and container.is_in(containers[container.name])
+                container.name in containers and container.is_subset_of(containers[container.name])
                 for container in self.containers
             )
             and self.node_selector.items() <= other.node_selector.items()
             and self.pod_anti_affinity == other.pod_anti_affinity
         )
 
-    def is_written_like(self, other: "PodTemplate") -> bool:
+    def is_same_revision(self, other: "PodTemplate") -> bool:
         """Return True if changing a workload's template to *other* would not start a rollout."""
         written = [
             (template.manifest.get("spec"), template.labels, template.annotations, template.refusal)
@@ -328,7 +328,7 @@ class PodTemplate:
         ]
         return written[0] == written[1]
 
-    def runs_like(self, other: "PodTemplate") -> bool:
+    def matches_running_pod(self, other: "PodTemplate") -> bool:
         """Return True if the running pod's template *other* has all of this one's containers and placement rules.
 
         Extra fields in *other* may come from admission. A webhook may also have changed the image registry, and a
@@ -347,7 +347,7 @@ class PodTemplate:
         configured = {toleration for toleration in self.tolerations if toleration.toleration_s != DEFAULT_TOLERATION_S}
         return (
             all(
-                running and container.has_image_of(running) and (resized or container.is_sized_as(running))
+                running and container.has_image_of(running) and (resized or container.has_resources_in(running))
                 for container, running in pairs
             )
             and self.node_selector.items() <= other.node_selector.items()
@@ -360,7 +360,7 @@ class PodTemplate:
             and self.host_network == other.host_network
         )
 
-    def additions(self, other: "PodTemplate") -> tuple[str, ...]:
+    def added_placement_fields(self, other: "PodTemplate") -> tuple[str, ...]:
         """Return the names of the placement fields in which the pod template *other* goes beyond this one."""
         tolerations = {toleration for toleration in other.tolerations if not toleration.key.startswith(NODE_CONDITIONS)}
         added = {

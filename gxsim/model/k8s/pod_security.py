@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 Key = tuple[str, str, str]  # kind, namespace, name
-Repair = tuple[str, str, str]  # check, field and violating value that a mutating webhook replaces
+WebhookMutation = tuple[str, str, str]  # check, field and violating value that a mutating webhook replaces
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -18,7 +18,7 @@ class WorkloadSecurity:
 
     labels: Mapping[str, str]
     prefix: str
-    repairs: frozenset[Repair] | None = None
+    repairs: frozenset[WebhookMutation] | None = None
     lines: Mapping[str, str] = field(default_factory=dict, compare=False)
     source: str = field(default="", compare=False)
 
@@ -33,9 +33,9 @@ class NamespaceSecurity:
     """
 
     server_minor: int | None = None
-    is_judged: bool = True
+    is_enforced: bool = True
     exempt_classes: frozenset[str] = frozenset()
-    repairs: frozenset[Repair] = frozenset()
+    repairs: frozenset[WebhookMutation] = frozenset()
     workloads: Mapping[Key, WorkloadSecurity] = field(default_factory=dict)
 
     def workload(self, key: Key | None, labels: Mapping[str, str]) -> WorkloadSecurity | None:

@@ -26,7 +26,7 @@ NODE_PREFIX = "system:node:"
 Key = tuple[str, str, str]  # kind, namespace and name
 
 
-class Lines(Protocol):
+class SourceLocator(Protocol):
     """Locates an object and its fields in a file."""
 
     @property
@@ -37,11 +37,11 @@ class Lines(Protocol):
         """Return the ``file:line`` of the field at *path*."""
 
 
-Written = tuple[Mapping[str, Any], Lines]  # an unparsed API object with its location
+RawObject = tuple[Mapping[str, Any], SourceLocator]  # an unparsed API object with its location
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Request:
+class AccessRequest:
     """A request to the API server: a ``verb`` on a resource, or on a non-resource ``url``.
 
     An empty ``namespace`` means all namespaces, or a cluster-scoped resource.
@@ -67,7 +67,7 @@ class Request:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Rule:
+class RbacRule:
     """One rule of a role. Rules with the same text are equal.
 
     It is defined as ``rules[index]`` of ``role``, which may differ from the role that aggregates it.
@@ -80,14 +80,14 @@ class Rule:
     urls: tuple[str, ...] = ()
     role: str = field(default="", compare=False)
     index: int = field(default=0, compare=False)
-    lines: Lines | None = field(default=None, compare=False, repr=False)
+    lines: SourceLocator | None = field(default=None, compare=False, repr=False)
 
     @property
     def source(self) -> str:
         """The ``file:line`` of the rule, looked up on demand."""
         return self.lines.at(("rules", self.index)) if self.lines else BUILT_IN
 
-    def allows(self, request: Request) -> bool:
+    def allows(self, request: AccessRequest) -> bool:
         """Return True if the rule matches *request*, ignoring the namespace.
 
         Source: kubernetes pkg/apis/rbac/v1/evaluation_helpers.go.
@@ -119,7 +119,7 @@ class Rule:
 
 
 @dataclass(frozen=True, slots=True, order=True)
-class Subject(NamespacedName):
+class RbacSubject(NamespacedName):
     """A User, Group or ServiceAccount. Only a ServiceAccount has a namespace."""
 
     kind: str
@@ -143,7 +143,7 @@ class Subject(NamespacedName):
             accounts = (ACCOUNTS,) if self.name.startswith(f"{ACCOUNTS}:") else ()
             implied = () if self.name in (AUTHENTICATED, UNAUTHENTICATED) else (AUTHENTICATED,)
             return (self.name, *accounts, *implied)
-        if namespace := subject_of_user(self.user).namespace:
+        if namespace := parse_user_name(self.user).namespace:
             return (ACCOUNTS, f"{ACCOUNTS}:{namespace}", AUTHENTICATED)
         return (UNAUTHENTICATED if self.name == ANONYMOUS else AUTHENTICATED,)
 
@@ -151,16 +151,16 @@ class Subject(NamespacedName):
         return f"{self.kind} {self.key}"
 
 
-def subject_of_user(user: str) -> Subject:
+def parse_user_name(user: str) -> RbacSubject:
     """Return the ServiceAccount that authenticates as *user*, or else the User with that name."""
     namespace, _, name = user.removeprefix(ACCOUNT_PREFIX).partition(":")
     if user.startswith(ACCOUNT_PREFIX) and namespace and name and ":" not in name:
-        return Subject(ACCOUNT, name, namespace)
-    return Subject(USER, user)
+        return RbacSubject(ACCOUNT, name, namespace)
+    return RbacSubject(USER, user)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Named(NamespacedName):
+class RbacObject(NamespacedName):
     """The common fields of roles and bindings. ``is_live`` is True if an API server returned the object."""
 
     kind: str
@@ -178,21 +178,21 @@ class Named(NamespacedName):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Role(Named):
+class Role(RbacObject):
     """A Role or ClusterRole. ``aggregates`` selects the ClusterRoles whose rules replace its own."""
 
-    rules: tuple[Rule, ...] = ()
+    rules: tuple[RbacRule, ...] = ()
     labels: Mapping[str, str] = field(default_factory=dict, hash=False)
     aggregates: tuple[LabelSelector, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Binding(Named):
+class Binding(RbacObject):
     """A RoleBinding, which applies in its namespace, or a ClusterRoleBinding, which applies everywhere."""
 
     role_kind: str
     role_name: str
-    subjects: tuple[Subject, ...] = ()
+    subjects: tuple[RbacSubject, ...] = ()
 
     @property
     def role_key(self) -> Key:

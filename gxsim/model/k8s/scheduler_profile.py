@@ -26,7 +26,7 @@ class ScoringStrategy:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Profile:
+class SchedulerProfile:
     """A kube-scheduler profile. The defaults are those of v1.34.
 
     ``filters`` lists plugins in execution order and ``scores`` maps plugins to weights. None means every plugin in
@@ -54,7 +54,7 @@ class Profile:
     storage_capacity_scoring: bool = False
     scores_change_of_balance: bool = False
 
-    def of(self, control_plane: ControlPlane) -> "Profile":
+    def with_version_settings(self, control_plane: ControlPlane) -> "SchedulerProfile":
         """Return this profile with the version-dependent settings of *control_plane*."""
         return replace(
             self,
@@ -63,4 +63,4 @@ class Profile:
         )
 
 
-DEFAULT_PROFILE = Profile()
+DEFAULT_PROFILE = SchedulerProfile()

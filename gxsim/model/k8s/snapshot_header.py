@@ -19,7 +19,7 @@ UNKNOWN_KIND = "the server does not know them"  # so the cluster has none
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Origin:
+class SnapshotHeader:
     """A snapshot's ``time`` (RFC 3339, UTC), kubectl ``context``, and ``cluster``, which is the uid of kube-system.
 
     Unknown values are empty, and an empty ``namespace`` means all. ``kinds`` were listed, even if they had no objects.

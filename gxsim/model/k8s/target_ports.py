@@ -22,25 +22,25 @@ class UndeclaredPort(NamedTuple):
     declared: tuple[str, ...]
 
     @property
-    def what(self) -> str:
+    def problem(self) -> str:
         """The problem, worded to follow the Service's name."""
         declared = listed(self.declared, 4)
-        return f"targets port {port_text(self.port.target_port, self.port.protocol)}, but its pods declare {declared}"
+        return f"targets port {format_port(self.port.target_port, self.port.protocol)}, but its pods declare {declared}"
 
 
-def port_text(number: int | str, protocol: str) -> str:
+def format_port(number: int | str, protocol: str) -> str:
     """Format a port as ``8080``, or as ``8080/UDP`` if the protocol is not TCP."""
     return str(number) if protocol == TCP else f"{number}/{protocol}"
 
 
-def declares(template: PodTemplate, port: ServicePort) -> bool:
+def has_target_port(template: PodTemplate, port: ServicePort) -> bool:
     """Return True if a container of *template* declares the target of *port*, by number or name, with its protocol."""
     ports = (entry for container in _containers(template) for entry in container.get("ports") or ())
     matching = (entry for entry in ports if port.target_port in (entry.get("containerPort"), entry.get("name")))
     return any((entry.get("protocol") or TCP) == port.protocol for entry in matching)
 
 
-def undeclared_ports(service: Service, templates: Sequence[PodTemplate]) -> Iterator[UndeclaredPort]:
+def find_undeclared_ports(service: Service, templates: Sequence[PodTemplate]) -> Iterator[UndeclaredPort]:
     """Yield the numeric target ports of *service* that none of its selected *templates* declares or probes.
 
     Nothing is yielded if a serving container declares no ports at all, or for a headless Service, whose clients connect
@@ -60,8 +60,8 @@ def undeclared_ports(service: Service, templates: Sequence[PodTemplate]) -> Iter
             yield UndeclaredPort(
                 position, port, tuple(f"{declared_number}/{protocol}" for declared_number, protocol in numbered)
             )
-        elif not any(_probes(container, number) for container in containers):
-            yield UndeclaredPort(position, port, tuple(port_text(*entry) for entry in numbered))
+        elif not any(_has_probe_on(container, number) for container in containers):
+            yield UndeclaredPort(position, port, tuple(format_port(*entry) for entry in numbered))
 
 
 def _containers(template: PodTemplate) -> list[Mapping[str, Any]]:
@@ -77,7 +77,7 @@ def _declares_ports(template: PodTemplate) -> bool:
     )
 
 
-def _probes(container: Mapping[str, Any], number: int) -> bool:
+def _has_probe_on(container: Mapping[str, Any], number: int) -> bool:
     probes = (container.get(name) or {} for name in PROBES)
     actions = (probe.get(kind) or {} for probe in probes for kind in ("httpGet", "tcpSocket", "grpc"))
     return any(action.get("port") == number for action in actions)

@@ -44,7 +44,7 @@ SYSTEMS: Mapping[str, StorageSystem] = {
 }
 
 
-def storage_system(volume: Volume) -> StorageSystem | None:
+def find_storage_system(volume: Volume) -> StorageSystem | None:
     """Return the system that replicates *volume* on the cluster's own disks, or None."""
     return next((system for end, system in SYSTEMS.items() if volume.csi_driver.endswith(end)), None)
 
@@ -52,7 +52,7 @@ def storage_system(volume: Volume) -> StorageSystem | None:
 REGION, ZONE = "topology.kubernetes.io/region", "topology.kubernetes.io/zone"
 
 
-class Driver(NamedTuple):
+class VolumeDriver(NamedTuple):
     """A driver. ``topology`` is the node label that confines a new volume, or "" if there is none.
 
     ``attaches`` is the ``attachRequired`` value that the driver is installed with.
@@ -63,47 +63,49 @@ class Driver(NamedTuple):
 
 
 LOCAL_PATH = "rancher.io/local-path"  # represents every provisioner of node-local volumes
-HAND_MADE = "kubernetes.io/no-provisioner"  # for statically provisioned volumes
+STATIC_PROVISIONER = "kubernetes.io/no-provisioner"  # for statically provisioned volumes
 UNKNOWN_DISKS = "a zonal disk provisioner"  # assumed if nothing is known about a class
 
 # Keyed by name suffix, because Rook and others prefix their namespace.
-DRIVERS: Mapping[str, Driver] = {
-    LOCAL_PATH: Driver(HOSTNAME, attaches=False),
-    UNKNOWN_DISKS: Driver(ZONE, attaches=True),
-    HAND_MADE: Driver(HOSTNAME, attaches=False),  # kubernetes.io/docs/concepts/storage/storage-classes: Local
-    "blob.csi.azure.com": Driver("", attaches=False),
-    "cephfs.csi.ceph.com": Driver("", attaches=False),
-    "cloudstorage.csi.storage.gke.io": Driver("", attaches=False),  # Cloud Storage FUSE
-    "cinder.csi.openstack.org": Driver(ZONE, attaches=True),
-    "csi.hetzner.cloud": Driver(REGION, attaches=True),
-    "csi.juicefs.com": Driver("", attaches=False),
-    "csi.vsphere.vmware.com": Driver(ZONE, attaches=True),
-    "disk.csi.azure.com": Driver(ZONE, attaches=True),
-    "dobs.csi.digitalocean.com": Driver(REGION, attaches=True),
-    "docker.io/hostpath": Driver(HOSTNAME, attaches=False),  # Docker Desktop
-    "driver.longhorn.io": Driver("", attaches=True),
-    "ebs.csi.aws.com": Driver(ZONE, attaches=True),
-    "efs.csi.aws.com": Driver("", attaches=False),
-    "file.csi.azure.com": Driver("", attaches=False),
-    "filestore.csi.storage.gke.io": Driver("", attaches=False),
-    "fsx.csi.aws.com": Driver("", attaches=False),
-    "kubernetes.io/aws-ebs": Driver(ZONE, attaches=True),
-    "kubernetes.io/azure-disk": Driver(ZONE, attaches=True),
-    "kubernetes.io/azure-file": Driver("", attaches=False),
-    "kubernetes.io/cinder": Driver(ZONE, attaches=True),
-    "kubernetes.io/gce-pd": Driver(ZONE, attaches=True),
-    "kubernetes.io/vsphere-volume": Driver(ZONE, attaches=True),
-    "local.csi.openebs.io": Driver(HOSTNAME, attaches=False),
-    "microk8s.io/hostpath": Driver(HOSTNAME, attaches=False),
-    "nfs-subdir-external-provisioner": Driver("", attaches=False),
-    "nfs.csi.k8s.io": Driver("", attaches=False),
-    "openebs.io/local": Driver(HOSTNAME, attaches=False),
-    "pd.csi.storage.gke.io": Driver(ZONE, attaches=True),
-    "rbd.csi.ceph.com": Driver("", attaches=True),
-    "s3.csi.aws.com": Driver("", attaches=False),
-    "smb.csi.k8s.io": Driver("", attaches=False),
-    "topolvm.io": Driver(HOSTNAME, attaches=True),
-    "zfs.csi.openebs.io": Driver(HOSTNAME, attaches=False),
+DRIVERS: Mapping[str, VolumeDriver] = {
+    LOCAL_PATH: VolumeDriver(HOSTNAME, attaches=False),
+    UNKNOWN_DISKS: VolumeDriver(ZONE, attaches=True),
+    STATIC_PROVISIONER: VolumeDriver(
+        HOSTNAME, attaches=False
+    ),  # kubernetes.io/docs/concepts/storage/storage-classes: Local
+    "blob.csi.azure.com": VolumeDriver("", attaches=False),
+    "cephfs.csi.ceph.com": VolumeDriver("", attaches=False),
+    "cloudstorage.csi.storage.gke.io": VolumeDriver("", attaches=False),  # Cloud Storage FUSE
+    "cinder.csi.openstack.org": VolumeDriver(ZONE, attaches=True),
+    "csi.hetzner.cloud": VolumeDriver(REGION, attaches=True),
+    "csi.juicefs.com": VolumeDriver("", attaches=False),
+    "csi.vsphere.vmware.com": VolumeDriver(ZONE, attaches=True),
+    "disk.csi.azure.com": VolumeDriver(ZONE, attaches=True),
+    "dobs.csi.digitalocean.com": VolumeDriver(REGION, attaches=True),
+    "docker.io/hostpath": VolumeDriver(HOSTNAME, attaches=False),  # Docker Desktop
+    "driver.longhorn.io": VolumeDriver("", attaches=True),
+    "ebs.csi.aws.com": VolumeDriver(ZONE, attaches=True),
+    "efs.csi.aws.com": VolumeDriver("", attaches=False),
+    "file.csi.azure.com": VolumeDriver("", attaches=False),
+    "filestore.csi.storage.gke.io": VolumeDriver("", attaches=False),
+    "fsx.csi.aws.com": VolumeDriver("", attaches=False),
+    "kubernetes.io/aws-ebs": VolumeDriver(ZONE, attaches=True),
+    "kubernetes.io/azure-disk": VolumeDriver(ZONE, attaches=True),
+    "kubernetes.io/azure-file": VolumeDriver("", attaches=False),
+    "kubernetes.io/cinder": VolumeDriver(ZONE, attaches=True),
+    "kubernetes.io/gce-pd": VolumeDriver(ZONE, attaches=True),
+    "kubernetes.io/vsphere-volume": VolumeDriver(ZONE, attaches=True),
+    "local.csi.openebs.io": VolumeDriver(HOSTNAME, attaches=False),
+    "microk8s.io/hostpath": VolumeDriver(HOSTNAME, attaches=False),
+    "nfs-subdir-external-provisioner": VolumeDriver("", attaches=False),
+    "nfs.csi.k8s.io": VolumeDriver("", attaches=False),
+    "openebs.io/local": VolumeDriver(HOSTNAME, attaches=False),
+    "pd.csi.storage.gke.io": VolumeDriver(ZONE, attaches=True),
+    "rbd.csi.ceph.com": VolumeDriver("", attaches=True),
+    "s3.csi.aws.com": VolumeDriver("", attaches=False),
+    "smb.csi.k8s.io": VolumeDriver("", attaches=False),
+    "topolvm.io": VolumeDriver(HOSTNAME, attaches=True),
+    "zfs.csi.openebs.io": VolumeDriver(HOSTNAME, attaches=False),
 }
 
 # The provisioners of the StorageClasses that distributions and drivers install, by class name.
@@ -133,7 +135,7 @@ ATTACHED_SOURCES = frozenset(
 
 
 @lru_cache(maxsize=256)
-def known_driver(name: str) -> Driver | None:
+def known_driver(name: str) -> VolumeDriver | None:
     """Return the built-in facts about the CSI driver or provisioner *name*, or None if it is unknown."""
     return next((driver for end, driver in DRIVERS.items() if name.endswith(end)), None)
 
@@ -183,14 +185,14 @@ def is_exclusive(volume: Volume | Claim) -> bool:
     return bool(volume.access_modes) and not {"ReadWriteMany", "ReadOnlyMany"} & set(volume.access_modes)
 
 
-def is_taken_to_attach(volume: Volume, declared: Collection[CSIDriver]) -> bool:
+def is_attachment_assumed(volume: Volume, declared: Collection[CSIDriver]) -> bool:
     """Return True for a single-node volume whose driver is neither *declared* nor known, so attaching is a guess."""
     name = volume.csi_driver
     unknown = bool(name) and name not in {driver.name for driver in declared} and known_driver(name) is None
     return unknown and is_exclusive(volume)
 
 
-def is_attached_first(volume: Volume, provisioner: str, declared: Collection[CSIDriver]) -> bool:
+def requires_attachment(volume: Volume, provisioner: str, declared: Collection[CSIDriver]) -> bool:
     """Return True if *volume* must be attached to a node before pods there can mount it.
 
     *provisioner* is that of its class, and decides for volumes that gxsim created. *declared* are the cluster's
@@ -198,10 +200,10 @@ def is_attached_first(volume: Volume, provisioner: str, declared: Collection[CSI
     """
     if volume.spec and not volume.csi_driver:  # a non-CSI source, such as nfs or hostPath
         return bool(ATTACHED_SOURCES & volume.spec.keys())
-    return attaches(volume.csi_driver or provisioner, declared, otherwise=bool(volume.csi_driver))
+    return driver_attaches(volume.csi_driver or provisioner, declared, otherwise=bool(volume.csi_driver))
 
 
-def attaches(name: str, declared: Collection[CSIDriver], *, otherwise: bool) -> bool:
+def driver_attaches(name: str, declared: Collection[CSIDriver], *, otherwise: bool) -> bool:
     """Return True if the driver or provisioner *name* attaches volumes, or *otherwise* if that is unknown."""
     configured = next((driver.attach_required for driver in declared if driver.name == name), None)
     if configured is not None:

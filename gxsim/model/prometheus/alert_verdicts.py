@@ -2,7 +2,18 @@
 
 VERDICTS = FIRES, WITHOUT_NEED, NEVER, UNKNOWN, ALWAYS = "fires", "without need", "never", "unknown", "always"
 # Ordered from closest to firing to farthest.
-CAUSES = ERROR, PENDING, FOR_TOO_LONG, VALUE, SERIES_ENDS, NO_MATCH, NO_SERIES, API_AWAY, PROMETHEUS_AWAY, FIRING = (
+CAUSES = (
+    ERROR,
+    PENDING,
+    FOR_TOO_LONG,
+    VALUE,
+    SERIES_ENDS,
+    NO_MATCH,
+    NO_SERIES,
+    API_SERVER_DOWN,
+    PROMETHEUS_DOWN,
+    FIRING,
+) = (
     "error",
     "still pending",
     "for too long",
@@ -15,4 +26,4 @@ CAUSES = ERROR, PENDING, FOR_TOO_LONG, VALUE, SERIES_ENDS, NO_MATCH, NO_SERIES, 
     "fires already",
 )
 # A rule that stays silent for one of these reasons misses the failure. With any other, it sees nothing wrong.
-MISSES = (ERROR, PENDING, FOR_TOO_LONG, SERIES_ENDS, API_AWAY, PROMETHEUS_AWAY)
+MISSES = (ERROR, PENDING, FOR_TOO_LONG, SERIES_ENDS, API_SERVER_DOWN, PROMETHEUS_DOWN)

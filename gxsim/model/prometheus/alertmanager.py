@@ -17,7 +17,7 @@ def all_match(matchers: Iterable[Matcher], labels: Mapping[str, str]) -> bool:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
-class Route:
+class AlertmanagerRoute:
     """A node of the routing tree, with inherited settings filled in. ``group_by`` None means ``...``, all labels.
 
     The defaults are DefaultRouteOpts in Alertmanager's dispatch/route.go.
@@ -32,13 +32,13 @@ class Route:
     repeat_interval_s: float = 4 * 3600.0
     mute_time_intervals: tuple[str, ...] = ()
     active_time_intervals: tuple[str, ...] = ()
-    routes: tuple[Route, ...] = ()
+    routes: tuple[AlertmanagerRoute, ...] = ()
 
-    def paths(self, labels: Mapping[str, str]) -> list[tuple[Route, ...]]:
+    def paths(self, labels: Mapping[str, str]) -> list[tuple[AlertmanagerRoute, ...]]:
         """Return the chain of routes from this one to each deepest route that matches an alert with *labels*."""
         if not all_match(self.matchers, labels):
             return []
-        below: list[tuple[Route, ...]] = []
+        below: list[tuple[AlertmanagerRoute, ...]] = []
         for child in self.routes:
             paths = child.paths(labels)
             below += paths
@@ -46,7 +46,7 @@ class Route:
                 break
         return [(self, *path) for path in below or [()]]
 
-    def walk(self) -> Iterator[Route]:
+    def walk(self) -> Iterator[AlertmanagerRoute]:
         """Yield this route and all of its descendants."""
         yield self
         for child in self.routes:
@@ -100,7 +100,7 @@ class Routing:
     without effect. ``lacks_root`` means that only the routes of AlertmanagerConfigs are known.
     """
 
-    route: Route
+    route: AlertmanagerRoute
     receivers: Mapping[str, tuple[Integration, ...]]
     inhibit_rules: tuple[InhibitRule, ...] = ()
     time_intervals: Mapping[str, tuple[TimeInterval, ...]] = field(default_factory=dict)

@@ -11,12 +11,12 @@ Labels = tuple[tuple[str, str], ...]  # sorted by name, without empty values
 ESCAPES = str.maketrans({"\\": "\\\\", '"': '\\"', "\n": "\\n"})  # for quoted label values
 
 
-def labels_of(mapping: Mapping[str, str]) -> Labels:
+def to_labels(mapping: Mapping[str, str]) -> Labels:
     """Convert *mapping* to sorted Labels. Labels with empty values are dropped."""
     return tuple(sorted(pair for pair in mapping.items() if pair[1]))
 
 
-def labels_text(labels: Labels) -> str:
+def format_series(labels: Labels) -> str:
     """Format *labels* as Prometheus does, such as ``up{job="cart"}``."""
     pairs = ", ".join(f'{name}="{value.translate(ESCAPES)}"' for name, value in labels if name != NAME)
     name = dict(labels).get(NAME, "")

@@ -15,7 +15,7 @@ from gxsim.model.prometheus.alertmanager import Routing
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
-class Rule:
+class PrometheusRule:
     """An alerting or recording rule. ``name`` is the alert or recorded series, and ``source`` its ``file:line``."""
 
     name: str
@@ -36,7 +36,7 @@ class RuleGroup:
     """
 
     name: str
-    rules: tuple[Rule, ...]
+    rules: tuple[PrometheusRule, ...]
     interval_s: float | None = None
     query_offset_s: float = 0.0
     limit: int = 0
@@ -114,7 +114,7 @@ class ScrapeConfig:
     relabelings: tuple[Relabeling, ...] = ()
     metric_relabelings: tuple[Relabeling, ...] = ()
     sample_limit: int = 0
-    unfollowed: str = ""
+    unsupported_setting: str = ""
     path_prefix: str = ""
     api_version: str = "v2"
     alert_relabelings: tuple[Relabeling, ...] = ()

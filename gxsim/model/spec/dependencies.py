@@ -3,12 +3,12 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from gxsim.model.base.fields import FOR_READERS, spec
+from gxsim.model.base.fields import INFORMATIONAL, spec
 
 ANSWER, DEGRADES, ASYNCHRONOUS = "answer", "degrades", "asynchronous"
 START, READY, ALIVE = "start", "ready", "alive"
-TELEMETRY, NO_NEED = "telemetry", "none"
-KINDS = (ANSWER, START, DEGRADES, ASYNCHRONOUS, READY, ALIVE, TELEMETRY, NO_NEED)
+TELEMETRY, NO_DEPENDENCY = "telemetry", "none"
+KINDS = (ANSWER, START, DEGRADES, ASYNCHRONOUS, READY, ALIVE, TELEMETRY, NO_DEPENDENCY)
 NOTHING = "nothing"  # declares that a workload has no other dependencies
 INFERRED = "inferred"
 PROJECTION = "Projection"  # the data that a ledger's projector has stored
@@ -41,7 +41,7 @@ class Need:
     group: str = spec("", doc="Name shared by entries of one workload that are alternatives to each other")
     enough: int = spec(1, doc="Number of entries in the group that must be available", ge=1)
     label: str = spec("", doc="Origin of the entry. With inferred, a failure only puts the workload at risk")
-    named: bool = spec(False, doc="Whether the manifests reference the Service", no_effect=FOR_READERS)
+    named: bool = spec(False, doc="Whether the manifests reference the Service", no_effect=INFORMATIONAL)
     source: str = spec("", doc="Where the dependency is documented")
 
     def __post_init__(self) -> None:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from difflib import get_close_matches
 
 from gxsim.model.base.fields import spec
-from gxsim.util.units import TwoMeanings, duration_s
+from gxsim.util.units import AmbiguousValueError, duration_s
 
 COMPARISONS = {
     "==": operator.eq,
@@ -129,9 +129,9 @@ MEASURES: dict[str, tuple[bool, str, str]] = {
         "peak percentage of a node's cpu or memory that is requested, or of its disk at the end",
     ),
 }
-OF_ALERTS = ("fires", "notified")
-OF_GROUPS = ("commit", "members")  # read from the consensus_groups table
-OF_SCRAPES = "targets_down"
+ALERT_METRICS = ("fires", "notified")
+CONSENSUS_METRICS = ("commit", "members")  # read from the consensus_groups table
+SCRAPE_METRIC = "targets_down"
 NEVER = "never"  # the delay of an event that does not happen
 WORDS = ("kept", "lost")
 EXAMPLES = {
@@ -175,7 +175,7 @@ class Expectation:
             measure=measure,
             argument=(argument or "").strip(),
             comparison=comparison,
-            value=_value(unit, value, measure),
+            value=_parse_value(unit, value, measure),
         )
 
     def holds(self, observed: float | str) -> bool:
@@ -191,7 +191,7 @@ class CitedExpectation:
     source: str = spec("", doc="Location and date of the record that supports the expectation")
 
 
-def _value(unit: str, text: str, measure: str) -> float | str:
+def _parse_value(unit: str, text: str, measure: str) -> float | str:
     if unit == "word":
         if text not in WORDS:
             raise ValueError(f"{measure!r} must be compared with {' or '.join(WORDS)}, got {text!r}")
@@ -202,7 +202,7 @@ def _value(unit: str, text: str, measure: str) -> float | str:
         if unit in ("duration", "delay"):
             return duration_s(text)
         return float(text.removesuffix("%") if unit == "percent" else text)
-    except TwoMeanings:
+    except AmbiguousValueError:
         raise
     except ValueError:
         raise ValueError(f"{measure!r} must be compared with {EXAMPLES[unit]}, got {text!r}") from None

@@ -11,7 +11,7 @@ DIRECTIONS = ("both", "to", "from")
 MODES = ("one", "all", "fixed", "fixed-percent", "random-max-percent")
 
 
-class Effect(Enum):
+class FaultEffect(Enum):
     """The effect of a kind of fault, for code that reads a Timeline."""
 
     STOPS_NODES = auto()

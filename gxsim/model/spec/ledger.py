@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from gxsim.model.base.fields import MOST_SERVERS, spec
+from gxsim.model.base.fields import MAX_SERVERS, spec
 
 MIB = 1024**2
 EVERY, STATIC, ELECTED = "every", "static", "elected"
@@ -23,7 +23,7 @@ class LedgerCosts:
         doc="Commands prepared concurrently. With waitsForCommit, also the limit on commands in flight. The "
         "default is an assumption",
         ge=1,
-        le=MOST_SERVERS,
+        le=MAX_SERVERS,
     )
     submit_s: float = spec(0.0075, doc="Submitter time per command. The default is an assumption", ge=0)
     endorse_s: float | None = spec(
@@ -34,7 +34,7 @@ class LedgerCosts:
         doc="Concurrent executions per organisation. Defaults to 8 if endorse is set, and otherwise depends on the "
         "peers' CPUs",
         ge=1,
-        le=MOST_SERVERS,
+        le=MAX_SERVERS,
     )
     order_s: float = spec(
         0.0003, doc="Time per transaction at the leading orderer. The default was measured at 500 tx/s", ge=0

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from functools import cached_property
 
-from gxsim.model.base.fields import FOR_READERS, spec
+from gxsim.model.base.fields import INFORMATIONAL, spec
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet, PodTiming
 from gxsim.model.k8s.metrics import HostUsage, Usage
 from gxsim.model.k8s.node import Node
@@ -15,12 +15,12 @@ from gxsim.model.spec.ledger import Ledger
 from gxsim.model.spec.request_paths import Callers, Path, Station
 from gxsim.model.spec.storage import Backup, Growth, HostGrowth, SampleStore, StorageStatement, Store
 from gxsim.model.spec.users import Dns, Edge, Population
-from gxsim.util.glob_patterns import Patterns
+from gxsim.util.glob_patterns import GlobPatterns
 
 ROLE = "node-role.kubernetes.io/"  # for these labels only the key matters
 # Sources: --heartbeat-interval in etcd, pkg/etcd/etcd.go in K3s, TickInterval in Fabric's configtx.yaml.
 HEARTBEATS_S = {"etcd": 0.1, "k3s": 0.5, "fabric": 0.5}
-LEAST_ETCD_TICKS = 5  # heartbeats per election timeout: Validate in etcd server/embed/config.go
+MIN_ETCD_TICKS = 5  # heartbeats per election timeout: Validate in etcd server/embed/config.go
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -28,7 +28,7 @@ class Region:
     """The geographic location of the nodes whose region label has this name."""
 
     name: str = spec(doc="Value of the nodes' region label")
-    place: str = spec("", doc="Name of the location", no_effect=FOR_READERS)
+    place: str = spec("", doc="Name of the location", no_effect=INFORMATIONAL)
     latitude: float = spec(doc="Latitude in degrees north", ge=-90, le=90)
     longitude: float = spec(doc="Longitude in degrees east", ge=-180, le=180)
     source: str = spec(doc="Source of these values")
@@ -62,13 +62,13 @@ class Network:
     source: str = spec(doc="Source of these values")
 
 
-def usage_of(usage: Sequence[Usage], namespace: str, workload: str) -> Usage | None:
+def find_usage(usage: Sequence[Usage], namespace: str, workload: str) -> Usage | None:
     """Return the first entry of *usage* that matches the workload, or None."""
     matching = (entry for entry in usage if entry.namespace == namespace and fnmatchcase(workload, entry.workload))
     return next(matching, None)
 
 
-def host_usage_of(host_usage: Sequence[HostUsage], labels: Mapping[str, str]) -> HostUsage | None:
+def find_host_usage(host_usage: Sequence[HostUsage], labels: Mapping[str, str]) -> HostUsage | None:
     """Return the first entry of *host_usage* that matches a node with *labels*, or None."""
     return next((entry for entry in host_usage if entry.node_selector.items() <= labels.items()), None)
 
@@ -122,7 +122,7 @@ class ConsensusGroup:
 
     def __post_init__(self) -> None:
         heartbeat_s = self.heartbeat_s or HEARTBEATS_S[self.protocol]
-        min_ticks = 2 if self.protocol == "fabric" else LEAST_ETCD_TICKS  # ElectionTick must exceed HeartbeatTick
+        min_ticks = 2 if self.protocol == "fabric" else MIN_ETCD_TICKS  # ElectionTick must exceed HeartbeatTick
         if self.election_timeout_s is not None and round(self.election_timeout_s / heartbeat_s, 6) < min_ticks:
             raise ValueError(
                 f"electionTimeout: {self.protocol} requires at least {min_ticks} heartbeats of {heartbeat_s:g}s, got "
@@ -296,14 +296,14 @@ class Model:
     kubelet: Kubelet = spec(doc="Kubelet settings and timings", factory=Kubelet)
     pod_timings: tuple[PodTiming, ...] = spec((), doc="Startup, run and shutdown times of pods")
 
-    def station_of(self, step: str) -> Station | None:
+    def find_station(self, step: str) -> Station | None:
         """Return the first station whose pattern matches the path step *step*, or None."""
         position = self._station_steps.first(step)
         return None if position is None else self.stations[position]
 
     @cached_property
-    def _station_steps(self) -> Patterns:
-        return Patterns(station.step for station in self.stations)
+    def _station_steps(self) -> GlobPatterns:
+        return GlobPatterns(station.step for station in self.stations)
 
     def __post_init__(self) -> None:
         if self.kubernetes:

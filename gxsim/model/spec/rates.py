@@ -12,20 +12,20 @@ from gxsim.model.spec.users import Population
 from gxsim.util.kernels.intervals import at
 
 
-def rates(population: Population, times_s: NDArray, clock_s: float) -> NDArray:
+def request_rates(population: Population, times_s: NDArray, clock_s: float) -> NDArray:
     """Return the requests per second at each of *times_s* into a run that starts *clock_s* after midnight."""
     trace = population.trace
     if trace is not None:
         when = (np.array(trace.times_s) - trace.begin_s) / trace.speed
         return at(when, np.array(trace.rates) * trace.speed, times_s, blank=0.0)
-    rates_per_s = population.rate * factors(population, times_s + clock_s)
+    rates_per_s = population.rate * profile_factors(population, times_s + clock_s)
     for burst in population.bursts:
         inside = (times_s >= burst.at_s) & (times_s < burst.at_s + burst.duration_s)
         rates_per_s = np.where(inside, rates_per_s * burst.factor, rates_per_s)
     return rates_per_s
 
 
-def factors(population: Population, clock_s: NDArray) -> NDArray:
+def profile_factors(population: Population, clock_s: NDArray) -> NDArray:
     """Return the daily profile's factor at each time since midnight. The last change carries over past midnight."""
     if not population.profile:
         return np.ones(len(clock_s))
@@ -34,7 +34,7 @@ def factors(population: Population, clock_s: NDArray) -> NDArray:
     return at(when, values, clock_s % DAY_S, blank=values[-1])
 
 
-def changes_s(population: Population) -> NDArray:
+def rate_change_times_s(population: Population) -> NDArray:
     """Return the times in the run at which a trace or burst changes the rate. The daily profile is excluded."""
     if population.trace is not None:
         return (np.array(population.trace.times_s) - population.trace.begin_s) / population.trace.speed
@@ -51,7 +51,7 @@ def profile_changes_s(population: Population, clock_s: float, begin_s: float, en
     return np.array([time_s for time_s in times_s if begin_s <= time_s < end_s])
 
 
-def recorded_s(population: Population) -> NDArray:
+def trace_request_times_s(population: Population) -> NDArray:
     """Return the sorted times in the run at which the requests of a trace without rates are sent."""
     assert population.trace is not None
     times_s = (np.sort(np.array(population.trace.times_s)) - population.trace.begin_s) / population.trace.speed
@@ -68,7 +68,7 @@ def visits_by_step(model: Model) -> dict[str, float]:
         together = {number for first, count in firsts for number in range(first, first + count)}
         for number, step in enumerate(path.steps):
             visits[step] += reaching * path.times_called(number)
-            if number not in together and (station := model.station_of(step)):
+            if number not in together and (station := model.find_station(step)):
                 reaching *= 1 - station.hit_ratio
     return dict(visits)
 

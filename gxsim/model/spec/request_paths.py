@@ -4,17 +4,17 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from gxsim.model.base.fields import FOR_READERS, MOST_SERVERS, spec
-from gxsim.model.base.input_limits import RAISE, TIMES
+from gxsim.model.base.fields import INFORMATIONAL, MAX_SERVERS, spec
+from gxsim.model.base.input_limits import LIMIT_FACTOR, RAISE_LIMIT_HINT
 from gxsim.util.kernels.disruption import FINISHED, LOST, RESTARTED, RESUMED
 from gxsim.util.kernels.service_times import DISTRIBUTIONS
 from gxsim.util.kernels.upstream import NEXT, POLICIES
 
 DAY_S = 86_400.0
 USER = -1  # the caller of a path's first step
-MOST_RETRIES = 10_000 * TIMES  # per call; each retry is simulated
-MOST_VISITS = 1000  # per request
-MOST_POOL = 100_000  # connections per pod, which has 65,535 ports per destination
+MAX_RETRIES = 10_000 * LIMIT_FACTOR  # per call; each retry is simulated
+MAX_VISITS = 1000  # per request
+MAX_POOL = 100_000  # connections per pod, which has 65,535 ports per destination
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,7 +36,7 @@ class Parallel:
         return next(starts, None)
 
 
-class Call(NamedTuple):
+class PathCall(NamedTuple):
     """A call to ``step`` by the call at index ``caller``.
 
     ``together`` is its parallel group, which ``is_first`` starts.
@@ -77,8 +77,8 @@ class Path:
     """A request path: an ordered list of steps. Each step is `namespace/service` or an edge such as `nginx`."""
 
     name: str = spec(doc="Name of the path")
-    route: str = spec("", doc="URL prefix at the edge", no_effect=FOR_READERS)
-    node_port: int = spec(0, doc="NodePort the edge forwards to", ge=0, le=65535, no_effect=FOR_READERS)
+    route: str = spec("", doc="URL prefix at the edge", no_effect=INFORMATIONAL)
+    node_port: int = spec(0, doc="NodePort the edge forwards to", ge=0, le=65535, no_effect=INFORMATIONAL)
     steps: tuple[str, ...] = spec(doc="Services that a request visits, in order", names="Service or edge")
     callers: Mapping[str, str] = spec(doc="Caller of each step, if it is not the previous step", factory=dict)
     repeats: Mapping[str, int] = spec(
@@ -120,8 +120,8 @@ class Path:
     def __post_init__(self) -> None:
         if not self.steps:
             raise ValueError("steps: must not be empty")
-        if self.retries > MOST_RETRIES:
-            raise ValueError(f"retries: expected at most {MOST_RETRIES:,}, got {self.retries:,}{RAISE}")
+        if self.retries > MAX_RETRIES:
+            raise ValueError(f"retries: expected at most {MAX_RETRIES:,}, got {self.retries:,}{RAISE_LIMIT_HINT}")
         for step, caller in self.callers.items():
             if step in self.steps and caller not in self.steps[: self.steps.index(step)]:
                 raise ValueError(f"callers: {caller!r} must come before {step!r} in steps")
@@ -130,8 +130,8 @@ class Path:
             if step not in self.steps[1:] or step in together:
                 problem = "is part of a parallel group" if step in together else "must be a step other than the first"
                 raise ValueError(f"repeats: {step!r} {problem}")
-            if not 1 <= count <= MOST_VISITS:
-                raise ValueError(f"repeats: expected 1 to {MOST_VISITS:,} for {step!r}, got {count:,}")
+            if not 1 <= count <= MAX_VISITS:
+                raise ValueError(f"repeats: expected 1 to {MAX_VISITS:,} for {step!r}, got {count:,}")
         for name, steps in (("inferred", self.inferred), ("indirect", self.indirect)):
             for step in (step for step in steps if step not in self.steps[1:]):
                 raise ValueError(f"{name}: {step!r} must be a step other than the first; remove it")
@@ -140,14 +140,14 @@ class Path:
                 problem = f"{', '.join(parallel.steps)} must be consecutive steps after the first"
                 raise ValueError(f"parallel: {problem}")
 
-    def calls(self) -> list[Call]:
+    def calls(self) -> list[PathCall]:
         """Return one call per step. A repeated step keeps its caller, and parallel steps share one."""
         groups = {
             (parallel.first_in(self.steps) or 0) + n: parallel
             for parallel in self.parallel
             for n in range(len(parallel.steps))
         }
-        calls: list[Call] = []
+        calls: list[PathCall] = []
         for position, step in enumerate(self.steps):
             group, before = groups.get(position), self.steps[:position]
             is_first = group is not None and groups.get(position - 1) is not group
@@ -155,7 +155,7 @@ class Path:
             caller = named[-1] if named and (group is None or is_first) else position - 1
             if caller in groups or (not named and before[-1:] == (step,)):
                 caller = calls[caller].caller
-            calls.append(Call(step, caller, group, is_first))
+            calls.append(PathCall(step, caller, group, is_first))
         return calls
 
     def times_called(self, position: int) -> int:
@@ -175,7 +175,7 @@ class StationChange:
     every_s: float | None = spec(None, doc="Interval at which the change repeats, with a separate phase per pod", gt=0)
     duration_s: float = spec(0.0, doc="Duration of the pause, during which no request starts", ge=0)
     servers: int | None = spec(
-        None, doc="New number of servers per pod. By default it is unchanged", ge=0, le=MOST_SERVERS
+        None, doc="New number of servers per pod. By default it is unchanged", ge=0, le=MAX_SERVERS
     )
     work: str = spec(
         FINISHED,
@@ -260,10 +260,10 @@ class Station:
     passed_over: bool = spec(
         False, doc="Whether a failed call counts as a cache miss, so that the caller continues to the next step"
     )
-    servers: int = spec(1, doc="Concurrent requests per pod, such as threads or connections", ge=1, le=MOST_SERVERS)
+    servers: int = spec(1, doc="Concurrent requests per pod, such as threads or connections", ge=1, le=MAX_SERVERS)
     holds: bool = spec(False, doc="Whether a server stays busy until its downstream calls return")
     places: int | None = spec(
-        None, doc="Maximum queued and in-flight requests per pod. By default there is no limit", ge=1, le=MOST_SERVERS
+        None, doc="Maximum queued and in-flight requests per pod. By default there is no limit", ge=1, le=MAX_SERVERS
     )
     cpu_bound: bool = spec(False, doc="Whether requests are CPU-bound and share the pod's CPU")
     cpu_time_s: float | None = spec(
@@ -276,7 +276,7 @@ class Station:
     rate_metrics: tuple[str, ...] = spec(
         (), doc="Names of HPA Pods, Object or External metrics that represent its request rate"
     )
-    pool: int = spec(0, doc="Connection pool size of each calling pod. 0 means unlimited", ge=0, le=MOST_POOL)
+    pool: int = spec(0, doc="Connection pool size of each calling pod. 0 means unlimited", ge=0, le=MAX_POOL)
     pool_timeout_s: float | None = spec(
         None, doc="Timeout for acquiring a pooled connection. By default there is none", gt=0
     )
@@ -297,7 +297,7 @@ class Station:
     retries: CallRetries | None = spec(None, doc="Retry policy of callers. Defaults to the path's")
     rate_limit: PodRateLimit | None = spec(None, doc="Rate limit per pod and client address. By default there is none")
     connections: int = spec(
-        0, doc="Persistent connections per calling node. With 0, each request selects a pod", ge=0, le=MOST_SERVERS
+        0, doc="Persistent connections per calling node. With 0, each request selects a pod", ge=0, le=MAX_SERVERS
     )
     endpoint_delay_s: float | None = spec(
         None, doc="Delay until callers learn of an endpoint change. Defaults to the value in `callers`", ge=0, le=DAY_S

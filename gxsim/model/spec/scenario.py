@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 from gxsim.model.base.fields import spec
 from gxsim.model.spec.expectation import Expectation
 from gxsim.model.spec.fault import Fault
-from gxsim.util.units import clock_s, day
+from gxsim.util.units import parse_date, parse_time_of_day_s
 
 DEFAULT_SEED = 1
 
@@ -65,7 +65,7 @@ class Scenario:
     )
 
     def __post_init__(self) -> None:
-        for name, read in (("clock", clock_s), ("date", day)):
+        for name, read in (("clock", parse_time_of_day_s), ("date", parse_date)):
             try:
                 read(getattr(self, name))
             except ValueError as error:
@@ -74,10 +74,10 @@ class Scenario:
     @property
     def clock_s(self) -> int:
         """The start time in seconds since midnight."""
-        return clock_s(self.clock)
+        return parse_time_of_day_s(self.clock)
 
     @property
     def began_unix_s(self) -> float:
         """The start time in Unix seconds."""
-        start = day(self.date)
+        start = parse_date(self.date)
         return datetime(start.year, start.month, start.day, tzinfo=UTC).timestamp() + self.clock_s

@@ -6,20 +6,20 @@ from dataclasses import dataclass, fields
 from fnmatch import fnmatchcase
 from typing import Any
 
-from gxsim.model.base.fields import file_name, spec
+from gxsim.model.base.fields import spec, yaml_name
 
 _ETCD = re.compile(r"\betcd\b", re.IGNORECASE)
-_BESIDE = re.compile(r"snapshot|backup|\bwal\b|\blogs?\b", re.IGNORECASE)  # etcd's files other than its database
+_NOT_DATABASE = re.compile(r"snapshot|backup|\bwal\b|\blogs?\b", re.IGNORECASE)  # etcd's files other than its database
 _WAL = re.compile(r"(?<![a-z])(wal|xlog)s?(?![a-z])|write.ahead", re.IGNORECASE)
 
 
-def _lower_end_first(entry: Any) -> None:
+def _check_ranges(entry: Any) -> None:
     """Raise ValueError if a range field of the dataclass *entry* has its upper bound first."""
     for field in fields(entry):
         value = getattr(entry, field.name)
         if isinstance(value, tuple) and len(value) == 2 and not isinstance(value[0], str) and value[0] > value[1]:
             raise ValueError(
-                f"{file_name(field.name)}: the lower bound must come first, got [{value[0]:g}, {value[1]:g}]"
+                f"{yaml_name(field.name)}: the lower bound must come first, got [{value[0]:g}, {value[1]:g}]"
             )
 
 
@@ -68,7 +68,7 @@ class Growth:
     source: str = spec(doc="Source of these values")
 
     def __post_init__(self) -> None:
-        _lower_end_first(self)
+        _check_ranges(self)
         if self.distribution == "lognormal" and 0 in (self._rates_bytes()[0], (self.per_write_bytes or (1,))[0]):
             raise ValueError("distribution: lognormal requires rates above 0; use a lower bound such as 1M")
 
@@ -105,12 +105,12 @@ class HostGrowth:
     source: str = spec(doc="Source of these values")
 
     def __post_init__(self) -> None:
-        _lower_end_first(self)
+        _check_ranges(self)
 
     @property
     def is_etcd_database(self) -> bool:
         """True if the entry grows and its name refers to etcd's database."""
-        named = _ETCD.search(self.name) and not _BESIDE.search(self.name)
+        named = _ETCD.search(self.name) and not _NOT_DATABASE.search(self.name)
         return bool(named) and self.per_day_bytes[1] > 0
 
 
@@ -134,9 +134,9 @@ class Backup:
     source: str = spec(doc="Source of these values")
 
     def __post_init__(self) -> None:
-        _lower_end_first(self)
+        _check_ranges(self)
 
-    def is_about(self, namespace: str, workload: str) -> bool:
+    def matches_workload(self, namespace: str, workload: str) -> bool:
         """Return True if the entry matches this workload."""
         return self.namespace == namespace and fnmatchcase(workload, self.workload)
 
@@ -204,9 +204,9 @@ class Store:
     source: str = spec(doc="Source of these values")
 
     def __post_init__(self) -> None:
-        _lower_end_first(self)
+        _check_ranges(self)
 
-    def is_about(self, namespace: str, workload: str) -> bool:
+    def matches_workload(self, namespace: str, workload: str) -> bool:
         """Return True if the entry matches this workload."""
         return self.namespace == namespace and fnmatchcase(workload, self.workload)
 
@@ -216,7 +216,7 @@ class Store:
 
 
 STANDBY_LABEL = "gxsim/standby-of"  # on the pod that --with standby adds as a copy of a workload
-STATED_IN = {  # metric -> the field with its documented value; writes are compared with the Model's traffic
+STATEMENT_FIELDS = {  # metric -> the field with its documented value; writes are compared with the Model's traffic
     "growth": "amount_bytes",
     "relativeGrowth": "share",
     "claims": "amount_bytes",
@@ -244,7 +244,7 @@ class StorageStatement:
     """
 
     text: str = spec(doc="Text of the statement")
-    figure: str = spec(doc="Metric that the statement is about", choices=(*STATED_IN, "writes"))
+    figure: str = spec(doc="Metric that the statement is about", choices=(*STATEMENT_FIELDS, "writes"))
     namespaces: tuple[str, ...] = spec((), doc="Namespaces that it covers. Defaults to all")
     workload: str = spec("*", doc="Workloads that it covers. Shell patterns are allowed")
     names: tuple[str, ...] = spec((), doc="Growth entries or backups that it covers. Defaults to all")
@@ -256,10 +256,10 @@ class StorageStatement:
     source: str = spec(doc="Source of the statement")
 
     def __post_init__(self) -> None:
-        _lower_end_first(self)
-        required_field = STATED_IN.get(self.figure)
+        _check_ranges(self)
+        required_field = STATEMENT_FIELDS.get(self.figure)
         if required_field and getattr(self, required_field) is None:
-            raise ValueError(f"figure {self.figure} requires the field {file_name(required_field)!r}")
+            raise ValueError(f"figure {self.figure} requires the field {yaml_name(required_field)!r}")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -275,7 +275,7 @@ class Series:
     source: str = spec(doc="Source of these values")
 
     def __post_init__(self) -> None:
-        _lower_end_first(self)
+        _check_ranges(self)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -292,9 +292,9 @@ class SampleStore:
     source: str = spec(doc="Source of these values")
 
     def __post_init__(self) -> None:
-        _lower_end_first(self)
+        _check_ranges(self)
 
 
-def store_in_force(stores: Iterable[Store], namespace: str, workload: str) -> Store | None:
+def find_deployed_store(stores: Iterable[Store], namespace: str, workload: str) -> Store | None:
     """Return the first deployed entry of *stores* that matches the workload, or None."""
-    return next((store for store in stores if store.in_force and store.is_about(namespace, workload)), None)
+    return next((store for store in stores if store.in_force and store.matches_workload(namespace, workload)), None)

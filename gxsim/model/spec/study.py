@@ -8,7 +8,7 @@ from gxsim.model.base.fields import spec
 
 KIND = "Study"
 DESIGNS = GRID, MORRIS, SOBOL = "grid", "morris", "sobol"
-MOST_RUNS = 100_000  # per study
+MAX_RUNS = 100_000  # per study
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -31,7 +31,7 @@ class Axis:
         None,
         doc="Number of values in the range. A grid defaults to 5, or to every integer if there are at most 10",
         ge=2,
-        le=MOST_RUNS,
+        le=MAX_RUNS,
     )
     scale: str = spec(
         "linear",
@@ -84,7 +84,7 @@ class Study:
         "The runs of a point double until it is reached",
     )
     max_runs: int | None = spec(
-        None, doc="Maximum runs per point when precision is set. Defaults to 320", ge=2, le=MOST_RUNS
+        None, doc="Maximum runs per point when precision is set. Defaults to 320", ge=2, le=MAX_RUNS
     )
 
     def __post_init__(self) -> None:

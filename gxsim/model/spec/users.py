@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 from gxsim.model.base.fields import spec
 
-MOST_CLIENTS = 20_000_000  # per population
+MAX_CLIENTS = 20_000_000  # per population
 FAILURES = (
     "edgeDown",
     "rateLimited",
@@ -167,7 +167,7 @@ class Population:
         0, doc="Number of closed-loop users, who wait for each response. An alternative to rate", ge=0, le=1_000_000
     )
     think_s: float = spec(0.0, doc="Mean think time between a response and the user's next request (exponential)", ge=0)
-    clients: int = spec(1, doc="Number of client addresses", ge=1, le=MOST_CLIENTS)
+    clients: int = spec(1, doc="Number of client addresses", ge=1, le=MAX_CLIENTS)
     skew: float = spec(0.0, doc="Zipf exponent of the request rates across addresses. 0 is uniform", ge=0)
     profile: tuple[RateChange, ...] = spec((), doc="Daily rate profile. By default the rate is constant")
     bursts: tuple[Burst, ...] = spec((), doc="Periods with a higher or lower rate")

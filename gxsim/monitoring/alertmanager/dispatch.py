@@ -13,21 +13,21 @@ from enum import Enum, auto
 from functools import cache, partial
 from typing import NamedTuple
 
-from gxsim.model.prometheus.alertmanager import Integration, Route, Routing
+from gxsim.model.prometheus.alertmanager import AlertmanagerRoute, Integration, Routing
 from gxsim.model.prometheus.labels import Labels
-from gxsim.monitoring.alertmanager.posted_alerts import Post, PostedAlerts
-from gxsim.monitoring.alertmanager.time_intervals import spans_in
-from gxsim.monitoring.base.spans import NEVER, Spans
+from gxsim.monitoring.alertmanager.posted_alerts import AlertPost, PostedAlerts
+from gxsim.monitoring.alertmanager.time_intervals import active_times
+from gxsim.monitoring.base.spans import NEVER, IntervalSet
 
 PEER_TIMEOUT_MS = 15_000  # --cluster.peer-timeout: a replica waits this long per older peer.
 RETENTION_MS = 120 * 3_600_000  # --data.retention: the maximum age of a notification log entry.
 MAINTENANCE_MS = 15 * 60_000  # --data.maintenance-interval: expired entries are removed this often.
 MIN_TIMEOUT_MS = 10_000  # MinTimeout in notify/notify.go.
-FIRST_RETRY_MS, RETRY_FACTOR, LONGEST_RETRY_MS = 500, 1.5, 60_000  # Means of cenkalti/backoff, exponential.go.
+FIRST_RETRY_MS, RETRY_FACTOR, MAX_RETRY_MS = 500, 1.5, 60_000  # Means of cenkalti/backoff, exponential.go.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
-class Process:
+class AlertmanagerProcess:
     """One Alertmanager process from start to exit, with the *posts* that it receives.
 
     *outages* holds the times at which it cannot reach each integration. With *keeps_log* it reads the notification log
@@ -35,12 +35,12 @@ class Process:
     *linger_ms*, which is 0 in version 0.34. In 0.25 the timer lasts until a cleanup that runs every 30 s.
     """
 
-    posts: Sequence[Post]
+    posts: Sequence[AlertPost]
     begin_ms: int = -NEVER
     end_ms: int = NEVER
     keeps_log: bool = False
     linger_ms: int = 0
-    outages: Mapping[Integration, Spans] = field(default_factory=dict)
+    outages: Mapping[Integration, IntervalSet] = field(default_factory=dict)
 
 
 class Notification(NamedTuple):
@@ -49,7 +49,7 @@ class Notification(NamedTuple):
     The same message is repeated *repeats* more times, every *every_ms*.
     """
 
-    woke_ms: int
+    flush_ms: int
     at_ms: int
     firing: frozenset[Labels]
     resolved: frozenset[Labels]
@@ -58,7 +58,7 @@ class Notification(NamedTuple):
     every_ms: int = 0
 
 
-class Cause(Enum):
+class DelayCause(Enum):
     """The reason why the first flush after an alert arrives omits the alert or comes late."""
 
     INHIBITED = auto()
@@ -73,7 +73,7 @@ class Cause(Enum):
     GROUP_INTERVAL = auto()
 
 
-class Delay(NamedTuple):
+class NotificationDelay(NamedTuple):
     """The *cause* that, as of *at_ms*, holds back an alert that reached *process* at *arrived_ms*.
 
     *intervals* names the time intervals that mute it. *inhibitor* holds the labels of the alert that inhibits it.
@@ -82,22 +82,22 @@ class Delay(NamedTuple):
     labels: Labels
     arrived_ms: int
     at_ms: int
-    process: Process
-    cause: Cause
+    process: AlertmanagerProcess
+    cause: DelayCause
     intervals: tuple[str, ...] = ()
     inhibitor: Labels = ()
 
 
-class Channel(NamedTuple):
+class GroupEvents(NamedTuple):
     """The notifications and delays of one group of *alerts* at one *integration*. *events* can be read only once."""
 
-    route: Route
+    route: AlertmanagerRoute
     integration: Integration
     alerts: Sequence[Labels]
-    events: Iterator[Notification | Delay]
+    events: Iterator[Notification | NotificationDelay]
 
 
-class _Change(NamedTuple):
+class _AlertChange(NamedTuple):
     """A change to an alert that the next flush must process. *starts_ms* is its ``startsAt`` on arrival, else None."""
 
     at_ms: int
@@ -105,51 +105,51 @@ class _Change(NamedTuple):
     starts_ms: int | None = None
 
 
-class _Entry(NamedTuple):
+class _LogEntry(NamedTuple):
     """The notification log entry of one group and integration."""
 
-    woke_ms: int
+    flush_ms: int
     at_ms: int
     firing: frozenset[Labels]
     resolved: frozenset[Labels]
 
 
-class _Replica(NamedTuple):
+class _Peer(NamedTuple):
     """A *process* with its *alerts*, the exit times of older running peers, and the start time of its log."""
 
-    process: Process
+    process: AlertmanagerProcess
     alerts: PostedAlerts
-    elders_end_ms: tuple[int, ...]
+    older_peer_ends_ms: tuple[int, ...]
     log_begin_ms: int
 
 
-class _Timing(NamedTuple):
+class _RouteTiming(NamedTuple):
     """The timers and time intervals of a route. During *punctual*, a repeat due exactly at a flush is sent in it."""
 
     wait_ms: int
     interval_ms: int
     repeat_ms: int
-    mute: Mapping[str, Spans]
-    active: Mapping[str, Spans]
-    punctual: Spans
+    mute: Mapping[str, IntervalSet]
+    active: Mapping[str, IntervalSet]
+    punctual: IntervalSet
     until_ms: int
 
     @property
-    def entry_life_ms(self) -> int:
+    def entry_ttl_ms(self) -> int:
         """The longest time for which the notification log keeps an entry."""
         return min(2 * self.repeat_ms, RETENTION_MS) + MAINTENANCE_MS
 
     @property
-    def quiet_ms(self) -> int:
+    def dedup_ms(self) -> int:
         """The time after a notification during which an identical one is suppressed."""
-        return min(self.repeat_ms, self.entry_life_ms)
+        return min(self.repeat_ms, self.entry_ttl_ms)
 
-    def muting(self, time_ms: int) -> tuple[Cause, tuple[str, ...]] | None:
+    def mute_reason(self, time_ms: int) -> tuple[DelayCause, tuple[str, ...]] | None:
         """Return the cause and the names of the time intervals that mute the route at *time_ms*, or None."""
         if self.active and not any(time_ms in spans for spans in self.active.values()):
-            return Cause.NOT_ACTIVE, tuple(self.active)
+            return DelayCause.NOT_ACTIVE, tuple(self.active)
         names = tuple(name for name, spans in self.mute.items() if time_ms in spans)
-        return (Cause.MUTED, names) if names else None
+        return (DelayCause.MUTED, names) if names else None
 
     def edge_after(self, time_ms: int) -> int:
         """Return the first time after *time_ms* at which a time interval or *punctual* period starts or ends."""
@@ -157,28 +157,28 @@ class _Timing(NamedTuple):
 
 
 def dispatch(
-    routing: Routing, processes: Sequence[Process], until_ms: int, *, punctual: Spans | None = None
-) -> Iterator[Channel]:
+    routing: Routing, processes: Sequence[AlertmanagerProcess], until_ms: int, *, punctual: IntervalSet | None = None
+) -> Iterator[GroupEvents]:
     """Yield the events of each group and integration up to *until_ms*, for a cluster of *processes*.
 
     In Alertmanager 0.25, a clock race decides whether a repeat that is due exactly at a flush is sent then or at the
     next flush. Here it is sent at the next flush, except during *punctual*.
     """
     begin_ms = min((post.first_ms for process in processes for post in process.posts), default=until_ms)
-    spans = cache(lambda name: spans_in(routing.time_intervals[name], begin_ms, until_ms))
-    find_groups = cache(partial(_groups_of, routing))
-    groups: dict[tuple[Route, Labels], dict[_Replica, list[Labels]]] = defaultdict(lambda: defaultdict(list))
-    for replica in _replicas(routing, processes):
+    spans = cache(lambda name: active_times(routing.time_intervals[name], begin_ms, until_ms))
+    find_groups = cache(partial(_find_groups, routing))
+    groups: dict[tuple[AlertmanagerRoute, Labels], dict[_Peer, list[Labels]]] = defaultdict(lambda: defaultdict(list))
+    for replica in _order_peers(routing, processes):
         for labels in replica.alerts.posts:
             for key in find_groups(labels):
                 groups[key][replica].append(labels)
     for (route, _), members in groups.items():
-        timing = _timing(route, spans, punctual or Spans(), until_ms)
-        changes = {replica: _changes(replica.alerts, alerts) for replica, alerts in members.items()}
+        timing = _route_timing(route, spans, punctual or IntervalSet(), until_ms)
+        changes = {replica: _collect_changes(replica.alerts, alerts) for replica, alerts in members.items()}
         alerts = list(dict.fromkeys(labels for alerts in members.values() for labels in alerts))
         for integration in dict.fromkeys(routing.receivers[route.receiver]):
-            copies = [_Group(replica, changes[replica], timing, integration) for replica in members]
-            yield Channel(route, integration, alerts, _events(copies))
+            copies = [_AggregationGroup(replica, changes[replica], timing, integration) for replica in members]
+            yield GroupEvents(route, integration, alerts, _simulate_group(copies))
 
 
 def attempts_ms(first_ms: int) -> Iterator[int]:
@@ -186,10 +186,10 @@ def attempts_ms(first_ms: int) -> Iterator[int]:
     gap_ms = FIRST_RETRY_MS
     while True:
         yield first_ms
-        first_ms, gap_ms = first_ms + gap_ms, min(round(gap_ms * RETRY_FACTOR), LONGEST_RETRY_MS)
+        first_ms, gap_ms = first_ms + gap_ms, min(round(gap_ms * RETRY_FACTOR), MAX_RETRY_MS)
 
 
-def _groups_of(routing: Routing, labels: Labels) -> list[tuple[Route, Labels]]:
+def _find_groups(routing: Routing, labels: Labels) -> list[tuple[AlertmanagerRoute, Labels]]:
     """Return the route and group labels of each group that an alert joins, skipping receivers without integrations."""
     return [
         (route, tuple(label for label in labels if route.group_by is None or label[0] in route.group_by))
@@ -198,7 +198,7 @@ def _groups_of(routing: Routing, labels: Labels) -> list[tuple[Route, Labels]]:
     ]
 
 
-def _replicas(routing: Routing, processes: Sequence[Process]) -> Iterator[_Replica]:
+def _order_peers(routing: Routing, processes: Sequence[AlertmanagerProcess]) -> Iterator[_Peer]:
     """Yield *processes* from oldest to youngest. That is their peer order, as their names are time-ordered ULIDs."""
     ends_ms: tuple[int, ...] = ()
     log_begin_ms = -NEVER
@@ -206,12 +206,14 @@ def _replicas(routing: Routing, processes: Sequence[Process]) -> Iterator[_Repli
         ends_ms = tuple(end_ms for end_ms in ends_ms if end_ms > process.begin_ms)
         if not ends_ms and not process.keeps_log:
             log_begin_ms = process.begin_ms
-        yield _Replica(process, PostedAlerts(process.posts, routing.inhibit_rules), ends_ms, log_begin_ms)
+        yield _Peer(process, PostedAlerts(process.posts, routing.inhibit_rules), ends_ms, log_begin_ms)
         ends_ms += (process.end_ms,)
 
 
-def _timing(route: Route, spans: Callable[[str], Spans], punctual: Spans, until_ms: int) -> _Timing:
-    return _Timing(
+def _route_timing(
+    route: AlertmanagerRoute, spans: Callable[[str], IntervalSet], punctual: IntervalSet, until_ms: int
+) -> _RouteTiming:
+    return _RouteTiming(
         wait_ms=round(route.group_wait_s * 1000),
         interval_ms=round(route.group_interval_s * 1000),
         repeat_ms=round(route.repeat_interval_s * 1000),
@@ -222,57 +224,63 @@ def _timing(route: Route, spans: Callable[[str], Spans], punctual: Spans, until_
     )
 
 
-def _changes(posted: PostedAlerts, alerts: Sequence[Labels]) -> list[_Change]:
+def _collect_changes(posted: PostedAlerts, alerts: Sequence[Labels]) -> list[_AlertChange]:
     """Return the changes to *alerts* in chronological order. Arrivals come first among equal times."""
-    changes = [_Change(post.first_ms, labels, post.starts_ms) for labels in alerts for post in posted.posts[labels]]
-    changes += (_Change(at_ms, labels) for labels in alerts for at_ms in posted.changes_ms(labels))
+    changes = [
+        _AlertChange(post.first_ms, labels, post.starts_ms) for labels in alerts for post in posted.posts[labels]
+    ]
+    changes += (_AlertChange(at_ms, labels) for labels in alerts for at_ms in posted.changes_ms(labels))
     return sorted(changes, key=lambda change: change.at_ms)
 
 
-class _Group:
+class _AggregationGroup:
     """One aggregation group in one process, as seen by one integration.
 
     ``next_flush_ms`` is the next flush that can have an effect. ``last_flush_ms`` is None while the group is new or
     empty.
     """
 
-    def __init__(self, replica: _Replica, changes: Sequence[_Change], timing: _Timing, integration: Integration):
+    def __init__(self, replica: _Peer, changes: Sequence[_AlertChange], timing: _RouteTiming, integration: Integration):
         self.replica, self.timing, self.integration = replica, timing, integration
         self.changes = deque(changes)
-        self.outages = replica.process.outages.get(integration, Spans())
+        self.outages = replica.process.outages.get(integration, IntervalSet())
         self.end_ms = min(replica.process.end_ms, timing.until_ms + 1)
         self.members: set[Labels] = set()
         self.firing: set[Labels] = set()  # Excludes inhibited alerts.
         self.resolved: set[Labels] = set()
-        self.woke_ms: int | None = None
-        self.wake_ms = NEVER
-        self.plan(NEVER)
+        self.last_flush_ms: int | None = None
+        self.next_flush_ms = NEVER
+        self.schedule_flush(NEVER)
 
-    def change_ms(self, after_ms: int) -> int:
+    def next_change_ms(self, after_ms: int) -> int:
         """Return the time of the next unprocessed alert change, or of any other change after *after_ms* if earlier."""
         alert_ms = self.changes[0].at_ms if self.changes else NEVER
         return min(alert_ms, self.timing.edge_after(after_ms), self.outages.edge_after(after_ms), self.end_ms)
 
-    def plan(self, due_ms: int) -> None:
+    def schedule_flush(self, due_ms: int) -> None:
         """Set the next flush to the first one at or after *due_ms* or the next change.
 
         A new group first flushes after group_wait, or at once if its alert is older than that.
         """
-        if self.woke_ms is not None:
-            ahead_ms = min(due_ms, self.change_ms(self.woke_ms)) - self.woke_ms
-            self.wake_ms = self.woke_ms + max(-(-ahead_ms // self.timing.interval_ms), 1) * self.timing.interval_ms
+        if self.last_flush_ms is not None:
+            ahead_ms = min(due_ms, self.next_change_ms(self.last_flush_ms)) - self.last_flush_ms
+            self.next_flush_ms = (
+                self.last_flush_ms + max(-(-ahead_ms // self.timing.interval_ms), 1) * self.timing.interval_ms
+            )
         elif self.changes:
             at_ms, _, starts_ms = self.changes[0]
             is_old = starts_ms is not None and starts_ms + self.timing.wait_ms < at_ms
-            self.wake_ms = at_ms if is_old else at_ms + self.timing.wait_ms
+            self.next_flush_ms = at_ms if is_old else at_ms + self.timing.wait_ms
         else:
-            self.wake_ms = NEVER
+            self.next_flush_ms = NEVER
 
     def turn_ms(self) -> int:
         """Return when the next flush reads the notification log, after waiting for older peers."""
-        return self.wake_ms + PEER_TIMEOUT_MS * sum(end_ms > self.wake_ms for end_ms in self.replica.elders_end_ms)
+        return self.next_flush_ms + PEER_TIMEOUT_MS * sum(
+            end_ms > self.next_flush_ms for end_ms in self.replica.older_peer_ends_ms
+        )
 
-    def success(self) -> tuple[int, int] | None:
+    def successful_attempt(self) -> tuple[int, int] | None:
         """Return the number and time of the first successful attempt of the next flush, or None if all fail."""
         turn_ms = self.turn_ms()
         deadline_ms = min(turn_ms + max(self.timing.interval_ms, MIN_TIMEOUT_MS), self.end_ms)
@@ -284,67 +292,69 @@ class _Group:
 
     def order_ms(self) -> int:
         """Return the time by which the next flush is ordered among those of the peers."""
-        success = self.success()
+        success = self.successful_attempt()
         return success[1] if success else self.turn_ms()
 
-    def flush(self, entry: _Entry | None, peers_change_ms: int) -> tuple[_Entry | None, list[Notification | Delay]]:
+    def flush(
+        self, entry: _LogEntry | None, peers_change_ms: int
+    ) -> tuple[_LogEntry | None, list[Notification | NotificationDelay]]:
         """Simulate the next flush, given the current log *entry*. Return the new entry, if any, and the events.
 
         Nothing changes for the peers before *peers_change_ms*.
         """
-        now_ms, timing, posted = self.wake_ms, self.timing, self.replica.alerts
-        arrivals = self._take_changes()
-        known = entry if entry and self._remembers(entry) else None
+        now_ms, timing, posted = self.next_flush_ms, self.timing, self.replica.alerts
+        arrivals = self._apply_changes()
+        known = entry if entry and self._has_log_entry(entry) else None
         resolved = frozenset(labels for labels in self.resolved if not posted.is_inhibited(labels, now_ms))
-        is_silent = bool(timing.muting(now_ms)) or not (self.firing or resolved)
+        is_silent = bool(timing.mute_reason(now_ms)) or not (self.firing or resolved)
         is_needed = not is_silent and self._needs_update(known, resolved)
         has_message = is_needed and (bool(self.firing) or self.integration.send_resolved)
-        success = self.success() if has_message else (0, self.turn_ms())
-        events: list[Notification | Delay] = [
-            Delay(labels, arrived_ms, now_ms, self.replica.process, *cause)
+        success = self.successful_attempt() if has_message else (0, self.turn_ms())
+        events: list[Notification | NotificationDelay] = [
+            NotificationDelay(labels, arrived_ms, now_ms, self.replica.process, *cause)
             for labels, arrived_ms in arrivals.items()
-            if (cause := self._cause(labels, arrived_ms, is_needed=is_needed, is_sent=bool(success)))
+            if (cause := self._find_delay_cause(labels, arrived_ms, is_needed=is_needed, is_sent=bool(success)))
         ]
-        self.woke_ms = now_ms
+        self.last_flush_ms = now_ms
         if success is None:
             longest_ms = self.turn_ms() - now_ms + max(timing.interval_ms, MIN_TIMEOUT_MS)
-            self.plan(self.outages.edge_after(now_ms) - longest_ms)
+            self.schedule_flush(self.outages.edge_after(now_ms) - longest_ms)
             return None, events
-        written = _Entry(now_ms, success[1], frozenset(self.firing), resolved) if is_needed else None
+        written = _LogEntry(now_ms, success[1], frozenset(self.firing), resolved) if is_needed else None
         if written and has_message:
             shown = resolved if self.integration.send_resolved else frozenset()
             message = Notification(now_ms, written.at_ms, written.firing, shown, attempts=success[0])
             if message.attempts == 1 and not self.resolved:
                 message = self._with_repeats(message, peers_change_ms)
                 later_ms = message.repeats * message.every_ms
-                self.woke_ms += later_ms
-                written = written._replace(woke_ms=self.woke_ms, at_ms=written.at_ms + later_ms)
+                self.last_flush_ms += later_ms
+                written = written._replace(flush_ms=self.last_flush_ms, at_ms=written.at_ms + later_ms)
             events.append(message)
         self._drop_resolved()
         last = written or known
-        self.plan(last.at_ms + timing.quiet_ms if last and self.firing and not is_silent else NEVER)
+        self.schedule_flush(last.at_ms + timing.dedup_ms if last and self.firing and not is_silent else NEVER)
         return written, events
 
-    def unsent(self) -> Iterator[Delay]:
+    def unsent(self) -> Iterator[NotificationDelay]:
         """Yield a delay for each alert that arrives too late to be flushed before the process or the run ends."""
         for at_ms, labels, starts_ms in self.changes:
             if starts_ms is not None and at_ms < self.end_ms:
-                yield Delay(labels, at_ms, self.end_ms, self.replica.process, self._end())
+                yield NotificationDelay(labels, at_ms, self.end_ms, self.replica.process, self._end_cause())
 
-    def _end(self) -> Cause:
-        return Cause.RUN_ENDED if self.end_ms > self.timing.until_ms else Cause.PROCESS_ENDED
+    def _end_cause(self) -> DelayCause:
+        return DelayCause.RUN_ENDED if self.end_ms > self.timing.until_ms else DelayCause.PROCESS_ENDED
 
     def _with_repeats(self, message: Notification, peers_change_ms: int) -> Notification:
         """Add the repeats of *message* up to the next change, in this group or at *peers_change_ms* in a peer."""
-        peer_wait_ms, interval_ms = message.at_ms - message.woke_ms, self.timing.interval_ms
-        every_ms = ((self.timing.quiet_ms + peer_wait_ms) // interval_ms + 1) * interval_ms
-        older_peer_ends_ms = (end_ms for end_ms in self.replica.elders_end_ms if end_ms > message.woke_ms)
-        change_ms = min(peers_change_ms, self.change_ms(message.woke_ms), *older_peer_ends_ms)
+        peer_wait_ms, interval_ms = message.at_ms - message.flush_ms, self.timing.interval_ms
+        every_ms = ((self.timing.dedup_ms + peer_wait_ms) // interval_ms + 1) * interval_ms
+        older_peer_ends_ms = (end_ms for end_ms in self.replica.older_peer_ends_ms if end_ms > message.flush_ms)
+        change_ms = min(peers_change_ms, self.next_change_ms(message.flush_ms), *older_peer_ends_ms)
         return message._replace(repeats=max((change_ms - 1 - message.at_ms) // every_ms, 0), every_ms=every_ms)
 
-    def _take_changes(self) -> dict[Labels, int]:
+    def _apply_changes(self) -> dict[Labels, int]:
         """Apply all changes up to the next flush. Return the first arrival time of each newly posted firing alert."""
-        now_ms, posted = self.wake_ms, self.replica.alerts
+        now_ms, posted = self.next_flush_ms, self.replica.alerts
         arrivals: dict[Labels, int] = {}
         while self.changes and self.changes[0].at_ms <= now_ms:
             at_ms, labels, starts_ms = self.changes.popleft()
@@ -362,15 +372,15 @@ class _Group:
     def _drop_resolved(self) -> None:
         self.members -= self.resolved
         self.resolved.clear()
-        lingers = self.changes and self.changes[0].at_ms < self.wake_ms + self.replica.process.linger_ms
+        lingers = self.changes and self.changes[0].at_ms < self.next_flush_ms + self.replica.process.linger_ms
         if not self.members and not lingers:
-            self.woke_ms = None
+            self.last_flush_ms = None
 
-    def _remembers(self, entry: _Entry) -> bool:
+    def _has_log_entry(self, entry: _LogEntry) -> bool:
         """Return True if this process still has *entry* in its notification log at the next flush."""
-        return entry.at_ms >= max(self.replica.log_begin_ms, self.wake_ms - self.timing.entry_life_ms)
+        return entry.at_ms >= max(self.replica.log_begin_ms, self.next_flush_ms - self.timing.entry_ttl_ms)
 
-    def _needs_update(self, entry: _Entry | None, resolved: frozenset[Labels]) -> bool:
+    def _needs_update(self, entry: _LogEntry | None, resolved: frozenset[Labels]) -> bool:
         """Return True if the next flush has news or a repeat is due (needsUpdate in notify/dedup_stage.go)."""
         if entry is None:
             return bool(self.firing)
@@ -378,49 +388,55 @@ class _Group:
             return bool(entry.firing)
         if not self.firing <= entry.firing or (self.integration.send_resolved and not resolved <= entry.resolved):
             return True
-        return entry.at_ms + self.timing.repeat_ms < self.wake_ms + (self.wake_ms in self.timing.punctual)
+        return entry.at_ms + self.timing.repeat_ms < self.next_flush_ms + (self.next_flush_ms in self.timing.punctual)
 
-    def _cause(
+    def _find_delay_cause(
         self, labels: Labels, arrived_ms: int, *, is_needed: bool, is_sent: bool
-    ) -> tuple[Cause, tuple[str, ...], Labels] | None:
+    ) -> tuple[DelayCause, tuple[str, ...], Labels] | None:
         """Return the cause, time intervals and inhibitor that hold an alert back at its first flush.
 
         Return None if it is sent within group_wait.
         """
         if labels in self.resolved:
-            return Cause.RESOLVED_IN_GROUP_WAIT if self.woke_ms is None else Cause.RESOLVED_IN_GROUP_INTERVAL, (), ()
+            return (
+                DelayCause.RESOLVED_IN_GROUP_WAIT
+                if self.last_flush_ms is None
+                else DelayCause.RESOLVED_IN_GROUP_INTERVAL,
+                (),
+                (),
+            )
         if labels not in self.firing:
-            return Cause.INHIBITED, (), self.replica.alerts.inhibitor(labels, self.wake_ms)
-        if muting := self.timing.muting(self.wake_ms):
+            return DelayCause.INHIBITED, (), self.replica.alerts.inhibitor(labels, self.next_flush_ms)
+        if muting := self.timing.mute_reason(self.next_flush_ms):
             return *muting, ()
         if not is_needed:
-            return Cause.STILL_NOTIFIED, (), ()
+            return DelayCause.STILL_NOTIFIED, (), ()
         if self.turn_ms() in self.outages:
-            return Cause.UNREACHABLE, (), ()
+            return DelayCause.UNREACHABLE, (), ()
         if not is_sent:
-            return self._end(), (), ()
-        return (Cause.GROUP_INTERVAL, (), ()) if self.wake_ms - arrived_ms > self.timing.wait_ms else None
+            return self._end_cause(), (), ()
+        return (DelayCause.GROUP_INTERVAL, (), ()) if self.next_flush_ms - arrived_ms > self.timing.wait_ms else None
 
 
-def _events(copies: Sequence[_Group]) -> Iterator[Notification | Delay]:
+def _simulate_group(copies: Sequence[_AggregationGroup]) -> Iterator[Notification | NotificationDelay]:
     """Yield the events of one group across its *copies* in all processes, which share one log entry."""
     waiting = deque(sorted(copies, key=lambda group: group.changes[0].at_ms))
-    running: list[_Group] = []
+    running: list[_AggregationGroup] = []
     entry = None
     while waiting or running:
-        for ended in [group for group in running if group.wake_ms >= group.end_ms]:
+        for ended in [group for group in running if group.next_flush_ms >= group.end_ms]:
             running.remove(ended)
             yield from ended.unsent()
-        group = min(running, key=_Group.order_ms) if len(running) > 1 else next(iter(running), None)
+        group = min(running, key=_AggregationGroup.order_ms) if len(running) > 1 else next(iter(running), None)
         if waiting and (group is None or waiting[0].changes[0].at_ms <= group.order_ms()):
             running.append(waiting.popleft())
         elif group is not None:
             peers = [other for other in running if other is not group]
-            peers_change_ms = min((other.change_ms(group.wake_ms) for other in peers), default=NEVER)
+            peers_change_ms = min((other.next_change_ms(group.next_flush_ms) for other in peers), default=NEVER)
             peers_change_ms = min(peers_change_ms, waiting[0].changes[0].at_ms) if waiting else peers_change_ms
             written, events = group.flush(entry, peers_change_ms)
             yield from events
             if written:
                 entry = written
                 for other in peers:
-                    other.plan(written.woke_ms)
+                    other.schedule_flush(written.flush_ms)

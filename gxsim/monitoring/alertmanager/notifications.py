@@ -9,22 +9,34 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from math import isinf
 
-from gxsim.model.prometheus.alertmanager import Integration, Route, Routing
-from gxsim.model.prometheus.labels import Labels, labels_of
+from gxsim.model.prometheus.alertmanager import AlertmanagerRoute, Integration, Routing
+from gxsim.model.prometheus.labels import Labels, to_labels
 from gxsim.model.prometheus.prometheus import Alertmanager, Prometheus
-from gxsim.monitoring.alertmanager.dispatch import Cause, Delay, Notification, Process, dispatch
-from gxsim.monitoring.alertmanager.links import links, name_of, needs, state_of, why_away
-from gxsim.monitoring.alertmanager.posted_alerts import Post
-from gxsim.monitoring.base.addresses import template_of
+from gxsim.monitoring.alertmanager.connectivity import (
+    describe_alertmanager,
+    describe_pod_state,
+    explain_unreachable,
+    notification_dependencies,
+    post_connectivity,
+)
+from gxsim.monitoring.alertmanager.dispatch import (
+    AlertmanagerProcess,
+    DelayCause,
+    Notification,
+    NotificationDelay,
+    dispatch,
+)
+from gxsim.monitoring.alertmanager.posted_alerts import AlertPost
+from gxsim.monitoring.base.addresses import pod_template
 from gxsim.monitoring.base.exporter import NONE
-from gxsim.monitoring.base.run import Run
+from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import Signal, all_of
-from gxsim.monitoring.base.spans import NEVER, Spans, spans_of
-from gxsim.monitoring.rules.alert_states import Activation, Evaluated
-from gxsim.monitoring.scrape.reachability import runs
-from gxsim.monitoring.scrape.relabel import relabeled
-from gxsim.monitoring.scrape.replicas import THROUGHOUT, Life, lives_of
-from gxsim.monitoring.scrape.scraped import Scraped
+from gxsim.monitoring.base.spans import NEVER, IntervalSet, merge_intervals
+from gxsim.monitoring.rules.alert_states import Activation, RuleEvaluation
+from gxsim.monitoring.scrape.reachability import pod_responds
+from gxsim.monitoring.scrape.relabel import apply_relabelings
+from gxsim.monitoring.scrape.replicas import THROUGHOUT, ProcessLifetime, workload_lifetimes
+from gxsim.monitoring.scrape.scraped import ScrapedReplica
 from gxsim.util.units import human_duration, listed
 
 
@@ -54,7 +66,7 @@ def validity_ms(activation: Activation) -> int:
     return 4 * max(activation.interval_ms, RESEND_DELAY_MS)
 
 
-def posts_of(activation: Activation, labels: Labels, link: Spans, stop_ms: int) -> Iterator[Post]:
+def generate_posts(activation: Activation, labels: Labels, link: IntervalSet, stop_ms: int) -> Iterator[AlertPost]:
     """Yield the posts of *activation* that arrive while *link* is up, from a Prometheus that runs until *stop_ms*.
 
     A failed post is not retried. Only the first resolved post in each interval of *link* is yielded.
@@ -64,14 +76,14 @@ def posts_of(activation: Activation, labels: Labels, link: Spans, stop_ms: int) 
         return
     # The resend delay must have elapsed.
     period_ms = (RESEND_DELAY_MS // activation.interval_ms + 1) * activation.interval_ms
-    for first_ms, last_ms in _within(link, firing_ms, NEVER if ended_ms is None else ended_ms, period_ms):
-        yield Post(labels, first_ms, last_ms, firing_ms, last_ms + validity_ms(activation))
+    for first_ms, last_ms in _send_ranges(link, firing_ms, NEVER if ended_ms is None else ended_ms, period_ms):
+        yield AlertPost(labels, first_ms, last_ms, firing_ms, last_ms + validity_ms(activation))
     if ended_ms is not None and not activation.is_cut_off:
-        for first_ms, _ in _within(link, ended_ms, min(ended_ms + RESOLVED_RETENTION_MS, stop_ms), period_ms):
-            yield Post(labels, first_ms, first_ms, firing_ms, ended_ms)
+        for first_ms, _ in _send_ranges(link, ended_ms, min(ended_ms + RESOLVED_RETENTION_MS, stop_ms), period_ms):
+            yield AlertPost(labels, first_ms, first_ms, firing_ms, ended_ms)
 
 
-def _within(link: Spans, from_ms: int, to_ms: int, period_ms: int) -> Iterator[tuple[int, int]]:
+def _send_ranges(link: IntervalSet, from_ms: int, to_ms: int, period_ms: int) -> Iterator[tuple[int, int]]:
     """Yield the first and last send time in each interval of *link*.
 
     Sends happen every *period_ms* from *from_ms* until before *to_ms*.
@@ -82,22 +94,22 @@ def _within(link: Spans, from_ms: int, to_ms: int, period_ms: int) -> Iterator[t
             yield first_ms, end_ms - 1 - (end_ms - 1 - from_ms) % period_ms
 
 
-class Inbox:
+class NotificationIndex:
     """The messages and delays of one group at one integration, indexed by alert and time.
 
     Only the differences between consecutive messages are stored, not their full lists of alerts.
     """
 
-    def __init__(self, events: Iterable[Notification | Delay]):
+    def __init__(self, events: Iterable[Notification | NotificationDelay]):
         self._messages: list[Notification] = []
-        self._woke_ms: list[int] = []  # The flush of the last repeat of each message.
-        self._before = [0]  # Notifications before each message, including repeats.
-        self._delays = defaultdict[Labels, list[Delay]](list)
+        self._flush_ms: list[int] = []  # The flush of the last repeat of each message.
+        self._count_before = [0]  # Notifications before each message, including repeats.
+        self._delays = defaultdict[Labels, list[NotificationDelay]](list)
         self._resolved_ms = defaultdict[Labels, list[int]](list)
         edges = defaultdict[Labels, list[int]](list)
         firing = frozenset[Labels]()
         for event in events:
-            if isinstance(event, Delay):
+            if isinstance(event, NotificationDelay):
                 self._delays[event.labels].append(event)
                 continue
             for labels in firing ^ event.firing:
@@ -106,10 +118,10 @@ class Inbox:
                 self._resolved_ms[labels].append(event.at_ms)
             firing = event.firing
             self._messages.append(event._replace(firing=frozenset(), resolved=frozenset()))
-            self._woke_ms.append(max([event.woke_ms + event.repeats * event.every_ms, *self._woke_ms[-1:]]))
-            self._before.append(self._before[-1] + 1 + event.repeats)
+            self._flush_ms.append(max([event.flush_ms + event.repeats * event.every_ms, *self._flush_ms[-1:]]))
+            self._count_before.append(self._count_before[-1] + 1 + event.repeats)
         # Intervals of message indices.
-        self._firing_in = {labels: Spans(tuple(indices)) for labels, indices in edges.items()}
+        self._firing_in = {labels: IntervalSet(tuple(indices)) for labels, indices in edges.items()}
         for delays in self._delays.values():
             delays.sort(key=lambda delay: (delay.arrived_ms, delay.at_ms))
 
@@ -118,9 +130,9 @@ class Inbox:
 
         Only flushes from *from_ms* until before *to_ms* count.
         """
-        first, after = bisect_left(self._woke_ms, from_ms), bisect_left(self._woke_ms, to_ms)
-        index_ranges = list(self._firing_in.get(labels, Spans()).between(first, after))
-        count = sum(self._before[end] - self._before[begin] for begin, end in index_ranges)
+        first, after = bisect_left(self._flush_ms, from_ms), bisect_left(self._flush_ms, to_ms)
+        index_ranges = list(self._firing_in.get(labels, IntervalSet()).between(first, after))
+        count = sum(self._count_before[end] - self._count_before[begin] for begin, end in index_ranges)
         return self._messages[index_ranges[0][0]].at_ms if index_ranges else None, count
 
     def resolved_ms(self, labels: Labels, from_ms: int, to_ms: int = NEVER) -> int | None:
@@ -129,18 +141,18 @@ class Inbox:
         index = bisect_right(times_ms, from_ms)
         return times_ms[index] if index < len(times_ms) and times_ms[index] < to_ms else None
 
-    def delays(self, labels: Labels, from_ms: int, to_ms: int) -> list[Delay]:
+    def delays(self, labels: Labels, from_ms: int, to_ms: int) -> list[NotificationDelay]:
         """Return the delays of the posts of *labels* that arrived from *from_ms* until before *to_ms*."""
         delays = self._delays.get(labels, [])
         first, after = (bisect_left(delays, at_ms, key=lambda delay: delay.arrived_ms) for at_ms in (from_ms, to_ms))
         return delays[first:after]
 
 
-Replicas = Sequence[tuple[Scraped, Evaluated]]
+EvaluatedReplicas = Sequence[tuple[ScrapedReplica, RuleEvaluation]]
 
 
 @dataclass(slots=True, eq=False)
-class _Episode:
+class _MergedAlert:
     """Overlapping activations that are sent with the same *labels*, which Alertmanager sees as one alert.
 
     *next_ms* is the start of the next such alert with these labels.
@@ -149,17 +161,17 @@ class _Episode:
     labels: Labels
     from_ms: int
     to_ms: int
-    activations: list[tuple[Scraped, Activation]] = field(default_factory=list)
+    activations: list[tuple[ScrapedReplica, Activation]] = field(default_factory=list)
     next_ms: int = NEVER
 
 
 def sent_labels(prometheus: Prometheus, labels: Labels, alertmanager: Alertmanager | None = None) -> Labels:
     """Return an alert's *labels* as *alertmanager* receives them, or () if ``alert_relabel_configs`` drop it."""
     relabelings = (*prometheus.alert_relabelings, *(alertmanager.alert_relabelings if alertmanager else ()))
-    return labels_of(relabeled({**prometheus.external_labels, **dict(labels)}, relabelings) or {})
+    return to_labels(apply_relabelings({**prometheus.external_labels, **dict(labels)}, relabelings) or {})
 
 
-def deliveries(run: Run, replicas: Replicas) -> Mapping[Activation, tuple[Delivery, ...]]:
+def deliveries(run: MonitoredRun, replicas: EvaluatedReplicas) -> Mapping[Activation, tuple[Delivery, ...]]:
     """Map each activation that fired in the *replicas* of one Prometheus to its delivery at each receiver.
 
     Activations that Alertmanager sees as one alert, such as those of two replicas, share their deliveries. An
@@ -174,10 +186,14 @@ def deliveries(run: Run, replicas: Replicas) -> Mapping[Activation, tuple[Delive
     alertmanagers = replicas[0][0].prometheus.alertmanagers if fired else ()
     by_activation = defaultdict[Activation, list[Delivery]](list)
     for alertmanager in alertmanagers:
-        episodes = [episode for episode in _episodes(replicas, alertmanager) if episode.labels]
-        cluster = _Cluster(run, alertmanager, alertmanager.routing, episodes) if alertmanager.routing else None
+        episodes = [episode for episode in _merge_activations(replicas, alertmanager) if episode.labels]
+        cluster = (
+            _AlertmanagerCluster(run, alertmanager, alertmanager.routing, episodes) if alertmanager.routing else None
+        )
         for episode in episodes:
-            episode_deliveries = cluster.deliveries(episode) if cluster else [_unrouted(run, alertmanager, episode)]
+            episode_deliveries = (
+                cluster.deliveries(episode) if cluster else [_delivery_without_routing(run, alertmanager, episode)]
+            )
             for _, activation in episode.activations:
                 by_activation[activation] += episode_deliveries
     why_not = "alert_relabel_configs drop it" if alertmanagers else "no Alertmanager is configured"
@@ -185,22 +201,22 @@ def deliveries(run: Run, replicas: Replicas) -> Mapping[Activation, tuple[Delive
     return {activation: tuple(by_activation[activation]) or (unsent,) for activation in fired}
 
 
-def _episodes(replicas: Replicas, alertmanager: Alertmanager) -> list[_Episode]:
+def _merge_activations(replicas: EvaluatedReplicas, alertmanager: Alertmanager) -> list[_MergedAlert]:
     """Merge the firing activations of all *replicas* into the alerts that *alertmanager* can distinguish."""
-    alerts = defaultdict[Labels, list[_Episode]](list)
+    alerts = defaultdict[Labels, list[_MergedAlert]](list)
     for scraped, evaluated in replicas:
         for activation in evaluated.activations:
             if activation.firing_ms is not None:
                 labels = sent_labels(scraped.prometheus, activation.labels, alertmanager)
                 end_ms = NEVER if activation.ended_ms is None else activation.ended_ms
                 end_ms += validity_ms(activation) if activation.is_cut_off else 0
-                alerts[labels].append(_Episode(labels, activation.firing_ms, end_ms, [(scraped, activation)]))
-    return [episode for parts in alerts.values() for episode in _joined(parts)]
+                alerts[labels].append(_MergedAlert(labels, activation.firing_ms, end_ms, [(scraped, activation)]))
+    return [episode for parts in alerts.values() for episode in _merge_overlapping(parts)]
 
 
-def _joined(parts: Iterable[_Episode]) -> list[_Episode]:
+def _merge_overlapping(parts: Iterable[_MergedAlert]) -> list[_MergedAlert]:
     """Merge the overlapping ones of *parts*, which share their labels, and link each result to the next."""
-    episodes: list[_Episode] = []
+    episodes: list[_MergedAlert] = []
     for part in sorted(parts, key=lambda part: part.from_ms):
         if episodes and part.from_ms < episodes[-1].to_ms:
             episodes[-1].to_ms = max(episodes[-1].to_ms, part.to_ms)
@@ -212,95 +228,116 @@ def _joined(parts: Iterable[_Episode]) -> list[_Episode]:
     return episodes
 
 
-def _unrouted(run: Run, alertmanager: Alertmanager, episode: _Episode) -> Delivery:
+def _delivery_without_routing(run: MonitoredRun, alertmanager: Alertmanager, episode: _MergedAlert) -> Delivery:
     """Return the delivery for an Alertmanager whose configuration is unknown.
 
     The outcome is unknown unless no post reaches that Alertmanager at all.
     """
     is_simulated = (alertmanager.workload or alertmanager.why_without_alerts) and not alertmanager.may_be_reached
-    if is_simulated and not any(_posts(run, alertmanager, episode)):
-        return Delivery(receiver="", notified_ms=None, why_not=_why_away(run, alertmanager, episode))
+    if is_simulated and not any(_arriving_posts(run, alertmanager, episode)):
+        return Delivery(receiver="", notified_ms=None, why_not=_explain_unreachable(run, alertmanager, episode))
     why_not = alertmanager.why_unrouted or "the input lacks the configuration of Alertmanager"
     return Delivery(receiver="", notified_ms=None, why_not=why_not, is_unknown=True)
 
 
-def _why_away(run: Run, alertmanager: Alertmanager, episode: _Episode) -> str:
+def _explain_unreachable(run: MonitoredRun, alertmanager: Alertmanager, episode: _MergedAlert) -> str:
     senders = dict.fromkeys(pod for scraped, _ in episode.activations for pod in scraped.pods)
-    return why_away(run, alertmanager, run.time_s(episode.from_ms), senders)
+    return explain_unreachable(run, alertmanager, run.time_s(episode.from_ms), senders)
 
 
-def _posts(run: Run, alertmanager: Alertmanager, episode: _Episode) -> Iterator[tuple[Life, Post]]:
+def _arriving_posts(
+    run: MonitoredRun, alertmanager: Alertmanager, episode: _MergedAlert
+) -> Iterator[tuple[ProcessLifetime, AlertPost]]:
     """Yield each post of *episode* that arrives, with the lifetime of the process that receives it."""
     for scraped, activation in episode.activations:
-        life = bisect_right(scraped.lives_s, activation.pending_ms, key=lambda life_s: _ms(run, life_s[0])) - 1
-        stop_ms = _ms(run, scraped.lives_s[max(life, 0)][1])
-        for lives, link in run.once(_links, alertmanager, scraped):
-            for post in posts_of(activation, episode.labels, link, stop_ms):
-                yield lives[bisect_right(lives, post.first_ms, key=lambda life: _ms(run, life.from_s)) - 1], post
+        life = (
+            bisect_right(scraped.lifetimes_s, activation.pending_ms, key=lambda life_s: _to_unix_ms(run, life_s[0])) - 1
+        )
+        stop_ms = _to_unix_ms(run, scraped.lifetimes_s[max(life, 0)][1])
+        for lives, link in run.cached(_post_intervals, alertmanager, scraped):
+            for post in generate_posts(activation, episode.labels, link, stop_ms):
+                yield (
+                    lives[bisect_right(lives, post.first_ms, key=lambda life: _to_unix_ms(run, life.from_s)) - 1],
+                    post,
+                )
 
 
-def _links(run: Run, alertmanager: Alertmanager, scraped: Scraped) -> list[tuple[list[Life], Spans]]:
+def _post_intervals(
+    run: MonitoredRun, alertmanager: Alertmanager, scraped: ScrapedReplica
+) -> list[tuple[list[ProcessLifetime], IntervalSet]]:
     """Return the process lifetimes of each pod of *alertmanager*, and the times at which posts arrive there.
 
     No interval extends across two processes.
     """
-    lives = defaultdict[int, list[Life]](list)
-    for life in run.once(_lives, alertmanager):
+    lives = defaultdict[int, list[ProcessLifetime]](list)
+    for life in run.cached(_alertmanager_lifetimes, alertmanager):
         lives[life.pod].append(life)
     result = []
-    for pod, signal in links(run, alertmanager, scraped).items():
-        link, horizon_ms = _spans(run, signal), run.unix_ms(run.timeline.horizon_s)
-        bounds_ms = ((_ms(run, life.from_s), min(_ms(run, life.to_s) - 1, horizon_ms + 1)) for life in lives[pod])
-        result.append((lives[pod], spans_of(span for bounds in bounds_ms for span in link.between(*bounds))))
+    for pod, signal in post_connectivity(run, alertmanager, scraped).items():
+        link, horizon_ms = _to_interval_set(run, signal), run.unix_ms(run.timeline.horizon_s)
+        bounds_ms = (
+            (_to_unix_ms(run, life.from_s), min(_to_unix_ms(run, life.to_s) - 1, horizon_ms + 1)) for life in lives[pod]
+        )
+        result.append((lives[pod], merge_intervals(span for bounds in bounds_ms for span in link.between(*bounds))))
     return result
 
 
-def _lives(run: Run, alertmanager: Alertmanager) -> list[Life]:
-    return lives_of(run, alertmanager.workload) if alertmanager.workload else [Life(*THROUGHOUT, NONE)]
+def _alertmanager_lifetimes(run: MonitoredRun, alertmanager: Alertmanager) -> list[ProcessLifetime]:
+    return (
+        workload_lifetimes(run, alertmanager.workload)
+        if alertmanager.workload
+        else [ProcessLifetime(*THROUGHOUT, NONE)]
+    )
 
 
-def _ms(run: Run, time_s: float) -> int:
+def _to_unix_ms(run: MonitoredRun, time_s: float) -> int:
     """Convert seconds of the run to Unix milliseconds, and infinity to NEVER."""
     return NEVER if isinf(time_s) else run.unix_ms(time_s)
 
 
-def _spans(run: Run, signal: Signal) -> Spans:
-    return spans_of((_ms(run, from_s), _ms(run, to_s)) for from_s, to_s in signal.intervals())
+def _to_interval_set(run: MonitoredRun, signal: Signal) -> IntervalSet:
+    return merge_intervals((_to_unix_ms(run, from_s), _to_unix_ms(run, to_s)) for from_s, to_s in signal.intervals())
 
 
-def _outages(run: Run, pod: int, integration: Integration) -> Spans:
+def _outages(run: MonitoredRun, pod: int, integration: Integration) -> IntervalSet:
     """Return the times at which the Alertmanager in *pod* runs but cannot notify through *integration*."""
-    is_met = all_of(*(dependency.met for dependency in run.once(needs, pod, integration)))
-    return _spans(run, all_of(runs(run, pod), is_met.scaled(-1, 1)))
+    is_met = all_of(*(dependency.met for dependency in run.cached(notification_dependencies, pod, integration)))
+    return _to_interval_set(run, all_of(pod_responds(run, pod), is_met.scaled(-1, 1)))
 
 
-class _Cluster:
+class _AlertmanagerCluster:
     """Dispatches the alerts *episodes* through the replicas of one Alertmanager."""
 
-    def __init__(self, run: Run, alertmanager: Alertmanager, routing: Routing, episodes: Sequence[_Episode]):
+    def __init__(
+        self, run: MonitoredRun, alertmanager: Alertmanager, routing: Routing, episodes: Sequence[_MergedAlert]
+    ):
         self._run, self._alertmanager, self._routing = run, alertmanager, routing
-        self._posted_ms: dict[_Episode, int] = {}
-        posts: dict[Life, list[Post]] = {life: [] for life in run.once(_lives, alertmanager)}
+        self._posted_ms: dict[_MergedAlert, int] = {}
+        posts: dict[ProcessLifetime, list[AlertPost]] = {
+            life: [] for life in run.cached(_alertmanager_lifetimes, alertmanager)
+        }
         for episode in episodes:
-            for life, post in _posts(run, alertmanager, episode):
+            for life, post in _arriving_posts(run, alertmanager, episode):
                 posts[life].append(post)
                 if post.first_ms < post.ends_ms:
                     self._posted_ms[episode] = min(post.first_ms, self._posted_ms.get(episode, NEVER))
         self._pods = dict(self._processes(posts))
-        self._inboxes = defaultdict[tuple[Route, Labels], list[tuple[Integration, Inbox]]](list)
+        self._inboxes = defaultdict[tuple[AlertmanagerRoute, Labels], list[tuple[Integration, NotificationIndex]]](list)
         for channel in dispatch(routing, list(self._pods), run.unix_ms(run.timeline.horizon_s)):
-            inbox = Inbox(channel.events)
+            inbox = NotificationIndex(channel.events)
             for labels in channel.alerts:
                 self._inboxes[channel.route, labels].append((channel.integration, inbox))
 
-    def deliveries(self, episode: _Episode) -> list[Delivery]:
+    def deliveries(self, episode: _MergedAlert) -> list[Delivery]:
         """Return one delivery per receiver of *episode*, from the route and integration that notify first."""
         by_receiver = defaultdict[str, list[Delivery]](list)
         for *_, route in self._routing.route.paths(dict(episode.labels)):
-            by_receiver[route.receiver] += self._at_route(episode, route)
-        return [_first(parts) for parts in by_receiver.values()]
+            by_receiver[route.receiver] += self._route_deliveries(episode, route)
+        return [_merge_deliveries(parts) for parts in by_receiver.values()]
 
-    def _processes(self, posts: Mapping[Life, Sequence[Post]]) -> Iterator[tuple[Process, int]]:
+    def _processes(
+        self, posts: Mapping[ProcessLifetime, Sequence[AlertPost]]
+    ) -> Iterator[tuple[AlertmanagerProcess, int]]:
         """Yield each Alertmanager process with its pod row.
 
         The notification log survives a container restart on any volume, but a pod replacement only on a PVC.
@@ -308,29 +345,31 @@ class _Cluster:
         run, seen = self._run, set[int]()
         integrations = {integration for receiver in self._routing.receivers.values() for integration in receiver}
         for (from_s, to_s, pod), process_posts in posts.items():
-            process = Process(
+            process = AlertmanagerProcess(
                 posts=process_posts,
-                begin_ms=_ms(run, from_s),
-                end_ms=_ms(run, to_s),
-                keeps_log=pod in seen or pod == NONE or bool(template_of(run, pod).claims),
-                outages={integration: run.once(_outages, pod, integration) for integration in integrations},
+                begin_ms=_to_unix_ms(run, from_s),
+                end_ms=_to_unix_ms(run, to_s),
+                keeps_log=pod in seen or pod == NONE or bool(pod_template(run, pod).claims),
+                outages={integration: run.cached(_outages, pod, integration) for integration in integrations},
             )
             seen.add(pod)
             yield process, pod
 
-    def _at_route(self, episode: _Episode, route: Route) -> Iterator[Delivery]:
+    def _route_deliveries(self, episode: _MergedAlert, route: AlertmanagerRoute) -> Iterator[Delivery]:
         """Yield the delivery of *episode* at each integration of *route*, or a single one that explains why there is
         none.
         """
         undelivered, labels = Delivery(receiver=route.receiver, notified_ms=None), episode.labels
         if self._routing.lacks_root and route is self._routing.route:
-            yield _unrouted(self._run, self._alertmanager, episode)
+            yield _delivery_without_routing(self._run, self._alertmanager, episode)
             return
         if not self._routing.receivers[route.receiver]:
             yield replace(undelivered, why_not=f"receiver {route.receiver} has no integration")
             return
         if episode not in self._posted_ms:
-            yield replace(undelivered, why_not=self._why_away(episode), is_unknown=self._alertmanager.may_be_reached)
+            yield replace(
+                undelivered, why_not=self._explain_unreachable(episode), is_unknown=self._alertmanager.may_be_reached
+            )
             return
         for integration, inbox in self._inboxes[route, labels]:
             notified_ms, count = inbox.firing(labels, episode.from_ms, episode.next_ms)
@@ -338,57 +377,66 @@ class _Cluster:
             delivery = replace(undelivered, notified_ms=notified_ms, resolved_ms=resolved_ms, notifications=count)
             if notified_ms is None or notified_ms > episode.from_ms + route.group_wait_s * 1000:
                 delays = inbox.delays(labels, episode.from_ms, episode.next_ms if notified_ms is None else notified_ms)
-                delivery = self._explained(delivery, episode, delays, route=route, integration=integration)
+                delivery = self._explain_delivery(delivery, episode, delays, route=route, integration=integration)
             yield delivery
 
-    def _why_away(self, episode: _Episode) -> str:
-        return _why_away(self._run, self._alertmanager, episode)
+    def _explain_unreachable(self, episode: _MergedAlert) -> str:
+        return _explain_unreachable(self._run, self._alertmanager, episode)
 
-    def _explained(
-        self, delivery: Delivery, episode: _Episode, delays: Sequence[Delay], *, route: Route, integration: Integration
+    def _explain_delivery(
+        self,
+        delivery: Delivery,
+        episode: _MergedAlert,
+        delays: Sequence[NotificationDelay],
+        *,
+        route: AlertmanagerRoute,
+        integration: Integration,
     ) -> Delivery:
         """Add the first cause of delay to *delivery* and, if it was never notified, the last one too."""
-        reasons = [self._why_away(episode)] if self._posted_ms[episode] > episode.from_ms else []
+        reasons = [self._explain_unreachable(episode)] if self._posted_ms[episode] > episode.from_ms else []
         is_unknown = False
-        relevant = [delay for delay in delays if delay.cause is not Cause.STILL_NOTIFIED] or delays
+        relevant = [delay for delay in delays if delay.cause is not DelayCause.STILL_NOTIFIED] or delays
         for delay in (*relevant[:1], *(relevant[-1:] if delivery.notified_ms is None else ())):
-            if delay.cause is Cause.UNREACHABLE:
+            if delay.cause is DelayCause.UNREACHABLE:
                 pod = self._pods[delay.process]
                 unmet = min(
-                    self._run.once(needs, pod, integration), key=lambda dependency: self._is_met(dependency.met, delay)
+                    self._run.cached(notification_dependencies, pod, integration),
+                    key=lambda dependency: self._is_met(dependency.met, delay),
                 )
-                reasons.append(f"{name_of(self._run, pod)} {unmet.lack_at(self._run, self._run.time_s(delay.at_ms))}")
+                reasons.append(
+                    f"{describe_alertmanager(self._run, pod)} {unmet.explain_failure(self._run, self._run.time_s(delay.at_ms))}"
+                )
                 is_unknown |= unmet.is_unknown
-            elif delay.cause is Cause.PROCESS_ENDED:
+            elif delay.cause is DelayCause.PROCESS_ENDED:
                 pod, time_s = self._pods[delay.process], self._run.time_s(delay.process.end_ms + 1)
                 reasons.append(
-                    f"{name_of(self._run, pod)} {state_of(self._run, pod, time_s)} before sending the notification"
+                    f"{describe_alertmanager(self._run, pod)} {describe_pod_state(self._run, pod, time_s)} before sending the notification"
                 )
             else:
-                reasons.append(_reason(delay, route))
+                reasons.append(_describe_delay(delay, route))
         why_not = ", then ".join(dict.fromkeys(reasons)) or "it waits for an older replica of Alertmanager to send it"
         return replace(delivery, why_not=why_not, is_unknown=is_unknown)
 
-    def _is_met(self, met: Signal, delay: Delay) -> bool:
+    def _is_met(self, met: Signal, delay: NotificationDelay) -> bool:
         return bool(met.at(self._run.time_s(delay.at_ms)))
 
 
-def _reason(delay: Delay, route: Route) -> str:
+def _describe_delay(delay: NotificationDelay, route: AlertmanagerRoute) -> str:
     """Describe a *delay* that is caused by the configuration of *route* or by the end of the run."""
     interval, names = human_duration(route.group_interval_s), listed(delay.intervals) if delay.intervals else ""
     return {
-        Cause.INHIBITED: f"inhibited by {dict(delay.inhibitor).get('alertname', 'another alert')}",
-        Cause.MUTED: f"muted by time interval {names}",
-        Cause.NOT_ACTIVE: f"muted outside of time interval {names}",
-        Cause.RESOLVED_IN_GROUP_WAIT: f"resolved before group_wait ({human_duration(route.group_wait_s)}) ended",
-        Cause.RESOLVED_IN_GROUP_INTERVAL: f"resolved before its group's next group_interval ({interval})",
-        Cause.GROUP_INTERVAL: f"it waits for its group's next group_interval ({interval})",
-        Cause.STILL_NOTIFIED: "the last notification already lists it as firing",
-        Cause.RUN_ENDED: "the run ends before it is sent",
+        DelayCause.INHIBITED: f"inhibited by {dict(delay.inhibitor).get('alertname', 'another alert')}",
+        DelayCause.MUTED: f"muted by time interval {names}",
+        DelayCause.NOT_ACTIVE: f"muted outside of time interval {names}",
+        DelayCause.RESOLVED_IN_GROUP_WAIT: f"resolved before group_wait ({human_duration(route.group_wait_s)}) ended",
+        DelayCause.RESOLVED_IN_GROUP_INTERVAL: f"resolved before its group's next group_interval ({interval})",
+        DelayCause.GROUP_INTERVAL: f"it waits for its group's next group_interval ({interval})",
+        DelayCause.STILL_NOTIFIED: "the last notification already lists it as firing",
+        DelayCause.RUN_ENDED: "the run ends before it is sent",
     }[delay.cause]
 
 
-def _first(parts: Sequence[Delivery]) -> Delivery:
+def _merge_deliveries(parts: Sequence[Delivery]) -> Delivery:
     """Merge deliveries to one receiver: the earliest notification, the first resolution and the highest count."""
     first = min(parts, key=lambda part: (NEVER if part.notified_ms is None else part.notified_ms, not part.is_unknown))
     resolved_ms = min((part.resolved_ms for part in parts if part.resolved_ms is not None), default=None)

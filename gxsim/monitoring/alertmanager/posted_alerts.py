@@ -7,10 +7,10 @@ from typing import NamedTuple
 
 from gxsim.model.prometheus.alertmanager import InhibitRule, all_match
 from gxsim.model.prometheus.labels import Labels
-from gxsim.monitoring.base.spans import Spans, spans_of
+from gxsim.monitoring.base.spans import IntervalSet, merge_intervals
 
 
-class Post(NamedTuple):
+class AlertPost(NamedTuple):
     """An alert that is posted without interruption from *first_ms* to *last_ms* (Unix milliseconds).
 
     *starts_ms* and *ends_ms* are ``startsAt`` and ``endsAt`` of the last post. An ``endsAt`` in the past means
@@ -24,29 +24,29 @@ class Post(NamedTuple):
     ends_ms: int
 
 
-class _Sources(NamedTuple):
+class _InhibitionSources(NamedTuple):
     """The *alerts* that can inhibit a target under one rule, and the times at which any of them is *firing*."""
 
     alerts: list[Labels]
-    firing: Spans
+    firing: IntervalSet
 
 
 class PostedAlerts:
     """Posts indexed by alert. ``firing`` holds the times from each post until it expires or is resolved."""
 
-    def __init__(self, posts: Iterable[Post], rules: Sequence[InhibitRule]):
-        self.posts: dict[Labels, list[Post]] = defaultdict(list)
+    def __init__(self, posts: Iterable[AlertPost], rules: Sequence[InhibitRule]):
+        self.posts: dict[Labels, list[AlertPost]] = defaultdict(list)
         for post in posts:
             self.posts[post.labels].append(post)
-        self.firing = {labels: _firing(posts) for labels, posts in self.posts.items()}
+        self.firing = {labels: _firing_intervals(posts) for labels, posts in self.posts.items()}
         sources_per_rule = [self._sources_by_key(rule) for rule in rules]
-        self._sources: dict[Labels, list[_Sources]] = {}
+        self._sources: dict[Labels, list[_InhibitionSources]] = {}
         for labels in self.posts:
             named = dict(labels)
             self._sources[labels] = []
             for rule, by_key in zip(rules, sources_per_rule, strict=True):
                 if all_match(rule.target, named):
-                    key = _values(rule, named), all_match(rule.source, named)
+                    key = _equal_values(rule, named), all_match(rule.source, named)
                     if key in by_key:
                         self._sources[labels].append(by_key[key])
 
@@ -69,7 +69,7 @@ class PostedAlerts:
                 for span_ms in sources.firing.between(begin_ms, end_ms):
                     yield from span_ms
 
-    def _sources_by_key(self, rule: InhibitRule) -> dict[tuple[tuple[str, ...], bool], _Sources]:
+    def _sources_by_key(self, rule: InhibitRule) -> dict[tuple[tuple[str, ...], bool], _InhibitionSources]:
         """Index the source alerts of *rule* by their ``equal`` values and by whether the target is also a source.
 
         An alert that matches both sides is not inhibited by another that does (inhibit/inhibit.go).
@@ -77,25 +77,25 @@ class PostedAlerts:
         alerts = defaultdict(list)
         for labels in self.posts:
             if all_match(rule.source, named := dict(labels)):
-                alerts[_values(rule, named), False].append(labels)
+                alerts[_equal_values(rule, named), False].append(labels)
                 if not all_match(rule.target, named):
-                    alerts[_values(rule, named), True].append(labels)
-        return {key: _Sources(sources, self._any_firing(sources)) for key, sources in alerts.items()}
+                    alerts[_equal_values(rule, named), True].append(labels)
+        return {key: _InhibitionSources(sources, self._any_firing(sources)) for key, sources in alerts.items()}
 
-    def _any_firing(self, alerts: Iterable[Labels]) -> Spans:
+    def _any_firing(self, alerts: Iterable[Labels]) -> IntervalSet:
         edges_ms = [edge_ms for labels in alerts for edge_ms in self.firing[labels].edges_ms]
-        return spans_of(zip(edges_ms[::2], edges_ms[1::2], strict=True))
+        return merge_intervals(zip(edges_ms[::2], edges_ms[1::2], strict=True))
 
 
-def _values(rule: InhibitRule, labels: dict[str, str]) -> tuple[str, ...]:
+def _equal_values(rule: InhibitRule, labels: dict[str, str]) -> tuple[str, ...]:
     return tuple(labels.get(name, "") for name in rule.equal)
 
 
-def _firing(posts: Sequence[Post]) -> Spans:
+def _firing_intervals(posts: Sequence[AlertPost]) -> IntervalSet:
     """Return the times at which an alert with *posts* fires. A resolved post ends it early."""
     resolved_ms = sorted(post.first_ms for post in posts if post.ends_ms <= post.first_ms)
     intervals_ms = []
     for post in posts:
         following = bisect_left(resolved_ms, max(post.last_ms, post.first_ms + 1))
         intervals_ms.append((post.first_ms, min([post.ends_ms, *resolved_ms[following : following + 1]])))
-    return spans_of(intervals_ms)
+    return merge_intervals(intervals_ms)

@@ -10,19 +10,19 @@ from gxsim.loader.case import Case
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.prometheus.alertmanager import Ranges, TimeInterval
 from gxsim.model.prometheus.prometheus import Prometheus
-from gxsim.monitoring.base.spans import Spans, spans_of
+from gxsim.monitoring.base.spans import IntervalSet, merge_intervals
 from gxsim.util.units import listed
 
 _MINUTE_MS = 60_000
-_QUARTER = 15  # Minutes. Time zone offsets and clock changes fall on quarter hours.
+_QUARTER_HOUR = 15  # Minutes. Time zone offsets and clock changes fall on quarter hours.
 
 
-def spans_in(intervals: Iterable[TimeInterval], begin_ms: int, end_ms: int) -> Spans:
+def active_times(intervals: Iterable[TimeInterval], begin_ms: int, end_ms: int) -> IntervalSet:
     """Return the times at which any of *intervals* is active, covering at least *begin_ms* to *end_ms* (Unix time)."""
-    return spans_of(span for interval in intervals for span in _spans(interval, begin_ms, end_ms))
+    return merge_intervals(span for interval in intervals for span in _active_periods(interval, begin_ms, end_ms))
 
 
-def notes_on_clock(case: Case, prometheuses: Iterable[Prometheus]) -> Iterator[Note]:
+def clock_notes(case: Case, prometheuses: Iterable[Prometheus]) -> Iterator[Note]:
     """Yield a note with the assumed start of *case* if a route uses time intervals and the Scenario sets none."""
     routings = (
         alertmanager.routing
@@ -38,10 +38,10 @@ def notes_on_clock(case: Case, prometheuses: Iterable[Prometheus]) -> Iterator[N
         yield Note(category=ASSUMED, subject=f"time interval {listed(names, 3)}", reason=reason)
 
 
-def _spans(interval: TimeInterval, begin_ms: int, end_ms: int) -> Iterator[tuple[int, int]]:
+def _active_periods(interval: TimeInterval, begin_ms: int, end_ms: int) -> Iterator[tuple[int, int]]:
     """Yield the periods of at most a quarter hour in which *interval* is active, in Unix milliseconds."""
-    zone, quarter_ms = ZoneInfo(interval.location), _QUARTER * _MINUTE_MS
-    cuts = sorted({0, _QUARTER, *(minute % _QUARTER for times in interval.minutes or () for minute in times)})
+    zone, quarter_ms = ZoneInfo(interval.location), _QUARTER_HOUR * _MINUTE_MS
+    cuts = sorted({0, _QUARTER_HOUR, *(minute % _QUARTER_HOUR for times in interval.minutes or () for minute in times)})
     for start_ms in range(begin_ms - begin_ms % quarter_ms, end_ms + 1, quarter_ms):
         for first, last in pairwise(start_ms + cut * _MINUTE_MS for cut in cuts):
             if _contains(interval, datetime.fromtimestamp(first // 1000, zone)):
@@ -56,7 +56,10 @@ def _contains(interval: TimeInterval, clock: datetime) -> bool:
         and _is_within(clock.isoweekday() % 7, interval.weekdays)
         and _is_within(clock.month, interval.months)
         and _is_within(clock.year, interval.years)
-        and (interval.days_of_month is None or _is_within(clock.day, _from_first_day(interval.days_of_month, clock)))
+        and (
+            interval.days_of_month is None
+            or _is_within(clock.day, _resolve_negative_days(interval.days_of_month, clock))
+        )
     )
 
 
@@ -65,7 +68,7 @@ def _is_within(number: int, ranges: Ranges | None) -> bool:
     return ranges is None or any(first <= number <= last for first, last in ranges)
 
 
-def _from_first_day(days: Ranges, clock: datetime) -> Ranges:
+def _resolve_negative_days(days: Ranges, clock: datetime) -> Ranges:
     """Convert the negative entries of *days*, which count from the end of the month of *clock*, to dates."""
     after_last = monthrange(clock.year, clock.month)[1] + 1
 

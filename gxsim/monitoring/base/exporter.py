@@ -6,13 +6,13 @@ from fnmatch import fnmatchcase
 from typing import NamedTuple
 
 from gxsim.model.prometheus.prometheus import Prometheus
-from gxsim.monitoring.base.run import Run
+from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import Signal
 
 NONE = -1
 
 
-class Endpoint(NamedTuple):
+class ScrapeEndpoint(NamedTuple):
     """The process that a scrape reaches.
 
     It is either a *container* of the pod with row index *pod*, or a well-known *process* (see ``model.prometheus``) on
@@ -36,14 +36,14 @@ class Endpoint(NamedTuple):
     host: str | None = None
 
 
-class Exposed(NamedTuple):
+class ExposedSeries(NamedTuple):
     """One series as a program exposes it, without the metric name and the target's labels."""
 
     labels: Mapping[str, str]
     signal: Signal
 
 
-Metric = Callable[[Run, Endpoint], Iterable[Exposed]]
+MetricFunction = Callable[[MonitoredRun, ScrapeEndpoint], Iterable[ExposedSeries]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -72,9 +72,9 @@ class Exporter:
     """
 
     name: str
-    serves: Callable[[Run, Endpoint], bool]
-    metrics: Mapping[str, Metric]
-    answers: Callable[[Run, Endpoint], Signal] | None = None
+    serves: Callable[[MonitoredRun, ScrapeEndpoint], bool]
+    metrics: Mapping[str, MetricFunction]
+    answers: Callable[[MonitoredRun, ScrapeEndpoint], Signal] | None = None
     not_simulated: Mapping[str, str] = field(default_factory=dict)
     in_part: Mapping[str, str] = field(default_factory=dict)
     assumptions: Mapping[str, str] = field(default_factory=dict)

@@ -8,11 +8,11 @@ from numpy.typing import NDArray
 from gxsim.kube.state import PHASE_RUNNING
 from gxsim.kube.state.timeline import NODE_QUANTITIES, POD_QUANTITIES, Timeline
 
-MOST_NODES = 10  # Applies separately to nodes with a fault and to other nodes.
-MOST_UNSTEADY_PODS = 1000  # The series of one changing pod cost about 6 ms.
+MAX_NODES = 10  # Applies separately to nodes with a fault and to other nodes.
+MAX_UNSTEADY_PODS = 1000  # The series of one changing pod cost about 6 ms.
 
 
-class Focus(NamedTuple):
+class SeriesFocus(NamedTuple):
     """The row indices of the nodes and pods that get series.
 
     The kubelet, kube-proxy and node-exporter are scraped only on *nodes*. *pods* holds the pods on those nodes and, if
@@ -25,26 +25,31 @@ class Focus(NamedTuple):
     with_unsteady_pods: bool
 
 
-def focus_of(timeline: Timeline) -> Focus:
+def select_focus(timeline: Timeline) -> SeriesFocus:
     """Select the nodes with a fault, the other nodes on which most pods change, and the related pods."""
     state = timeline.state
-    is_changing, placements = _changing(timeline, POD_QUANTITIES, len(state.pod_names)), timeline.changes("pod_node")
+    is_changing, placements = (
+        _find_changing_rows(timeline, POD_QUANTITIES, len(state.pod_names)),
+        timeline.changes("pod_node"),
+    )
     targets = {name for event in timeline.fault_events for name in event.targets}
-    has_fault = _changing(timeline, NODE_QUANTITIES, len(state.nodes)) | [node.name in targets for node in state.nodes]
+    has_fault = _find_changing_rows(timeline, NODE_QUANTITIES, len(state.nodes)) | [
+        node.name in targets for node in state.nodes
+    ]
     changes = np.bincount(
         placements.values[is_changing[placements.rows] & (placements.values >= 0)], minlength=len(state.nodes)
     )
     ranked = np.argsort(-changes, kind="stable")
-    nodes = np.append(ranked[has_fault[ranked]][:MOST_NODES], ranked[~has_fault[ranked]][:MOST_NODES])
+    nodes = np.append(ranked[has_fault[ranked]][:MAX_NODES], ranked[~has_fault[ranked]][:MAX_NODES])
     pods = placements.rows[np.isin(placements.values, nodes)]
     is_healthy = (timeline.at("pod_phase", 0.0) == PHASE_RUNNING) & timeline.at("pod_ready", 0.0)
     unsteady = np.flatnonzero(is_changing | ~is_healthy)
-    with_unsteady = len(unsteady) <= MOST_UNSTEADY_PODS
+    with_unsteady = len(unsteady) <= MAX_UNSTEADY_PODS
     pods = np.union1d(pods, unsteady) if with_unsteady else pods
-    return Focus(frozenset(nodes.tolist()), frozenset(pods.tolist()), with_unsteady)
+    return SeriesFocus(frozenset(nodes.tolist()), frozenset(pods.tolist()), with_unsteady)
 
 
-def _changing(timeline: Timeline, quantities: tuple[str, ...], count: int) -> NDArray[np.bool_]:
+def _find_changing_rows(timeline: Timeline, quantities: tuple[str, ...], count: int) -> NDArray[np.bool_]:
     """Return a mask over *count* pod or node rows that is True where one of *quantities* changes after t = 0."""
     is_changing = np.zeros(count, bool)
     for changes in map(timeline.changes, quantities):

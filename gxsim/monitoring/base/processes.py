@@ -20,9 +20,9 @@ from gxsim.model.prometheus.prometheus import (
     PROMETHEUS,
     SCHEDULER,
 )
-from gxsim.monitoring.base.addresses import template_of
-from gxsim.monitoring.base.exporter import NONE, Endpoint
-from gxsim.monitoring.base.run import Run
+from gxsim.monitoring.base.addresses import pod_template
+from gxsim.monitoring.base.exporter import NONE, ScrapeEndpoint
+from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 
 # Metrics ports, with the default first. Sources: kubernetes.io/docs/reference/networking/ports-and-protocols and the
@@ -40,29 +40,29 @@ PORTS = {
     PROMETHEUS: (9090,),
     ALERTMANAGER: (9093,),
 }
-ON_SERVERS = (API_SERVER, SCHEDULER, CONTROLLER_MANAGER)
-OF_CONTROL_PLANE = (*ON_SERVERS, ETCD)
+ON_CONTROL_PLANE_NODES = (API_SERVER, SCHEDULER, CONTROLLER_MANAGER)
+CONTROL_PLANE_PROCESSES = (*ON_CONTROL_PLANE_NODES, ETCD)
 ON_ALL_NODES = (KUBELET, KUBE_PROXY, NODE_EXPORTER)
 PROXIES = ("kube-rbac-proxy", "oauth-proxy", "oauth2-proxy")  # Sidecars that forward a scrape within their pod.
 
 
-class Port(NamedTuple):
+class DeclaredPort(NamedTuple):
     """A port that *container* declares. *host_port* is 0 if it has no ``hostPort``."""
 
     container: Container
     number: int
     name: str
     protocol: str
-    on_host: int
+    host_port: int
 
 
 @lru_cache(maxsize=2**15)
-def ports_of(template: PodTemplate) -> tuple[Port, ...]:
+def declared_ports(template: PodTemplate) -> tuple[DeclaredPort, ...]:
     """Return the ports that the containers of *template* declare, followed by those of its init containers."""
     spec = template.manifest.get("spec") or {}
     containers = {container.name: container for container in (*template.containers, *template.init_containers)}
     return tuple(
-        Port(
+        DeclaredPort(
             containers[manifest["name"]],
             int(port["containerPort"]),
             port.get("name") or "",
@@ -75,35 +75,37 @@ def ports_of(template: PodTemplate) -> tuple[Port, ...]:
     )
 
 
-def endpoint_of(run: Run, pod: int, port: int) -> Endpoint:
+def endpoint_at_port(run: MonitoredRun, pod: int, port: int) -> ScrapeEndpoint:
     """Return the endpoint that listens on *port* of the pod with row index *pod*."""
-    container = _listening(template_of(run, pod), port)
-    process = _process_of(container, template_of(run, pod).namespace)
+    container = _find_listening_container(pod_template(run, pod), port)
+    process = _identify_process(container, pod_template(run, pod).namespace)
     node = int(run.state.pod_node[pod])
-    return Endpoint(pod=pod, container=container.name, image=container.image, process=process, node=node, port=port)
+    return ScrapeEndpoint(
+        pod=pod, container=container.name, image=container.image, process=process, node=node, port=port
+    )
 
 
-def endpoints_of(run: Run, process: str) -> list[Endpoint]:
+def process_endpoints(run: MonitoredRun, process: str) -> list[ScrapeEndpoint]:
     """Return every endpoint at which *process* runs during the run.
 
     Pods are used if the input has any. Otherwise the process runs directly on nodes or, failing that, outside the
     cluster.
     """
-    return run.once(_endpoints_of, process)
+    return run.cached(_find_process_endpoints, process)
 
 
-def _endpoints_of(run: Run, process: str) -> list[Endpoint]:
+def _find_process_endpoints(run: MonitoredRun, process: str) -> list[ScrapeEndpoint]:
     port = PORTS.get(process, (80,))[0]
-    if pods := run.once(_pods_by_process).get(process):
+    if pods := run.cached(_pods_by_process).get(process):
         return [
-            Endpoint(pod, container.name, container.image, process, int(run.state.pod_node[pod]), port)
+            ScrapeEndpoint(pod, container.name, container.image, process, int(run.state.pod_node[pod]), port)
             for pod, container in pods
         ]
-    nodes = nodes_of(run, process) or ([] if process in ON_ALL_NODES else [NONE])
-    return [Endpoint(process=process, node=node, port=port) for node in nodes]
+    nodes = process_nodes(run, process) or ([] if process in ON_ALL_NODES else [NONE])
+    return [ScrapeEndpoint(process=process, node=node, port=port) for node in nodes]
 
 
-def nodes_of(run: Run, process: str) -> list[int]:
+def process_nodes(run: MonitoredRun, process: str) -> list[int]:
     """Return the row indices of the nodes that run *process* as a cluster component, with or without a pod."""
     state, model = run.state, run.case.model
     if process in ON_ALL_NODES:
@@ -111,12 +113,12 @@ def nodes_of(run: Run, process: str) -> list[int]:
     roles = control_plane_roles(state, model)
     if process == ETCD:
         return list(roles.etcd)
-    return list(roles.api_servers) if process in ON_SERVERS else []
+    return list(roles.api_servers) if process in ON_CONTROL_PLANE_NODES else []
 
 
-def _pods_by_process(run: Run) -> Mapping[str, list[tuple[int, Container]]]:
+def _pods_by_process(run: MonitoredRun) -> Mapping[str, list[tuple[int, Container]]]:
     """Map each well-known process to the pod rows and containers that run it."""
-    programs = [list(_programs(template)) for template in run.state.templates]
+    programs = [list(_known_processes(template)) for template in run.state.templates]
     pods = defaultdict[str, list[tuple[int, Container]]](list)
     for pod, template in enumerate(run.state.pod_template.tolist()):
         for process, container in programs[template]:
@@ -124,23 +126,23 @@ def _pods_by_process(run: Run) -> Mapping[str, list[tuple[int, Container]]]:
     return pods
 
 
-def _programs(template: PodTemplate) -> Iterator[tuple[str, Container]]:
+def _known_processes(template: PodTemplate) -> Iterator[tuple[str, Container]]:
     """Yield the name and container of each well-known process in *template*."""
     for container in template.containers:
-        if process := _process_of(container, template.namespace):
+        if process := _identify_process(container, template.namespace):
             yield process, container
 
 
 @lru_cache(maxsize=2**15)
-def _listening(template: PodTemplate, port: int) -> Container:
+def _find_listening_container(template: PodTemplate, port: int) -> Container:
     """Return the container that serves *port*, or the most likely one if only a proxy or no container declares it.
 
     The kube-prometheus proxy whose name ends in ``-self`` forwards to the telemetry port of kube-state-metrics. If it
     lacks the arguments that say so, the proxy itself is returned, so that no object is counted twice.
     """
     non_proxies = [container for container in template.containers if not container.image_name.endswith(PROXIES)]
-    declaring = (declared.container for declared in ports_of(template) if declared.number == port)
-    by_default_port = (container for process, container in _programs(template) if port in PORTS[process])
+    declaring = (declared.container for declared in declared_ports(template) if declared.number == port)
+    by_default_port = (container for process, container in _known_processes(template) if port in PORTS[process])
     others = sorted(non_proxies, key=lambda container: container.is_observer)
     manifests = (template.manifest.get("spec") or {}).get("containers") or ()
     opaque = [
@@ -154,12 +156,12 @@ def _listening(template: PodTemplate, port: int) -> Container:
     return (*direct, *by_default_port, *others, *template.containers, Container(name=""))[0]
 
 
-def _process_of(container: Container, namespace: str) -> str:
+def _identify_process(container: Container, namespace: str) -> str:
     """Return the well-known process that *container* runs, or "" if there is none.
 
     An etcd or API server outside the system namespaces does not belong to this cluster's control plane.
     """
-    if container.name in (*OF_CONTROL_PLANE, KUBE_PROXY):
+    if container.name in (*CONTROL_PLANE_PROCESSES, KUBE_PROXY):
         return container.name if namespace == "kube-system" or namespace.startswith("openshift-") else ""
     image = container.image_name.replace("_", "-")
     known_by_image = (NODE_EXPORTER, KUBE_STATE_METRICS, COREDNS, ALERTMANAGER, PROMETHEUS)

@@ -12,8 +12,8 @@ from gxsim.kube.state import ClusterState
 from gxsim.kube.state.timeline import BLANKS, Timeline
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
-from gxsim.monitoring.base.focus import Focus
-from gxsim.monitoring.base.signals import Signal, constant, steps
+from gxsim.monitoring.base.focus import SeriesFocus
+from gxsim.monitoring.base.signals import Signal, constant, step_signal
 from gxsim.monitoring.promql.series import Floats
 from gxsim.simulation.dependencies.health import Health
 
@@ -26,7 +26,7 @@ T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
-class Run:
+class MonitoredRun:
     """A finished run, with a cache for everything that monitoring derives from it.
 
     *tables* holds the result tables of ``gxsim run`` by name. *traffic*, *ledgers* and their tables exist only if the
@@ -40,7 +40,7 @@ class Run:
     histories: tuple[LeaderHistory, ...] = ()
     traffic: Traffic | None = None
     ledgers: tuple[LedgerSeries, ...] = ()
-    focus: Focus | None = None
+    focus: SeriesFocus | None = None
     _computed: dict[Hashable, Any] = field(default_factory=dict, repr=False)
 
     @property
@@ -52,41 +52,41 @@ class Run:
         """The cluster at the end of the run, including every object that ever existed in it."""
         return self.timeline.state
 
-    def once(self, function: Callable[..., T], *arguments: Hashable) -> T:
+    def cached(self, function: Callable[..., T], *arguments: Hashable) -> T:
         """Return ``function(run, *arguments)``, computing it only on the first call."""
         key = (function, *arguments)
         if key not in self._computed:
             self._computed[key] = function(self, *arguments)
         return self._computed[key]
 
-    def shows_node(self, node: int) -> bool:
+    def is_node_in_focus(self, node: int) -> bool:
         """Return True if the per-node targets on row *node* are scraped.
 
         A negative row means no node and is always in focus.
         """
         return self.focus is None or node < 0 or node in self.focus.nodes
 
-    def shows_pod(self, pod: int) -> bool:
+    def is_pod_in_focus(self, pod: int) -> bool:
         """Return True if the pod with row index *pod* gets series."""
         return self.focus is None or pod in self.focus.pods
 
     def column(self, quantity: str, row: int) -> Signal:
         """Return a Timeline quantity, such as ``pod_ready``, for one pod or node row as a signal."""
-        at_start, changing = self.once(_steady, quantity)
-        return self.once(_column, quantity, row) if row in changing else constant(at_start[row])
+        at_start, changing = self.cached(_initial_values, quantity)
+        return self.cached(_build_column_signal, quantity, row) if row in changing else constant(at_start[row])
 
     def column_in(self, quantity: str, row: int, *values: float) -> Signal:
         """Return a signal that is 1 while *quantity* of a pod or node row has one of *values*."""
         column = self.column(quantity, row)
         if len(column.values) == 1:
             return constant(float(column.values.item() in values))
-        return steps(column.times_s, np.isin(column.values, values))
+        return step_signal(column.times_s, np.isin(column.values, values))
 
     def level(self, *key: str, before: float = 0.0) -> Signal:
         """Return the Timeline level with *key* as a signal that is *before* until the first record."""
-        return steps(*self.timeline.levels(*key), before)
+        return step_signal(*self.timeline.levels(*key), before)
 
-    def starts_s(self, pod: int) -> Floats:
+    def container_starts_s(self, pod: int) -> Floats:
         """Return the times at which the containers of *pod* started during the run. Their counters reset then."""
         times_s, running, _ = self.column("pod_running", pod)
         return np.union1d(times_s[1:][running[1:] > 0], self.column("pod_restarts", pod).times_s[1:])
@@ -100,11 +100,11 @@ class Run:
         return (unix_ms - self.unix_ms(0.0)) / 1000
 
 
-def _steady(run: Run, quantity: str) -> tuple[list[float], set[int]]:
+def _initial_values(run: MonitoredRun, quantity: str) -> tuple[list[float], set[int]]:
     """Return the value of *quantity* in every row at t = 0, and the rows that change later."""
     changes = run.timeline.changes(quantity)
     return run.timeline.at(quantity, 0.0).astype(float).tolist(), set(changes.rows[changes.times_s > 0].tolist())
 
 
-def _column(run: Run, quantity: str, row: int) -> Signal:
-    return steps(*run.timeline.changes(quantity).of(row), BLANKS.get(quantity, 0))
+def _build_column_signal(run: MonitoredRun, quantity: str, row: int) -> Signal:
+    return step_signal(*run.timeline.changes(quantity).for_row(row), BLANKS.get(quantity, 0))

@@ -16,7 +16,7 @@ from gxsim.util.kernels.intervals import runs
 
 # The state at t = 0 is assumed to have held for this long, the longest window of a stock alert.
 HISTORY_S = 3 * 86400.0
-AT_ONCE = 32  # Signals summed per batch. Each is evaluated at the change points of the whole batch.
+SUM_BATCH_SIZE = 32  # Signals summed per batch. Each is evaluated at the change points of the whole batch.
 ABSENT = np.nan  # The value while a metric is not exposed.
 
 
@@ -58,9 +58,9 @@ class Signal(NamedTuple):
         times_s = np.union1d(self.times_s, condition.times_s)
         holds = condition.at(times_s) > 0
         slopes = np.where(holds, self.slopes[self.pieces_at(times_s)], 0.0)
-        return _without_repeats(Signal(times_s, np.where(holds, self.at(times_s), otherwise), slopes))
+        return _merge_equal_pieces(Signal(times_s, np.where(holds, self.at(times_s), otherwise), slopes))
 
-    def held(self, is_current: "Signal") -> "Signal":
+    def frozen_unless(self, is_current: "Signal") -> "Signal":
         """Return a step signal that follows this one while *is_current* is above 0 and keeps its last value otherwise.
 
         The first value is always visible.
@@ -69,7 +69,7 @@ class Signal(NamedTuple):
             return self
         times_s = np.union1d(self.times_s, is_current.times_s)
         last_seen = np.maximum.accumulate(np.where(is_current.at(times_s) > 0, np.arange(len(times_s)), 0))
-        return _without_repeats(Signal(times_s, self.at(times_s)[last_seen], np.zeros(len(times_s))))
+        return _merge_equal_pieces(Signal(times_s, self.at(times_s)[last_seen], np.zeros(len(times_s))))
 
     def intervals(self, until_s: float = np.inf) -> list[tuple[float, float]]:
         """Return the start and end in seconds of each interval in which the signal is above 0.
@@ -100,7 +100,7 @@ def since(time_s: float) -> Signal:
     return Signal(np.array([-HISTORY_S, time_s]), np.array([0.0, 1.0]), np.zeros(2))
 
 
-def steps(times_s: ArrayLike, values: ArrayLike, before: float = 0.0) -> Signal:
+def step_signal(times_s: ArrayLike, values: ArrayLike, before: float = 0.0) -> Signal:
     """Build a step signal that takes *values* at the sorted *times_s* and is *before* until the first.
 
     If times are equal, the last value wins. The value at t = 0 also applies to the history before the run.
@@ -111,42 +111,42 @@ def steps(times_s: ArrayLike, values: ArrayLike, before: float = 0.0) -> Signal:
     times = np.concatenate([[-HISTORY_S], np.where(times > 0, times, -HISTORY_S)])
     is_last = np.append(times[1:] > times[:-1], True)
     levels = np.concatenate([[before], np.asarray(values, float)])[is_last]
-    return _without_repeats(Signal(times[is_last], levels, np.zeros(len(levels))))
+    return _merge_equal_pieces(Signal(times[is_last], levels, np.zeros(len(levels))))
 
 
-def within(intervals: Iterable[tuple[float, float]]) -> Signal:
+def interval_signal(intervals: Iterable[tuple[float, float]]) -> Signal:
     """Return a signal that is 1 inside any of *intervals* and 0 elsewhere. The intervals may overlap."""
     bounds = np.array([*intervals], float).reshape(-1)
     order = np.argsort(bounds, kind="stable")
     is_finite = np.isfinite(bounds[order]) | (bounds[order] < 0)
-    return steps(bounds[order][is_finite], (np.cumsum(1 - 2 * (order % 2)) > 0)[is_finite])
+    return step_signal(bounds[order][is_finite], (np.cumsum(1 - 2 * (order % 2)) > 0)[is_finite])
 
 
-def combined(function: Callable[..., ArrayLike], *signals: Signal) -> Signal:
+def combine(function: Callable[..., ArrayLike], *signals: Signal) -> Signal:
     """Apply *function* pointwise to step *signals*. It receives one array of values per signal."""
     if all(len(signal.values) == 1 for signal in signals):
         return constant(np.asarray(function(*(signal.values for signal in signals)), float).item())
     times_s = np.unique(np.concatenate([signal.times_s for signal in signals]))
     values = np.asarray(function(*(signal.at(times_s) for signal in signals)), float)
-    return _without_repeats(Signal(times_s, values, np.zeros(len(times_s))))
+    return _merge_equal_pieces(Signal(times_s, values, np.zeros(len(times_s))))
 
 
 def product(*factors: Signal) -> Signal:
     """Multiply step signals pointwise."""
-    return combined(lambda *values: np.prod(values, axis=0), *factors)
+    return combine(lambda *values: np.prod(values, axis=0), *factors)
 
 
 def all_of(*conditions: Signal) -> Signal:
     """Return the logical AND of 0/1 signals."""
-    return _joined(np.minimum, conditions, ALWAYS)
+    return _reduce_conditions(np.minimum, conditions, ALWAYS)
 
 
 def any_of(*conditions: Signal) -> Signal:
     """Return the logical OR of 0/1 signals."""
-    return _joined(np.maximum, conditions, NEVER)
+    return _reduce_conditions(np.maximum, conditions, NEVER)
 
 
-def _joined(function: np.ufunc, conditions: Iterable[Signal], neutral: Signal) -> Signal:
+def _reduce_conditions(function: np.ufunc, conditions: Iterable[Signal], neutral: Signal) -> Signal:
     """Reduce 0/1 signals with *function*, whose identity is *neutral*. Constant signals take a fast path."""
     changing = []
     for condition in conditions:
@@ -156,20 +156,20 @@ def _joined(function: np.ufunc, conditions: Iterable[Signal], neutral: Signal) -
             return condition
     if len(changing) < 2:
         return changing[0] if changing else neutral
-    return combined(lambda *values: function.reduce(values), *changing)
+    return combine(lambda *values: function.reduce(values), *changing)
 
 
-def total(signals: Iterable[Signal]) -> Signal:
+def sum_signals(signals: Iterable[Signal]) -> Signal:
     """Add *signals*, including their slopes. An absent value counts as 0."""
     parts = [constant(0.0), *signals]
-    while len(parts) > AT_ONCE + 1:
-        parts = [total(parts[first : first + AT_ONCE]) for first in range(0, len(parts), AT_ONCE)]
+    while len(parts) > SUM_BATCH_SIZE + 1:
+        parts = [sum_signals(parts[first : first + SUM_BATCH_SIZE]) for first in range(0, len(parts), SUM_BATCH_SIZE)]
     times_s = np.unique(np.concatenate([part.times_s for part in parts]))
     values, slopes = np.zeros(len(times_s)), np.zeros(len(times_s))
     for part in parts:
         values += np.nan_to_num(part.at(times_s))
         slopes += part.slopes[part.pieces_at(times_s)]
-    return _without_repeats(Signal(times_s, values, slopes))
+    return _merge_equal_pieces(Signal(times_s, values, slopes))
 
 
 def counter(rate: Signal, resets_s: ArrayLike = ()) -> Signal:
@@ -182,7 +182,7 @@ def counter(rate: Signal, resets_s: ArrayLike = ()) -> Signal:
     return Signal(times_s, sums - sums[last_reset], slopes)
 
 
-def _without_repeats(signal: Signal) -> Signal:
+def _merge_equal_pieces(signal: Signal) -> Signal:
     """Drop each flat piece that only continues the previous one."""
     _, values, slopes = signal
     is_same = (values[1:] == values[:-1]) | (np.isnan(values[1:]) & np.isnan(values[:-1]))

@@ -8,7 +8,7 @@ NEVER = 1 << 62
 
 
 @dataclass(frozen=True, slots=True)
-class Spans:
+class IntervalSet:
     """Disjoint half-open intervals. *edges_ms* increases strictly and alternates between starts and ends."""
 
     edges_ms: tuple[int, ...] = ()
@@ -30,7 +30,7 @@ class Spans:
             begin_ms = self.edge_after(edge_ms)
 
 
-def spans_of(intervals_ms: Iterable[tuple[int, int]]) -> Spans:
+def merge_intervals(intervals_ms: Iterable[tuple[int, int]]) -> IntervalSet:
     """Return the union of *intervals_ms*."""
     edges_ms: list[int] = []
     for begin_ms, end_ms in sorted(intervals_ms):
@@ -38,4 +38,4 @@ def spans_of(intervals_ms: Iterable[tuple[int, int]]) -> Spans:
             edges_ms[-1] = max(edges_ms[-1], end_ms)
         elif begin_ms < end_ms:
             edges_ms += (begin_ms, end_ms)
-    return Spans(tuple(edges_ms))
+    return IntervalSet(tuple(edges_ms))

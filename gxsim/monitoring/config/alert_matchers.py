@@ -20,17 +20,19 @@ _GO_ESCAPE = re.compile(rb"\\(x[0-9a-fA-F]{2}|[0-3][0-7]{2}|u[0-9a-fA-F]{4}|U[0-
 _GO_LETTERS = dict(zip(b'abfnrtv\\"', b'\a\b\f\n\r\t\v\\"', strict=True))
 
 
-def matchers_of(text: str) -> list[Matcher]:
+def parse_matchers(text: str) -> list[Matcher]:
     """Parse the matchers in *text*. Raise ValueError if it is invalid."""
     if (classic := _split(_CLASSIC, text.removeprefix("{").removesuffix("}"))) is not None:
-        return [checked(Matcher(name, operator, _classic_value(value))) for name, operator, value in classic]
+        return [
+            validate_matcher(Matcher(name, operator, _unescape_classic(value))) for name, operator, value in classic
+        ]
     inner = text.strip()
     if (utf8 := _split(_UTF8, inner[1:-1] if inner[:1] + inner[-1:] == "{}" else inner)) is not None:
-        return [checked(Matcher(_unquoted(name), operator, _unquoted(value))) for name, operator, value in utf8]
+        return [validate_matcher(Matcher(_unquote(name), operator, _unquote(value))) for name, operator, value in utf8]
     raise ValueError(f'expected matchers such as severity="critical" or team=~"a|b", got {text!r:.80}')
 
 
-def checked(matcher: Matcher) -> Matcher:
+def validate_matcher(matcher: Matcher) -> Matcher:
     """Return *matcher* unchanged. Raise ValueError if its regular expression is invalid."""
     if "~" in matcher.operator:
         try:
@@ -54,18 +56,18 @@ def _split(pattern: re.Pattern[str], text: str) -> list[tuple[str, ...]] | None:
     return parts
 
 
-def _classic_value(text: str) -> str:
+def _unescape_classic(text: str) -> str:
     """Unescape a value in the classic syntax. A backslash that escapes nothing is literal (pkg/labels/parse.go)."""
     inner = text.rstrip()[1:-1] if text.startswith('"') else text.rstrip()
     return re.sub(r'\\([n"\\])', lambda escape: escape[1].replace("n", "\n"), inner)
 
 
-def _unquoted(text: str) -> str:
+def _unquote(text: str) -> str:
     """Unquote *text* if it is a Go string literal. Raise ValueError for an invalid escape."""
-    return _GO_ESCAPE.sub(_escaped, text[1:-1].encode()).decode() if text.startswith('"') else text
+    return _GO_ESCAPE.sub(_unescape, text[1:-1].encode()).decode() if text.startswith('"') else text
 
 
-def _escaped(escape: re.Match[bytes]) -> bytes:
+def _unescape(escape: re.Match[bytes]) -> bytes:
     code = escape[1]
     if len(code) == 1:
         if code[0] not in _GO_LETTERS:

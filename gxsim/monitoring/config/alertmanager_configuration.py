@@ -10,12 +10,19 @@ from typing import Any, TypeVar
 from urllib.parse import urlsplit
 from zoneinfo import ZoneInfo
 
-from gxsim.loader.files.fields import unknown_name
+from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.notes import NO_EFFECT, Note
-from gxsim.model.prometheus.alertmanager import InhibitRule, Integration, Ranges, Route, Routing, TimeInterval
+from gxsim.model.prometheus.alertmanager import (
+    AlertmanagerRoute,
+    InhibitRule,
+    Integration,
+    Ranges,
+    Routing,
+    TimeInterval,
+)
 from gxsim.model.prometheus.labels import Matcher
-from gxsim.monitoring.config.alert_matchers import checked, matchers_of
-from gxsim.monitoring.config.parts import Part
+from gxsim.monitoring.config.alert_matchers import parse_matchers, validate_matcher
+from gxsim.monitoring.config.config_node import ConfigNode
 from gxsim.util.units import listed
 
 T = TypeVar("T")
@@ -26,7 +33,7 @@ SENDS_RESOLVED = {
     **dict.fromkeys(("discord", "incidentio", "jira", "mattermost", "msteams", "msteamsv2", "opsgenie"), True),
     **dict.fromkeys(("pagerduty", "pushover", "sns", "telegram", "victorops", "webex", "webhook"), True),
 }
-_WITHOUT_EFFECT = {
+_IGNORED_SECTIONS = {
     "global": "Prometheus sets endsAt on every alert, and receivers are assumed to accept every notification",
     "templates": "notification text is not simulated",
     "tracing": "it does not affect notifications",
@@ -44,43 +51,45 @@ _CLOCK = re.compile(r"([01]\d|2[0-3]):[0-5]\d|24:00")
 _WEEKDAYS = {name: day for day, name in enumerate("sunday monday tuesday wednesday thursday friday saturday".split())}
 _MONTH_NAMES = "january february march april may june july august september october november december".split()
 _MONTHS = {name: month for month, name in enumerate(_MONTH_NAMES, 1)}
-_MOST_DEPTH = 100  # Of nested routes.
+_MAX_ROUTE_DEPTH = 100  # Of nested routes.
 
 
-def routing_of(value: Mapping[str, Any], source: str) -> Routing:
+def routing_from_mapping(value: Mapping[str, Any], source: str) -> Routing:
     """Build the Routing of an already parsed alertmanager.yml located at *source*. Raise ScenarioError if invalid."""
-    return routing_in(Part.placed(value, source))
+    return parse_routing(ConfigNode.from_value(value, source))
 
 
-def routing_in(part: Part) -> Routing:
+def parse_routing(part: ConfigNode) -> Routing:
     """Build the Routing of the alertmanager.yml in *part*. Raise ScenarioError if it is invalid."""
     top, source = replace(part, has_secrets=True), part.source
-    top.check_names(("route", "receivers", "inhibit_rules", *_INTERVAL_LISTS, *_WITHOUT_EFFECT))
-    receivers = _by_name(top["receivers"].entries(), _integrations)
-    intervals = _by_name([entry for name in _INTERVAL_LISTS for entry in top[name].entries()], _time_intervals)
+    top.check_names(("route", "receivers", "inhibit_rules", *_INTERVAL_LISTS, *_IGNORED_SECTIONS))
+    receivers = _read_by_name(top["receivers"].entries(), _parse_integrations)
+    intervals = _read_by_name(
+        [entry for name in _INTERVAL_LISTS for entry in top[name].entries()], _parse_time_intervals
+    )
     root = top["route"]
     if not root["receiver"].text():
         raise root.error('the root route needs a receiver; a receiver named null needs quotes: "null"')
     for name in (*_ROUTE_MATCHERS, *_ROUTE_TIMES, "continue"):
         if root[name].value:
             raise root[name].error("the root route cannot have this field; move it to a child route")
-    route = _route(root, Route(receiver=""), receivers, intervals)
+    route = _parse_route(root, AlertmanagerRoute(receiver=""), receivers, intervals)
     return Routing(
         route=route,
         receivers=receivers,
-        inhibit_rules=tuple(map(_inhibit_rule, top["inhibit_rules"].entries())),
+        inhibit_rules=tuple(map(_parse_inhibit_rule, top["inhibit_rules"].entries())),
         time_intervals=intervals,
         notes=tuple(
             Note(category=NO_EFFECT, subject=f"{subject} of Alertmanager", reason=reason, source=source)
-            for subject, reason in _without_effect(top, route)
+            for subject, reason in _find_ineffective_settings(top, route)
         ),
         source=source,
     )
 
 
-def _without_effect(top: Part, root: Route) -> Iterator[tuple[str, str]]:
+def _find_ineffective_settings(top: ConfigNode, root: AlertmanagerRoute) -> Iterator[tuple[str, str]]:
     """Yield the subject and reason for each ignored section, unused receiver and unreachable route."""
-    yield from ((name, reason) for name, reason in _WITHOUT_EFFECT.items() if top[name].value)
+    yield from ((name, reason) for name, reason in _IGNORED_SECTIONS.items() if top[name].value)
     used = {route.receiver for route in root.walk()}
     names = [receiver["name"].text() for receiver in top["receivers"].entries()]
     if unused := [name for name in names if name not in used]:
@@ -94,7 +103,7 @@ def _without_effect(top: Part, root: Route) -> Iterator[tuple[str, str]]:
                 break
 
 
-def _by_name(entries: Sequence[Part], read: Callable[[Part], T]) -> dict[str, T]:
+def _read_by_name(entries: Sequence[ConfigNode], read: Callable[[ConfigNode], T]) -> dict[str, T]:
     """Apply *read* to each of *entries* and index the results by name. Names must be present and unique."""
     result: dict[str, T] = {}
     for entry in entries:
@@ -107,7 +116,7 @@ def _by_name(entries: Sequence[Part], read: Callable[[Part], T]) -> dict[str, T]
     return result
 
 
-def _integrations(receiver: Part) -> tuple[Integration, ...]:
+def _parse_integrations(receiver: ConfigNode) -> tuple[Integration, ...]:
     receiver.check_names(("name", "labels", *(f"{kind}_configs" for kind in SENDS_RESOLVED)))
     return tuple(
         Integration(kind=kind, send_resolved=settings["send_resolved"].flag(default=default), host=host, port=port)
@@ -117,7 +126,7 @@ def _integrations(receiver: Part) -> tuple[Integration, ...]:
     )
 
 
-def _cluster_address(settings: Part) -> tuple[str, int]:
+def _cluster_address(settings: ConfigNode) -> tuple[str, int]:
     """Return the host and port to which an integration sends, or ("", 0) if they cannot be in the cluster."""
     address = next((text for name in _ADDRESSES if isinstance(text := settings[name].value, str)), "")
     if "//" not in address:
@@ -130,40 +139,42 @@ def _cluster_address(settings: Part) -> tuple[str, int]:
     return (host, port) if _CLUSTER_HOST.fullmatch(host) else ("", 0)
 
 
-def _route(route: Part, parent: Route, receivers: Collection[str], intervals: Collection[str]) -> Route:
+def _parse_route(
+    route: ConfigNode, parent: AlertmanagerRoute, receivers: Collection[str], intervals: Collection[str]
+) -> AlertmanagerRoute:
     """Parse a route and its children. Time intervals, matchers and ``continue`` are not inherited from *parent*."""
-    if route.value is None or len(route.path) > 2 * _MOST_DEPTH:
-        raise route.error(f"expected a route, at most {_MOST_DEPTH} levels deep")
+    if route.value is None or len(route.path) > 2 * _MAX_ROUTE_DEPTH:
+        raise route.error(f"expected a route, at most {_MAX_ROUTE_DEPTH} levels deep")
     route.check_names(_ROUTE_FIELDS)
     receiver = route["receiver"]
     mute, active = (
-        tuple(entry.parsed(_defined, "time interval", intervals) for entry in route[name].entries())
+        tuple(entry.parse_with(_require_defined, "time interval", intervals) for entry in route[name].entries())
         for name in _ROUTE_TIMES
     )
-    parsed = Route(
-        receiver=receiver.parsed(_defined, "receiver", receivers) if receiver.text() else parent.receiver,
-        matchers=_matchers(route, *_ROUTE_MATCHERS),
+    parsed = AlertmanagerRoute(
+        receiver=receiver.parse_with(_require_defined, "receiver", receivers) if receiver.text() else parent.receiver,
+        matchers=_parse_matcher_fields(route, *_ROUTE_MATCHERS),
         continues=route["continue"].flag(),
-        group_by=parent.group_by if route["group_by"].value is None else _group_by(route["group_by"]),
-        group_wait_s=_wait_s(route["group_wait"], parent.group_wait_s, may_be_zero=True),
-        group_interval_s=_wait_s(route["group_interval"], parent.group_interval_s),
-        repeat_interval_s=_wait_s(route["repeat_interval"], parent.repeat_interval_s),
+        group_by=parent.group_by if route["group_by"].value is None else _parse_group_by(route["group_by"]),
+        group_wait_s=_parse_timer_s(route["group_wait"], parent.group_wait_s, may_be_zero=True),
+        group_interval_s=_parse_timer_s(route["group_interval"], parent.group_interval_s),
+        repeat_interval_s=_parse_timer_s(route["repeat_interval"], parent.repeat_interval_s),
         mute_time_intervals=mute,
         active_time_intervals=active,
     )
     return replace(
-        parsed, routes=tuple(_route(child, parsed, receivers, intervals) for child in route["routes"].entries())
+        parsed, routes=tuple(_parse_route(child, parsed, receivers, intervals) for child in route["routes"].entries())
     )
 
 
-def _defined(noun: str, names: Collection[str], name: str) -> str:
+def _require_defined(noun: str, names: Collection[str], name: str) -> str:
     """Return *name* if it is one of *names*. Otherwise raise a ValueError that calls it a *noun*."""
     if name not in names:
-        raise ValueError(f"no {noun} is named {name!r}; {unknown_name(name, list(names)) if names else 'define it'}")
+        raise ValueError(f"no {noun} is named {name!r}; {suggest_name(name, list(names)) if names else 'define it'}")
     return name
 
 
-def _group_by(labels: Part) -> tuple[str, ...] | None:
+def _parse_group_by(labels: ConfigNode) -> tuple[str, ...] | None:
     """Parse ``group_by``. Return None for ``...``, which groups by all labels."""
     names = labels.texts()
     if set(names) == {"..."}:
@@ -173,7 +184,7 @@ def _group_by(labels: Part) -> tuple[str, ...] | None:
     return names
 
 
-def _wait_s(duration: Part, inherited_s: float, *, may_be_zero: bool = False) -> float:
+def _parse_timer_s(duration: ConfigNode, inherited_s: float, *, may_be_zero: bool = False) -> float:
     """Parse a timer of a route in seconds, or return *inherited_s* if it is not set."""
     if duration.value is None:
         return inherited_s
@@ -183,47 +194,53 @@ def _wait_s(duration: Part, inherited_s: float, *, may_be_zero: bool = False) ->
     return seconds
 
 
-def _matchers(owner: Part, equal: str, regex: str, texts: str) -> tuple[Matcher, ...]:
+def _parse_matcher_fields(owner: ConfigNode, equal: str, regex: str, texts: str) -> tuple[Matcher, ...]:
     """Collect the matchers of *owner* from the fields named *equal*, *regex* and *texts*."""
     matchers = [
-        owner[field][name].parsed(_matcher, name, operator)
+        owner[field][name].parse_with(_matcher, name, operator)
         for field, operator in ((equal, "="), (regex, "=~"))
         for name in owner[field].names()
     ]
-    return (*matchers, *(matcher for entry in owner[texts].entries() for matcher in entry.parsed(matchers_of)))
+    return (*matchers, *(matcher for entry in owner[texts].entries() for matcher in entry.parse_with(parse_matchers)))
 
 
 def _matcher(name: str, operator: str, value: str) -> Matcher:
-    return checked(Matcher(name, operator, value))
+    return validate_matcher(Matcher(name, operator, value))
 
 
-def _inhibit_rule(rule: Part) -> InhibitRule:
+def _parse_inhibit_rule(rule: ConfigNode) -> InhibitRule:
     rule.check_names(("name", "equal", *_SOURCE, *_TARGET))
-    return InhibitRule(source=_matchers(rule, *_SOURCE), target=_matchers(rule, *_TARGET), equal=rule["equal"].texts())
-
-
-def _time_intervals(named: Part) -> tuple[TimeInterval, ...]:
-    named.check_names(("name", "time_intervals"))
-    return tuple(map(_time_interval, named["time_intervals"].entries()))
-
-
-def _time_interval(interval: Part) -> TimeInterval:
-    interval.check_names(("times", "weekdays", "days_of_month", "months", "years", "location"))
-
-    def ranges(name: str, read: Callable[[Part], tuple[int, int]]) -> Ranges | None:
-        return None if interval[name].value is None else tuple(map(read, interval[name].entries()))
-
-    return TimeInterval(
-        minutes=ranges("times", _minutes),
-        weekdays=ranges("weekdays", lambda entry: entry.parsed(_range, _WEEKDAYS.__getitem__, "monday:friday")),
-        days_of_month=ranges("days_of_month", lambda entry: entry.parsed(_days_of_month)),
-        months=ranges("months", lambda entry: entry.parsed(_range, _month, "january:march")),
-        years=ranges("years", lambda entry: entry.parsed(_range, int, "2026:2027")),
-        location=interval["location"].parsed(_location),
+    return InhibitRule(
+        source=_parse_matcher_fields(rule, *_SOURCE),
+        target=_parse_matcher_fields(rule, *_TARGET),
+        equal=rule["equal"].texts(),
     )
 
 
-def _minutes(times: Part) -> tuple[int, int]:
+def _parse_time_intervals(named: ConfigNode) -> tuple[TimeInterval, ...]:
+    named.check_names(("name", "time_intervals"))
+    return tuple(map(_parse_time_interval, named["time_intervals"].entries()))
+
+
+def _parse_time_interval(interval: ConfigNode) -> TimeInterval:
+    interval.check_names(("times", "weekdays", "days_of_month", "months", "years", "location"))
+
+    def ranges(name: str, read: Callable[[ConfigNode], tuple[int, int]]) -> Ranges | None:
+        return None if interval[name].value is None else tuple(map(read, interval[name].entries()))
+
+    return TimeInterval(
+        minutes=ranges("times", _parse_minutes),
+        weekdays=ranges(
+            "weekdays", lambda entry: entry.parse_with(_parse_range, _WEEKDAYS.__getitem__, "monday:friday")
+        ),
+        days_of_month=ranges("days_of_month", lambda entry: entry.parse_with(_parse_days_of_month)),
+        months=ranges("months", lambda entry: entry.parse_with(_parse_range, _parse_month, "january:march")),
+        years=ranges("years", lambda entry: entry.parse_with(_parse_range, int, "2026:2027")),
+        location=interval["location"].parse_with(_parse_location),
+    )
+
+
+def _parse_minutes(times: ConfigNode) -> tuple[int, int]:
     """Parse ``start_time`` and ``end_time`` into minutes since midnight."""
     times.check_names(("start_time", "end_time"))
     start, end = times["start_time"].text(), times["end_time"].text()
@@ -233,7 +250,7 @@ def _minutes(times: Part) -> tuple[int, int]:
     return int(start[:2]) * 60 + int(start[3:]), int(end[:2]) * 60 + int(end[3:])
 
 
-def _range(to_number: Callable[[str], int], example: str, text: str) -> tuple[int, int]:
+def _parse_range(to_number: Callable[[str], int], example: str, text: str) -> tuple[int, int]:
     """Parse ``first:last`` or a single value with *to_number*. Raise a ValueError that shows *example* if invalid."""
     try:
         numbers = [to_number(part) for part in text.lower().split(":")]
@@ -244,13 +261,13 @@ def _range(to_number: Callable[[str], int], example: str, text: str) -> tuple[in
     return numbers[0], numbers[-1]
 
 
-def _month(text: str) -> int:
+def _parse_month(text: str) -> int:
     return _MONTHS.get(text) or int(text)
 
 
-def _days_of_month(text: str) -> tuple[int, int]:
+def _parse_days_of_month(text: str) -> tuple[int, int]:
     """Parse a range of days, which must be ascending in a 28-day month. Raise ValueError otherwise."""
-    _range(lambda part: int(part) + 28 if int(part) < 0 else int(part), "1:5 or -3:-1", text)
+    _parse_range(lambda part: int(part) + 28 if int(part) < 0 else int(part), "1:5 or -3:-1", text)
     first, last = int(text.partition(":")[0]), int(text.rpartition(":")[2])
     if not (0 < abs(first) <= 31 and 0 < abs(last) <= 31) or first < 0 < last:
         raise ValueError(
@@ -259,7 +276,7 @@ def _days_of_month(text: str) -> tuple[int, int]:
     return first, last
 
 
-def _location(name: str) -> str:
+def _parse_location(name: str) -> str:
     """Validate a time zone name. ``Local`` means UTC, the time zone of the Alertmanager image."""
     if name in ("", "Local", "UTC"):
         return "UTC"

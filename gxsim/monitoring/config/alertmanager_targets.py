@@ -8,23 +8,23 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from gxsim.errors import ScenarioError
-from gxsim.kube.apiserver.admission_context import name_of, namespace_of
+from gxsim.kube.apiserver.admission_context import object_name, object_namespace
 from gxsim.loader.files.documents import Document
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, NOT_MODELLED, UNKNOWN
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.prometheus.labels import pattern_of
 from gxsim.model.prometheus.prometheus import ALERTMANAGER, Alertmanager, Relabeling, ScrapeConfig
-from gxsim.monitoring.config.alertmanager_api import refusal_of
+from gxsim.monitoring.config.alertmanager_api import find_post_rejection
 from gxsim.monitoring.config.alertmanager_servers import AlertmanagerServer
+from gxsim.monitoring.config.config_node import ConfigNode
 from gxsim.monitoring.config.monitoring_objects import MonitoringObjects
-from gxsim.monitoring.config.monitoring_programs import ALWAYS_RUNS, NO_REPLICAS, is_scaled_to_zero
-from gxsim.monitoring.config.operator_pods import pod_of
-from gxsim.monitoring.config.parts import Part
+from gxsim.monitoring.config.monitoring_programs import ASSUMED_ALWAYS_UP, NO_REPLICAS, is_scaled_to_zero
+from gxsim.monitoring.config.operator_pods import placeholder_pod
 from gxsim.monitoring.config.prometheus_servers import PrometheusServer
-from gxsim.monitoring.config.relabelings import META, label_name
+from gxsim.monitoring.config.relabelings import META, sanitize_label_name
 from gxsim.util.units import listed
 
-OPERATED = "alertmanager-operated"  # Shared by all Alertmanagers of a namespace that have no serviceName.
+OPERATED_SERVICE = "alertmanager-operated"  # Shared by all Alertmanagers of a namespace that have no serviceName.
 
 
 def endpoint_labels(objects: MonitoringObjects, owner: Document) -> list[Mapping[str, str]]:
@@ -32,13 +32,15 @@ def endpoint_labels(objects: MonitoringObjects, owner: Document) -> list[Mapping
 
     Raise ScenarioError if the object is invalid.
     """
-    spec, pod = Part.of(owner)["spec"], pod_of(owner, ALERTMANAGER)
-    services = [service for service in objects.of_kind("Service") if namespace_of(service.value) == pod.namespace]
-    if not spec["serviceName"].text() and OPERATED not in (name_of(service.value) for service in services):
+    spec, pod = ConfigNode.root(owner)["spec"], placeholder_pod(owner, ALERTMANAGER)
+    services = [service for service in objects.of_kind("Service") if object_namespace(service.value) == pod.namespace]
+    if not spec["serviceName"].text() and OPERATED_SERVICE not in (object_name(service.value) for service in services):
         ports = [{"name": pod.port_name, "port": pod.port}]
         service_spec = {"selector": {"app.kubernetes.io/name": ALERTMANAGER}, "ports": ports}
         services.append(
-            Document({"metadata": {"name": OPERATED, "namespace": pod.namespace}, "spec": service_spec}, owner.file)
+            Document(
+                {"metadata": {"name": OPERATED_SERVICE, "namespace": pod.namespace}, "spec": service_spec}, owner.file
+            )
         )
     return (
         []
@@ -49,7 +51,7 @@ def endpoint_labels(objects: MonitoringObjects, owner: Document) -> list[Mapping
 
 def has_other_ports(owner: Document) -> bool:
     """Return True if *owner* adds container ports, as for a proxy. Raise ScenarioError if it is invalid."""
-    return any(container["ports"].entries() for container in Part.of(owner)["spec"]["containers"].entries())
+    return any(container["ports"].entries() for container in ConfigNode.root(owner)["spec"]["containers"].entries())
 
 
 _LOCAL = ("localhost", "127.0.0.1")
@@ -58,7 +60,7 @@ _KNOWN_LABELS = tuple(f"{META}{name}" for name in ("namespace", "service_name", 
 _ENDPOINT_LABELS = (*_KNOWN_LABELS, _PORT, f"{META}endpointslice_port_name", f"{META}pod_container_port_")
 
 
-def alertmanagers_for(
+def resolve_alertmanagers(
     objects: MonitoringObjects, sender: PrometheusServer, servers: Sequence[AlertmanagerServer]
 ) -> tuple[Alertmanager, ...]:
     """Return the Alertmanagers to which *sender* posts, from *servers* or unknown. Note all assumptions."""
@@ -66,7 +68,7 @@ def alertmanagers_for(
     if sender.alerting is None:
         for server in nearby:
             objects.note(ASSUMED, f"alerting of {sender.subject}", f"it is assumed to send to {server.subject}")
-        return tuple(_alertmanager(server, None) for server in nearby) or (Alertmanager(routing=None),)
+        return tuple(_to_alertmanager(server, None) for server in nearby) or (Alertmanager(routing=None),)
     if not sender.alerting:
         problem = "names no Alertmanager under alerting.alertmanagers"
         reason = f"it {problem}, so its alerts are sent nowhere"
@@ -77,14 +79,14 @@ def alertmanagers_for(
     missed: dict[AlertmanagerServer | None, Alertmanager] = {}
     resolved: dict[tuple[AlertmanagerServer | None, tuple[Relabeling, ...]], Alertmanager] = {}
     for entry in sender.alerting:
-        matches = list(_meant(objects, sender, entry, servers))
+        matches = list(_match_entry(objects, sender, entry, servers))
         if not matches:
-            server, alertmanager = _missed(objects, sender, entry, servers)
+            server, alertmanager = _explain_miss(objects, sender, entry, servers)
             missed[server] = max(
                 missed.get(server, alertmanager), alertmanager, key=lambda candidate: candidate.may_be_reached
             )
         for matched, targets in matches:
-            if matched and (rejecting := _refusing(objects, sender, entry, matched, targets)):
+            if matched and (rejecting := _check_posts_accepted(objects, sender, entry, matched, targets)):
                 missed[matched] = max(
                     rejecting, missed.get(matched, rejecting), key=lambda candidate: candidate.may_be_reached
                 )
@@ -93,13 +95,13 @@ def alertmanagers_for(
             earlier = resolved[key].targets if key in resolved else None
             if earlier and targets and earlier.relabelings == targets.relabelings:
                 targets = replace(earlier, discoveries=(*earlier.discoveries, *targets.discoveries))
-            alertmanager = _alertmanager(matched, targets) if matched else Alertmanager(routing=None)
+            alertmanager = _to_alertmanager(matched, targets) if matched else Alertmanager(routing=None)
             resolved[key] = replace(alertmanager, alert_relabelings=entry.alert_relabelings)
     reached = {server for server, _ in resolved}
     return (*(unreached for server, unreached in missed.items() if server not in reached), *resolved.values())
 
 
-def _refusing(
+def _check_posts_accepted(
     objects: MonitoringObjects,
     sender: PrometheusServer,
     entry: ScrapeConfig,
@@ -110,16 +112,18 @@ def _refusing(
 
     Otherwise return None.
     """
-    if (rejection := refusal_of(sender, entry, server)) is None:
+    if (rejection := find_post_rejection(sender, entry, server)) is None:
         return None
     subject = f"Alertmanager of {sender.subject}"
-    objects.note(NO_EFFECT if rejection.is_sure else UNKNOWN, subject, rejection.why, entry.source, first=True)
+    objects.note(NO_EFFECT if rejection.is_certain else UNKNOWN, subject, rejection.reason, entry.source, first=True)
     reason = "prometheus_notifications_errors_total does not count them"
     objects.note(NOT_MODELLED, f"rejected posts of {sender.subject}", reason, entry.source)
-    return replace(_alertmanager(server, targets), why_refused=rejection.why, may_be_reached=not rejection.is_sure)
+    return replace(
+        _to_alertmanager(server, targets), why_refused=rejection.reason, may_be_reached=not rejection.is_certain
+    )
 
 
-def _alertmanager(server: AlertmanagerServer, targets: ScrapeConfig | None) -> Alertmanager:
+def _to_alertmanager(server: AlertmanagerServer, targets: ScrapeConfig | None) -> Alertmanager:
     """Convert *server* to the model's Alertmanager, which Prometheus discovers through *targets*."""
     if server.owner and is_scaled_to_zero(server.owner):
         return Alertmanager(routing=server.routing, why_unreached=f"{server.subject} {NO_REPLICAS}")
@@ -132,27 +136,30 @@ def _alertmanager(server: AlertmanagerServer, targets: ScrapeConfig | None) -> A
     )
 
 
-def _meant(
+def _match_entry(
     objects: MonitoringObjects, sender: PrometheusServer, entry: ScrapeConfig, servers: Sequence[AlertmanagerServer]
 ) -> Iterator[tuple[AlertmanagerServer | None, ScrapeConfig | None]]:
     """Yield each server that *entry* addresses (None if unknown), with *entry* if the input shows the path to it.
 
     Yield nothing if *entry* misses the operator-managed Alertmanagers whose pods the input lacks.
     """
-    services = {server: _services(objects, server) for server in servers}
+    services = {server: _selecting_services(objects, server) for server in servers}
     subject = f"Alertmanager of {sender.subject}"
     if reached := [
         server
         for server in servers
-        if _reaches(sender, entry, server, services[server]) or _finds(entry, _endpoints(objects, server))
+        if _addresses_pods(sender, entry, server, services[server])
+        or _matches_any_endpoint(entry, _assumed_endpoints(objects, server))
     ]:
         yield from ((server, entry) for server in reached)
         return
-    nearby = [server for server in _near(entry, servers) if not _lacks_pods(server)]
+    nearby = [server for server in _servers_in_namespaces(entry, servers) if not _lacks_pods(server)]
     if servers and not nearby:
         return
     hosts = [host for discovery in entry.discoveries for host in map(_host, discovery.targets)]
-    names_operated = any(OPERATED in text for text in (*hosts, *(relabeling.regex for relabeling in entry.relabelings)))
+    names_operated = any(
+        OPERATED_SERVICE in text for text in (*hosts, *(relabeling.regex for relabeling in entry.relabelings))
+    )
     if without_service := [server for server in nearby if names_operated or not services[server]]:
         named = [
             server
@@ -169,11 +176,11 @@ def _meant(
         objects.note(NO_EFFECT, subject, reason, entry.source, first=True)
         yield nearby[0], entry
     else:
-        objects.note(UNKNOWN, subject, f"it is not in the input, and is {ALWAYS_RUNS}", entry.source)
+        objects.note(UNKNOWN, subject, f"it is not in the input, and is {ASSUMED_ALWAYS_UP}", entry.source)
         yield None, None
 
 
-def _near(entry: ScrapeConfig, servers: Sequence[AlertmanagerServer]) -> Sequence[AlertmanagerServer]:
+def _servers_in_namespaces(entry: ScrapeConfig, servers: Sequence[AlertmanagerServer]) -> Sequence[AlertmanagerServer]:
     """Return the *servers* in the namespaces that *entry* names, or all of them if there are none."""
     return [server for server in servers if server.namespace in _namespaces(entry)] or servers
 
@@ -186,7 +193,7 @@ def _lacks_pods(server: AlertmanagerServer) -> bool:
     return server.owner is not None and server.program is None
 
 
-def _endpoints(objects: MonitoringObjects, server: AlertmanagerServer) -> list[Mapping[str, str]]:
+def _assumed_endpoints(objects: MonitoringObjects, server: AlertmanagerServer) -> list[Mapping[str, str]]:
     """Return the endpoint labels of an operator-managed *server* whose pods the input lacks."""
     try:
         return endpoint_labels(objects, server.owner) if server.owner and _lacks_pods(server) else []
@@ -194,7 +201,7 @@ def _endpoints(objects: MonitoringObjects, server: AlertmanagerServer) -> list[M
         return []
 
 
-def _finds(entry: ScrapeConfig, endpoints: Sequence[Mapping[str, str]]) -> bool:
+def _matches_any_endpoint(entry: ScrapeConfig, endpoints: Sequence[Mapping[str, str]]) -> bool:
     """Return True if *entry* keeps one of the *endpoints* or names its Service as a static target."""
     for labels in endpoints:
         namespace = labels[f"{META}namespace"]
@@ -208,12 +215,12 @@ def _finds(entry: ScrapeConfig, endpoints: Sequence[Mapping[str, str]]) -> bool:
     return False
 
 
-def _missed(
+def _explain_miss(
     objects: MonitoringObjects, sender: PrometheusServer, entry: ScrapeConfig, servers: Sequence[AlertmanagerServer]
 ) -> tuple[AlertmanagerServer, Alertmanager]:
     """Return the pod-less server that *entry* seems meant for, and an Alertmanager that says why it is missed."""
-    server, namespaces = _near(entry, servers)[0], _namespaces(entry)
-    endpoints = _endpoints(objects, server)
+    server, namespaces = _servers_in_namespaces(entry, servers)[0], _namespaces(entry)
+    endpoints = _assumed_endpoints(objects, server)
     name_filters = [
         relabeling
         for relabeling in entry.relabelings
@@ -236,23 +243,23 @@ def _missed(
     alternatives = listed(
         [f"{server.namespace}/{endpoint[_SERVICE]} with the port {endpoint[_PORT]}" for endpoint in endpoints]
     )
-    is_service_known = name == OPERATED or any(service.selector is not None for service in named)
-    is_certain = is_service_known and not _may_lead_on(objects, server, named)
+    is_service_known = name == OPERATED_SERVICE or any(service.selector is not None for service in named)
+    is_certain = is_service_known and not _may_forward(objects, server, named)
     relation = "which does not lead to" if is_certain else "which according to the input may not lead to"
     reason = f"alerting.alertmanagers names {addressed}, {relation} {server.subject}" + (
         f"; {alternatives} does" if alternatives else ""
     )
-    if _finds(replace(entry, relabelings=(*name_filters[:1], *port_filters[:1])), endpoints):
+    if _matches_any_endpoint(replace(entry, relabelings=(*name_filters[:1], *port_filters[:1])), endpoints):
         reason, is_certain = f"the relabelings under alerting.alertmanagers drop every pod of {server.subject}", True
     objects.note(
         NO_EFFECT if is_certain else UNKNOWN, f"Alertmanager of {sender.subject}", reason, entry.source, first=True
     )
     if server.owner and is_scaled_to_zero(server.owner):
-        return server, _alertmanager(server, None)
+        return server, _to_alertmanager(server, None)
     return server, Alertmanager(routing=server.routing, why_unreached=reason, may_be_reached=not is_certain)
 
 
-def _may_lead_on(objects: MonitoringObjects, server: AlertmanagerServer, services: Sequence[Service]) -> bool:
+def _may_forward(objects: MonitoringObjects, server: AlertmanagerServer, services: Sequence[Service]) -> bool:
     """Return True if a proxy in the pods of *server*, or behind one of *services*, may forward alerts."""
     try:
         if server.owner and has_other_ports(server.owner):
@@ -262,25 +269,27 @@ def _may_lead_on(objects: MonitoringObjects, server: AlertmanagerServer, service
     return any(service.selects(template) for service in services for template in objects.cluster.templates)
 
 
-def _services(objects: MonitoringObjects, server: AlertmanagerServer) -> list[Service]:
+def _selecting_services(objects: MonitoringObjects, server: AlertmanagerServer) -> list[Service]:
     program = server.program
     return [service for service in objects.cluster.services if program and service.selects(program.template)]
 
 
-def _reaches(
+def _addresses_pods(
     sender: PrometheusServer, entry: ScrapeConfig, server: AlertmanagerServer, services: Sequence[Service]
 ) -> bool:
     """Return True if *entry* addresses the pods of *server* or one of their *services*."""
     if server.program is None:
         return False
-    pod_labels = {f"{META}pod_label_{label_name(key)}": value for key, value in server.program.template.labels.items()}
+    pod_labels = {
+        f"{META}pod_label_{sanitize_label_name(key)}": value for key, value in server.program.template.labels.items()
+    }
     pod_labels[f"{META}namespace"] = server.namespace
     for discovery in entry.discoveries:
         if discovery.role == "static":
             hosts = list(map(_host, discovery.targets))
             is_same_workload = sender.program is not None and sender.program.workload == server.program.workload
             is_local = is_same_workload and any(host in _LOCAL for host in hosts)
-            if is_local or any(_names(host, service, sender) for host in hosts for service in services):
+            if is_local or any(_is_service_host(host, service, sender) for host in hosts for service in services):
                 return True
         elif not discovery.namespaces or server.namespace in discovery.namespaces:
             names = [""] if discovery.role == "pod" else [service.name for service in services]
@@ -289,7 +298,7 @@ def _reaches(
     return False
 
 
-def _names(host: str, service: Service, sender: PrometheusServer) -> bool:
+def _is_service_host(host: str, service: Service, sender: PrometheusServer) -> bool:
     """Return True if *sender* resolves *host* to *service* or to a pod behind it."""
     words = host.partition(".svc")[0].split(".")
     is_near = sender.program is None or service.namespace == sender.defaults.namespace

@@ -7,32 +7,32 @@ from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.prometheus.alertmanager import Routing
-from gxsim.model.prometheus.prometheus import Rule, RuleGroup, ScrapeConfig
+from gxsim.model.prometheus.prometheus import PrometheusRule, RuleGroup, ScrapeConfig
 from gxsim.model.spec.model import Model, Monitoring
-from gxsim.monitoring.config.alertmanager_configuration import routing_of
-from gxsim.monitoring.config.parts import Part
+from gxsim.monitoring.config.alertmanager_configuration import routing_from_mapping
+from gxsim.monitoring.config.config_node import ConfigNode
 from gxsim.monitoring.config.prometheus_servers import PrometheusServer
-from gxsim.monitoring.config.rule_files import expression_of
+from gxsim.monitoring.config.rule_files import read_expression
 from gxsim.util.units import listed
 
-_OF_PROMETHEUS = ("scrapeInterval", "evaluationInterval", "jobs")
-_OF_ALERTMANAGER = ("routes", "groupBy", "groupWait", "groupInterval", "repeatInterval")
+_PROMETHEUS_FIELDS = ("scrapeInterval", "evaluationInterval", "jobs")
+_ALERTMANAGER_FIELDS = ("routes", "groupBy", "groupWait", "groupInterval", "repeatInterval")
 
 
 @dataclass(frozen=True, slots=True)
-class StatedMonitoring:
+class ModelMonitoring:
     """A *model* together with its raw *spec*, which shows which fields are set."""
 
     model: Model
-    spec: Part
+    spec: ConfigNode
 
     @classmethod
-    def of(cls, case: Case) -> "StatedMonitoring":
+    def from_case(cls, case: Case) -> "ModelMonitoring":
         """Read the Model of *case*."""
         document = next(
             (candidate for candidate in case.own_documents if candidate.kind == "Model"), Document(None, "Model")
         )
-        return cls(case.model, Part.of(document)["spec"])
+        return cls(case.model, ConfigNode.root(document)["spec"])
 
     @property
     def monitoring(self) -> Monitoring:
@@ -61,7 +61,7 @@ class StatedMonitoring:
             namesakes = [other for other in known if other.name == rule.name]
             if not namesakes:
                 rules.append(rule)
-            elif all(_content(other) != _content(rule) for other in namesakes):
+            elif all(_comparison_key(other) != _comparison_key(rule) for other in namesakes):
                 reason = f"the rule of this name at {namesakes[0].source} differs and takes precedence"
                 subject = f"alert {rule.name} of the Model"
                 notes.append(Note(category=NO_EFFECT, subject=subject, reason=reason, source=rule.source, first=True))
@@ -87,32 +87,32 @@ class StatedMonitoring:
                 for name, wait_s in zip(("group_wait", "group_interval", "repeat_interval"), waits_s, strict=True)
             },
         }
-        return routing_of({"route": route, "receivers": receivers}, self.spec["monitoring"]["routes"].source)
+        return routing_from_mapping({"route": route, "receivers": receivers}, self.spec["monitoring"]["routes"].source)
 
-    def notes_without_effect(self, servers: Sequence[PrometheusServer], *, is_routed: bool) -> Iterator[Note]:
+    def unused_field_notes(self, servers: Sequence[PrometheusServer], *, is_routed: bool) -> Iterator[Note]:
         """Yield a note on the Model's monitoring fields that have no effect on *servers*.
 
         *is_routed* says whether any server uses the Model's routes.
         """
         part = self.spec["monitoring"]
-        unused = [*(_OF_PROMETHEUS if all(server.is_configured for server in servers) else ())]
-        unused += () if is_routed else _OF_ALERTMANAGER
+        unused = [*(_PROMETHEUS_FIELDS if all(server.is_configured for server in servers) else ())]
+        unused += () if is_routed else _ALERTMANAGER_FIELDS
         if names := [name for name in unused if part[name]]:
             reason = "the configuration of Prometheus and Alertmanager in the input takes precedence"
-            if not self.monitoring.routes and not set(names) & set(_OF_PROMETHEUS):
+            if not self.monitoring.routes and not set(names) & set(_PROMETHEUS_FIELDS):
                 reason = "the Model has no routes"
             subject = f"{listed(names, len(names))} of the Model's monitoring"
             yield Note(category=NO_EFFECT, subject=subject, reason=reason, source=part.source)
 
-    def _rules(self) -> Iterator[Rule]:
+    def _rules(self) -> Iterator[PrometheusRule]:
         for index, alert in enumerate(self.model.alerts):
-            part = Part(self.spec.document, alert.expr, ("spec", "alerts", index, "expr"))
+            part = ConfigNode(self.spec.document, alert.expr, ("spec", "alerts", index, "expr"))
             source = self.spec.document.at(part.path[:-1])
-            yield Rule(
-                name=alert.alert, expr=expression_of(part), for_s=alert.for_s, labels=alert.labels, source=source
+            yield PrometheusRule(
+                name=alert.alert, expr=read_expression(part), for_s=alert.for_s, labels=alert.labels, source=source
             )
 
 
-def _content(rule: Rule) -> tuple[object, ...]:
+def _comparison_key(rule: PrometheusRule) -> tuple[object, ...]:
     """Return a key under which rules compare equal if their expression, ``for`` and labels are the same."""
     return rule.expr.split(), rule.for_s, dict(rule.labels)

@@ -9,23 +9,23 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from gxsim.errors import ScenarioError
-from gxsim.kube.apiserver.admission_context import name_of, namespace_of
-from gxsim.loader.files.archives import decompressed
-from gxsim.loader.files.documents import Document, subject_of
+from gxsim.kube.apiserver.admission_context import object_name, object_namespace
+from gxsim.loader.files.archives import decompress
+from gxsim.loader.files.documents import Document, describe_document
 from gxsim.loader.files.monitoring_files import (
     OPERATOR_KINDS,
     RULES,
-    format_of,
+    detect_monitoring_format,
     has_rules_outside_groups,
-    is_of_operator,
+    is_operator_object,
 )
 from gxsim.loader.files.yaml_values import YamlError, yaml_documents
 from gxsim.model.base.notes import LEFT_OUT, NO_EFFECT, UNKNOWN, Note
 from gxsim.model.k8s.cluster import CONFIGURING_KINDS, Cluster
 from gxsim.model.prometheus.prometheus import IdleObject, MonitorSelection
-from gxsim.monitoring.config.parts import Part
+from gxsim.monitoring.config.config_node import ConfigNode
 
-Key = tuple[str, str, str]  # Kind, namespace and name.
+ResourceKey = tuple[str, str, str]  # Kind, namespace and name.
 _GZIP = b"\x1f\x8b"
 # Avoids parsing unrelated files.
 _FIELD = re.compile(r"\b(groups|scrape_configs|rule_files|alerting|receivers)[\"']?\s*:")
@@ -43,12 +43,12 @@ class StoredFile:
 
     @property
     def namespace(self) -> str:
-        return namespace_of(self.holder.value)
+        return object_namespace(self.holder.value)
 
     @property
     def subject(self) -> str:
         """A description such as ``rules.yml of ConfigMap monitoring/prometheus``."""
-        return f"{self.key} of {subject_of(self.holder)}"
+        return f"{self.key} of {describe_document(self.holder)}"
 
     @property
     def source(self) -> str:
@@ -57,12 +57,12 @@ class StoredFile:
     @cached_property
     def text(self) -> str:
         """The content after decoding base64 and gzip. Raises ScenarioError if that fails."""
-        part = Part.of(self.holder)[self.field][self.key]
+        part = ConfigNode.root(self.holder)[self.field][self.key]
         if self.field == "stringData" or (self.holder.kind, self.field) == ("ConfigMap", "data"):
             return part.text()
         try:
             data = b64decode(part.text())
-            return (decompressed(part.source, data, len(data)) if data.startswith(_GZIP) else data).decode()
+            return (decompress(part.source, data, len(data)) if data.startswith(_GZIP) else data).decode()
         except ValueError:
             raise part.error("expected text in base64") from None
 
@@ -90,7 +90,7 @@ class StoredFile:
         text = ""
         try:
             text = self.text
-            return format_of(self.document.value) if _FIELD.search(text) else ""
+            return detect_monitoring_format(self.document.value) if _FIELD.search(text) else ""
         except ScenarioError:
             return RULES if _RULES.search(text) else ""
 
@@ -118,8 +118,8 @@ class MonitoringObjects:
         self.monitors, self.idle = list[MonitorSelection](), list[IdleObject]()
         self.used = set[StoredFile | Document]()
         self._by_kind = defaultdict[str, dict[tuple[str, str], Document]](dict)
-        for document in filter(_is_needed, documents):
-            self._by_kind[document.kind][namespace_of(document.value), name_of(document.value)] = document
+        for document in filter(_is_relevant, documents):
+            self._by_kind[document.kind][object_namespace(document.value), object_name(document.value)] = document
         self._files = {
             (kind, *key): _files_in(document)
             for kind in sorted(CONFIGURING_KINDS)
@@ -130,7 +130,7 @@ class MonitoringObjects:
         """Return the objects of *kind*, sorted by namespace and name."""
         return [document for _, document in sorted(self._by_kind[kind].items())]
 
-    def files(self, key: Key) -> Mapping[str, StoredFile]:
+    def files(self, key: ResourceKey) -> Mapping[str, StoredFile]:
         """Return the files of the ConfigMap or Secret *key* by name.
 
         The result is empty if the input lacks its data.
@@ -149,7 +149,9 @@ class MonitoringObjects:
         """Return the note subjects of all operator objects and of the ConfigMaps and Secrets with a used file."""
         holders = (file.holder for file in self.used if isinstance(file, StoredFile))
         return set(
-            map(subject_of, (*holders, *(document for kind in OPERATOR_KINDS for document in self.of_kind(kind))))
+            map(
+                describe_document, (*holders, *(document for kind in OPERATOR_KINDS for document in self.of_kind(kind)))
+            )
         )
 
     def note(self, category: str, subject: str, reason: str, source: str = "", *, first: bool = False) -> None:
@@ -158,10 +160,10 @@ class MonitoringObjects:
 
     def note_idle(self, document: Document, effect: str, reason: str, source: str) -> None:
         """Record and note that the object in *document* has no effect."""
-        self.idle.append(IdleObject(key_of(document), effect, reason, source))
-        self.note(NO_EFFECT, subject_of(document), reason, source, first=True)
+        self.idle.append(IdleObject(resource_key(document), effect, reason, source))
+        self.note(NO_EFFECT, describe_document(document), reason, source, first=True)
 
-    def note_lacking(self, key: Key, content: str) -> None:
+    def note_missing(self, key: ResourceKey, content: str) -> None:
         """Note that the input lacks the ConfigMap or Secret *key*, which holds *content*, and how to add it."""
         kind, namespace, name = key
         reason = f"it holds {content}, but its data is not in the input"
@@ -173,7 +175,7 @@ class MonitoringObjects:
         self.note(UNKNOWN, subject, f"{reason}; add them: {self.exports[file]}, then -f {file}", first=True)
 
     @contextmanager
-    def refusals_noted(self, subject: str, outcome: str) -> Iterator[None]:
+    def errors_as_notes(self, subject: str, outcome: str) -> Iterator[None]:
         """Turn a ScenarioError in the block into a note on *subject* that ends with *outcome*."""
         try:
             yield
@@ -183,15 +185,15 @@ class MonitoringObjects:
             self.note(LEFT_OUT, subject, reason, source, first=True)
 
 
-def key_of(document: Document) -> Key:
+def resource_key(document: Document) -> ResourceKey:
     """Return the kind, namespace and name of the object in *document*."""
-    return document.kind, namespace_of(document.value), name_of(document.value)
+    return document.kind, object_namespace(document.value), object_name(document.value)
 
 
-def _is_needed(document: Document) -> bool:
+def _is_relevant(document: Document) -> bool:
     """Return True if *document* is an operator resource, ConfigMap, Secret or Service."""
     if document.kind in OPERATOR_KINDS:
-        return is_of_operator(document)
+        return is_operator_object(document)
     is_read = document.kind in (*CONFIGURING_KINDS, "Service") and document.value.get("apiVersion") == "v1"
     return is_read and isinstance(document.value.get("metadata"), dict)
 

@@ -4,55 +4,55 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from gxsim.loader.case import Case
-from gxsim.loader.control_plane.releases import UNNAMED, release_of
-from gxsim.loader.files.documents import Document, subject_of
+from gxsim.loader.control_plane.releases import DEFAULT_RELEASE, detect_release
+from gxsim.loader.files.documents import Document, describe_document
 from gxsim.loader.files.monitoring_files import (
     ALERTMANAGER,
     ONLY_FOR_ALERTS,
     OPERATOR_KINDS,
     PROMETHEUS,
     RULES,
-    format_of,
+    detect_monitoring_format,
 )
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, NO_EFFECT, NOT_MODELLED, UNKNOWN, Note
 from gxsim.model.k8s.cluster import KIND_NOT_MODELLED
-from gxsim.model.prometheus.labels import labels_of
+from gxsim.model.prometheus.labels import to_labels
 from gxsim.model.prometheus.prometheus import MonitoringSetup, Prometheus, RuleGroup
-from gxsim.monitoring.config.alertmanager_servers import alertmanager_servers
-from gxsim.monitoring.config.alertmanager_targets import alertmanagers_for
-from gxsim.monitoring.config.model_monitoring import StatedMonitoring
+from gxsim.monitoring.config.alertmanager_servers import find_alertmanagers
+from gxsim.monitoring.config.alertmanager_targets import resolve_alertmanagers
+from gxsim.monitoring.config.config_node import ConfigNode
+from gxsim.monitoring.config.model_monitoring import ModelMonitoring
 from gxsim.monitoring.config.monitoring_objects import MonitoringObjects
 from gxsim.monitoring.config.monitoring_programs import (
-    ALWAYS_RUNS,
-    PROMETHEUS_SIGNS,
-    Program,
-    pods_of_operator,
-    programs_of,
+    ASSUMED_ALWAYS_UP,
+    PROMETHEUS_SIGNATURE,
+    MonitoringProgram,
+    find_programs,
+    resolve_owned_program,
 )
-from gxsim.monitoring.config.operator_fields import notes_on_unread_fields
-from gxsim.monitoring.config.operator_monitors import MONITORS, MonitorReader
+from gxsim.monitoring.config.operator_fields import ignored_field_notes
+from gxsim.monitoring.config.operator_monitors import MONITOR_KINDS, MonitorReader
 from gxsim.monitoring.config.operator_pods import unplaced_pods
-from gxsim.monitoring.config.operator_prometheus import groups_of, of_operator
+from gxsim.monitoring.config.operator_prometheus import accepted_groups, server_from_operator
 from gxsim.monitoring.config.operator_selection import REJECTED, note_unselected
-from gxsim.monitoring.config.parts import Part
 from gxsim.monitoring.config.prometheus_configuration import ScrapeDefaults
 from gxsim.monitoring.config.prometheus_servers import (
     PrometheusServer,
-    of_plain_file,
-    of_program,
-    of_stored_file,
+    configure_from_plain_file,
+    configure_from_stored_file,
+    server_from_program,
     stored_groups,
-    unconfigured,
+    unconfigured_server,
 )
-from gxsim.monitoring.config.rule_files import PROMETHEUS_RULE, notes_on_unrendered, rule_groups
+from gxsim.monitoring.config.rule_files import PROMETHEUS_RULE, parse_rule_groups, unrendered_template_notes
 from gxsim.monitoring.config.stock_jobs import (
     FIRES_WITHOUT_TARGETS,
     INTERVAL_S,
-    annotated_pods,
+    annotated_pods_job,
+    explain_hidden_process,
     job_labels,
     jobs_named_in,
     stock_jobs,
-    why_hidden,
 )
 from gxsim.util.units import counted, listed
 
@@ -69,28 +69,31 @@ def monitoring_setup(case: Case, *, at_least_one: bool = False, version: int | N
     Errors in plain files or the Model raise ScenarioError. An invalid cluster object is skipped with a note, as the
     operator or the program would reject it.
     """
-    objects, from_model = MonitoringObjects(case.objects, case.cluster, _distribution(case)), StatedMonitoring.of(case)
+    objects, from_model = (
+        MonitoringObjects(case.objects, case.cluster, _distribution(case)),
+        ModelMonitoring.from_case(case),
+    )
     files = {name: list[Document]() for name in (RULES, PROMETHEUS, ALERTMANAGER)}
     for document in case.monitoring_files:
-        files[format_of(document.value, is_meant=True)].append(document)
-    _note_lacking_objects(objects, case)
-    servers = list(_servers(objects, files[PROMETHEUS]))
+        files[detect_monitoring_format(document.value, is_meant=True)].append(document)
+    _note_missing_objects(objects, case)
+    servers = list(_find_servers(objects, files[PROMETHEUS]))
     added = _added_groups(objects, servers, files[RULES])
-    added += from_model.groups([*_groups_of(servers), *added], objects.notes)
+    added += from_model.groups([*_all_groups(servers), *added], objects.notes)
     if (added or at_least_one) and not servers:
-        objects.note(ASSUMED, "Prometheus", f"the input has none; one is {ALWAYS_RUNS}")
+        objects.note(ASSUMED, "Prometheus", f"the input has none; one is {ASSUMED_ALWAYS_UP}")
         servers = [PrometheusServer(subject="the assumed Prometheus", prometheus=Prometheus())]
     main = max(servers, key=lambda server: (len(server.prometheus.jobs), len(server.prometheus.groups)), default=None)
-    servers = [_completed(objects, from_model, server, added, is_main=server is main) for server in servers]
+    servers = [_complete_server(objects, from_model, server, added, is_main=server is main) for server in servers]
     servers = [
         _with_version(objects, server, version or from_model.monitoring.prometheus_version) for server in servers
     ]
-    objects.notes += notes_on_unrendered(_groups_of(servers))
+    objects.notes += unrendered_template_notes(_all_groups(servers))
     _note_unused(objects, servers)
     prometheuses = _with_alertmanagers(objects, from_model, servers, files[ALERTMANAGER])
-    objects.notes += notes_on_unread_fields(objects)
-    overruled = _note_read_though_refused(objects, case)
-    if _groups_of(servers):
+    objects.notes += ignored_field_notes(objects)
+    overruled = _note_read_though_rejected(objects, case)
+    if _all_groups(servers):
         _note_anonymised(objects, case)
     notes = {(note.subject, note.reason, note.source): note for note in objects.notes}.values()
     return MonitoringSetup(
@@ -112,11 +115,11 @@ def is_read_for_alerts(note: Note) -> bool:
 
 def _distribution(case: Case) -> str:
     """Return the Kubernetes distribution of *case*, or "" if it is unknown."""
-    known = release_of(case.model, case.cluster.nodes)
-    return "" if known is UNNAMED else known.release.distribution
+    known = detect_release(case.model, case.cluster.nodes)
+    return "" if known is DEFAULT_RELEASE else known.release.distribution
 
 
-def _servers(objects: MonitoringObjects, files: Sequence[Document]) -> Iterator[PrometheusServer]:
+def _find_servers(objects: MonitoringObjects, files: Sequence[Document]) -> Iterator[PrometheusServer]:
     """Yield the Prometheus servers of the operator, of other workloads, and of configurations without a workload.
 
     If there is exactly one plain prometheus.yml in *files* and one workload, the file replaces that workload's
@@ -124,32 +127,34 @@ def _servers(objects: MonitoringObjects, files: Sequence[Document]) -> Iterator[
     """
     programs = [
         candidate
-        for candidate in programs_of(objects.cluster, PROMETHEUS_SIGNS)
+        for candidate in find_programs(objects.cluster, PROMETHEUS_SIGNATURE)
         if _evaluates_rules(objects, candidate)
     ]
     for owner in objects.of_kind("Prometheus"):
-        program = pods_of_operator(objects, owner, programs)
+        program = resolve_owned_program(objects, owner, programs)
         shards = f"{program.workload.name}-shard-" if program else "/"
         programs = [
             candidate
             for candidate in programs
             if candidate is not program and not candidate.workload.name.startswith(shards)
         ]
-        with objects.refusals_noted(subject_of(owner), REJECTED):
-            yield of_operator(objects, owner, program)
+        with objects.errors_as_notes(describe_document(owner), REJECTED):
+            yield server_from_operator(objects, owner, program)
     if len(files) == len(programs) == 1:
         objects.note(ASSUMED, files[0].file, f"used as the configuration of {programs[0].subject}")
-        yield of_plain_file(objects, unconfigured(objects, programs[0]), files[0])
+        yield configure_from_plain_file(objects, unconfigured_server(objects, programs[0]), files[0])
     else:
-        yield from (of_program(objects, program) for program in programs)
-        yield from (of_plain_file(objects, _without_pods(objects, file.file), file) for file in files)
+        yield from (server_from_program(objects, program) for program in programs)
+        yield from (configure_from_plain_file(objects, _assume_server(objects, file.file), file) for file in files)
     if not (files or programs or objects.of_kind("Prometheus")):
         for stored in objects.unused_files(PROMETHEUS):
-            server = _without_pods(objects, stored.subject)
-            yield of_stored_file(objects, replace(server, defaults=ScrapeDefaults(namespace=stored.namespace)), stored)
+            server = _assume_server(objects, stored.subject)
+            yield configure_from_stored_file(
+                objects, replace(server, defaults=ScrapeDefaults(namespace=stored.namespace)), stored
+            )
 
 
-def _note_lacking_objects(objects: MonitoringObjects, case: Case) -> None:
+def _note_missing_objects(objects: MonitoringObjects, case: Case) -> None:
     """Note how to export the operator's objects if the input refers to a Prometheus but lacks its spec."""
     is_owned = any(workload.owner and workload.owner.kind == "Prometheus" for workload in case.cluster.workloads)
     is_named = any(document.kind in OPERATOR_KINDS and "spec" not in document.value for document in case.objects)
@@ -158,7 +163,7 @@ def _note_lacking_objects(objects: MonitoringObjects, case: Case) -> None:
         objects.note_export("objects of the Prometheus operator", reason, f"{_RESOURCES} -A", "monitoring.yaml")
 
 
-def _note_read_though_refused(objects: MonitoringObjects, case: Case) -> tuple[Note, ...]:
+def _note_read_though_rejected(objects: MonitoringObjects, case: Case) -> tuple[Note, ...]:
     """Note the objects that are read here although the cluster would reject them.
 
     Return the notes of *case* that this overrules. Rules passed with a snapshot are meant to be evaluated even if the
@@ -184,7 +189,7 @@ def _note_anonymised(objects: MonitoringObjects, case: Case) -> None:
         objects.notes.append(Note(category=UNKNOWN, subject=file, reason=reason, files=(file,), first=True))
 
 
-def _evaluates_rules(objects: MonitoringObjects, program: Program) -> bool:
+def _evaluates_rules(objects: MonitoringObjects, program: MonitoringProgram) -> bool:
     """Return False, with a note, if *program* is a Prometheus in agent mode."""
     is_agent = "agent" in program.options or "agent" in program.options.get("enable-feature", "").split(",")
     if is_agent:
@@ -193,14 +198,14 @@ def _evaluates_rules(objects: MonitoringObjects, program: Program) -> bool:
     return not is_agent
 
 
-def _without_pods(objects: MonitoringObjects, configuration: str) -> PrometheusServer:
+def _assume_server(objects: MonitoringObjects, configuration: str) -> PrometheusServer:
     """Return an assumed, always-up Prometheus for a *configuration* that no workload uses, with a note."""
     subject = f"the Prometheus of {configuration}"
-    objects.note(ASSUMED, subject, f"the input lacks its pods; it is {ALWAYS_RUNS}")
+    objects.note(ASSUMED, subject, f"the input lacks its pods; it is {ASSUMED_ALWAYS_UP}")
     return PrometheusServer(subject=subject, prometheus=Prometheus())
 
 
-def _groups_of(servers: Sequence[PrometheusServer]) -> list[RuleGroup]:
+def _all_groups(servers: Sequence[PrometheusServer]) -> list[RuleGroup]:
     return [group for server in servers for group in server.prometheus.groups]
 
 
@@ -213,12 +218,12 @@ def _added_groups(
     """
     groups = list[RuleGroup]()
     for document in files:
-        file_groups = rule_groups(document)
+        file_groups = parse_rule_groups(document)
         groups += file_groups
         if not any(group.rules for group in file_groups):
             objects.note(NO_EFFECT, document.file, "it has no rules under groups", document.source, first=True)
     rules = [] if objects.of_kind("Prometheus") else objects.of_kind(PROMETHEUS_RULE)
-    groups += groups_of(objects, rules)
+    groups += accepted_groups(objects, rules)
     if rules and servers:
         reason = "the input has no Prometheus object with a ruleSelector, so all are used"
         objects.note(ASSUMED, counted(len(rules), PROMETHEUS_RULE), reason, rules[0].source, first=True)
@@ -227,19 +232,19 @@ def _added_groups(
         groups += stored_groups(objects, stored)
         for file in stored:
             objects.note(ASSUMED, file.subject, "used as a rule file of Prometheus", file.source)
-    known = set(map(_content, _groups_of(servers)))
-    return list({content: group for group in groups if (content := _content(group)) not in known}.values())
+    known = set(map(_comparison_key, _all_groups(servers)))
+    return list({content: group for group in groups if (content := _comparison_key(group)) not in known}.values())
 
 
-def _content(group: RuleGroup) -> tuple[object, ...]:
+def _comparison_key(group: RuleGroup) -> tuple[object, ...]:
     """Return a key under which groups compare equal if their name and rules are the same."""
-    rules = ((rule.name, rule.expr.strip(), rule.for_s, labels_of(rule.labels)) for rule in group.rules)
+    rules = ((rule.name, rule.expr.strip(), rule.for_s, to_labels(rule.labels)) for rule in group.rules)
     return group.name, *rules
 
 
-def _completed(
+def _complete_server(
     objects: MonitoringObjects,
-    from_model: StatedMonitoring,
+    from_model: ModelMonitoring,
     server: PrometheusServer,
     added: Sequence[RuleGroup],
     *,
@@ -268,20 +273,22 @@ def _with_version(objects: MonitoringObjects, server: PrometheusServer, version:
 def _with_monitors(objects: MonitoringObjects, server: PrometheusServer) -> PrometheusServer:
     """Add the jobs of all monitors to an unconfigured *server* if no Prometheus object exists to select them."""
     monitors = (
-        [] if objects.of_kind("Prometheus") else [monitor for kind in MONITORS for monitor in objects.of_kind(kind)]
+        []
+        if objects.of_kind("Prometheus")
+        else [monitor for kind in MONITOR_KINDS for monitor in objects.of_kind(kind)]
     )
     if not monitors:
         return server
     objects.used.update(monitors)
     reason = f"the input has no Prometheus object to select them, so all are used for {server.subject}"
     objects.note(ASSUMED, counted(len(monitors), "monitor"), reason, monitors[0].source)
-    reader = MonitorReader(objects, Part(monitors[0], None), replace(server.defaults, interval_s=INTERVAL_S))
+    reader = MonitorReader(objects, ConfigNode(monitors[0], None), replace(server.defaults, interval_s=INTERVAL_S))
     jobs = [job for monitor in monitors for job in reader.jobs(monitor)]
     return replace(server.with_jobs(jobs), service_jobs=frozenset(reader.service_jobs))
 
 
 def _with_stock_jobs(
-    objects: MonitoringObjects, from_model: StatedMonitoring, server: PrometheusServer, added: Sequence[RuleGroup]
+    objects: MonitoringObjects, from_model: ModelMonitoring, server: PrometheusServer, added: Sequence[RuleGroup]
 ) -> PrometheusServer:
     """Add the kube-prometheus jobs that *server* lacks if its own are unknown or the Model asks for them.
 
@@ -292,7 +299,7 @@ def _with_stock_jobs(
     has_all_jobs = server.is_configured and bool(server.prometheus.jobs)
     server = server.with_fields(has_all_jobs=has_all_jobs, service_jobs=server.service_jobs)
     if not has_all_jobs:
-        jobs.append(annotated_pods())
+        jobs.append(annotated_pods_job())
         cause = "the input does not list all its targets"
     elif from_model.monitoring.stock_jobs:
         cause = "the Model has monitoring.stockJobs"
@@ -305,7 +312,7 @@ def _with_stock_jobs(
         name = server.subject if server.source else "Prometheus"
         objects.note(ASSUMED, f"{name} scrapes the standard kube-prometheus jobs", reason, server.source, first=True)
     for job in jobs:
-        if hidden_reason := why_hidden(job.discoveries[0].process, objects.distribution):
+        if hidden_reason := explain_hidden_process(job.discoveries[0].process, objects.distribution):
             reason = f"it is assumed to have targets; on the real cluster it has none by default, as {hidden_reason}"
             objects.note(ASSUMED, f"job {job.job_name}", f"{reason}, and {FIRES_WITHOUT_TARGETS}", server.source)
     return server.with_jobs([from_model.with_interval(job) for job in jobs])
@@ -325,12 +332,12 @@ def _note_unused(objects: MonitoringObjects, servers: Sequence[PrometheusServer]
             "[{name: …, rules: […]}]"
         )
         objects.note(NO_EFFECT, file.subject, reason, file.source, first=True)
-    for kind in (PROMETHEUS_RULE, *MONITORS) if owners else ():
+    for kind in (PROMETHEUS_RULE, *MONITOR_KINDS) if owners else ():
         note_unselected(objects, owners, kind)
-    monitors = [] if owners else [monitor for kind in MONITORS for monitor in objects.of_kind(kind)]
+    monitors = [] if owners else [monitor for kind in MONITOR_KINDS for monitor in objects.of_kind(kind)]
     for monitor in (monitor for monitor in monitors if monitor not in objects.used):
         reason = "only an operator-managed Prometheus reads it, and the input has no Prometheus object"
-        objects.note(NO_EFFECT, subject_of(monitor), reason, monitor.source, first=True)
+        objects.note(NO_EFFECT, describe_document(monitor), reason, monitor.source, first=True)
     for file in objects.unused_files(PROMETHEUS):
         objects.note(NO_EFFECT, file.subject, "no Prometheus in the input reads it", file.source)
     objects.notes += others
@@ -338,15 +345,15 @@ def _note_unused(objects: MonitoringObjects, servers: Sequence[PrometheusServer]
 
 def _with_alertmanagers(
     objects: MonitoringObjects,
-    from_model: StatedMonitoring,
+    from_model: ModelMonitoring,
     servers: Sequence[PrometheusServer],
     files: Sequence[Document],
 ) -> tuple[Prometheus, ...]:
     """Attach the Alertmanagers to each of *servers*. Those without a configuration use the Model's routes."""
-    candidates, model_routing = alertmanager_servers(objects, files), from_model.routing()
+    candidates, model_routing = find_alertmanagers(objects, files), from_model.routing()
     prometheuses, is_routed = [], False
     for server in servers:
-        managers = alertmanagers_for(objects, server, candidates)
+        managers = resolve_alertmanagers(objects, server, candidates)
         if any(manager.routing is None and not manager.why_unrouted for manager in managers):
             is_routed = model_routing is not None
             if not is_routed:
@@ -358,5 +365,5 @@ def _with_alertmanagers(
         )
         objects.notes += [note for manager in managers if manager.routing for note in manager.routing.notes]
         prometheuses.append(replace(server.prometheus, alertmanagers=managers))
-    objects.notes += from_model.notes_without_effect(servers, is_routed=is_routed)
+    objects.notes += from_model.unused_field_notes(servers, is_routed=is_routed)
     return tuple(prometheuses)

@@ -10,26 +10,26 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from gxsim.errors import ScenarioError
-from gxsim.kube.apiserver.admission_context import namespace_of
-from gxsim.loader.files.documents import Document, subject_of
+from gxsim.kube.apiserver.admission_context import object_namespace
+from gxsim.loader.files.documents import Document, describe_document
 from gxsim.model.base.notes import ASSUMED, Note
+from gxsim.monitoring.config.config_node import ConfigNode
 from gxsim.monitoring.config.monitoring_objects import MonitoringObjects
-from gxsim.monitoring.config.parts import Part
-from gxsim.monitoring.config.prometheus_configuration import not_followed
-from gxsim.monitoring.config.prometheus_servers import OPTIONS
-from gxsim.monitoring.config.receiver_fields import integrations_in
+from gxsim.monitoring.config.prometheus_configuration import not_modelled_note
+from gxsim.monitoring.config.prometheus_servers import DURATION_FLAGS
+from gxsim.monitoring.config.receiver_fields import iter_integrations
 from gxsim.util.units import listed
 
 _FREE_NAMES = ("labels", "matchLabels", "params")  # Mappings with user-defined keys.
 
 
-def check_keys(objects: MonitoringObjects, part: Part) -> None:
+def check_key_selectors(objects: MonitoringObjects, part: ConfigNode) -> None:
     """Raise ScenarioError if *part* refers to a key that its Secret or ConfigMap lacks.
 
     If the input lacks that object, the key is assumed to exist, with a note.
     """
-    namespace, assumed = namespace_of(part.document.value), []
-    for selector in _selectors(part):
+    namespace, assumed = object_namespace(part.document.value), []
+    for selector in _find_key_selectors(part):
         kind = "ConfigMap" if selector.path[-1] == "configMap" else "Secret"
         name, key = selector["name"].text(), selector["key"].text()
         holder, keys = f"{kind} {namespace}/{name}", objects.files((kind, namespace, name))
@@ -37,12 +37,14 @@ def check_keys(objects: MonitoringObjects, part: Part) -> None:
             assumed.append((f"key {key} of {holder}", selector.source))
         elif key not in keys:
             raise selector["key"].error(f"{holder} has no key {key!r}, only {listed(sorted(map(str, keys)))}")
-    reason = f"not in the input; assumed to exist, as the operator rejects {subject_of(part.document)} without it"
+    reason = (
+        f"not in the input; assumed to exist, as the operator rejects {describe_document(part.document)} without it"
+    )
     for subject, source in assumed:
         objects.note(ASSUMED, subject, reason, source)
 
 
-def _selectors(part: Part) -> Iterator[Part]:
+def _find_key_selectors(part: ConfigNode) -> Iterator[ConfigNode]:
     """Yield the key selectors (mappings of ``name`` and ``key``) within *part*, in document order."""
     waiting, seen = [part], set[int]()
     while waiting:
@@ -59,21 +61,23 @@ def _selectors(part: Part) -> Iterator[Part]:
 
 
 # These take effect through the StatefulSet. Without it, a note says that the pods are assumed to be always up.
-_OF_PODS = """podMetadata version image baseImage tag sha imagePullPolicy imagePullSecrets replicas storage volumes
+_POD_FIELDS = """podMetadata version image baseImage tag sha imagePullPolicy imagePullSecrets replicas storage volumes
     volumeMounts persistentVolumeClaimRetentionPolicy resources nodeSelector schedulerName affinity tolerations
     topologySpreadConstraints securityContext podManagementPolicy updateStrategy priorityClassName minReadySeconds
     terminationGracePeriodSeconds secrets configMaps enableServiceLinks hostUsers serviceAccountName portName
     serviceName logLevel logFormat externalUrl routePrefix"""
-_OF_JOB = """params scheme scrapeTimeout honorLabels honorTimestamps trackTimestampsStaleness relabelings
+_JOB_FIELDS = """params scheme scrapeTimeout honorLabels honorTimestamps trackTimestampsStaleness relabelings
     metricRelabelings"""
-_OF_MONITOR = """scrapeClass keepDroppedTargets sampleLimit targetLimit labelLimit labelNameLengthLimit
+_MONITOR_FIELDS = """scrapeClass keepDroppedTargets sampleLimit targetLimit labelLimit labelNameLengthLimit
     labelValueLengthLimit bodySizeLimit nativeHistogramBucketLimit"""
-_OF_SELECTING = f"{_OF_MONITOR} jobLabel podTargetLabels selector selectorMechanism namespaceSelector attachMetadata"
-_OF_ENDPOINT = f"{_OF_JOB} port portNumber targetPort path interval filterRunning"
+_SELECTING_MONITOR_FIELDS = (
+    f"{_MONITOR_FIELDS} jobLabel podTargetLabels selector selectorMechanism namespaceSelector attachMetadata"
+)
+_ENDPOINT_FIELDS = f"{_JOB_FIELDS} port portNumber targetPort path interval filterRunning"
 # Fields that are read, have their own note or are harmless, by kind and by path below ``spec``.
-_KNOWN = {
+_KNOWN_FIELDS = {
     "Prometheus": {
-        "": f"""{_OF_PODS} serviceMonitorSelector serviceMonitorNamespaceSelector podMonitorSelector
+        "": f"""{_POD_FIELDS} serviceMonitorSelector serviceMonitorNamespaceSelector podMonitorSelector
             podMonitorNamespaceSelector probeSelector probeNamespaceSelector scrapeConfigSelector
             scrapeConfigNamespaceSelector ruleSelector ruleNamespaceSelector shards prometheusExternalLabelName
             replicaExternalLabelName externalLabels scrapeInterval scrapeTimeout evaluationInterval ruleQueryOffset
@@ -90,19 +94,24 @@ _KNOWN = {
         "alerting.alertmanagers": "namespace name port pathPrefix apiVersion timeout relabelings alertRelabelings",
     },
     "Alertmanager": {
-        "": f"""{_OF_PODS} configSecret alertmanagerConfigSelector alertmanagerConfigNamespaceSelector
+        "": f"""{_POD_FIELDS} configSecret alertmanagerConfigSelector alertmanagerConfigNamespaceSelector
             alertmanagerConfigMatcherStrategy alertmanagerConfiguration clusterLabel""",
         "alertmanagerConfiguration": "name global",
         "alertmanagerConfiguration.global": "resolveTimeout slackApiUrl opsGenieApiKey",
     },
     "AlertmanagerConfig": {"": "route receivers inhibitRules muteTimeIntervals timeIntervals"},
-    "ServiceMonitor": {"": f"{_OF_SELECTING} targetLabels endpoints serviceDiscoveryRole", "endpoints": _OF_ENDPOINT},
-    "PodMonitor": {"": f"{_OF_SELECTING} podMetricsEndpoints", "podMetricsEndpoints": _OF_ENDPOINT},
-    "Probe": {"": f"{_OF_MONITOR} {_OF_JOB} jobName prober module targets interval", "prober": "url path"},
-    "ScrapeConfig": {"": f"{_OF_MONITOR} {_OF_JOB} jobName staticConfigs metricsPath scrapeInterval enableCompression"},
+    "ServiceMonitor": {
+        "": f"{_SELECTING_MONITOR_FIELDS} targetLabels endpoints serviceDiscoveryRole",
+        "endpoints": _ENDPOINT_FIELDS,
+    },
+    "PodMonitor": {"": f"{_SELECTING_MONITOR_FIELDS} podMetricsEndpoints", "podMetricsEndpoints": _ENDPOINT_FIELDS},
+    "Probe": {"": f"{_MONITOR_FIELDS} {_JOB_FIELDS} jobName prober module targets interval", "prober": "url path"},
+    "ScrapeConfig": {
+        "": f"{_MONITOR_FIELDS} {_JOB_FIELDS} jobName staticConfigs metricsPath scrapeInterval enableCompression"
+    },
 }
 # The address and credentials of an integration, which the receiver is assumed to accept, and its message texts.
-_OF_INTEGRATION = """sendResolved url urlSecret apiURL webhookUrl webhookURL smarthost to from channel routingKey
+_INTEGRATION_FIELDS = """sendResolved url urlSecret apiURL webhookUrl webhookURL smarthost to from channel routingKey
     serviceKey apiKey apiSecret corpID userKey token tokenID botToken chatID roomID topicARN targetARN phoneNumber
     title titleLink text html message description summary subject pretext footer fallback color username iconEmoji
     iconURL imageURL thumbURL linkNames shortFields mrkdwnIn fields actions details severity class group component
@@ -113,34 +122,36 @@ _DEFAULTS = {"scheme": "http"} | dict.fromkeys(
 _REASON = "gxsim ignores this field when it simulates scrapes and notifications"
 
 
-def notes_on_unread_fields(objects: MonitoringObjects) -> Iterator[Note]:
+def ignored_field_notes(objects: MonitoringObjects) -> Iterator[Note]:
     """Yield one note per kind for each ignored field that is set in an object in use."""
-    for kind in _KNOWN:
-        occurrences = defaultdict[str, dict[Document, Part]](dict)
+    for kind in _KNOWN_FIELDS:
+        occurrences = defaultdict[str, dict[Document, ConfigNode]](dict)
         for document in objects.of_kind(kind):
             if document in objects.used or kind in ("Prometheus", "Alertmanager"):
                 with suppress(ScenarioError):  # The reader of the object reports the error.
-                    for name, part in _unread(Part.of(document)["spec"], kind):
+                    for name, part in _find_ignored_fields(ConfigNode.root(document)["spec"], kind):
                         occurrences[name].setdefault(document, part)
         for name, parts in occurrences.items():
-            subject = f"{name} of {listed([*map(subject_of, parts)], 2)}"
-            yield not_followed(next(iter(parts.values())), subject, _REASON)
+            subject = f"{name} of {listed([*map(describe_document, parts)], 2)}"
+            yield not_modelled_note(next(iter(parts.values())), subject, _REASON)
 
 
-def _unread(spec: Part, kind: str) -> Iterator[tuple[str, Part]]:
+def _find_ignored_fields(spec: ConfigNode, kind: str) -> Iterator[tuple[str, ConfigNode]]:
     """Yield the dotted name and node of each field or extra flag in *spec* that is set but ignored."""
-    mappings = [(part, known.split()) for path, known in _KNOWN[kind].items() for part in _mappings_at(spec, path)]
-    mappings += [(settings, _OF_INTEGRATION) for _, settings in integrations_in(spec["receivers"])]
+    mappings = [
+        (part, known.split()) for path, known in _KNOWN_FIELDS[kind].items() for part in _mappings_at(spec, path)
+    ]
+    mappings += [(settings, _INTEGRATION_FIELDS) for _, settings in iter_integrations(spec["receivers"])]
     for part, known in mappings:
         for name in map(str, part.names()):
             if name not in known and not name.endswith("SDConfigs") and _is_set(name, part[name].value):
                 yield ".".join(step for step in part[name].path[1:] if isinstance(step, str)), part[name]
     for argument in spec["additionalArgs"].entries() if kind == "Prometheus" else ():
-        if argument["name"].text() not in OPTIONS:
+        if argument["name"].text() not in DURATION_FLAGS:
             yield f"--{argument['name'].text()}", argument
 
 
-def _mappings_at(spec: Part, path: str) -> list[Part]:
+def _mappings_at(spec: ConfigNode, path: str) -> list[ConfigNode]:
     """Return the mapping at the dotted *path* in *spec*, or its entries if it is a list."""
     for name in filter(None, path.split(".")):
         spec = spec[name]

@@ -4,17 +4,17 @@ A missing selector selects nothing, and an empty one selects everything. A missi
 namespace (https://prometheus-operator.dev/docs/api-reference/api/).
 """
 
-from gxsim.kube.apiserver.admission_context import namespace_of
+from gxsim.kube.apiserver.admission_context import object_namespace
 from gxsim.kube.decode.selectors import equal_labels
-from gxsim.loader.files.documents import Document, subject_of
+from gxsim.loader.files.documents import Document, describe_document
 from gxsim.model.k8s.selectors import LABEL_OPERATORS, LabelSelector, Requirement
 from gxsim.model.k8s.webhook import NAMESPACE_LABEL
+from gxsim.monitoring.config.config_node import ConfigNode
 from gxsim.monitoring.config.monitoring_objects import MonitoringObjects
-from gxsim.monitoring.config.parts import Part
 
 REJECTED = "the operator rejects it"
 _OPERATORS = {name.lower(): name for name in LABEL_OPERATORS}
-_FIELDS = {  # The prefix of the two selector fields for each kind.
+_SELECTOR_PREFIXES = {  # The prefix of the two selector fields for each kind.
     "PrometheusRule": "rule",
     "ServiceMonitor": "serviceMonitor",
     "PodMonitor": "podMonitor",
@@ -24,7 +24,7 @@ _FIELDS = {  # The prefix of the two selector fields for each kind.
 }
 
 
-def selector_of(part: Part) -> LabelSelector:
+def parse_label_selector(part: ConfigNode) -> LabelSelector:
     """Parse the label selector in *part*. Raise ScenarioError if it is invalid."""
     part.check_names(("matchLabels", "matchExpressions"))
     expressions = tuple(
@@ -34,18 +34,18 @@ def selector_of(part: Part) -> LabelSelector:
     return LabelSelector(equal_labels(part["matchLabels"].labels()).requirements + expressions)
 
 
-def labels_in(document: Document) -> dict[str, str]:
+def object_labels(document: Document) -> dict[str, str]:
     """Return the ``metadata.labels`` of an object."""
     labels = document.value["metadata"].get("labels")
     return {name: str(value) for name, value in labels.items()} if isinstance(labels, dict) else {}
 
 
-def selected(objects: MonitoringObjects, owner: Document, kind: str) -> list[Document]:
+def select_objects(objects: MonitoringObjects, owner: Document, kind: str) -> list[Document]:
     """Return the objects of *kind* that *owner* selects, and mark them as used.
 
     Raise ScenarioError for an invalid selector.
     """
-    documents = [document for document in objects.of_kind(kind) if not _why_not(objects, owner, document)]
+    documents = [document for document in objects.of_kind(kind) if not _explain_unselected(objects, owner, document)]
     objects.used.update(documents)
     return documents
 
@@ -55,39 +55,42 @@ def note_unselected(objects: MonitoringObjects, owners: list[Document], kind: st
     for document in objects.of_kind(kind):
         if document not in objects.used:
             reasons = (
-                f"{subject_of(owner)} does not select it: {_why_not(objects, owner, document)}" for owner in owners
+                f"{describe_document(owner)} does not select it: {_explain_unselected(objects, owner, document)}"
+                for owner in owners
             )
             objects.note_idle(document, "is not loaded", "; ".join(reasons), document.source)
 
 
-def _why_not(objects: MonitoringObjects, owner: Document, document: Document) -> str:
+def _explain_unselected(objects: MonitoringObjects, owner: Document, document: Document) -> str:
     """Explain why *owner* does not select *document*, or return "" if it does."""
-    spec, namespace = Part.of(owner)["spec"], namespace_of(document.value)
-    label_field, namespace_field = (f"{_FIELDS[document.kind]}{end}" for end in ("Selector", "NamespaceSelector"))
+    spec, namespace = ConfigNode.root(owner)["spec"], object_namespace(document.value)
+    label_field, namespace_field = (
+        f"{_SELECTOR_PREFIXES[document.kind]}{end}" for end in ("Selector", "NamespaceSelector")
+    )
     if not spec[label_field]:
         return f"it has no {label_field}; {label_field}: {{}} selects all"
-    if unmet := _unmet(selector_of(spec[label_field]), labels_in(document)):
+    if unmet := _describe_unmet(parse_label_selector(spec[label_field]), object_labels(document)):
         return f"its {label_field} requires {unmet}"
     if not spec[namespace_field]:
-        is_local = namespace == namespace_of(owner.value)
+        is_local = namespace == object_namespace(owner.value)
         return (
             ""
             if is_local
             else (f"without a {namespace_field} it selects only from its own namespace; {{}} selects all")
         )
     labels = {**objects.cluster.namespaces.get(namespace, {}), NAMESPACE_LABEL: namespace}
-    unmet = _unmet(selector_of(spec[namespace_field]), labels)
+    unmet = _describe_unmet(parse_label_selector(spec[namespace_field]), labels)
     return unmet and f"its {namespace_field} requires {unmet} on the Namespace {namespace}"
 
 
-def _unmet(selector: LabelSelector, labels: dict[str, str]) -> str:
+def _describe_unmet(selector: LabelSelector, labels: dict[str, str]) -> str:
     """Describe the requirements of *selector* that *labels* do not meet, or return ""."""
     return " and ".join(
-        _in_words(requirement) for requirement in selector.requirements if not requirement.matches(labels)
+        _describe_requirement(requirement) for requirement in selector.requirements if not requirement.matches(labels)
     )
 
 
-def _in_words(requirement: Requirement) -> str:
+def _describe_requirement(requirement: Requirement) -> str:
     article = "the" if requirement.operator in ("In", "Exists") else "no"
     values = f": {' or '.join(requirement.values)}" if requirement.values else ""
     return f"{article} label {requirement.key}{values}"

@@ -9,18 +9,22 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 
 from gxsim.loader.files.documents import Document
-from gxsim.loader.files.monitoring_files import PROMETHEUS, RULES, files_beside
+from gxsim.loader.files.monitoring_files import PROMETHEUS, RULES, resolve_rule_files
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, UNKNOWN
 from gxsim.model.prometheus.prometheus import Prometheus, RuleGroup, ScrapeConfig
+from gxsim.monitoring.config.config_node import ConfigNode
 from gxsim.monitoring.config.monitoring_objects import MonitoringObjects, StoredFile
-from gxsim.monitoring.config.monitoring_programs import Program, configuration_file
-from gxsim.monitoring.config.parts import Part
-from gxsim.monitoring.config.prometheus_configuration import Configuration, ScrapeDefaults, configuration_of
-from gxsim.monitoring.config.rule_files import read_rule_file, rule_groups
+from gxsim.monitoring.config.monitoring_programs import MonitoringProgram, find_configuration_file
+from gxsim.monitoring.config.prometheus_configuration import (
+    PrometheusConfiguration,
+    ScrapeDefaults,
+    parse_configuration,
+)
+from gxsim.monitoring.config.rule_files import parse_rule_groups, read_rule_file
 
 # The defaults of the image.
 _CONFIGURATION_PATH, _WORKING_FOLDER = "/etc/prometheus/prometheus.yml", "/prometheus"
-OPTIONS = {
+DURATION_FLAGS = {
     "query.lookback-delta": "lookback_s",
     "rules.alert.for-outage-tolerance": "outage_tolerance_s",
     "rules.alert.for-grace-period": "grace_period_s",
@@ -38,7 +42,7 @@ class PrometheusServer:
 
     subject: str
     prometheus: Prometheus
-    program: Program | None = None
+    program: MonitoringProgram | None = None
     version: int | None = None
     defaults: ScrapeDefaults = ScrapeDefaults()
     alerting: tuple[ScrapeConfig, ...] | None = None
@@ -63,7 +67,7 @@ class PrometheusServer:
         """Return a copy with *jobs* appended."""
         return self.with_fields(jobs=(*self.prometheus.jobs, *jobs))
 
-    def configured(self, configuration: Configuration) -> "PrometheusServer":
+    def with_configuration(self, configuration: PrometheusConfiguration) -> "PrometheusServer":
         """Return a copy with everything from *configuration* applied, except the contents of its rule files."""
         server = self.with_fields(
             evaluation_interval_s=configuration.evaluation_interval_s,
@@ -86,41 +90,42 @@ def major_version(*texts: str) -> int | None:
     return next((max(int(match[1]), 2) for tag in tags if (match := _VERSION.match(tag))), None)
 
 
-def durations_of(options: Mapping[str, Part]) -> dict[str, float]:
+def parse_duration_flags(options: Mapping[str, ConfigNode]) -> dict[str, float]:
     """Convert the duration flags in *options* to Prometheus fields in seconds. Raise ScenarioError if invalid."""
-    return {field: options[name].duration_s() for name, field in OPTIONS.items() if options.get(name)}
+    return {field: options[name].duration_s() for name, field in DURATION_FLAGS.items() if options.get(name)}
 
 
-def unconfigured(objects: MonitoringObjects, program: Program) -> PrometheusServer:
+def unconfigured_server(objects: MonitoringObjects, program: MonitoringProgram) -> PrometheusServer:
     """Describe the Prometheus *program* from its image, flags and volumes alone."""
     _, namespace, name = program.workload
     data = posixpath.join(_WORKING_FOLDER, program.options.get("storage.tsdb.path", ""), "data")
     server = PrometheusServer(
         subject=program.subject,
         prometheus=Prometheus(
-            name=f"{namespace}/{name}", workload=program.workload, keeps_data=program.keeps_files_at(data)
+            name=f"{namespace}/{name}", workload=program.workload, keeps_data=program.is_persistent_at(data)
         ),
         program=program,
         version=major_version(program.container.image, program.template.labels.get("app.kubernetes.io/version", "")),
         defaults=ScrapeDefaults(namespace=namespace),
         source=program.source,
     )
-    with objects.refusals_noted(f"options of {program.subject}", "the defaults are used"):
+    with objects.errors_as_notes(f"options of {program.subject}", "the defaults are used"):
         options = {
-            option: Part.placed(value, program.source, f"--{option}") for option, value in program.options.items()
+            option: ConfigNode.from_value(value, program.source, f"--{option}")
+            for option, value in program.options.items()
         }
-        return server.with_fields(**durations_of(options))
+        return server.with_fields(**parse_duration_flags(options))
     return server
 
 
-def of_program(objects: MonitoringObjects, program: Program) -> PrometheusServer:
+def server_from_program(objects: MonitoringObjects, program: MonitoringProgram) -> PrometheusServer:
     """Read the Prometheus *program* with the configuration and rules in the ConfigMaps and Secrets that it mounts."""
     path = posixpath.join(_WORKING_FOLDER, program.options.get("config.file") or _CONFIGURATION_PATH)
-    file = configuration_file(objects, program, path, PROMETHEUS)
-    return of_stored_file(objects, unconfigured(objects, program), file, posixpath.dirname(path))
+    file = find_configuration_file(objects, program, path, PROMETHEUS)
+    return configure_from_stored_file(objects, unconfigured_server(objects, program), file, posixpath.dirname(path))
 
 
-def of_stored_file(
+def configure_from_stored_file(
     objects: MonitoringObjects, server: PrometheusServer, file: StoredFile | None, folder: str = "/"
 ) -> PrometheusServer:
     """Configure *server* from *file*, which it sees in *folder*, and load the rule files that it names.
@@ -129,28 +134,30 @@ def of_stored_file(
     """
     if file:
         objects.used.add(file)
-        with objects.refusals_noted(file.subject, "Prometheus rejects it, and its configuration is unknown"):
-            configuration = configuration_of(Part.of(file.document), server.defaults.namespace)
+        with objects.errors_as_notes(file.subject, "Prometheus rejects it, and its configuration is unknown"):
+            configuration = parse_configuration(ConfigNode.root(file.document), server.defaults.namespace)
             objects.notes += configuration.notes
             patterns = [posixpath.normpath(posixpath.join(folder, name)) for name in configuration.rule_files]
             files = dict.fromkeys(
-                match for pattern in patterns for match in _rule_files(objects, server, file, pattern)
+                match for pattern in patterns for match in _match_rule_files(objects, server, file, pattern)
             )
             groups = stored_groups(objects, list(files), configuration.query_offset_s)
-            return server.configured(configuration).with_groups(groups)
+            return server.with_configuration(configuration).with_groups(groups)
     return server.with_groups(_mounted_groups(objects, server.program) if server.program else ())
 
 
-def of_plain_file(objects: MonitoringObjects, server: PrometheusServer, document: Document) -> PrometheusServer:
+def configure_from_plain_file(
+    objects: MonitoringObjects, server: PrometheusServer, document: Document
+) -> PrometheusServer:
     """Configure *server* from the prometheus.yml in *document*. Raise ScenarioError if it is invalid.
 
     The rules come from the neighbouring files that it names and from the files that the pods of *server* mount.
     """
-    configuration = configuration_of(Part.of(document), server.defaults.namespace)
+    configuration = parse_configuration(ConfigNode.root(document), server.defaults.namespace)
     objects.notes += configuration.notes
     groups = _mounted_groups(objects, server.program) if server.program else []
     for pattern in configuration.rule_files:
-        files = files_beside(document, pattern)
+        files = resolve_rule_files(document, pattern)
         groups += [group for file in files for group in read_rule_file(file, configuration.query_offset_s)]
         if not files:
             reason = (
@@ -158,7 +165,7 @@ def of_plain_file(objects: MonitoringObjects, server: PrometheusServer, document
                 "input"
             )
             objects.note(UNKNOWN, f"rule_files {pattern}", reason, document.at(("rule_files",)))
-    return server.configured(configuration).with_groups(groups)
+    return server.with_configuration(configuration).with_groups(groups)
 
 
 def stored_groups(objects: MonitoringObjects, files: Sequence[StoredFile], offset_s: float = 0.0) -> list[RuleGroup]:
@@ -166,20 +173,20 @@ def stored_groups(objects: MonitoringObjects, files: Sequence[StoredFile], offse
     objects.used.update(files)
     groups = list[RuleGroup]()
     for file in files:
-        with objects.refusals_noted(file.subject, "Prometheus rejects the whole file and fails to start"):
-            groups += (replace(group, namespace=file.namespace) for group in rule_groups(file.document, offset_s))
+        with objects.errors_as_notes(file.subject, "Prometheus rejects the whole file and fails to start"):
+            groups += (replace(group, namespace=file.namespace) for group in parse_rule_groups(file.document, offset_s))
     return groups
 
 
-def _mounted_groups(objects: MonitoringObjects, program: Program) -> list[RuleGroup]:
+def _mounted_groups(objects: MonitoringObjects, program: MonitoringProgram) -> list[RuleGroup]:
     """Return the groups of all rule files that *program* mounts. Note rule ConfigMaps that the input lacks."""
     for key in program.holders:
         if "rule" in key[2] and not objects.files(key) and not objects.of_kind("PrometheusRule"):
-            objects.note_lacking(key, "rules")
+            objects.note_missing(key, "rules")
     return stored_groups(objects, [file for file in program.mounted_files(objects).values() if file.format == RULES])
 
 
-def _rule_files(
+def _match_rule_files(
     objects: MonitoringObjects, server: PrometheusServer, configuration: StoredFile, pattern: str
 ) -> Iterator[StoredFile]:
     """Yield the files that a ``rule_files`` *pattern* matches.
@@ -193,7 +200,7 @@ def _rule_files(
     missing = [key for key in holders if not objects.files(key)]
     if matches or holders:
         for key in missing if not matches or glob.has_magic(name) else ():
-            objects.note_lacking(key, "rules")
+            objects.note_missing(key, "rules")
         if not matches and not missing:
             reason = f"it matches no file that {server.subject} mounts"
             objects.note(NO_EFFECT, f"rule_files {pattern}", reason, configuration.source)

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from gxsim.model.k8s.selectors import LabelSelector, Requirement
 from gxsim.model.prometheus.labels import pattern_of
 from gxsim.model.prometheus.prometheus import Relabeling
-from gxsim.monitoring.config.parts import Part
+from gxsim.monitoring.config.config_node import ConfigNode
 
 META = "__meta_kubernetes_"
 # Config and its Validate in prometheus model/relabel/relabel.go.
@@ -18,13 +18,13 @@ _WITH_TARGET = ("replace", "hashmod", "lowercase", "uppercase", "keepequal", "dr
 _ACTIONS = (*_WITH_TARGET, "keep", "drop", "labelmap", "labeldrop", "labelkeep")
 
 
-def relabelings_of(part: Part, *, of_operator: bool = False) -> tuple[Relabeling, ...]:
+def parse_relabelings(part: ConfigNode, *, is_operator: bool = False) -> tuple[Relabeling, ...]:
     """Parse a list of relabelings, with camelCase fields if *is_operator*. Raise ScenarioError if invalid."""
-    sources, target = ("sourceLabels", "targetLabel") if of_operator else ("source_labels", "target_label")
-    return tuple(_relabeling(entry, sources, target) for entry in part.entries())
+    sources, target = ("sourceLabels", "targetLabel") if is_operator else ("source_labels", "target_label")
+    return tuple(_parse_relabeling(entry, sources, target) for entry in part.entries())
 
 
-def _relabeling(part: Part, sources: str, target: str) -> Relabeling:
+def _parse_relabeling(part: ConfigNode, sources: str, target: str) -> Relabeling:
     """Parse one relabeling. *sources* and *target* are the field names of its source and target labels."""
     part.check_names((sources, target, "separator", "regex", "modulus", "replacement", "action"))
     defaults = Relabeling()
@@ -32,10 +32,10 @@ def _relabeling(part: Part, sources: str, target: str) -> Relabeling:
         action=part["action"].choice(_ACTIONS, defaults.action),
         source_labels=part[sources].texts(),
         separator=part["separator"].text(defaults.separator),
-        regex=regex_of(part["regex"]),
+        regex=parse_regex(part["regex"]),
         target_label=part[target].text(),
         replacement=part["replacement"].text(defaults.replacement),
-        modulus=part["modulus"].whole(),
+        modulus=part["modulus"].integer(),
     )
     if relabeling.action in _WITH_TARGET and not relabeling.target_label:
         raise part.error(f"the action {relabeling.action} needs the field {target!r}")
@@ -44,7 +44,7 @@ def _relabeling(part: Part, sources: str, target: str) -> Relabeling:
     return relabeling
 
 
-def regex_of(part: Part, required: str = "") -> str:
+def parse_regex(part: ConfigNode, required: str = "") -> str:
     """Return the regular expression in *part*. Raise ScenarioError if it is invalid.
 
     If *required* is set, the field must be present, and *required* describes it in the error.
@@ -57,14 +57,14 @@ def regex_of(part: Part, required: str = "") -> str:
     return regex
 
 
-def label_name(key: str) -> str:
+def sanitize_label_name(key: str) -> str:
     """Convert a Kubernetes label *key* to a Prometheus label name (SanitizeLabelName in util/strutil)."""
     return re.sub(r"[^a-zA-Z0-9_]", "_", key)
 
 
 def meta_labels(role: str, labels: Mapping[str, str]) -> dict[str, str]:
     """Convert the *labels* of a pod or service (*role*) to the meta labels that discovery exposes."""
-    names = {label_name(key): value for key, value in labels.items()}
+    names = {sanitize_label_name(key): value for key, value in labels.items()}
     present = {f"{META}{role}_labelpresent_{name}": "true" for name in names}
     return {f"{META}{role}_label_{name}": value for name, value in names.items()} | present
 
@@ -88,7 +88,7 @@ def keep_selected(role: str, selector: LabelSelector) -> list[Relabeling]:
     """Return relabelings that keep the targets whose pod or service (*role*) matches *selector*."""
     relabelings = []
     for requirement in selector.requirements:
-        name = label_name(requirement.key)
+        name = sanitize_label_name(requirement.key)
         values = "|".join(map(re.escape, requirement.values)) if requirement.operator in ("In", "NotIn") else ".*"
         action = "keep" if requirement.operator in ("In", "Exists") else "drop"
         sources = f"{META}{role}_label_{name}", f"{META}{role}_labelpresent_{name}"
@@ -98,35 +98,37 @@ def keep_selected(role: str, selector: LabelSelector) -> list[Relabeling]:
 
 _TERM = re.compile(r"\s*(!?)\s*([\w./-]+)(?:\s*(==?|!=)\s*([\w.:/-]*)|\s+(in|notin)\s*\(([^()]*)\))?\s*(?:,|$)")
 _OPERATORS = {"=": "In", "==": "In", "in": "In", "!=": "NotIn", "notin": "NotIn", "": "Exists", "!": "DoesNotExist"}
-_FIELDS_OF_POD = {"spec.nodeName": "pod_node_name", "status.phase": "pod_phase", "status.podIP": "pod_ip"}
+_POD_FIELD_LABELS = {"spec.nodeName": "pod_node_name", "status.phase": "pod_phase", "status.podIP": "pod_ip"}
 
 
-def selecting(discovery: Part) -> tuple[Relabeling, ...]:
+def selector_relabelings(discovery: ConfigNode) -> tuple[Relabeling, ...]:
     """Translate the supported ``selectors`` of *discovery* into relabelings that keep the selected targets."""
     role = discovery["role"].text().lower()
     relabelings = list[Relabeling]()
-    for entry in (entry for entry in discovery["selectors"].entries() if is_followed(entry, role)):
-        relabelings += keep_selected(role, LabelSelector(_requirements(entry["label"])))
-        for field in _requirements(entry["field"]):
-            action, source = "keep" if field.operator == "In" else "drop", f"{META}{_fields(role)[field.key]}"
+    for entry in (entry for entry in discovery["selectors"].entries() if is_supported_selector(entry, role)):
+        relabelings += keep_selected(role, LabelSelector(_parse_requirements(entry["label"])))
+        for field in _parse_requirements(entry["field"]):
+            action, source = "keep" if field.operator == "In" else "drop", f"{META}{_field_labels(role)[field.key]}"
             regex = "|".join(map(re.escape, field.values))
             relabelings.append(Relabeling(action=action, source_labels=(source,), regex=regex))
     return tuple(relabelings)
 
 
-def is_followed(selector: Part, role: str) -> bool:
+def is_supported_selector(selector: ConfigNode, role: str) -> bool:
     """Return True if *selector* applies to the objects of *role* itself and uses only fields that targets expose."""
     is_same_role = selector["role"].text().lower() == role.lower()
-    return is_same_role and all(field.key in _fields(role.lower()) for field in _requirements(selector["field"]))
+    return is_same_role and all(
+        field.key in _field_labels(role.lower()) for field in _parse_requirements(selector["field"])
+    )
 
 
-def _fields(role: str) -> dict[str, str]:
+def _field_labels(role: str) -> dict[str, str]:
     """Map the field selector keys that are supported for *role* to their meta label suffixes."""
     fields = {"metadata.name": f"{role}_name", "metadata.namespace": "namespace"}
-    return fields | _FIELDS_OF_POD if role == "pod" else fields
+    return fields | _POD_FIELD_LABELS if role == "pod" else fields
 
 
-def _requirements(part: Part) -> tuple[Requirement, ...]:
+def _parse_requirements(part: ConfigNode) -> tuple[Requirement, ...]:
     """Parse a selector such as ``app=web,tier in (a,b)``. Raise ScenarioError if it is invalid."""
     text = part.text().strip()
     terms = list(_TERM.finditer(text))

@@ -9,26 +9,26 @@ from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.prometheus.alert_verdicts import (
     ALWAYS,
-    API_AWAY,
+    API_SERVER_DOWN,
     CAUSES,
     FIRES,
     NEVER,
     NO_MATCH,
-    PROMETHEUS_AWAY,
+    PROMETHEUS_DOWN,
     SERIES_ENDS,
     UNKNOWN,
     VALUE,
     WITHOUT_NEED,
 )
-from gxsim.model.prometheus.labels import labels_text
-from gxsim.model.prometheus.prometheus import ALERTMANAGER, PROMETHEUS, Rule
+from gxsim.model.prometheus.labels import format_series
+from gxsim.model.prometheus.prometheus import ALERTMANAGER, PROMETHEUS, PrometheusRule
 from gxsim.monitoring.alertmanager.notifications import Delivery
-from gxsim.monitoring.diagnosis.causes import RECOVERY_S
-from gxsim.monitoring.diagnosis.known_metrics import scraped_selectors, targets_of
-from gxsim.monitoring.diagnosis.not_firing import Silence, number
-from gxsim.monitoring.diagnosis.outcomes import MOST_EXPLAINED, Calm, Outcome
-from gxsim.monitoring.diagnosis.watch import Firing, Replica
-from gxsim.monitoring.exporters.kube_state.server import OBJECTS
+from gxsim.monitoring.diagnosis.attribution import RECOVERY_S
+from gxsim.monitoring.diagnosis.known_metrics import matching_targets, scraped_selectors
+from gxsim.monitoring.diagnosis.not_firing import NotFiringReason, format_sample_value
+from gxsim.monitoring.diagnosis.observation import Firing, PrometheusReplica
+from gxsim.monitoring.diagnosis.outcomes import MAX_EXPLAINED_FAILURES, AlertBaseline, FailureOutcome
+from gxsim.monitoring.exporters.kube_state.server import KUBE_STATE_OBJECTS
 from gxsim.util.units import human_duration, listed
 
 EXPORTED = "exported_"  # The prefix of a series label that conflicts with a target label.
@@ -40,22 +40,22 @@ SUBJECT_LABELS = (
 WITHOUT_NAMESPACE = ("", "node", "instance", "job", "persistentvolume", "namespace")
 
 
-def subject_of(replicas: Sequence[Replica], rule: Rule, labels: Mapping[str, str]) -> str:
+def alert_subject(replicas: Sequence[PrometheusReplica], rule: PrometheusRule, labels: Mapping[str, str]) -> str:
     """Return the object that an alert of *rule* with *labels* is about, such as ``shop/cart``, or "".
 
     The target labels of kube-state-metrics describe its own pod and are ignored.
     """
     read = [(replica, selector) for replica in replicas[:1] for selector in scraped_selectors(replica, rule)]
-    if not read or any(selector.name not in OBJECTS.metrics for _, selector in read):
-        return _named_by(labels)
-    targets = (target for replica, selector in read for target in targets_of(replica, selector))
+    if not read or any(selector.name not in KUBE_STATE_OBJECTS.metrics for _, selector in read):
+        return _subject_from_labels(labels)
+    targets = (target for replica, selector in read for target in matching_targets(replica, selector))
     target_labels = {name for target in targets if not target.job.honor_labels for name, _ in target.labels}
     object_labels = {name.removeprefix(EXPORTED): value for name, value in labels.items() if name not in target_labels}
     kinds = (selector.name.split("_")[1] for _, selector in read)
-    return _named_by(object_labels, first=["job_name" if kind == "job" else kind for kind in kinds])
+    return _subject_from_labels(object_labels, first=["job_name" if kind == "job" else kind for kind in kinds])
 
 
-def _named_by(labels: Mapping[str, str], first: Sequence[str] = ()) -> str:
+def _subject_from_labels(labels: Mapping[str, str], first: Sequence[str] = ()) -> str:
     """Return the object that *labels* identify, trying the label names in *first* before the usual ones."""
     is_about_node = "node" in labels and ("container" not in labels or "condition" in labels or "key" in labels)
     node_label = ["node"] if is_about_node else []
@@ -168,7 +168,9 @@ RECEIVERS = TableSchema(
 )
 
 
-def alert_tables(baseline: Calm, outcomes: Sequence[Outcome], *, is_matrix: bool = False) -> list[Table]:
+def alert_tables(
+    baseline: AlertBaseline, outcomes: Sequence[FailureOutcome], *, is_matrix: bool = False
+) -> list[Table]:
     """Build all result tables. With *is_matrix*, the baseline also helps to explain why a rule never fires."""
     fired = ((outcome, firing) for outcome in outcomes for firing in outcome.firings)
     possible = _possible_alerts(baseline, outcomes)
@@ -188,7 +190,7 @@ def alert_tables(baseline: Calm, outcomes: Sequence[Outcome], *, is_matrix: bool
     ]
 
 
-def notes_on_causes(alerts: Table) -> Iterator[Note]:
+def attribution_notes(alerts: Table) -> Iterator[Note]:
     """Yield a note if the table *alerts* attributes an alert to a failure without a replay to confirm it."""
     guessed = [row for row in alerts.rows() if row["failure"] and not row["is_cause_shown"]]
     if names := list(dict.fromkeys(row["alert"] for row in guessed)):
@@ -200,17 +202,17 @@ def notes_on_causes(alerts: Table) -> Iterator[Note]:
         yield Note(category=ASSUMED, subject=f"cause of {listed(names, 3)}", reason=reason)
 
 
-def _subject(baseline: Calm, firing: Firing) -> str:
+def _subject(baseline: AlertBaseline, firing: Firing) -> str:
     rule = baseline.watch.rules[firing.rule]
-    return subject_of(baseline.watch.replicas_of(rule), rule, dict(firing.labels))
+    return alert_subject(baseline.watch.replicas_evaluating(rule), rule, dict(firing.labels))
 
 
-def _after_s(baseline: Calm, unix_ms: int | None, from_s: float) -> float | None:
+def _after_s(baseline: AlertBaseline, unix_ms: int | None, from_s: float) -> float | None:
     """Return the seconds from *from_s* until the Unix time *unix_ms*, at least 0, or None if that is None."""
     return None if unix_ms is None else max(0.0, baseline.watch.run.time_s(unix_ms) - from_s)
 
 
-def _alert_rows(baseline: Calm, outcome: Outcome | None, firing: Firing) -> Iterator[Row]:
+def _alert_rows(baseline: AlertBaseline, outcome: FailureOutcome | None, firing: Firing) -> Iterator[Row]:
     """Yield a row of the ``alerts`` table per receiver of *firing*. *outcome* is None for the baseline."""
     from_s, is_ongoing = outcome.failure.from_s if outcome else 0.0, math.isinf(firing.ended_s)
     guess, subject = outcome.guesses.get(firing) if outcome else None, _subject(baseline, firing)
@@ -221,7 +223,7 @@ def _alert_rows(baseline: Calm, outcome: Outcome | None, firing: Firing) -> Iter
             "from_s": from_s,
             "alert": baseline.watch.rules[firing.rule].name,
             "subject": subject,
-            "labels": labels_text(firing.labels),
+            "labels": format_series(firing.labels),
             "value": firing.value,
             "fires_after_s": max(0.0, firing.firing_s - from_s),
             "why_late": outcome.late.get(firing.rule, "") if outcome else "",
@@ -239,7 +241,7 @@ def _alert_rows(baseline: Calm, outcome: Outcome | None, firing: Firing) -> Iter
         }
 
 
-def _possible_alerts(baseline: Calm, outcomes: Sequence[Outcome]) -> defaultdict[float, list[str]]:
+def _possible_alerts(baseline: AlertBaseline, outcomes: Sequence[FailureOutcome]) -> defaultdict[float, list[str]]:
     """Map the start time of each failure to the alerts that it may have caused but that went to another."""
     names = defaultdict[float, list[str]](list)
     for firing, guess in (pair for outcome in outcomes for pair in outcome.guesses.items()):
@@ -248,7 +250,7 @@ def _possible_alerts(baseline: Calm, outcomes: Sequence[Outcome]) -> defaultdict
     return names
 
 
-def _failure_row(baseline: Calm, outcome: Outcome, possible: Sequence[str]) -> Row:
+def _failure_row(baseline: AlertBaseline, outcome: FailureOutcome, possible: Sequence[str]) -> Row:
     """Build the ``alert_failures`` row of *outcome*. *possible* names further alerts that it may have caused."""
     failure, rules = outcome.failure, baseline.watch.rules
     sent = [delivery for firing in outcome.firings for delivery in firing.deliveries]
@@ -260,7 +262,7 @@ def _failure_row(baseline: Calm, outcome: Outcome, possible: Sequence[str]) -> R
     why_not = (
         next((delivery.why_not for delivery in sent if delivery.why_not), "")
         if outcome.firings
-        else _why_unseen(baseline, outcome)
+        else _explain_no_alert(baseline, outcome)
     )
     return {
         "failure": failure.name,
@@ -273,36 +275,36 @@ def _failure_row(baseline: Calm, outcome: Outcome, possible: Sequence[str]) -> R
         "notified_after_s": first and _after_s(baseline, first.notified_ms, failure.from_s),
         "is_unknown": first is None and any(delivery.is_unknown for delivery in sent),
         "why_not": "" if first else why_not,
-        "prometheus_doubt": outcome.doubts.get(PROMETHEUS, ""),
-        "alertmanager_doubt": outcome.doubts.get(ALERTMANAGER, ""),
+        "prometheus_doubt": outcome.placement_warnings.get(PROMETHEUS, ""),
+        "alertmanager_doubt": outcome.placement_warnings.get(ALERTMANAGER, ""),
         "possible_alerts": tuple(dict.fromkeys(possible)),
     }
 
 
-def _why_unseen(baseline: Calm, outcome: Outcome) -> str:
+def _explain_no_alert(baseline: AlertBaseline, outcome: FailureOutcome) -> str:
     """Explain why no alert fires for the failure of *outcome*."""
-    if outcome.away:
+    if outcome.prometheus_down:
         watchdogs = (
             baseline.watch.rules[firing.rule].name for firing in baseline.firings if _is_watchdog(baseline, firing.rule)
         )
         silent = next(watchdogs, "")
         if silent:
-            return f"{outcome.away}; {silent} falls silent, which only a dead man's switch notices"
-        return outcome.away
+            return f"{outcome.prometheus_down}; {silent} falls silent, which only a dead man's switch notices"
+        return outcome.prometheus_down
     if nearest := next(_silent_rows(baseline, outcome), None):
         return f"{nearest['alert']}: {nearest['why']}"
     if not outcome.is_explained:
-        return f"reasons are given only for the first {MOST_EXPLAINED} failures"
+        return f"reasons are given only for the first {MAX_EXPLAINED_FAILURES} failures"
     return "no rule reads a series that this failure changes"
 
 
-def _is_watchdog(baseline: Calm, rule_index: int) -> bool:
+def _is_watchdog(baseline: AlertBaseline, rule_index: int) -> bool:
     """Return True if the rule at *rule_index* reads no series."""
     rule = baseline.watch.rules[rule_index]
-    return not scraped_selectors(baseline.watch.replicas_of(rule)[0], rule)
+    return not scraped_selectors(baseline.watch.replicas_evaluating(rule)[0], rule)
 
 
-def _silent_rows(baseline: Calm, outcome: Outcome) -> Iterator[Row]:
+def _silent_rows(baseline: AlertBaseline, outcome: FailureOutcome) -> Iterator[Row]:
     """Yield the ``silent_rules`` rows of *outcome*: first the rules that a correction fixes, then by cause."""
     failure, corrected_s = outcome.failure, outcome.corrected_s
     for rule_index, silence in sorted(
@@ -318,7 +320,7 @@ def _silent_rows(baseline: Calm, outcome: Outcome) -> Iterator[Row]:
         }
 
 
-def _receiver_rows(baseline: Calm, outcomes: Sequence[Outcome]) -> Iterator[Row]:
+def _receiver_rows(baseline: AlertBaseline, outcomes: Sequence[FailureOutcome]) -> Iterator[Row]:
     """Yield a row per receiver with the number of failures of which it is notified."""
     routings = (
         alertmanager.routing
@@ -336,12 +338,12 @@ def _receiver_rows(baseline: Calm, outcomes: Sequence[Outcome]) -> Iterator[Row]
         yield {"receiver": name, "integrations": kinds, "failures": notified[name]}
 
 
-def _rule_row(baseline: Calm, rule_index: int, outcomes: Sequence[Outcome], *, is_matrix: bool) -> Row:
+def _rule_row(baseline: AlertBaseline, rule_index: int, outcomes: Sequence[FailureOutcome], *, is_matrix: bool) -> Row:
     """Build the ``alert_rules`` row, with verdict and correction, for the rule at *rule_index*."""
     rule = baseline.watch.rules[rule_index]
     correction = (
         baseline.corrections[rule_index]
-        if rule_index in baseline.corrections and _is_worth_a_word(baseline, rule_index, outcomes)
+        if rule_index in baseline.corrections and _should_report_correction(baseline, rule_index, outcomes)
         else None
     )
     firsts = (
@@ -349,9 +351,9 @@ def _rule_row(baseline: Calm, rule_index: int, outcomes: Sequence[Outcome], *, i
     )
     after_s = [firing.firing_s - outcome.failure.from_s for firing, outcome in firsts if firing]
     if in_baseline := [firing for firing in baseline.firings if firing.rule == rule_index]:
-        verdict, why = _needless(baseline, rule_index, in_baseline)
+        verdict, why = _baseline_verdict(baseline, rule_index, in_baseline)
     elif after_s:
-        verdict, why = FIRES, _why_dropped(rule_index, outcomes) or _ends_early(rule_index, outcomes)
+        verdict, why = FIRES, _explain_dropped(rule_index, outcomes) or _explain_early_end(rule_index, outcomes)
         if any(
             fired.rule == rule_index and guess.others
             for outcome in outcomes
@@ -361,7 +363,7 @@ def _rule_row(baseline: Calm, rule_index: int, outcomes: Sequence[Outcome], *, i
     elif rule_index in baseline.unknown:
         verdict, why = UNKNOWN, baseline.unknown[rule_index]
     else:
-        verdict, why = NEVER, _why_never(baseline, rule_index, outcomes, is_matrix=is_matrix)
+        verdict, why = NEVER, _explain_never_firing(baseline, rule_index, outcomes, is_matrix=is_matrix)
     return {
         "alert": rule.name,
         "expr": rule.expr.strip(),
@@ -379,7 +381,7 @@ def _rule_row(baseline: Calm, rule_index: int, outcomes: Sequence[Outcome], *, i
     }
 
 
-def _why_dropped(rule_index: int, outcomes: Sequence[Outcome]) -> str:
+def _explain_dropped(rule_index: int, outcomes: Sequence[FailureOutcome]) -> str:
     """Explain that the group's ``limit`` ends an alert of the rule, or return "" if it never does."""
     reasons = (
         reason for outcome in outcomes for firing, reason in outcome.dropped.items() if firing.rule == rule_index
@@ -387,7 +389,7 @@ def _why_dropped(rule_index: int, outcomes: Sequence[Outcome]) -> str:
     return next((f"it ends when {reason}" for reason in reasons), "")
 
 
-def _ends_early(rule_index: int, outcomes: Sequence[Outcome]) -> str:
+def _explain_early_end(rule_index: int, outcomes: Sequence[FailureOutcome]) -> str:
     """Explain that the rule's alerts usually end in the first half of their failure, or return ""."""
     durations_s, fired = list[float](), 0
     for outcome in outcomes:
@@ -403,7 +405,7 @@ def _ends_early(rule_index: int, outcomes: Sequence[Outcome]) -> str:
     return ""
 
 
-def _is_worth_a_word(baseline: Calm, rule_index: int, outcomes: Sequence[Outcome]) -> bool:
+def _should_report_correction(baseline: AlertBaseline, rule_index: int, outcomes: Sequence[FailureOutcome]) -> bool:
     """Return True if the rule's correction should be reported.
 
     It is if the rule is clearly wrong, if the correction fires where the rule is silent, or if it stops a baseline
@@ -414,10 +416,10 @@ def _is_worth_a_word(baseline: Calm, rule_index: int, outcomes: Sequence[Outcome
         for firings in (baseline.firings, baseline.corrected_firings)
     )
     fires_instead = any(rule_index in outcome.corrected_s and rule_index in outcome.silences for outcome in outcomes)
-    return baseline.corrections[rule_index].is_plain or fires_instead or (fires_in_baseline and not still_fires)
+    return baseline.corrections[rule_index].is_clear_mistake or fires_instead or (fires_in_baseline and not still_fires)
 
 
-def _needless(baseline: Calm, rule_index: int, firings: Sequence[Firing]) -> tuple[str, str]:
+def _baseline_verdict(baseline: AlertBaseline, rule_index: int, firings: Sequence[Firing]) -> tuple[str, str]:
     """Return the verdict and its reason for a rule with *firings* in the baseline."""
     if _is_watchdog(baseline, rule_index):
         return ALWAYS, "watchdog; it reads no series"
@@ -430,14 +432,21 @@ def _needless(baseline: Calm, rule_index: int, firings: Sequence[Firing]) -> tup
     for_subjects = f" for {listed(subjects, 2)}" if subjects else ""
     if unscraped := baseline.unscraped(rule_index):
         return WITHOUT_NEED, f"it fires {when} in the baseline: {unscraped}"
-    return WITHOUT_NEED, f"it fires {when}{for_subjects} in the baseline (value {number(firings[0].value)})"
+    return (
+        WITHOUT_NEED,
+        f"it fires {when}{for_subjects} in the baseline (value {format_sample_value(firings[0].value)})",
+    )
 
 
-def _why_never(baseline: Calm, rule_index: int, outcomes: Sequence[Outcome], *, is_matrix: bool) -> str:
+def _explain_never_firing(
+    baseline: AlertBaseline, rule_index: int, outcomes: Sequence[FailureOutcome], *, is_matrix: bool
+) -> str:
     """Explain why the rule at *rule_index* fires for none of the failures."""
-    silences: list[Silence] = [outcome.silences[rule_index] for outcome in outcomes if rule_index in outcome.silences]
+    silences: list[NotFiringReason] = [
+        outcome.silences[rule_index] for outcome in outcomes if rule_index in outcome.silences
+    ]
     is_explained = any(rule_index in outcome.corrected_s for outcome in outcomes)
-    is_by_outage = all(silence.cause in (SERIES_ENDS, API_AWAY, PROMETHEUS_AWAY) for silence in silences)
+    is_by_outage = all(silence.cause in (SERIES_ENDS, API_SERVER_DOWN, PROMETHEUS_DOWN) for silence in silences)
     if (not silences or (is_matrix and is_by_outage and not is_explained)) and (
         in_baseline := baseline.silence(rule_index)
     ):

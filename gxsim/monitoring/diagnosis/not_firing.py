@@ -14,73 +14,75 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.model.prometheus.alert_verdicts import (
-    API_AWAY,
+    API_SERVER_DOWN,
     CAUSES,
     ERROR,
     FOR_TOO_LONG,
     NO_MATCH,
     NO_SERIES,
     PENDING,
-    PROMETHEUS_AWAY,
+    PROMETHEUS_DOWN,
     SERIES_ENDS,
     VALUE,
 )
 from gxsim.model.prometheus.labels import NAME, Labels
-from gxsim.model.prometheus.prometheus import Rule
+from gxsim.model.prometheus.prometheus import PrometheusRule
 from gxsim.monitoring.base.exporter import NONE
 from gxsim.monitoring.base.signals import any_of
 from gxsim.monitoring.diagnosis.known_metrics import (
-    exporters_of,
+    exporters_with_metric,
     is_exposed,
-    rules_behind,
+    matching_targets,
+    rule_with_dependencies,
     scraped_selectors,
-    targets_of,
 )
-from gxsim.monitoring.diagnosis.watch import Firing, Replica
-from gxsim.monitoring.exporters.kube_state.server import OBJECTS
+from gxsim.monitoring.diagnosis.observation import Firing, PrometheusReplica
+from gxsim.monitoring.exporters.kube_state.server import KUBE_STATE_OBJECTS
 from gxsim.monitoring.promql.series import Bools, Ints, QueryError, Vectors
 from gxsim.monitoring.promql.syntax import (
     COMPARISONS,
     Binary,
-    Call,
     Expression,
-    Range,
-    Selector,
+    FunctionCall,
+    RangeSelector,
     Subquery,
+    VectorSelector,
     children,
+    find_selectors,
     parse,
-    selectors,
 )
 from gxsim.monitoring.promql.templates import uses_value
 from gxsim.monitoring.rules.alert_states import Activation
-from gxsim.monitoring.scrape.policy_blocks import why_blocked
+from gxsim.monitoring.scrape.policy_blocks import explain_block
 from gxsim.monitoring.scrape.reachability import reaches_api_server
 from gxsim.util.units import human_duration, listed
 
 
-def why_over_limit(replicas: Sequence[Replica], rule: Rule, from_s: float, to_s: float) -> str:
+def explain_over_limit(replicas: Sequence[PrometheusReplica], rule: PrometheusRule, from_s: float, to_s: float) -> str:
     """Explain that *rule* or a recording rule behind it exceeds its ``limit`` between two times, or return ""."""
     for replica, limited_rule, times_ms in _over_limit(replicas, rule):
         first, stop = np.searchsorted(times_ms, [replica.run.unix_ms(from_s), replica.run.unix_ms(to_s)], side="right")
         if first < stop:
             duration = human_duration(min(to_s - from_s, int(stop - first) * replica.interval_s(limited_rule)))
-            return f"for {duration} {_exceeds(replica, limited_rule)}"
+            return f"for {duration} {_describe_limit(replica, limited_rule)}"
     return ""
 
 
-def why_dropped(replicas: Sequence[Replica], rule: Rule, firing: Firing) -> str:
+def explain_dropped(replicas: Sequence[PrometheusReplica], rule: PrometheusRule, firing: Firing) -> str:
     """Explain that *firing* ended because *rule* exceeded its ``limit``, or return ""."""
     for replica, limited_rule, times_ms in _over_limit(replicas, rule) if firing.is_cut_off else ():
         if limited_rule == rule and replica.run.unix_ms(firing.ended_s) in times_ms:
-            return _exceeds(replica, rule)
+            return _describe_limit(replica, rule)
     return ""
 
 
-def _over_limit(replicas: Sequence[Replica], rule: Rule) -> Iterator[tuple[Replica, Rule, np.ndarray]]:
+def _over_limit(
+    replicas: Sequence[PrometheusReplica], rule: PrometheusRule
+) -> Iterator[tuple[PrometheusReplica, PrometheusRule, np.ndarray]]:
     """Yield each replica and rule, among *rule* and its dependencies, with its times over the limit in Unix ms."""
     for replica in replicas:
-        over_limit_ms = replica.evaluated.crowded_ms
-        dependencies = rules_behind(replica, rule) if over_limit_ms else ()
+        over_limit_ms = replica.evaluated.over_limit_ms
+        dependencies = rule_with_dependencies(replica, rule) if over_limit_ms else ()
         yield from (
             (replica, dependency, over_limit_ms[dependency])
             for dependency in dependencies
@@ -88,19 +90,19 @@ def _over_limit(replicas: Sequence[Replica], rule: Rule) -> Iterator[tuple[Repli
         )
 
 
-def _exceeds(replica: Replica, rule: Rule) -> str:
+def _describe_limit(replica: PrometheusReplica, rule: PrometheusRule) -> str:
     group = replica.groups[rule]
     what = "it has more alerts" if rule.is_alert else f"{rule.name} has more series"
     return f"{what} than limit: {group.limit} of the group {group.name} allows, so Prometheus drops all of them"
 
 
-DENSE = 120  # Evaluations examined at the start of a failure, and again over the rest of it.
-LONGEST_PART = 60  # Characters of an expression quoted in a message.
+DENSE_EVALUATIONS = 120  # Evaluations examined at the start of a failure, and again over the rest of it.
+MAX_QUOTED_LENGTH = 60  # Characters of an expression quoted in a message.
 MATCHERS = re.compile(r'(?<=\w)\{(?:"(?:\\.|[^"\\])*"|[^}"])*\}')
 MIRRORED = {"<": ">", "<=": ">=", ">": "<", ">=": "<="}
 
 
-class Silence(NamedTuple):
+class NotFiringReason(NamedTuple):
     """Why a rule does not fire: one of ``CAUSES`` and a clause that explains it.
 
     Among reasons with the same cause, a smaller *distance* is closer to firing.
@@ -116,55 +118,57 @@ class Silence(NamedTuple):
         return CAUSES.index(self.cause), self.distance
 
 
-def why_silent(replica: Replica, rule: Rule, from_s: float, to_s: float) -> Silence:
+def explain_not_firing(replica: PrometheusReplica, rule: PrometheusRule, from_s: float, to_s: float) -> NotFiringReason:
     """Explain why *rule* does not fire on *replica* from *from_s* to *to_s*, in seconds of its run."""
-    if over_limit := why_over_limit([replica], rule, from_s, to_s):
-        return Silence(ERROR, over_limit)
-    if rule in replica.evaluated.errors and rule not in replica.evaluated.crowded_ms:
-        return Silence(ERROR, f"Prometheus cannot evaluate it: {replica.evaluated.errors[rule]}")
-    times_s = _times_s(replica, rule, from_s, to_s)
-    is_running = _runs(replica, times_s)
+    if over_limit := explain_over_limit([replica], rule, from_s, to_s):
+        return NotFiringReason(ERROR, over_limit)
+    if rule in replica.evaluated.errors and rule not in replica.evaluated.over_limit_ms:
+        return NotFiringReason(ERROR, f"Prometheus cannot evaluate it: {replica.evaluated.errors[rule]}")
+    times_s = _probe_times_s(replica, rule, from_s, to_s)
+    is_running = _is_running(replica, times_s)
     if is_running.mean() < 0.5:
-        return _away(replica, from_s, to_s)
+        return _prometheus_down(replica, from_s, to_s)
     times_ms = np.array([*map(replica.run.unix_ms, times_s[is_running].tolist())])
     try:
-        inspector = _Look(replica, parse(rule.expr), times_ms, replica.run.unix_ms(from_s))
+        inspector = _ExpressionInspector(replica, parse(rule.expr), times_ms, replica.run.unix_ms(from_s))
         if pending := _only_pending(replica, rule, from_s, to_s):
-            silence: Silence | None = _why_not_long_enough(inspector, rule, pending)
+            silence: NotFiringReason | None = _explain_only_pending(inspector, rule, pending)
         elif reads_stale_objects(replica, rule, from_s, to_s):
-            return Silence(API_AWAY, "kube-state-metrics reports stale values while the API server is down")
+            return NotFiringReason(
+                API_SERVER_DOWN, "kube-state-metrics reports stale values while the API server is down"
+            )
         else:
-            silence = inspector.why_empty(inspector.whole)
+            silence = inspector.explain_empty(inspector.whole)
     except QueryError as error:
-        return Silence(ERROR, f"Prometheus cannot evaluate it: {error}")
+        return NotFiringReason(ERROR, f"Prometheus cannot evaluate it: {error}")
     if silence is None:
-        return Silence(FOR_TOO_LONG, "it holds only between two evaluations", 1.0)
-    denied = _refused_scrape(replica, rule, (from_s + to_s) / 2) if silence.cause == SERIES_ENDS else ""
+        return NotFiringReason(FOR_TOO_LONG, "it holds only between two evaluations", 1.0)
+    denied = _explain_denied_scrape(replica, rule, (from_s + to_s) / 2) if silence.cause == SERIES_ENDS else ""
     return silence._replace(why=denied or silence.why)
 
 
-def _refused_scrape(replica: Replica, rule: Rule, time_s: float) -> str:
+def _explain_denied_scrape(replica: PrometheusReplica, rule: PrometheusRule, time_s: float) -> str:
     """Explain that a NetworkPolicy denies a scrape that *rule* depends on at *time_s*, or return ""."""
     for selector in (selector for selector in scraped_selectors(replica, rule) if selector.name != "up"):
-        down = (target for target in targets_of(replica, selector) if target.blocks and not target.up.at(time_s))
-        if denial := why_blocked(replica.run, (block for target in down for block in target.blocks), time_s):
+        down = (target for target in matching_targets(replica, selector) if target.blocks and not target.up.at(time_s))
+        if denial := explain_block(replica.run, (block for target in down for block in target.blocks), time_s):
             return f"{selector.name} is not scraped, as Prometheus {denial}"
     return ""
 
 
-def reads_stale_objects(replica: Replica, rule: Rule, from_s: float, to_s: float) -> bool:
+def reads_stale_objects(replica: PrometheusReplica, rule: PrometheusRule, from_s: float, to_s: float) -> bool:
     """Return True if *rule* reads kube-state-metrics and the API server is down for most of the period."""
-    if reaches_api_server(replica.run, NONE).at(_times_s(replica, rule, from_s, to_s)).mean() >= 0.5:
+    if reaches_api_server(replica.run, NONE).at(_probe_times_s(replica, rule, from_s, to_s)).mean() >= 0.5:
         return False
     names = (selector.name for selector in scraped_selectors(replica, rule))
-    return any(name in OBJECTS.metrics and replica.scraped.store.named(name) for name in names)
+    return any(name in KUBE_STATE_OBJECTS.metrics and replica.scraped.store.series_named(name) for name in names)
 
 
-def why_unscraped(replica: Replica, rule: Rule) -> str:
+def explain_unscraped(replica: PrometheusReplica, rule: PrometheusRule) -> str:
     """Explain that *rule* holds because no job scrapes the targets that it expects, or return ""."""
     with suppress(QueryError):
-        for missed in missed_parts(parse(rule.expr)):
-            missed_selectors = [*selectors(missed)]
+        for missed in absence_operands(parse(rule.expr)):
+            missed_selectors = [*find_selectors(missed)]
             if missed_selectors and all(
                 selector.name == "up" and not replica.scraped.store.select(selector.matchers)
                 for selector in missed_selectors
@@ -173,23 +177,23 @@ def why_unscraped(replica: Replica, rule: Rule) -> str:
     return ""
 
 
-def missed_parts(part: Expression) -> Iterator[Expression]:
+def absence_operands(part: Expression) -> Iterator[Expression]:
     """Yield the subexpressions of *part* whose absence makes it hold."""
-    if isinstance(part, Call) and part.function.startswith("absent"):
+    if isinstance(part, FunctionCall) and part.function.startswith("absent"):
         yield part.arguments[0]
     elif isinstance(part, Binary) and part.operator == "unless":
         yield part.right
     elif isinstance(part, Binary):
         for side in children(part):
-            yield from missed_parts(side)
+            yield from absence_operands(side)
 
 
-def waits_for_0(operator: str, bound: float) -> bool:
+def is_zero_test(operator: str, bound: float) -> bool:
     """Return True if the comparison holds once a value that is normally at least 1 drops to 0."""
     return (operator, bound) in (("==", 0), ("<=", 0), ("<", 1), ("!=", 1))
 
 
-def _only_pending(replica: Replica, rule: Rule, from_s: float, to_s: float) -> list[Activation]:
+def _only_pending(replica: PrometheusReplica, rule: PrometheusRule, from_s: float, to_s: float) -> list[Activation]:
     """Return the activations of *rule* that start between *from_s* and *to_s* and never fire."""
     from_ms, to_ms = replica.run.unix_ms(from_s), replica.run.unix_ms(to_s)
     activations = replica.activations.get(rule, ())
@@ -200,32 +204,34 @@ def _only_pending(replica: Replica, rule: Rule, from_s: float, to_s: float) -> l
     ]
 
 
-def _times_s(replica: Replica, rule: Rule, from_s: float, to_s: float) -> np.ndarray:
+def _probe_times_s(replica: PrometheusReplica, rule: PrometheusRule, from_s: float, to_s: float) -> np.ndarray:
     """Choose the times at which to examine *rule*: each evaluation at first, then evenly over the rest."""
-    dense_s = min(to_s, from_s + DENSE * replica.interval_s(rule))
-    sparse_count = DENSE if dense_s < to_s else 0
-    return np.union1d(np.linspace(from_s, dense_s, DENSE + 1)[1:], np.linspace(dense_s, to_s, sparse_count))
+    dense_s = min(to_s, from_s + DENSE_EVALUATIONS * replica.interval_s(rule))
+    sparse_count = DENSE_EVALUATIONS if dense_s < to_s else 0
+    return np.union1d(np.linspace(from_s, dense_s, DENSE_EVALUATIONS + 1)[1:], np.linspace(dense_s, to_s, sparse_count))
 
 
-def _runs(replica: Replica, times_s: np.ndarray) -> Bools:
+def _is_running(replica: PrometheusReplica, times_s: np.ndarray) -> Bools:
     """Return whether the Prometheus of *replica* is running at each of *times_s*."""
-    lifetimes_s = np.array(replica.scraped.lives_s, float).reshape(-1, 2)
+    lifetimes_s = np.array(replica.scraped.lifetimes_s, float).reshape(-1, 2)
     return np.asarray(((lifetimes_s[:, :1] <= times_s) & (times_s < lifetimes_s[:, 1:])).any(axis=0))
 
 
-def _away(replica: Replica, from_s: float, to_s: float) -> Silence:
+def _prometheus_down(replica: PrometheusReplica, from_s: float, to_s: float) -> NotFiringReason:
     """Explain for how long the Prometheus of *replica* is down in the period, and whether it was preempted."""
-    running_s = sum(max(0.0, min(end_s, to_s) - max(start_s, from_s)) for start_s, end_s in replica.scraped.lives_s)
+    running_s = sum(max(0.0, min(end_s, to_s) - max(start_s, from_s)) for start_s, end_s in replica.scraped.lifetimes_s)
     keys = {replica.run.state.pod_key(pod) for pod in replica.scraped.pods}
     events = (
         event for event in replica.run.timeline.events if event.reason == "Preempted" and from_s <= event.time_s < to_s
     )
     how = "is preempted and " if any(event.name in keys for event in events) else ""
     downtime = human_duration(to_s - from_s - running_s)
-    return Silence(PROMETHEUS_AWAY, f"Prometheus {replica.scraped.name} {how}is down for {downtime}")
+    return NotFiringReason(PROMETHEUS_DOWN, f"Prometheus {replica.scraped.name} {how}is down for {downtime}")
 
 
-def _why_not_long_enough(inspector: "_Look", rule: Rule, pending: Sequence[Activation]) -> Silence:
+def _explain_only_pending(
+    inspector: "_ExpressionInspector", rule: PrometheusRule, pending: Sequence[Activation]
+) -> NotFiringReason:
     """Explain why none of the *pending* activations of *rule* lasts for its ``for`` duration."""
     end_ms = inspector.replica.run.unix_ms(inspector.replica.run.timeline.horizon_s)
 
@@ -238,50 +244,58 @@ def _why_not_long_enough(inspector: "_Look", rule: Rule, pending: Sequence[Activ
     longest = max(pending, key=held_s)
     wait, distance = f"for: {human_duration(rule.for_s)}", 1 - held_s(longest) / rule.for_s if rule.for_s else 0.0
     if changing := [name for name, text in rule.labels.items() if uses_value(text)]:
-        return Silence(FOR_TOO_LONG, f"the label {changing[0]} contains the value, so every change restarts {wait}")
+        return NotFiringReason(
+            FOR_TOO_LONG, f"the label {changing[0]} contains the value, so every change restarts {wait}"
+        )
     if longest.ended_ms is None:
-        return Silence(PENDING, f"it is still pending when the run ends, and has {wait}", distance)
+        return NotFiringReason(PENDING, f"it is still pending when the run ends, and has {wait}", distance)
     if longest.is_cut_off:
-        return Silence(PROMETHEUS_AWAY, f"Prometheus {inspector.replica.scraped.name} stops before {wait} has passed")
+        return NotFiringReason(
+            PROMETHEUS_DOWN, f"Prometheus {inspector.replica.scraped.name} stops before {wait} has passed"
+        )
     targets = (
         target
         for selector in scraped_selectors(inspector.replica, rule)
-        for target in targets_of(inspector.replica, selector)
+        for target in matching_targets(inspector.replica, selector)
     )
     lookback_s = inspector.replica.scraped.prometheus.lookback_s
     if (interval_s := max((target.job.interval_s for target in targets), default=0.0)) > lookback_s:
         every, lookback = human_duration(interval_s), human_duration(lookback_s)
         reason = f"it is scraped every {every} and a sample counts for {lookback}, so every gap restarts {wait}"
-        return Silence(FOR_TOO_LONG, f"{reason}; last_over_time() bridges that", distance)
-    if ended := inspector.ended_series(rule, longest.series):
+        return NotFiringReason(FOR_TOO_LONG, f"{reason}; last_over_time() bridges that", distance)
+    if ended := inspector.explain_ended_series(rule, longest.series):
         return ended
     held = f"for {human_duration(held_s(longest))} at most" if held_s(longest) > 0 else "at single evaluations"
-    return Silence(FOR_TOO_LONG, f"it holds {held}, and has {wait}", distance)
+    return NotFiringReason(FOR_TOO_LONG, f"it holds {held}, and has {wait}", distance)
 
 
-class _Look:
+class _ExpressionInspector:
     """Evaluates parts of the *whole* expression of a rule at *times_ms*, after a failure that starts at *from_ms*."""
 
-    def __init__(self, replica: Replica, whole: Expression, times_ms: Ints, from_ms: int):
+    def __init__(self, replica: PrometheusReplica, whole: Expression, times_ms: Ints, from_ms: int):
         self.replica, self.whole, self._times_ms, self._from_ms = replica, whole, times_ms, from_ms
-        self._entered = set[Rule]()
+        self._entered = set[PrometheusRule]()
 
-    def why_empty(self, part: Expression) -> Silence | None:
+    def explain_empty(self, part: Expression) -> NotFiringReason | None:
         """Explain why *part* is empty at all examined times, or return None if it has a result."""
-        if isinstance(part, Range | Subquery):
-            return None if self._has_any(Call("count_over_time", (part,))) else self.why_empty(children(part)[0])
-        if self._has_any(part):
+        if isinstance(part, RangeSelector | Subquery):
+            return (
+                None
+                if self._has_result(FunctionCall("count_over_time", (part,)))
+                else self.explain_empty(children(part)[0])
+            )
+        if self._has_result(part):
             return None
-        if isinstance(part, Selector):
-            return self._why_no_series(part)
-        if isinstance(part, Call) and part.function.startswith("absent"):
-            return Silence(VALUE, f"{_short(part.arguments[0])} is never absent", math.inf)
+        if isinstance(part, VectorSelector):
+            return self._explain_no_series(part)
+        if isinstance(part, FunctionCall) and part.function.startswith("absent"):
+            return NotFiringReason(VALUE, f"{_abbreviate(part.arguments[0])} is never absent", math.inf)
         needed = children(part)[:1] if isinstance(part, Binary) and part.operator == "unless" else children(part)
-        if causes := [cause for cause in map(self.why_empty, needed) if cause]:
+        if causes := [cause for cause in map(self.explain_empty, needed) if cause]:
             return min(causes, key=lambda cause: cause.rank)
-        return self._why_no_result(part) if isinstance(part, Binary) else _too_few_samples(part)
+        return self._explain_empty_binary(part) if isinstance(part, Binary) else _too_few_samples(part)
 
-    def ended_series(self, rule: Rule, labels: Labels) -> Silence | None:
+    def explain_ended_series(self, rule: PrometheusRule, labels: Labels) -> NotFiringReason | None:
         """Explain that the series behind the alert of *rule* with *labels* ends, or return None if it continues."""
         alert_labels = dict(labels)
         for selector in scraped_selectors(self.replica, rule):
@@ -289,10 +303,10 @@ class _Look:
             rows = [
                 row
                 for row, series_labels in enumerate(vectors.labels)
-                if _agree(series_labels, alert_labels) and vectors.present[row, 0]
+                if _labels_agree(series_labels, alert_labels) and vectors.present[row, 0]
             ]
             if rows and vectors.present[rows].any(axis=0).mean() < 0.5:
-                return _ends(selector)
+                return _series_ends(selector)
         return None
 
     def _evaluate(self, part: Expression, *, with_beginning: bool = False) -> Vectors:
@@ -300,43 +314,43 @@ class _Look:
         times_ms = np.append(self._from_ms, self._times_ms) if with_beginning else self._times_ms
         return self.replica.engine.evaluate(part, times_ms)
 
-    def _name(self, part: Expression) -> str:
+    def _describe(self, part: Expression) -> str:
         """Describe *part* for a sentence about its rule."""
-        return "its value" if isinstance(self.whole, Binary) and part == self.whole.left else _short(part)
+        return "its value" if isinstance(self.whole, Binary) and part == self.whole.left else _abbreviate(part)
 
-    def _has_any(self, part: Expression) -> bool:
+    def _has_result(self, part: Expression) -> bool:
         return not _is_vector(part) or bool(self._evaluate(part).present.any())
 
-    def _why_no_series(self, selector: Selector) -> Silence:
+    def _explain_no_series(self, selector: VectorSelector) -> NotFiringReason:
         """Explain why *selector* matches no series at the examined times."""
         name, store = selector.name, self.replica.scraped.store
         if self._evaluate(selector, with_beginning=True).present.any():
-            return _ends(selector)
+            return _series_ends(selector)
         if name != "up" and self._is_unanswered(selector):
-            return Silence(SERIES_ENDS, f"no target with {name} answers")
-        if series := store.named(name):
-            return _why_not_selected(selector, [dict(entry.labels) for entry in series])
+            return NotFiringReason(SERIES_ENDS, f"no target with {name} answers")
+        if series := store.series_named(name):
+            return _explain_unmatched(selector, [dict(entry.labels) for entry in series])
         for rule in (rule for rule in self.replica.recording_rules.get(name, ()) if rule not in self._entered):
             self._entered.add(rule)
-            if cause := self.why_empty(parse(rule.expr)):
+            if cause := self.explain_empty(parse(rule.expr)):
                 return cause
-        if (exporters := exporters_of(name)) and not is_exposed(self.replica, name):
-            return Silence(NO_SERIES, f"no series: Prometheus scrapes no {exporters[0].name}, which has {name}")
-        return Silence(NO_SERIES, f"no series of {_short(selector)}")
+        if (exporters := exporters_with_metric(name)) and not is_exposed(self.replica, name):
+            return NotFiringReason(NO_SERIES, f"no series: Prometheus scrapes no {exporters[0].name}, which has {name}")
+        return NotFiringReason(NO_SERIES, f"no series of {_abbreviate(selector)}")
 
-    def _is_unanswered(self, selector: Selector) -> bool:
+    def _is_unanswered(self, selector: VectorSelector) -> bool:
         """Return True if the targets behind *selector* are up at some time, but down at most examined times."""
-        up = any_of(*(target.up for target in targets_of(self.replica, selector)))
+        up = any_of(*(target.up for target in matching_targets(self.replica, selector)))
         times_s = [*map(self.replica.run.time_s, self._times_ms.tolist())]
         return not up.is_never and bool(up.at(times_s).mean() < 0.5)
 
-    def _why_no_result(self, part: Binary) -> Silence:
+    def _explain_empty_binary(self, part: Binary) -> NotFiringReason:
         """Explain why the binary operation *part* is empty although its operands are not."""
         if part.operator == "unless":
-            return Silence(NO_MATCH, f"unless {_short(part.right)} removes all that it finds")
+            return NotFiringReason(NO_MATCH, f"unless {_abbreviate(part.right)} removes all that it finds")
         is_filter = part.operator in (*COMPARISONS, "and")
         if not is_filter and self._evaluate(part, with_beginning=True).present.any():
-            return _ends(part)
+            return _series_ends(part)
         left, right = self._evaluate(part.left), self._evaluate(part.right)
         if part.operator in COMPARISONS and (left.is_scalar or right.is_scalar):
             if left.is_scalar:
@@ -344,85 +358,96 @@ class _Look:
                     part, left=part.right, right=part.left, operator=MIRRORED.get(part.operator, part.operator)
                 )
                 left, right = right, left
-            return self._series_that_end(part, right) or _nearest_value(
-                self._name(part.left), part.operator, left, right
+            return self._explain_vanishing_series(part, right) or _explain_closest_value(
+                self._describe(part.left), part.operator, left, right
             )
-        if part.operator in COMPARISONS and self._has_any(compared := replace(part, is_bool=True)):
+        if part.operator in COMPARISONS and self._has_result(compared := replace(part, is_bool=True)):
             counts = self._evaluate(compared, with_beginning=True).present.sum(axis=0)
             if counts[0] and (counts == 0).mean() > 0.5:
-                return _ends(part.left)
-            return Silence(VALUE, f"{self._name(part.left)} is never {part.operator} {_short(part.right)}", math.inf)
-        return Silence(NO_MATCH, f"no series of {_short(part.left)} matches one of {_short(part.right)}")
+                return _series_ends(part.left)
+            return NotFiringReason(
+                VALUE, f"{self._describe(part.left)} is never {part.operator} {_abbreviate(part.right)}", math.inf
+            )
+        return NotFiringReason(
+            NO_MATCH, f"no series of {_abbreviate(part.left)} matches one of {_abbreviate(part.right)}"
+        )
 
-    def _series_that_end(self, comparison: Binary, bound: Vectors) -> Silence | None:
+    def _explain_vanishing_series(self, comparison: Binary, bound: Vectors) -> NotFiringReason | None:
         """Explain that series end instead of satisfying *comparison*, or return None if they continue.
 
         For a test for 0, it is enough that some end. Otherwise all must.
         """
         vectors = self._evaluate(comparison.left, with_beginning=True)
         counts = vectors.present.sum(axis=0)
-        is_less = counts < counts[0] if waits_for_0(comparison.operator, bound.values[0, 0]) else counts == 0
-        return _ends(comparison.left) if counts[0] and is_less.mean() > 0.5 else None
+        is_less = counts < counts[0] if is_zero_test(comparison.operator, bound.values[0, 0]) else counts == 0
+        return _series_ends(comparison.left) if counts[0] and is_less.mean() > 0.5 else None
 
 
 def _is_vector(part: Expression) -> bool:
     """Return True if *part* can be empty, which a number or string cannot."""
-    return isinstance(part, Selector | Call) or bool(children(part))
+    return isinstance(part, VectorSelector | FunctionCall) or bool(children(part))
 
 
-def _agree(labels: Labels, others: dict[str, str]) -> bool:
+def _labels_agree(labels: Labels, others: dict[str, str]) -> bool:
     """Return True if no label in *labels*, except the metric name, has a different value in *others*."""
     return all(others.get(name, value) == value for name, value in labels if name != NAME)
 
 
-def _ends(part: Expression) -> Silence:
-    if isinstance(part, Selector) and part.name == "up":
-        return Silence(SERIES_ENDS, "the target disappears from discovery, so up is absent instead of 0")
-    return Silence(SERIES_ENDS, f"the series of {_short(part)} ends with its target or its object")
+def _series_ends(part: Expression) -> NotFiringReason:
+    if isinstance(part, VectorSelector) and part.name == "up":
+        return NotFiringReason(SERIES_ENDS, "the target disappears from discovery, so up is absent instead of 0")
+    return NotFiringReason(SERIES_ENDS, f"the series of {_abbreviate(part)} ends with its target or its object")
 
 
-def _too_few_samples(part: Expression) -> Silence:
+def _too_few_samples(part: Expression) -> NotFiringReason:
     """Explain why the function or aggregation *part* is empty although its arguments are not."""
-    if any(isinstance(child, Range | Subquery) for child in children(part)):
-        return Silence(NO_SERIES, f"the window of {_short(part)} has fewer than two samples")
-    return Silence(NO_MATCH, f"{_short(part)} returns no series")
+    if any(isinstance(child, RangeSelector | Subquery) for child in children(part)):
+        return NotFiringReason(NO_SERIES, f"the window of {_abbreviate(part)} has fewer than two samples")
+    return NotFiringReason(NO_MATCH, f"{_abbreviate(part)} returns no series")
 
 
-def _why_not_selected(selector: Selector, series: Sequence[dict[str, str]]) -> Silence:
+def _explain_unmatched(selector: VectorSelector, series: Sequence[dict[str, str]]) -> NotFiringReason:
     """Explain which matcher of *selector* is the first to exclude all *series* of its metric."""
     for matcher in selector.matchers:
         if not (passed := [labels for labels in series if matcher.matches(labels.get(matcher.name, ""))]):
             values = sorted({labels[matcher.name] for labels in series if matcher.name in labels})
             there = f"only {listed(values, 3)}" if values else f"nor any label {matcher.name}"
-            return Silence(NO_SERIES, f"no series of {selector.name} has {matcher}, {there}")
+            return NotFiringReason(NO_SERIES, f"no series of {selector.name} has {matcher}, {there}")
         series = passed
-    return Silence(NO_SERIES, f"no series of {_short(selector)} at that time")
+    return NotFiringReason(NO_SERIES, f"no series of {_abbreviate(selector)} at that time")
 
 
-def _nearest_value(name: str, operator: str, vectors: Vectors, bound: Vectors) -> Silence:
+def _explain_closest_value(name: str, operator: str, vectors: Vectors, bound: Vectors) -> NotFiringReason:
     """Describe how close *vectors*, called *name*, come to satisfying ``operator bound``."""
     threshold, values = float(bound.values[0, -1]), vectors.values[vectors.present]
-    wanted = f"never {operator} {number(threshold)}"
+    wanted = f"never {operator} {format_sample_value(threshold)}"
     if not len(values := values[~np.isnan(values)]):
-        return Silence(VALUE, f"{name} is NaN, {wanted}", math.inf)
+        return NotFiringReason(VALUE, f"{name} is NaN, {wanted}", math.inf)
     low, high = float(values.min()), float(values.max())
     if low == high:
-        nearest, words = low, f"stays at {number(low)}"
+        nearest, words = low, f"stays at {format_sample_value(low)}"
     elif operator in MIRRORED:
         is_low = operator.startswith(">")
-        nearest, words = (high, f"is {number(high)} at most") if is_low else (low, f"is {number(low)} at least")
+        nearest, words = (
+            (high, f"is {format_sample_value(high)} at most")
+            if is_low
+            else (low, f"is {format_sample_value(low)} at least")
+        )
     else:
-        nearest, words = float(values[np.abs(values - threshold).argmin()]), f"is {number(low)} to {number(high)}"
-    return Silence(VALUE, f"{name} {words}, {wanted}", abs(nearest - threshold))
+        nearest, words = (
+            float(values[np.abs(values - threshold).argmin()]),
+            f"is {format_sample_value(low)} to {format_sample_value(high)}",
+        )
+    return NotFiringReason(VALUE, f"{name} {words}, {wanted}", abs(nearest - threshold))
 
 
-def number(value: float) -> str:
+def format_sample_value(value: float) -> str:
     """Format a sample value with three significant digits, or in full from 1,000 on."""
     return f"{value:,.0f}" if 1000 <= abs(value) < 1e15 else f"{value:.3g}".replace("inf", "Inf")
 
 
-def _short(part: Expression) -> str:
+def _abbreviate(part: Expression) -> str:
     """Format *part* as PromQL. If that is too long, drop its matchers and then truncate it."""
     text = str(part)
-    text = text if len(text) <= LONGEST_PART else MATCHERS.sub("", text)
-    return text if len(text) <= LONGEST_PART else f"{text[:LONGEST_PART]}…"
+    text = text if len(text) <= MAX_QUOTED_LENGTH else MATCHERS.sub("", text)
+    return text if len(text) <= MAX_QUOTED_LENGTH else f"{text[:MAX_QUOTED_LENGTH]}…"

@@ -7,37 +7,39 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.model.prometheus.alert_verdicts import ERROR, FIRING, MISSES, PROMETHEUS_AWAY, VALUE
+from gxsim.model.prometheus.alert_verdicts import ERROR, FIRING, MISSES, PROMETHEUS_DOWN, VALUE
 from gxsim.model.prometheus.labels import Labels
-from gxsim.model.prometheus.prometheus import Rule
-from gxsim.model.spec.expectation import OF_ALERTS
-from gxsim.monitoring.diagnosis.causes import Fired, Guess, Replay, by_cause
-from gxsim.monitoring.diagnosis.corrections import Correction, correction_of
-from gxsim.monitoring.diagnosis.failures import Failure, failures_of
-from gxsim.monitoring.diagnosis.known_metrics import fires_for_absence, scraped_selectors, why_unknown
-from gxsim.monitoring.diagnosis.late_alerts import why_late
+from gxsim.model.prometheus.prometheus import PrometheusRule
+from gxsim.model.spec.expectation import ALERT_METRICS
+from gxsim.monitoring.diagnosis.attribution import FiringIndex, Replay, UnconfirmedCause, attribute_firings
+from gxsim.monitoring.diagnosis.corrections import Correction, find_correction
+from gxsim.monitoring.diagnosis.failures import ObservedFailure, find_failures
+from gxsim.monitoring.diagnosis.known_metrics import explain_unknown, may_fire_on_unsimulated_absence, scraped_selectors
+from gxsim.monitoring.diagnosis.late_alerts import explain_late
 from gxsim.monitoring.diagnosis.not_firing import (
-    Silence,
+    NotFiringReason,
+    explain_dropped,
+    explain_not_firing,
+    explain_over_limit,
+    explain_unscraped,
     reads_stale_objects,
-    why_dropped,
-    why_over_limit,
-    why_silent,
-    why_unscraped,
 )
-from gxsim.monitoring.diagnosis.watch import Firing, Replica, Watch
+from gxsim.monitoring.diagnosis.observation import Firing, MonitoringObservation, PrometheusReplica
 from gxsim.monitoring.promql.series import QueryError
-from gxsim.monitoring.promql.syntax import Selector
+from gxsim.monitoring.promql.syntax import VectorSelector
 from gxsim.util.units import listed
 
 # Silent rules are explained for this many failures per run, or for all if an expectation needs them.
-MOST_EXPLAINED = 50
-COMPARED = 16  # Times per failure at which series are compared with the baseline.
-SHORTEST_S = 120.0  # A failure is examined for at least this long, since it takes a scrape and an evaluation to show.
+MAX_EXPLAINED_FAILURES = 50
+COMPARISON_TIMES = 16  # Times per failure at which series are compared with the baseline.
+MIN_EXAMINED_S = (
+    120.0  # A failure is examined for at least this long, since it takes a scrape and an evaluation to show.
+)
 
 Samples = Mapping[Labels, bytes]
 
 
-class Outcome(NamedTuple):
+class FailureOutcome(NamedTuple):
     """How monitoring reacts to one *failure*. Rules are identified by their index in ``alerting_rules``.
 
     Attributes
@@ -60,16 +62,16 @@ class Outcome(NamedTuple):
         Set to an explanation if no Prometheus runs during most of the failure.
     """
 
-    failure: Failure
+    failure: ObservedFailure
     firings: tuple[Firing, ...]
-    silences: Mapping[int, Silence]
+    silences: Mapping[int, NotFiringReason]
     corrected_s: Mapping[int, float]
     late: Mapping[int, str]
-    doubts: Mapping[str, str]
-    guesses: Mapping[Firing, Guess]
+    placement_warnings: Mapping[str, str]
+    guesses: Mapping[Firing, UnconfirmedCause]
     dropped: Mapping[Firing, str]
     is_explained: bool = False
-    away: str = ""
+    prometheus_down: str = ""
 
 
 class Replays(NamedTuple):
@@ -79,15 +81,15 @@ class Replays(NamedTuple):
     corrections: Replay
 
 
-class Calm:
+class AlertBaseline:
     """The observation of a run without faults, with which runs with faults are compared."""
 
-    def __init__(self, watch: Watch):
+    def __init__(self, watch: MonitoringObservation):
         self.watch = watch
         self._replicas = {
             rule_index: replicas[0]
             for rule_index, rule in enumerate(watch.rules)
-            if (replicas := watch.replicas_of(rule))
+            if (replicas := watch.replicas_evaluating(rule))
         }
         self._samples = cache(_samples)
 
@@ -95,7 +97,7 @@ class Calm:
     def unknown(self) -> Mapping[int, str]:
         """The reason why gxsim cannot tell whether a rule would fire, by rule index."""
         reasons = (
-            (rule_index, why_unknown(replica, self.watch.rules[rule_index]))
+            (rule_index, explain_unknown(replica, self.watch.rules[rule_index]))
             for rule_index, replica in self._replicas.items()
         )
         return {rule_index: reason for rule_index, reason in reasons if reason}
@@ -107,7 +109,7 @@ class Calm:
         missing = {
             rule_index
             for rule_index in unknown
-            if fires_for_absence(self._replicas[rule_index], self.watch.rules[rule_index])
+            if may_fire_on_unsimulated_absence(self._replicas[rule_index], self.watch.rules[rule_index])
         }
         return [firing for firing in self.watch.firings if firing.rule not in missing]
 
@@ -115,7 +117,7 @@ class Calm:
     def corrections(self) -> Mapping[int, Correction]:
         """The correction of each rule that has one, by rule index."""
         candidates = (
-            (rule_index, correction_of(replica, self.watch.rules[rule_index]))
+            (rule_index, find_correction(replica, self.watch.rules[rule_index]))
             for rule_index, replica in self._replicas.items()
         )
         return {rule_index: correction for rule_index, correction in candidates if correction}
@@ -123,100 +125,112 @@ class Calm:
     @cached_property
     def corrected_firings(self) -> list[Firing]:
         """The alerts that the corrected rules fire without faults."""
-        return self.watch.tried(self._corrected_rules)
+        return self.watch.substitute_firings(self._corrected_rules)
 
-    def silence(self, rule: int) -> Silence | None:
+    def silence(self, rule: int) -> NotFiringReason | None:
         """Explain why the rule with index *rule* does not fire in the baseline.
 
         Return None if no replica evaluates it.
         """
         if rule not in self._replicas:
             return None
-        return why_silent(self._replicas[rule], self.watch.rules[rule], 0.0, self.watch.run.timeline.horizon_s)
+        return explain_not_firing(self._replicas[rule], self.watch.rules[rule], 0.0, self.watch.run.timeline.horizon_s)
 
     def unscraped(self, rule: int) -> str:
         """Explain that the rule at index *rule* fires in the baseline for unscraped targets, or return ""."""
-        return why_unscraped(self._replicas[rule], self.watch.rules[rule]) if rule in self._replicas else ""
+        return explain_unscraped(self._replicas[rule], self.watch.rules[rule]) if rule in self._replicas else ""
 
-    def replays(self, watch: Watch) -> Replays:
+    def replays(self, watch: MonitoringObservation) -> Replays:
         """Reduce the observation of a run with fewer faults to what ``outcomes`` needs, so that its series can be
         freed.
         """
-        failures = {failure.from_s: failure.name for failure in failures_of(watch.run)}
-        both = watch.firings, watch.tried(self._corrected_rules)
-        return Replays(*(Replay(failures, Fired(watch.run, firings)) for firings in both))
+        failures = {failure.from_s: failure.name for failure in find_failures(watch.run)}
+        both = watch.firings, watch.substitute_firings(self._corrected_rules)
+        return Replays(*(Replay(failures, FiringIndex(watch.run, firings)) for firings in both))
 
-    def outcomes(self, watch: Watch, replays_before: Callable[[float], Replays | None]) -> list[Outcome]:
+    def outcomes(
+        self, watch: MonitoringObservation, replays_before: Callable[[float], Replays | None]
+    ) -> list[FailureOutcome]:
         """Return the outcome of each failure in *watch*, whose run must have the baseline's start and horizon.
 
         *replays_before* returns the ``replays`` with only the faults that start before a given time, or None.
         """
-        failures = failures_of(watch.run)
+        failures = find_failures(watch.run)
 
         def caused(
-            firings: Sequence[Firing], baseline: Fired, choose: Callable[[Replays], Replay]
-        ) -> list[dict[Firing, Guess | None]]:
+            firings: Sequence[Firing], baseline: FiringIndex, choose: Callable[[Replays], Replay]
+        ) -> list[dict[Firing, UnconfirmedCause | None]]:
             new_firings = (firing for firing in firings if not baseline.has(watch.run, firing))
-            return by_cause(
+            return attribute_firings(
                 watch,
                 new_firings,
                 failures,
                 lambda time_s: choose(replays) if (replays := replays_before(time_s)) else None,
             )
 
-        fired = caused(watch.firings, self._usual[0], lambda replays: replays.rules)
-        corrected = caused(watch.tried(self._corrected_rules), self._usual[1], lambda replays: replays.corrections)
-        is_judged = any(expectation.measure in OF_ALERTS for expectation in watch.run.case.scenario.expect)
+        fired = caused(watch.firings, self._firing_indexes[0], lambda replays: replays.rules)
+        corrected = caused(
+            watch.substitute_firings(self._corrected_rules),
+            self._firing_indexes[1],
+            lambda replays: replays.corrections,
+        )
+        is_judged = any(expectation.measure in ALERT_METRICS for expectation in watch.run.case.scenario.expect)
         outcomes = []
         for position, (failure, causes, corrected_firings) in enumerate(zip(failures, fired, corrected, strict=True)):
-            outcome = Outcome(
+            outcome = FailureOutcome(
                 failure=failure,
                 firings=tuple(causes),
                 silences={},
                 corrected_s={firing.rule: firing.firing_s for firing in reversed(corrected_firings)},
-                late=_late(watch, [*causes], failure),
-                doubts=_doubts(watch, failure),
+                late=_explain_late_firings(watch, [*causes], failure),
+                placement_warnings=_placement_warnings(watch, failure),
                 guesses={firing: guess for firing, guess in causes.items() if guess is not None},
-                dropped=_dropped(watch, causes),
+                dropped=_explain_dropped_firings(watch, causes),
             )
-            outcomes.append(self._explained(watch, outcome) if is_judged or position < MOST_EXPLAINED else outcome)
+            outcomes.append(
+                self._explain_silences(watch, outcome) if is_judged or position < MAX_EXPLAINED_FAILURES else outcome
+            )
         return outcomes
 
     @cached_property
-    def _corrected_rules(self) -> Mapping[Rule, Rule]:
+    def _corrected_rules(self) -> Mapping[PrometheusRule, PrometheusRule]:
         return {self.watch.rules[rule_index]: correction.rule for rule_index, correction in self.corrections.items()}
 
     @cached_property
-    def _usual(self) -> tuple[Fired, Fired]:
+    def _firing_indexes(self) -> tuple[FiringIndex, FiringIndex]:
         """Indexes of the baseline firings of the original and of the corrected rules."""
-        return Fired(self.watch.run, self.watch.firings), Fired(self.watch.run, self.corrected_firings)
+        return FiringIndex(self.watch.run, self.watch.firings), FiringIndex(self.watch.run, self.corrected_firings)
 
-    def _explained(self, watch: Watch, outcome: Outcome) -> Outcome:
+    def _explain_silences(self, watch: MonitoringObservation, outcome: FailureOutcome) -> FailureOutcome:
         """Add to *outcome* why each rule that its failure affects does not fire."""
         failure, horizon_s = outcome.failure, watch.run.timeline.horizon_s
-        span_s = failure.from_s, min(horizon_s, max(failure.to_s, failure.from_s + SHORTEST_S))
+        span_s = failure.from_s, min(horizon_s, max(failure.to_s, failure.from_s + MIN_EXAMINED_S))
         active_rules = {
             active.rule for active in watch.firings if active.pending_s < span_s[1] and span_s[0] < active.ended_s
         }
         guessed = {fired.rule for fired, guess in outcome.guesses.items() if guess.others}
-        certain = {fired.rule for fired in outcome.firings if not outcome.guesses.get(fired, Guess(())).others}
+        certain = {
+            fired.rule for fired in outcome.firings if not outcome.guesses.get(fired, UnconfirmedCause(())).others
+        }
         others = self._replicas.keys() - certain
-        samples, silences = cache(_samples), dict[int, Silence]()
+        samples, silences = cache(_samples), dict[int, NotFiringReason]()
         for rule_index in sorted(others) if span_s[0] < span_s[1] else ():
             rule = watch.rules[rule_index]
-            replicas = watch.replicas_of(rule)
+            replicas = watch.replicas_evaluating(rule)
             is_concerned = rule_index in outcome.corrected_s or any(
                 self._differs(rule_index, replica, span_s, samples) for replica in replicas
             )
             is_concerned |= all(replica.scraped.prometheus.is_scaled_to_zero for replica in replicas)
             if not (is_concerned or all(reads_stale_objects(replica, rule, *span_s) for replica in replicas)):
                 continue
-            if over_limit := why_over_limit(replicas, rule, *span_s):
-                silences[rule_index] = Silence(ERROR, over_limit)
+            if over_limit := explain_over_limit(replicas, rule, *span_s):
+                silences[rule_index] = NotFiringReason(ERROR, over_limit)
             elif rule_index in active_rules:
-                silences[rule_index] = Silence(FIRING, "it is already firing, for another failure or in the baseline")
+                silences[rule_index] = NotFiringReason(
+                    FIRING, "it is already firing, for another failure or in the baseline"
+                )
             else:
-                reasons = (why_silent(replica, rule, *span_s) for replica in replicas)
+                reasons = (explain_not_firing(replica, rule, *span_s) for replica in replicas)
                 closest = min(reasons, key=lambda silence: silence.rank)
                 is_corrected = closest.cause == VALUE and rule_index in outcome.corrected_s
                 silences[rule_index] = (
@@ -228,12 +242,14 @@ class Calm:
                 rule_index in guessed and silences[rule_index].cause not in MISSES
             ):  # Only a miss matters if the guessed cause is wrong.
                 del silences[rule_index]
-        down_reasons = [silence.why for silence in silences.values() if silence.cause == PROMETHEUS_AWAY]
-        is_down = {silence.cause for silence in silences.values()} - {FIRING} == {PROMETHEUS_AWAY}
-        return outcome._replace(silences=silences, is_explained=True, away=down_reasons[0] if is_down else "")
+        down_reasons = [silence.why for silence in silences.values() if silence.cause == PROMETHEUS_DOWN]
+        is_down = {silence.cause for silence in silences.values()} - {FIRING} == {PROMETHEUS_DOWN}
+        return outcome._replace(
+            silences=silences, is_explained=True, prometheus_down=down_reasons[0] if is_down else ""
+        )
 
     def _differs(
-        self, rule: int, replica: Replica, span_s: tuple[float, float], samples: Callable[..., Samples]
+        self, rule: int, replica: PrometheusReplica, span_s: tuple[float, float], samples: Callable[..., Samples]
     ) -> bool:
         """Return True if a series that the rule with index *rule* reads differs from the baseline during *span_s*."""
         baseline = self._replicas[rule]
@@ -244,27 +260,33 @@ class Calm:
         )
 
 
-def _late(watch: Watch, firings: Sequence[Firing], failure: Failure) -> dict[int, str]:
+def _explain_late_firings(
+    watch: MonitoringObservation, firings: Sequence[Firing], failure: ObservedFailure
+) -> dict[int, str]:
     """Explain, by rule index, why the first of the *firings* of a rule is late. Punctual rules are omitted."""
     reasons = {}
     for rule_index, firing in {firing.rule: firing for firing in reversed(firings)}.items():
         rule = watch.rules[rule_index]
-        if reason := _why_late(watch.replicas_of(rule), rule, firing, failure.from_s):
+        if reason := _explain_late(watch.replicas_evaluating(rule), rule, firing, failure.from_s):
             reasons[rule_index] = reason
     return reasons
 
 
-def _why_late(replicas: Sequence[Replica], rule: Rule, firing: Firing, from_s: float) -> str:
-    return why_over_limit(replicas, rule, from_s, firing.pending_s) or why_late(replicas, rule, firing, from_s)
+def _explain_late(replicas: Sequence[PrometheusReplica], rule: PrometheusRule, firing: Firing, from_s: float) -> str:
+    return explain_over_limit(replicas, rule, from_s, firing.pending_s) or explain_late(replicas, rule, firing, from_s)
 
 
-def _dropped(watch: Watch, firings: Iterable[Firing]) -> dict[Firing, str]:
+def _explain_dropped_firings(watch: MonitoringObservation, firings: Iterable[Firing]) -> dict[Firing, str]:
     """Explain each of *firings* that ends because its rule exceeds its ``limit``."""
     rules = ((firing, watch.rules[firing.rule]) for firing in firings)
-    return {firing: reason for firing, rule in rules if (reason := why_dropped(watch.replicas_of(rule), rule, firing))}
+    return {
+        firing: reason
+        for firing, rule in rules
+        if (reason := explain_dropped(watch.replicas_evaluating(rule), rule, firing))
+    }
 
 
-def _doubts(watch: Watch, failure: Failure) -> dict[str, str]:
+def _placement_warnings(watch: MonitoringObservation, failure: ObservedFailure) -> dict[str, str]:
     """Warn of each monitoring process whose pods the input lacks and may all be on the nodes that fail."""
     nodes, down = watch.run.state.nodes, watch.run.timeline.changes("node_down")
     failed_nodes = set(down.rows[(down.times_s == failure.from_s) & (down.values > 0)].tolist())
@@ -277,9 +299,9 @@ def _doubts(watch: Watch, failure: Failure) -> dict[str, str]:
     return warnings
 
 
-def _samples(replica: Replica, selector: Selector, from_s: float, to_s: float) -> Samples:
+def _samples(replica: PrometheusReplica, selector: VectorSelector, from_s: float, to_s: float) -> Samples:
     """Sample *selector* from *from_s* to *to_s*, more densely at first. Return comparable bytes per series."""
-    times_s = from_s + (to_s - from_s) * np.linspace(0, 1, COMPARED + 1)[1:] ** 2
+    times_s = from_s + (to_s - from_s) * np.linspace(0, 1, COMPARISON_TIMES + 1)[1:] ** 2
     try:
         vectors = replica.engine.evaluate(selector, np.unique([*map(replica.run.unix_ms, times_s.tolist())]))
     except QueryError:

@@ -9,20 +9,20 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from gxsim.kube.controllers.hpa.load import cpu_limit_milli, lasting_containers
+from gxsim.kube.controllers.hpa.load import cpu_limit_milli, long_running_containers
 from gxsim.model.k8s.pod import Container
 from gxsim.model.prometheus.prometheus import KUBELET
-from gxsim.monitoring.base.addresses import template_of
-from gxsim.monitoring.base.exporter import NONE, Endpoint, Exporter, Exposed, Metric
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.base.signals import HISTORY_S, Signal, combined, constant, counter
-from gxsim.monitoring.exporters.cpu_usage import ASSUMED_CPU, cores_of, node_cpu, wanted_cores
+from gxsim.monitoring.base.addresses import pod_template
+from gxsim.monitoring.base.exporter import NONE, Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.signals import HISTORY_S, Signal, combine, constant, counter
+from gxsim.monitoring.exporters.cpu_usage import ASSUMED_CPU, node_cores, node_cpu, wanted_cores
 from gxsim.monitoring.exporters.hosts import (
-    at_most,
     boots_s,
+    cap,
     clock,
-    pods_on,
-    rises_s,
+    pods_ever_on,
+    rising_edges_s,
     start_time,
 )
 from gxsim.monitoring.exporters.kube_state.families import snapshot_s
@@ -32,8 +32,10 @@ from gxsim.monitoring.promql.series import Floats
 
 PERIOD_S = 0.1  # CPUCFSQuotaPeriod in pkg/kubelet/apis/config/v1beta1/defaults.go
 # Only these carry their own timestamps (collectContainersInfo). NewMainKubelet clears those of ``machine_*``.
-FROM_STATISTICS = ("container_cpu_*", "container_memory_*", "container_last_seen")
-SHARED = "a pod's usage is split among its containers in proportion to their limits, or else their requests"
+TIMESTAMPED_METRICS = ("container_cpu_*", "container_memory_*", "container_last_seen")
+ASSUMED_CONTAINER_SHARES = (
+    "a pod's usage is split among its containers in proportion to their limits, or else their requests"
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -55,36 +57,39 @@ class Cgroup:
     limit_bytes: float = 0.0
 
 
-def _cgroups(run: Run, node: int) -> list[Cgroup]:
+def _cgroups(run: MonitoredRun, node: int) -> list[Cgroup]:
     """Return the root cgroup of *node* and the cgroups of all pods that ever run on it."""
     boots = boots_s(run, node)
     root = Cgroup(
         labels={"id": "/"}, node=node, exists=constant(1.0), starts_s=boots, limit_bytes=capacity_bytes(run, node)
     )
-    return [root, *(cgroup for pod in pods_on(run, node) for cgroup in _of_pod(run, pod, node, boots))]
+    return [root, *(cgroup for pod in pods_ever_on(run, node) for cgroup in _pod_cgroups(run, pod, node, boots))]
 
 
-def _of_pod(run: Run, pod: int, node: int, boots: Floats) -> Iterator[Cgroup]:
+def _pod_cgroups(run: MonitoredRun, pod: int, node: int, boots: Floats) -> Iterator[Cgroup]:
     """Yield the cgroup of *pod*, which survives container restarts, and those of its containers.
 
     *boots* holds the boot times of *node* in seconds.
     """
-    template, running = template_of(run, pod), run.column("pod_running", pod)
-    containers = lasting_containers(template)
-    uid = run.state.uid_of_input(pod) or f"{int(run.state.pod_draw_key[pod]):016x}"
+    template, running = pod_template(run, pod), run.column("pod_running", pod)
+    containers = long_running_containers(template)
+    uid = run.state.input_uid(pod) or f"{int(run.state.pod_draw_key[pod]):016x}"
     labels = {"id": f"/kubepods/pod{uid}", "namespace": template.namespace, "pod": run.state.pod_names[pod]}
-    exists = run.once(has_sandbox, pod)
+    exists = run.cached(has_sandbox, pod)
     limits_bytes = [container.limits.get("memory", 0) for container in containers]
     yield Cgroup(
         labels=labels,
         node=node,
         pod=pod,
         exists=exists,
-        starts_s=np.union1d(rises_s(exists), boots[exists.at(boots) > 0]),
+        starts_s=np.union1d(rising_edges_s(exists), boots[exists.at(boots) > 0]),
         limit_cores=float(np.nan_to_num(cpu_limit_milli(template, ""), posinf=0.0)) / 1000,
         limit_bytes=sum(limits_bytes) if all(limits_bytes) else 0,
     )
-    starts_s, shares = run.starts_s(pod), zip(_shares(containers, "cpu"), _shares(containers, "memory"), strict=True)
+    starts_s, shares = (
+        run.container_starts_s(pod),
+        zip(_usage_shares(containers, "cpu"), _usage_shares(containers, "memory"), strict=True),
+    )
     for container, (cpu_share, memory_share) in zip(containers, shares, strict=True):
         name = f"{uid}-{container.name}"
         container_labels = {
@@ -106,7 +111,7 @@ def _of_pod(run: Run, pod: int, node: int, boots: Floats) -> Iterator[Cgroup]:
         )
 
 
-def _shares(containers: Sequence[Container], resource: str) -> list[float]:
+def _usage_shares(containers: Sequence[Container], resource: str) -> list[float]:
     """Split a pod's usage of *resource* among its *containers*: by limits, else by requests, else evenly."""
     limits = [container.limits.get(resource, 0) for container in containers]
     requests = [container.requests.get(resource, 0) for container in containers]
@@ -117,68 +122,68 @@ def _shares(containers: Sequence[Container], resource: str) -> list[float]:
     return [weight / sum(weights) for weight in weights]
 
 
-def _metric(value: Callable[[Run, Cgroup], Signal | None], **labels: str) -> Metric:
+def _cgroup_metric(value: Callable[[MonitoredRun, Cgroup], Signal | None], **labels: str) -> MetricFunction:
     """Build a metric with a series per existing cgroup. *value* returns its signal, or None for no series."""
 
-    def series(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-        for cgroup in run.once(_cgroups, endpoint.node):
+    def series(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+        for cgroup in run.cached(_cgroups, endpoint.node):
             if (signal := value(run, cgroup)) is not None:
-                yield Exposed({**cgroup.labels, **labels}, signal.during(cgroup.exists))
+                yield ExposedSeries({**cgroup.labels, **labels}, signal.during(cgroup.exists))
 
     return series
 
 
-def _cores(run: Run, cgroup: Cgroup) -> Signal:
+def _used_cores(run: MonitoredRun, cgroup: Cgroup) -> Signal:
     """Return the CPU cores that *cgroup* uses."""
-    cpu = run.once(node_cpu, cgroup.node)
+    cpu = run.cached(node_cpu, cgroup.node)
     if cgroup.pod == NONE:
         return cpu.busy
     if cgroup.pod not in cpu.pods:
         return constant(0.0)
-    return at_most(cpu.pods[cgroup.pod].scaled(cgroup.cpu_share), cgroup.limit_cores or np.inf)
+    return cap(cpu.pods[cgroup.pod].scaled(cgroup.cpu_share), cgroup.limit_cores or np.inf)
 
 
-def _periods(run: Run, cgroup: Cgroup) -> Signal | None:
+def _periods(run: MonitoredRun, cgroup: Cgroup) -> Signal | None:
     """Count the CFS periods of *cgroup*. Return None if it has no CPU limit."""
     return counter(constant(1 / PERIOD_S), cgroup.starts_s) if cgroup.limit_cores else None
 
 
-def _throttled_periods(run: Run, cgroup: Cgroup) -> Signal | None:
+def _throttled_periods(run: MonitoredRun, cgroup: Cgroup) -> Signal | None:
     """Count the CFS periods in which *cgroup* is throttled. Return None if it has no CPU limit.
 
     It is throttled in every period while it wants more than its limit and the node grants the full limit.
     """
     if not cgroup.limit_cores:
         return None
-    if cgroup.pod not in run.once(node_cpu, cgroup.node).pods:
+    if cgroup.pod not in run.cached(node_cpu, cgroup.node).pods:
         return constant(0.0)
-    wanted, limit = run.once(wanted_cores, cgroup.pod).scaled(cgroup.cpu_share), cgroup.limit_cores
-    is_throttled = combined(
+    wanted, limit = run.cached(wanted_cores, cgroup.pod).scaled(cgroup.cpu_share), cgroup.limit_cores
+    is_throttled = combine(
         lambda wants, gets: (wants > limit) & ~np.isclose(wants, limit) & np.isclose(gets, limit),
         wanted,
-        _cores(run, cgroup),
+        _used_cores(run, cgroup),
     )
     return counter(is_throttled.scaled(1 / PERIOD_S), cgroup.starts_s)
 
 
-def _working_set(run: Run, cgroup: Cgroup) -> Signal:
+def _working_set(run: MonitoredRun, cgroup: Cgroup) -> Signal:
     if cgroup.pod == NONE:
-        return run.once(node_bytes, cgroup.node)
-    return at_most(run.once(pod_bytes, cgroup.pod).scaled(cgroup.memory_share), cgroup.limit_bytes or np.inf)
+        return run.cached(node_bytes, cgroup.node)
+    return cap(run.cached(pod_bytes, cgroup.pod).scaled(cgroup.memory_share), cgroup.limit_bytes or np.inf)
 
 
-def _start_time(run: Run, cgroup: Cgroup) -> Signal:
+def _start_time(run: MonitoredRun, cgroup: Cgroup) -> Signal:
     pods = run.state.cluster.pods
     first_s = snapshot_s(run, pods[cgroup.pod].started_unix_s if 0 <= cgroup.pod < len(pods) else None)
     return start_time(run, cgroup.starts_s, first_s if np.isfinite(first_s) else -HISTORY_S)
 
 
-def _machine(amount: Callable[[Run, int], float]) -> Metric:
+def _machine_metric(amount: Callable[[MonitoredRun, int], float]) -> MetricFunction:
     """Build a metric with the constant *amount* of the node, or without a series if that is unknown."""
 
-    def series(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    def series(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
         if 0 < (value := amount(run, endpoint.node)) < np.inf:
-            yield Exposed({}, constant(value))
+            yield ExposedSeries({}, constant(value))
 
     return series
 
@@ -187,25 +192,25 @@ CADVISOR = Exporter(
     name="cadvisor",
     serves=lambda run, endpoint: endpoint.process == KUBELET and endpoint.path.endswith("/metrics/cadvisor"),
     answers=kubelet_answers,
-    with_timestamps=FROM_STATISTICS,
+    with_timestamps=TIMESTAMPED_METRICS,
     metrics={
-        "container_cpu_usage_seconds_total": _metric(
-            lambda run, cgroup: counter(_cores(run, cgroup), cgroup.starts_s), cpu="total"
+        "container_cpu_usage_seconds_total": _cgroup_metric(
+            lambda run, cgroup: counter(_used_cores(run, cgroup), cgroup.starts_s), cpu="total"
         ),
-        "container_cpu_cfs_periods_total": _metric(_periods),
-        "container_cpu_cfs_throttled_periods_total": _metric(_throttled_periods),
-        "container_spec_cpu_period": _metric(lambda run, cgroup: constant(PERIOD_S * 1e6)),
-        "container_spec_cpu_quota": _metric(
+        "container_cpu_cfs_periods_total": _cgroup_metric(_periods),
+        "container_cpu_cfs_throttled_periods_total": _cgroup_metric(_throttled_periods),
+        "container_spec_cpu_period": _cgroup_metric(lambda run, cgroup: constant(PERIOD_S * 1e6)),
+        "container_spec_cpu_quota": _cgroup_metric(
             lambda run, cgroup: constant(round(cgroup.limit_cores * PERIOD_S * 1e6)) if cgroup.limit_cores else None
         ),
-        "container_memory_working_set_bytes": _metric(_working_set),
-        "container_memory_usage_bytes": _metric(_working_set),
-        "container_memory_rss": _metric(_working_set),
-        "container_spec_memory_limit_bytes": _metric(lambda run, cgroup: constant(cgroup.limit_bytes)),
-        "container_start_time_seconds": _metric(_start_time),
-        "container_last_seen": _metric(lambda run, cgroup: run.once(clock)),
-        "machine_cpu_cores": _machine(cores_of),
-        "machine_memory_bytes": _machine(capacity_bytes),
+        "container_memory_working_set_bytes": _cgroup_metric(_working_set),
+        "container_memory_usage_bytes": _cgroup_metric(_working_set),
+        "container_memory_rss": _cgroup_metric(_working_set),
+        "container_spec_memory_limit_bytes": _cgroup_metric(lambda run, cgroup: constant(cgroup.limit_bytes)),
+        "container_start_time_seconds": _cgroup_metric(_start_time),
+        "container_last_seen": _cgroup_metric(lambda run, cgroup: run.cached(clock)),
+        "machine_cpu_cores": _machine_metric(node_cores),
+        "machine_memory_bytes": _machine_metric(capacity_bytes),
     },
     not_simulated={
         "container_oom_events_total": "whether a killed container is scraped again before its cgroup is removed",
@@ -219,8 +224,8 @@ CADVISOR = Exporter(
         "container_start_time_seconds": (
             "a container without a start time in the input started three days before the run"
         ),
-        "container_cpu_usage_*": f"{ASSUMED_CPU}; {SHARED}",
+        "container_cpu_usage_*": f"{ASSUMED_CPU}; {ASSUMED_CONTAINER_SHARES}",
         "container_cpu_cfs_throttled_*": f"{ASSUMED_CPU}; throttling of short bursts below the limit is ignored",
-        "container_memory_[wur]*": f"{ASSUMED_MEMORY}; {SHARED}",
+        "container_memory_[wur]*": f"{ASSUMED_MEMORY}; {ASSUMED_CONTAINER_SHARES}",
     },
 )

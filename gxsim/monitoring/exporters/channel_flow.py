@@ -4,34 +4,34 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.fabric.assembly import channel_of, paths_of
-from gxsim.fabric.capacity import COMMIT, PROJECTOR, limits, without_faults
+from gxsim.fabric.assembly import build_channel, writing_path_windows
+from gxsim.fabric.capacity import COMMIT, PROJECTOR, stage_limits, without_faults
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.peer_speed import PeerPace, pace_at
+from gxsim.fabric.peer_speed import PeerSpeed, speed_at
 from gxsim.fabric.series import LedgerSeries
 from gxsim.model.base.table import SOONEST_S
 from gxsim.model.spec.ledger import Ledger
 from gxsim.model.spec.rates import write_rate
-from gxsim.monitoring.base.run import Run
+from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import (
     ALWAYS,
     HISTORY_S,
     Signal,
     all_of,
-    combined,
+    combine,
     counter,
+    interval_signal,
     product,
-    steps,
-    total,
-    within,
+    step_signal,
+    sum_signals,
 )
 from gxsim.simulation.dependencies.delays import node_delays
 
-AT_ONCE = 1e9  # Per second. Stands for a stage that takes no time and clears a backlog at once.
-WAITS_FROM = 0.5  # From this much fluid on, a queue more likely than not holds a transaction.
+UNLIMITED_RATE = 1e9  # Per second. Stands for a stage that takes no time and clears a backlog at once.
+MIN_BACKLOG = 0.5  # From this much fluid on, a queue more likely than not holds a transaction.
 
 
-class Flow(NamedTuple):
+class ChannelFlow(NamedTuple):
     """The rates and backlogs of a *channel*. Rates are per second.
 
     *submitted* is the rate of commands that leave the outbox, *blocks* the rate of ordered blocks, and *block_size* the
@@ -48,74 +48,86 @@ class Flow(NamedTuple):
     projector_lag_s: Signal
 
 
-class Queue(NamedTuple):
+class FluidQueue(NamedTuple):
     """The rate per second at which a queue is *served*, and the amount *waiting* in it."""
 
     served: Signal
     waiting: Signal
 
 
-def flow_of(run: Run, ledger: Ledger) -> Flow:
+def compute_flow(run: MonitoredRun, ledger: Ledger) -> ChannelFlow:
     """Compute the flow of *ledger*, whose orderers must be part of the run."""
     if series := next((candidate for candidate in run.ledgers if candidate.name == ledger.name), None):
-        return _played_flow(series, _fluid_flow(run, series.channel))
+        return _simulated_flow(series, _fluid_flow(run, series.channel))
     history = next(candidate for candidate in run.histories if candidate.members.group.name == ledger.orderers)
     delays_s = node_delays(run.case.model.network, run.state.nodes)
-    return _fluid_flow(run, channel_of(ledger, history, run.health, delays_s))
+    return _fluid_flow(run, build_channel(ledger, history, run.health, delays_s))
 
 
-def _fluid_flow(run: Run, channel: Channel) -> Flow:
+def _fluid_flow(run: MonitoredRun, channel: Channel) -> ChannelFlow:
     """Model *channel* as a fluid: commands arrive evenly, and each stage with a backlog runs at its limit.
 
     The limits are those of ``gxsim ledger``.
     """
     ledger, terms, baseline = channel.ledger, channel.leader_terms, without_faults(channel)
-    has_leader = within(zip(terms.from_s, terms.to_s, strict=True))
-    is_endorsed = combined(lambda count: count >= channel.endorsements, total(map(within, channel.endorsing)))
-    submits = all_of(within(channel.submitting), is_endorsed, has_leader)
-    outbox = queue(_commands(run, channel), submits.scaled(_most_submitted(baseline)))
-    ordered = queue(_later(outbox.served, ledger.batch_timeout_s), has_leader.scaled(AT_ONCE)).served
-    blocks = combined(lambda rates: rates / _block_size(channel, rates), ordered)
-    baseline_rate, paces = write_rate(run.case.model, ledger), pace_at(baseline, 0.0).peers
-    sizes = combined(lambda rates: _block_size(channel, rates.clip(min=baseline_rate)), ordered)
-    commits = {peer: _most_committed(channel, peer, paces[peer], sizes) for peer in ledger.peers}
-    committed = {peer: queue(ordered, capacity).served for peer, capacity in commits.items()}
-    projects = all_of(within(channel.projector), within(channel.up[ledger.event_peer]), within(channel.reach("event")))
-    projected = queue(committed[ledger.event_peer], projects.scaled(1 / max(ledger.costs.project_s, 1 / AT_ONCE)))
-    return Flow(
+    has_leader = interval_signal(zip(terms.from_s, terms.to_s, strict=True))
+    is_endorsed = combine(
+        lambda count: count >= channel.endorsements, sum_signals(map(interval_signal, channel.endorsing))
+    )
+    submits = all_of(interval_signal(channel.submitting), is_endorsed, has_leader)
+    outbox = simulate_queue(_command_rate(run, channel), submits.scaled(_max_submit_rate(baseline)))
+    ordered = simulate_queue(_delay(outbox.served, ledger.batch_timeout_s), has_leader.scaled(UNLIMITED_RATE)).served
+    blocks = combine(lambda rates: rates / _block_size(channel, rates), ordered)
+    baseline_rate, paces = write_rate(run.case.model, ledger), speed_at(baseline, 0.0).peers
+    sizes = combine(lambda rates: _block_size(channel, rates.clip(min=baseline_rate)), ordered)
+    commits = {peer: _max_commit_rate(channel, peer, paces[peer], sizes) for peer in ledger.peers}
+    committed = {peer: simulate_queue(ordered, capacity).served for peer, capacity in commits.items()}
+    projects = all_of(
+        interval_signal(channel.projector),
+        interval_signal(channel.up[ledger.event_peer]),
+        interval_signal(channel.open_windows("event")),
+    )
+    projected = simulate_queue(
+        committed[ledger.event_peer], projects.scaled(1 / max(ledger.costs.project_s, 1 / UNLIMITED_RATE))
+    )
+    return ChannelFlow(
         channel=channel,
         submitted=outbox.served,
         block_size=sizes,
         blocks=blocks,
-        peer_blocks=[queue(blocks, combined(np.divide, capacity, sizes)).served for capacity in commits.values()],
+        peer_blocks=[
+            simulate_queue(blocks, combine(np.divide, capacity, sizes)).served for capacity in commits.values()
+        ],
         peer_transactions=list(committed.values()),
         outbox=outbox.waiting,
         projector_lag_s=oldest_age_s(ordered, projected.served, run.timeline.horizon_s),
     )
 
 
-def _commands(run: Run, channel: Channel) -> Signal:
+def _command_rate(run: MonitoredRun, channel: Channel) -> Signal:
     """Return the rate per second at which commands are written to the outbox."""
-    paths = [(share, works) for share, works in paths_of(channel.ledger, run.health) if share]
+    paths = [(share, works) for share, works in writing_path_windows(channel.ledger, run.health) if share]
     shares = sum(share for share, _ in paths)
-    written = total(within(works).scaled(share / shares) for share, works in paths) if paths else ALWAYS
-    return product(written, within(channel.outbox)).scaled(write_rate(run.case.model, channel.ledger))
+    written = sum_signals(interval_signal(works).scaled(share / shares) for share, works in paths) if paths else ALWAYS
+    return product(written, interval_signal(channel.outbox)).scaled(write_rate(run.case.model, channel.ledger))
 
 
-def _most_submitted(baseline: Channel) -> float:
+def _max_submit_rate(baseline: Channel) -> float:
     """Return the maximum rate at which commands leave the outbox. A full gateway limits it to the commit rate."""
     bounds = (
         limit
-        for limit in limits(baseline)
-        if limit.kind != PROJECTOR and (limit.stage != COMMIT or baseline.gateway_fills)
+        for limit in stage_limits(baseline)
+        if limit.kind != PROJECTOR and (limit.stage != COMMIT or baseline.can_fill_gateway)
     )
-    return min(next(bounds).rate, AT_ONCE)
+    return min(next(bounds).rate, UNLIMITED_RATE)
 
 
-def _most_committed(channel: Channel, peer: str, pace: PeerPace, sizes: Signal) -> Signal:
+def _max_commit_rate(channel: Channel, peer: str, pace: PeerSpeed, sizes: Signal) -> Signal:
     """Return the maximum transactions per second that *peer* can commit in blocks of *sizes* commands."""
-    rates = steps(sizes.times_s, [1 / max(pace.interval_s(round(size)), 1 / AT_ONCE) for size in sizes.values])
-    return product(rates, within(channel.up[peer]), within(channel.reach(f"deliver/{peer}")))
+    rates = step_signal(
+        sizes.times_s, [1 / max(pace.interval_s(round(size)), 1 / UNLIMITED_RATE) for size in sizes.values]
+    )
+    return product(rates, interval_signal(channel.up[peer]), interval_signal(channel.open_windows(f"deliver/{peer}")))
 
 
 def _block_size(channel: Channel, commands_per_s: np.ndarray) -> np.ndarray:
@@ -123,12 +135,12 @@ def _block_size(channel: Channel, commands_per_s: np.ndarray) -> np.ndarray:
     return np.minimum(1 + commands_per_s * channel.ledger.batch_timeout_s, channel.full_block)
 
 
-def _later(rate: Signal, delay_s: float) -> Signal:
+def _delay(rate: Signal, delay_s: float) -> Signal:
     """Shift the changes of *rate* later by *delay_s*."""
-    return steps(np.append(0.0, rate.times_s[1:] + delay_s), rate.values)
+    return step_signal(np.append(0.0, rate.times_s[1:] + delay_s), rate.values)
 
 
-def queue(arriving: Signal, capacity: Signal) -> Queue:
+def simulate_queue(arriving: Signal, capacity: Signal) -> FluidQueue:
     """Simulate a fluid queue that is empty at t = 0, with the *arriving* rate and the service rate *capacity*."""
     times_s = np.union1d(np.union1d(arriving.times_s, capacity.times_s), [0.0])[1:]
     rates = zip(arriving.at(times_s).tolist(), capacity.at(times_s).tolist(), strict=True)
@@ -142,39 +154,39 @@ def queue(arriving: Signal, capacity: Signal) -> Queue:
             pieces.append((empty_s, inflow, 0.0, 0.0))
         waiting = waiting + (inflow - outflow) * (end_s - begin_s) if end_s < empty_s else 0.0
     begins_s, served, levels, growths = np.array(pieces).T
-    return Queue(steps(begins_s, served), Signal(begins_s, levels, growths))
+    return FluidQueue(step_signal(begins_s, served), Signal(begins_s, levels, growths))
 
 
 def oldest_age_s(arrivals: Signal, departures: Signal, horizon_s: float) -> Signal:
     """Return the age of the oldest transaction in a queue that is empty at t = 0, from its in and out rates."""
     times_s = np.union1d(np.union1d(arrivals.times_s, departures.times_s).clip(0.0, horizon_s), [horizon_s])
     arrived, departed = (counter(rate).at(times_s) - counter(rate).at(0.0) for rate in (arrivals, departures))
-    oldest = departed + WAITS_FROM
+    oldest = departed + MIN_BACKLOG
     # The slope changes where a rate changes, where the oldest arrived at such a change, and where waiting starts or
     # ends.
     beyond = arrived - oldest
     turning = np.flatnonzero(beyond[:-1] * beyond[1:] < 0)
     zeros_s = times_s[turning] - beyond[turning] * np.diff(times_s)[turning] / np.diff(beyond)[turning]
-    reached_s = _when(times_s, oldest, arrived[arrived > WAITS_FROM]).clip(max=horizon_s)
+    reached_s = _time_to_reach_s(times_s, oldest, arrived[arrived > MIN_BACKLOG]).clip(max=horizon_s)
     turns_s = np.unique(np.concatenate([times_s, zeros_s, reached_s]).round(6))
     inner_s = turns_s[:-1] + np.diff(turns_s) * np.array([[0.25], [0.75]])
-    early_s, late_s = (inner_s - _when(times_s, arrived, np.interp(inner_s, times_s, oldest))).clip(min=0.0)
+    early_s, late_s = (inner_s - _time_to_reach_s(times_s, arrived, np.interp(inner_s, times_s, oldest))).clip(min=0.0)
     slopes = (late_s - early_s) / (np.diff(turns_s) / 2)
     ages_s = early_s - slopes * np.diff(turns_s) / 4
     return Signal(np.append(-HISTORY_S, turns_s[:-1]), np.append(0.0, ages_s.clip(min=0.0)), np.append(0.0, slopes))
 
 
-def _when(times_s: np.ndarray, sums: np.ndarray, wanted: np.ndarray) -> np.ndarray:
+def _time_to_reach_s(times_s: np.ndarray, sums: np.ndarray, wanted: np.ndarray) -> np.ndarray:
     """Return when the piecewise linear, increasing *sums* reach each of *wanted*, or inf if they never do."""
     return np.interp(wanted, sums, times_s, right=np.inf)
 
 
-def _played_flow(series: LedgerSeries, fluid: Flow) -> Flow:
+def _simulated_flow(series: LedgerSeries, fluid: ChannelFlow) -> ChannelFlow:
     """Build the flow from the simulated time bins in *series*. Before t = 0 it equals the *fluid* model."""
     begins_s = np.append(SOONEST_S, series.time_s[:-1])
 
     def rate(counts: np.ndarray, before: Signal) -> Signal:
-        return steps(begins_s, counts / np.diff(series.time_s, prepend=0.0), float(before.values[0]))
+        return step_signal(begins_s, counts / np.diff(series.time_s, prepend=0.0), float(before.values[0]))
 
     return fluid._replace(
         submitted=rate(series.created - np.diff(series.outbox, prepend=0), fluid.submitted),
@@ -184,6 +196,6 @@ def _played_flow(series: LedgerSeries, fluid: Flow) -> Flow:
             rate(series.committed, before) if peer == series.ledger.event_peer else before
             for peer, before in zip(series.ledger.peers, fluid.peer_transactions, strict=True)
         ],
-        outbox=steps(series.time_s, series.outbox),
-        projector_lag_s=steps(series.time_s, series.projector_lag_s),
+        outbox=step_signal(series.time_s, series.outbox),
+        projector_lag_s=step_signal(series.time_s, series.projector_lag_s),
     )

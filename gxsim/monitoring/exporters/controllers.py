@@ -6,41 +6,46 @@ import numpy as np
 
 from gxsim.kube.state import PENDING
 from gxsim.model.prometheus.prometheus import CONTROLLER_MANAGER, KUBE_PROXY, SCHEDULER
-from gxsim.monitoring.base.exporter import Endpoint, Exporter, Exposed
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.base.signals import Signal, combined, total
-from gxsim.monitoring.exporters.components import ASSUMED_BY_COMPONENTS, COMPONENT_METRICS, authorizes, runs
-from gxsim.monitoring.exporters.hosts import node_of
+from gxsim.monitoring.base.exporter import Exporter, ExposedSeries, ScrapeEndpoint
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.signals import Signal, combine, sum_signals
+from gxsim.monitoring.exporters.components import (
+    COMPONENT_ASSUMPTIONS,
+    COMPONENT_METRICS,
+    can_authenticate_scrapes,
+    component_runs,
+)
+from gxsim.monitoring.exporters.hosts import endpoint_node
 
-CACHED_S = 10.0  # CacheTTL of NewDelegatingAuthenticationOptions in apiserver pkg/server/options/authentication.go
+TOKEN_CACHE_S = 10.0  # CacheTTL of NewDelegatingAuthenticationOptions in apiserver pkg/server/options/authentication.go
 
 
-def _answers(run: Run, endpoint: Endpoint) -> Signal:
+def _answers(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Signal:
     """Return a signal that is 1 while the process runs and can verify the token of a scrape."""
-    return runs(run, endpoint).during(run.once(authorizes, CACHED_S), 0.0)
+    return component_runs(run, endpoint).during(run.cached(can_authenticate_scrapes, TOKEN_CACHE_S), 0.0)
 
 
-def _leads(run: Run, endpoint: Endpoint) -> Signal:
+def _is_leader(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Signal:
     """Return a signal that is 1 while the process holds its Lease. Without leader election it is always 1."""
-    node, is_elected = node_of(run, endpoint), run.case.model.control_plane.leader_election
+    node, is_elected = endpoint_node(run, endpoint), run.case.model.control_plane.leader_election
     leader, renews = run.level("control_plane_leader"), run.level("apiserver_up")
-    return combined(lambda leaders, is_up: ((leaders == node) & (is_up > 0)) | (not is_elected), leader, renews)
+    return combine(lambda leaders, is_up: ((leaders == node) & (is_up > 0)) | (not is_elected), leader, renews)
 
 
-def _leader_status(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+def _leader_status(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
     if run.case.model.control_plane.leader_election:
-        yield Exposed({"name": endpoint.process}, _leads(run, endpoint))
+        yield ExposedSeries({"name": endpoint.process}, _is_leader(run, endpoint))
 
 
-def _unbound_pods(run: Run) -> Signal:
+def _unbound_pods(run: MonitoredRun) -> Signal:
     """Count the pods that exist but have no node."""
     bindings = run.timeline.changes("pod_node")
     created = run.timeline.changes("pod_exists")
     created_s = np.full(len(run.state.pod_names), np.inf)
     np.minimum.at(created_s, created.rows, created.times_s)
     bound_at_creation = bindings.rows[bindings.times_s <= created_s[bindings.rows]]
-    return total(
-        combined(
+    return sum_signals(
+        combine(
             lambda node, exists: (node == PENDING) & (exists > 0),
             run.column("pod_node", pod),
             run.column("pod_exists", pod),
@@ -49,8 +54,8 @@ def _unbound_pods(run: Run) -> Signal:
     )
 
 
-def _pending_pods(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-    yield Exposed({"queue": "unschedulable"}, run.once(_unbound_pods).during(_leads(run, endpoint), 0.0))
+def _pending_pods(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    yield ExposedSeries({"queue": "unschedulable"}, run.cached(_unbound_pods).during(_is_leader(run, endpoint), 0.0))
 
 
 SCHEDULER_METRICS = Exporter(
@@ -63,7 +68,7 @@ SCHEDULER_METRICS = Exporter(
         "scheduler_pending_pods": _pending_pods,
     },
     not_simulated={"scheduler_*_duration_seconds_*": "scheduling latency"},
-    assumptions={**ASSUMED_BY_COMPONENTS, "scheduler_pending_pods": "every unscheduled pod counts as unschedulable"},
+    assumptions={**COMPONENT_ASSUMPTIONS, "scheduler_pending_pods": "every unscheduled pod counts as unschedulable"},
 )
 CONTROLLER_MANAGER_METRICS = Exporter(
     name=CONTROLLER_MANAGER,
@@ -71,13 +76,13 @@ CONTROLLER_MANAGER_METRICS = Exporter(
     answers=_answers,
     metrics={**COMPONENT_METRICS, "leader_election_master_status": _leader_status},
     not_simulated={"workqueue_*": "controller work queues"},
-    assumptions=ASSUMED_BY_COMPONENTS,
+    assumptions=COMPONENT_ASSUMPTIONS,
 )
 KUBE_PROXY_METRICS = Exporter(
     name=KUBE_PROXY,
     serves=lambda run, endpoint: endpoint.process == KUBE_PROXY and endpoint.path.endswith("/metrics"),
-    answers=runs,
+    answers=component_runs,
     metrics=COMPONENT_METRICS,
     not_simulated={"kubeproxy_*": "kube-proxy sync duration"},
-    assumptions=ASSUMED_BY_COMPONENTS,
+    assumptions=COMPONENT_ASSUMPTIONS,
 )

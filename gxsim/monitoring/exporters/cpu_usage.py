@@ -7,10 +7,10 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.kube.state.degradation import CPU_STRESS, Degradation
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.base.signals import Signal, constant, steps, total
-from gxsim.monitoring.exporters.hosts import at_most, degraded, lasting, pods_on
-from gxsim.traffic.topology.processors import HOST_WEIGHT, CpuDemand, cpu_demand
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.signals import Signal, constant, step_signal, sum_signals
+from gxsim.monitoring.exporters.hosts import cap, degradation_amount, pods_ever_on, pulse
+from gxsim.traffic.topology.cpu_shares import HOST_WEIGHT, CpuDemand, cpu_demand
 from gxsim.util.kernels.shares import fair_shares
 
 ASSUMED_CPU = (
@@ -25,49 +25,49 @@ class NodeCpu(NamedTuple):
     Pods that never demand any CPU are omitted.
     """
 
-    asked: Signal
+    demanded: Signal
     busy: Signal
     pods: Mapping[int, Signal]
 
 
-def demand_of(run: Run) -> CpuDemand:
+def baseline_demand(run: MonitoredRun) -> CpuDemand:
     """Return the CPU demand of all pods and hosts without faults."""
     return cpu_demand(run.case.model, run.state)
 
 
-def cores_of(run: Run, node: int) -> float:
+def node_cores(run: MonitoredRun, node: int) -> float:
     """Return the number of cores of *node*, or infinity if it reports none."""
-    return float(run.once(demand_of).capacity[node]) / 1000
+    return float(run.cached(baseline_demand).capacity[node]) / 1000
 
 
-def wanted_cores(run: Run, pod: int) -> Signal:
+def wanted_cores(run: MonitoredRun, pod: int) -> Signal:
     """Return the cores that *pod* would use without a limit on an idle node."""
     stresses = [
-        lasting(stress.begin_s, stress.end_s, stress.amount) for stress in run.once(_stresses_by_pod).get(pod, ())
+        pulse(stress.begin_s, stress.end_s, stress.amount) for stress in run.cached(_stresses_by_pod).get(pod, ())
     ]
-    baseline = constant(run.once(demand_of).used[pod] / 1000)
-    return (total([baseline, *stresses]) if stresses else baseline).during(run.column("pod_running", pod), 0.0)
+    baseline = constant(run.cached(baseline_demand).used[pod] / 1000)
+    return (sum_signals([baseline, *stresses]) if stresses else baseline).during(run.column("pod_running", pod), 0.0)
 
 
-def node_cpu(run: Run, node: int) -> NodeCpu:
+def node_cpu(run: MonitoredRun, node: int) -> NodeCpu:
     """Share the cores of *node*. Each pod gets up to its limit, weighted by its requests if there are too few."""
-    demand, cores = run.once(demand_of), cores_of(run, node)
-    pods = [pod for pod in pods_on(run, node) if demand.used[pod] or pod in run.once(_stresses_by_pod)]
-    wanted = [at_most(run.once(wanted_cores, pod), demand.limit[pod] / 1000) for pod in pods]
-    host = degraded(run, CPU_STRESS, node).scaled(1.0, demand.host[node] / 1000)
-    demanded = total([host, *wanted])
+    demand, cores = run.cached(baseline_demand), node_cores(run, node)
+    pods = [pod for pod in pods_ever_on(run, node) if demand.used[pod] or pod in run.cached(_stresses_by_pod)]
+    wanted = [cap(run.cached(wanted_cores, pod), demand.limit[pod] / 1000) for pod in pods]
+    host = degradation_amount(run, CPU_STRESS, node).scaled(1.0, demand.host[node] / 1000)
+    demanded = sum_signals([host, *wanted])
     if not pods or demanded.values.max() <= cores:
-        return NodeCpu(demanded, at_most(demanded, cores), dict(zip(pods, wanted, strict=True)))
+        return NodeCpu(demanded, cap(demanded, cores), dict(zip(pods, wanted, strict=True)))
     times_s = np.unique(np.concatenate([signal.times_s for signal in (host, *wanted)]))
     demands = np.column_stack([signal.at(times_s) for signal in (host, *wanted)])
     weights = np.append(HOST_WEIGHT, demand.weight[pods])
     shares = np.array([fair_shares(cores, row, weights) for row in demands])
     return NodeCpu(
-        demanded, at_most(demanded, cores), {pod: steps(times_s, shares[:, i]) for i, pod in enumerate(pods, 1)}
+        demanded, cap(demanded, cores), {pod: step_signal(times_s, shares[:, i]) for i, pod in enumerate(pods, 1)}
     )
 
 
-def _stresses_by_pod(run: Run) -> Mapping[int, list[Degradation]]:
+def _stresses_by_pod(run: MonitoredRun) -> Mapping[int, list[Degradation]]:
     by_pod = defaultdict(list)
     for degradation in run.timeline.degradations:
         for pod in degradation.near.pods if degradation.action == CPU_STRESS else ():

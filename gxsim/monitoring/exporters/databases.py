@@ -7,129 +7,140 @@ import numpy as np
 
 from gxsim.kube.datastores.connections import DEFAULTS
 from gxsim.model.spec.request_paths import Station
-from gxsim.monitoring.base.addresses import template_of
-from gxsim.monitoring.base.exporter import NONE, Endpoint, Exporter, Exposed, Metric
-from gxsim.monitoring.base.run import Run
+from gxsim.monitoring.base.addresses import pod_template
+from gxsim.monitoring.base.exporter import NONE, Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
+from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import (
     HISTORY_S,
     Signal,
     any_of,
-    combined,
+    combine,
     constant,
     counter,
     product,
     since,
-    steps,
-    total,
+    step_signal,
+    sum_signals,
 )
-from gxsim.monitoring.exporters.exported_databases import DATABASES, Database, database_of
-from gxsim.monitoring.exporters.played_calls import calls_at
-from gxsim.monitoring.exporters.requests import steps_of_pods
+from gxsim.monitoring.exporters.exported_databases import DATABASES, DatabaseEngine, find_database
+from gxsim.monitoring.exporters.requests import steps_by_pod
+from gxsim.monitoring.exporters.simulated_calls import call_rates
 from gxsim.monitoring.scrape.reachability import Destination
 from gxsim.simulation.dependencies.graph import service_vertex
-from gxsim.simulation.storage.contents import saved_data
-from gxsim.traffic.results.connections import Pools, connection_pools
+from gxsim.simulation.storage.contents import pvc_data_growth
+from gxsim.traffic.results.connections import PoolDemand, connection_pools
 
 # Takes the pod row of a database server. Returns None if the input lacks the data.
-OfServer = Callable[[Run, int], Signal | None]
+ServerValue = Callable[[MonitoredRun, int], Signal | None]
 
 
-def _is_up(database: Database) -> Metric:
+def _up_metric(database: DatabaseEngine) -> MetricFunction:
     """Build the ``*_up`` metric of *database*. It has no series if the exporter's server is unknown."""
 
-    def metric(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-        if (destination := database_of(run, endpoint, database)) is not None:
-            yield Exposed({}, destination.answered)
+    def metric(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+        if (destination := find_database(run, endpoint, database)) is not None:
+            yield ExposedSeries({}, destination.answered)
 
     return metric
 
 
-def _pools(run: Run) -> list[Pools]:
+def _pools(run: MonitoredRun) -> list[PoolDemand]:
     return list(connection_pools(run.timeline, run.case.model))
 
 
-def _of_pools(value: Callable[[Run, Pools], Signal]) -> OfServer:
+def _from_pools(value: Callable[[MonitoredRun, PoolDemand], Signal]) -> ServerValue:
     """Derive a server's value from the Model's connection pools to it. It is None for a server without pools."""
 
-    def server_value(run: Run, pod: int) -> Signal | None:
-        server_pools = (pools for pools in run.once(_pools) if pod in run.health.own.pods(service_vertex(pools.step)))
+    def server_value(run: MonitoredRun, pod: int) -> Signal | None:
+        server_pools = (
+            pools for pools in run.cached(_pools) if pod in run.health.intrinsic.pods(service_vertex(pools.step))
+        )
         return next((value(run, pools) for pools in server_pools), None)
 
     return server_value
 
 
-def _connections(_: Run, pools: Pools) -> Signal:
+def _connections(_: MonitoredRun, pools: PoolDemand) -> Signal:
     """Return the open connections per server, capped at what the server accepts."""
-    return steps(pools.times_s, np.minimum(pools.wanted // pools.servers.clip(min=1), pools.accepted.most))
+    return step_signal(
+        pools.times_s, np.minimum(pools.wanted // pools.servers.clip(min=1), pools.accepted.max_connections)
+    )
 
 
-def _most_of_postgresql(run: Run, pools: Pools) -> Signal:
+def _postgresql_max_connections(run: MonitoredRun, pools: PoolDemand) -> Signal:
     """Return ``max_connections``, including the connections reserved for superusers."""
-    station, reserved = run.case.model.station_of(pools.step), DEFAULTS["PostgreSQL"]["superuser_reserved_connections"]
-    return constant((station and station.max_connections) or pools.accepted.most + reserved)
+    station, reserved = (
+        run.case.model.find_station(pools.step),
+        DEFAULTS["PostgreSQL"]["superuser_reserved_connections"],
+    )
+    return constant((station and station.max_connections) or pools.accepted.max_connections + reserved)
 
 
-def _saved_data(run: Run) -> dict[str, tuple[float, float]]:
-    return saved_data(run.state, run.case.model)
+def _saved_data(run: MonitoredRun) -> dict[str, tuple[float, float]]:
+    return pvc_data_growth(run.state, run.case.model)
 
 
-def _data_bytes(run: Run, pod: int) -> Signal | None:
+def _data_bytes(run: MonitoredRun, pod: int) -> Signal | None:
     """Return the bytes on the PVCs of *pod*, or None if the Model has no growth for them.
 
     The data has grown during the history and keeps growing while any pod with the same PVCs runs.
     """
-    template, data = template_of(run, pod), run.once(_saved_data)
+    template, data = pod_template(run, pod), run.cached(_saved_data)
     amounts = [data[key] for claim in template.claims if (key := f"{template.namespace}/{claim}") in data]
     if not amounts:
         return None
     at_start, rate = np.sum(amounts, axis=0).tolist()
     grown_s = min(HISTORY_S, at_start / rate) if rate > 0 else 0.0
-    local_health = run.health.own
+    local_health = run.health.intrinsic
     same_claims = (
         other
         for other in local_health.pods(local_health.pod_workloads[pod])
-        if template_of(run, other).claims == template.claims
+        if pod_template(run, other).claims == template.claims
     )
     is_written = product(any_of(*(run.column("pod_running", other) for other in same_claims)), since(-grown_s))
     return counter(is_written.scaled(rate)).scaled(1, at_start - rate * grown_s)
 
 
-def _calls(share: Callable[[Station | None], float | None]) -> OfServer:
+def _call_counter(share: Callable[[Station | None], float | None]) -> ServerValue:
     """Count a fraction of the calls that a server gets from request paths.
 
     *share* returns that fraction for the station of a step, or None if it is unknown.
     """
 
-    def server_value(run: Run, pod: int) -> Signal | None:
-        shares = {step: share(run.case.model.station_of(step)) for step in run.once(steps_of_pods).get(pod, ())}
-        rates = [total(calls_at(run, step, pod)).scaled(part) for step, part in shares.items() if part is not None]
-        return counter(total(rates), run.starts_s(pod)) if rates else None
+    def server_value(run: MonitoredRun, pod: int) -> Signal | None:
+        shares = {step: share(run.case.model.find_station(step)) for step in run.cached(steps_by_pod).get(pod, ())}
+        rates = [
+            sum_signals(call_rates(run, step, pod)).scaled(part) for step, part in shares.items() if part is not None
+        ]
+        return counter(sum_signals(rates), run.container_starts_s(pod)) if rates else None
 
     return server_value
 
 
-class Source(NamedTuple):
+class MetricGroup(NamedTuple):
     """Server *metrics* with the input that they *require* and the *assumption* that they rest on."""
 
-    needs: str
+    requires: str
     assumption: str
-    metrics: dict[str, OfServer]
+    metrics: dict[str, ServerValue]
 
 
-SOURCES = (
-    Source(
+METRIC_GROUPS = (
+    MetricGroup(
         "a `pool` at the database's station in the Model, and for Redis `maxConnections`",
         "the connections are those of the callers' pools in the Model",
         {
-            "pg_stat_activity_count": _of_pools(_connections),
-            "pg_stat_database_numbackends": _of_pools(_connections),
-            "pg_settings_max_connections": _of_pools(_most_of_postgresql),
-            "mysql_global_status_threads_connected": _of_pools(_connections),
-            "mysql_global_variables_max_connections": _of_pools(lambda _, pools: constant(pools.accepted.most)),
-            "redis_connected_clients": _of_pools(_connections),
+            "pg_stat_activity_count": _from_pools(_connections),
+            "pg_stat_database_numbackends": _from_pools(_connections),
+            "pg_settings_max_connections": _from_pools(_postgresql_max_connections),
+            "mysql_global_status_threads_connected": _from_pools(_connections),
+            "mysql_global_variables_max_connections": _from_pools(
+                lambda _, pools: constant(pools.accepted.max_connections)
+            ),
+            "redis_connected_clients": _from_pools(_connections),
         },
     ),
-    Source(
+    MetricGroup(
         "a `growth` for the database's volume in the Model",
         (
             "the data grows by the midpoint of the volume's `growth` in the Model, excluding the WAL, at the first "
@@ -137,20 +148,20 @@ SOURCES = (
         ),
         {"pg_database_size_bytes": _data_bytes, "redis_memory_used_bytes": _data_bytes},
     ),
-    Source(
+    MetricGroup(
         "a request path in the Model that calls the database",
         "each call on a request path, including a read, is one transaction or command",
         {
-            "pg_stat_database_xact_commit": _calls(lambda _: 1.0),
-            "redis_commands_processed_total": _calls(lambda _: 1.0),
+            "pg_stat_database_xact_commit": _call_counter(lambda _: 1.0),
+            "redis_commands_processed_total": _call_counter(lambda _: 1.0),
         },
     ),
-    Source(
+    MetricGroup(
         "a `hitRatio` at the cache's station in the Model",
         "the configured `hitRatio` always applies, even to a cache that has just started",
         {
-            "redis_keyspace_hits_total": _calls(lambda station: (station and station.hit_ratio) or None),
-            "redis_keyspace_misses_total": _calls(
+            "redis_keyspace_hits_total": _call_counter(lambda station: (station and station.hit_ratio) or None),
+            "redis_keyspace_misses_total": _call_counter(
                 lambda station: 1 - station.hit_ratio if station and station.hit_ratio else None
             ),
         },
@@ -158,44 +169,50 @@ SOURCES = (
 )
 
 
-def of_servers(database: Database, series: Callable[[Run, Endpoint, int], Iterable[Exposed]]) -> Metric:
+def server_metric(
+    database: DatabaseEngine, series: Callable[[MonitoredRun, ScrapeEndpoint, int], Iterable[ExposedSeries]]
+) -> MetricFunction:
     """Build a metric from the *series* of whichever *database* pod currently answers the exporter.
 
     *series* receives the run, the exporter's endpoint and the pod row of the server.
     """
 
-    def metric(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+    def metric(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
         parts: dict[tuple[tuple[str, str], ...], list[Signal]] = {}
-        for server, answers in (database_of(run, endpoint, database) or Destination()).routes:
+        for server, answers in (find_database(run, endpoint, database) or Destination()).routes:
             for labels, signal in series(run, endpoint, server.pod) if server.pod != NONE else ():
                 parts.setdefault(tuple(labels.items()), []).append(signal.during(answers))
         for key, signals in parts.items():
-            yield Exposed(dict(key), total(signals).during(any_of(*(combined(np.isfinite, part) for part in signals))))
+            yield ExposedSeries(
+                dict(key), sum_signals(signals).during(any_of(*(combine(np.isfinite, part) for part in signals)))
+            )
 
     return metric
 
 
-def _of_server(database: Database, value: OfServer) -> Metric:
+def _single_series_metric(database: DatabaseEngine, value: ServerValue) -> MetricFunction:
     """Build an unlabeled metric with the *value* of the pod that answers the exporter."""
-    return of_servers(
-        database, lambda run, _, pod: [] if (signal := value(run, pod)) is None else [Exposed({}, signal)]
+    return server_metric(
+        database, lambda run, _, pod: [] if (signal := value(run, pod)) is None else [ExposedSeries({}, signal)]
     )
 
 
-def _exporter(database: Database) -> Exporter:
+def _build_exporter(database: DatabaseEngine) -> Exporter:
     up = f"{database.prefix}_up"
-    groups = {name: group for group in SOURCES for name in group.metrics if name.startswith(f"{database.prefix}_")}
+    groups = {
+        name: group for group in METRIC_GROUPS for name in group.metrics if name.startswith(f"{database.prefix}_")
+    }
     return Exporter(
         name=database.images[0],
         serves=lambda _, endpoint: database.is_exported_at(endpoint),
         metrics={
-            up: _is_up(database),
-            **{name: _of_server(database, group.metrics[name]) for name, group in groups.items()},
+            up: _up_metric(database),
+            **{name: _single_series_metric(database, group.metrics[name]) for name, group in groups.items()},
         },
         not_simulated=database.not_simulated,
         in_part={
             up: "it requires the exporter's database address and has no labels",
-            **{name: f"it requires {group.needs} and has no labels" for name, group in groups.items()},
+            **{name: f"it requires {group.requires} and has no labels" for name, group in groups.items()},
         },
         assumptions={
             up: (
@@ -208,4 +225,4 @@ def _exporter(database: Database) -> Exporter:
     )
 
 
-DATABASE_EXPORTERS = tuple(map(_exporter, DATABASES))
+DATABASE_EXPORTERS = tuple(map(_build_exporter, DATABASES))

@@ -5,9 +5,9 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.kube.kubelet.disks import disk_bytes
-from gxsim.monitoring.base.run import Run
+from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import HISTORY_S, Signal, constant
-from gxsim.monitoring.exporters.hosts import at_most
+from gxsim.monitoring.exporters.hosts import cap
 from gxsim.simulation.storage.disk_levels import disk_levels
 
 BYTES_PER_INODE = 16384  # inode_ratio in misc/mke2fs.conf.in of e2fsprogs
@@ -41,20 +41,20 @@ class FileSystem(NamedTuple):
         return self.inodes_share.scaled(-self.inodes, self.inodes)
 
 
-def node_file_system(run: Run, node: int) -> FileSystem | None:
+def node_file_system(run: MonitoredRun, node: int) -> FileSystem | None:
     """Return the single file system of *node*, or None if the node reports no disk size."""
-    name, size_bytes = run.state.nodes[node].name, float(run.once(_disk_bytes)[node])
+    name, size_bytes = run.state.nodes[node].name, float(run.cached(_disk_bytes)[node])
     if not size_bytes:
         return None
     return FileSystem(size_bytes, _used_bytes(run, name, size_bytes), run.level("inodes_used", name))
 
 
-def network_file_system(run: Run, claim: str, size_bytes: float) -> FileSystem:
+def network_file_system(run: MonitoredRun, claim: str, size_bytes: float) -> FileSystem:
     """Return the file system of the network volume behind the PVC *claim* (``namespace/name``)."""
     return FileSystem(size_bytes, _used_bytes(run, claim, size_bytes), constant(0.0))
 
 
-def _used_bytes(run: Run, name: str, size_bytes: float) -> Signal:
+def _used_bytes(run: MonitoredRun, name: str, size_bytes: float) -> Signal:
     """Return the bytes used on the disk or PVC *name*.
 
     Growth at t = 0 is extended back through the history, but not below empty.
@@ -68,8 +68,8 @@ def _used_bytes(run: Run, name: str, size_bytes: float) -> Signal:
         times_s, used = np.append(-grown_s, times_s[1:]), np.append(used[0] - rates[0] * grown_s, used[1:])
     if times_s[0] > -HISTORY_S:
         times_s, used, rates = np.append(-HISTORY_S, times_s), np.append(0.0, used), np.append(0.0, rates)
-    return at_most(Signal(times_s, used, rates), size_bytes)
+    return cap(Signal(times_s, used, rates), size_bytes)
 
 
-def _disk_bytes(run: Run) -> np.ndarray:
+def _disk_bytes(run: MonitoredRun) -> np.ndarray:
     return disk_bytes(run.state)

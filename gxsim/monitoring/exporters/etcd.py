@@ -10,20 +10,20 @@ import numpy as np
 
 from gxsim.kube.state.degradation import DISK_SLOW, OUTSIDE, change_times, links_at
 from gxsim.model.prometheus.prometheus import ETCD
-from gxsim.monitoring.base.exporter import Endpoint, Exporter, Exposed
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.base.signals import HISTORY_S, Signal, combined, constant, counter, steps
+from gxsim.monitoring.base.exporter import Exporter, ExposedSeries, ScrapeEndpoint
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.signals import HISTORY_S, Signal, combine, constant, counter, step_signal
 from gxsim.monitoring.exporters.components import (
     PROCESS_METRICS,
+    component_runs,
     etcd_failures,
     etcd_group,
-    is_open,
+    is_fault_active,
     process_runs,
     restarts_s,
-    runs,
 )
-from gxsim.monitoring.exporters.durations import Observed, histogram
-from gxsim.monitoring.exporters.hosts import degraded, is_cut_off, node_of, occurrences
+from gxsim.monitoring.exporters.histograms import Observations, histogram
+from gxsim.monitoring.exporters.hosts import degradation_amount, endpoint_node, event_counter, is_partitioned
 from gxsim.simulation.dependencies.delays import node_delays
 from gxsim.simulation.raft.members import member_nodes
 from gxsim.simulation.raft.profiles import PROFILES
@@ -32,11 +32,11 @@ DISK_BOUNDS_S = tuple(0.001 * 2**power for power in range(14))
 ROUND_TRIP_BOUNDS_S = tuple(0.0001 * 2**power for power in range(16))
 # Assumed. Each of two probers records a peer every 30 s, or every 5 s while probes fail (rafthttp/probing_status.go).
 PROBE_RATE = 1 / 5
-WRITE_RATE, LEAST_ROUND_TRIP_S = 10.0, 0.0005  # Assumed.
+WRITE_RATE, MIN_ROUND_TRIP_S = 10.0, 0.0005  # Assumed.
 NO_LEADER, ELSEWHERE = -2, -1  # Sentinels for the row of the leader's node.
 
 
-def _leader(run: Run) -> Signal:
+def _leader_node(run: MonitoredRun) -> Signal:
     """Return the row of the leader's node over time, from the ``leaders`` table, or NO_LEADER or ELSEWHERE."""
     group = etcd_group(run)
     if group is None:
@@ -44,63 +44,69 @@ def _leader(run: Run) -> Signal:
     else:
         terms = [row for row in run.tables["leaders"].rows() if row["group"] == group.name]
         rows = [run.state.node_index.get(row["leader"], ELSEWHERE) if row["leader"] else NO_LEADER for row in terms]
-        leader = steps([row["from_s"] for row in terms], rows)
-    faults = (run.once(is_open, action, ETCD) for action in ("quorum-loss", "component-stop"))
-    return leader.during(combined(lambda lost, stopped: lost + stopped == 0, *faults), NO_LEADER)
+        leader = step_signal([row["from_s"] for row in terms], rows)
+    faults = (run.cached(is_fault_active, action, ETCD) for action in ("quorum-loss", "component-stop"))
+    return leader.during(combine(lambda lost, stopped: lost + stopped == 0, *faults), NO_LEADER)
 
 
-def _known_leader(run: Run, endpoint: Endpoint) -> Signal:
+def _known_leader(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Signal:
     """Return the row of the leader's node as the member at *endpoint* sees it, or NO_LEADER."""
-    is_reached = is_cut_off(run, node_of(run, endpoint)).scaled(-1.0, 1.0)
-    return run.once(_leader).during(is_reached, NO_LEADER).during(runs(run, endpoint), NO_LEADER)
+    is_reached = is_partitioned(run, endpoint_node(run, endpoint)).scaled(-1.0, 1.0)
+    return run.cached(_leader_node).during(is_reached, NO_LEADER).during(component_runs(run, endpoint), NO_LEADER)
 
 
-def _has_leader(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-    yield Exposed({}, combined(lambda leader: leader != NO_LEADER, _known_leader(run, endpoint)))
+def _has_leader(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    yield ExposedSeries({}, combine(lambda leader: leader != NO_LEADER, _known_leader(run, endpoint)))
 
 
-def _is_leader(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-    yield Exposed({}, combined(lambda leader: leader == node_of(run, endpoint), _known_leader(run, endpoint)))
+def _is_leader(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    yield ExposedSeries(
+        {}, combine(lambda leader: leader == endpoint_node(run, endpoint), _known_leader(run, endpoint))
+    )
 
 
-def _leader_changes(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+def _leader_changes(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
     """Count the leaders that the member has learned of, including the first after each start."""
     times_s, leaders, _ = _known_leader(run, endpoint)
-    seen = occurrences(times_s[leaders != NO_LEADER], restarts_s(run, endpoint))
-    yield Exposed({}, combined(np.nan_to_num, seen))
+    seen = event_counter(times_s[leaders != NO_LEADER], restarts_s(run, endpoint))
+    yield ExposedSeries({}, combine(np.nan_to_num, seen))
 
 
-def _failed_proposals(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-    time_out = run.once(etcd_failures, node_of(run, endpoint)).time_out
-    yield Exposed({}, counter(time_out.scaled(WRITE_RATE), restarts_s(run, endpoint)))
+def _failed_proposals(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    time_out = run.cached(etcd_failures, endpoint_node(run, endpoint)).time_out
+    yield ExposedSeries({}, counter(time_out.scaled(WRITE_RATE), restarts_s(run, endpoint)))
 
 
-def _writes(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
+def _writes(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[Observations]:
     """Yield the rate and latency of the member's disk writes."""
-    duration_s = degraded(run, DISK_SLOW, node_of(run, endpoint)).scaled(1.0, PROFILES["etcd"].persist_s)
-    yield Observed({}, constant(WRITE_RATE), duration_s, restarts_s(run, endpoint))
+    duration_s = degradation_amount(run, DISK_SLOW, endpoint_node(run, endpoint)).scaled(
+        1.0, PROFILES["etcd"].persist_s
+    )
+    yield Observations({}, constant(WRITE_RATE), duration_s, restarts_s(run, endpoint))
 
 
-def _round_trips(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
+def _round_trips(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[Observations]:
     """Yield the rate and round-trip time of the answered probes to each other member."""
-    group, node, degradations = etcd_group(run), node_of(run, endpoint), run.timeline.degradations
+    group, node, degradations = etcd_group(run), endpoint_node(run, endpoint), run.timeline.degradations
     peers = [peer for peer in member_nodes(run.state, group) if peer != node] if group and node >= 0 else []
     times_s = np.append(-HISTORY_S, change_times(degradations))
     for peer in peers:
         ends = np.array([node, peer])
         delays_s = node_delays(run.case.model.network, [run.state.nodes[end] for end in ends])
-        baseline_s = max(LEAST_ROUND_TRIP_S, delays_s[0, 1] + delays_s[1, 0])
+        baseline_s = max(MIN_ROUND_TRIP_S, delays_s[0, 1] + delays_s[1, 0])
         links = [links_at(degradations, time_s, ends, np.full(2, OUTSIDE)) for time_s in times_s]
-        passes = steps(times_s, [link.passes.all() for link in links])
-        rate = passes.during(run.once(process_runs, ETCD, peer), 0.0).scaled(PROBE_RATE)
-        duration_s = steps(times_s, [baseline_s + link.delay_s.sum() for link in links])
-        yield Observed({"To": f"{int(run.state.node_draw_key[peer]):x}"}, rate, duration_s, restarts_s(run, endpoint))
+        passes = step_signal(times_s, [link.passes.all() for link in links])
+        rate = passes.during(run.cached(process_runs, ETCD, peer), 0.0).scaled(PROBE_RATE)
+        duration_s = step_signal(times_s, [baseline_s + link.delay_s.sum() for link in links])
+        yield Observations(
+            {"To": f"{int(run.state.node_draw_key[peer]):x}"}, rate, duration_s, restarts_s(run, endpoint)
+        )
 
 
 ETCD_METRICS = Exporter(
     name=ETCD,
     serves=lambda run, endpoint: endpoint.process == ETCD,
-    answers=runs,
+    answers=component_runs,
     metrics={
         **PROCESS_METRICS,
         "etcd_server_has_leader": _has_leader,

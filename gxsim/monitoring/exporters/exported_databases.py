@@ -4,17 +4,24 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.monitoring.base.addresses import template_of
-from gxsim.monitoring.base.exporter import NONE, Endpoint
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.exporters.programs import image_name, settings_of
-from gxsim.monitoring.scrape.policy_blocks import Block, blocks_to
-from gxsim.monitoring.scrape.reachability import Destination, Route, addressed, reaches, route_to, service_at
+from gxsim.monitoring.base.addresses import pod_template
+from gxsim.monitoring.base.exporter import NONE, ScrapeEndpoint
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.exporters.programs import endpoint_settings, image_name
+from gxsim.monitoring.scrape.policy_blocks import PolicyBlock, blocks_to
+from gxsim.monitoring.scrape.reachability import (
+    Destination,
+    EndpointRoute,
+    reaches,
+    resolve_address,
+    route_to,
+    service_at,
+)
 from gxsim.simulation.dependencies.graph import FROM_MODEL, SERVICE, Vertex
-from gxsim.simulation.dependencies.host_names import Host, host_names
+from gxsim.simulation.dependencies.host_names import HostMention, extract_hosts
 
 
-class Database(NamedTuple):
+class DatabaseEngine(NamedTuple):
     """A database engine: its metric *prefix*, exporter *images*, *words* in its own image names, and default *port*."""
 
     prefix: str
@@ -23,7 +30,7 @@ class Database(NamedTuple):
     port: int
     not_simulated: dict[str, str]
 
-    def is_exported_at(self, endpoint: Endpoint) -> bool:
+    def is_exported_at(self, endpoint: ScrapeEndpoint) -> bool:
         """Return True if *endpoint* is an exporter for this engine."""
         return endpoint.pod != NONE and image_name(endpoint).endswith(self.images)
 
@@ -37,7 +44,7 @@ class Database(NamedTuple):
         )
 
 
-POSTGRESQL = Database(
+POSTGRESQL = DatabaseEngine(
     "pg",
     ("postgres-exporter", "postgresql-exporter"),
     ("postgres", "postgis", "timescaledb", "spilo"),
@@ -51,7 +58,7 @@ POSTGRESQL = Database(
 )
 DATABASES = (
     POSTGRESQL,
-    Database(
+    DatabaseEngine(
         "redis",
         ("redis-exporter",),
         ("redis", "valkey"),
@@ -62,7 +69,7 @@ DATABASES = (
             "redis_rdb_*": "Redis RDB snapshots",
         },
     ),
-    Database(
+    DatabaseEngine(
         "mysql",
         ("mysqld-exporter",),
         ("mysql", "mariadb", "percona"),
@@ -72,8 +79,8 @@ DATABASES = (
             "mysql_*_innodb_*": "InnoDB internals",
         },
     ),
-    Database("mongodb", ("mongodb-exporter",), ("mongo",), 27017, {"mongodb_*_*": "MongoDB internals"}),
-    Database(
+    DatabaseEngine("mongodb", ("mongodb-exporter",), ("mongo",), 27017, {"mongodb_*_*": "MongoDB internals"}),
+    DatabaseEngine(
         "couchdb_httpd",
         ("couchdb-prometheus-exporter",),
         ("couchdb",),
@@ -83,30 +90,30 @@ DATABASES = (
 )
 
 
-def _hosts(run: Run, endpoint: Endpoint) -> list[Host]:
+def _configured_hosts(run: MonitoredRun, endpoint: ScrapeEndpoint) -> list[HostMention]:
     """Return the hosts in the exporter's environment and command: the Services if there are any, else certain hosts."""
-    settings, namespace = settings_of(run, endpoint), template_of(run, endpoint.pod).namespace
+    settings, namespace = endpoint_settings(run, endpoint), pod_template(run, endpoint.pod).namespace
     texts = [*((value, name) for name, value in settings.variables.items()), (settings.command, "")]
-    hosts = [host for text, name in texts for host in host_names(text, name)]
+    hosts = [host for text, name in texts for host in extract_hosts(text, name)]
     services = [host for host in hosts if service_at(run, host.name, namespace)]
     return services or [host for host in hosts if host.certain]
 
 
-def _likely_workloads(run: Run, endpoint: Endpoint, database: Database) -> list[Vertex]:
+def _likely_workloads(run: MonitoredRun, endpoint: ScrapeEndpoint, database: DatabaseEngine) -> list[Vertex]:
     """Return the candidate workloads of *database* for an exporter without a configured host.
 
     The candidates are narrowed to its dependencies in the Model, then to those named like its container, where any
     match.
     """
-    graph, local_health = run.health.graph, run.health.own
+    graph, local_health = run.health.graph, run.health.intrinsic
     servers = [
         server
         for server in graph.workloads
-        if any(database.runs_in(template_of(run, pod)) for pod in local_health.pods(server)[:1])
+        if any(database.runs_in(pod_template(run, pod)) for pod in local_health.pods(server)[:1])
     ]
     dependencies = (
         dependency.target
-        for dependency in graph.needs(local_health.pod_workloads[endpoint.pod])
+        for dependency in graph.direct_dependencies(local_health.pod_workloads[endpoint.pod])
         if dependency.origin == FROM_MODEL
     )
     required = {
@@ -116,25 +123,27 @@ def _likely_workloads(run: Run, endpoint: Endpoint, database: Database) -> list[
     return [server for server in servers if server.name == endpoint.container] or servers
 
 
-def database_of(run: Run, endpoint: Endpoint, database: Database) -> Destination | None:
+def find_database(run: MonitoredRun, endpoint: ScrapeEndpoint, database: DatabaseEngine) -> Destination | None:
     """Find the database server that the exporter at *endpoint* reads. Return None if the input is ambiguous."""
-    for host in _hosts(run, endpoint)[:1]:
-        return addressed(run, host.name, host.port or database.port, from_pod=endpoint.pod)
-    if database.runs_in(template_of(run, endpoint.pod)):
-        return route_to(run, Endpoint(pod=endpoint.pod), from_pod=endpoint.pod)
+    for host in _configured_hosts(run, endpoint)[:1]:
+        return resolve_address(run, host.name, host.port or database.port, from_pod=endpoint.pod)
+    if database.runs_in(pod_template(run, endpoint.pod)):
+        return route_to(run, ScrapeEndpoint(pod=endpoint.pod), from_pod=endpoint.pod)
     workloads = _likely_workloads(run, endpoint, database)
     if len(workloads) != 1:
         return None
-    pods, names = run.health.own.pods(workloads[0]), run.state.pod_names
+    pods, names = run.health.intrinsic.pods(workloads[0]), run.state.pod_names
     if workloads[0].kind == "StatefulSet":  # An exporter queries one server, usually the primary.
         first = min(names[pod] for pod in pods)
         pods = [pod for pod in pods if names[pod] == first]
-    servers = [Endpoint(pod=pod, port=database.port) for pod in pods]
+    servers = [ScrapeEndpoint(pod=pod, port=database.port) for pod in pods]
     blocks = tuple(block for server in servers for block in blocks_to(run, endpoint.pod, server))
-    return Destination(tuple(Route(server, reaches(run, endpoint.pod, server)) for server in servers), blocks=blocks)
+    return Destination(
+        tuple(EndpointRoute(server, reaches(run, endpoint.pod, server)) for server in servers), blocks=blocks
+    )
 
 
-def blocks_of_exporter(run: Run, endpoint: Endpoint) -> Iterator[Block]:
+def blocks_to_database(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[PolicyBlock]:
     """Yield the NetworkPolicy denials between the exporter at *endpoint* and its database, if it has one."""
     for database in (engine for engine in DATABASES if engine.is_exported_at(endpoint)):
-        yield from (database_of(run, endpoint, database) or Destination()).blocks
+        yield from (find_database(run, endpoint, database) or Destination()).blocks

@@ -5,80 +5,80 @@ from collections.abc import Callable, Iterable, Mapping
 
 import numpy as np
 
-from gxsim.monitoring.base.exporter import Endpoint, Exposed, Metric
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.base.signals import HISTORY_S, Signal, combined, constant, counter, steps, total
+from gxsim.monitoring.base.exporter import ExposedSeries, MetricFunction, ScrapeEndpoint
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.signals import HISTORY_S, Signal, combine, constant, counter, step_signal, sum_signals
 from gxsim.monitoring.promql.series import Floats
 
-OfNode = Callable[[Run, int], Signal]
+NodeSignal = Callable[[MonitoredRun, int], Signal]
 
 
-def node_of(run: Run, endpoint: Endpoint) -> int:
+def endpoint_node(run: MonitoredRun, endpoint: ScrapeEndpoint) -> int:
     """Return the row index of the node that hosts *endpoint*, or a negative number if there is none."""
     return endpoint.node if endpoint.node >= 0 or endpoint.pod < 0 else int(run.state.pod_node[endpoint.pod])
 
 
-def of_node(function: OfNode, **labels: str) -> Metric:
+def node_metric(function: NodeSignal, **labels: str) -> MetricFunction:
     """Build a metric with one series, the result of *function* for the endpoint's node."""
-    return lambda run, endpoint: [Exposed(labels, run.once(function, node_of(run, endpoint)))]
+    return lambda run, endpoint: [ExposedSeries(labels, run.cached(function, endpoint_node(run, endpoint)))]
 
 
-def fixed(value: float, **labels: str) -> Metric:
+def constant_metric(value: float, **labels: str) -> MetricFunction:
     """Build a metric with one series that is always *value*."""
-    return lambda run, endpoint: [Exposed(labels, constant(value))]
+    return lambda run, endpoint: [ExposedSeries(labels, constant(value))]
 
 
-def pods_on(run: Run, node: int) -> list[int]:
+def pods_ever_on(run: MonitoredRun, node: int) -> list[int]:
     """Return the row indices of all pods that run on *node* at any time."""
-    return run.once(_pods_by_node).get(node, [])
+    return run.cached(_pods_by_node).get(node, [])
 
 
-def _pods_by_node(run: Run) -> Mapping[int, list[int]]:
+def _pods_by_node(run: MonitoredRun) -> Mapping[int, list[int]]:
     running, pods = run.timeline.changes("pod_running"), defaultdict(list)
     for pod in np.unique(running.rows[running.values > 0]).tolist():
         pods[int(run.state.pod_node[pod])].append(pod)
     return pods
 
 
-def is_cut_off(run: Run, node: int) -> Signal:
+def is_partitioned(run: MonitoredRun, node: int) -> Signal:
     """Return a signal that is 1 while *node* is partitioned from the control plane."""
     return run.level("cut_off", run.state.nodes[node].name) if node >= 0 else constant(0.0)
 
 
-def host_runs(run: Run, node: int) -> Signal:
+def host_runs(run: MonitoredRun, node: int) -> Signal:
     """Return a signal that is 1 while the host of *node* runs, even if partitioned. External hosts always run."""
     if node < 0:
         return constant(1.0)
-    return combined(np.less_equal, run.column("node_down", node), is_cut_off(run, node))
+    return combine(np.less_equal, run.column("node_down", node), is_partitioned(run, node))
 
 
-def kubelet_runs(run: Run, node: int) -> Signal:
+def kubelet_runs(run: MonitoredRun, node: int) -> Signal:
     """Return a signal that is 1 while the kubelet of *node* runs."""
     stopped = run.column("node_kubelet_down", node)
-    return combined(lambda host, faults: (host > 0) & (faults == 0), run.once(host_runs, node), stopped)
+    return combine(lambda host, faults: (host > 0) & (faults == 0), run.cached(host_runs, node), stopped)
 
 
-def rises_s(signal: Signal) -> Floats:
+def rising_edges_s(signal: Signal) -> Floats:
     """Return the times at which the step *signal* rises above 0."""
     return signal.times_s[1:][(signal.values[1:] > 0) & (signal.values[:-1] <= 0)]
 
 
-def boots_s(run: Run, node: int) -> Floats:
+def boots_s(run: MonitoredRun, node: int) -> Floats:
     """Return the times at which the host of *node* booted during the run."""
-    return rises_s(run.once(host_runs, node))
+    return rising_edges_s(run.cached(host_runs, node))
 
 
-def start_time(run: Run, starts_s: Floats, first_s: float = -HISTORY_S) -> Signal:
+def start_time(run: MonitoredRun, starts_s: Floats, first_s: float = -HISTORY_S) -> Signal:
     """Return the latest of *starts_s*, or *first_s* before them, as a signal in Unix seconds."""
-    return steps(starts_s, starts_s, first_s).scaled(1.0, run.case.began_unix_s)
+    return step_signal(starts_s, starts_s, first_s).scaled(1.0, run.case.began_unix_s)
 
 
-def clock(run: Run) -> Signal:
+def clock(run: MonitoredRun) -> Signal:
     """Return the true time as a signal in Unix seconds."""
     return counter(constant(1.0)).scaled(1.0, run.case.began_unix_s - HISTORY_S)
 
 
-def occurrences(times_s: Iterable[float], resets_s: Floats) -> Signal:
+def event_counter(times_s: Iterable[float], resets_s: Floats) -> Signal:
     """Count the events at the sorted *times_s*.
 
     After each of *resets_s*, the counter is absent until the next event.
@@ -87,21 +87,21 @@ def occurrences(times_s: Iterable[float], resets_s: Floats) -> Signal:
     changes_s = np.union1d(occurs_s, resets_s)
     since_s = np.append(-np.inf, resets_s)[np.searchsorted(resets_s, changes_s, side="right")]
     counts = np.searchsorted(occurs_s, changes_s, side="right") - np.searchsorted(occurs_s, since_s)
-    return steps(changes_s, np.where(counts > 0, counts, np.nan), np.nan)
+    return step_signal(changes_s, np.where(counts > 0, counts, np.nan), np.nan)
 
 
-def degraded(run: Run, action: str, node: int) -> Signal:
+def degradation_amount(run: MonitoredRun, action: str, node: int) -> Signal:
     """Return the total amount of the active faults with *action* that affect *node* as a whole."""
     at_node = (fault for fault in run.timeline.degradations if fault.action == action and node in fault.near.nodes)
-    return total(lasting(fault.begin_s, fault.end_s, fault.amount) for fault in at_node)
+    return sum_signals(pulse(fault.begin_s, fault.end_s, fault.amount) for fault in at_node)
 
 
-def lasting(begin_s: float, end_s: float, value: float = 1.0) -> Signal:
+def pulse(begin_s: float, end_s: float, value: float = 1.0) -> Signal:
     """Return a signal that is *value* from *begin_s* to *end_s*, which may be infinite, and 0 otherwise."""
-    return steps([begin_s, end_s], [value, 0.0]) if end_s < np.inf else steps([begin_s], [value])
+    return step_signal([begin_s, end_s], [value, 0.0]) if end_s < np.inf else step_signal([begin_s], [value])
 
 
-def at_most(signal: Signal, limit: float) -> Signal:
+def cap(signal: Signal, limit: float) -> Signal:
     """Cap *signal* at *limit*. Its slopes must not be negative."""
     times_s, values, slopes = signal
     rising = np.flatnonzero((slopes > 0) & (values < limit))

@@ -8,20 +8,20 @@ from collections.abc import Callable, Iterator, Mapping
 
 import numpy as np
 
-from gxsim.kube.kubelet.storage_limits import limit_of
+from gxsim.kube.kubelet.storage_limits import ephemeral_storage_limit
 from gxsim.kube.state import PHASE_RUNNING, Event
 from gxsim.kube.state.volume_nodes import disk_nodes
 from gxsim.model.prometheus.prometheus import KUBELET
-from gxsim.monitoring.base.addresses import template_of
-from gxsim.monitoring.base.exporter import Endpoint, Exporter, Exposed, Metric
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.base.signals import Signal, combined, constant, counter, total
+from gxsim.monitoring.base.addresses import pod_template
+from gxsim.monitoring.base.exporter import Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.signals import Signal, combine, constant, counter, sum_signals
 from gxsim.monitoring.exporters.components import (
-    ASSUMED_BY_COMPONENTS,
+    COMPONENT_ASSUMPTIONS,
     COMPONENT_METRICS,
-    authorizes,
+    can_authenticate_scrapes,
+    component_runs,
     restarts_s,
-    runs,
 )
 from gxsim.monitoring.exporters.disk_usage import (
     ASSUMED_BYTES,
@@ -30,41 +30,41 @@ from gxsim.monitoring.exporters.disk_usage import (
     network_file_system,
     node_file_system,
 )
-from gxsim.monitoring.exporters.hosts import occurrences, of_node, pods_on
+from gxsim.monitoring.exporters.hosts import event_counter, node_metric, pods_ever_on
 
-CACHED_S = 120.0  # CacheTTL of Authentication.Webhook in pkg/kubelet/apis/config/v1beta1/defaults.go
+TOKEN_CACHE_S = 120.0  # CacheTTL of Authentication.Webhook in pkg/kubelet/apis/config/v1beta1/defaults.go
 
 
-def kubelet_answers(run: Run, endpoint: Endpoint) -> Signal:
+def kubelet_answers(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Signal:
     """Return a signal that is 1 while the kubelet runs and can verify the token of a scrape."""
-    return runs(run, endpoint).during(run.once(authorizes, CACHED_S), 0.0)
+    return component_runs(run, endpoint).during(run.cached(can_authenticate_scrapes, TOKEN_CACHE_S), 0.0)
 
 
-def has_sandbox(run: Run, pod: int) -> Signal:
+def has_sandbox(run: MonitoredRun, pod: int) -> Signal:
     """Return a signal that is 1 while *pod* is Running, including between restarts of its containers."""
     phase, exists = run.column("pod_phase", pod), run.column("pod_exists", pod)
-    return combined(lambda phases, existence: (phases == PHASE_RUNNING) & (existence > 0), phase, exists)
+    return combine(lambda phases, existence: (phases == PHASE_RUNNING) & (existence > 0), phase, exists)
 
 
-def _running_pods(run: Run, node: int) -> Signal:
-    return total(run.once(has_sandbox, pod) for pod in pods_on(run, node))
+def _running_pods(run: MonitoredRun, node: int) -> Signal:
+    return sum_signals(run.cached(has_sandbox, pod) for pod in pods_ever_on(run, node))
 
 
-def _running_containers(run: Run, node: int) -> Signal:
-    pods = pods_on(run, node)
-    return total(run.column("pod_running", pod).scaled(len(template_of(run, pod).containers)) for pod in pods)
+def _running_containers(run: MonitoredRun, node: int) -> Signal:
+    pods = pods_ever_on(run, node)
+    return sum_signals(run.column("pod_running", pod).scaled(len(pod_template(run, pod).containers)) for pod in pods)
 
 
-def _node_name(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-    yield Exposed({"node": run.state.nodes[endpoint.node].name}, constant(1.0))
+def _node_name(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    yield ExposedSeries({"node": run.state.nodes[endpoint.node].name}, constant(1.0))
 
 
-def _evictions(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-    for signal, times_s in run.once(_evictions_s).get(endpoint.node, {}).items():
-        yield Exposed({"eviction_signal": signal}, occurrences(times_s, restarts_s(run, endpoint)))
+def _evictions(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    for signal, times_s in run.cached(_evictions_s).get(endpoint.node, {}).items():
+        yield ExposedSeries({"eviction_signal": signal}, event_counter(times_s, restarts_s(run, endpoint)))
 
 
-def _evictions_s(run: Run) -> Mapping[int, Mapping[str, list[float]]]:
+def _evictions_s(run: MonitoredRun) -> Mapping[int, Mapping[str, list[float]]]:
     """Return the times of node-pressure evictions, by node row and eviction signal (pkg/kubelet/eviction)."""
     state, phases = run.state, run.timeline.changes("pod_phase")
     ended = np.flatnonzero(phases.values > PHASE_RUNNING)
@@ -78,11 +78,11 @@ def _evictions_s(run: Run) -> Mapping[int, Mapping[str, list[float]]]:
     return times_s
 
 
-def _eviction_signal(run: Run, pod: int, eviction: Event) -> str:
+def _eviction_signal(run: MonitoredRun, pod: int, eviction: Event) -> str:
     """Return the name of the eviction signal whose threshold or limit caused the *eviction* of *pod*."""
     if eviction.resource == "memory":
         return "memory.available"
-    if eviction.message == (limit := limit_of(template_of(run, pod))).message:
+    if eviction.message == (limit := ephemeral_storage_limit(pod_template(run, pod))).message:
         return limit.signal
     kubelet, node = run.case.model.kubelet, run.state.nodes[run.state.pod_node[pod]]
     if 1.0 - run.level("inodes_used", node.name).at(eviction.time_s) < kubelet.inodes_free:
@@ -90,21 +90,21 @@ def _eviction_signal(run: Run, pod: int, eviction: Event) -> str:
     return "imagefs.available" if kubelet.imagefs_available > kubelet.nodefs_available else "nodefs.available"
 
 
-def _mounted(run: Run, node: int) -> list[tuple[Mapping[str, str], FileSystem, Signal]]:
+def _mounted_pvcs(run: MonitoredRun, node: int) -> list[tuple[Mapping[str, str], FileSystem, Signal]]:
     """Return the labels and file system of each PVC with statistics on *node*, and its number of mounts over time."""
     users = defaultdict(list)
-    for pod in pods_on(run, node):
-        template = template_of(run, pod)
+    for pod in pods_ever_on(run, node):
+        template = pod_template(run, pod)
         for claim in template.claims:
-            users[template.namespace, claim].append(run.once(has_sandbox, pod))
+            users[template.namespace, claim].append(run.cached(has_sandbox, pod))
     return [
-        ({"namespace": namespace, "persistentvolumeclaim": claim}, file_system, total(mounts))
+        ({"namespace": namespace, "persistentvolumeclaim": claim}, file_system, sum_signals(mounts))
         for (namespace, claim), mounts in users.items()
         if (file_system := _file_system(run, f"{namespace}/{claim}", node))
     ]
 
 
-def _file_system(run: Run, key: str, node: int) -> FileSystem | None:
+def _file_system(run: MonitoredRun, key: str, node: int) -> FileSystem | None:
     """Return the file system that statfs reports for the PVC *key*, or None if it has no statistics.
 
     A directory on a node's disk reports that whole disk. A local volume has statistics (NewMetricsStatFS in
@@ -116,26 +116,26 @@ def _file_system(run: Run, key: str, node: int) -> FileSystem | None:
     if volume is None or "hostPath" in volume.spec or volume.volume_mode != "Filesystem":
         return None
     if disk_nodes(run.state, volume):
-        return run.once(node_file_system, node)
+        return run.cached(node_file_system, node)
     return network_file_system(run, key, volume.size_bytes) if volume.size_bytes else None
 
 
-def _volume_stats(amount: Callable[[FileSystem], Signal]) -> Metric:
+def _volume_stats(amount: Callable[[FileSystem], Signal]) -> MetricFunction:
     """Build a metric with the *amount* of each PVC while it is mounted on the node."""
 
-    def series(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-        for labels, file_system, is_mounted in run.once(_mounted, endpoint.node):
-            yield Exposed(labels, amount(file_system).during(is_mounted))
+    def series(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+        for labels, file_system, is_mounted in run.cached(_mounted_pvcs, endpoint.node):
+            yield ExposedSeries(labels, amount(file_system).during(is_mounted))
 
     return series
 
 
-def _probes(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+def _probes(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
     """Yield the probe counters. A probe succeeds while the application answers and fails while it runs but does not."""
-    for pod in pods_on(run, endpoint.node):
-        template, running = template_of(run, pod), run.column("pod_running", pod)
+    for pod in pods_ever_on(run, endpoint.node):
+        template, running = pod_template(run, pod), run.column("pod_running", pod)
         answering, stalled = run.column("pod_answering", pod), run.column("pod_stalled", pod)
-        passes = combined(lambda answers, stalls: (answers > 0) & (stalls == 0), answering, stalled)
+        passes = combine(lambda answers, stalls: (answers > 0) & (stalls == 0), answering, stalled)
         results = {"successful": passes.during(running, 0.0), "failed": passes.scaled(-1.0, 1.0).during(running, 0.0)}
         for container in template.containers:
             labels = {"namespace": template.namespace, "pod": run.state.pod_names[pod], "container": container.name}
@@ -144,7 +144,7 @@ def _probes(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
                     if probe and has_result.values.any():
                         count = counter(has_result.scaled(1 / probe.period_s), restarts_s(run, endpoint))
                         result_labels = {"probe_type": kind, "result": result}
-                        yield Exposed(labels | result_labels, count.during(run.once(has_sandbox, pod)))
+                        yield ExposedSeries(labels | result_labels, count.during(run.cached(has_sandbox, pod)))
 
 
 KUBELET_METRICS = Exporter(
@@ -154,8 +154,8 @@ KUBELET_METRICS = Exporter(
     metrics={
         **COMPONENT_METRICS,
         "kubelet_node_name": _node_name,
-        "kubelet_running_pods": of_node(_running_pods),
-        "kubelet_running_containers": of_node(_running_containers, container_state="running"),
+        "kubelet_running_pods": node_metric(_running_pods),
+        "kubelet_running_containers": node_metric(_running_containers, container_state="running"),
         "kubelet_evictions": _evictions,
         "kubelet_volume_stats_capacity_bytes": _volume_stats(lambda volume: constant(volume.size_bytes)),
         "kubelet_volume_stats_available_bytes": _volume_stats(lambda volume: volume.available_bytes),
@@ -173,7 +173,7 @@ KUBELET_METRICS = Exporter(
         "kubelet_server_expiration_renew_errors": "certificate expiry",
     },
     assumptions={
-        **ASSUMED_BY_COMPONENTS,
+        **COMPONENT_ASSUMPTIONS,
         "up": "a kubelet rejects scrapes two minutes after the last API server stops; a real one may do so sooner",
         "kubelet_evictions": (
             "images are on the node's disk; the signal is the inode threshold if that is met, or else the stricter "
@@ -183,7 +183,7 @@ KUBELET_METRICS = Exporter(
         "kubelet_volume_stats_inodes*": ASSUMED_INODES,
     },
 )
-PROBES = Exporter(
+KUBELET_PROBES = Exporter(
     name="kubelet probes",
     serves=lambda run, endpoint: endpoint.process == KUBELET and endpoint.path.endswith("/metrics/probes"),
     answers=kubelet_answers,

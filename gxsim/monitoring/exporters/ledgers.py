@@ -13,24 +13,33 @@ import numpy as np
 
 from gxsim.kube.state.degradation import change_times, write_delays
 from gxsim.model.spec.ledger import Ledger
-from gxsim.monitoring.base.exporter import Endpoint, Exporter, Exposed, Metric
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.base.signals import NEVER, Signal, combined, constant, counter, steps, total, within
-from gxsim.monitoring.exporters.durations import Observed, histogram
-from gxsim.monitoring.exporters.played_calls import BOUNDS_S
+from gxsim.monitoring.base.exporter import Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.signals import (
+    NEVER,
+    Signal,
+    combine,
+    constant,
+    counter,
+    interval_signal,
+    step_signal,
+    sum_signals,
+)
+from gxsim.monitoring.exporters.histograms import Observations, histogram
 from gxsim.monitoring.exporters.requests import is_application
+from gxsim.monitoring.exporters.simulated_calls import BOUNDS_S
 from gxsim.simulation.dependencies.graph import CHANNEL, Vertex, group_vertex, service_vertex
-from gxsim.simulation.raft.profiles import profile_of
+from gxsim.simulation.raft.profiles import group_profile
 
 if TYPE_CHECKING:
-    from gxsim.monitoring.exporters.channel_flow import Flow
+    from gxsim.monitoring.exporters.channel_flow import ChannelFlow
     from gxsim.monitoring.exporters.peer_work import PeerWork
 
 PEER, ORDERER, SUBMITTER, PROJECTOR = "peer", "orderer", "submitter", "projector"
 COMMIT_BOUNDS_S = (0.005, 0.01, 0.015, 0.05, 0.1, 1, 10)  # blockProcessingTimeOpts in core/ledger/kvledger/metrics.go
 
 
-class Part(NamedTuple):
+class ChannelMember(NamedTuple):
     """The membership of *pod* in *ledger*. For a peer, *peer* is its index among the ledger's peers."""
 
     ledger: Ledger
@@ -38,30 +47,30 @@ class Part(NamedTuple):
     peer: int = 0
 
 
-def _named_flow(run: Run, name: str) -> Flow:
-    from gxsim.monitoring.exporters.channel_flow import flow_of  # Imported late: most clusters have no channel.
+def _flow_by_name(run: MonitoredRun, name: str) -> ChannelFlow:
+    from gxsim.monitoring.exporters.channel_flow import compute_flow  # Imported late: most clusters have no channel.
 
-    return flow_of(run, next(ledger for ledger in run.case.model.ledgers if ledger.name == name))
-
-
-def _flow(run: Run, member: Part) -> Flow:
-    return run.once(_named_flow, member.ledger.name)
+    return compute_flow(run, next(ledger for ledger in run.case.model.ledgers if ledger.name == name))
 
 
-def _named_work(run: Run, name: str) -> list[PeerWork]:
-    from gxsim.monitoring.exporters.peer_work import work_of_peers  # Imported late: most clusters have no channel.
-
-    return work_of_peers(run.once(_named_flow, name))
+def _flow(run: MonitoredRun, member: ChannelMember) -> ChannelFlow:
+    return run.cached(_flow_by_name, member.ledger.name)
 
 
-def _work(run: Run, member: Part) -> PeerWork:
-    return run.once(_named_work, member.ledger.name)[member.peer]
+def _peer_work_by_name(run: MonitoredRun, name: str) -> list[PeerWork]:
+    from gxsim.monitoring.exporters.peer_work import compute_peer_work  # Imported late: most clusters have no channel.
+
+    return compute_peer_work(run.cached(_flow_by_name, name))
 
 
-def _parts(run: Run) -> dict[tuple[str, int], list[Part]]:
+def _work(run: MonitoredRun, member: ChannelMember) -> PeerWork:
+    return run.cached(_peer_work_by_name, member.ledger.name)[member.peer]
+
+
+def _members(run: MonitoredRun) -> dict[tuple[str, int], list[ChannelMember]]:
     """Return the channel memberships of each (role, pod row)."""
-    local_health, graph = run.health.own, run.health.graph
-    members: dict[tuple[str, int], list[Part]] = {}
+    local_health, graph = run.health.intrinsic, run.health.graph
+    members: dict[tuple[str, int], list[ChannelMember]] = {}
     for ledger in run.case.model.ledgers:
         if Vertex(CHANNEL, "", ledger.name) not in graph.vertices:
             continue
@@ -73,119 +82,132 @@ def _parts(run: Run) -> dict[tuple[str, int], list[Part]]:
         ]
         for role, vertex, position in roles:
             for pod in local_health.pods(vertex):
-                members.setdefault((role, pod), []).append(Part(ledger, pod, position))
+                members.setdefault((role, pod), []).append(ChannelMember(ledger, pod, position))
     return members
 
 
-def _leader_terms(run: Run, group: str) -> list[tuple[float, str]]:
+def _leader_terms(run: MonitoredRun, group: str) -> list[tuple[float, str]]:
     """Return the start time and the leader's name of each term of *group*. The name is "" while there is none."""
     columns = run.tables["leaders"].columns
     rows = zip(columns["group"], columns["from_s"], columns["leader"], strict=True)
     return [(from_s, leader or "") for name, from_s, leader in rows if name == group]
 
 
-def _is_leader(run: Run, member: Part) -> Signal:
-    terms, state = run.once(_leader_terms, member.ledger.orderers), run.state
+def _is_leader(run: MonitoredRun, member: ChannelMember) -> Signal:
+    terms, state = run.cached(_leader_terms, member.ledger.orderers), run.state
     names = state.pod_names[member.pod], state.pod_key(member.pod)
-    return steps([from_s for from_s, _ in terms], [leader in names for _, leader in terms])
+    return step_signal([from_s for from_s, _ in terms], [leader in names for _, leader in terms])
 
 
-def _leader_changes(run: Run, member: Part) -> Signal:
+def _leader_changes(run: MonitoredRun, member: ChannelMember) -> Signal:
     """Count the leaders that the process has seen since it started, including the first."""
-    elected_s = [from_s for from_s, leader in run.once(_leader_terms, member.ledger.orderers) if leader]
-    elections, starts_s = steps(elected_s, np.arange(len(elected_s))), run.starts_s(member.pod)
-    return combined(np.subtract, elections, steps(starts_s, elections.at(starts_s))).scaled(1, 1)
+    elected_s = [from_s for from_s, leader in run.cached(_leader_terms, member.ledger.orderers) if leader]
+    elections, starts_s = step_signal(elected_s, np.arange(len(elected_s))), run.container_starts_s(member.pod)
+    return combine(np.subtract, elections, step_signal(starts_s, elections.at(starts_s))).scaled(1, 1)
 
 
-def _voters(run: Run, member: Part) -> Signal:
-    return constant(run.health.own.votes(group_vertex(member.ledger.orderers)).members)
+def _voters(run: MonitoredRun, member: ChannelMember) -> Signal:
+    return constant(run.health.intrinsic.votes(group_vertex(member.ledger.orderers)).members)
 
 
-def _active_voters(run: Run, member: Part) -> Signal:
+def _active_voters(run: MonitoredRun, member: ChannelMember) -> Signal:
     """Return the number of active voters, or 0 without a quorum. Followers repeat the leader's count."""
-    votes = run.health.own.votes(group_vertex(member.ledger.orderers))
-    return steps(votes.times_s, np.where(votes.up >= votes.needed, votes.up, 0)) if len(votes.times_s) else NEVER
+    votes = run.health.intrinsic.votes(group_vertex(member.ledger.orderers))
+    return step_signal(votes.times_s, np.where(votes.up >= votes.quorum, votes.up, 0)) if len(votes.times_s) else NEVER
 
 
-def _peer_height(run: Run, member: Part) -> Signal:
+def _peer_height(run: MonitoredRun, member: ChannelMember) -> Signal:
     return counter(_flow(run, member).peer_blocks[member.peer]).scaled(1, 1)
 
 
-def _peer_transactions(run: Run, member: Part) -> Signal:
-    return counter(_flow(run, member).peer_transactions[member.peer], run.starts_s(member.pod))
+def _peer_transactions(run: MonitoredRun, member: ChannelMember) -> Signal:
+    return counter(_flow(run, member).peer_transactions[member.peer], run.container_starts_s(member.pod))
 
 
-def _last_block(run: Run, member: Part) -> Signal:
+def _last_block(run: MonitoredRun, member: ChannelMember) -> Signal:
     return counter(_flow(run, member).blocks)
 
 
-def _proposals(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+def _proposals(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
     """Count the proposals that a peer receives in all its channels."""
-    rates = (_work(run, member).proposals for member in run.once(_parts)[PEER, endpoint.pod])
-    yield Exposed({}, counter(total(rates), run.starts_s(endpoint.pod)))
+    rates = (_work(run, member).proposals for member in run.cached(_members)[PEER, endpoint.pod])
+    yield ExposedSeries({}, counter(sum_signals(rates), run.container_starts_s(endpoint.pod)))
 
 
-def _executions(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
+def _executions(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[Observations]:
     """Yield the rate and duration of a peer's chaincode executions, per channel."""
-    for member in run.once(_parts)[PEER, endpoint.pod]:
+    for member in run.cached(_members)[PEER, endpoint.pod]:
         duration_s = constant(_flow(run, member).channel.endorsement_s)
-        yield Observed(
-            {"channel": member.ledger.name}, _work(run, member).proposals, duration_s, run.starts_s(member.pod)
+        yield Observations(
+            {"channel": member.ledger.name},
+            _work(run, member).proposals,
+            duration_s,
+            run.container_starts_s(member.pod),
         )
 
 
-def _commits(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
+def _commits(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[Observations]:
     """Yield the rate and duration of a peer's block commits, per channel."""
-    for member in run.once(_parts)[PEER, endpoint.pod]:
+    for member in run.cached(_members)[PEER, endpoint.pod]:
         blocks = _flow(run, member).peer_blocks[member.peer]
-        yield Observed({"channel": member.ledger.name}, blocks, _work(run, member).commit_s, run.starts_s(member.pod))
+        yield Observations(
+            {"channel": member.ledger.name}, blocks, _work(run, member).commit_s, run.container_starts_s(member.pod)
+        )
 
 
-def _gossip(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
+def _gossip(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
     from gxsim.monitoring.exporters.gossip import messages_sent  # Imported late: most clusters have no channel.
 
-    members = run.once(_parts)[PEER, endpoint.pod]
+    members = run.cached(_members)[PEER, endpoint.pod]
     rate = messages_sent([(_flow(run, member), list(member.ledger.peers)[member.peer]) for member in members])
-    yield Exposed({}, counter(rate, run.starts_s(endpoint.pod)))
+    yield ExposedSeries({}, counter(rate, run.container_starts_s(endpoint.pod)))
 
 
-def _write_delay_s(run: Run, pod: int) -> Signal:
+def _write_delay_s(run: MonitoredRun, pod: int) -> Signal:
     """Return the latency that slow disks add to a synchronous write of *pod*."""
     degradations, pods = run.timeline.degradations, np.array([pod])
     times_s = change_times(degradations)
-    return steps(times_s, [write_delays(degradations, time_s, run.state.pod_node[pods], pods)[0] for time_s in times_s])
+    return step_signal(
+        times_s, [write_delays(degradations, time_s, run.state.pod_node[pods], pods)[0] for time_s in times_s]
+    )
 
 
-def _log_writes(run: Run, endpoint: Endpoint) -> Iterator[Observed]:
+def _log_writes(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[Observations]:
     """Yield the rate and duration of an orderer's Raft log writes.
 
     Every Ready is timed, even without a block (run in orderer/consensus/etcdraft/node.go).
     """
-    for member in run.once(_parts)[ORDERER, endpoint.pod]:
+    for member in run.cached(_members)[ORDERER, endpoint.pod]:
         flow, costs = _flow(run, member), member.ledger.costs
-        labels, starts_s, terms = {"channel": member.ledger.name}, run.starts_s(member.pod), flow.channel.leader_terms
+        labels, starts_s, terms = (
+            {"channel": member.ledger.name},
+            run.container_starts_s(member.pod),
+            flow.channel.leader_terms,
+        )
         block_s = flow.block_size.scaled(costs.transaction_bytes / costs.write_rate_bytes, costs.write_s)
-        yield Observed(labels, flow.blocks, total([block_s, _write_delay_s(run, member.pod)]), starts_s)
-        profile = profile_of(
+        yield Observations(labels, flow.blocks, sum_signals([block_s, _write_delay_s(run, member.pod)]), starts_s)
+        profile = group_profile(
             next(group for group in run.case.model.consensus_groups if group.name == member.ledger.orderers)
         )
-        has_leader = within(zip(terms.from_s, terms.to_s, strict=True))
+        has_leader = interval_signal(zip(terms.from_s, terms.to_s, strict=True))
         heartbeats = has_leader.scaled(1 / (profile.tick_s * profile.heartbeat_ticks))
-        yield Observed(labels, total([heartbeats, flow.blocks]), constant(0.0), starts_s)
+        yield Observations(labels, sum_signals([heartbeats, flow.blocks]), constant(0.0), starts_s)
 
 
-def _serves(role: str) -> Callable[[Run, Endpoint], bool]:
+def _serves(role: str) -> Callable[[MonitoredRun, ScrapeEndpoint], bool]:
     """Build a predicate that is True for the application container of each pod with *role*."""
-    return lambda run, endpoint: (role, endpoint.pod) in run.once(_parts) and is_application(run, endpoint)
+    return lambda run, endpoint: (role, endpoint.pod) in run.cached(_members) and is_application(run, endpoint)
 
 
-def _exporter(role: str, values: dict[str, Callable[[Run, Part], Signal]], not_simulated: dict[str, str]) -> Exporter:
+def _role_exporter(
+    role: str, values: dict[str, Callable[[MonitoredRun, ChannelMember], Signal]], not_simulated: dict[str, str]
+) -> Exporter:
     """Build the exporter for pods with *role*. Each of *values* gives a metric with one series per channel."""
 
-    def metric(value: Callable[[Run, Part], Signal]) -> Metric:
-        def series(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-            for member in run.once(_parts)[role, endpoint.pod]:
-                yield Exposed({"channel": member.ledger.name}, value(run, member))
+    def metric(value: Callable[[MonitoredRun, ChannelMember], Signal]) -> MetricFunction:
+        def series(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+            for member in run.cached(_members)[role, endpoint.pod]:
+                yield ExposedSeries({"channel": member.ledger.name}, value(run, member))
 
         return series
 
@@ -205,7 +227,7 @@ def _exporter(role: str, values: dict[str, Callable[[Run, Part], Signal]], not_s
 
 
 LEDGER_EXPORTERS = (
-    _exporter(
+    _role_exporter(
         PEER,
         {
             "fabric_ledger_height": _peer_height,
@@ -261,7 +283,7 @@ LEDGER_EXPORTERS = (
             ),
         },
     ),
-    _exporter(
+    _role_exporter(
         ORDERER,
         {
             "consensus_etcdraft_active_nodes": _active_voters,
@@ -291,8 +313,8 @@ LEDGER_EXPORTERS = (
             )
         },
     ),
-    _exporter(SUBMITTER, {"outbox_command_queue_depth": lambda run, member: _flow(run, member).outbox}, {}),
-    _exporter(
+    _role_exporter(SUBMITTER, {"outbox_command_queue_depth": lambda run, member: _flow(run, member).outbox}, {}),
+    _role_exporter(
         PROJECTOR,
         {"projector_lag_milliseconds": lambda run, member: _flow(run, member).projector_lag_s.scaled(1000)},
         {},

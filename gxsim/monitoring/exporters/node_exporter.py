@@ -11,20 +11,20 @@ import numpy as np
 from gxsim.kube.state.degradation import CLOCK_SKEW, DISK_SLOW, LOSS
 from gxsim.model.k8s.node import ARCH
 from gxsim.model.prometheus.prometheus import NODE_EXPORTER
-from gxsim.monitoring.base.exporter import Endpoint, Exporter, Exposed, Metric
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.base.signals import Signal, combined, constant, counter, total
-from gxsim.monitoring.exporters.cpu_usage import ASSUMED_CPU, cores_of, node_cpu
+from gxsim.monitoring.base.exporter import Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.signals import Signal, combine, constant, counter, sum_signals
+from gxsim.monitoring.exporters.cpu_usage import ASSUMED_CPU, node_cores, node_cpu
 from gxsim.monitoring.exporters.disk_usage import ASSUMED_BYTES, ASSUMED_INODES, FileSystem, node_file_system
 from gxsim.monitoring.exporters.hosts import (
-    OfNode,
+    NodeSignal,
     boots_s,
     clock,
-    degraded,
-    fixed,
-    lasting,
-    node_of,
-    of_node,
+    constant_metric,
+    degradation_amount,
+    endpoint_node,
+    node_metric,
+    pulse,
     start_time,
 )
 from gxsim.monitoring.exporters.memory_usage import ASSUMED_MEMORY, capacity_bytes, node_bytes
@@ -37,29 +37,29 @@ WRITE_S = PROFILES["etcd"].persist_s  # The latency of a healthy disk.
 WRITE_RATE, PACKET_RATE = 10.0, 1000.0  # Assumed.
 
 
-def _serves(run: Run, endpoint: Endpoint) -> bool:
-    return endpoint.process == NODE_EXPORTER and node_of(run, endpoint) >= 0
+def _serves(run: MonitoredRun, endpoint: ScrapeEndpoint) -> bool:
+    return endpoint.process == NODE_EXPORTER and endpoint_node(run, endpoint) >= 0
 
 
-def _since_boot(rate: OfNode, **labels: str) -> Metric:
+def _since_boot(rate: NodeSignal, **labels: str) -> MetricFunction:
     """Build a kernel counter that increases by *rate* per second and resets at each boot."""
-    return of_node(lambda run, node: counter(rate(run, node), boots_s(run, node)), **labels)
+    return node_metric(lambda run, node: counter(rate(run, node), boots_s(run, node)), **labels)
 
 
-def _cpu_seconds(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-    node = node_of(run, endpoint)
-    cores = cores_of(run, node)
+def _cpu_seconds(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    node = endpoint_node(run, endpoint)
+    cores = node_cores(run, node)
     if math.isinf(cores):
         return
-    busy = run.once(node_cpu, node).busy.scaled(1 / cores)
+    busy = run.cached(node_cpu, node).busy.scaled(1 / cores)
     for mode, share in (("idle", busy.scaled(-1.0, 1.0)), ("user", busy)):
         seconds = counter(share, boots_s(run, node))
-        yield from (Exposed({"cpu": str(cpu), "mode": mode}, seconds) for cpu in range(math.ceil(cores)))
+        yield from (ExposedSeries({"cpu": str(cpu), "mode": mode}, seconds) for cpu in range(math.ceil(cores)))
 
 
-def _load(window_s: float) -> Metric:
+def _load(window_s: float) -> MetricFunction:
     """Build the metric for the load average over *window_s*."""
-    return of_node(lambda run, node: _moving_average(run.once(node_cpu, node).asked, window_s))
+    return node_metric(lambda run, node: _moving_average(run.cached(node_cpu, node).demanded, window_s))
 
 
 def _moving_average(signal: Signal, window_s: float) -> Signal:
@@ -74,59 +74,59 @@ def _moving_average(signal: Signal, window_s: float) -> Signal:
     return Signal(times_s, means, slopes)
 
 
-def _memory(capacity_factor: float, used_factor: float) -> Metric:
+def _memory_metric(capacity_factor: float, used_factor: float) -> MetricFunction:
     """Build a metric equal to ``capacity_factor * capacity + used_factor * used`` of the node's memory."""
 
-    def series(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-        node = node_of(run, endpoint)
+    def series(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+        node = endpoint_node(run, endpoint)
         if size_bytes := capacity_bytes(run, node):
-            used = run.once(node_bytes, node) if used_factor else constant(0.0)
-            yield Exposed({}, used.scaled(used_factor, capacity_factor * size_bytes))
+            used = run.cached(node_bytes, node) if used_factor else constant(0.0)
+            yield ExposedSeries({}, used.scaled(used_factor, capacity_factor * size_bytes))
 
     return series
 
 
-def _file_system(amount: Callable[[FileSystem], Signal]) -> Metric:
-    def series(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-        if disk := run.once(node_file_system, node_of(run, endpoint)):
-            yield Exposed(ROOT, amount(disk))
+def _file_system_metric(amount: Callable[[FileSystem], Signal]) -> MetricFunction:
+    def series(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+        if disk := run.cached(node_file_system, endpoint_node(run, endpoint)):
+            yield ExposedSeries(ROOT, amount(disk))
 
     return series
 
 
-def _writes_under_way(run: Run, node: int) -> Signal:
+def _writes_in_flight(run: MonitoredRun, node: int) -> Signal:
     """Return the mean number of outstanding disk writes, by Little's law."""
-    return degraded(run, DISK_SLOW, node).scaled(WRITE_RATE, WRITE_RATE * WRITE_S)
+    return degradation_amount(run, DISK_SLOW, node).scaled(WRITE_RATE, WRITE_RATE * WRITE_S)
 
 
-def _disk_utilisation(run: Run, node: int) -> Signal:
-    return combined(lambda writes: np.minimum(writes, 1.0), _writes_under_way(run, node))
+def _disk_utilisation(run: MonitoredRun, node: int) -> Signal:
+    return combine(lambda writes: np.minimum(writes, 1.0), _writes_in_flight(run, node))
 
 
-def _damaged_rate(run: Run, node: int) -> Signal:
+def _receive_error_rate(run: MonitoredRun, node: int) -> Signal:
     """Return the inbound packets per second that are lost on the link of *node* itself."""
     losses = (loss for loss in run.timeline.degradations if loss.action == LOSS and node in loss.near.nodes)
     inbound = (loss for loss in losses if loss.far is None and loss.direction != "to")
-    shares = total(lasting(loss.begin_s, loss.end_s, loss.amount) for loss in inbound)
-    return combined(lambda share: PACKET_RATE * np.minimum(share, 1.0), shares)
+    shares = sum_signals(pulse(loss.begin_s, loss.end_s, loss.amount) for loss in inbound)
+    return combine(lambda share: PACKET_RATE * np.minimum(share, 1.0), shares)
 
 
-def _received_rate(run: Run, node: int) -> Signal:
-    return _damaged_rate(run, node).scaled(-1.0, PACKET_RATE)
+def _received_rate(run: MonitoredRun, node: int) -> Signal:
+    return _receive_error_rate(run, node).scaled(-1.0, PACKET_RATE)
 
 
-def _clock_offset(run: Run, node: int) -> Signal:
-    return degraded(run, CLOCK_SKEW, node)
+def _clock_offset(run: MonitoredRun, node: int) -> Signal:
+    return degradation_amount(run, CLOCK_SKEW, node)
 
 
-def _uname(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-    node = run.state.nodes[node_of(run, endpoint)]
+def _uname(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    node = run.state.nodes[endpoint_node(run, endpoint)]
     architecture = node.labels.get(ARCH, "")
     labels = {"nodename": node.name, "sysname": "Linux", "machine": MACHINES.get(architecture, architecture)}
-    yield Exposed(labels, constant(1.0))
+    yield ExposedSeries(labels, constant(1.0))
 
 
-NODE = Exporter(
+NODE_METRICS = Exporter(
     name=NODE_EXPORTER,
     serves=_serves,
     metrics={
@@ -134,28 +134,28 @@ NODE = Exporter(
         "node_load1": _load(60.0),
         "node_load5": _load(300.0),
         "node_load15": _load(900.0),
-        "node_memory_MemTotal_bytes": _memory(1.0, 0.0),
-        "node_memory_MemAvailable_bytes": _memory(1.0, -1.0),
-        "node_memory_MemFree_bytes": _memory(1.0, -1.0),
-        "node_memory_Buffers_bytes": _memory(0.0, 0.0),
-        "node_memory_Cached_bytes": _memory(0.0, 0.0),
-        "node_filesystem_size_bytes": _file_system(lambda disk: constant(disk.size_bytes)),
-        "node_filesystem_avail_bytes": _file_system(lambda disk: disk.available_bytes),
-        "node_filesystem_free_bytes": _file_system(lambda disk: disk.available_bytes),
-        "node_filesystem_files": _file_system(lambda disk: constant(disk.inodes)),
-        "node_filesystem_files_free": _file_system(lambda disk: disk.free_inodes),
-        "node_filesystem_readonly": _file_system(lambda disk: constant(0.0)),
+        "node_memory_MemTotal_bytes": _memory_metric(1.0, 0.0),
+        "node_memory_MemAvailable_bytes": _memory_metric(1.0, -1.0),
+        "node_memory_MemFree_bytes": _memory_metric(1.0, -1.0),
+        "node_memory_Buffers_bytes": _memory_metric(0.0, 0.0),
+        "node_memory_Cached_bytes": _memory_metric(0.0, 0.0),
+        "node_filesystem_size_bytes": _file_system_metric(lambda disk: constant(disk.size_bytes)),
+        "node_filesystem_avail_bytes": _file_system_metric(lambda disk: disk.available_bytes),
+        "node_filesystem_free_bytes": _file_system_metric(lambda disk: disk.available_bytes),
+        "node_filesystem_files": _file_system_metric(lambda disk: constant(disk.inodes)),
+        "node_filesystem_files_free": _file_system_metric(lambda disk: disk.free_inodes),
+        "node_filesystem_readonly": _file_system_metric(lambda disk: constant(0.0)),
         "node_disk_writes_completed_total": _since_boot(lambda run, node: constant(WRITE_RATE), device=DISK),
-        "node_disk_write_time_seconds_total": _since_boot(_writes_under_way, device=DISK),
-        "node_disk_io_time_weighted_seconds_total": _since_boot(_writes_under_way, device=DISK),
+        "node_disk_write_time_seconds_total": _since_boot(_writes_in_flight, device=DISK),
+        "node_disk_io_time_weighted_seconds_total": _since_boot(_writes_in_flight, device=DISK),
         "node_disk_io_time_seconds_total": _since_boot(_disk_utilisation, device=DISK),
-        "node_network_up": fixed(1.0, device=INTERFACE),
-        "node_network_receive_errs_total": _since_boot(_damaged_rate, device=INTERFACE),
+        "node_network_up": constant_metric(1.0, device=INTERFACE),
+        "node_network_receive_errs_total": _since_boot(_receive_error_rate, device=INTERFACE),
         "node_network_receive_packets_total": _since_boot(_received_rate, device=INTERFACE),
         "node_network_transmit_packets_total": _since_boot(lambda run, node: constant(PACKET_RATE), device=INTERFACE),
-        "node_boot_time_seconds": of_node(lambda run, node: start_time(run, boots_s(run, node))),
-        "node_time_seconds": of_node(lambda run, node: total([clock(run), _clock_offset(run, node)])),
-        "node_timex_offset_seconds": of_node(_clock_offset),
+        "node_boot_time_seconds": node_metric(lambda run, node: start_time(run, boots_s(run, node))),
+        "node_time_seconds": node_metric(lambda run, node: sum_signals([clock(run), _clock_offset(run, node)])),
+        "node_timex_offset_seconds": node_metric(_clock_offset),
         "node_uname_info": _uname,
     },
     not_simulated={

@@ -9,27 +9,27 @@ from gxsim.monitoring.exporters.controllers import CONTROLLER_MANAGER_METRICS, K
 from gxsim.monitoring.exporters.coredns import COREDNS_METRICS
 from gxsim.monitoring.exporters.databases import DATABASE_EXPORTERS
 from gxsim.monitoring.exporters.etcd import ETCD_METRICS
-from gxsim.monitoring.exporters.kube_state.server import OBJECTS, TELEMETRY
-from gxsim.monitoring.exporters.kubelet import KUBELET_METRICS, PROBES
+from gxsim.monitoring.exporters.kube_state.server import KUBE_STATE_OBJECTS, KUBE_STATE_TELEMETRY
+from gxsim.monitoring.exporters.kubelet import KUBELET_METRICS, KUBELET_PROBES
 from gxsim.monitoring.exporters.ledgers import LEDGER_EXPORTERS
-from gxsim.monitoring.exporters.node_exporter import NODE
+from gxsim.monitoring.exporters.node_exporter import NODE_METRICS
 from gxsim.monitoring.exporters.prometheus import PROMETHEUS_SERVER
-from gxsim.monitoring.exporters.prometheus_operator import CONFIG_RELOADER, OPERATOR
-from gxsim.monitoring.exporters.queries import QUERIES
-from gxsim.monitoring.exporters.replication import REPLICATION
-from gxsim.monitoring.exporters.requests import REQUESTS
+from gxsim.monitoring.exporters.prometheus_operator import CONFIG_RELOADER, OPERATOR_METRICS
+from gxsim.monitoring.exporters.queries import QUERY_METRICS
+from gxsim.monitoring.exporters.replication import REPLICATION_METRICS
+from gxsim.monitoring.exporters.requests import HTTP_METRICS
 
 EXPORTERS: tuple[Exporter, ...] = (
     PROMETHEUS_SERVER,
     ALERTMANAGER_SERVER,
-    OPERATOR,
+    OPERATOR_METRICS,
     CONFIG_RELOADER,
     BLACKBOX,
-    OBJECTS,
-    TELEMETRY,
-    NODE,
+    KUBE_STATE_OBJECTS,
+    KUBE_STATE_TELEMETRY,
+    NODE_METRICS,
     KUBELET_METRICS,
-    PROBES,
+    KUBELET_PROBES,
     CADVISOR,
     API_SERVER_METRICS,
     SCHEDULER_METRICS,
@@ -38,8 +38,8 @@ EXPORTERS: tuple[Exporter, ...] = (
     ETCD_METRICS,
     COREDNS_METRICS,
     *DATABASE_EXPORTERS,
-    REPLICATION,
+    REPLICATION_METRICS,
     *LEDGER_EXPORTERS,
-    REQUESTS,
-    QUERIES,
+    HTTP_METRICS,
+    QUERY_METRICS,
 )

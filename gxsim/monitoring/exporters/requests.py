@@ -2,73 +2,74 @@
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
-from gxsim.monitoring.base.addresses import template_of
-from gxsim.monitoring.base.exporter import NONE, Endpoint, Exporter, Exposed, Metric
-from gxsim.monitoring.base.run import Run
+from gxsim.monitoring.base.addresses import pod_template
+from gxsim.monitoring.base.exporter import NONE, Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
+from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import Signal, counter
-from gxsim.monitoring.exporters.durations import bucket_label
-from gxsim.monitoring.exporters.played_calls import BOUNDS_S, Durations, calls_at, durations_at
+from gxsim.monitoring.exporters.histograms import bucket_label
+from gxsim.monitoring.exporters.simulated_calls import BOUNDS_S, LatencyHistogram, call_rates, latency_histogram
 from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.dependencies.inferred import is_self_contained
 
 DURATION = "http_request_duration_seconds"
 
 
-def steps_of_pods(run: Run) -> dict[int, list[str]]:
+def steps_by_pod(run: MonitoredRun) -> dict[int, list[str]]:
     """Map each pod row to the request path steps that it serves."""
     served: dict[int, list[str]] = {}
     for step in dict.fromkeys(step for path in run.case.model.paths for step in path.steps if "/" in step):
-        for pod in run.health.own.pods(service_vertex(step)):
+        for pod in run.health.intrinsic.pods(service_vertex(step)):
             served.setdefault(pod, []).append(step)
     return served
 
 
-def _serves(run: Run, endpoint: Endpoint) -> bool:
+def _serves(run: MonitoredRun, endpoint: ScrapeEndpoint) -> bool:
     """Return True if *endpoint* is an application on a request path, other than a database or cache."""
-    is_on_path = endpoint.pod in run.once(steps_of_pods) and is_application(run, endpoint)
-    return is_on_path and not is_self_contained(template_of(run, endpoint.pod))
+    is_on_path = endpoint.pod in run.cached(steps_by_pod) and is_application(run, endpoint)
+    return is_on_path and not is_self_contained(pod_template(run, endpoint.pod))
 
 
-def _requests(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-    for step in run.once(steps_of_pods)[endpoint.pod]:
-        for status, rate in zip(("200", "500"), calls_at(run, step, endpoint.pod), strict=True):
+def _requests(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    for step in run.cached(steps_by_pod)[endpoint.pod]:
+        for status, rate in zip(("200", "500"), call_rates(run, step, endpoint.pod), strict=True):
             labels = {"service": service_vertex(step).name, "status": status}
-            yield Exposed(labels, counter(rate, run.starts_s(endpoint.pod)))
+            yield ExposedSeries(labels, counter(rate, run.container_starts_s(endpoint.pod)))
 
 
-def _of_durations(rates: Callable[[Durations], Iterable[tuple[Mapping[str, str], Signal]]]) -> Metric:
+def _latency_metric(rates: Callable[[LatencyHistogram], Iterable[tuple[Mapping[str, str], Signal]]]) -> MetricFunction:
     """Build a latency counter from the labeled per-second *rates* of each step's histogram."""
 
-    def metric(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-        for step in run.once(steps_of_pods)[endpoint.pod]:
-            durations = run.once(durations_at, step, endpoint.pod)
+    def metric(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+        for step in run.cached(steps_by_pod)[endpoint.pod]:
+            durations = run.cached(latency_histogram, step, endpoint.pod)
             for labels, rate in rates(durations) if durations else ():
-                yield Exposed(
-                    {"service": service_vertex(step).name, **labels}, counter(rate, run.starts_s(endpoint.pod))
+                yield ExposedSeries(
+                    {"service": service_vertex(step).name, **labels},
+                    counter(rate, run.container_starts_s(endpoint.pod)),
                 )
 
     return metric
 
 
-def is_application(run: Run, endpoint: Endpoint) -> bool:
+def is_application(run: MonitoredRun, endpoint: ScrapeEndpoint) -> bool:
     """Return True if *endpoint* is the application container of a pod, not an exporter or other observer."""
-    containers = template_of(run, endpoint.pod).containers if endpoint.pod != NONE and not endpoint.process else ()
+    containers = pod_template(run, endpoint.pod).containers if endpoint.pod != NONE and not endpoint.process else ()
     return any(
         container.name == endpoint.container and (len(containers) == 1 or not container.is_observer)
         for container in containers
     )
 
 
-REQUESTS = Exporter(
+HTTP_METRICS = Exporter(
     name="HTTP server",
     serves=_serves,
     metrics={
         "http_requests_total": _requests,
-        f"{DURATION}_bucket": _of_durations(
+        f"{DURATION}_bucket": _latency_metric(
             lambda latency: zip(map(bucket_label, BOUNDS_S), latency.buckets, strict=True)
         ),
-        f"{DURATION}_sum": _of_durations(lambda latency: [({}, latency.sum_s)]),
-        f"{DURATION}_count": _of_durations(lambda latency: [({}, latency.buckets[-1])]),
+        f"{DURATION}_sum": _latency_metric(lambda latency: [({}, latency.sum_s)]),
+        f"{DURATION}_count": _latency_metric(lambda latency: [({}, latency.buckets[-1])]),
     },
     in_part={
         "http_requests_total": "it has the labels service and status, which is 200 or 500",

@@ -9,14 +9,21 @@ from functools import partial
 import numpy as np
 import xxhash
 
-from gxsim.model.prometheus.labels import NAME, Labels, labels_of
-from gxsim.monitoring.promql.arithmetic import SHRINK, corrected, quantile, rounding_error
-from gxsim.monitoring.promql.grouping import NAME_GOES, Context, Groups, in_order, nameless, signatures
+from gxsim.model.prometheus.labels import NAME, Labels, to_labels
+from gxsim.monitoring.promql.arithmetic import OVERFLOW_SCALE, compensate, quantile, rounding_error
+from gxsim.monitoring.promql.grouping import (
+    DROP_NAME_MARKER,
+    EvalContext,
+    LabelGroups,
+    drop_name,
+    signatures,
+    take_rows,
+)
 from gxsim.monitoring.promql.label_functions import check_label_name
 from gxsim.monitoring.promql.series import Bools, Floats, QueryError, Vectors
 from gxsim.monitoring.promql.syntax import Aggregation, String
 
-_WIDE = 256  # From this row width on, a loop over rows is faster than np.cumsum.
+_MIN_WIDTH_FOR_LOOP = 256  # From this row width on, a loop over rows is faster than np.cumsum.
 
 
 def _sum(values: Floats, present: Bools, *, is_compensated: bool = True) -> Floats:
@@ -25,25 +32,29 @@ def _sum(values: Floats, present: Bools, *, is_compensated: bool = True) -> Floa
     Prometheus 3 uses compensated (Kahan) summation.
     """
     values = np.where(present, values, 0)
-    if values[0].size < _WIDE:
+    if values[0].size < _MIN_WIDTH_FOR_LOOP:
         totals = np.cumsum(values, axis=0)
         if not is_compensated or len(values) < 3:
             return totals[-1]
-        return corrected(totals[-1], np.cumsum(rounding_error(totals[:-1], values[1:], totals[1:]), axis=0)[-1])
+        return compensate(totals[-1], np.cumsum(rounding_error(totals[:-1], values[1:], totals[1:]), axis=0)[-1])
     if not is_compensated or len(values) < 3:
         return values.sum(axis=0)
     total, error = values[0], np.zeros(values[0].shape)
     for row in values[1:]:
         before, total = total, total + row
         error += rounding_error(before, row, total)
-    return corrected(total, error)
+    return compensate(total, error)
 
 
 def _mean(values: Floats, present: Bools) -> Floats:
     count = present.sum(axis=0)
     mean = _sum(values, present) / count
     overflows = ~np.isfinite(mean) & (count > 0)
-    return np.where(overflows, _sum(values * SHRINK, present) / count / SHRINK, mean) if overflows.any() else mean
+    return (
+        np.where(overflows, _sum(values * OVERFLOW_SCALE, present) / count / OVERFLOW_SCALE, mean)
+        if overflows.any()
+        else mean
+    )
 
 
 def _variance(values: Floats, present: Bools) -> Floats:
@@ -68,13 +79,13 @@ _REDUCTIONS: dict[str, Callable[..., Floats]] = {
 }
 
 
-def aggregated(context: Context, node: Aggregation, vectors: Vectors, parameter: Floats | None) -> Vectors:
+def aggregate(context: EvalContext, node: Aggregation, vectors: Vectors, parameter: Floats | None) -> Vectors:
     """Evaluate the aggregation *node* over *vectors*. *parameter* is its scalar argument, with shape (times,)."""
     if isinstance(node.parameter, String):
         return _count_values(context, node, vectors, node.parameter.value)
-    groups = context.derived(_groups, vectors.labels, node.labels, node.is_without)
+    groups = context.cached(_group_by_labels, vectors.labels, node.labels, node.is_without)
     if parameter is not None and node.operator != "quantile":
-        return _limited(context, node.operator, vectors, groups, parameter)
+        return _limit_series(context, node.operator, vectors, groups, parameter)
     reduce = _REDUCTIONS[node.operator]
     if parameter is not None:
         reduce = partial(reduce, share=parameter)
@@ -85,20 +96,20 @@ def aggregated(context: Context, node: Aggregation, vectors: Vectors, parameter:
         values[group_indices] = reduce(vectors.values[rows], vectors.present[rows])
     labels = groups.labels
     if context.delays_name_removal and NAME in node.labels:
-        is_marked = np.array([NAME_GOES in series_labels for series_labels in vectors.labels], bool)[:, None]
+        is_marked = np.array([DROP_NAME_MARKER in series_labels for series_labels in vectors.labels], bool)[:, None]
         loses_name = np.asarray(groups.any(vectors.present & is_marked).any(axis=1))
         labels = [
-            nameless(series_labels, True) if loses else series_labels
+            drop_name(series_labels, True) if loses else series_labels
             for series_labels, loses in zip(labels, loses_name, strict=True)
         ]
     return Vectors(labels, values, groups.any(vectors.present))
 
 
-def _groups(labels: list[Labels], names: tuple[str, ...], is_without: bool) -> Groups:
-    return Groups.of(signatures(labels, names, not is_without))
+def _group_by_labels(labels: list[Labels], names: tuple[str, ...], is_without: bool) -> LabelGroups:
+    return LabelGroups.from_labels(signatures(labels, names, not is_without))
 
 
-def _limited(context: Context, operator: str, vectors: Vectors, groups: Groups, limit: Floats) -> Vectors:
+def _limit_series(context: EvalContext, operator: str, vectors: Vectors, groups: LabelGroups, limit: Floats) -> Vectors:
     """Keep the series that ``topk``, ``bottomk``, ``limitk`` or ``limit_ratio`` selects.
 
     The first series wins a tie.
@@ -106,7 +117,7 @@ def _limited(context: Context, operator: str, vectors: Vectors, groups: Groups, 
     if (fails := np.isnan(limit)).any():
         raise QueryError(f"the parameter of {operator} is NaN", fails)
     if operator == "limit_ratio":
-        offset = context.derived(_sample_offsets, vectors.labels)[:, None]
+        offset = context.cached(_sample_offsets, vectors.labels)[:, None]
         return vectors._replace(present=vectors.present & np.where(limit >= 0, offset < limit, offset >= 1 + limit))
     if (fails := limit >= 2.0**63).any():
         raise QueryError(f"the parameter of {operator} overflows int64", fails)
@@ -121,7 +132,7 @@ def _limited(context: Context, operator: str, vectors: Vectors, groups: Groups, 
             rank = np.lexsort((keys[rows], ~present), axis=0).argsort(axis=0)
             keep[rows] &= rank + 1 <= limit
     result = vectors._replace(present=keep)
-    return in_order(result, np.lexsort((keys[:, 0], groups.group))) if context.is_ordered else result
+    return take_rows(result, np.lexsort((keys[:, 0], groups.group))) if context.is_ordered else result
 
 
 def label_hash(labels: Labels) -> int:
@@ -139,17 +150,17 @@ def _sample_offsets(all_labels: list[Labels]) -> Floats:
     return np.array([label_hash(labels) / 2**64 for labels in all_labels])
 
 
-def _count_values(context: Context, node: Aggregation, vectors: Vectors, name: str) -> Vectors:
+def _count_values(context: EvalContext, node: Aggregation, vectors: Vectors, name: str) -> Vectors:
     """Evaluate ``count_values``, which writes each distinct value to the label *name*."""
     check_label_name(name, context.version)
-    groups = context.derived(_groups, vectors.labels, node.labels, node.is_without)
+    groups = context.cached(_group_by_labels, vectors.labels, node.labels, node.is_without)
     rows, times = np.nonzero(vectors.present)
     values, value_of_cell = np.unique(vectors.values[rows, times], return_inverse=True)
     pairs, pair_of_cell = np.unique(groups.group[rows] * len(values) + value_of_cell, return_inverse=True)
-    texts = [_value_text(value) for value in values]
+    texts = [_format_value(value) for value in values]
     is_kept = not (node.is_without and name in (*node.labels, NAME))
-    counted = Groups.of(
-        labels_of({**dict(groups.labels[pair // len(values)]), name: texts[pair % len(values)] if is_kept else ""})
+    counted = LabelGroups.from_labels(
+        to_labels({**dict(groups.labels[pair // len(values)]), name: texts[pair % len(values)] if is_kept else ""})
         for pair in pairs.tolist()
     )
     counts = np.zeros((len(counted.labels), vectors.values.shape[1]))
@@ -157,7 +168,7 @@ def _count_values(context: Context, node: Aggregation, vectors: Vectors, name: s
     return Vectors(counted.labels, counts, counts > 0)
 
 
-def _value_text(value: float) -> str:
+def _format_value(value: float) -> str:
     """Format *value* like Go's ``strconv.FormatFloat(value, 'f', -1, 64)``."""
     text = np.format_float_positional(value, trim="-")
     return {"inf": "+Inf", "-inf": "-Inf", "nan": "NaN"}.get(text, text)

@@ -4,7 +4,7 @@ import numpy as np
 
 from gxsim.monitoring.promql.series import Floats
 
-SHRINK = 2.0**-64  # Scaling by this factor is exact, and keeps any sum of finite values from overflowing.
+OVERFLOW_SCALE = 2.0**-64  # Scaling by this factor is exact, and keeps any sum of finite values from overflowing.
 
 
 def rounding_error(left: Floats, right: Floats, total: Floats) -> Floats:
@@ -16,7 +16,7 @@ def rounding_error(left: Floats, right: Floats, total: Floats) -> Floats:
     return (left - (total - part)) + (right - part)
 
 
-def corrected(total: Floats, error: Floats) -> Floats:
+def compensate(total: Floats, error: Floats) -> Floats:
     """Add the accumulated rounding *error* to *total* wherever it is finite."""
     return np.where(np.isfinite(error), total + error, total)
 
@@ -32,9 +32,9 @@ def quantile(phi: Floats, values: Floats, count: Floats) -> Floats:
     below = np.floor(rank)
     above = np.minimum(below + 1, np.maximum(count - 1, 0))
     low, high = (np.take_along_axis(ordered, index.astype(int)[None], 0)[0] for index in (below, above))
-    return outside_quantiles(phi, low * (1 - (rank - below)) + high * (rank - below))
+    return mask_invalid_quantiles(phi, low * (1 - (rank - below)) + high * (rank - below))
 
 
-def outside_quantiles(phi: Floats, values: Floats) -> Floats:
+def mask_invalid_quantiles(phi: Floats, values: Floats) -> Floats:
     """Replace *values* with -Inf, +Inf or NaN where *phi* is below 0, above 1 or NaN, as Prometheus does."""
     return np.select([phi < 0, phi > 1, np.isnan(phi)], [-np.inf, np.inf, np.nan], values)

@@ -8,19 +8,19 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.model.prometheus.labels import Labels
-from gxsim.monitoring.promql.arithmetic import outside_quantiles
-from gxsim.monitoring.promql.grouping import Context, Groups, without
+from gxsim.monitoring.promql.arithmetic import mask_invalid_quantiles
+from gxsim.monitoring.promql.grouping import EvalContext, LabelGroups, drop_labels
 from gxsim.monitoring.promql.series import Bools, Floats, Ints, Vectors
 
 _SMALL_DELTA = 1e-12  # smallDeltaTolerance: a smaller relative difference between buckets is a rounding error.
 
 
-class _Histograms(NamedTuple):
+class _BucketIndex(NamedTuple):
     """The *rows* of a vector that are buckets, sorted by their upper *bounds* and grouped by histogram."""
 
     rows: Ints
     bounds: Floats
-    groups: Groups
+    groups: LabelGroups
 
 
 class Buckets(NamedTuple):
@@ -35,37 +35,39 @@ class Buckets(NamedTuple):
     size: Ints
 
 
-def of_histograms(context: Context, vectors: Vectors, function: Callable[[Buckets], Floats]) -> Vectors:
+def map_histograms(context: EvalContext, vectors: Vectors, function: Callable[[Buckets], Floats]) -> Vectors:
     """Apply *function* to each histogram in *vectors*.
 
     *function* returns values of shape (histograms, times). The result is NaN for a histogram that is empty or has no
     ``+Inf`` bucket.
     """
-    all_rows, bounds, groups = context.derived(_histograms, vectors.labels)
+    all_rows, bounds, groups = context.cached(_index_buckets, vectors.labels)
     values = np.empty((len(groups.labels), vectors.values.shape[1]))
     for group_indices, members in groups.blocks:
         rows = all_rows[members]
-        buckets = _buckets(bounds[members], vectors.values[rows], vectors.present[rows])
+        buckets = _coalesce_buckets(bounds[members], vectors.values[rows], vectors.present[rows])
         values[group_indices] = np.where(
             (buckets.bounds[-1] == np.inf) & (buckets.counts[-1] != 0), function(buckets), np.nan
         )
     return context.without_name(groups.labels, values, groups.any(vectors.present[all_rows]))
 
 
-def _histograms(all_labels: list[Labels]) -> _Histograms:
-    bounds = np.array([_bound(dict(labels).get("le", "")) for labels in all_labels])
+def _index_buckets(all_labels: list[Labels]) -> _BucketIndex:
+    bounds = np.array([_parse_bound(dict(labels).get("le", "")) for labels in all_labels])
     rows = np.argsort(bounds, kind="stable")[: np.count_nonzero(~np.isnan(bounds))]
-    return _Histograms(rows, bounds[rows], Groups.of(without(all_labels[row], ("le",)) for row in rows.tolist()))
+    return _BucketIndex(
+        rows, bounds[rows], LabelGroups.from_labels(drop_labels(all_labels[row], ("le",)) for row in rows.tolist())
+    )
 
 
-def _bound(text: str) -> float:
+def _parse_bound(text: str) -> float:
     try:
         return float(text)
     except ValueError:
         return math.nan
 
 
-def _buckets(bounds: Floats, counts: Floats, present: Bools) -> Buckets:
+def _coalesce_buckets(bounds: Floats, counts: Floats, present: Bools) -> Buckets:
     """Collect the buckets that are *present*, adding up those with equal bounds, such as ``1`` and ``1.0``.
 
     *bounds* has shape (buckets, histograms). *counts* and *present* are modified in place.
@@ -83,15 +85,15 @@ def _buckets(bounds: Floats, counts: Floats, present: Bools) -> Buckets:
     return Buckets(np.take_along_axis(bounds, order, 0), np.take_along_axis(counts, order, 0), size)
 
 
-def _pick(values: Floats, bucket: Ints) -> Floats:
+def _take_bucket(values: Floats, bucket: Ints) -> Floats:
     """Take one *bucket* per histogram and time from *values*. A negative index takes the first."""
     return np.take_along_axis(values, np.maximum(bucket, 0)[None], 0)[0]
 
 
-def bucket_quantiles(context: Context, phi: Floats, vectors: Vectors) -> Vectors:
+def histogram_quantile(context: EvalContext, phi: Floats, vectors: Vectors) -> Vectors:
     """Evaluate ``histogram_quantile`` for *phi*, with shape (times,). Interpolate linearly within a bucket."""
-    result = of_histograms(context, vectors, lambda buckets: _quantile(buckets, phi, context.version))
-    return result._replace(values=outside_quantiles(phi, result.values))
+    result = map_histograms(context, vectors, lambda buckets: _quantile(buckets, phi, context.version))
+    return result._replace(values=mask_invalid_quantiles(phi, result.values))
 
 
 def _quantile(buckets: Buckets, phi: Floats, version: int) -> Floats:
@@ -101,14 +103,14 @@ def _quantile(buckets: Buckets, phi: Floats, version: int) -> Floats:
         np.copyto(count, below, where=count - below < tolerance * (np.abs(count) + np.abs(below)))
     rank = phi * counts[-1]
     bucket = np.minimum((~(counts >= rank)).sum(axis=0), size - 1)
-    upper, lower = _pick(bounds, bucket), np.where(bucket > 0, _pick(bounds, bucket - 1), 0)
-    below = np.where(bucket > 0, _pick(counts, bucket - 1), 0)
-    inside = lower + (upper - lower) * ((rank - below) / (_pick(counts, bucket) - below))
+    upper, lower = _take_bucket(bounds, bucket), np.where(bucket > 0, _take_bucket(bounds, bucket - 1), 0)
+    below = np.where(bucket > 0, _take_bucket(counts, bucket - 1), 0)
+    inside = lower + (upper - lower) * ((rank - below) / (_take_bucket(counts, bucket) - below))
     cases = [(size < 2) | (counts[-1] == 0), bucket == size - 1, (bucket == 0) & (upper <= 0)]
     return np.select(cases, [np.nan, lower, upper], inside)
 
 
-def bucket_fractions(context: Context, lower: Floats, upper: Floats, vectors: Vectors) -> Vectors:
+def histogram_fraction(context: EvalContext, lower: Floats, upper: Floats, vectors: Vectors) -> Vectors:
     """Evaluate ``histogram_fraction``, the fraction of observations between *lower* and *upper*, each of shape
     (times,).
     """
@@ -117,16 +119,16 @@ def bucket_fractions(context: Context, lower: Floats, upper: Floats, vectors: Ve
         share = np.where(lower >= upper, 0, (_rank(buckets, upper) - _rank(buckets, lower)) / buckets.counts[-1])
         return np.where(np.isnan(lower) | np.isnan(upper), np.nan, share)
 
-    return of_histograms(context, vectors, fraction)
+    return map_histograms(context, vectors, fraction)
 
 
 def _rank(buckets: Buckets, value: Floats) -> Floats:
     """Estimate the number of observations below *value*, with shape (histograms, times)."""
     bounds, counts, size = buckets
     bucket = np.minimum((bounds <= value).sum(axis=0), size - 1)
-    upper, count = _pick(bounds, bucket), _pick(counts, bucket)
-    lower = np.where(bucket > 0, _pick(bounds, bucket - 1), np.where(upper > 0, 0, -np.inf))
-    below = np.where(bucket > 0, _pick(counts, bucket - 1), 0)
+    upper, count = _take_bucket(bounds, bucket), _take_bucket(counts, bucket)
+    lower = np.where(bucket > 0, _take_bucket(bounds, bucket - 1), np.where(upper > 0, 0, -np.inf))
+    below = np.where(bucket > 0, _take_bucket(counts, bucket - 1), 0)
     inside = below + (count - below) * (value - lower) / (upper - lower)
     rank = np.select([value <= lower, (value == np.inf) | (lower == -np.inf)], [below, count], inside)
     return np.minimum(rank, counts[-1])

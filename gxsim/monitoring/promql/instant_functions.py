@@ -10,19 +10,25 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.monitoring.promql.grouping import Context, Groups, in_order, scalar
-from gxsim.monitoring.promql.histograms import bucket_fractions, bucket_quantiles
-from gxsim.monitoring.promql.label_functions import check_label_name, joined, order_by_labels, replaced, with_label
+from gxsim.monitoring.promql.grouping import EvalContext, LabelGroups, scalar, take_rows
+from gxsim.monitoring.promql.histograms import histogram_fraction, histogram_quantile
+from gxsim.monitoring.promql.label_functions import (
+    check_label_name,
+    label_join,
+    label_replace,
+    order_by_labels,
+    with_label,
+)
 from gxsim.monitoring.promql.series import Floats, Vectors
 
 
-def _date(seconds: Floats, unit: str) -> Any:
+def _truncate_date(seconds: Floats, unit: str) -> Any:
     """Truncate Unix timestamps in *seconds* to the UTC day (D), month (M) or year (Y)."""
     return seconds.astype(np.int64).astype("datetime64[s]").astype(f"datetime64[{unit}]")
 
 
 def _days_in_month(seconds: Floats) -> Any:
-    month = _date(seconds, "M")
+    month = _truncate_date(seconds, "M")
     return (month + 1).astype("datetime64[D]") - month
 
 
@@ -30,11 +36,11 @@ DATE_FUNCTIONS: dict[str, Callable[[Floats], Any]] = {
     "minute": lambda seconds: np.trunc(seconds) // 60 % 60,
     "hour": lambda seconds: np.trunc(seconds) // 3600 % 24,
     "day_of_week": lambda seconds: (np.trunc(seconds) // 86_400 + 4) % 7,  # 1970 began on a Thursday
-    "day_of_month": lambda seconds: _date(seconds, "D") - _date(seconds, "M") + 1,
-    "day_of_year": lambda seconds: _date(seconds, "D") - _date(seconds, "Y") + 1,
+    "day_of_month": lambda seconds: _truncate_date(seconds, "D") - _truncate_date(seconds, "M") + 1,
+    "day_of_year": lambda seconds: _truncate_date(seconds, "D") - _truncate_date(seconds, "Y") + 1,
     "days_in_month": _days_in_month,
-    "month": lambda seconds: _date(seconds, "M") - _date(seconds, "Y") + 1,
-    "year": lambda seconds: _date(seconds, "Y").astype(np.int64) + 1970,
+    "month": lambda seconds: _truncate_date(seconds, "M") - _truncate_date(seconds, "Y") + 1,
+    "year": lambda seconds: _truncate_date(seconds, "Y").astype(np.int64) + 1970,
 }
 
 
@@ -43,7 +49,7 @@ def _round(values: Floats, nearest: Floats | float = 1.0) -> Floats:
     return np.floor(values * inverse + 0.5) / inverse
 
 
-_OF_VALUES: dict[str, Callable[..., Any]] = {
+_ELEMENTWISE_FUNCTIONS: dict[str, Callable[..., Any]] = {
     **{name: getattr(np, name) for name in "abs ceil floor exp sqrt log2 log10 sin cos tan sinh cosh tanh".split()},
     **{f"a{name}": getattr(np, f"arc{name}") for name in "sin cos tan sinh cosh tanh".split()},
     **DATE_FUNCTIONS,
@@ -57,63 +63,63 @@ _OF_VALUES: dict[str, Callable[..., Any]] = {
 }
 
 
-def _of_values(function: Callable[..., Any], context: Context, vectors: Vectors, *scalars: Floats) -> Vectors:
+def _apply_elementwise(
+    function: Callable[..., Any], context: EvalContext, vectors: Vectors, *scalars: Floats
+) -> Vectors:
     """Apply *function* to every sample value and drop the metric name."""
     values = function(vectors.values, *scalars).astype(float, copy=False)
     return context.without_name(vectors.labels, values, vectors.present)
 
 
-def _clamp(context: Context, vectors: Vectors, lower: Floats, upper: Floats) -> Vectors:
+def _clamp(context: EvalContext, vectors: Vectors, lower: Floats, upper: Floats) -> Vectors:
     values = np.maximum(lower, np.minimum(upper, vectors.values))
     return context.without_name(vectors.labels, values, vectors.present & ~(upper < lower))
 
 
-def _scalar(context: Context, vectors: Vectors) -> Vectors:
+def _scalar(context: EvalContext, vectors: Vectors) -> Vectors:
     return scalar(np.where(vectors.present.sum(axis=0) == 1, vectors.values.sum(axis=0, where=vectors.present), np.nan))
 
 
-def _sort(sign: int, context: Context, vectors: Vectors) -> Vectors:
+def _sort(sign: int, context: EvalContext, vectors: Vectors) -> Vectors:
     """Sort rows by value, ascending if *sign* is 1 and descending if it is -1.
 
     Do nothing unless the query is ordered.
     """
-    return in_order(vectors, np.argsort(sign * vectors.values[:, 0], kind="stable")) if context.is_ordered else vectors
+    return take_rows(vectors, np.argsort(sign * vectors.values[:, 0], kind="stable")) if context.is_ordered else vectors
 
 
-def _sort_by_label(sign: int, context: Context, vectors: Vectors, *names: str) -> Vectors:
-    return in_order(vectors, np.array(order_by_labels(vectors.labels, list(names))[::sign], np.int64))
+def _sort_by_label(sign: int, context: EvalContext, vectors: Vectors, *names: str) -> Vectors:
+    return take_rows(vectors, np.array(order_by_labels(vectors.labels, list(names))[::sign], np.int64))
 
 
-def _relabeled(function: Callable[..., Groups], context: Context, vectors: Vectors, *arguments: str) -> Vectors:
+def _relabel(function: Callable[..., LabelGroups], context: EvalContext, vectors: Vectors, *arguments: str) -> Vectors:
     """Rewrite the labels of *vectors* with *function*, which is ``label_replace`` or ``label_join``."""
-    return context.derived(function, vectors.labels, context.version, *arguments).merged(
-        vectors.values, vectors.present
-    )
+    return context.cached(function, vectors.labels, context.version, *arguments).merge(vectors.values, vectors.present)
 
 
-def _histogram_quantiles(context: Context, vectors: Vectors, name: str, *phis: Floats) -> Vectors:
+def _histogram_quantiles(context: EvalContext, vectors: Vectors, name: str, *phis: Floats) -> Vectors:
     """Evaluate ``histogram_quantile`` for each of *phis* and write the quantile to the label *name*."""
     check_label_name(name, context.version)
     labels, values, present = [], [], []
     for phi in phis:
-        result = bucket_quantiles(context, phi, vectors)
+        result = histogram_quantile(context, phi, vectors)
         texts = np.array([repr(value).replace("nan", "NaN") for value in phi.tolist()])
         for text in dict.fromkeys(texts.tolist()):
             labels += [with_label(series_labels, name, text) for series_labels in result.labels]
             values.append(result.values)
             present.append(result.present & (texts == text))
-    return Groups.of(labels).merged(np.vstack(values), np.vstack(present))
+    return LabelGroups.from_labels(labels).merge(np.vstack(values), np.vstack(present))
 
 
-def _of_native_histograms(context: Context, vectors: Vectors) -> Vectors:
+def _native_histogram_function(context: EvalContext, vectors: Vectors) -> Vectors:
     """Return an empty vector. These functions skip float samples, and selectors reject native histograms."""
-    return in_order(vectors, np.zeros(0, np.int64))
+    return take_rows(vectors, np.zeros(0, np.int64))
 
 
-OF_FLOATS = (*_OF_VALUES, "clamp", "scalar")  # These drop native histograms.
+FLOAT_ONLY_FUNCTIONS = (*_ELEMENTWISE_FUNCTIONS, "clamp", "scalar")  # These drop native histograms.
 INSTANT_FUNCTIONS: dict[str, Callable[..., Vectors]] = {
-    **{name: partial(_of_values, function) for name, function in _OF_VALUES.items()},
-    **{f"histogram_{name}": _of_native_histograms for name in ("avg", "count", "sum", "stddev", "stdvar")},
+    **{name: partial(_apply_elementwise, function) for name, function in _ELEMENTWISE_FUNCTIONS.items()},
+    **{f"histogram_{name}": _native_histogram_function for name in ("avg", "count", "sum", "stddev", "stdvar")},
     "clamp": _clamp,
     "scalar": _scalar,
     "vector": lambda context, values: scalar(values)._replace(is_scalar=False),
@@ -123,9 +129,9 @@ INSTANT_FUNCTIONS: dict[str, Callable[..., Vectors]] = {
     "sort_desc": partial(_sort, -1),
     "sort_by_label": partial(_sort_by_label, 1),
     "sort_by_label_desc": partial(_sort_by_label, -1),
-    "label_replace": partial(_relabeled, replaced),
-    "label_join": partial(_relabeled, joined),
-    "histogram_quantile": bucket_quantiles,
+    "label_replace": partial(_relabel, label_replace),
+    "label_join": partial(_relabel, label_join),
+    "histogram_quantile": histogram_quantile,
     "histogram_quantiles": _histogram_quantiles,
-    "histogram_fraction": bucket_fractions,
+    "histogram_fraction": histogram_fraction,
 }

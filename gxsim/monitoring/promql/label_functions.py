@@ -2,10 +2,10 @@
 
 import re
 
-from gxsim.model.prometheus.labels import NAME, Labels, labels_of, pattern_of
-from gxsim.monitoring.promql.grouping import NAME_GOES, Groups
+from gxsim.model.prometheus.labels import NAME, Labels, pattern_of, to_labels
+from gxsim.monitoring.promql.grouping import DROP_NAME_MARKER, LabelGroups
 from gxsim.monitoring.promql.series import QueryError
-from gxsim.monitoring.promql.syntax import Expression, Range, Selector
+from gxsim.monitoring.promql.syntax import Expression, RangeSelector, VectorSelector
 from gxsim.util.re2 import expanded
 
 
@@ -17,10 +17,10 @@ def check_label_name(name: str, version: int) -> None:
 
 def with_label(labels: Labels, name: str, value: str) -> Labels:
     """Set the label *name* to *value*. Setting the metric name cancels its delayed removal."""
-    return labels_of({**dict(labels), name: value, **({NAME_GOES[0]: ""} if name == NAME else {})})
+    return to_labels({**dict(labels), name: value, **({DROP_NAME_MARKER[0]: ""} if name == NAME else {})})
 
 
-def replaced(all_labels: list[Labels], version: int, *arguments: str) -> Groups:
+def label_replace(all_labels: list[Labels], version: int, *arguments: str) -> LabelGroups:
     """Apply ``label_replace`` with its four string *arguments* to each label set, and group equal results."""
     target, replacement, source, expression = arguments
     check_label_name(target, version)
@@ -29,17 +29,17 @@ def replaced(all_labels: list[Labels], version: int, *arguments: str) -> Groups:
     except re.error as error:
         raise QueryError(f"invalid regular expression in label_replace(): {expression}: {error.msg}") from None
     matches = ((labels, pattern.fullmatch(dict(labels).get(source, ""))) for labels in all_labels)
-    return Groups.of(
+    return LabelGroups.from_labels(
         with_label(labels, target, expanded(replacement, match)) if match else labels for labels, match in matches
     )
 
 
-def joined(all_labels: list[Labels], version: int, *arguments: str) -> Groups:
+def label_join(all_labels: list[Labels], version: int, *arguments: str) -> LabelGroups:
     """Apply ``label_join`` with its string *arguments* to each label set, and group equal results."""
     target, separator, *sources = arguments
     for name in (target, *sources):
         check_label_name(name, version)
-    return Groups.of(
+    return LabelGroups.from_labels(
         with_label(labels, target, separator.join(dict(labels).get(source, "") for source in sources))
         for labels in all_labels
     )
@@ -47,14 +47,14 @@ def joined(all_labels: list[Labels], version: int, *arguments: str) -> Groups:
 
 def absent_labels(argument: Expression) -> Labels:
     """Return the labels of ``absent(argument)``: those that its selector matches only once, with ``=``."""
-    selector = argument.selector if isinstance(argument, Range) else argument
+    selector = argument.selector if isinstance(argument, RangeSelector) else argument
     labels: dict[str, str] = {}
-    for name, operator, value in selector.matchers if isinstance(selector, Selector) else ():
+    for name, operator, value in selector.matchers if isinstance(selector, VectorSelector) else ():
         if operator == "=":
             labels[name] = "" if name in labels else value
         elif name in labels:
             labels[name] = ""
-    return labels_of({**labels, NAME: ""})
+    return to_labels({**labels, NAME: ""})
 
 
 def order_by_labels(all_labels: list[Labels], names: list[str]) -> list[int]:

@@ -16,30 +16,30 @@ _NEVER_MS = -(2.0**60)
 _CHUNK_SAMPLES = 1 << 20  # The number of samples expanded per batch.
 
 
-class Position(NamedTuple):
+class SamplePosition(NamedTuple):
     """References to samples: sample *k* of the run with index *run*. Both arrays have the same shape."""
 
     run: Ints
     k: Floats
 
-    def at(self, index: Ints | Bools) -> "Position":
+    def at(self, index: Ints | Bools) -> "SamplePosition":
         """Return the positions that *index* selects."""
-        return Position(self.run[index], self.k[index])
+        return SamplePosition(self.run[index], self.k[index])
 
 
-class Summary(NamedTuple):
+class MergeableSummary(NamedTuple):
     """A mergeable summary of samples, such as their sum, stored as an array of shape (fields, n).
 
     *from_run* summarizes a number of samples from a position on, all within one run. *merge* combines two summaries in
     any order.
     """
 
-    of_run: Callable[["Runs", Position, Floats], Floats]
-    of_both: Callable[[Floats, Floats], Floats]
+    from_run: Callable[["RunTable", SamplePosition, Floats], Floats]
+    merge: Callable[[Floats, Floats], Floats]
 
 
 @dataclass(frozen=True, eq=False)
-class Runs:
+class RunTable:
     """The columns of several Series, each of shape (runs,), sorted by series and time.
 
     An empty sentinel run precedes each series and follows the last one, so every time has a run at or before it.
@@ -52,10 +52,10 @@ class Runs:
     value: Floats
     increment: Floats
     is_stale: Bools
-    _trees: dict[Summary, list[Floats]] = field(default_factory=dict)
+    _trees: dict[MergeableSummary, list[Floats]] = field(default_factory=dict)
 
     @classmethod
-    def of_columns(cls, series_count: int, series: Ints, columns: Sequence[Floats | Ints | Bools]) -> "Runs":
+    def from_columns(cls, series_count: int, series: Ints, columns: Sequence[Floats | Ints | Bools]) -> "RunTable":
         """Build the table from each run's *series* index and its *columns*, in field order from ``start_ms`` on."""
         rows = np.arange(len(series)) + series + 1
         table = np.zeros((6, len(series) + series_count + 1))
@@ -68,16 +68,16 @@ class Runs:
         return cls(np.cumsum(count == 0) - 1, start_ms, step_ms, count, value, increment, is_stale > 0)
 
     @classmethod
-    def of_series(cls, all_series: Sequence[Series]) -> "Runs":
+    def from_series(cls, all_series: Sequence[Series]) -> "RunTable":
         """Build the table from a list of series."""
         series = np.repeat(np.arange(len(all_series)), [len(entry.count) for entry in all_series])
         names = ("start_ms", "step_ms", "count", "value", "increment", "is_stale")
         columns = [np.concatenate([getattr(entry, name) for entry in all_series] or [[]]) for name in names]
         has_samples = columns[2] > 0
-        return cls.of_columns(len(all_series), series[has_samples], [column[has_samples] for column in columns])
+        return cls.from_columns(len(all_series), series[has_samples], [column[has_samples] for column in columns])
 
     @classmethod
-    def of_grid(cls, times_ms: Ints, step_ms: int, values: Floats, present: Bools) -> "Runs":
+    def from_grid(cls, times_ms: Ints, step_ms: int, values: Floats, present: Bools) -> "RunTable":
         """Build the table from *values* of shape (series, times). Equal values *step_ms* apart become one run."""
         continues = np.zeros(present.shape, bool)
         continues[:, 1:] = present[:, 1:] & present[:, :-1] & (values[:, 1:] == values[:, :-1])
@@ -86,20 +86,20 @@ class Runs:
         _, last = np.nonzero(present & ~np.roll(continues, -1, axis=1))
         zeros = np.zeros(len(first))
         columns = (times_ms[first], zeros + step_ms, last - first + 1, values[series, first], zeros, zeros)
-        return cls.of_columns(len(values), series, columns)
+        return cls.from_columns(len(values), series, columns)
 
     @property
     def series_count(self) -> int:
         return int(self.series[-1])
 
     @cached_property
-    def without_stale(self) -> "Runs":
+    def without_stale(self) -> "RunTable":
         """The table without staleness markers, which range vectors exclude."""
         if not self.is_stale.any():
             return self
         keep = (self.count > 0) & ~self.is_stale
         columns = (self.start_ms, self.step_ms, self.count, self.value, self.increment, self.is_stale)
-        return Runs.of_columns(self.series_count, self.series[keep], [column[keep] for column in columns])
+        return RunTable.from_columns(self.series_count, self.series[keep], [column[keep] for column in columns])
 
     @cached_property
     def samples_before(self) -> Floats:
@@ -117,7 +117,7 @@ class Runs:
         return np.roll(self.value + self.last_k * self.increment, 1)
 
     @cached_property
-    def _keys(self) -> tuple[Ints, Floats]:
+    def _search_keys(self) -> tuple[Ints, Floats]:
         """A sorted search key per run (its series, then the rank of its start), and the distinct start times."""
         starts_ms, rank = np.unique(self.start_ms, return_inverse=True)
         return self.series * len(starts_ms) + rank, starts_ms
@@ -130,11 +130,11 @@ class Runs:
         if len(self.series) < 4 * shape[0] * shape[1]:
             first_cell = self.series * shape[1] + np.searchsorted(times_ms, self.start_ms)
             return np.repeat(np.arange(len(first_cell) - 1), np.diff(first_cell)).reshape(shape)
-        keys, starts_ms = self._keys
+        keys, starts_ms = self._search_keys
         rank = np.searchsorted(starts_ms, times_ms, "right") - 1
         return np.searchsorted(keys, np.arange(shape[0])[:, None] * len(starts_ms) + rank, "right") - 1
 
-    def sample_at(self, times_ms: Floats) -> Position:
+    def sample_at(self, times_ms: Floats) -> SamplePosition:
         """Return the last sample at or before each time, with shape (series, times).
 
         ``k`` is -1 where there is none.
@@ -142,7 +142,7 @@ class Runs:
         run = self.run_at(times_ms)
         k = times_ms - self.start_ms[run]
         k /= self.step_ms[run]
-        return Position(run, np.minimum(np.floor(k, out=k), self.last_k[run], out=k))
+        return SamplePosition(run, np.minimum(np.floor(k, out=k), self.last_k[run], out=k))
 
     def latest(self, times_ms: Floats, lookback_ms: int) -> tuple[Floats, Bools]:
         """Return the latest value at each time, and whether it is younger than *lookback_ms* and not stale.
@@ -160,89 +160,91 @@ class Runs:
         run = self.run_at(times_ms)
         return self.value[run], times_ms < ends_ms[run]
 
-    def values(self, sample: Position) -> Floats:
+    def values(self, sample: SamplePosition) -> Floats:
         return self.value[sample.run] + sample.k * self.increment[sample.run]
 
-    def times_ms(self, sample: Position) -> Floats:
+    def times_ms(self, sample: SamplePosition) -> Floats:
         return self.start_ms[sample.run] + sample.k * self.step_ms[sample.run]
 
-    def following(self, sample: Position) -> Position:
+    def next_sample(self, sample: SamplePosition) -> SamplePosition:
         """Return the position after each *sample*."""
         is_last = sample.k == self.last_k[sample.run]
-        return Position(sample.run + is_last, (sample.k + 1) * ~is_last)
+        return SamplePosition(sample.run + is_last, (sample.k + 1) * ~is_last)
 
-    def preceding(self, sample: Position) -> Position:
+    def previous_sample(self, sample: SamplePosition) -> SamplePosition:
         """Return the position before each *sample*."""
         run = sample.run - (sample.k == 0)
-        return Position(run, np.where(sample.k == 0, self.last_k[run], sample.k - 1))
+        return SamplePosition(run, np.where(sample.k == 0, self.last_k[run], sample.k - 1))
 
-    def summary(self, summary: Summary, first: Position, last: Position) -> Floats:
+    def summarize(self, summary: MergeableSummary, first: SamplePosition, last: SamplePosition) -> Floats:
         """Summarize the samples from each *first* to its *last*, inclusive. The result has shape (fields, n).
 
         Whole runs in between come from a segment tree. Differences of prefix sums would lose small values next to large
         ones, and one NaN would corrupt all later ranges.
         """
         is_split = first.run < last.run
-        result = summary.of_run(self, first, np.where(is_split, self.last_k[first.run], last.k) - first.k + 1)
+        result = summary.from_run(self, first, np.where(is_split, self.last_k[first.run], last.k) - first.k + 1)
         cells = np.flatnonzero(is_split)
         low, high = first.run[cells] + 1, last.run[cells]
-        tail = summary.of_run(self, Position(high, np.zeros(len(cells))), last.k[cells] + 1)
-        result[:, cells] = summary.of_both(result[:, cells], tail)
+        tail = summary.from_run(self, SamplePosition(high, np.zeros(len(cells))), last.k[cells] + 1)
+        result[:, cells] = summary.merge(result[:, cells], tail)
         depth = 0
         while (is_open := low < high).any():
-            cells, low, high, level = cells[is_open], low[is_open], high[is_open], self._level(summary, depth)
+            cells, low, high, level = cells[is_open], low[is_open], high[is_open], self._tree_level(summary, depth)
             for is_odd, node in ((low % 2 == 1, low), (high % 2 == 1, high - 1)):
-                result[:, cells[is_odd]] = summary.of_both(result[:, cells[is_odd]], level[:, node[is_odd]])
+                result[:, cells[is_odd]] = summary.merge(result[:, cells[is_odd]], level[:, node[is_odd]])
             low, high, depth = (low + 1) // 2, high // 2, depth + 1
         return result
 
-    def _level(self, summary: Summary, depth: int) -> Floats:
+    def _tree_level(self, summary: MergeableSummary, depth: int) -> Floats:
         """Return the level of the segment tree whose nodes each summarize ``2 ** depth`` runs, with shape (fields,
         nodes).
         """
         levels = self._trees.setdefault(summary, [])
         if not levels:
-            starts = Position(np.arange(len(self.count)), np.zeros(len(self.count)))
-            levels.append(summary.of_run(self, starts, self.count))
+            starts = SamplePosition(np.arange(len(self.count)), np.zeros(len(self.count)))
+            levels.append(summary.from_run(self, starts, self.count))
         while len(levels) <= depth:
-            levels.append(summary.of_both(levels[-1][:, :-1:2], levels[-1][:, 1::2]))
+            levels.append(summary.merge(levels[-1][:, :-1:2], levels[-1][:, 1::2]))
         return levels[depth]
 
 
 @dataclass(frozen=True, eq=False)
-class Windows:
+class RangeWindows:
     """The ranges of all series at all evaluation times that hold enough samples.
 
     *present* marks them and has shape (series, times). *ends_ms* has shape (times,), and the other arrays have one
     entry per window.
     """
 
-    runs: Runs
+    runs: RunTable
     present: Bools
-    first: Position
-    last: Position
+    first: SamplePosition
+    last: SamplePosition
     count: Floats
     ends_ms: Floats
     range_ms: int
 
     @classmethod
-    def of(cls, runs: Runs, ends_ms: Floats, range_ms: int, *, is_left_open: bool, fewest: int) -> "Windows":
+    def from_runs(
+        cls, runs: RunTable, ends_ms: Floats, range_ms: int, *, is_left_open: bool, min_samples: int
+    ) -> "RangeWindows":
         """Select the ranges of length *range_ms* that end at *ends_ms* and hold at least *min_samples* samples."""
         before, last = runs.sample_at(ends_ms - range_ms - (not is_left_open)), runs.sample_at(ends_ms)
         count = runs.samples_before[last.run] - runs.samples_before[before.run] + last.k - before.k
-        present = count >= fewest
-        first = runs.following(before.at(present))
+        present = count >= min_samples
+        first = runs.next_sample(before.at(present))
         return cls(runs, present, first, last.at(present), count[present], ends_ms, range_ms)
 
-    def of_times(self, values: Floats) -> Floats:
+    def per_window(self, values: Floats) -> Floats:
         """Map *values*, with one entry per evaluation time, to one entry per window."""
         return np.broadcast_to(values, self.present.shape)[self.present]
 
-    def summary(self, summary: Summary) -> Floats:
+    def summarize(self, summary: MergeableSummary) -> Floats:
         """Summarize each window. The result has shape (fields, windows)."""
-        return self.runs.summary(summary, self.first, self.last)
+        return self.runs.summarize(summary, self.first, self.last)
 
-    def expanded(self, windows: Ints) -> Iterator[tuple[Ints, Position]]:
+    def iter_samples(self, windows: Ints) -> Iterator[tuple[Ints, SamplePosition]]:
         """Yield batches of *windows* that have equal sample counts, with their sample positions of shape (samples,
         windows).
 
@@ -256,4 +258,4 @@ class Windows:
             for chunk in np.split(same_count, range(size, len(same_count), size)):
                 index = (before[self.first.run[chunk]] + self.first.k[chunk])[:, None] + np.arange(count)
                 run = np.searchsorted(before, index, "right") - 1
-                yield chunk, Position(run.T, (index - before[run]).T)
+                yield chunk, SamplePosition(run.T, (index - before[run]).T)

@@ -7,34 +7,36 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.model.prometheus.labels import Labels, Matcher
-from gxsim.monitoring.promql.runs import Runs
+from gxsim.monitoring.promql.runs import RunTable
 from gxsim.monitoring.promql.series import NotSupported, Series
-from gxsim.monitoring.promql.store import Store
+from gxsim.monitoring.promql.store import SeriesStore
 
 
-class Histograms(Enum):
+class HistogramHandling(Enum):
     """How an operation treats native histograms in its operand. gxsim does not store their values."""
 
     DROP = auto()
     COUNT = auto()
-    REFUSE = auto()
+    REJECT = auto()
 
 
-class Selection(NamedTuple):
+class SelectedSeries(NamedTuple):
     """The distinct *labels* of the selected series, and their *runs*."""
 
     labels: list[Labels]
-    runs: Runs
+    runs: RunTable
 
 
-class Selections:
+class SelectorCache:
     """A cache of what selectors match in *store*, using the regular expression rules of Prometheus *version*."""
 
-    def __init__(self, store: Store, version: int):
+    def __init__(self, store: SeriesStore, version: int):
         self._store, self._version = store, version
-        self._selections: dict[tuple[tuple[Matcher, ...], Histograms], tuple[list[Series], Selection]] = {}
+        self._selections: dict[tuple[tuple[Matcher, ...], HistogramHandling], tuple[list[Series], SelectedSeries]] = {}
 
-    def of(self, matchers: tuple[Matcher, ...], histograms: Histograms = Histograms.REFUSE) -> Selection:
+    def select(
+        self, matchers: tuple[Matcher, ...], histograms: HistogramHandling = HistogramHandling.REJECT
+    ) -> SelectedSeries:
         """Return the series that satisfy all *matchers*, in store order.
 
         Raise NotSupported for rejected native histograms.
@@ -45,23 +47,23 @@ class Selections:
             for series in self._store.select(matchers, dot_matches_newline=self._version > 2):
                 part = self._as_floats(series, histograms) if series.is_histogram else series
                 by_labels.setdefault(series.labels, []).append(part)
-            runs = Runs.of_series([_united(parts) for parts in by_labels.values()])
-            self._selections[key] = candidates, Selection(list(by_labels), runs)
+            runs = RunTable.from_series([_merge_series(parts) for parts in by_labels.values()])
+            self._selections[key] = candidates, SelectedSeries(list(by_labels), runs)
         return self._selections[key][1]
 
-    def _as_floats(self, series: Series, histograms: Histograms) -> Series:
+    def _as_floats(self, series: Series, histograms: HistogramHandling) -> Series:
         """Return the float series that stands in for a native histogram *series*, or raise NotSupported.
 
         Only Prometheus 3 drops histograms. A dropped sample hides the preceding float, like a staleness marker.
         """
-        if histograms is Histograms.COUNT:
+        if histograms is HistogramHandling.COUNT:
             return series
-        if histograms is Histograms.DROP and self._version > 2:
-            return Series.of_samples(series.labels, *series.samples()[:2], is_stale=True)
+        if histograms is HistogramHandling.DROP and self._version > 2:
+            return Series.from_samples(series.labels, *series.samples()[:2], is_stale=True)
         raise NotSupported("gxsim does not evaluate native histograms")
 
 
-def _united(parts: Sequence[Series]) -> Series:
+def _merge_series(parts: Sequence[Series]) -> Series:
     """Merge series with equal labels. If two samples share a timestamp, the first wins, as in Prometheus."""
     if len(parts) == 1:
         return parts[0]
@@ -73,4 +75,4 @@ def _united(parts: Sequence[Series]) -> Series:
         return series
     times_ms, values, is_stale = map(np.concatenate, zip(*(part.samples() for part in parts), strict=True))
     times_ms, first = np.unique(times_ms, return_index=True)
-    return Series.of_samples(series.labels, times_ms, values[first], is_stale[first])
+    return Series.from_samples(series.labels, times_ms, values[first], is_stale[first])

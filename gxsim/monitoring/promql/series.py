@@ -36,7 +36,7 @@ class Series:
     is_histogram: bool = False
 
     @classmethod
-    def of_samples(
+    def from_samples(
         cls, labels: Labels, times_ms: ArrayLike, values: ArrayLike, is_stale: ArrayLike = False
     ) -> "Series":
         """Build a series with one run per sample."""

@@ -7,7 +7,7 @@ from gxsim.model.prometheus.labels import NAME, Matcher
 from gxsim.monitoring.promql.series import Series
 
 
-class Store:
+class SeriesStore:
     """Series by metric name. *source* is called once for each of *names*, on first use; other series can be added."""
 
     def __init__(self, names: Collection[str] = (), source: Callable[[str], Iterable[Series]] = lambda name: ()):
@@ -20,7 +20,7 @@ class Store:
         """The sorted names of all metrics that may have series."""
         return sorted({*self._unread, *self._series, *self._recorded})
 
-    def named(self, name: str) -> Sequence[Series]:
+    def series_named(self, name: str) -> Sequence[Series]:
         """Return the ingested and recorded series of the metric *name*."""
         ingested = self.ingested(name)
         return [*ingested, *self._recorded[name]()] if name in self._recorded else ingested
@@ -49,7 +49,7 @@ class Store:
         exact = [matcher.value for matcher in matchers if matcher[:2] == (NAME, "=")]
         name_matchers = [matcher for matcher in matchers if matcher.name == NAME]
         names = [name for name in exact[:1] or self.names if all(matcher.matches(name) for matcher in name_matchers)]
-        return list(chain.from_iterable(map(self.named, names)))
+        return list(chain.from_iterable(map(self.series_named, names)))
 
     def select(self, matchers: Sequence[Matcher], *, dot_matches_newline: bool = True) -> list[Series]:
         """Return the series that satisfy all *matchers*. The metric name is the label ``__name__``."""

@@ -21,7 +21,7 @@ SET_OPERATORS = ("and", "or", "unless")
 _LEVELS = (("or",), ("and", "unless"), COMPARISONS, ("+", "-"), ("*", "/", "%", "atan2"), ("^",))
 _PRECEDENCE = {operator: level for level, operators in enumerate(_LEVELS) for operator in operators}
 _KEYWORDS = {*_PRECEDENCE, "inf", "nan", "bool", "on", "ignoring", "group_left", "group_right"}
-_MOST_NESTED = 200  # Evaluating a tree of this depth fits on Python's stack.
+_MAX_DEPTH = 200  # Evaluating a tree of this depth fits on Python's stack.
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,11 +41,11 @@ class String:
     value: str
 
     def __str__(self) -> str:
-        return _quoted(self.value)
+        return _quote(self.value)
 
 
 @dataclass(frozen=True, slots=True)
-class Selector:
+class VectorSelector:
     """An instant vector selector, such as ``up{job="cart"} offset 5m``. The metric name is one of the *matchers*."""
 
     matchers: tuple[Matcher, ...]
@@ -58,18 +58,18 @@ class Selector:
         return next((matcher.value for matcher in self.matchers if matcher[:2] == (NAME, "=")), "")
 
     def __str__(self) -> str:
-        return _matchers_text(self) + _modifiers_text(self)
+        return _format_matchers(self) + _format_modifiers(self)
 
 
 @dataclass(frozen=True, slots=True)
-class Range:
+class RangeSelector:
     """A range vector selector, such as ``up[5m]``. ``offset`` and ``@`` are stored in *selector*."""
 
-    selector: Selector
+    selector: VectorSelector
     range_ms: int
 
     def __str__(self) -> str:
-        return f"{_matchers_text(self.selector)}[{duration_text(self.range_ms)}]{_modifiers_text(self.selector)}"
+        return f"{_format_matchers(self.selector)}[{format_promql_duration(self.range_ms)}]{_format_modifiers(self.selector)}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,13 +84,15 @@ class Subquery:
 
     def __str__(self) -> str:
         inner = self.expression
-        is_plain = isinstance(inner, Call | Aggregation) or (isinstance(inner, Selector) and not _modifiers_text(inner))
-        step = duration_text(self.step_ms) if self.step_ms else ""
-        return f"{inner if is_plain else f'({inner})'}[{duration_text(self.range_ms)}:{step}]{_modifiers_text(self)}"
+        is_plain = isinstance(inner, FunctionCall | Aggregation) or (
+            isinstance(inner, VectorSelector) and not _format_modifiers(inner)
+        )
+        step = format_promql_duration(self.step_ms) if self.step_ms else ""
+        return f"{inner if is_plain else f'({inner})'}[{format_promql_duration(self.range_ms)}:{step}]{_format_modifiers(self)}"
 
 
 @dataclass(frozen=True, slots=True)
-class Call:
+class FunctionCall:
     """A function call, such as ``rate(requests_total[5m])``."""
 
     function: str
@@ -114,7 +116,7 @@ class Aggregation:
     is_without: bool = False
 
     def __str__(self) -> str:
-        clause = f" {'without' if self.is_without else 'by'} {_names_text(self.labels)} "
+        clause = f" {'without' if self.is_without else 'by'} {_format_label_names(self.labels)} "
         arguments = ", ".join(map(str, children(self)))
         return f"{self.operator}{clause if self.labels or self.is_without else ''}({arguments})"
 
@@ -137,14 +139,14 @@ class Binary:
 
     def __str__(self) -> str:
         level, is_power = _PRECEDENCE[self.operator], self.operator == "^"  # Only ^ is right-associative.
-        words = [_operand_text(self.left, level + is_power), self.operator]
+        words = [_format_operand(self.left, level + is_power), self.operator]
         if self.is_bool:
             words.append("bool")
         if self.labels or self.is_on or self.group:
-            words += ["on" if self.is_on else "ignoring", _names_text(self.labels)]
+            words += ["on" if self.is_on else "ignoring", _format_label_names(self.labels)]
         if self.group:
-            words += [f"group_{self.group}", _names_text(self.group_labels)]
-        return " ".join([*words, _operand_text(self.right, level + (not is_power))])
+            words += [f"group_{self.group}", _format_label_names(self.group_labels)]
+        return " ".join([*words, _format_operand(self.right, level + (not is_power))])
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,41 +156,43 @@ class Unary:
     expression: "Expression"
 
     def __str__(self) -> str:
-        return f"-{_operand_text(self.expression, len(_LEVELS))}"
+        return f"-{_format_operand(self.expression, len(_LEVELS))}"
 
 
-Expression = Number | String | Selector | Range | Subquery | Call | Aggregation | Binary | Unary
+Expression = Number | String | VectorSelector | RangeSelector | Subquery | FunctionCall | Aggregation | Binary | Unary
 
 
 def children(expression: Expression) -> tuple[Expression, ...]:
     """Return the direct subexpressions of *expression* from left to right."""
     match expression:
-        case Range():
+        case RangeSelector():
             return (expression.selector,)
         case Aggregation(parameter=parameter) if parameter is not None:
             return parameter, expression.expression
         case Subquery() | Aggregation() | Unary():
             return (expression.expression,)
-        case Call():
+        case FunctionCall():
             return expression.arguments
         case Binary():
             return expression.left, expression.right
     return ()
 
 
-def with_selectors(expression: Expression, change: Callable[[Selector], Selector]) -> Expression:
+def map_selectors(expression: Expression, change: Callable[[VectorSelector], VectorSelector]) -> Expression:
     """Return a copy of *expression* in which every selector is replaced by ``change(selector)``."""
-    inner = [with_selectors(child, change) for child in children(expression) if not isinstance(expression, Range)]
+    inner = [
+        map_selectors(child, change) for child in children(expression) if not isinstance(expression, RangeSelector)
+    ]
     match expression:
-        case Selector():
+        case VectorSelector():
             return change(expression)
-        case Range():
+        case RangeSelector():
             return replace(expression, selector=change(expression.selector))
         case Aggregation(parameter=parameter) if parameter is not None:
             return replace(expression, parameter=inner[0], expression=inner[1])
         case Subquery() | Aggregation() | Unary():
             return replace(expression, expression=inner[0])
-        case Call():
+        case FunctionCall():
             return replace(expression, arguments=tuple(inner))
         case Binary():
             return replace(expression, left=inner[0], right=inner[1])
@@ -202,12 +206,12 @@ def walk(expression: Expression) -> Iterator[Expression]:
         yield from walk(child)
 
 
-def selectors(expression: Expression) -> list[Selector]:
+def find_selectors(expression: Expression) -> list[VectorSelector]:
     """Return the selectors in *expression* from left to right, including those inside range selectors."""
-    return [node for node in walk(expression) if isinstance(node, Selector)]
+    return [node for node in walk(expression) if isinstance(node, VectorSelector)]
 
 
-def duration_text(duration_ms: int) -> str:
+def format_promql_duration(duration_ms: int) -> str:
     """Format a duration as PromQL does, such as ``1h30m``."""
     text, rest_ms = "", abs(duration_ms)
     for unit in ("d", "h", "m", "s", "ms"):
@@ -216,30 +220,30 @@ def duration_text(duration_ms: int) -> str:
     return ("-" if duration_ms < 0 else "") + (text or "0s")
 
 
-def _quoted(text: str) -> str:
+def _quote(text: str) -> str:
     return json.dumps(text, ensure_ascii=False)
 
 
-def _name_text(name: str) -> str:
-    return name if re.fullmatch(r"[a-zA-Z_]\w*", name, re.ASCII) else _quoted(name)
+def _format_label_name(name: str) -> str:
+    return name if re.fullmatch(r"[a-zA-Z_]\w*", name, re.ASCII) else _quote(name)
 
 
-def _names_text(names: tuple[str, ...]) -> str:
-    return f"({', '.join(map(_name_text, names))})"
+def _format_label_names(names: tuple[str, ...]) -> str:
+    return f"({', '.join(map(_format_label_name, names))})"
 
 
-def _matchers_text(selector: Selector) -> str:
+def _format_matchers(selector: VectorSelector) -> str:
     """Format the metric name and label matchers of *selector*, without its modifiers."""
     name = selector.name
     is_plain = re.fullmatch(r"[a-zA-Z_:][\w:]*", name, re.ASCII) and name.lower() not in _KEYWORDS
     others = [matcher for matcher in selector.matchers if matcher.name != NAME]
     if not is_plain or len(others) < len(selector.matchers) - 1:
         name, others = "", list(selector.matchers)
-    pairs = ", ".join(f"{_name_text(label)}{operator}{_quoted(value)}" for label, operator, value in others)
+    pairs = ", ".join(f"{_format_label_name(label)}{operator}{_quote(value)}" for label, operator, value in others)
     return f"{name}{{{pairs}}}" if pairs else name
 
 
-def _modifiers_text(node: Selector | Subquery) -> str:
+def _format_modifiers(node: VectorSelector | Subquery) -> str:
     """Format the ``@`` and ``offset`` modifiers of *node*, each with a leading space."""
     if node.at is None:
         at = ""
@@ -247,10 +251,10 @@ def _modifiers_text(node: Selector | Subquery) -> str:
         at = f" @ {node.at}()"
     else:
         at = f" @ {Number(node.at / 1000)}"
-    return at + (f" offset {duration_text(node.offset_ms)}" if node.offset_ms else "")
+    return at + (f" offset {format_promql_duration(node.offset_ms)}" if node.offset_ms else "")
 
 
-def _operand_text(operand: Expression, lowest_level: int) -> str:
+def _format_operand(operand: Expression, lowest_level: int) -> str:
     """Format *operand*, in parentheses if its precedence is below *lowest_level*. A minus sign binds like ``*``."""
     text = str(operand)
     if isinstance(operand, Binary):
@@ -288,9 +292,9 @@ parser.register_extra_functions(_OTHER_FUNCTIONS)
 @cache
 def parse(text: str) -> Expression:
     """Parse PromQL *text*. Raise QueryError if it is invalid, or NotSupported if gxsim lacks a feature that it uses."""
-    reader = _Reader()
+    reader = _ParserAdapter()
     try:
-        return reader.tree(parser.parse(_TOKEN.sub(reader.token, text)), 0)
+        return reader.convert(parser.parse(_TOKEN.sub(reader.rewrite_token, text)), 0)
     except (ValueError, OverflowError) as error:
         bare = re.sub(rf"#.*|{_STRING}", '""', text)
         for feature, pattern in _NEWER_SYNTAX.items():
@@ -299,7 +303,7 @@ def parse(text: str) -> Expression:
         raise QueryError(str(error)) from None
 
 
-def _unquoted(literal: str) -> str:
+def _unquote(literal: str) -> str:
     """Return the value of a string *literal* with Go escape sequences."""
 
     def unescape(escape: re.Match[bytes]) -> bytes:
@@ -311,11 +315,11 @@ def _unquoted(literal: str) -> str:
     return inner if literal[0] == "`" else _ESCAPE.sub(unescape, inner.encode()).decode(errors="replace")
 
 
-def _ms(duration: Any) -> int:
+def _to_ms(duration: Any) -> int:
     return round(duration.total_seconds() * 1000) if duration else 0
 
 
-class _Reader:
+class _ParserAdapter:
     """Prepares text for promql-parser and converts the tree that it returns.
 
     The library uses Rust's regular expressions, interprets escapes in raw strings, and rejects ``0s`` and times before
@@ -326,28 +330,28 @@ class _Reader:
         self._patterns: list[str] = []
         self._times_ms: list[int] = []
 
-    def token(self, token: re.Match[str]) -> str:
+    def rewrite_token(self, token: re.Match[str]) -> str:
         """Return the text that promql-parser reads in place of *token*."""
         if token["pattern"]:
-            self._patterns.append(pattern := _unquoted(token["pattern"]))
+            self._patterns.append(pattern := _unquote(token["pattern"]))
             try:
                 # The library rejects a selector that matches everything.
                 matches_empty = pattern_of(pattern).fullmatch("")
             except re.error as error:
-                raise QueryError(f"invalid regular expression {_quoted(pattern)}: {error.msg}") from None
+                raise QueryError(f"invalid regular expression {_quote(pattern)}: {error.msg}") from None
             return f'{token["operator"]}"{len(self._patterns) - 1}{"|" if matches_empty else ""}"'
         if token["at"]:
-            time_ms = self.tree(parser.parse(re.sub(r"(?<![\w.])0+[a-wyz]+$", "0", token["at"])), 0).value * 1000
+            time_ms = self.convert(parser.parse(re.sub(r"(?<![\w.])0+[a-wyz]+$", "0", token["at"])), 0).value * 1000
             if abs(time_ms) >= 2**53:
                 raise QueryError(f"timestamp out of bounds for @ modifier: {token['at']}")
             self._times_ms.append(math.floor(time_ms + 0.5))
             return f"@ {len(self._times_ms) - 1}"
-        return _quoted(_unquoted(token["string"])) if token["string"] else token["zero"] or ""
+        return _quote(_unquote(token["string"])) if token["string"] else token["zero"] or ""
 
-    def tree(self, node: Any, depth: int) -> Any:
+    def convert(self, node: Any, depth: int) -> Any:
         """Convert a promql-parser *node* at nesting *depth* to an Expression."""
-        if depth > _MOST_NESTED:
-            raise NotSupported(f"gxsim does not evaluate expressions that are nested more than {_MOST_NESTED} deep")
+        if depth > _MAX_DEPTH:
+            raise NotSupported(f"gxsim does not evaluate expressions that are nested more than {_MAX_DEPTH} deep")
         depth += 1
         match node:
             case parser.NumberLiteral():
@@ -355,29 +359,37 @@ class _Reader:
             case parser.StringLiteral():
                 return String(node.val)
             case parser.ParenExpr():
-                return self.tree(node.expr, depth)
+                return self.convert(node.expr, depth)
             case parser.UnaryExpr():
-                return Unary(self.tree(node.expr, depth))
+                return Unary(self.convert(node.expr, depth))
             case parser.VectorSelector():
-                return Selector(self._matchers(node), _ms(node.offset), self._at(node.at))
+                return VectorSelector(
+                    self._convert_matchers(node), _to_ms(node.offset), self._convert_at_modifier(node.at)
+                )
             case parser.MatrixSelector():
-                return Range(self.tree(node.vector_selector, depth), _ms(node.range))
+                return RangeSelector(self.convert(node.vector_selector, depth), _to_ms(node.range))
             case parser.SubqueryExpr():
-                inner = self.tree(node.expr, depth)
-                return Subquery(inner, _ms(node.range), _ms(node.step) or None, _ms(node.offset), self._at(node.at))
+                inner = self.convert(node.expr, depth)
+                return Subquery(
+                    inner,
+                    _to_ms(node.range),
+                    _to_ms(node.step) or None,
+                    _to_ms(node.offset),
+                    self._convert_at_modifier(node.at),
+                )
             case parser.Call():
-                return Call(node.func.name, tuple(self.tree(argument, depth) for argument in node.args))
+                return FunctionCall(node.func.name, tuple(self.convert(argument, depth) for argument in node.args))
             case parser.AggregateExpr():
                 return Aggregation(
                     str(node.op),
-                    self.tree(node.expr, depth),
-                    parameter=node.param and self.tree(node.param, depth),
+                    self.convert(node.expr, depth),
+                    parameter=node.param and self.convert(node.param, depth),
                     labels=tuple(node.modifier.labels) if node.modifier else (),
                     is_without=node.modifier is not None and node.modifier.type == parser.AggModifierType.Without,
                 )
-        return _binary(node, self.tree(node.lhs, depth), self.tree(node.rhs, depth))
+        return _convert_binary(node, self.convert(node.lhs, depth), self.convert(node.rhs, depth))
 
-    def _matchers(self, selector: Any) -> tuple[Matcher, ...]:
+    def _convert_matchers(self, selector: Any) -> tuple[Matcher, ...]:
         """Convert the matchers of a promql-parser selector, with the metric name first."""
         if selector.matchers.or_matchers:
             raise QueryError('unexpected "or" between label matchers; write "," or two selectors')
@@ -388,7 +400,7 @@ class _Reader:
             matchers.append(Matcher(matcher.name, operator, value))
         return tuple(sorted(matchers, key=lambda matcher: matcher.name != NAME))
 
-    def _at(self, modifier: Any) -> At:
+    def _convert_at_modifier(self, modifier: Any) -> At:
         if modifier is None:
             return None
         if modifier.type == parser.AtModifierType.At:
@@ -396,7 +408,7 @@ class _Reader:
         return "start" if modifier.type == parser.AtModifierType.Start else "end"
 
 
-def _binary(node: Any, left: Expression, right: Expression) -> Binary:
+def _convert_binary(node: Any, left: Expression, right: Expression) -> Binary:
     """Convert a promql-parser binary expression whose operands are already converted."""
     modifier = node.modifier
     if modifier is None:

@@ -53,7 +53,7 @@ def _index(value: Any, *keys: object) -> object:
             value = value[key] if isinstance(value, StringMap) else value.get(key)
         elif isinstance(value, str | list):
             elements = value.encode() if isinstance(value, str) else value
-            value = elements[_position(key, len(elements) - 1)]
+            value = elements[_check_index(key, len(elements) - 1)]
         else:
             raise TemplateError(f"can't index item of type {type_name(value)}")
     return value
@@ -63,14 +63,14 @@ def _slice(value: object, *bounds: object) -> object:
     """Implement ``slice``: return ``value[start:stop]`` for up to two *bounds*. Strings are sliced by byte."""
     if not isinstance(value, str | list):
         raise TemplateError(f"can't slice item of type {type_name(value)}")
-    positions = [_position(bound, _length(value)) for bound in bounds]
+    positions = [_check_index(bound, _length(value)) for bound in bounds]
     start, stop = [*positions, *(0, _length(value))[len(positions) :]][:2]
     if start > stop:
         raise TemplateError(f"invalid slice index: {start} > {stop}")
     return value.encode()[start:stop].decode(errors="replace") if isinstance(value, str) else value[start:stop]
 
 
-def _position(index: object, max_index: int) -> int:
+def _check_index(index: object, max_index: int) -> int:
     """Return *index* if it is an int from 0 to *max_index*. Raise TemplateError otherwise."""
     if type(index) is not int:
         raise TemplateError(f"cannot index slice/array with type {type_name(index)}")

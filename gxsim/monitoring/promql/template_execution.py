@@ -6,15 +6,23 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, cast
 
 from gxsim.monitoring.promql.go_format import StringMap, sprint, type_name
-from gxsim.monitoring.promql.template_syntax import Action, Body, Command, Pipeline, Template, TemplateError, Term
+from gxsim.monitoring.promql.template_syntax import (
+    Body,
+    ParsedTemplate,
+    TemplateAction,
+    TemplateCommand,
+    TemplateError,
+    TemplatePipeline,
+    TemplateTerm,
+)
 
-MOST_NESTED = 150  # Nested bodies, including template calls.
-MOST_STEPS = 10**6  # Bodies executed per expansion.
+MAX_DEPTH = 150  # Nested bodies, including template calls.
+MAX_STEPS = 10**6  # Bodies executed per expansion.
 Variables = ChainMap[str, object]
 _TYPE_NAMES = {str: "string", list: "template.queryResult"}
 
 
-def executed(template: Template, data: object, functions: Mapping[str, Callable[..., object]]) -> str:
+def execute_template(template: ParsedTemplate, data: object, functions: Mapping[str, Callable[..., object]]) -> str:
     """Execute *template* with *data* as its dot and return the output. Raise TemplateError if it fails."""
     execution = _Execution(template.definitions, functions)
     execution.write(template.body, data, ChainMap({"$": data}))
@@ -35,18 +43,18 @@ class _Execution:
         Return ``break`` or ``continue`` if such an action ended it, and "" otherwise.
         """
         self._depth, self._steps, jump = self._depth + 1, self._steps + 1, ""
-        if self._depth > MOST_NESTED or self._steps > MOST_STEPS:
-            raise TemplateError(f"exceeded the {MOST_NESTED} levels or {MOST_STEPS} steps that gxsim allows")
+        if self._depth > MAX_DEPTH or self._steps > MAX_STEPS:
+            raise TemplateError(f"exceeded the {MAX_DEPTH} levels or {MAX_STEPS} steps that gxsim allows")
         scope = variables.new_child()
         for part in body:
             if isinstance(part, str):
                 self.output.append(part)
-            elif jump := self._act(part, dot, scope):
+            elif jump := self._execute_action(part, dot, scope):
                 break
         self._depth -= 1
         return jump
 
-    def _act(self, action: Action, dot: object, variables: Variables) -> str:
+    def _execute_action(self, action: TemplateAction, dot: object, variables: Variables) -> str:
         """Execute one action.
 
         Return ``break`` or ``continue`` to pass it to the enclosing ``range``, and "" otherwise.
@@ -54,13 +62,13 @@ class _Execution:
         if action.keyword in ("break", "continue"):
             return action.keyword
         scope = variables.new_child() if action.keyword else variables
-        value = self._pipeline(action.pipeline, dot, scope)
+        value = self._evaluate_pipeline(action.pipeline, dot, scope)
         match action.keyword:
             case "if" | "with" if value:
                 return self.write(action.body, value if action.keyword == "with" else dot, scope)
-            case "range" if elements := _items(value, action.pipeline.commands[-1].terms[-1]):
+            case "range" if elements := _range_items(value, action.pipeline.commands[-1].terms[-1]):
                 for key, element in elements:
-                    _bind(action.pipeline, (key, element), scope)
+                    _bind_variables(action.pipeline, (key, element), scope)
                     if self.write(action.body, element, scope) == "break":
                         break
             case "if" | "with" | "range":
@@ -73,31 +81,33 @@ class _Execution:
                 self.output.append("<no value>" if value is None else sprint(value))
         return ""
 
-    def _pipeline(self, pipeline: Pipeline, dot: object, variables: Variables) -> object:
+    def _evaluate_pipeline(self, pipeline: TemplatePipeline, dot: object, variables: Variables) -> object:
         """Evaluate *pipeline*, assign its variables and return its value."""
         piped: tuple[object, ...] = ()
         for command in pipeline.commands:
-            piped = (self._command(command, piped, dot, variables),)
+            piped = (self._evaluate_command(command, piped, dot, variables),)
         value = piped[0] if piped else None
-        _bind(pipeline, (value, value), variables)
+        _bind_variables(pipeline, (value, value), variables)
         return value
 
-    def _command(self, command: Command, piped: tuple[object, ...], dot: object, variables: Variables) -> object:
+    def _evaluate_command(
+        self, command: TemplateCommand, piped: tuple[object, ...], dot: object, variables: Variables
+    ) -> object:
         """Evaluate *command*. *piped* holds the value of the previous pipeline stage, if there is one."""
         first, *others = command.terms
-        value = self._member(first, dot, variables)
+        value = self._evaluate_term(first, dot, variables)
         if not callable(value):
             if others or piped:
                 raise TemplateError(f"can't give argument to non-function {first.text}", first)
             return value
         arguments = []
         for term in others:
-            arguments.append(self._command(Command((term,)), (), dot, variables))
+            arguments.append(self._evaluate_command(TemplateCommand((term,)), (), dot, variables))
             if (first.text, bool(arguments[-1])) in (("and", False), ("or", True)):
                 return arguments[-1]
         return _call(value, [*arguments, *piped], command)
 
-    def _member(self, term: Term, dot: object, variables: Variables) -> object:
+    def _evaluate_term(self, term: TemplateTerm, dot: object, variables: Variables) -> object:
         """Evaluate *term*. A function or method at its end is returned without being called."""
         match term.kind:
             case "dot":
@@ -107,33 +117,33 @@ class _Execution:
             case "function":
                 value = self._functions[str(term.value)]
             case "pipeline":
-                value = self._pipeline(cast(Pipeline, term.value), dot, variables)
+                value = self._evaluate_pipeline(cast(TemplatePipeline, term.value), dot, variables)
             case _:
                 value = term.value
         for name in term.fields:
-            value = _field(_call(value, [], Command((term,))) if callable(value) else value, name, term)
+            value = _get_field(_call(value, [], TemplateCommand((term,))) if callable(value) else value, name, term)
         return value
 
 
-def _bind(pipeline: Pipeline, values: tuple[object, object], variables: Variables) -> None:
+def _bind_variables(pipeline: TemplatePipeline, values: tuple[object, object], variables: Variables) -> None:
     """Assign the last of *values* to the last variable of *pipeline*, and the first to the variable before it."""
     for name, value in zip(pipeline.variables[::-1], values[::-1], strict=False):
         scopes = [scope for scope in variables.maps if pipeline.assigns and name in scope]
         (scopes or variables.maps)[0][name] = value
 
 
-def _items(value: object, term: Term) -> Sequence[tuple[object, object]]:
+def _range_items(value: object, term: TemplateTerm) -> Sequence[tuple[object, object]]:
     """Return the (key, element) pairs that ``range`` iterates over."""
     if isinstance(value, dict):
         return [(key, value[key]) for key in sorted(value)]
     if isinstance(value, list | None):
         return [*enumerate(value or ())]
     if type(value) is int:
-        return [*enumerate(range(min(value, MOST_STEPS)))]
+        return [*enumerate(range(min(value, MAX_STEPS)))]
     raise TemplateError(f"range can't iterate over {sprint(value)}", term)
 
 
-def _field(value: Any, name: str, term: Term) -> object:
+def _get_field(value: Any, name: str, term: TemplateTerm) -> object:
     """Look up the map key, field or method *name* of *value*. *term* locates an error."""
     if isinstance(value, dict | None):
         return value[name] if isinstance(value, StringMap) else (value or {}).get(name)
@@ -142,7 +152,7 @@ def _field(value: Any, name: str, term: Term) -> object:
     return members[name]
 
 
-def _call(function: Callable[..., object], arguments: list[object], command: Command) -> object:
+def _call(function: Callable[..., object], arguments: list[object], command: TemplateCommand) -> object:
     """Call *function* after checking the number and types of *arguments*. *command* locates an error."""
     name = command.terms[0].text.rpartition(".")[2]
     parameters = inspect.signature(function).parameters.values()

@@ -14,21 +14,21 @@ from typing import Any, ClassVar
 from urllib.parse import quote_plus, urlsplit
 
 from gxsim.model.prometheus.labels import pattern_of
-from gxsim.monitoring.promql.go_format import StringMap, quoted, sprint, sprintf, type_name
-from gxsim.monitoring.promql.go_time import NANOS, Duration, Time, duration_ms
+from gxsim.monitoring.promql.go_format import StringMap, quote, sprint, sprintf, type_name
+from gxsim.monitoring.promql.go_time import NANOS, GoDuration, GoTime, parse_duration_ms
 from gxsim.monitoring.promql.series import NotSupported, QueryError, Vectors
 from gxsim.monitoring.promql.template_syntax import TemplateError
 from gxsim.util.re2 import expanded
 
-Query = Callable[[str], Vectors]  # Evaluates an expression at the time of the expansion.
-LARGE, SMALL = "kMGTPEZY", "munpfazy"
-BINARY = ("ki", "Mi", "Gi", "Ti", "Pi", "Ei", "Zi", "Yi")
+QueryFunction = Callable[[str], Vectors]  # Evaluates an expression at the time of the expansion.
+LARGE_PREFIXES, SMALL_PREFIXES = "kMGTPEZY", "munpfazy"
+BINARY_PREFIXES = ("ki", "Mi", "Gi", "Ti", "Pi", "Ei", "Zi", "Yi")
 _HOST_PORT = re.compile(r"(?:\[([^\[\]]*)\]|([^\[\]:]*)):([^\[\]:]*)")
 _WORD = {2: re.compile(r"(?<!\w)\w"), 3: re.compile(r"(?<![^\W_])(?<![^\W_]_)(?<![^\W\d_]['.:’])[^\W\d_]")}
 
 
 @dataclass(frozen=True, slots=True)
-class Sample:
+class TemplateSample:
     """One element of the result of ``query``."""
 
     go_type: ClassVar[str] = "*template.sample"
@@ -44,10 +44,10 @@ class Sample:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Evaluation:
+class TemplateContext:
     """The rule evaluation in which a template is expanded."""
 
-    query: Query | None = None
+    query: QueryFunction | None = None
     external_url: str = ""
     time_ms: int = 0
     version: int = 3
@@ -55,14 +55,14 @@ class Evaluation:
     def functions(self) -> dict[str, Callable[..., object]]:
         """Return all Prometheus template functions by name, bound to this evaluation."""
         return _FUNCTIONS | {
-            "query": self._samples,
+            "query": self._run_query,
             "title": self._title,
             "now": lambda: self.time_ms / 1000,
             "externalURL": lambda: self.external_url,
             "pathPrefix": lambda: urlsplit(self.external_url).path,
         }
 
-    def _samples(self, expression: str) -> list[Sample]:
+    def _run_query(self, expression: str) -> list[TemplateSample]:
         """Implement ``query``: evaluate *expression* and return its samples."""
         if self.query is None:
             raise TemplateError("gxsim cannot run queries in this template")
@@ -73,7 +73,7 @@ class Evaluation:
         except QueryError as error:
             raise TemplateError(str(error)) from None
         return [
-            Sample(StringMap(series_labels), float(values[row, 0]))
+            TemplateSample(StringMap(series_labels), float(values[row, 0]))
             for row, series_labels in enumerate(labels)
             if present[row, 0]
         ]
@@ -89,23 +89,23 @@ def _first(samples: list) -> object:
     return samples[0]
 
 
-def _label(name: str, sample: Sample) -> str:
+def _label(name: str, sample: TemplateSample) -> str:
     return sample.labels[name]
 
 
-def _value(sample: Sample) -> float:
+def _value(sample: TemplateSample) -> float:
     return sample.value
 
 
-def _string_value(sample: Sample) -> str:
+def _string_value(sample: TemplateSample) -> str:
     return sample.labels["__value__"]
 
 
-def _sorted_by_label(name: str, samples: list) -> object:
+def _sort_by_label(name: str, samples: list) -> object:
     return sorted(samples, key=lambda sample: sample.labels[name])
 
 
-def _pattern(expression: str) -> re.Pattern[str]:
+def _compile_pattern(expression: str) -> re.Pattern[str]:
     """Compile a regular expression. Unlike in a label matcher, the dot does not match a newline."""
     try:
         return pattern_of(expression, dot_matches_newline=False)
@@ -114,7 +114,7 @@ def _pattern(expression: str) -> re.Pattern[str]:
 
 
 def _matches(expression: str, text: str) -> bool:
-    return bool(_pattern(expression).search(text))
+    return bool(_compile_pattern(expression).search(text))
 
 
 def _replace_all(expression: str, replacement: str, text: str) -> str:
@@ -126,20 +126,20 @@ def _replace_all(expression: str, replacement: str, text: str) -> str:
         is_adjacent, last_end = match.end() == last_end, match.end()
         return "" if is_adjacent else expanded(replacement, match)
 
-    return _pattern(expression).sub(replace, text)
+    return _compile_pattern(expression).sub(replace, text)
 
 
-def _host_and_port(address: str) -> tuple[str, str]:
+def _split_host_port(address: str) -> tuple[str, str]:
     parts = _HOST_PORT.fullmatch(address)
     return (parts[1] or parts[2] or "", parts[3]) if parts else (address, "")
 
 
-def _without_port(address: str) -> str:
-    return _host_and_port(address)[0]
+def _strip_port(address: str) -> str:
+    return _split_host_port(address)[0]
 
 
-def _without_domain(address: str) -> str:
-    host, port = _host_and_port(address)
+def _strip_domain(address: str) -> str:
+    host, port = _split_host_port(address)
     try:
         ipaddress.ip_address(host)
     except ValueError:
@@ -147,19 +147,19 @@ def _without_domain(address: str) -> str:
     return address
 
 
-def _number(value: object) -> float:
+def _to_float(value: object) -> float:
     """Convert a template value to a float. A duration gives seconds."""
-    if isinstance(value, Duration):
+    if isinstance(value, GoDuration):
         return value.nanos / NANOS
     if isinstance(value, bool) or not isinstance(value, int | float | str):
         raise TemplateError(f"can't convert {type_name(value)} to float")
     try:
         return float(value if not isinstance(value, str) or value == value.strip() else "")
     except ValueError:
-        raise TemplateError(f"strconv.ParseFloat: parsing {quoted(str(value))}: invalid syntax") from None
+        raise TemplateError(f"strconv.ParseFloat: parsing {quote(str(value))}: invalid syntax") from None
 
 
-def _with_prefix(number: float, base: int, large: Sequence[str], small: Sequence[str] = ()) -> str:
+def _humanize(number: float, base: int, large: Sequence[str], small: Sequence[str] = ()) -> str:
     """Format *number* with four significant digits and the unit prefix that scales it to between 1 and *base*."""
     prefix = ""
     if number and math.isfinite(number):
@@ -171,20 +171,20 @@ def _with_prefix(number: float, base: int, large: Sequence[str], small: Sequence
     return sprintf("%.4g%s", number, prefix)
 
 
-def _human_duration(value: object) -> str:
-    seconds = _number(value)
+def _humanize_duration(value: object) -> str:
+    seconds = _to_float(value)
     if not math.isfinite(seconds):
         return sprint(seconds)
     if abs(seconds) < 60:
-        return f"{_with_prefix(seconds, 1000, '', SMALL)}s"
+        return f"{_humanize(seconds, 1000, '', SMALL_PREFIXES)}s"
     whole = int(abs(seconds))
     parts = f"{whole // 86400}d {whole // 3600 % 24}h {whole // 60 % 60}m {whole % 60}s"
     return ("-" if seconds < 0 else "") + parts.removeprefix("0d 0h ").removeprefix("0d ")
 
 
-def _time(value: object) -> Time:
+def _to_time(value: object) -> GoTime:
     """Convert a Unix timestamp in seconds to a Go time, truncated to milliseconds."""
-    seconds = _number(value)
+    seconds = _to_float(value)
     if not math.isfinite(seconds):
         raise TemplateError("value is NaN or Inf")
     if abs(seconds * NANOS) > 2**63:
@@ -192,21 +192,21 @@ def _time(value: object) -> Time:
             f"{sprint(seconds)} cannot be represented as a nanoseconds timestamp since it overflows int64"
         )
     nanos = int(abs(seconds) * NANOS) // 10**6 * 10**6
-    return Time(-nanos if seconds < 0 else nanos)
+    return GoTime(-nanos if seconds < 0 else nanos)
 
 
-def _parsed_duration(text: str) -> float:
+def _parse_duration(text: str) -> float:
     """Parse a duration with an optional minus sign into seconds."""
     unsigned = text.removeprefix("-")
     try:
-        return duration_ms(unsigned) * (1 if unsigned == text else -1) / 1000
+        return parse_duration_ms(unsigned) * (1 if unsigned == text else -1) / 1000
     except ValueError:
-        raise TemplateError(f"not a valid duration string: {quoted(unsigned)}") from None
+        raise TemplateError(f"not a valid duration string: {quote(unsigned)}") from None
     except OverflowError:
         raise TemplateError("duration out of range") from None
 
 
-def _on_text(function: Callable[[str], str]) -> Callable[[str], str]:
+def _require_string(function: Callable[[str], str]) -> Callable[[str], str]:
     """Wrap *function* so that its parameter is annotated, and therefore checked, as a string."""
 
     def call(text: str) -> str:
@@ -220,24 +220,24 @@ _FUNCTIONS: dict[str, Callable[..., object]] = {
     "label": _label,
     "value": _value,
     "strvalue": _string_value,
-    "sortByLabel": _sorted_by_label,
+    "sortByLabel": _sort_by_label,
     "args": lambda *values: {f"arg{index}": value for index, value in enumerate(values)},
     "match": _matches,
     "reReplaceAll": _replace_all,
-    "safeHtml": _on_text(str),
-    "toUpper": _on_text(str.upper),
-    "toLower": _on_text(str.lower),
-    "urlQueryEscape": _on_text(quote_plus),
-    "graphLink": _on_text(lambda expression: f"/graph?g0.expr={quote_plus(expression)}&g0.tab=0"),
-    "tableLink": _on_text(lambda expression: f"/graph?g0.expr={quote_plus(expression)}&g0.tab=1"),
-    "stripPort": _without_port,
-    "stripDomain": _without_domain,
-    "humanize": lambda value: _with_prefix(_number(value), 1000, LARGE, SMALL),
-    "humanize1024": lambda value: _with_prefix(_number(value), 1024, BINARY),
-    "humanizeDuration": _human_duration,
-    "humanizePercentage": lambda value: sprintf("%.4g%%", _number(value) * 100),
-    "humanizeTimestamp": lambda value: sprint(_time(value) if math.isfinite(_number(value)) else _number(value)),
-    "toTime": _time,
-    "toDuration": lambda value: Duration(int(_number(value) * NANOS)),
-    "parseDuration": _parsed_duration,
+    "safeHtml": _require_string(str),
+    "toUpper": _require_string(str.upper),
+    "toLower": _require_string(str.lower),
+    "urlQueryEscape": _require_string(quote_plus),
+    "graphLink": _require_string(lambda expression: f"/graph?g0.expr={quote_plus(expression)}&g0.tab=0"),
+    "tableLink": _require_string(lambda expression: f"/graph?g0.expr={quote_plus(expression)}&g0.tab=1"),
+    "stripPort": _strip_port,
+    "stripDomain": _strip_domain,
+    "humanize": lambda value: _humanize(_to_float(value), 1000, LARGE_PREFIXES, SMALL_PREFIXES),
+    "humanize1024": lambda value: _humanize(_to_float(value), 1024, BINARY_PREFIXES),
+    "humanizeDuration": _humanize_duration,
+    "humanizePercentage": lambda value: sprintf("%.4g%%", _to_float(value) * 100),
+    "humanizeTimestamp": lambda value: sprint(_to_time(value) if math.isfinite(_to_float(value)) else _to_float(value)),
+    "toTime": _to_time,
+    "toDuration": lambda value: GoDuration(int(_to_float(value) * NANOS)),
+    "parseDuration": _parse_duration,
 }

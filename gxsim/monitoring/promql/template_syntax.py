@@ -7,8 +7,8 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
-BLANKS = " \t\r\n"
-MOST_NESTED = 50  # Nested actions and parentheses.
+WHITESPACE = " \t\r\n"
+MAX_DEPTH = 50  # Nested actions and parentheses.
 _OPENING = re.compile(r"\{\{(-[ \t\r\n])?")
 _COMMENT = re.compile(r"/\*.*?\*/([ \t\r\n]-)?\}\}", re.DOTALL)
 _TOKEN = re.compile(
@@ -25,7 +25,7 @@ _CONSTANTS = {"true": True, "false": False, "nil": None}
 class TemplateError(Exception):
     """A template that Go rejects or cannot execute. *at* is the offending part."""
 
-    def __init__(self, problem: str, at: Term | Command | Token | None = None):
+    def __init__(self, problem: str, at: TemplateTerm | TemplateCommand | Token | None = None):
         super().__init__(problem)
         self.at = at
 
@@ -42,7 +42,7 @@ class Token(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Term:
+class TemplateTerm:
     """An operand and the *fields* accessed on it. *kind* is constant, dot, variable, function or pipeline."""
 
     kind: str
@@ -53,10 +53,10 @@ class Term:
 
 
 @dataclass(frozen=True, slots=True)
-class Command:
+class TemplateCommand:
     """A value, or a function or method with its arguments."""
 
-    terms: tuple[Term, ...]
+    terms: tuple[TemplateTerm, ...]
 
     @property
     def text(self) -> str:
@@ -68,19 +68,19 @@ class Command:
 
 
 @dataclass(frozen=True, slots=True)
-class Pipeline:
+class TemplatePipeline:
     """Commands joined by ``|``.
 
     The result goes to *variables*, which are declared (``:=``) unless *assigns* is set (``=``).
     """
 
-    commands: tuple[Command, ...]
+    commands: tuple[TemplateCommand, ...]
     variables: tuple[str, ...] = ()
     assigns: bool = False
 
 
 @dataclass(frozen=True, slots=True)
-class Action:
+class TemplateAction:
     """A ``{{ }}`` action.
 
     *keyword* is ``if``, ``with``, ``range``, ``template`` (with a *name*), ``break``, ``continue``, or empty for a
@@ -88,32 +88,32 @@ class Action:
     """
 
     keyword: str
-    pipeline: Pipeline = Pipeline(())
+    pipeline: TemplatePipeline = TemplatePipeline(())
     body: Body = ()
     otherwise: Body = ()
     name: str = ""
 
 
-Body = tuple[str | Action, ...]
+Body = tuple[str | TemplateAction, ...]
 
 
-class Template(NamedTuple):
+class ParsedTemplate(NamedTuple):
     """The *body* of a template and the named templates that it defines."""
 
     body: Body
     definitions: Mapping[str, Body]
 
 
-def parse_template(text: str, functions: Collection[str]) -> Template:
+def parse_template(text: str, functions: Collection[str]) -> ParsedTemplate:
     """Parse *text*, which may call the named *functions*. Raise TemplateError if it is invalid."""
-    parser = _Parser([*tokens(text), Token("eof", "EOF", len(text))], functions)
-    body, closing = parser.body()
+    parser = _Parser([*tokenize(text), Token("eof", "EOF", len(text))], functions)
+    body, closing = parser.parse_body()
     if closing.kind != "eof":
         raise TemplateError(f"unexpected {{{{{closing.text}}}}}", closing)
-    return Template(body, parser.definitions)
+    return ParsedTemplate(body, parser.definitions)
 
 
-def tokens(text: str) -> Iterator[Token]:
+def tokenize(text: str) -> Iterator[Token]:
     """Yield the tokens of *text*, skipping whitespace and comments and applying trim markers.
 
     Raise TemplateError if invalid.
@@ -121,8 +121,8 @@ def tokens(text: str) -> Iterator[Token]:
     start, is_trimmed = 0, False
     while True:
         opening = _OPENING.search(text, start)
-        plain = text[start : opening.start() if opening else None].lstrip(BLANKS if is_trimmed else "")
-        yield Token("text", plain.rstrip(BLANKS if opening and opening[1] else ""), start)
+        plain = text[start : opening.start() if opening else None].lstrip(WHITESPACE if is_trimmed else "")
+        yield Token("text", plain.rstrip(WHITESPACE if opening and opening[1] else ""), start)
         if not opening:
             return
         if comment := _COMMENT.match(text, opening.end()):
@@ -155,74 +155,76 @@ class _Parser:
         self._unread, self._functions = all_tokens[::-1], functions
         self._variables, self._open = ["$"], list[str]()
 
-    def body(self) -> tuple[Body, Token]:
+    def parse_body(self) -> tuple[Body, Token]:
         """Parse text and actions up to ``end``, ``else`` or the end of the template.
 
         Return them and that closing token.
         """
-        parts: list[str | Action] = []
+        parts: list[str | TemplateAction] = []
         while (token := self._unread.pop()).kind != "eof":
             if token.kind == "text":
                 parts.append(token.text)
             elif self._unread[-1].text in ("end", "else"):
                 return tuple(parts), self._unread.pop()
             else:
-                parts.append(self._action())
+                parts.append(self._parse_action())
         return tuple(parts), token
 
-    def _action(self) -> str | Action:
-        if keyword := self._take("if", "with", "range"):
-            return self._control(keyword)
-        if keyword := self._take("define", "block", "template"):
-            return self._named(keyword)
-        if keyword := self._take("break", "continue"):
+    def _parse_action(self) -> str | TemplateAction:
+        if keyword := self._accept("if", "with", "range"):
+            return self._parse_control(keyword)
+        if keyword := self._accept("define", "block", "template"):
+            return self._parse_named_template(keyword)
+        if keyword := self._accept("break", "continue"):
             if "range" not in self._open:
                 raise TemplateError(f"{{{{{keyword}}}}} outside {{{{range}}}}", self._unread[-1])
             self._expect("end", keyword)
-            return Action(keyword)
-        return Action("", self._closed_pipeline("command"))
+            return TemplateAction(keyword)
+        return TemplateAction("", self._parse_closed_pipeline("command"))
 
-    def _control(self, keyword: str) -> Action:
+    def _parse_control(self, keyword: str) -> TemplateAction:
         """Parse an ``if``, ``with`` or ``range`` action up to its ``end``."""
         declared = len(self._variables)
-        pipeline = self._closed_pipeline(keyword)
+        pipeline = self._parse_closed_pipeline(keyword)
         self._enter(keyword)
-        body, closing = self.body()
+        body, closing = self.parse_body()
         self._open[-1] = "else"
         otherwise: Body = ()
-        if closing.text == "else" and keyword != "range" and self._take(keyword):
-            otherwise = (self._control(keyword),)
+        if closing.text == "else" and keyword != "range" and self._accept(keyword):
+            otherwise = (self._parse_control(keyword),)
         else:
             if closing.text == "else":
                 self._expect("end", "else")
-                otherwise, closing = self.body()
+                otherwise, closing = self.parse_body()
             self._close(closing)
         self._open.pop()
         del self._variables[declared:]
-        return Action(keyword, pipeline, body, otherwise)
+        return TemplateAction(keyword, pipeline, body, otherwise)
 
-    def _named(self, keyword: str) -> str | Action:
+    def _parse_named_template(self, keyword: str) -> str | TemplateAction:
         """Parse a ``template`` call, a ``define``, or a ``block``, which is both."""
-        name = _unquoted(self._expect("string", f"{keyword} clause"))
+        name = _unquote(self._expect("string", f"{keyword} clause"))
         has_argument = keyword != "define" and self._unread[-1].kind != "end"
-        call = Action("template", self._pipeline(keyword) if has_argument else Pipeline(()), name=name)
+        call = TemplateAction(
+            "template", self._parse_pipeline(keyword) if has_argument else TemplatePipeline(()), name=name
+        )
         self._expect("end", f"{keyword} clause")
         if keyword != "template":
             outer = self._variables, self._open
             self._variables, self._open = ["$"], [keyword] * len(self._open)
             self._enter(keyword)
-            self.definitions[name], closing = self.body()
+            self.definitions[name], closing = self.parse_body()
             self._close(closing)
             self._variables, self._open = outer
         return "" if keyword == "define" else call
 
-    def _closed_pipeline(self, context: str) -> Pipeline:
+    def _parse_closed_pipeline(self, context: str) -> TemplatePipeline:
         """Parse a pipeline and the closing braces. *context* names the construct in error messages."""
-        pipeline = self._pipeline(context)
+        pipeline = self._parse_pipeline(context)
         self._expect("end", context)
         return pipeline
 
-    def _pipeline(self, context: str) -> Pipeline:
+    def _parse_pipeline(self, context: str) -> TemplatePipeline:
         """Parse optional variable declarations and the commands after them. *context* names the construct in errors."""
         ahead = self._unread[:-5:-1]
         count = 2 if context == "range" and [token.text for token in ahead[1:2]] == [","] else 1
@@ -232,42 +234,44 @@ class _Parser:
             variables = tuple(token.text for token in ahead[: 2 * count : 2])
             del self._unread[-2 * count :]
             self._variables += variables
-        commands = [self._command(context)]
-        while self._take("|") and self._unread[-1].kind != "end":
-            commands.append(self._command(context))
+        commands = [self._parse_command(context)]
+        while self._accept("|") and self._unread[-1].kind != "end":
+            commands.append(self._parse_command(context))
             if commands[-1].terms[0].kind == "constant":
                 raise TemplateError(f"non executable command in pipeline stage {len(commands)}", commands[-1])
-        return Pipeline(tuple(commands), variables, sign == "=")
+        return TemplatePipeline(tuple(commands), variables, sign == "=")
 
-    def _command(self, context: str) -> Command:
+    def _parse_command(self, context: str) -> TemplateCommand:
         terms = []
         while self._unread[-1].kind != "end" and self._unread[-1].text not in ("|", ")"):
-            terms.append(self._term())
+            terms.append(self._parse_term())
         if not terms:
             raise TemplateError(f"missing value for {context}", self._unread[-1])
-        return Command(tuple(terms))
+        return TemplateCommand(tuple(terms))
 
-    def _term(self) -> Term:
+    def _parse_term(self) -> TemplateTerm:
         first = last = self._unread.pop()
         if first.kind == "field":
-            return Term("dot", None, tuple(filter(None, first.text.split("."))), first.text, first.start)
+            return TemplateTerm("dot", None, tuple(filter(None, first.text.split("."))), first.text, first.start)
         if first.text == "(":
             self._enter("(")
-            pipeline = self._pipeline("parenthesized pipeline")
+            pipeline = self._parse_pipeline("parenthesized pipeline")
             self._open.pop()
             last = self._unread.pop()
             if last.text != ")":
                 raise TemplateError("unclosed left paren", last)
             text = f"({' | '.join(command.text for command in pipeline.commands)})"
-            term = Term("pipeline", pipeline, (), text, pipeline.commands[0].start)
+            term = TemplateTerm("pipeline", pipeline, (), text, pipeline.commands[0].start)
         else:
-            term = Term(*self._meaning(first), (), first.text, first.start)
+            term = TemplateTerm(*self._classify_token(first), (), first.text, first.start)
         if self._unread[-1].kind == "field" and self._unread[-1].start == last.start + len(last.text):
             fields = self._unread.pop()
-            return Term(term.kind, term.value, tuple(fields.text.split(".")[1:]), term.text + fields.text, fields.start)
+            return TemplateTerm(
+                term.kind, term.value, tuple(fields.text.split(".")[1:]), term.text + fields.text, fields.start
+            )
         return term
 
-    def _meaning(self, token: Token) -> tuple[str, object]:
+    def _classify_token(self, token: Token) -> tuple[str, object]:
         """Return the kind and value of a term that consists of a single *token*."""
         match token.kind:
             case "variable" if token.text in self._variables:
@@ -281,14 +285,14 @@ class _Parser:
             case "word":
                 raise TemplateError(f'function "{token.text}" not defined', token)
             case "string":
-                return "constant", _unquoted(token)
-            case "letter" if len(letter := _unquoted(token)) == 1:
+                return "constant", _unquote(token)
+            case "letter" if len(letter := _unquote(token)) == 1:
                 return "constant", ord(letter)
             case "number":
-                return "constant", _number(token)
+                return "constant", _parse_number(token)
         raise TemplateError(f'unexpected "{token.text}" in operand', token)
 
-    def _take(self, *texts: str) -> str:
+    def _accept(self, *texts: str) -> str:
         """Consume and return the next token's text if it is one of *texts*. Otherwise consume nothing and return ""."""
         return self._unread.pop().text if self._unread[-1].text in texts else ""
 
@@ -302,7 +306,7 @@ class _Parser:
     def _enter(self, keyword: str) -> None:
         """Open a nested construct. Raise TemplateError if the nesting is too deep."""
         self._open.append(keyword)
-        if len(self._open) > MOST_NESTED:
+        if len(self._open) > MAX_DEPTH:
             raise TemplateError("max expression depth exceeded", self._unread[-1])
 
     def _close(self, closing: Token) -> None:
@@ -312,7 +316,7 @@ class _Parser:
         self._expect("end", "end")
 
 
-def _number(token: Token) -> int | float:
+def _parse_number(token: Token) -> int | float:
     text = token.text.lower()
     try:
         if re.search("[.p]" if "0x" in text else "[.e]", text):
@@ -322,16 +326,16 @@ def _number(token: Token) -> int | float:
         raise TemplateError(f'bad number syntax: "{token.text}"', token) from None
 
 
-def _unquoted(token: Token) -> str:
+def _unquote(token: Token) -> str:
     if token.text[0] == "`":
         return token.text[1:-1].replace("\r", "")
     try:
-        return _ESCAPE.sub(_unescaped, token.text[1:-1].encode()).decode(errors="replace")
+        return _ESCAPE.sub(_unescape, token.text[1:-1].encode()).decode(errors="replace")
     except (KeyError, ValueError):
         raise TemplateError("invalid syntax", token) from None
 
 
-def _unescaped(escape: re.Match[bytes]) -> bytes:
+def _unescape(escape: re.Match[bytes]) -> bytes:
     byte, octal, short, long, letter = escape.groups()
     if byte or octal:
         return bytes([int(byte, 16) if byte else int(octal, 8)])

@@ -8,17 +8,17 @@ from typing import Any, ClassVar
 
 from gxsim.monitoring.promql.go_format import StringMap, sprint
 from gxsim.monitoring.promql.template_builtins import BUILTINS
-from gxsim.monitoring.promql.template_execution import executed
-from gxsim.monitoring.promql.template_functions import Evaluation, Query
-from gxsim.monitoring.promql.template_syntax import Template, TemplateError, parse_template, tokens
+from gxsim.monitoring.promql.template_execution import execute_template
+from gxsim.monitoring.promql.template_functions import QueryFunction, TemplateContext
+from gxsim.monitoring.promql.template_syntax import ParsedTemplate, TemplateError, parse_template, tokenize
 
-VARIABLES = (  # Prometheus prepends this to each template, and error columns include it.
+PREAMBLE = (  # Prometheus prepends this to each template, and error columns include it.
     "{{$labels := .Labels}}{{$externalLabels := .ExternalLabels}}{{$externalURL := .ExternalURL}}{{$value := .Value}}"
 )
 
 
 @dataclass(frozen=True, slots=True)
-class _Alert:
+class _TemplateData:
     """The data (dot) of an alert template."""
 
     go_type: ClassVar[str] = (
@@ -41,7 +41,7 @@ def render(
     value: float,
     external_labels: Mapping[str, str] = MappingProxyType({}),
     external_url: str = "",
-    query: Query | None = None,
+    query: QueryFunction | None = None,
     alert: str = "",
     time_ms: int = 0,
     version: int = 3,
@@ -59,20 +59,22 @@ def render(
         "ExternalURL": external_url,
         "Value": float(value),
     }
-    functions = Evaluation(query=query, external_url=external_url, time_ms=time_ms, version=version).functions()
+    functions = TemplateContext(query=query, external_url=external_url, time_ms=time_ms, version=version).functions()
     name = f"__alert_{alert}"
-    if problem := template_problem(text):
+    if problem := find_template_error(text):
         return f"<error expanding template: error parsing template {name}: {problem}>"
     try:
-        return executed(_parsed(text), _Alert(data), BUILTINS | functions)
+        return execute_template(_parse(text), _TemplateData(data), BUILTINS | functions)
     except TemplateError as error:
-        return f"<error expanding template: error executing template {name}: template: {_located(error, text, name)}>"
+        return (
+            f"<error expanding template: error executing template {name}: template: {_format_error(error, text, name)}>"
+        )
 
 
-def template_problem(text: str) -> str:
+def find_template_error(text: str) -> str:
     """Return the parse error with which Prometheus would reject the template *text*, or "" if it is valid."""
     try:
-        _parsed(text)
+        _parse(text)
     except TemplateError as error:
         return str(error)
     return ""
@@ -80,19 +82,19 @@ def template_problem(text: str) -> str:
 
 def uses_value(text: str) -> bool:
     """Return True if the template *text* reads ``$value`` or a ``.Value`` field."""
-    if "{{" not in text or template_problem(text):
+    if "{{" not in text or find_template_error(text):
         return False
-    return any(token.kind != "text" and token.text in ("$value", ".Value") for token in tokens(text))
+    return any(token.kind != "text" and token.text in ("$value", ".Value") for token in tokenize(text))
 
 
 @cache
-def _parsed(text: str) -> Template:
-    return parse_template(VARIABLES + text, {*BUILTINS, *Evaluation().functions()})
+def _parse(text: str) -> ParsedTemplate:
+    return parse_template(PREAMBLE + text, {*BUILTINS, *TemplateContext().functions()})
 
 
-def _located(error: TemplateError, text: str, name: str) -> str:
+def _format_error(error: TemplateError, text: str, name: str) -> str:
     """Format *error* with the line, the byte column and the part of the template *text* where it occurred."""
     if error.at is None:
         return f"{name}: {error}"
-    lines = (VARIABLES + text)[: error.at.start].encode().split(b"\n")
+    lines = (PREAMBLE + text)[: error.at.start].encode().split(b"\n")
     return f'{name}:{len(lines)}:{len(lines[-1])}: executing "{name}" at <{error.at.text}>: {error}'

@@ -10,11 +10,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.model.prometheus.labels import NAME, Labels, labels_of
-from gxsim.model.prometheus.prometheus import Rule
+from gxsim.model.prometheus.labels import NAME, Labels, to_labels
+from gxsim.model.prometheus.prometheus import PrometheusRule
 from gxsim.monitoring.promql.series import Ints
-from gxsim.monitoring.rules.results import Results, Runs, rows_of
-from gxsim.monitoring.rules.schedule import Schedule
+from gxsim.monitoring.rules.results import ResultRuns, RuleResults, assign_rows
+from gxsim.monitoring.rules.schedule import EvaluationSchedule
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -27,7 +27,7 @@ class Activation:
     stops, so no resolution is sent.
     """
 
-    rule: Rule
+    rule: PrometheusRule
     labels: Labels
     series: Labels
     value: float
@@ -39,7 +39,7 @@ class Activation:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
-class Evaluated:
+class RuleEvaluation:
     """The result of evaluating all rules of one Prometheus replica.
 
     *activations* is sorted by rule and time. *errors* holds the first error of each rule that failed. *unsupported*
@@ -48,9 +48,9 @@ class Evaluated:
     """
 
     activations: tuple[Activation, ...]
-    errors: Mapping[Rule, str] = field(default_factory=dict)
-    unsupported: Mapping[Rule, str] = field(default_factory=dict)
-    crowded_ms: Mapping[Rule, Ints] = field(default_factory=dict)
+    errors: Mapping[PrometheusRule, str] = field(default_factory=dict)
+    unsupported: Mapping[PrometheusRule, str] = field(default_factory=dict)
+    over_limit_ms: Mapping[PrometheusRule, Ints] = field(default_factory=dict)
 
 
 ALERTS, ALERTS_FOR_STATE = "ALERTS", "ALERTS_FOR_STATE"
@@ -58,14 +58,14 @@ EVALUATIONS_BEFORE_RESTORE = 2  # Group.run in rules/group.go. These evaluations
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Restore:
+class ForRestoreSettings:
     """How Prometheus restores ``for`` timers after a restart. The defaults are those of ``--rules.alert.for-*``."""
 
     outage_tolerance_ms: int = 3_600_000
     grace_period_ms: int = 600_000
 
 
-class Episode(NamedTuple):
+class AlertEpisode(NamedTuple):
     """One active period of the alert in *row*, as indices into the schedule.
 
     The alert is active from *first* up to but excluding *stop*, and fires from *firing* on. *firing* equals *stop* if
@@ -84,45 +84,47 @@ class Episode(NamedTuple):
 class AlertStates:
     """The episodes of all alerts of *rule*. At *cleared_ms* the rule exceeds its limit and loses all alerts."""
 
-    def __init__(self, rule: Rule, results: Results, *, cleared_ms: Ints, restore: Restore | None):
+    def __init__(
+        self, rule: PrometheusRule, results: RuleResults, *, cleared_ms: Ints, restore: ForRestoreSettings | None
+    ):
         self._results, self._restore = results, restore
         self._for_ms, self._keep_ms = round(rule.for_s * 1000), round(rule.keep_firing_for_s * 1000)
         self._times_ms = results.schedule.times_ms
-        self._life_firsts = results.schedule.firsts_of_lives()
-        self._cuts = _cuts(results.schedule, cleared_ms)
-        self._stops = np.union1d(np.array([*self._cuts], np.int64), [len(self._times_ms)])
+        self._process_starts = results.schedule.lifetime_bounds()
+        self._cut_offs = _find_cut_offs(results.schedule, cleared_ms)
+        self._stops = np.union1d(np.array([*self._cut_offs], np.int64), [len(self._times_ms)])
         first = np.searchsorted(self._times_ms, results.runs.start_ms)
         spans = sorted(zip(results.runs.row.tolist(), first.tolist(), results.runs.count.tolist(), strict=True))
         self.episodes = [
             episode
             for row, row_spans in groupby(spans, key=lambda span: span[0])
-            for episode in self._episodes(row, [(first, first + count) for _, first, count in row_spans])
+            for episode in self._find_episodes(row, [(first, first + count) for _, first, count in row_spans])
         ]
 
-    def _episodes(self, row: int, spans: Sequence[tuple[int, int]]) -> Iterator[Episode]:
+    def _find_episodes(self, row: int, spans: Sequence[tuple[int, int]]) -> Iterator[AlertEpisode]:
         """Yield the episodes of the alert in *row*.
 
         *spans* are the index ranges in which its expression has a result.
         """
-        stored: Episode | None = None  # The last episode that wrote ALERTS_FOR_STATE.
+        stored: AlertEpisode | None = None  # The last episode that wrote ALERTS_FOR_STATE.
         position = 0
         while position < len(spans):
             first = spans[position][0]
             bound = int(self._stops[np.searchsorted(self._stops, first, side="right")])
-            position, stop = _unbroken(spans, position, bound)
-            firing, active_ms = self._firing(first, stop, stored)
+            position, stop = _join_adjacent_spans(spans, position, bound)
+            firing, active_ms = self._find_firing_start(first, stop, stored)
             while firing < stop < bound and self._keep_ms:
                 resolved = min(self._first_from(self._times_ms[stop] + self._keep_ms), bound)
                 if position == len(spans) or spans[position][0] > min(resolved, bound - 1):
                     stop = resolved
                     break
-                position, stop = _unbroken(spans, position, bound)
-            episode = Episode(row, first, firing, stop, active_ms, self._cuts.get(stop))
+                position, stop = _join_adjacent_spans(spans, position, bound)
+            episode = AlertEpisode(row, first, firing, stop, active_ms, self._cut_offs.get(stop))
             if self._first_written(first) < stop:
                 stored = episode
             yield episode
 
-    def _firing(self, first: int, stop: int, stored: Episode | None) -> tuple[int, int]:
+    def _find_firing_start(self, first: int, stop: int, stored: AlertEpisode | None) -> tuple[int, int]:
         """Return the index at which an alert active from *first* to *stop* fires, and the start of its ``for`` timer.
 
         *stored* is the episode from which the timer may be restored after a restart.
@@ -135,7 +137,7 @@ class AlertStates:
                 return min(max(self._first_from(restored_ms + self._for_ms), written), stop), restored_ms
         return min(firing, stop), active_ms
 
-    def _restored_ms(self, stored: Episode, now_ms: int) -> int | None:
+    def _restored_ms(self, stored: AlertEpisode, now_ms: int) -> int | None:
         """Return the restored start of the ``for`` timer after a restart, or None if it starts over.
 
         Source: ``RestoreForState`` in rules/group.go.
@@ -159,10 +161,10 @@ class AlertStates:
         """Return the first evaluation from *index* on that writes the ALERTS series."""
         if not self._restore:
             return index
-        process_start = int(self._life_firsts[np.searchsorted(self._life_firsts, index, side="right") - 1])
+        process_start = int(self._process_starts[np.searchsorted(self._process_starts, index, side="right") - 1])
         return max(index, process_start + EVALUATIONS_BEFORE_RESTORE)
 
-    def results(self, name: str) -> Results:
+    def results(self, name: str) -> RuleResults:
         """Return the samples of the metric *name*, which is ALERTS or ALERTS_FOR_STATE."""
         labels, spans = [], []
         for row, first, firing, stop, active_ms, _ in self.episodes:
@@ -170,26 +172,26 @@ class AlertStates:
             states = [("pending", written, firing, 1), ("firing", max(written, firing), stop, 1)]
             for state, begin, end, value in states if name == ALERTS else [("", written, stop, active_ms // 1000)]:
                 if begin < end:
-                    labels.append(labels_of({**dict(self._results.labels[row]), NAME: name, "alertstate": state}))
+                    labels.append(to_labels({**dict(self._results.labels[row]), NAME: name, "alertstate": state}))
                     spans.append((self._times_ms[begin], self._times_ms[end - 1], value))
         row_index: dict[Labels, int] = {}
         schedule, (start_ms, last_ms, values) = self._results.schedule, np.array(spans, np.int64).reshape(-1, 3).T
         count = (last_ms - start_ms) // schedule.interval_ms + 1
-        runs = Runs(rows_of(labels, row_index), start_ms, count, values.astype(float), np.zeros(len(count)))
-        return Results([*row_index], runs, schedule)
+        runs = ResultRuns(assign_rows(labels, row_index), start_ms, count, values.astype(float), np.zeros(len(count)))
+        return RuleResults([*row_index], runs, schedule)
 
 
-def _cuts(schedule: Schedule, cleared_ms: Ints) -> dict[int, int]:
+def _find_cut_offs(schedule: EvaluationSchedule, cleared_ms: Ints) -> dict[int, int]:
     """Map the index of each evaluation before which all alerts were forgotten to the earliest such time."""
     ends_ms = np.array([end for _, end in schedule.lives_ms[:-1]], np.int64)
     cuts = [
-        *zip(schedule.firsts_of_lives()[1:-1].tolist(), ends_ms.tolist(), strict=True),
+        *zip(schedule.lifetime_bounds()[1:-1].tolist(), ends_ms.tolist(), strict=True),
         *zip(np.searchsorted(schedule.times_ms, cleared_ms).tolist(), cleared_ms.tolist(), strict=True),
     ]
     return dict(sorted(cuts, reverse=True))
 
 
-def _unbroken(spans: Sequence[tuple[int, int]], position: int, bound: int) -> tuple[int, int]:
+def _join_adjacent_spans(spans: Sequence[tuple[int, int]], position: int, bound: int) -> tuple[int, int]:
     """Join the adjacent *spans* from *position* on, up to the index *bound*.
 
     Return the position of the next span and the end of the joined one.

@@ -7,61 +7,63 @@ from types import MappingProxyType
 
 import numpy as np
 
-from gxsim.model.prometheus.prometheus import Rule, RuleGroup
-from gxsim.monitoring.base.run import Run
+from gxsim.model.prometheus.prometheus import PrometheusRule, RuleGroup
+from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.base.signals import HISTORY_S
-from gxsim.monitoring.promql.engine import Engine
+from gxsim.monitoring.promql.engine import PromQLEngine
 from gxsim.monitoring.promql.series import Ints, NotSupported, QueryError, Series
-from gxsim.monitoring.promql.store import Store
+from gxsim.monitoring.promql.store import SeriesStore
 from gxsim.monitoring.promql.syntax import parse
 from gxsim.monitoring.promql.templates import render
-from gxsim.monitoring.rules.alert_states import Evaluated, Restore
-from gxsim.monitoring.rules.order import PlacedRule, reach_ms, upstream, writers_of
-from gxsim.monitoring.rules.outcome import Expand, Outcome
-from gxsim.monitoring.rules.sampling import Sampler
-from gxsim.monitoring.rules.schedule import Lives, Schedule
-from gxsim.monitoring.scrape.scraped import Scraped
+from gxsim.monitoring.rules.alert_states import ForRestoreSettings, RuleEvaluation
+from gxsim.monitoring.rules.dependencies import ScheduledRule, find_upstream, find_writers, reach_ms
+from gxsim.monitoring.rules.outcome import ExpandTemplate, RuleOutput
+from gxsim.monitoring.rules.sampling import ExpressionSampler
+from gxsim.monitoring.rules.schedule import EvaluationSchedule, Lifetimes
+from gxsim.monitoring.scrape.scraped import ScrapedReplica
 from gxsim.util.rng import object_key
 
-MOST_ROUNDS = 400  # For rules that read their own series. Each round fixes at least one more evaluation.
+MAX_FIXPOINT_ROUNDS = 400  # For rules that read their own series. Each round fixes at least one more evaluation.
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Settings:
+class _EvaluationSettings:
     """The arguments of ``evaluate_groups``, and a factory that creates the *engine* for a store."""
 
-    engine: Callable[[Store], Engine]
-    expand: Expand
-    lives_ms: Lives
+    engine: Callable[[SeriesStore], PromQLEngine]
+    expand: ExpandTemplate
+    lives_ms: Lifetimes
     lookback_ms: int
-    restore: Restore | None
+    restore: ForRestoreSettings | None
     is_steady_before: bool
     step_by_step: bool
 
 
-def evaluate_run(run: Run, scraped: Scraped, *, every_rule: bool = False, step_by_step: bool = False) -> Evaluated:
+def evaluate_run(
+    run: MonitoredRun, scraped: ScrapedReplica, *, every_rule: bool = False, step_by_step: bool = False
+) -> RuleEvaluation:
     """Evaluate the rules of the Prometheus replica *scraped* over *run*.
 
     An alert that also fires without a fault starts before t = 0. Unless *every_rule* is set, a recording rule that no
     alert reads is evaluated only when its series are requested from the store.
     """
     prometheus, horizon_s = scraped.prometheus, run.timeline.horizon_s
-    lives_ms = [(run.unix_ms(start), run.unix_ms(min(end, horizon_s))) for start, end in scraped.lives_s]
-    if scraped.lives_s and scraped.lives_s[-1][1] <= horizon_s:  # An empty final lifetime cuts the alerts off.
+    lives_ms = [(run.unix_ms(start), run.unix_ms(min(end, horizon_s))) for start, end in scraped.lifetimes_s]
+    if scraped.lifetimes_s and scraped.lifetimes_s[-1][1] <= horizon_s:  # An empty final lifetime cuts the alerts off.
         lives_ms.append((lives_ms[-1][1] + 1, lives_ms[-1][1]))
     evaluated = evaluate_groups(
         prometheus.groups,
         scraped.store,
         version=prometheus.version,
-        lookback_ms=_ms(prometheus.lookback_s),
-        interval_ms=_ms(prometheus.evaluation_interval_s),
+        lookback_ms=_to_ms(prometheus.lookback_s),
+        interval_ms=_to_ms(prometheus.evaluation_interval_s),
         lives_ms=lives_ms,
         phase_ms=lambda group: object_key("", "RuleGroup", group.name),
         external_labels=prometheus.external_labels,
-        restore=Restore(
-            outage_tolerance_ms=_ms(prometheus.outage_tolerance_s), grace_period_ms=_ms(prometheus.grace_period_s)
+        restore=ForRestoreSettings(
+            outage_tolerance_ms=_to_ms(prometheus.outage_tolerance_s), grace_period_ms=_to_ms(prometheus.grace_period_s)
         ),
-        is_steady_before=bool(lives_ms) and scraped.lives_s[0][0] <= -HISTORY_S,
+        is_steady_before=bool(lives_ms) and scraped.lifetimes_s[0][0] <= -HISTORY_S,
         every_rule=every_rule,
         step_by_step=step_by_step,
     )
@@ -73,20 +75,20 @@ def evaluate_run(run: Run, scraped: Scraped, *, every_rule: bool = False, step_b
 
 def evaluate_groups(
     groups: Sequence[RuleGroup],
-    store: Store,
+    store: SeriesStore,
     *,
     version: int = 3,
     lookback_ms: int = 300_000,
     interval_ms: int = 60_000,
-    lives_ms: Lives,
+    lives_ms: Lifetimes,
     phase_ms: Callable[[RuleGroup], int] = lambda group: 0,
     external_labels: Mapping[str, str] = MappingProxyType({}),
     external_url: str = "",
-    restore: Restore | None = None,
+    restore: ForRestoreSettings | None = None,
     is_steady_before: bool = False,
     every_rule: bool = True,
     step_by_step: bool = False,
-) -> Evaluated:
+) -> RuleEvaluation:
     """Evaluate *groups* on *store*, return their alerts, and add the series that they write to *store*.
 
     A group is evaluated at its phase plus multiples of its interval, within each inclusive process lifetime in
@@ -105,8 +107,8 @@ def evaluate_groups(
             version=version,
         )
 
-    engine = partial(Engine, version=version, lookback_ms=lookback_ms, subquery_step_ms=interval_ms)
-    settings = _Settings(
+    engine = partial(PromQLEngine, version=version, lookback_ms=lookback_ms, subquery_step_ms=interval_ms)
+    settings = _EvaluationSettings(
         engine=engine,
         expand=expand,
         lives_ms=lives_ms,
@@ -115,63 +117,69 @@ def evaluate_groups(
         is_steady_before=is_steady_before,
         step_by_step=step_by_step,
     )
-    rules, rejections = _placed(groups, interval_ms, phase_ms)
-    evaluation = _Evaluation(rules, rejections, store, settings)
+    rules, rejections = _schedule_rules(groups, interval_ms, phase_ms)
+    evaluation = _RuleEvaluator(rules, rejections, store, settings)
     outcomes = [evaluation.outcome(scheduled) for scheduled in rules if every_rule or scheduled.rule.is_alert]
     for name in evaluation.names:
-        store.record(name, cache(partial(evaluation.written, name)))
+        store.record(name, cache(partial(evaluation.written_series, name)))
     activations = tuple(alert for outcome in outcomes if outcome for alert in outcome.activations())
     problems = [(scheduled.rule, problem) for scheduled in rules if (problem := evaluation.problem(scheduled))]
-    return Evaluated(
+    return RuleEvaluation(
         activations=activations,
         errors={rule: str(problem) for rule, problem in problems if not isinstance(problem, NotSupported)},
         unsupported={rule: str(problem) for rule, problem in problems if isinstance(problem, NotSupported)},
-        crowded_ms=evaluation.crowded_ms(),
+        over_limit_ms=evaluation.over_limit_ms(),
     )
 
 
-def _placed(
+def _schedule_rules(
     groups: Sequence[RuleGroup], interval_ms: int, phase_ms: Callable[[RuleGroup], int]
-) -> tuple[list[PlacedRule], dict[Rule, QueryError]]:
+) -> tuple[list[ScheduledRule], dict[PrometheusRule, QueryError]]:
     """Return the rules of *groups* in order, with their group settings, and the error of each that does not parse."""
-    rules: list[PlacedRule] = []
-    rejections: dict[Rule, QueryError] = {}
+    rules: list[ScheduledRule] = []
+    rejections: dict[PrometheusRule, QueryError] = {}
     for group in groups:
-        group_interval_ms = _ms(group.interval_s or 0) or interval_ms
+        group_interval_ms = _to_ms(group.interval_s or 0) or interval_ms
         for rule in group.rules:
             try:
                 expression = parse(rule.expr)
             except QueryError as error:
                 expression, rejections[rule] = parse("0"), error
             rules.append(
-                PlacedRule(
+                ScheduledRule(
                     rule=rule,
                     expression=expression,
                     position=len(rules),
                     interval_ms=group_interval_ms,
                     phase_ms=phase_ms(group) % group_interval_ms,
-                    query_offset_ms=_ms(group.query_offset_s),
+                    query_offset_ms=_to_ms(group.query_offset_s),
                     limit=group.limit,
                 )
             )
     return rules, rejections
 
 
-class _Evaluation:
+class _RuleEvaluator:
     """Evaluates each of *rules* on first use, after the rules whose series it reads."""
 
-    def __init__(self, rules: list[PlacedRule], rejections: dict[Rule, QueryError], store: Store, settings: _Settings):
-        self._rules, self._refusals, self._store, self._settings = rules, rejections, store, settings
+    def __init__(
+        self,
+        rules: list[ScheduledRule],
+        rejections: dict[PrometheusRule, QueryError],
+        store: SeriesStore,
+        settings: _EvaluationSettings,
+    ):
+        self._rules, self._rejections, self._store, self._settings = rules, rejections, store, settings
         self.names = dict.fromkeys(name for scheduled in rules for name in scheduled.names)
         self._all_names = sorted({*store.names, *self.names})
-        self._writers = writers_of(rules)
-        self._upstream = {scheduled: upstream([scheduled], self._writers) for scheduled in rules}
-        self._outcomes: dict[PlacedRule, Outcome | None] = {}
-        self._lead_ms = self._leads_ms()
-        self._ingested, self._schedule = cache(self._read), cache(self._schedule_of)
-        self._plain_engine = settings.engine(Store(self._all_names, self._ingested))
+        self._writers = find_writers(rules)
+        self._upstream = {scheduled: find_upstream([scheduled], self._writers) for scheduled in rules}
+        self._outcomes: dict[ScheduledRule, RuleOutput | None] = {}
+        self._warm_up_ms = self._compute_warm_up_ms()
+        self._ingested, self._schedule = cache(self._read_input_series), cache(self._build_schedule)
+        self._plain_engine = settings.engine(SeriesStore(self._all_names, self._ingested))
 
-    def outcome(self, scheduled: PlacedRule) -> Outcome | None:
+    def outcome(self, scheduled: ScheduledRule) -> RuleOutput | None:
         """Return the outcome of a rule, or None if it cannot be evaluated or has no series to read."""
         if scheduled not in self._outcomes:
             reached = sorted(self._upstream[scheduled], key=lambda rule: (len(self._upstream[rule]), rule.position))
@@ -180,70 +188,72 @@ class _Evaluation:
                 if writer not in cycle:
                     self.outcome(writer)
             if cycle:
-                self._settle(cycle)
+                self._iterate_to_fixpoint(cycle)
             else:
                 self._outcomes[scheduled] = self._evaluate(scheduled)
         return self._outcomes[scheduled]
 
-    def problem(self, scheduled: PlacedRule) -> QueryError | None:
+    def problem(self, scheduled: ScheduledRule) -> QueryError | None:
         """Return the error that prevents the evaluation of a rule or has failed it so far, or None."""
         outcome = self._outcomes.get(scheduled)
-        return QueryError(outcome.error) if outcome and outcome.error else self._refusals.get(scheduled.rule)
+        return QueryError(outcome.error) if outcome and outcome.error else self._rejections.get(scheduled.rule)
 
-    def crowded_ms(self) -> dict[Rule, Ints]:
+    def over_limit_ms(self) -> dict[PrometheusRule, Ints]:
         """Return the times at which each rule evaluated so far exceeded its limit, omitting rules that never did."""
         return {
-            scheduled.rule: outcome.crowded_ms
+            scheduled.rule: outcome.over_limit_ms
             for scheduled, outcome in self._outcomes.items()
-            if outcome and len(outcome.crowded_ms)
+            if outcome and len(outcome.over_limit_ms)
         }
 
-    def written(self, name: str) -> list[Series]:
+    def written_series(self, name: str) -> list[Series]:
         """Return the series that all rules write under the metric *name*."""
         outcomes = [self.outcome(scheduled) for scheduled in self._rules if name in scheduled.names]
         return [series for outcome in outcomes if outcome for series in outcome.series(name)]
 
-    def _settle(self, cycle: list[PlacedRule]) -> None:
+    def _iterate_to_fixpoint(self, cycle: list[ScheduledRule]) -> None:
         """Evaluate a *cycle* of rules repeatedly until their results stop changing.
 
         This converges because a sample depends only on earlier samples.
         """
-        for _ in range(MOST_ROUNDS):
+        for _ in range(MAX_FIXPOINT_ROUNDS):
             before = [self._outcomes.get(scheduled) for scheduled in cycle]
             for scheduled in cycle:
                 self._outcomes[scheduled] = self._evaluate(scheduled)
             if all(map(_are_equal, before, map(self._outcomes.get, cycle))):
                 return
-        problem = f"gxsim evaluates a rule that reads its own series for at most {MOST_ROUNDS} consecutive evaluations"
+        problem = f"gxsim evaluates a rule that reads its own series for at most {MAX_FIXPOINT_ROUNDS} consecutive evaluations"
         for scheduled in cycle:
-            self._outcomes[scheduled], self._refusals[scheduled.rule] = None, NotSupported(problem)
+            self._outcomes[scheduled], self._rejections[scheduled.rule] = None, NotSupported(problem)
 
-    def _evaluate(self, scheduled: PlacedRule) -> Outcome | None:
+    def _evaluate(self, scheduled: ScheduledRule) -> RuleOutput | None:
         """Evaluate one rule against the current outcomes of the rules that it reads.
 
         Record the error if it is rejected.
         """
         for writer in self._writers[scheduled]:
-            if isinstance(rejection := self._refusals.get(writer.rule), NotSupported):
-                self._refusals.setdefault(scheduled.rule, NotSupported(f"it reads {writer.rule.name}: {rejection}"))
-        if scheduled.rule in self._refusals:
+            if isinstance(rejection := self._rejections.get(writer.rule), NotSupported):
+                self._rejections.setdefault(scheduled.rule, NotSupported(f"it reads {writer.rule.name}: {rejection}"))
+        if scheduled.rule in self._rejections:
             return None
         settings, engine = self._settings, self._plain_engine
         if self._writers[scheduled]:
-            engine = settings.engine(Store(self._all_names, partial(self._seen_by, scheduled)))
-        if engine.gives_nothing(scheduled.expression):
+            engine = settings.engine(SeriesStore(self._all_names, partial(self._visible_series, scheduled)))
+        if engine.is_always_empty(scheduled.expression):
             return None
-        schedule = self._schedule(scheduled.interval_ms, scheduled.phase_ms, self._lead_ms[scheduled])
+        schedule = self._schedule(scheduled.interval_ms, scheduled.phase_ms, self._warm_up_ms[scheduled])
         try:
-            sampler = Sampler(engine, engine.checked(scheduled.expression), schedule, scheduled.query_offset_ms)
-            return Outcome(
+            sampler = ExpressionSampler(
+                engine, engine.validate(scheduled.expression), schedule, scheduled.query_offset_ms
+            )
+            return RuleOutput(
                 scheduled, sampler, expand=settings.expand, restore=settings.restore, step_by_step=settings.step_by_step
             )
         except QueryError as error:
-            self._refusals[scheduled.rule] = error
+            self._rejections[scheduled.rule] = error
             return None
 
-    def _seen_by(self, reader: PlacedRule, name: str) -> list[Series]:
+    def _visible_series(self, reader: ScheduledRule, name: str) -> list[Series]:
         """Return the series of the metric *name*, with recorded samples delayed until *reader* can first see them."""
         seen = list(self._ingested(name))
         for writer in self._writers[reader]:
@@ -252,14 +262,16 @@ class _Evaluation:
                 seen += [replace(series, start_ms=series.start_ms + delay_ms) for series in outcome.series(name)]
         return seen
 
-    def _read(self, name: str) -> Sequence[Series]:
+    def _read_input_series(self, name: str) -> Sequence[Series]:
         """Return the series of the metric *name* that exist independently of these rules."""
-        all_series = self._store.ingested(name) if name in self.names else self._store.named(name)
+        all_series = self._store.ingested(name) if name in self.names else self._store.series_named(name)
         if not self._settings.is_steady_before:
             return all_series
-        return [_begun_earlier(series, self._settings.lives_ms[0][0], self._lead_ms[None]) for series in all_series]
+        return [
+            _extend_backwards(series, self._settings.lives_ms[0][0], self._warm_up_ms[None]) for series in all_series
+        ]
 
-    def _leads_ms(self) -> dict[PlacedRule | None, int]:
+    def _compute_warm_up_ms(self) -> dict[ScheduledRule | None, int]:
         """Return how long before the first lifetime each rule must start to reach its steady state.
 
         By then its ``for`` has elapsed and its readers have samples. The key None stands for the series that no rule
@@ -268,7 +280,7 @@ class _Evaluation:
         leads_ms = dict.fromkeys([None, *self._rules], 0)
         if self._settings.is_steady_before:
             for scheduled in sorted(self._rules, key=lambda rule: -len(self._upstream[rule])):
-                leads_ms[scheduled] += _ms(scheduled.rule.for_s) + 3 * scheduled.interval_ms
+                leads_ms[scheduled] += _to_ms(scheduled.rule.for_s) + 3 * scheduled.interval_ms
                 read_ms = reach_ms(scheduled.expression) + scheduled.query_offset_ms + self._settings.lookback_ms
                 for writer in (
                     None,
@@ -277,14 +289,14 @@ class _Evaluation:
                     leads_ms[writer] = max(leads_ms[writer], leads_ms[scheduled] + read_ms)
         return leads_ms
 
-    def _schedule_of(self, interval_ms: int, phase_ms: int, warm_up_ms: int) -> Schedule:
+    def _build_schedule(self, interval_ms: int, phase_ms: int, warm_up_ms: int) -> EvaluationSchedule:
         """Build a schedule whose first lifetime starts *warm_up_ms* earlier."""
         lives_ms = self._settings.lives_ms
         first = [(start_ms - warm_up_ms, end_ms) for start_ms, end_ms in lives_ms[:1]]
-        return Schedule.of([*first, *lives_ms[1:]], interval_ms, phase_ms)
+        return EvaluationSchedule.from_lifetimes([*first, *lives_ms[1:]], interval_ms, phase_ms)
 
 
-def _begun_earlier(series: Series, begin_ms: int, by_ms: int) -> Series:
+def _extend_backwards(series: Series, begin_ms: int, by_ms: int) -> Series:
     """Extend the first run of *series* back by *by_ms* if it starts with the first scrapes at *begin_ms*."""
     if not len(series.count) or series.count[0] < 2 or series.start_ms[0] > begin_ms + series.step_ms[0]:
         return series
@@ -296,12 +308,12 @@ def _begun_earlier(series: Series, begin_ms: int, by_ms: int) -> Series:
     return replace(series, start_ms=start_ms, count=count, value=value)
 
 
-def _are_equal(left: Outcome | None, right: Outcome | None) -> bool:
+def _are_equal(left: RuleOutput | None, right: RuleOutput | None) -> bool:
     if not left or not right:
         return left is right
     columns = zip(left.results.runs, right.results.runs, strict=True)
     return left.results.labels == right.results.labels and all(np.array_equal(*pair, True) for pair in columns)
 
 
-def _ms(duration_s: float) -> int:
+def _to_ms(duration_s: float) -> int:
     return round(duration_s * 1000)

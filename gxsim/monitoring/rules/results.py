@@ -7,10 +7,10 @@ import numpy as np
 
 from gxsim.model.prometheus.labels import Labels
 from gxsim.monitoring.promql.series import Bools, Floats, Ints, Series
-from gxsim.monitoring.rules.schedule import Schedule
+from gxsim.monitoring.rules.schedule import EvaluationSchedule
 
 
-class Runs(NamedTuple):
+class ResultRuns(NamedTuple):
     """Runs of results. All arrays have shape (runs,).
 
     The label set with index *row* has the value ``value + k * increment`` at *count* consecutive evaluations from
@@ -24,7 +24,7 @@ class Runs(NamedTuple):
     increment: Floats
 
     @classmethod
-    def joined(cls, parts: Sequence["Runs"], interval_ms: int) -> "Runs":
+    def concatenate(cls, parts: Sequence["ResultRuns"], interval_ms: int) -> "ResultRuns":
         """Concatenate *parts*, sort them by row and time, and merge adjacent runs that have the same constant value."""
         runs = cls(*map(np.concatenate, zip(NO_RUNS, *parts, strict=True)))
         runs = runs.take(np.lexsort((runs.start_ms, runs.row)))
@@ -36,7 +36,7 @@ class Runs(NamedTuple):
         return runs.take(firsts)._replace(count=np.add.reduceat(runs.count, firsts))
 
     @classmethod
-    def of_samples(cls, times_ms: Ints, values: Floats, present: Bools, interval_ms: int) -> "Runs":
+    def from_samples(cls, times_ms: Ints, values: Floats, present: Bools, interval_ms: int) -> "ResultRuns":
         """Compress *values* and their presence mask, both of shape (rows, times), into constant runs."""
         continues = present[:, 1:] & present[:, :-1] & is_same(values[:, 1:], values[:, :-1])
         continues &= np.diff(times_ms) == interval_ms
@@ -46,29 +46,29 @@ class Runs(NamedTuple):
         row, first = np.nonzero(begins)
         return cls(row, times_ms[first], np.nonzero(ends)[1] - first + 1, values[row, first], np.zeros(len(row)))
 
-    def take(self, which: Ints | Bools) -> "Runs":
+    def take(self, which: Ints | Bools) -> "ResultRuns":
         """Return the runs that the indices or mask *which* select."""
-        return Runs(*(column[which] for column in self))  # type: ignore[arg-type]
+        return ResultRuns(*(column[which] for column in self))  # type: ignore[arg-type]
 
     def last_ms(self, interval_ms: int) -> Ints:
         """Return the time of the last evaluation of each run."""
         return self.start_ms + (self.count - 1) * interval_ms
 
-    def within(self, schedule: Schedule) -> "Runs":
+    def clip_to(self, schedule: EvaluationSchedule) -> "ResultRuns":
         """Clip and split the runs so that they cover only the evaluations in *schedule*."""
         if not len(self.row):
             return self
         breaks, interval_ms = schedule.breaks, schedule.interval_ms
         firsts_ms, lasts_ms = schedule.times_ms[breaks[:-1]], schedule.times_ms[breaks[1:] - 1]
         first_part = np.searchsorted(lasts_ms, self.start_ms)
-        run, k = ranks(np.searchsorted(firsts_ms, self.last_ms(interval_ms), side="right") - first_part)
+        run, k = expand_counts(np.searchsorted(firsts_ms, self.last_ms(interval_ms), side="right") - first_part)
         runs, part = self.take(run), first_part[run] + k
         start_ms = np.maximum(runs.start_ms, firsts_ms[part])
         count = (np.minimum(runs.last_ms(interval_ms), lasts_ms[part]) - start_ms) // interval_ms + 1
         value = runs.value + (start_ms - runs.start_ms) // interval_ms * runs.increment
-        return Runs(runs.row, start_ms, count, value, runs.increment)
+        return ResultRuns(runs.row, start_ms, count, value, runs.increment)
 
-    def crowded_ms(self, schedule: Schedule, limit: int) -> Ints:
+    def over_limit_ms(self, schedule: EvaluationSchedule, limit: int) -> Ints:
         """Return the evaluation times of *schedule* that have more than *limit* results."""
         first, size = np.searchsorted(schedule.times_ms, self.start_ms), len(schedule.times_ms) + 1
         covering = np.cumsum(np.bincount(first, minlength=size) - np.bincount(first + self.count, minlength=size))
@@ -80,27 +80,27 @@ class Runs(NamedTuple):
         change = np.repeat([1, -1], len(self.row))
         order = np.lexsort((change, times_ms, np.tile(self.row, 2)))
         times_ms, doubled = times_ms[order], np.flatnonzero(np.cumsum(change[order]) > 1)
-        span, k = ranks((times_ms[doubled + 1] - times_ms[doubled]) // interval_ms)
+        span, k = expand_counts((times_ms[doubled + 1] - times_ms[doubled]) // interval_ms)
         return np.unique(times_ms[doubled][span] + k * interval_ms)
 
 
-NO_RUNS = Runs(np.empty(0, np.int64), np.empty(0, np.int64), np.empty(0, np.int64), np.empty(0), np.empty(0))
+NO_RUNS = ResultRuns(np.empty(0, np.int64), np.empty(0, np.int64), np.empty(0, np.int64), np.empty(0), np.empty(0))
 
 
-class Results(NamedTuple):
+class RuleResults(NamedTuple):
     """The *runs* of each label set in *labels* at the successful evaluations, and the first *error* of the others."""
 
     labels: list[Labels]
-    runs: Runs
-    schedule: Schedule
+    runs: ResultRuns
+    schedule: EvaluationSchedule
     error: str = ""
 
-    def failing(self, times_ms: Ints, error: str) -> "Results":
+    def with_failures(self, times_ms: Ints, error: str) -> "RuleResults":
         """Return the results after failing the evaluations at *times_ms* with *error*."""
         if not len(times_ms):
             return self
         schedule = self.schedule.without(times_ms)
-        return Results(self.labels, self.runs.within(schedule), schedule, self.error or error)
+        return RuleResults(self.labels, self.runs.clip_to(schedule), schedule, self.error or error)
 
     def series(self, query_offset_ms: int) -> list[Series]:
         """Return the series that Prometheus stores.
@@ -108,18 +108,20 @@ class Results(NamedTuple):
         A series gets a staleness marker at the next evaluation by the same process that has no result for it.
         """
         schedule = self.schedule
-        runs = Runs.joined([self.runs], schedule.interval_ms).within(schedule)
+        runs = ResultRuns.concatenate([self.runs], schedule.interval_ms).clip_to(schedule)
         if not len(runs.row):
             return []
         last_ms = runs.last_ms(schedule.interval_ms)
         after = np.searchsorted(schedule.times_ms, last_ms, side="right")
         next_ms = schedule.times_ms[np.minimum(after, len(schedule.times_ms) - 1)]
         is_followed = np.append((np.diff(runs.row) == 0) & (runs.start_ms[1:] == next_ms[:-1]), False)
-        is_marked = ~is_followed & (next_ms > last_ms) & (schedule.life_of(next_ms) == schedule.life_of(last_ms))
-        run, is_stale = ranks(1 + is_marked)
-        return self._split(runs.take(run), next_ms[run], is_stale > 0, query_offset_ms)
+        is_marked = (
+            ~is_followed & (next_ms > last_ms) & (schedule.lifetime_index(next_ms) == schedule.lifetime_index(last_ms))
+        )
+        run, is_stale = expand_counts(1 + is_marked)
+        return self._build_series(runs.take(run), next_ms[run], is_stale > 0, query_offset_ms)
 
-    def _split(self, runs: Runs, marker_ms: Ints, is_stale: Bools, query_offset_ms: int) -> list[Series]:
+    def _build_series(self, runs: ResultRuns, marker_ms: Ints, is_stale: Bools, query_offset_ms: int) -> list[Series]:
         """Build one series per row. A run flagged in *is_stale* becomes a staleness marker at *marker_ms*."""
         start_ms = np.where(is_stale, marker_ms, runs.start_ms) - query_offset_ms
         step_ms = np.full(len(start_ms), self.schedule.interval_ms)
@@ -140,7 +142,7 @@ class Results(NamedTuple):
         ]
 
 
-def ranks(counts: Ints) -> tuple[Ints, Ints]:
+def expand_counts(counts: Ints) -> tuple[Ints, Ints]:
     """Expand *counts* into one entry per item: the index ``i`` of its count, and its rank among those ``counts[i]``
     items.
     """
@@ -153,6 +155,6 @@ def is_same(left: Floats | Bools, right: Floats | Bools) -> Bools:
     return (left == right) | ((left != left) & (right != right))
 
 
-def rows_of(labels: Sequence[Labels], row_index: dict[Labels, int]) -> Ints:
+def assign_rows(labels: Sequence[Labels], row_index: dict[Labels, int]) -> Ints:
     """Return the row of each label set in *row_index*, adding new label sets to it."""
     return np.array([row_index.setdefault(label_set, len(row_index)) for label_set in labels], np.int64)

@@ -15,35 +15,35 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.model.prometheus.labels import Labels
-from gxsim.monitoring.promql.engine import Engine
+from gxsim.monitoring.promql.engine import PromQLEngine
 from gxsim.monitoring.promql.instant_functions import DATE_FUNCTIONS
 from gxsim.monitoring.promql.series import Bools, Floats, Ints, QueryError, Vectors
 from gxsim.monitoring.promql.syntax import (
     COMPARISONS,
     Aggregation,
     Binary,
-    Call,
     Expression,
-    Range,
-    Selector,
+    FunctionCall,
+    RangeSelector,
     Subquery,
+    VectorSelector,
     children,
     walk,
 )
-from gxsim.monitoring.rules.results import Results, Runs, is_same, ranks, rows_of
-from gxsim.monitoring.rules.schedule import Schedule
+from gxsim.monitoring.rules.results import ResultRuns, RuleResults, assign_rows, expand_counts, is_same
+from gxsim.monitoring.rules.schedule import EvaluationSchedule
 
-SHORT_STRETCH = 48  # In evaluations.
-PARTS = 8
+MAX_SHORT_SEGMENT = 48  # In evaluations.
+PARTS_PER_SPLIT = 8
 # Uneven, so that a periodic pattern cannot hide between them.
-PROBE_SHARES = np.array([0.0, 0.137, 0.382, 0.618, 0.854, 1.0])
-LONGEST_PERIOD = 20  # Evaluations until scrapes and evaluations are in phase again.
+PROBE_POSITIONS = np.array([0.0, 0.137, 0.382, 0.618, 0.854, 1.0])
+MAX_PERIOD = 20  # Evaluations until scrapes and evaluations are in phase again.
 TOLERANCE = 1e-9  # Larger than the rounding error of a rate over a month-old counter.
 CHUNK_CELLS = 1 << 20  # Series times evaluations per query.
 _PERIODIC_FUNCTIONS = (*DATE_FUNCTIONS, "sin", "cos", "tan")
 
 
-class _Probed(NamedTuple):
+class _ProbeResult(NamedTuple):
     """A query result with shape (series, times). Nothing is present at the times that *failed* with *error*."""
 
     labels: list[Labels]
@@ -53,36 +53,42 @@ class _Probed(NamedTuple):
     error: str
 
 
-class Sampler:
+class ExpressionSampler:
     """Evaluates *expression* at the times of *schedule* minus *query_offset_ms*.
 
     QueryError is raised only if the expression fails regardless of the time.
     """
 
-    def __init__(self, engine: Engine, expression: Expression, schedule: Schedule, query_offset_ms: int):
+    def __init__(
+        self, engine: PromQLEngine, expression: Expression, schedule: EvaluationSchedule, query_offset_ms: int
+    ):
         self._engine, self._expression, self._schedule = engine, expression, schedule
         self._query_times_ms = schedule.times_ms - query_offset_ms if query_offset_ms else schedule.times_ms
-        selected = [(*reading, engine.runs_of(reading[0])) for reading in dict.fromkeys(_readings(expression))]
+        selected = [
+            (*reading, engine.select_runs(reading[0])) for reading in dict.fromkeys(_selectors_with_ranges(expression))
+        ]
         self._selected = [(selector, range_ms, runs) for selector, range_ms, runs in selected if runs.series_count]
         self._chunk = max(CHUNK_CELLS // (1 + sum(runs.series_count for _, _, runs in self._selected)), 1)
         self._rows: dict[Labels, int] = {}
         self._failed: list[Ints] = []
         self._error = ""
 
-    def results(self, *, needs_values: bool, step_by_step: bool) -> Results:
+    def results(self, *, needs_values: bool, step_by_step: bool) -> RuleResults:
         """Return the results at all evaluations. Unless *needs_values* is set, all values are 0."""
-        schedule, parts = self._schedule, list[Runs]()
+        schedule, parts = self._schedule, list[ResultRuns]()
         is_pending = np.ones(len(schedule.times_ms), bool)
-        if not step_by_step and self._period <= LONGEST_PERIOD and all(map(_is_regular, walk(self._expression))):
-            parts += self._settled_runs(is_pending, needs_values)
+        if not step_by_step and self._period <= MAX_PERIOD and all(map(_can_interpolate, walk(self._expression))):
+            parts += self._interpolated_runs(is_pending, needs_values)
         for indices in self._chunks(np.flatnonzero(is_pending), 1):
             labels, values, present, failed, error = self._probe(self._expression, indices)
             values = values if needs_values else np.broadcast_to(0.0, present.shape)
-            runs = Runs.of_samples(schedule.times_ms[indices], values, present, schedule.interval_ms)
-            parts.append(runs._replace(row=rows_of(labels, self._rows)[runs.row]))
-            self._note_failure(indices[failed], error)
+            runs = ResultRuns.from_samples(schedule.times_ms[indices], values, present, schedule.interval_ms)
+            parts.append(runs._replace(row=assign_rows(labels, self._rows)[runs.row]))
+            self._record_failure(indices[failed], error)
         schedule = schedule.without(schedule.times_ms[np.concatenate([np.empty(0, np.int64), *self._failed])])
-        return Results([*self._rows], Runs.joined(parts, schedule.interval_ms).within(schedule), schedule, self._error)
+        return RuleResults(
+            [*self._rows], ResultRuns.concatenate(parts, schedule.interval_ms).clip_to(schedule), schedule, self._error
+        )
 
     def values_at(self, labels: list[Labels], times_ms: Ints) -> Floats:
         """Return the value of each series in *labels* at the matching one of *times_ms*."""
@@ -97,43 +103,46 @@ class Sampler:
             ]
         return values
 
-    def _settled_runs(self, is_pending: Bools, needs_values: bool) -> Iterator[Runs]:
+    def _interpolated_runs(self, is_pending: Bools, needs_values: bool) -> Iterator[ResultRuns]:
         """Yield the runs of the segments that can be interpolated, and clear their evaluations in *is_pending*."""
-        breaks = self._breaks()
+        breaks = self._segment_bounds()
         first, count = breaks[:-1], np.diff(breaks)
         consecutive = np.arange(1, self._period)
-        while (is_long := count > SHORT_STRETCH).any():
+        while (is_long := count > MAX_SHORT_SEGMENT).any():
             first, count = first[is_long], count[is_long]
-            offsets = (np.outer(count - 1, PROBE_SHARES).astype(np.int64), np.tile(consecutive, (len(first), 1)))
+            offsets = (np.outer(count - 1, PROBE_POSITIONS).astype(np.int64), np.tile(consecutive, (len(first), 1)))
             probes = first[:, None] + np.sort(np.hstack(offsets))
             is_interpolated = np.zeros(len(first), bool)
             for chunk in self._chunks(np.arange(len(first)), probes.shape[1]):
-                is_interpolated[chunk], runs = self._settle(probes[chunk], needs_values)
+                is_interpolated[chunk], runs = self._interpolate(probes[chunk], needs_values)
                 yield runs
             for begin, length in zip(first[is_interpolated].tolist(), count[is_interpolated].tolist(), strict=True):
                 is_pending[begin : begin + length] = False
-            bounds = first[~is_interpolated, None] + np.outer(count[~is_interpolated], np.arange(PARTS + 1)) // PARTS
+            bounds = (
+                first[~is_interpolated, None]
+                + np.outer(count[~is_interpolated], np.arange(PARTS_PER_SPLIT + 1)) // PARTS_PER_SPLIT
+            )
             first, count = bounds[:, :-1].ravel(), np.diff(bounds).ravel()
 
-    def _settle(self, probes: Ints, needs_values: bool) -> tuple[Bools, Runs]:
+    def _interpolate(self, probes: Ints, needs_values: bool) -> tuple[Bools, ResultRuns]:
         """Evaluate *probes*, of shape (segments, probes). Return which segments can be interpolated, and their runs."""
         probed = self._probe(self._expression, probes.ravel())
-        values, present, failed = _by_stretch(probed, probes)
+        values, present, failed = _reshape_by_segment(probed, probes)
         is_interpolated = _is_uniform(failed) & _is_uniform(present).all(axis=0)
         value = increment = np.zeros(present.shape[:2])
         if needs_values:
-            value, increment, is_straight = _lines(values, probes)
+            value, increment, is_straight = _fit_lines(values, probes)
             is_interpolated &= (is_straight | ~present[..., 0]).all(axis=0)
         for margin in self._margins:
             if is_interpolated.any():
                 is_interpolated[is_interpolated] = self._keeps_sign(margin, probes[is_interpolated])
         first, count = probes[:, 0], probes[:, -1] - probes[:, 0] + 1
-        segment, k = ranks(count * (is_interpolated & failed[:, 0]))
-        self._note_failure(first[segment] + k, probed.error)
+        segment, k = expand_counts(count * (is_interpolated & failed[:, 0]))
+        self._record_failure(first[segment] + k, probed.error)
         row, segment = cells = np.nonzero(present[..., 0] & is_interpolated)
         start_ms = self._schedule.times_ms[first[segment]]
-        rows = rows_of(probed.labels, self._rows)[row]
-        return is_interpolated, Runs(rows, start_ms, count[segment], value[cells], increment[cells])
+        rows = assign_rows(probed.labels, self._rows)[row]
+        return is_interpolated, ResultRuns(rows, start_ms, count[segment], value[cells], increment[cells])
 
     @cached_property
     def _margins(self) -> list[Binary]:
@@ -141,9 +150,9 @@ class Sampler:
         moving = {selector for selector, range_ms, runs in self._selected if range_ms or runs.increment.any()}
 
         def moves(node: Expression) -> bool:
-            if isinstance(node, Call):
+            if isinstance(node, FunctionCall):
                 return node.function in ("time", "timestamp")
-            return isinstance(node, Selector) and node in moving
+            return isinstance(node, VectorSelector) and node in moving
 
         return [
             replace(node, operator="-", is_bool=False)
@@ -154,15 +163,15 @@ class Sampler:
     def _keeps_sign(self, margin: Binary, probes: Ints) -> Bools:
         """Return, per segment, whether *margin* is constant, or stays on one side of 0 and is linear or far from 0."""
         probed = self._probe(margin, probes.ravel())
-        values, present, failed = _by_stretch(probed, probes)
+        values, present, failed = _reshape_by_segment(probed, probes)
         with np.errstate(all="ignore"):
             low, high = values.min(axis=-1), values.max(axis=-1)
             distance = np.maximum(low, -high)
-            is_clear = (distance > TOLERANCE) & ((distance > 2 * (high - low)) | _lines(values, probes)[2])
+            is_clear = (distance > TOLERANCE) & ((distance > 2 * (high - low)) | _fit_lines(values, probes)[2])
         is_safe = _is_uniform(present) & (is_clear | _is_uniform(values) | ~present[..., 0])
         return is_safe.all(axis=0) & ~failed.any(axis=-1)
 
-    def _breaks(self) -> Ints:
+    def _segment_bounds(self) -> Ints:
         """Return the sorted indices at which segments start, followed by the number of evaluations."""
         times_ms = [np.empty(0)]
         for selector, range_ms, runs in self._selected:
@@ -186,12 +195,12 @@ class Sampler:
         size = max(self._chunk // evaluations_each, 1)
         return (indices[begin : begin + size] for begin in range(0, len(indices), size))
 
-    def _note_failure(self, indices: Ints, error: str) -> None:
+    def _record_failure(self, indices: Ints, error: str) -> None:
         if len(indices):
             self._failed.append(indices)
             self._error = self._error or error
 
-    def _probe(self, expression: Expression, indices: Ints) -> _Probed:
+    def _probe(self, expression: Expression, indices: Ints) -> _ProbeResult:
         """Evaluate *expression* at the schedule *indices*, retrying without the times at which it fails."""
         failed, error, result = np.zeros(len(indices), bool), "", None
         while result is None and not failed.all():
@@ -202,35 +211,35 @@ class Sampler:
                     raise
                 failed[~failed], error = failure.fails, error or str(failure)
         if result is None or failed.any():
-            result = _widened(result, ~failed)
-        return _Probed(result.labels, result.values, result.present, failed, error)
+            result = _pad_missing_times(result, ~failed)
+        return _ProbeResult(result.labels, result.values, result.present, failed, error)
 
 
-def _readings(node: Expression) -> list[tuple[Selector, int]]:
+def _selectors_with_ranges(node: Expression) -> list[tuple[VectorSelector, int]]:
     """Return each selector in *node* with its range in milliseconds, which is 0 for an instant selector."""
     match node:
-        case Range():
+        case RangeSelector():
             return [(node.selector, node.range_ms)]
-        case Selector():
+        case VectorSelector():
             return [(node, 0)]
-    return [reading for child in children(node) for reading in _readings(child)]
+    return [reading for child in children(node) for reading in _selectors_with_ranges(child)]
 
 
-def _is_regular(node: Expression) -> bool:
+def _can_interpolate(node: Expression) -> bool:
     """Return True if the results of *node* between probes can be inferred from the probes."""
     match node:
         case Subquery():
             return False
-        case Selector():
+        case VectorSelector():
             return node.at is None
-        case Call():
+        case FunctionCall():
             return node.function not in _PERIODIC_FUNCTIONS
         case Binary() | Aggregation():
             return node.operator not in ("%", "count_values")
     return True
 
 
-def _widened(result: Vectors | None, is_evaluated: Bools) -> Vectors:
+def _pad_missing_times(result: Vectors | None, is_evaluated: Bools) -> Vectors:
     """Pad *result* with an empty column for each time at which *is_evaluated* is False."""
     labels = result.labels if result else []
     values, present = np.zeros((len(labels), len(is_evaluated))), np.zeros((len(labels), len(is_evaluated)), bool)
@@ -239,7 +248,7 @@ def _widened(result: Vectors | None, is_evaluated: Bools) -> Vectors:
     return Vectors(labels, values, present)
 
 
-def _by_stretch(probed: _Probed, probes: Ints) -> tuple[Floats, Bools, Bools]:
+def _reshape_by_segment(probed: _ProbeResult, probes: Ints) -> tuple[Floats, Bools, Bools]:
     """Reshape the values, presence mask and failure mask of *probed* to end in the axes (segments, probes)."""
     shape = (len(probed.labels), *probes.shape)
     return probed.values.reshape(shape), probed.present.reshape(shape), probed.failed.reshape(probes.shape)
@@ -250,7 +259,7 @@ def _is_uniform(array: Floats | Bools) -> Bools:
     return np.asarray(is_same(array, array[..., :1]).all(axis=-1))
 
 
-def _lines(values: Floats, probes: Ints) -> tuple[Floats, Floats, Bools]:
+def _fit_lines(values: Floats, probes: Ints) -> tuple[Floats, Floats, Bools]:
     """Fit a line through the first and last probe of each series and segment.
 
     Return its first value, its increment per evaluation, and whether all probes lie on it.

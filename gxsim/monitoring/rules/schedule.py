@@ -9,11 +9,11 @@ import numpy as np
 
 from gxsim.monitoring.promql.series import Ints
 
-Lives = Sequence[tuple[int, int]]  # Start and end of each Prometheus process, in Unix milliseconds.
+Lifetimes = Sequence[tuple[int, int]]  # Start and end of each Prometheus process, in Unix milliseconds.
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
-class Schedule:
+class EvaluationSchedule:
     """Sorted evaluation times.
 
     They are *interval_ms* apart, except where an evaluation failed or Prometheus was down.
@@ -21,10 +21,10 @@ class Schedule:
 
     times_ms: Ints
     interval_ms: int
-    lives_ms: Lives
+    lives_ms: Lifetimes
 
     @classmethod
-    def of(cls, lives_ms: Lives, interval_ms: int, phase_ms: int) -> "Schedule":
+    def from_lifetimes(cls, lives_ms: Lifetimes, interval_ms: int, phase_ms: int) -> "EvaluationSchedule":
         """Schedule *phase_ms* plus each multiple of *interval_ms* within the process lifetimes *lives_ms*.
 
         A time that lies in two lifetimes belongs to the later one.
@@ -39,17 +39,17 @@ class Schedule:
             times_ms=np.concatenate([np.empty(0, np.int64), *times_ms]), interval_ms=interval_ms, lives_ms=lives_ms
         )
 
-    def without(self, times_ms: Ints) -> "Schedule":
+    def without(self, times_ms: Ints) -> "EvaluationSchedule":
         """Return the schedule without the evaluations at *times_ms*, all of which must be in it."""
         if not len(times_ms):
             return self
         return replace(self, times_ms=np.delete(self.times_ms, np.searchsorted(self.times_ms, times_ms)))
 
-    def life_of(self, times_ms: Ints) -> Ints:
+    def lifetime_index(self, times_ms: Ints) -> Ints:
         """Return the index of the process lifetime that contains each of *times_ms*."""
         return np.searchsorted([start for start, _ in self.lives_ms[1:]], times_ms, side="right")
 
-    def firsts_of_lives(self) -> Ints:
+    def lifetime_bounds(self) -> Ints:
         """Return the index of the first evaluation of each lifetime, followed by the number of evaluations."""
         later_starts_ms = np.array([start for start, _ in self.lives_ms[1:]], np.int64)
         return np.concatenate([[0], np.searchsorted(self.times_ms, later_starts_ms), [len(self.times_ms)]])
@@ -57,4 +57,4 @@ class Schedule:
     @cached_property
     def breaks(self) -> Ints:
         """The index at which each gap-free sequence of evaluations starts, followed by the number of evaluations."""
-        return np.union1d(np.flatnonzero(np.diff(self.times_ms) != self.interval_ms) + 1, self.firsts_of_lives())
+        return np.union1d(np.flatnonzero(np.diff(self.times_ms) != self.interval_ms) + 1, self.lifetime_bounds())

@@ -15,7 +15,7 @@ import numpy as np
 from gxsim.model.prometheus.labels import ESCAPES, NAME, Labels
 from gxsim.monitoring.promql.series import Series
 
-PIECE = 4096  # The number of samples formatted at a time.
+CHUNK_SAMPLES = 4096  # The number of samples formatted at a time.
 _PLAIN_METRIC, _PLAIN_LABEL = re.compile(r"[a-zA-Z_:][a-zA-Z0-9_:]*"), re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
 
 
@@ -34,7 +34,9 @@ def samples_from(series: Series, from_ms: int) -> Series:
     )
 
 
-def exposition(all_series: Iterable[Series], help_of: Callable[[str], str] = lambda metric: "") -> Iterator[bytes]:
+def encode_openmetrics(
+    all_series: Iterable[Series], help_of: Callable[[str], str] = lambda metric: ""
+) -> Iterator[bytes]:
     """Yield the OpenMetrics text of *all_series* in chunks. *help_of* gives the HELP text of a metric.
 
     The series must have no staleness markers, and those of one metric must be adjacent.
@@ -43,43 +45,43 @@ def exposition(all_series: Iterable[Series], help_of: Callable[[str], str] = lam
         if text := help_of(metric):
             yield f"# HELP {metric} {text.translate(ESCAPES)}\n".encode()
         for series in family:
-            yield from _lines(series)
+            yield from _encode_samples(series)
     yield b"# EOF\n"
 
 
-def _lines(series: Series) -> Iterator[bytes]:
-    name = _name(series.labels).encode(errors="replace")
+def _encode_samples(series: Series) -> Iterator[bytes]:
+    name = _format_series_name(series.labels).encode(errors="replace")
     columns = (series.start_ms, series.step_ms, series.count, series.value, series.increment)
     for start_ms, step_ms, count, value, increment in zip(*(column.tolist() for column in columns), strict=True):
-        for first in range(0, count, PIECE):
-            stop = min(first + PIECE, count)
+        for first in range(0, count, CHUNK_SAMPLES):
+            stop = min(first + CHUNK_SAMPLES, count)
             ends = _timestamps(range(start_ms + first * step_ms, start_ms + stop * step_ms, step_ms))
             if increment:
-                values = (_number(value + k * increment) for k in range(first, stop))
+                values = (_format_number(value + k * increment) for k in range(first, stop))
                 yield b"".join([b"%b %b%b" % (name, number, end) for number, end in zip(values, ends, strict=True)])
             else:
-                prefix = b"%b %b" % (name, _number(value))
+                prefix = b"%b %b" % (name, _format_number(value))
                 yield prefix + prefix.join(ends)
 
 
-def _name(labels: Labels) -> str:
+def _format_series_name(labels: Labels) -> str:
     """Format a series name such as ``up{job="cart"}``. Names that only Prometheus 3 allows are quoted."""
     metric = dict(labels)[NAME]
     pairs = [
-        f"{name if _PLAIN_LABEL.fullmatch(name) else _quoted(name)}={_quoted(value)}"
+        f"{name if _PLAIN_LABEL.fullmatch(name) else _quote(name)}={_quote(value)}"
         for name, value in labels
         if name != NAME
     ]
     if not _PLAIN_METRIC.fullmatch(metric):
-        metric, pairs = "", [_quoted(metric), *pairs]
+        metric, pairs = "", [_quote(metric), *pairs]
     return f"{metric}{{{','.join(pairs)}}}" if pairs else metric
 
 
-def _quoted(text: str) -> str:
+def _quote(text: str) -> str:
     return f'"{text.translate(ESCAPES)}"'
 
 
-def _number(value: float) -> bytes:
+def _format_number(value: float) -> bytes:
     """Format *value* with 15 significant digits. Rounding in further digits could make a counter decrease."""
     if math.isfinite(value):
         return b"%.15g" % value

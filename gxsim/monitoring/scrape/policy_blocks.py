@@ -9,109 +9,115 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.kube.apiserver.syntax import is_address
-from gxsim.kube.netpol.peers import End, outside
-from gxsim.kube.state import workload_of
+from gxsim.kube.apiserver.syntax import is_ip_address
+from gxsim.kube.netpol.peers import NetworkPeer, external_peer
+from gxsim.kube.state import pod_workload_key
 from gxsim.model.prometheus.prometheus import API_SERVER
-from gxsim.monitoring.base.addresses import template_of
-from gxsim.monitoring.base.exporter import NONE, Endpoint
-from gxsim.monitoring.base.processes import OF_CONTROL_PLANE, PORTS, endpoints_of, ports_of
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.base.signals import ALWAYS, Signal, all_of, combined, within
-from gxsim.simulation.dependencies.build import asks_cluster_dns
+from gxsim.monitoring.base.addresses import pod_template
+from gxsim.monitoring.base.exporter import NONE, ScrapeEndpoint
+from gxsim.monitoring.base.processes import CONTROL_PLANE_PROCESSES, PORTS, declared_ports, process_endpoints
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.signals import ALWAYS, Signal, all_of, combine, interval_signal
+from gxsim.simulation.dependencies.build import uses_cluster_dns
 from gxsim.simulation.dependencies.graph import DNS, Dependency
-from gxsim.simulation.dependencies.pod_links import clipped
-from gxsim.simulation.dependencies.refusals import DNS_PORT, Port, Refusal
+from gxsim.simulation.dependencies.pod_connections import clip_denials
+from gxsim.simulation.dependencies.policy_denials import DNS_PORT, Port, TimedDenial
 
 
-class Block(NamedTuple):
+class PolicyBlock(NamedTuple):
     """A period (*refusal*) in which policies deny connections from pod row *caller* to *port* of *endpoint*."""
 
     caller: int
-    endpoint: Endpoint
+    endpoint: ScrapeEndpoint
     port: Port
-    refusal: Refusal
+    refusal: TimedDenial
 
-    def target(self, run: Run) -> str:
+    def describe_target(self, run: MonitoredRun) -> str:
         """Describe the endpoint by its workload, process or node. Addresses are omitted as they are often secret."""
         pod, process, node = self.endpoint.pod, self.endpoint.process, self.endpoint.node
         if pod != NONE:
-            return workload_of(run.state, pod)
+            return pod_workload_key(run.state, pod)
         return process or ("the outside" if node == NONE else f"node {run.state.nodes[node].name}")
 
 
-def blocks_to(run: Run, pod: int, endpoint: Endpoint) -> tuple[Block, ...]:
+def blocks_to(run: MonitoredRun, pod: int, endpoint: ScrapeEndpoint) -> tuple[PolicyBlock, ...]:
     """Return the denials of connections from *pod* to *endpoint*, on the candidate port that is denied least."""
-    if pod in (NONE, endpoint.pod) or not run.health.refusals or (end := _end_of(run, endpoint)) is None:
+    if pod in (NONE, endpoint.pod) or not run.health.denials or (end := _policy_peer(run, endpoint)) is None:
         return ()
-    refusals = run.health.refusals
+    refusals = run.health.denials
     denials_by_port = [
-        (port, refusals.between_ends(refusals.end_of(pod), end, *port)) for port in _ports(run, endpoint)
+        (port, refusals.between_ends(refusals.get_end(pod), end, *port)) for port in _candidate_ports(run, endpoint)
     ]
-    port, denials = min(denials_by_port, key=lambda pair: _refused_s(run, pair[1]))
-    return tuple(Block(pod, endpoint, port, denial) for denial in denials)
+    port, denials = min(denials_by_port, key=lambda pair: _denial_sort_key(run, pair[1]))
+    return tuple(PolicyBlock(pod, endpoint, port, denial) for denial in denials)
 
 
-def blocks_to_api_server(run: Run, pod: int) -> tuple[Block, ...]:
+def blocks_to_api_server(run: MonitoredRun, pod: int) -> tuple[PolicyBlock, ...]:
     """Return the denials of connections from *pod* to the API server that it is denied least."""
-    servers = endpoints_of(run, API_SERVER) if pod != NONE and run.health.refusals else ()
-    return _fewest(run, [blocks_to(run, pod, server) for server in servers])
+    servers = process_endpoints(run, API_SERVER) if pod != NONE and run.health.denials else ()
+    return _least_denied(run, [blocks_to(run, pod, server) for server in servers])
 
 
-def blocks_to_dns(run: Run, pod: int) -> tuple[Block, ...]:
+def blocks_to_dns(run: MonitoredRun, pod: int) -> tuple[PolicyBlock, ...]:
     """Return the denials of DNS lookups by *pod*, at the cluster DNS pod that it is denied least."""
-    refusals = run.health.refusals
-    if pod == NONE or not refusals or not asks_cluster_dns(template_of(run, pod)):
+    refusals = run.health.denials
+    if pod == NONE or not refusals or not uses_cluster_dns(pod_template(run, pod)):
         return ()
-    service, _ = run.health.graph.called(Dependency(source=DNS, target=DNS))
+    service, _ = run.health.graph.resolve_target(Dependency(source=DNS, target=DNS))
     blocks_by_server = []
-    for server in run.health.own.pods(service):
+    for server in run.health.intrinsic.pods(service):
         declared = [
             declared_port.number
-            for declared_port in ports_of(template_of(run, server))
+            for declared_port in declared_ports(pod_template(run, server))
             if declared_port.protocol == "UDP"
         ]
         port = DNS_PORT if DNS_PORT in declared or not declared else declared[0], "UDP"
         blocks_by_server.append(
-            tuple(Block(pod, Endpoint(pod=server), port, denial) for denial in refusals.between(pod, server, *port))
+            tuple(
+                PolicyBlock(pod, ScrapeEndpoint(pod=server), port, denial)
+                for denial in refusals.between(pod, server, *port)
+            )
         )
-    return _fewest(run, blocks_by_server)
+    return _least_denied(run, blocks_by_server)
 
 
-def while_offered(run: Run, blocks: Sequence[Block], offered: Signal) -> Sequence[Block]:
+def clip_to_offered(run: MonitoredRun, blocks: Sequence[PolicyBlock], offered: Signal) -> Sequence[PolicyBlock]:
     """Clip *blocks* to the policy periods in which *offered* is 1 at some time.
 
     This matters only if Services change during the run.
     """
-    if not blocks or not (periods := run.health.refusals.periods)[0].services:
+    if not blocks or not (periods := run.health.denials.periods)[0].services:
         return blocks
-    spans_s = [period[:2] for period in periods if not all_of(offered, within([period[:2]])).is_never]
+    spans_s = [period[:2] for period in periods if not all_of(offered, interval_signal([period[:2]])).is_never]
     return [
-        block._replace(refusal=part) for block in blocks for span in spans_s for part in clipped([block.refusal], *span)
+        block._replace(refusal=part)
+        for block in blocks
+        for span in spans_s
+        for part in clip_denials([block.refusal], *span)
     ]
 
 
-def unblocked(blocks: Iterable[Block]) -> Signal:
+def allowed_signal(blocks: Iterable[PolicyBlock]) -> Signal:
     """Return a signal that is 1 while none of *blocks* definitely denies the connection."""
     certain = [block.refusal[:2] for block in blocks if not block.refusal.verdict.allowed]
-    return combined(np.logical_not, within(certain)) if certain else ALWAYS
+    return combine(np.logical_not, interval_signal(certain)) if certain else ALWAYS
 
 
-def why_blocked(run: Run, blocks: Iterable[Block], time_s: float) -> str:
+def explain_block(run: MonitoredRun, blocks: Iterable[PolicyBlock], time_s: float) -> str:
     """Explain the first of *blocks* that applies at *time_s* (``may not connect to shop/cart: …``), or return ""."""
     for block in blocks:
         from_s, to_s, verdict = block.refusal
         if not verdict.allowed and from_s <= max(time_s, 0.0) < to_s:
-            return f"may not connect to {block.target(run)}: {verdict.why}"
+            return f"may not connect to {block.describe_target(run)}: {verdict.why}"
     return ""
 
 
-def _fewest(run: Run, choices: Sequence[tuple[Block, ...]]) -> tuple[Block, ...]:
+def _least_denied(run: MonitoredRun, choices: Sequence[tuple[PolicyBlock, ...]]) -> tuple[PolicyBlock, ...]:
     """Return the entry of *choices* that is denied for the shortest time."""
-    return min(choices, key=lambda blocks: _refused_s(run, [block.refusal for block in blocks]), default=())
+    return min(choices, key=lambda blocks: _denial_sort_key(run, [block.refusal for block in blocks]), default=())
 
 
-def _refused_s(run: Run, denials: Sequence[Refusal]) -> tuple[float, int]:
+def _denial_sort_key(run: MonitoredRun, denials: Sequence[TimedDenial]) -> tuple[float, int]:
     """Return a sort key: the seconds for which *denials* definitely apply, then their number."""
     horizon_s = run.timeline.horizon_s
     return sum(min(denial.to_s, horizon_s) - denial.from_s for denial in denials if not denial.verdict.allowed), len(
@@ -119,16 +125,16 @@ def _refused_s(run: Run, denials: Sequence[Refusal]) -> tuple[float, int]:
     )
 
 
-def _end_of(run: Run, endpoint: Endpoint) -> End | None:
+def _policy_peer(run: MonitoredRun, endpoint: ScrapeEndpoint) -> NetworkPeer | None:
     """Return *endpoint* as NetworkPolicies see it, or None if it may be a pod that the input lacks."""
     if endpoint.pod != NONE or endpoint.node != NONE:
-        return run.health.refusals.end_of(endpoint.pod, endpoint.node)
+        return run.health.denials.get_end(endpoint.pod, endpoint.node)
     if endpoint.host is not None:
-        return outside(endpoint.host if is_address(endpoint.host) else "")
-    return outside() if endpoint.process in OF_CONTROL_PLANE else None
+        return external_peer(endpoint.host if is_ip_address(endpoint.host) else "")
+    return external_peer() if endpoint.process in CONTROL_PLANE_PROCESSES else None
 
 
-def _ports(run: Run, endpoint: Endpoint) -> list[Port]:
+def _candidate_ports(run: MonitoredRun, endpoint: ScrapeEndpoint) -> list[Port]:
     """Return the ports on which *endpoint* may listen.
 
     The default port of a process is only a guess if its pod declares other ports instead.
@@ -138,7 +144,7 @@ def _ports(run: Run, endpoint: Endpoint) -> list[Port]:
     if endpoint.process == API_SERVER:
         return [(port, "TCP") for port in PORTS[API_SERVER]]
     declared = (
-        [declared_port.number for declared_port in ports_of(template_of(run, endpoint.pod))]
+        [declared_port.number for declared_port in declared_ports(pod_template(run, endpoint.pod))]
         if endpoint.pod != NONE
         else []
     )

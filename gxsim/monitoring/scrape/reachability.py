@@ -7,42 +7,54 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.kube.apiserver.syntax import is_address
+from gxsim.kube.apiserver.syntax import is_ip_address
 from gxsim.kube.state import ENDPOINT_READY
 from gxsim.model.k8s.cluster import Service, ServicePort
 from gxsim.model.prometheus.prometheus import API_SERVER, KUBE_PROXY, NODE_EXPORTER
-from gxsim.monitoring.base.addresses import node_ip, pod_ip, template_of
-from gxsim.monitoring.base.exporter import NONE, Endpoint
-from gxsim.monitoring.base.processes import ON_ALL_NODES, PORTS, endpoint_of, endpoints_of, nodes_of, ports_of
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.base.service_endpoints import documents_of, listed_pods, target_port, with_each_ports
+from gxsim.monitoring.base.addresses import node_ip, pod_ip, pod_template
+from gxsim.monitoring.base.exporter import NONE, ScrapeEndpoint
+from gxsim.monitoring.base.processes import (
+    ON_ALL_NODES,
+    PORTS,
+    declared_ports,
+    endpoint_at_port,
+    process_endpoints,
+    process_nodes,
+)
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.service_endpoints import (
+    endpoint_signals,
+    manifests_by_key,
+    service_port_versions,
+    target_port,
+)
 from gxsim.monitoring.base.sidecars import has_sidecar, is_sidecar, sidecar_runs
-from gxsim.monitoring.base.signals import ALWAYS, Signal, all_of, any_of, combined, steps, within
+from gxsim.monitoring.base.signals import ALWAYS, Signal, all_of, any_of, combine, interval_signal, step_signal
 from gxsim.monitoring.scrape.policy_blocks import (
-    Block,
+    PolicyBlock,
+    allowed_signal,
     blocks_to,
     blocks_to_api_server,
     blocks_to_dns,
-    unblocked,
-    while_offered,
+    clip_to_offered,
 )
-from gxsim.simulation.dependencies.build import asks_cluster_dns
-from gxsim.simulation.dependencies.cluster_names import host_vertex
+from gxsim.simulation.dependencies.build import uses_cluster_dns
+from gxsim.simulation.dependencies.cluster_dns_names import host_vertex
 from gxsim.simulation.dependencies.graph import DNS, UNRESOLVED, service_vertex
-from gxsim.simulation.dependencies.host_names import Host
-from gxsim.simulation.dependencies.partitions import cut_from_dns
-from gxsim.simulation.dependencies.references import References
-from gxsim.simulation.dependencies.states import FAILS, worst
+from gxsim.simulation.dependencies.host_names import HostMention
+from gxsim.simulation.dependencies.partitions import dns_partition_state
+from gxsim.simulation.dependencies.propagation import FAILS, worst
+from gxsim.simulation.dependencies.references import ReferenceFinder
 
 LOCALHOST = ("localhost", "127.0.0.1", "::1", "0.0.0.0", "")
 API_SERVICE = ("default", "kubernetes")
-OUTSIDE = "it matches nothing in the input and is assumed to be an external host that is always up"
+EXTERNAL_HOST_ASSUMPTION = "it matches nothing in the input and is assumed to be an external host that is always up"
 
 
-class Route(NamedTuple):
+class EndpointRoute(NamedTuple):
     """An *endpoint* behind an address. *answered* is 1 while requests arrive there and are answered."""
 
-    endpoint: Endpoint
+    endpoint: ScrapeEndpoint
     answered: Signal
 
 
@@ -53,9 +65,9 @@ class Destination(NamedTuple):
     *blocks* are the NetworkPolicy denials along the way.
     """
 
-    routes: tuple[Route, ...] = ()
-    doubt: str = ""
-    blocks: tuple[Block, ...] = ()
+    routes: tuple[EndpointRoute, ...] = ()
+    assumption: str = ""
+    blocks: tuple[PolicyBlock, ...] = ()
 
     @property
     def answered(self) -> Signal:
@@ -63,73 +75,79 @@ class Destination(NamedTuple):
         return any_of(*(route.answered for route in self.routes))
 
 
-def runs(run: Run, pod: int) -> Signal:
+def pod_responds(run: MonitoredRun, pod: int) -> Signal:
     """Return a signal that is 1 while the application in *pod* is running, started and not hung.
 
     It is always 1 for ``NONE``.
     """
-    return ALWAYS if pod == NONE else run.once(_runs, pod)
+    return ALWAYS if pod == NONE else run.cached(_pod_responds, pod)
 
 
-def reaches(run: Run, pod: int, endpoint: Endpoint) -> Signal:
+def reaches(run: MonitoredRun, pod: int, endpoint: ScrapeEndpoint) -> Signal:
     """Return a signal that is 1 while *pod* and *endpoint* run and no partition or NetworkPolicy separates them.
 
     A *pod* of ``NONE`` is a caller that always runs, on the control plane's side of any partition. A pod with an
     exporter sidecar can call while the sidecar runs; combine with ``pod_responds`` for calls by its application.
     """
-    caller = Endpoint(pod=pod, node=NONE if pod == NONE else int(run.state.pod_node[pod]))
+    caller = ScrapeEndpoint(pod=pod, node=NONE if pod == NONE else int(run.state.pod_node[pod]))
     if endpoint.pod != NONE and endpoint.node == NONE:
         endpoint = endpoint._replace(node=int(run.state.pod_node[endpoint.pod]))
-    calls = run.once(_sidecar_runs, pod) if has_sidecar(run, pod) else runs(run, pod)
-    passes = _connected(run, caller, endpoint), unblocked(blocks_to(run, pod, endpoint))
-    return all_of(calls, _answers(run, endpoint), *passes)
+    calls = run.cached(_sidecar_runs, pod) if has_sidecar(run, pod) else pod_responds(run, pod)
+    passes = _connected(run, caller, endpoint), allowed_signal(blocks_to(run, pod, endpoint))
+    return all_of(calls, _endpoint_responds(run, endpoint), *passes)
 
 
-def reaches_api_server(run: Run, pod: int) -> Signal:
+def reaches_api_server(run: MonitoredRun, pod: int) -> Signal:
     """Return a signal that is 1 while the API server is up and *pod* can connect to it."""
-    return run.once(_reaches_api_server, pod)
+    return run.cached(_reaches_api_server, pod)
 
 
-def resolves(run: Run, pod: int) -> Signal:
+def resolves_dns(run: MonitoredRun, pod: int) -> Signal:
     """Return a signal that is 1 while *pod* can resolve DNS names."""
-    return run.once(_resolves, pod)
+    return run.cached(_resolves_dns, pod)
 
 
-def route_to(run: Run, endpoint: Endpoint, *, from_pod: int) -> Destination:
+def route_to(run: MonitoredRun, endpoint: ScrapeEndpoint, *, from_pod: int) -> Destination:
     """Return the destination of requests from *from_pod* that go directly to *endpoint*."""
-    return Destination((Route(endpoint, reaches(run, from_pod, endpoint)),), blocks=blocks_to(run, from_pod, endpoint))
+    return Destination(
+        (EndpointRoute(endpoint, reaches(run, from_pod, endpoint)),), blocks=blocks_to(run, from_pod, endpoint)
+    )
 
 
-def addressed(run: Run, host: str, port: int, *, from_pod: int) -> Destination:
+def resolve_address(run: MonitoredRun, host: str, port: int, *, from_pod: int) -> Destination:
     """Find where requests from pod row *from_pod*, which may be ``NONE``, to *host* and *port* arrive.
 
     The caller keeps its connection open. It stays with one pod of a Service while that pod answers, ready or not, and
     needs cluster DNS only to find another.
     """
-    hosts, host = run.once(_Hosts), host.lower().rstrip(".")
+    hosts, host = run.cached(_HostIndex), host.lower().rstrip(".")
     if host in LOCALHOST:
-        local = _on_localhost(port) if from_pod == NONE else endpoint_of(run, from_pod, port)
-        return route_to(run, local, from_pod=from_pod)._replace(doubt="" if local.process or local.image else OUTSIDE)
+        local = _on_localhost(port) if from_pod == NONE else endpoint_at_port(run, from_pod, port)
+        return route_to(run, local, from_pod=from_pod)._replace(
+            assumption="" if local.process or local.image else EXTERNAL_HOST_ASSUMPTION
+        )
     if host in hosts.nodes:
-        return _at_node(run, hosts.nodes[host], port, from_pod)
+        return _resolve_node_port(run, hosts.nodes[host], port, from_pod)
     if host in hosts.pods:
-        return _kept(run, [(endpoint_of(run, pod, port), ALWAYS) for pod in hosts.pods[host]], from_pod)
-    if service := hosts.service(host, "" if from_pod == NONE else template_of(run, from_pod).namespace):
-        return _at_service(run, service, host, port, from_pod)
-    if names_api_server(run, host):
-        return _at_api_server(run, from_pod)
-    if hosts.is_inside(host):
-        return Destination(doubt="no Service in the input has this name, so it is assumed to be down")
-    external = Endpoint(port=port, host=host if is_address(host) else "")
-    return route_to(run, external, from_pod=from_pod)._replace(doubt=OUTSIDE)
+        return _sticky_destination(
+            run, [(endpoint_at_port(run, pod, port), ALWAYS) for pod in hosts.pods[host]], from_pod
+        )
+    if service := hosts.service(host, "" if from_pod == NONE else pod_template(run, from_pod).namespace):
+        return _resolve_service(run, service, host, port, from_pod)
+    if is_api_server_host(run, host):
+        return _resolve_api_server(run, from_pod)
+    if hosts.is_cluster_name(host):
+        return Destination(assumption="no Service in the input has this name, so it is assumed to be down")
+    external = ScrapeEndpoint(port=port, host=host if is_ip_address(host) else "")
+    return route_to(run, external, from_pod=from_pod)._replace(assumption=EXTERNAL_HOST_ASSUMPTION)
 
 
-def service_at(run: Run, host: str, namespace: str) -> Service | None:
+def service_at(run: MonitoredRun, host: str, namespace: str) -> Service | None:
     """Return the Service that pods in *namespace* reach by the name or cluster IP *host*, or None."""
-    return run.once(_Hosts).service(host.lower().rstrip("."), namespace)
+    return run.cached(_HostIndex).service(host.lower().rstrip("."), namespace)
 
 
-def names_api_server(run: Run, host: str) -> bool:
+def is_api_server_host(run: MonitoredRun, host: str) -> bool:
     """Return True if *host* is the ``default/kubernetes`` Service, even if the input lacks it."""
     parts = host.lower().split(".")
     if parts[:2] == [*reversed(API_SERVICE)] and parts[2:3] in ([], ["svc"]):
@@ -138,10 +156,10 @@ def names_api_server(run: Run, host: str) -> bool:
     return service is not None and (service.namespace, service.name) == API_SERVICE
 
 
-class _Hosts:
+class _HostIndex:
     """An index of the nodes, pods and Services of a run by name and address."""
 
-    def __init__(self, run: Run):
+    def __init__(self, run: MonitoredRun):
         self._run, self._services = run, run.state.cluster.services
 
     @cached_property
@@ -156,39 +174,40 @@ class _Hosts:
     @cached_property
     def pods(self) -> Mapping[str, list[int]]:
         """The row indices of the pods that have each IP address."""
-        return _grouped((pod_ip(self._run, pod), pod) for pod in range(len(self._run.state.pod_names)))
+        return _group_rows((pod_ip(self._run, pod), pod) for pod in range(len(self._run.state.pod_names)))
 
     @cached_property
-    def on_nodes(self) -> Mapping[str, list[int]]:
+    def host_port_pods(self) -> Mapping[str, list[int]]:
         """The row indices of the pods that use host ports or the host network, by node IP."""
         state = self._run.state
         uses_host_ports = np.array(
             [bool(template.host_network or template.host_ports) for template in state.templates], bool
         )
         pods = np.flatnonzero(uses_host_ports[state.pod_template] & (state.pod_node >= 0)).tolist()
-        return _grouped((node_ip(self._run, int(state.pod_node[pod])), pod) for pod in pods)
+        return _group_rows((node_ip(self._run, int(state.pod_node[pod])), pod) for pod in pods)
 
     def service(self, host: str, namespace: str) -> Service | None:
         """Return the Service at *host*, or None.
 
         Without a *namespace*, a short name is tried in every namespace, starting with ``monitoring``.
         """
-        if is_address(host):
+        if is_ip_address(host):
             return self._by_cluster_ip.get(host)
         namespaces = [namespace] if namespace else ["monitoring", *self._namespaces]
         return next(
-            filter(None, (self._references.service_of(Host(host), candidate) for candidate in namespaces)), None
+            filter(None, (self._references.resolve_service(HostMention(host), candidate) for candidate in namespaces)),
+            None,
         )
 
-    def is_inside(self, host: str) -> bool:
+    def is_cluster_name(self, host: str) -> bool:
         """Return True if only cluster DNS could resolve *host*."""
         parts = host.split(".")
         is_short = len(parts) == 1 or (len(parts) <= 3 and parts[-1] in self._namespaces)
-        return not is_address(host) and (is_short or host_vertex(host).kind == UNRESOLVED)
+        return not is_ip_address(host) and (is_short or host_vertex(host).kind == UNRESOLVED)
 
     @cached_property
-    def _references(self) -> References:
-        return References(self._services, {})
+    def _references(self) -> ReferenceFinder:
+        return ReferenceFinder(self._services, {})
 
     @cached_property
     def _namespaces(self) -> list[str]:
@@ -196,72 +215,76 @@ class _Hosts:
 
     @cached_property
     def _by_cluster_ip(self) -> dict[str, Service]:
-        manifests = documents_of(self._run, "Service")
+        manifests = manifests_by_key(self._run, "Service")
         return {
             (manifests.get(service.key, {}).get("spec") or {}).get("clusterIP") or "": service
             for service in self._services
         }
 
 
-def _grouped(pairs: Iterable[tuple[str, int]]) -> dict[str, list[int]]:
+def _group_rows(pairs: Iterable[tuple[str, int]]) -> dict[str, list[int]]:
     groups = defaultdict[str, list[int]](list)
     for key, row in pairs:
         groups[key].append(row)
     return dict(groups)
 
 
-def _on_localhost(port: int) -> Endpoint:
+def _on_localhost(port: int) -> ScrapeEndpoint:
     """Guess the process that listens on *port* of localhost from the default ports."""
-    return Endpoint(process=next((name for name, ports in PORTS.items() if port in ports), ""), port=port)
+    return ScrapeEndpoint(process=next((name for name, ports in PORTS.items() if port in ports), ""), port=port)
 
 
-def _at_node(run: Run, node: int, port: int, from_pod: int) -> Destination:
+def _resolve_node_port(run: MonitoredRun, node: int, port: int, from_pod: int) -> Destination:
     """Resolve *port* of *node* to the pods that bind it, or else to the process whose default port it is."""
     host_port_endpoints = [
         (endpoint, ALWAYS)
-        for pod in run.once(_Hosts).on_nodes.get(node_ip(run, node), ())
-        if (endpoint := _taking(run, pod, port))
+        for pod in run.cached(_HostIndex).host_port_pods.get(node_ip(run, node), ())
+        if (endpoint := _host_port_endpoint(run, pod, port))
     ]
     if host_port_endpoints:
-        return _kept(run, host_port_endpoints, from_pod)
+        return _sticky_destination(run, host_port_endpoints, from_pod)
     candidates = (name for name, ports in PORTS.items() if port in ports)
-    process = next((name for name in candidates if name in ON_ALL_NODES or node in nodes_of(run, name)), "")
-    if process in (NODE_EXPORTER, KUBE_PROXY) and endpoints_of(run, process)[0].pod != NONE:
+    process = next((name for name in candidates if name in ON_ALL_NODES or node in process_nodes(run, name)), "")
+    if process in (NODE_EXPORTER, KUBE_PROXY) and process_endpoints(run, process)[0].pod != NONE:
         return Destination()
     assumption = "" if process else "nothing in the input uses this node port; it is assumed to be up while the node is"
-    return route_to(run, Endpoint(process=process, node=node, port=port), from_pod=from_pod)._replace(doubt=assumption)
+    return route_to(run, ScrapeEndpoint(process=process, node=node, port=port), from_pod=from_pod)._replace(
+        assumption=assumption
+    )
 
 
-def _taking(run: Run, pod: int, port: int) -> Endpoint | None:
+def _host_port_endpoint(run: MonitoredRun, pod: int, port: int) -> ScrapeEndpoint | None:
     """Return the endpoint of *pod* that listens on *port* of its node, or None."""
-    template = template_of(run, pod)
-    for declared in ports_of(template):
-        if port == declared.on_host or (template.host_network and port == declared.number):
-            return endpoint_of(run, pod, declared.number)
-    endpoint = endpoint_of(run, pod, port)
+    template = pod_template(run, pod)
+    for declared in declared_ports(template):
+        if port == declared.host_port or (template.host_network and port == declared.number):
+            return endpoint_at_port(run, pod, declared.number)
+    endpoint = endpoint_at_port(run, pod, port)
     return endpoint if template.host_network and port in PORTS.get(endpoint.process, ()) else None
 
 
-def _at_api_server(run: Run, from_pod: int) -> Destination:
-    return _kept(run, [(endpoint, ALWAYS) for endpoint in endpoints_of(run, API_SERVER)], from_pod)
+def _resolve_api_server(run: MonitoredRun, from_pod: int) -> Destination:
+    return _sticky_destination(run, [(endpoint, ALWAYS) for endpoint in process_endpoints(run, API_SERVER)], from_pod)
 
 
-def _at_service(run: Run, service: Service, host: str, port: int, from_pod: int) -> Destination:
+def _resolve_service(run: MonitoredRun, service: Service, host: str, port: int, from_pod: int) -> Destination:
     """Resolve *port* of *service* to its pods. *host* is the name or IP used, and may name a single pod."""
     if (service.namespace, service.name) == API_SERVICE:
-        return _at_api_server(run, from_pod)
+        return _resolve_api_server(run, from_pod)
     if service.external_name:
         aliased = service_at(run, service.external_name, service.namespace)
         if aliased is None or not aliased.external_name:
-            return addressed(run, service.external_name, port, from_pod=from_pod)
-        return Destination(doubt="its externalName points to another ExternalName Service, so it is assumed to be down")
+            return resolve_address(run, service.external_name, port, from_pod=from_pod)
+        return Destination(
+            assumption="its externalName points to another ExternalName Service, so it is assumed to be down"
+        )
     first_label = host.partition(".")[0]
-    pod_name = "" if is_address(host) or first_label == service.name else first_label
+    pod_name = "" if is_ip_address(host) or first_label == service.name else first_label
     service_ports = [(ServicePort(name="", port=port, target_port=port), ALWAYS)]
     if not (service.headless or pod_name):
         ports = (
             (service_port, is_current)
-            for version, is_current in with_each_ports(run, service)
+            for version, is_current in service_port_versions(run, service)
             for service_port in version.ports
         )
         service_ports = [
@@ -270,36 +293,40 @@ def _at_service(run: Run, service: Service, host: str, port: int, from_pod: int)
             if service_port.port == port and service_port.protocol == "TCP"
         ]
     if not service_ports:
-        return Destination(doubt=f"Service {service.key} does not have this port, so it is assumed to be down")
-    pods = listed_pods(run, service, (ENDPOINT_READY,))
-    if not pods and run.health.own(service_vertex(service.key)).states[0] != FAILS:
+        return Destination(assumption=f"Service {service.key} does not have this port, so it is assumed to be down")
+    pods = endpoint_signals(run, service, (ENDPOINT_READY,))
+    if not pods and run.health.intrinsic(service_vertex(service.key)).states[0] != FAILS:
         assumption = f"the input has no pod of Service {service.key}; it is assumed to be always up"
-        return route_to(run, Endpoint(port=port), from_pod=from_pod)._replace(doubt=assumption)
-    named_pods = [pod for pod in pods if not pod_name or pod_name in _names_of(run, pod)]
+        return route_to(run, ScrapeEndpoint(port=port), from_pod=from_pod)._replace(assumption=assumption)
+    named_pods = [pod for pod in pods if not pod_name or pod_name in _pod_dns_labels(run, pod)]
     if not named_pods:
         return Destination(
-            doubt=f"Service {service.key} has no such pod, so it is assumed to be down" if pod_name else ""
+            assumption=f"Service {service.key} has no such pod, so it is assumed to be down" if pod_name else ""
         )
-    is_resolved = ALWAYS if is_address(host) else resolves(run, from_pod)
+    is_resolved = ALWAYS if is_ip_address(host) else resolves_dns(run, from_pod)
     offered = [
-        (endpoint_of(run, pod, number), all_of(pods[pod], is_current))
+        (endpoint_at_port(run, pod, number), all_of(pods[pod], is_current))
         for pod in named_pods
         for service_port, is_current in service_ports
-        if (number := target_port(template_of(run, pod), service_port))
+        if (number := target_port(pod_template(run, pod), service_port))
     ]
-    destination = _kept(run, [(endpoint, all_of(signal, is_resolved)) for endpoint, signal in offered], from_pod)
-    blocks = (block for end, signal in offered for block in while_offered(run, blocks_to(run, from_pod, end), signal))
-    lookups = () if is_address(host) else run.once(blocks_to_dns, from_pod)
+    destination = _sticky_destination(
+        run, [(endpoint, all_of(signal, is_resolved)) for endpoint, signal in offered], from_pod
+    )
+    blocks = (block for end, signal in offered for block in clip_to_offered(run, blocks_to(run, from_pod, end), signal))
+    lookups = () if is_ip_address(host) else run.cached(blocks_to_dns, from_pod)
     return destination._replace(blocks=(*blocks, *lookups))
 
 
-def _names_of(run: Run, pod: int) -> tuple[str, ...]:
+def _pod_dns_labels(run: MonitoredRun, pod: int) -> tuple[str, ...]:
     """Return the DNS labels that can identify *pod* before its Service name (kubernetes/dns docs/specification.md)."""
-    hostname = (template_of(run, pod).manifest.get("spec") or {}).get("hostname") or ""
+    hostname = (pod_template(run, pod).manifest.get("spec") or {}).get("hostname") or ""
     return run.state.pod_names[pod], hostname, pod_ip(run, pod).replace(".", "-")
 
 
-def _kept(run: Run, choices: Sequence[tuple[Endpoint, Signal]], from_pod: int) -> Destination:
+def _sticky_destination(
+    run: MonitoredRun, choices: Sequence[tuple[ScrapeEndpoint, Signal]], from_pod: int
+) -> Destination:
     """Route a caller that stays with an endpoint while it answers and then takes the first available one.
 
     Each of *choices* is an endpoint with a signal that is 1 while it is offered for new connections.
@@ -309,7 +336,7 @@ def _kept(run: Run, choices: Sequence[tuple[Endpoint, Signal]], from_pod: int) -
     blocks = tuple(block for endpoint, _ in choices for block in blocks_to(run, from_pod, endpoint))
     first = reaches(run, from_pod, choices[0][0])
     if all_of(first, choices[0][1]) is ALWAYS:
-        return Destination((Route(choices[0][0], ALWAYS),), blocks=blocks)
+        return Destination((EndpointRoute(choices[0][0], ALWAYS),), blocks=blocks)
     reached = [reaches(run, from_pod, endpoint) for endpoint, _ in choices]
     offered = [signal for _, signal in choices]
     times_s = np.unique(np.concatenate([signal.times_s for signal in (*reached, *offered)]))
@@ -322,11 +349,11 @@ def _kept(run: Run, choices: Sequence[tuple[Endpoint, Signal]], from_pod: int) -
         chosen[moment] = current
     used = sorted(set(chosen.tolist()) - {NONE}) or [0]
     return Destination(
-        tuple(Route(choices[index][0], steps(times_s, chosen == index)) for index in used), blocks=blocks
+        tuple(EndpointRoute(choices[index][0], step_signal(times_s, chosen == index)) for index in used), blocks=blocks
     )
 
 
-def _runs(run: Run, pod: int) -> Signal:
+def _pod_responds(run: MonitoredRun, pod: int) -> Signal:
     return all_of(
         run.column("pod_running", pod),
         run.column("pod_answering", pod),
@@ -335,36 +362,36 @@ def _runs(run: Run, pod: int) -> Signal:
     )
 
 
-def _answers(run: Run, endpoint: Endpoint) -> Signal:
+def _endpoint_responds(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Signal:
     """Return a signal that is 1 while the process at *endpoint* answers, ignoring the network."""
     if endpoint.pod == NONE:
         return _host_runs(run, endpoint.node)
-    return run.once(_sidecar_runs, endpoint.pod) if is_sidecar(run, endpoint) else runs(run, endpoint.pod)
+    return run.cached(_sidecar_runs, endpoint.pod) if is_sidecar(run, endpoint) else pod_responds(run, endpoint.pod)
 
 
-def _sidecar_runs(run: Run, pod: int) -> Signal:
+def _sidecar_runs(run: MonitoredRun, pod: int) -> Signal:
     return sidecar_runs(run, pod, _host_runs(run, int(run.state.pod_node[pod])))
 
 
-def _host_runs(run: Run, node: int) -> Signal:
+def _host_runs(run: MonitoredRun, node: int) -> Signal:
     """Return a signal that is 1 while *node* is running. It is always 1 for ``NONE``."""
-    return ALWAYS if node == NONE else run.once(_is_powered, node)
+    return ALWAYS if node == NONE else run.cached(_is_powered, node)
 
 
-def _is_powered(run: Run, node: int) -> Signal:
+def _is_powered(run: MonitoredRun, node: int) -> Signal:
     """Return a signal that is 1 while *node* is running.
 
     A partition from the control plane counts as one fault in ``node_down`` but stops nothing on the node.
     """
-    return combined(np.less_equal, run.column("node_down", node), run.level("cut_off", run.state.nodes[node].name))
+    return combine(np.less_equal, run.column("node_down", node), run.level("cut_off", run.state.nodes[node].name))
 
 
-def _with_control_plane(run: Run, node: int) -> Signal:
+def _reaches_control_plane(run: MonitoredRun, node: int) -> Signal:
     """Return a signal that is 1 while *node* is not partitioned from the control plane."""
-    return ALWAYS if node == NONE else combined(np.logical_not, run.level("cut_off", run.state.nodes[node].name))
+    return ALWAYS if node == NONE else combine(np.logical_not, run.level("cut_off", run.state.nodes[node].name))
 
 
-def _connected(run: Run, caller: Endpoint, endpoint: Endpoint) -> Signal:
+def _connected(run: MonitoredRun, caller: ScrapeEndpoint, endpoint: ScrapeEndpoint) -> Signal:
     """Return a signal that is 1 while no partition blocks a request or its response.
 
     An endpoint without a node is on the control plane's side.
@@ -376,26 +403,26 @@ def _connected(run: Run, caller: Endpoint, endpoint: Endpoint) -> Signal:
     separated_s = [
         (partition.begin_s, partition.end_s)
         for partition in partitions
-        if partition.meets(*near, *far) or partition.meets(*far, *near)
+        if partition.affects_link(*near, *far) or partition.affects_link(*far, *near)
     ]
-    passes = combined(np.logical_not, within(separated_s)) if separated_s else ALWAYS
-    return all_of(passes, _with_control_plane(run, endpoint.node)) if caller.pod == NONE else passes
+    passes = combine(np.logical_not, interval_signal(separated_s)) if separated_s else ALWAYS
+    return all_of(passes, _reaches_control_plane(run, endpoint.node)) if caller.pod == NONE else passes
 
 
-def _reaches_api_server(run: Run, pod: int) -> Signal:
+def _reaches_api_server(run: MonitoredRun, pod: int) -> Signal:
     is_up = run.level("apiserver_up", before=1.0)
     if pod == NONE:
         return is_up
-    caller = Endpoint(pod=pod, node=int(run.state.pod_node[pod]))
-    links = (_connected(run, caller, server) for server in endpoints_of(run, API_SERVER))
+    caller = ScrapeEndpoint(pod=pod, node=int(run.state.pod_node[pod]))
+    links = (_connected(run, caller, server) for server in process_endpoints(run, API_SERVER))
     return all_of(
-        is_up, _with_control_plane(run, caller.node), any_of(*links), unblocked(blocks_to_api_server(run, pod))
+        is_up, _reaches_control_plane(run, caller.node), any_of(*links), allowed_signal(blocks_to_api_server(run, pod))
     )
 
 
-def _resolves(run: Run, pod: int) -> Signal:
+def _resolves_dns(run: MonitoredRun, pod: int) -> Signal:
     """Return a signal that is 1 while cluster DNS answers *pod*. It is always 1 if the pod does not use it."""
-    if pod == NONE or not asks_cluster_dns(template_of(run, pod)):
+    if pod == NONE or not uses_cluster_dns(pod_template(run, pod)):
         return ALWAYS
-    times_s, states = worst(run.health.states.of(DNS), cut_from_dns(run.health.partitions, pod))
-    return all_of(steps(times_s, states != FAILS), unblocked(run.once(blocks_to_dns, pod)))
+    times_s, states = worst(run.health.states.overall(DNS), dns_partition_state(run.health.partitions, pod))
+    return all_of(step_signal(times_s, states != FAILS), allowed_signal(run.cached(blocks_to_dns, pod)))

@@ -10,20 +10,20 @@ from collections.abc import Iterable, Mapping
 from decimal import Decimal, InvalidOperation
 from functools import lru_cache
 
-from gxsim.model.prometheus.labels import NAME, Labels, labels_of, pattern_of
+from gxsim.model.prometheus.labels import NAME, Labels, pattern_of, to_labels
 from gxsim.model.prometheus.prometheus import Relabeling, ScrapeConfig
 from gxsim.util.re2 import expanded
 
 LABEL_NAME = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
-FILTERS = ("keep", "drop", "keepequal", "dropequal")
+FILTER_ACTIONS = ("keep", "drop", "keepequal", "dropequal")
 
 
-def relabeled(labels: Mapping[str, str], relabelings: Iterable[Relabeling]) -> dict[str, str] | None:
+def apply_relabelings(labels: Mapping[str, str], relabelings: Iterable[Relabeling]) -> dict[str, str] | None:
     """Apply *relabelings* to *labels* and remove empty labels. Return None if a rule drops the label set."""
     result = {name: value for name, value in labels.items() if value}
     for rule in relabelings:
-        if rule.action not in FILTERS:
-            for name, value in _changes(rule, result):
+        if rule.action not in FILTER_ACTIONS:
+            for name, value in _label_updates(rule, result):
                 if value:
                     result[name] = value
                 else:
@@ -47,13 +47,13 @@ def drops_all(labels: Mapping[str, str], complete_prefixes: tuple[str, ...], rel
     return False
 
 
-def name_after(name: str, relabelings: Iterable[Relabeling]) -> str | None:
+def relabel_metric_name(name: str, relabelings: Iterable[Relabeling]) -> str | None:
     """Return the name of the metric *name* after *relabelings*, or None if that depends on its labels."""
     for rule in relabelings:
         if _may_write(rule, (NAME,)) and rule.action not in ("labeldrop", "labelkeep"):
             if rule.action == "labelmap" or rule.source_labels not in ((), (NAME,)):
                 return None
-            name = dict(_changes(rule, {NAME: name})).get(NAME, name)
+            name = dict(_label_updates(rule, {NAME: name})).get(NAME, name)
     return name
 
 
@@ -65,24 +65,24 @@ def _may_write(rule: Relabeling, prefixes: tuple[str, ...]) -> bool:
     if rule.action in ("labeldrop", "labelkeep"):
         return True
     target = rule.replacement if rule.action == "labelmap" else rule.target_label
-    return rule.action not in FILTERS and target.startswith(prefixes)
+    return rule.action not in FILTER_ACTIONS and target.startswith(prefixes)
 
 
-def _source(rule: Relabeling, labels: Mapping[str, str]) -> str:
+def _source_value(rule: Relabeling, labels: Mapping[str, str]) -> str:
     return rule.separator.join([labels.get(name, "") for name in rule.source_labels])
 
 
 def _keeps(rule: Relabeling, labels: Mapping[str, str]) -> bool:
     """Return True if the filter *rule* keeps *labels*."""
-    source = _source(rule, labels)
+    source = _source_value(rule, labels)
     if rule.action.endswith("equal"):
         return (source == labels.get(rule.target_label, "")) == (rule.action == "keepequal")
     return bool(pattern_of(rule.regex).fullmatch(source)) == (rule.action == "keep")
 
 
-def _changes(rule: Relabeling, labels: Mapping[str, str]) -> list[tuple[str, str]]:
+def _label_updates(rule: Relabeling, labels: Mapping[str, str]) -> list[tuple[str, str]]:
     """Return the labels that *rule* sets. An empty value removes the label."""
-    matches, source = pattern_of(rule.regex).fullmatch, _source(rule, labels)
+    matches, source = pattern_of(rule.regex).fullmatch, _source_value(rule, labels)
     match rule.action:
         case "replace":
             match = matches(source)
@@ -109,11 +109,11 @@ def stored_labels(job: ScrapeConfig, target: Labels, name: str, exposed: Labels,
     labels = {label: value for label, value in exposed if value}
     bound = "le" if name.endswith("_bucket") else "quantile"
     if version >= 3 and bound in labels:
-        labels[bound] = _as_float(labels[bound])
+        labels[bound] = _normalize_float(labels[bound])
     labels = dict(target) | labels if job.honor_labels else _with_exported(labels, dict(target))
     labels[NAME] = name
-    result = relabeled(labels, job.metric_relabelings) if job.metric_relabelings else labels
-    return labels_of(result) if result and NAME in result else None
+    result = apply_relabelings(labels, job.metric_relabelings) if job.metric_relabelings else labels
+    return to_labels(result) if result and NAME in result else None
 
 
 def _with_exported(exposed: dict[str, str], target: dict[str, str]) -> dict[str, str]:
@@ -127,7 +127,7 @@ def _with_exported(exposed: dict[str, str], target: dict[str, str]) -> dict[str,
     return labels
 
 
-def _as_float(text: str) -> str:
+def _normalize_float(text: str) -> str:
     """Normalize a bucket bound or quantile as Prometheus 3 does, so that ``1`` becomes ``1.0``.
 
     The format is Go's shortest ``%g``, with ``.0`` after a whole number. Source: FormatOpenMetricsFloat in prometheus

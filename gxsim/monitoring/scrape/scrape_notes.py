@@ -9,12 +9,12 @@ from gxsim.kube.state.applied_objects import AppliedObjects
 from gxsim.kube.state.degradation import LINK_ACTIONS
 from gxsim.model.base.notes import ASSUMED, NOT_MODELLED, Note
 from gxsim.model.prometheus.prometheus import Prometheus, ScrapeConfig
-from gxsim.monitoring.base.run import Run
+from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.scrape.targets import KNOWN_ROLES
 from gxsim.util.units import listed
 
 
-class Doubt(NamedTuple):
+class TargetAssumption(NamedTuple):
     """An assumption (*reason*) about the target at *address* of *job*, made where the input is not conclusive."""
 
     job: ScrapeConfig
@@ -22,7 +22,7 @@ class Doubt(NamedTuple):
     reason: str
 
 
-def notes_on_scrapes(run: Run, prometheus: Prometheus, assumptions: Iterable[Doubt]) -> Iterator[Note]:
+def scrape_notes(run: MonitoredRun, prometheus: Prometheus, assumptions: Iterable[TargetAssumption]) -> Iterator[Note]:
     """Yield notes on *assumptions* about targets, on unsupported discovery and on ignored network effects."""
     addresses = defaultdict[tuple[ScrapeConfig, str], dict[str, None]](dict)
     for job, address, reason in assumptions:
@@ -35,10 +35,10 @@ def notes_on_scrapes(run: Run, prometheus: Prometheus, assumptions: Iterable[Dou
             reason = f"discovery by {role} finds no targets"
             yield Note(category=NOT_MODELLED, subject=f"job {job.job_name}", reason=reason, source=job.source)
     if prometheus.jobs:
-        yield from _on_the_network(run, prometheus)
+        yield from _network_notes(run, prometheus)
 
 
-def notes_on_doubled(jobs_per_endpoint: Iterable[Iterable[ScrapeConfig]]) -> Iterator[Note]:
+def duplicate_job_notes(jobs_per_endpoint: Iterable[Iterable[ScrapeConfig]]) -> Iterator[Note]:
     """Yield a note for each assumed job that scrapes the same endpoint as a job from the input."""
     pairs = dict.fromkeys(
         pair for endpoint_jobs in jobs_per_endpoint for pair in permutations(dict.fromkeys(endpoint_jobs), 2)
@@ -49,9 +49,9 @@ def notes_on_doubled(jobs_per_endpoint: Iterable[Iterable[ScrapeConfig]]) -> Ite
             yield Note(category=ASSUMED, subject=f"job {assumed.job_name}", reason=reason, source=configured.source)
 
 
-def _on_the_network(run: Run, prometheus: Prometheus) -> Iterator[Note]:
+def _network_notes(run: MonitoredRun, prometheus: Prometheus) -> Iterator[Note]:
     """Yield notes on NetworkPolicies, slow links and Service changes that scrapes do not account for."""
-    if run.health.refusals and prometheus.workload is None:
+    if run.health.denials and prometheus.workload is None:
         reason = "the input lacks the pods of Prometheus, so NetworkPolicies are assumed to allow every scrape"
         yield Note(category=ASSUMED, subject="scrapes", reason=reason)
     slowed = (
@@ -62,6 +62,6 @@ def _on_the_network(run: Run, prometheus: Prometheus) -> Iterator[Note]:
     for fault in dict.fromkeys(slowed):
         reason = "scrapes over slow or lossy links are assumed to succeed within their timeout"
         yield Note(category=ASSUMED, subject=f"fault {fault}", reason=reason)
-    for change in run.state.records.take(AppliedObjects).services:
+    for change in run.state.records.get_or_create(AppliedObjects).services:
         reason = "discovery ignores the labels and annotations that are applied to it during the run"
         yield Note(category=NOT_MODELLED, subject=f"Service {change.after.key}", reason=reason)

@@ -7,12 +7,12 @@ from gxsim.model.prometheus.labels import Labels
 from gxsim.model.prometheus.prometheus import Prometheus, ScrapeConfig
 from gxsim.monitoring.base.exporter import Exporter
 from gxsim.monitoring.base.signals import Signal
-from gxsim.monitoring.promql.store import Store
-from gxsim.monitoring.scrape.policy_blocks import Block
+from gxsim.monitoring.promql.store import SeriesStore
+from gxsim.monitoring.scrape.policy_blocks import PolicyBlock
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
-class Target:
+class ScrapeTarget:
     """A scrape target with its *labels* after relabeling.
 
     *listed* is 1 while discovery lists it. *up* is 1 while scrapes succeed, which requires Prometheus to be running. If
@@ -25,11 +25,11 @@ class Target:
     listed: Signal
     up: Signal
     exporters: tuple[Exporter, ...]
-    blocks: tuple[Block, ...] = ()
+    blocks: tuple[PolicyBlock, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
-class Scraped:
+class ScrapedReplica:
     """One Prometheus replica with its *targets* and its series, from ``-HISTORY_S`` to the horizon.
 
     *lifetimes_s* holds the start and end of each process, in seconds of the run. The first may start at ``-HISTORY_S``,
@@ -40,8 +40,8 @@ class Scraped:
 
     prometheus: Prometheus
     name: str
-    store: Store
-    targets: tuple[Target, ...]
-    lives_s: tuple[tuple[float, float], ...]
+    store: SeriesStore
+    targets: tuple[ScrapeTarget, ...]
+    lifetimes_s: tuple[tuple[float, float], ...]
     pods: tuple[int, ...] = ()
     notes: tuple[Note, ...] = ()

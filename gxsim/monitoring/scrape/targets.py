@@ -7,25 +7,25 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.model.prometheus.labels import Labels, labels_of
+from gxsim.model.prometheus.labels import Labels, to_labels
 from gxsim.model.prometheus.prometheus import KUBELET, ScrapeConfig
-from gxsim.monitoring.base.addresses import host_and_port, node_ip, pod_ip, template_of
-from gxsim.monitoring.base.exporter import NONE, Endpoint
-from gxsim.monitoring.base.processes import ON_ALL_NODES, PORTS, endpoint_of, endpoints_of, ports_of
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.base.signals import ALWAYS, Signal, all_of, any_of, steps
-from gxsim.monitoring.scrape.discovery import ADDRESS, ROLES, Discovered, Pairs, discovered
+from gxsim.monitoring.base.addresses import node_ip, pod_ip, pod_template, split_host_port
+from gxsim.monitoring.base.exporter import NONE, ScrapeEndpoint
+from gxsim.monitoring.base.processes import ON_ALL_NODES, PORTS, declared_ports, endpoint_at_port, process_endpoints
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.signals import ALWAYS, Signal, all_of, any_of, step_signal
+from gxsim.monitoring.scrape.discovery import ADDRESS, ROLES, DiscoveredTarget, LabelPairs, discover_targets
 from gxsim.monitoring.scrape.policy_blocks import blocks_to, blocks_to_api_server
 from gxsim.monitoring.scrape.reachability import (
     Destination,
-    Route,
-    addressed,
-    names_api_server,
+    EndpointRoute,
+    is_api_server_host,
+    pod_responds,
     reaches,
     reaches_api_server,
-    runs,
+    resolve_address,
 )
-from gxsim.monitoring.scrape.relabel import drops_all, relabeled
+from gxsim.monitoring.scrape.relabel import apply_relabelings, drops_all
 from gxsim.util.units import duration_s
 
 KNOWN_ROLES = ("static", "process", *ROLES)
@@ -34,7 +34,7 @@ NODE_PROXY = re.compile(r"/api/v1/nodes/(?:https?:)?([^/:]+)(?::(\d+))?/proxy(/.
 OTHER_PROXY = re.compile(r"/api/v1/namespaces/([^/]+)/(pods|services)/(?:https?:)?([^/:]+)(?::(\d+))?/proxy(/.*)")
 
 
-class Request(NamedTuple):
+class ScrapeRequest(NamedTuple):
     """A target after relabeling: the *labels* of its series and the URL that is scraped.
 
     *probed* is the ``target`` parameter. *interval* is ``__scrape_interval__`` if relabeling set it.
@@ -48,21 +48,21 @@ class Request(NamedTuple):
     interval: str
 
 
-class Listing(NamedTuple):
+class TargetListing(NamedTuple):
     """A target that exists while *listed* is 1. *origins* are the discovered targets that were relabeled into it."""
 
-    request: Request
+    request: ScrapeRequest
     listed: Signal
-    origins: tuple[Discovered, ...]
+    origins: tuple[DiscoveredTarget, ...]
     is_static: bool
 
 
-def listings(run: Run, job: ScrapeConfig) -> list[Listing]:
+def list_targets(run: MonitoredRun, job: ScrapeConfig) -> list[TargetListing]:
     """Return the targets of *job* according to the API server. Entries that are equal after relabeling are merged."""
-    return run.once(_listings, job)
+    return run.cached(_list_targets, job)
 
 
-def as_seen_by(run: Run, pod: int, listing: Listing) -> Signal:
+def listed_for_pod(run: MonitoredRun, pod: int, listing: TargetListing) -> Signal:
     """Return a signal that is 1 while the Prometheus in *pod* knows the target *listing*.
 
     While the API server is unreachable, Prometheus keeps its last targets. If it restarts meanwhile, it has none.
@@ -70,32 +70,34 @@ def as_seen_by(run: Run, pod: int, listing: Listing) -> Signal:
     watches = reaches_api_server(run, pod)
     if listing.is_static or (len(watches.values) == 1 and watches.values[0]):
         return listing.listed
-    times_s, is_current = run.once(_renewals, pod)
+    times_s, is_current = run.cached(_discovery_freshness, pod)
     all_s = np.union1d(times_s, listing.listed.times_s)
     moment = np.searchsorted(times_s, all_s, side="right") - 1
     is_watching = watches.at(all_s) > 0
     last = np.maximum.accumulate(np.where(is_current[moment], np.arange(len(all_s)), 0))
-    return steps(all_s, (is_watching & (listing.listed.at(all_s) > 0))[last])
+    return step_signal(all_s, (is_watching & (listing.listed.at(all_s) > 0))[last])
 
 
-def destination_of(run: Run, listing: Listing, from_pod: int) -> Destination:
+def resolve_target(run: MonitoredRun, listing: TargetListing, from_pod: int) -> Destination:
     """Resolve *listing* to the endpoints that the Prometheus in *from_pod* scrapes, with path and probe target."""
     request = listing.request
-    host, port = host_and_port(request.address)
-    if request.path.startswith("/api/v1/") and "/proxy/" in request.path and names_api_server(run, host):
-        return _through_api_server(run, request, from_pod)._replace(blocks=run.once(blocks_to_api_server, from_pod))
-    discovered_endpoints = dict(filter(None, (_at_origin(run, origin, request) for origin in listing.origins)))
+    host, port = split_host_port(request.address)
+    if request.path.startswith("/api/v1/") and "/proxy/" in request.path and is_api_server_host(run, host):
+        return _resolve_proxied(run, request, from_pod)._replace(blocks=run.cached(blocks_to_api_server, from_pod))
+    discovered_endpoints = dict(
+        filter(None, (_discovered_endpoint(run, origin, request) for origin in listing.origins))
+    )
     if discovered_endpoints:
-        routes = tuple(Route(endpoint, reaches(run, from_pod, endpoint)) for endpoint in discovered_endpoints)
+        routes = tuple(EndpointRoute(endpoint, reaches(run, from_pod, endpoint)) for endpoint in discovered_endpoints)
         assumption = next(filter(None, discovered_endpoints.values()), "")
         blocks = tuple(block for endpoint in discovered_endpoints for block in blocks_to(run, from_pod, endpoint))
-        destination = Destination(doubt=assumption) if assumption else Destination(routes, blocks=blocks)
+        destination = Destination(assumption=assumption) if assumption else Destination(routes, blocks=blocks)
     else:
-        destination = addressed(run, host, port or _usual_port(request), from_pod=from_pod)
-    return _asked(destination, request.path, request.probed, ALWAYS)
+        destination = resolve_address(run, host, port or _default_port(request), from_pod=from_pod)
+    return _with_request(destination, request.path, request.probed, ALWAYS)
 
 
-def interval_s(job: ScrapeConfig, request: Request) -> float:
+def scrape_interval_s(job: ScrapeConfig, request: ScrapeRequest) -> float:
     """Return the scrape interval of *job*, unless relabeling set a valid one in *request*."""
     try:
         return duration_s(request.interval) if request.interval else job.interval_s
@@ -103,141 +105,154 @@ def interval_s(job: ScrapeConfig, request: Request) -> float:
         return job.interval_s
 
 
-def _renewals(run: Run, pod: int) -> tuple[np.ndarray, np.ndarray]:
+def _discovery_freshness(run: MonitoredRun, pod: int) -> tuple[np.ndarray, np.ndarray]:
     """Return change times, and whether the Prometheus in *pod* has no stale target list from each time on.
 
     That is the case while it watches the API server or is not running.
     """
-    watches, is_running = reaches_api_server(run, pod), runs(run, pod)
+    watches, is_running = reaches_api_server(run, pod), pod_responds(run, pod)
     times_s = np.union1d(watches.times_s, is_running.times_s)
     return times_s, (watches.at(times_s) > 0) | (is_running.at(times_s) == 0)
 
 
-def _listings(run: Run, job: ScrapeConfig) -> list[Listing]:
-    entries: dict[tuple[Request, bool], list[Discovered]] = {}
-    for request, origin, is_static in _requests(run, job):
+def _list_targets(run: MonitoredRun, job: ScrapeConfig) -> list[TargetListing]:
+    entries: dict[tuple[ScrapeRequest, bool], list[DiscoveredTarget]] = {}
+    for request, origin, is_static in _relabel_targets(run, job):
         entries.setdefault((request, is_static), []).append(origin)
     return [
-        Listing(request, any_of(*(origin.listed for origin in origins)), tuple(origins), is_static)
+        TargetListing(request, any_of(*(origin.listed for origin in origins)), tuple(origins), is_static)
         for (request, is_static), origins in entries.items()
     ]
 
 
-def _requests(run: Run, job: ScrapeConfig) -> Iterator[tuple[Request, Discovered, bool]]:
+def _relabel_targets(run: MonitoredRun, job: ScrapeConfig) -> Iterator[tuple[ScrapeRequest, DiscoveredTarget, bool]]:
     """Yield the request, discovered target and is-static flag of each target that survives relabeling."""
     for discovery in (candidate for candidate in job.discoveries if candidate.role in KNOWN_ROLES):
-        for group in discovered(run, discovery):
-            for origin in () if group.known and _drops_group(job, group.labels, group.known) else group.targets():
+        for group in discover_targets(run, discovery):
+            for origin in (
+                ()
+                if group.complete_prefixes and _drops_group(job, group.labels, group.complete_prefixes)
+                else group.targets()
+            ):
                 if origin.listed.is_never or (run.focus and _is_out_of_focus(run, origin)):
                     continue
-                if discovery.selectors and not relabeled(dict((*group.labels, *origin.labels)), discovery.selectors):
+                if discovery.selectors and not apply_relabelings(
+                    dict((*group.labels, *origin.labels)), discovery.selectors
+                ):
                     continue
-                if request := _request(job, group.labels, origin.labels):
+                if request := _build_request(job, group.labels, origin.labels):
                     yield request, origin, discovery.role == "static"
 
 
-def _is_out_of_focus(run: Run, origin: Discovered) -> bool:
+def _is_out_of_focus(run: MonitoredRun, origin: DiscoveredTarget) -> bool:
     """Return True if *origin* is a per-node process on a node outside the SeriesFocus."""
     if endpoint := origin.endpoint:
-        return endpoint.process in ON_ALL_NODES and not run.shows_node(endpoint.node)
-    pods, addresses = run.once(_out_of_focus)
+        return endpoint.process in ON_ALL_NODES and not run.is_node_in_focus(endpoint.node)
+    pods, addresses = run.cached(_out_of_focus)
     if origin.pod != NONE:
         return origin.pod in pods
-    host, port = host_and_port(dict(origin.labels)[ADDRESS])
+    host, port = split_host_port(dict(origin.labels)[ADDRESS])
     return host in addresses and any(port in PORTS[process] for process in ON_ALL_NODES)
 
 
-def _out_of_focus(run: Run) -> tuple[set[int], set[str]]:
+def _out_of_focus(run: MonitoredRun) -> tuple[set[int], set[str]]:
     """Return the pod rows and node IPs of the per-node processes outside the SeriesFocus."""
     endpoints = [
         endpoint
         for process in ON_ALL_NODES
-        for endpoint in endpoints_of(run, process)
-        if not run.shows_node(endpoint.node)
+        for endpoint in process_endpoints(run, process)
+        if not run.is_node_in_focus(endpoint.node)
     ]
     return {endpoint.pod for endpoint in endpoints}, {node_ip(run, endpoint.node) for endpoint in endpoints}
 
 
 @lru_cache(maxsize=2**17)
-def _drops_group(job: ScrapeConfig, labels: Pairs, known: tuple[str, ...]) -> bool:
+def _drops_group(job: ScrapeConfig, labels: LabelPairs, known: tuple[str, ...]) -> bool:
     return drops_all(dict(labels), known, job.relabelings)
 
 
 @lru_cache(maxsize=2**16)
-def _request(job: ScrapeConfig, group_labels: Pairs, target_labels: Pairs) -> Request | None:
+def _build_request(job: ScrapeConfig, group_labels: LabelPairs, target_labels: LabelPairs) -> ScrapeRequest | None:
     """Relabel one discovered target, or return None if it is dropped.
 
     Source: PopulateLabels in prometheus scrape/target.go.
     """
     defaults = {"job": job.job_name, PATH: job.metrics_path, SCHEME: job.scheme}
     defaults |= {f"__param_{name}": value for name, value in job.params.items()}
-    labels = relabeled(
+    labels = apply_relabelings(
         defaults | {name: value for name, value in (*group_labels, *target_labels) if value}, job.relabelings
     )
     if labels is None or ADDRESS not in labels or "/" in labels[ADDRESS]:
         return None
     public = {"instance": labels[ADDRESS]} | {name: value for name, value in labels.items() if name[:2] != "__"}
     scheme, path, probed, interval = (labels.get(name, "") for name in (SCHEME, PATH, PROBED, INTERVAL))
-    return Request(labels_of(public), labels[ADDRESS], scheme, f"/{path.lstrip('/')}", probed, interval)
+    return ScrapeRequest(to_labels(public), labels[ADDRESS], scheme, f"/{path.lstrip('/')}", probed, interval)
 
 
-def _usual_port(request: Request) -> int:
+def _default_port(request: ScrapeRequest) -> int:
     return 443 if request.scheme == "https" else 80
 
 
-def _at_origin(run: Run, origin: Discovered, request: Request) -> tuple[Endpoint, str] | None:
+def _discovered_endpoint(
+    run: MonitoredRun, origin: DiscoveredTarget, request: ScrapeRequest
+) -> tuple[ScrapeEndpoint, str] | None:
     """Return the endpoint that discovery found and the reason why it does not answer ("" if it does).
 
     Return None if relabeling redirected *request* to another address.
     """
     if origin.endpoint is not None:
         return (origin.endpoint, "") if request.address == dict(origin.labels)[ADDRESS] else None
-    host, port = host_and_port(request.address)
+    host, port = split_host_port(request.address)
     if origin.pod == NONE or host != pod_ip(run, origin.pod):
         return None
-    template, default_port = template_of(run, origin.pod), _usual_port(request)
-    declared = {declared_port.number for declared_port in ports_of(template)}
+    template, default_port = pod_template(run, origin.pod), _default_port(request)
+    declared = {declared_port.number for declared_port in declared_ports(template)}
     if template.host_network and port and port not in declared:
-        on_host = addressed(run, host, port, from_pod=NONE)
-        if not on_host.doubt and on_host.routes:
+        on_host = resolve_address(run, host, port, from_pod=NONE)
+        if not on_host.assumption and on_host.routes:
             return None
     is_open = port or default_port in declared
     assumption = (
         "" if is_open else f"it has no port, and its pod does not declare {default_port}, so it is assumed to be down"
     )
-    return endpoint_of(run, origin.pod, port or default_port), assumption
+    return endpoint_at_port(run, origin.pod, port or default_port), assumption
 
 
-def _through_api_server(run: Run, request: Request, from_pod: int) -> Destination:
+def _resolve_proxied(run: MonitoredRun, request: ScrapeRequest, from_pod: int) -> Destination:
     """Resolve a *request* that the API server proxies to a node, pod or Service."""
-    is_proxied = all_of(runs(run, from_pod), reaches_api_server(run, from_pod))
+    is_proxied = all_of(pod_responds(run, from_pod), reaches_api_server(run, from_pod))
     if (match := NODE_PROXY.fullmatch(request.path)) and match[1] in run.state.node_index:
-        return _asked(
-            addressed(run, match[1], int(match[2] or PORTS[KUBELET][0]), from_pod=NONE), match[3], "", is_proxied
+        return _with_request(
+            resolve_address(run, match[1], int(match[2] or PORTS[KUBELET][0]), from_pod=NONE), match[3], "", is_proxied
         )
     if match := OTHER_PROXY.fullmatch(request.path):
         namespace, resource, name, port, path = match.groups()
         if resource == "services":
-            destination = addressed(run, f"{name}.{namespace}.svc", int(port or 80), from_pod=NONE)
+            destination = resolve_address(run, f"{name}.{namespace}.svc", int(port or 80), from_pod=NONE)
         else:
-            endpoints = [endpoint_of(run, pod, int(port or 80)) for pod in run.once(_pods).get((namespace, name), ())]
-            destination = Destination(tuple(Route(endpoint, reaches(run, NONE, endpoint)) for endpoint in endpoints))
-        return _asked(destination, path, request.probed, is_proxied)
+            endpoints = [
+                endpoint_at_port(run, pod, int(port or 80))
+                for pod in run.cached(_pods_by_name).get((namespace, name), ())
+            ]
+            destination = Destination(
+                tuple(EndpointRoute(endpoint, reaches(run, NONE, endpoint)) for endpoint in endpoints)
+            )
+        return _with_request(destination, path, request.probed, is_proxied)
     assumption = f"the backend of {request.path} is unknown; it is assumed to be up while the API server is"
-    return Destination((Route(Endpoint(), is_proxied),), assumption)
+    return Destination((EndpointRoute(ScrapeEndpoint(), is_proxied),), assumption)
 
 
-def _pods(run: Run) -> Mapping[tuple[str, str], list[int]]:
+def _pods_by_name(run: MonitoredRun) -> Mapping[tuple[str, str], list[int]]:
     pods: dict[tuple[str, str], list[int]] = {}
     for pod, name in enumerate(run.state.pod_names):
-        pods.setdefault((template_of(run, pod).namespace, name), []).append(pod)
+        pods.setdefault((pod_template(run, pod).namespace, name), []).append(pod)
     return pods
 
 
-def _asked(destination: Destination, path: str, probed: str, condition: Signal) -> Destination:
+def _with_request(destination: Destination, path: str, probed: str, condition: Signal) -> Destination:
     """Set *path* and the probe target on each route of *destination*, and limit it to when *condition* is 1."""
     routes = (
-        Route(endpoint._replace(path=path, target=probed), all_of(answered, condition))
+        EndpointRoute(endpoint._replace(path=path, target=probed), all_of(answered, condition))
         for endpoint, answered in destination.routes
     )
     return destination._replace(routes=tuple(routes))

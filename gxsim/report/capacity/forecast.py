@@ -11,20 +11,20 @@ from gxsim.analysis.forecast.forecast import EXPOSURES, MOVES, SECOND_LOSSES, ST
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, heading, headings, row
-from gxsim.simulation.storage.amounts import decimal, span
-from gxsim.simulation.storage.drivers import DAY_S, MONTH_DAYS, Coupling
+from gxsim.simulation.storage.byte_format import format_byte_range, format_decimal_bytes
 from gxsim.simulation.storage.forecast import (
     ALERT_SHARE,
     COPY_RATE_BYTES,
     QUANTILES,
     Forecast,
     LostStandby,
-    Move,
     Purchase,
+    VolumeMove,
     has_hard_limit,
 )
-from gxsim.simulation.storage.rpo_rto import LOSSES, WHICH_PAIRS, Exposure, SecondLoss
-from gxsim.simulation.storage.statements import Finding
+from gxsim.simulation.storage.growth_drivers import DAY_S, MONTH_DAYS, TrafficGrowth
+from gxsim.simulation.storage.rpo_rto import STORAGE_FAILURES, WHICH_PAIRS, DoubleDiskFailure, Exposure
+from gxsim.simulation.storage.statements import StatementCheck
 
 YEAR_DAYS = 365.25
 SOON_DAYS = 90.0
@@ -35,11 +35,11 @@ VERDICT_TONES: dict[str, Tone] = {"contradicted": "bad", "depends": "warn", "hol
 def storage_grids(result: StorageForecast, start: date | None) -> list[Grid]:
     """Return the tables of *result* that have rows. *start* is the date of day 0."""
     levels = result.levels
-    groups = alike(levels)
+    groups = group_identical_volumes(levels)
     disks = [group for group in groups if levels.rows[group[0]].kind in (*TOTALS, "etcd")]
     volumes = sorted((group for group in groups if group not in disks), key=lambda group: _urgency(levels, group[0]))
     grids = [
-        _levels_grid(levels, disks, start, name="disks", title=f"Disks over {horizon(levels)}"),
+        _levels_grid(levels, disks, start, name="disks", title=f"Disks over {describe_horizon(levels)}"),
         _levels_grid(levels, volumes, start, name="volumes", title="PVCs"),
         _not_counted_grid(result.left_out),
         _resize_grid(result.purchases, start),
@@ -54,7 +54,7 @@ def storage_grids(result: StorageForecast, start: date | None) -> list[Grid]:
     return [grid for grid in grids if grid.rows]
 
 
-def horizon(levels: Forecast) -> str:
+def describe_horizon(levels: Forecast) -> str:
     """Say how far the forecast looks ahead."""
     days = levels.horizon_days
     return f"{days / YEAR_DAYS:.3g} years" if days >= 2 * YEAR_DAYS else counted(days, "day")
@@ -78,7 +78,7 @@ def urgency_tone(days: NDArray) -> Tone:
     return "warn" if np.min(days) <= YEAR_DAYS else ""
 
 
-def alike(levels: Forecast) -> list[list[int]]:
+def group_identical_volumes(levels: Forecast) -> list[list[int]]:
     """Group the rows of *levels* that have the same size and growth. Nodes are never grouped."""
     groups = defaultdict(list)
     for index, disk in enumerate(levels.rows):
@@ -125,11 +125,11 @@ def _levels_grid(levels: Forecast, groups: Sequence[list[int]], start: date | No
         rows.append(
             row(
                 group_name(disk.name, group),
-                "–" if np.isinf(disk.size_bytes) else decimal(disk.size_bytes),
-                decimal(disk.promised_bytes) if disk.promised_bytes and name == "disks" else "–",
-                decimal(used_bytes[0, 1]),
-                UNKNOWN if is_unknown else span(monthly_bytes.min(), monthly_bytes.max()),
-                span(used_bytes[-1, 0], used_bytes[-1, 2]),
+                "–" if np.isinf(disk.size_bytes) else format_decimal_bytes(disk.size_bytes),
+                format_decimal_bytes(disk.promised_bytes) if disk.promised_bytes and name == "disks" else "–",
+                format_decimal_bytes(used_bytes[0, 1]),
+                UNKNOWN if is_unknown else format_byte_range(monthly_bytes.min(), monthly_bytes.max()),
+                format_byte_range(used_bytes[-1, 0], used_bytes[-1, 2]),
                 _dates_cell(levels.dates[0, index], start),
                 _dates_cell(levels.dates[1, index], start),
                 UNKNOWN if is_unknown else listed(disk.holds, most=5),
@@ -162,10 +162,10 @@ def _resize_grid(purchases: Sequence[Purchase], start: date | None) -> Grid:
         row(
             group_name(purchase.row.name, group),
             Cell(format_day(purchase.by_days, start), urgency_tone(np.array([purchase.by_days]))),
-            decimal(purchase.row.size_bytes),
-            decimal(purchase.needed_bytes),
+            format_decimal_bytes(purchase.row.size_bytes),
+            format_decimal_bytes(purchase.needed_bytes),
             "yes" if has_hard_limit(purchase.row) else Cell("no", "quiet"),
-            "–" if purchase.move is None else _time_range(purchase.move.away_s),
+            "–" if purchase.move is None else _time_range(purchase.move.downtime_s),
         )
         for group in groups.values()
         for purchase in group[:1]
@@ -187,7 +187,7 @@ def _outages_grid(result: StorageForecast) -> Grid:
         for outage in result.outages
         if outage.fails or outage.may_fail
     )
-    columns = (Heading("Disk or PVC"), Heading("Down"), Heading("At risk"), Heading("Effect", least_width=160))
+    columns = (Heading("Disk or PVC"), Heading("Down"), Heading("At risk"), Heading("Effect", min_terminal_width=160))
     return Grid(name="failing_services", title="Services affected when full", columns=columns, rows=rows)
 
 
@@ -196,7 +196,7 @@ def _standby_grid(standbys: Sequence[LostStandby], start: date | None) -> Grid:
         row(
             standby.workload,
             standby.node or "–",
-            span(*standby.wal_per_day_bytes),
+            format_byte_range(*standby.wal_per_day_bytes),
             _dates_cell(standby.claim_days, start),
             _dates_cell(standby.disk_days, start),
         )
@@ -208,7 +208,7 @@ def _standby_grid(standbys: Sequence[LostStandby], start: date | None) -> Grid:
     return Grid(name="lost_standbys", title="If a standby fails today", legend=legend, columns=columns, rows=rows)
 
 
-def traffic_growth_grid(couplings: Sequence[Coupling], *, from_traffic: bool) -> Grid:
+def traffic_growth_grid(couplings: Sequence[TrafficGrowth], *, from_traffic: bool) -> Grid:
     """Compare the configured daily growth with the growth that the request paths cause."""
     rows = []
     for coupling in couplings:
@@ -217,9 +217,9 @@ def traffic_growth_grid(couplings: Sequence[Coupling], *, from_traffic: bool) ->
         rows.append(
             row(
                 coupling.growth.name,
-                span(low, high) if high else "–",
-                span(*coupling.growth.per_write_bytes or (0, 0)),
-                Cell(span(traffic_low, traffic_high), "bad" if disagrees else ""),
+                format_byte_range(low, high) if high else "–",
+                format_byte_range(*coupling.growth.per_write_bytes or (0, 0)),
+                Cell(format_byte_range(traffic_low, traffic_high), "bad" if disagrees else ""),
                 "traffic" if from_traffic or not high else "configured",
             )
         )
@@ -229,16 +229,20 @@ def traffic_growth_grid(couplings: Sequence[Coupling], *, from_traffic: bool) ->
     return Grid(name="growth_by_traffic", title="Growth by traffic", legend=legend, columns=columns, rows=tuple(rows))
 
 
-def _moves_grid(moves: Sequence[Move]) -> Grid:
+def _moves_grid(moves: Sequence[VolumeMove]) -> Grid:
     groups = defaultdict(list)
     for move in moves:
         groups[str(move.level_bytes), move.restart_s].append(move)
     rows = tuple(
-        row(group_name(group[0].claim, group), decimal(group[0].level_bytes), _time_range(group[0].away_s))
+        row(
+            group_name(group[0].claim, group),
+            format_decimal_bytes(group[0].level_bytes),
+            _time_range(group[0].downtime_s),
+        )
         for group in groups.values()
     )
     columns = (*headings(MOVES, "claim", "level_bytes"), Heading("Downtime", True))
-    legend = f"The pod is stopped while a year's data is copied at {span(*COPY_RATE_BYTES)}/s."
+    legend = f"The pod is stopped while a year's data is copied at {format_byte_range(*COPY_RATE_BYTES)}/s."
     return Grid(name=MOVES.name, title="Volumes that cannot be expanded", legend=legend, columns=columns, rows=rows)
 
 
@@ -254,14 +258,14 @@ def _recovery_grid(exposures: Sequence[Exposure], without_store: Sequence[str]) 
         name = f"{store.namespace}/{store.workload}"
         if examples.setdefault((name, store.name), exposure.workload) != exposure.workload:
             continue
-        is_first, is_severe = exposure.loss == LOSSES[0], exposure.everything or exposure.lost_s.max() > 60
+        is_first, is_severe = exposure.loss == STORAGE_FAILURES[0], exposure.is_total_loss or exposure.lost_s.max() > 60
         variant = Cell(store.name) if store.in_force else Cell(f"{store.name} (not in use)", "quiet")
         rows.append(
             row(
                 *((name, variant) if is_first else ("", "")),
                 exposure.loss,
                 Cell(
-                    "everything" if exposure.everything else _median_and_p90(exposure.lost_s),
+                    "everything" if exposure.is_total_loss else _median_and_p90(exposure.lost_s),
                     "bad" if is_severe else "",
                 ),
                 _median_and_p90(exposure.outage_s),
@@ -276,7 +280,7 @@ def _recovery_grid(exposures: Sequence[Exposure], without_store: Sequence[str]) 
         *headings(EXPOSURES, "variant", "loss"),
         Heading("RPO"),
         Heading("RTO"),
-        Heading("Under-replicated", least_width=110),
+        Heading("Under-replicated", min_terminal_width=110),
         heading(EXPOSURES["how"], 140),
     )
     title, legend = "Data loss (RPO) and recovery time (RTO)", "Times are p50 (p90), with a year's data."
@@ -290,7 +294,7 @@ def _median_and_p90(times_s: NDArray) -> str:
     return f"{approximate_duration(median_s)} ({approximate_duration(p90_s)})" if p90_s else "none"
 
 
-def _second_failure_grid(failures: Sequence[SecondLoss], pairs_left_out: int) -> Grid:
+def _second_failure_grid(failures: Sequence[DoubleDiskFailure], pairs_left_out: int) -> Grid:
     rows = tuple(
         row(
             f"{failure.first}, {failure.second}",
@@ -313,13 +317,13 @@ def _second_failure_grid(failures: Sequence[SecondLoss], pairs_left_out: int) ->
     return Grid(name=SECOND_LOSSES.name, title=title, legend=legend, columns=columns, rows=rows)
 
 
-def _data_loss_cell(workloads: Sequence[str], failure: SecondLoss) -> Cell:
+def _data_loss_cell(workloads: Sequence[str], failure: DoubleDiskFailure) -> Cell:
     if workloads:
         return Cell(listed(workloads, most=3), "bad")
     return Cell(UNKNOWN if failure.perhaps_gone else "none")
 
 
-def _statements_grid(findings: Sequence[Finding]) -> Grid:
+def _statements_grid(findings: Sequence[StatementCheck]) -> Grid:
     rows = tuple(
         row(
             finding.statement.text,

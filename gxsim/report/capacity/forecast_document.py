@@ -5,12 +5,12 @@ from typing import Any
 
 from gxsim.analysis.forecast.forecast import StorageForecast
 from gxsim.report.capacity.forecast import quantiles
-from gxsim.report.common.document import plain
-from gxsim.simulation.storage.drivers import Coupling
+from gxsim.report.common.document import to_json_types
 from gxsim.simulation.storage.forecast import Forecast, Purchase
-from gxsim.simulation.storage.plan import Row as Disk
+from gxsim.simulation.storage.growth_drivers import TrafficGrowth
+from gxsim.simulation.storage.plan import StorageRow as Disk
 from gxsim.simulation.storage.rpo_rto import Exposure
-from gxsim.simulation.storage.statements import Finding
+from gxsim.simulation.storage.statements import StatementCheck
 
 QUANTILE_NAMES = ("p10", "p50", "p90")
 
@@ -24,13 +24,13 @@ def forecast_document(result: StorageForecast) -> dict[str, Any]:
         "rows": [_levels(levels, index) for index in range(len(levels.rows))],
         "first_full": [levels.rows[index].name for index in levels.first_full()],
         "purchases": [*map(_purchase, result.purchases)],
-        "moves": [{**asdict(move), "away_s": move.away_s} for move in result.moves],
+        "moves": [{**asdict(move), "away_s": move.downtime_s} for move in result.moves],
         "statements": [*map(_statement, result.statements)],
         "exposures": [*map(_exposure, result.exposures)],
         "second_losses": [asdict(failure) for failure in result.second_losses],
         "growth_by_traffic": [*map(_growth_by_traffic, result.growth)],
     }
-    return {key: plain(value) for key, value in document.items()}
+    return {key: to_json_types(value) for key, value in document.items()}
 
 
 def _disk(disk: Disk) -> dict[str, Any]:
@@ -53,11 +53,11 @@ def _purchase(purchase: Purchase) -> dict[str, Any]:
         **_disk(purchase.row),
         "by_days": purchase.by_days,
         "needed_bytes": purchase.needed_bytes,
-        "move_s": purchase.move.away_s if purchase.move else None,
+        "move_s": purchase.move.downtime_s if purchase.move else None,
     }
 
 
-def _statement(finding: Finding) -> dict[str, Any]:
+def _statement(finding: StatementCheck) -> dict[str, Any]:
     judgement = {name: getattr(finding, name) for name in ("stated", "derived", "arithmetic", "verdict")}
     return {"text": finding.statement.text, "source": finding.statement.source, **judgement}
 
@@ -75,7 +75,7 @@ def _exposure(exposure: Exposure) -> dict[str, Any]:
     }
 
 
-def _growth_by_traffic(coupling: Coupling) -> dict[str, Any]:
+def _growth_by_traffic(coupling: TrafficGrowth) -> dict[str, Any]:
     growth = coupling.growth
     return {
         "name": growth.name,

@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from gxsim.errors import ScenarioError
-from gxsim.report.capacity.forecast import alike, group_name
+from gxsim.report.capacity.forecast import group_identical_volumes, group_name
 from gxsim.report.charts.palette import LIGHT
-from gxsim.report.charts.picture_file import drawing, write_picture
-from gxsim.report.charts.sheet import MARGIN, MOST_TITLE_LINES, SMALL, TITLE, Paper, fitting_labels, text_width, wrapped
-from gxsim.report.charts.short_labels import short_labels
-from gxsim.simulation.storage.amounts import decimal
+from gxsim.report.charts.picture_file import matplotlib_style, write_picture
+from gxsim.report.charts.sheet import MARGIN, MAX_TITLE_LINES, SMALL, TITLE, Paper, fit_labels, text_width, wrap_text
+from gxsim.report.charts.short_labels import shorten_labels
+from gxsim.simulation.storage.byte_format import format_decimal_bytes
 from gxsim.simulation.storage.forecast import ALERT_SHARE, Forecast
 from gxsim.util.units import counted
 
@@ -41,8 +41,8 @@ def figure(forecast: Forecast, start: date | None = None) -> "Figure":
     lines = -(-len(panels) // COLUMNS)
     drawn = Figure(figsize=(4.6 * COLUMNS, 2.5 * lines + 0.5), layout="constrained", facecolor=LIGHT["paper"])
     axes = drawn.subplots(lines, COLUMNS, squeeze=False)
-    titles = [f"{name} ({decimal(forecast.rows[row].size_bytes)})" for row, name in panels]
-    for panel, (row, _), title in zip(axes.flat, panels, short_labels(titles, TITLE_LETTERS), strict=False):
+    titles = [f"{name} ({format_decimal_bytes(forecast.rows[row].size_bytes)})" for row, name in panels]
+    for panel, (row, _), title in zip(axes.flat, panels, shorten_labels(titles, TITLE_LETTERS), strict=False):
         _fan(panel, forecast, row, title, start)
     for empty in axes.flat[len(panels) :]:
         empty.set_visible(False)
@@ -77,12 +77,12 @@ def answer_figure(forecast: Forecast, paper: Paper, title: str, start: date | No
         notes.append(f"Not shown: {counted(unknown, 'node')} with unknown disk growth.")
     columns = max(1, 2 if len(shown) == 4 else min(COLUMNS, len(shown)))
     lines, width = max(1, -(-len(shown) // columns)), paper.width - 2 * MARGIN
-    heading = wrapped(title, width, TITLE, MOST_TITLE_LINES)
+    heading = wrap_text(title, width, TITLE, MAX_TITLE_LINES)
     above = MARGIN + 1.4 * (TITLE * len(heading) + SMALL * len(notes))
     height = paper.height if paper.is_fixed else above + 190 * lines
-    sizes = [f" ({decimal(forecast.rows[row].size_bytes)})" for row, _ in shown]
+    sizes = [f" ({format_decimal_bytes(forecast.rows[row].size_bytes)})" for row, _ in shown]
     ticks = 3 if start and forecast.shown_days[-1] < MIN_DAYS_FOR_MONTHS else 4  # days are wide
-    with drawing():
+    with matplotlib_style():
         drawn = empty_figure(paper, height)
         drawn.set_layout_engine("constrained", rect=(0.01, 0, 0.98, 1 - above / height))
         texts = [*((line, TITLE, "ink") for line in heading), *((note, SMALL, "faint") for note in notes)]
@@ -90,7 +90,7 @@ def answer_figure(forecast: Forecast, paper: Paper, title: str, start: date | No
             y = 1 - (MARGIN + 1.4 * sum(height for _, height, _ in texts[:index]) + 5) / height
             drawn.text(MARGIN / paper.width, y, text, size=size * paper.points, color=LIGHT[colour], va="center")
         label_width = width / columns - 50 - max((text_width(size, SMALL) for size in sizes), default=0)
-        labels = fitting_labels([name for _, name in shown], label_width, SMALL)
+        labels = fit_labels([name for _, name in shown], label_width, SMALL)
         for index, ((row, _), label) in enumerate(zip(shown, labels, strict=True)):
             axes = drawn.add_subplot(lines, columns, index + 1, facecolor=LIGHT["paper"])
             _fan(axes, forecast, row, label + sizes[index], start, size_pt=SMALL * paper.points - 0.5, ticks=ticks)
@@ -105,7 +105,9 @@ def _panels(forecast: Forecast) -> list[tuple[int, str]]:
         nodes.sort(key=lambda i: _urgency(forecast, i))
     clusters = [i for i, row in enumerate(forecast.rows) if row.kind == "cluster"]
     disks = [(i, forecast.rows[i].name) for i in (*nodes[:MAX_NODES], *clusters)]
-    volumes = [group for group in alike(forecast) if forecast.rows[group[0]].kind in ("volume", "copies")]
+    volumes = [
+        group for group in group_identical_volumes(forecast) if forecast.rows[group[0]].kind in ("volume", "copies")
+    ]
     volumes = [group for group in volumes if not np.isnan(forecast.dates[1, group[0], 1])]
     volumes.sort(key=lambda group: _urgency(forecast, group[0]))
     return disks + [(group[0], _title(forecast, group)) for group in volumes[:MAX_VOLUMES]]

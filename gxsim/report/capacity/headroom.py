@@ -8,9 +8,9 @@ from gxsim.analysis.edits.percentile_requests import P95
 from gxsim.analysis.headroom.free_capacity import SEARCH_LIMIT
 from gxsim.analysis.headroom.headroom import DOMAINS, FREE_ON_NODES, Headroom
 from gxsim.analysis.headroom.peak import AUTOSCALERS
-from gxsim.analysis.headroom.request_advice import RAISE, REQUESTS_AND_USAGE, needed
+from gxsim.analysis.headroom.request_advice import RAISE, REQUESTS_AND_USAGE, reference_usage
 from gxsim.analysis.headroom.shapes import SHAPES, SMALLEST
-from gxsim.loader.nodes.prices import money
+from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.names import join_nodes
 from gxsim.report.common.scheduler_reasons import short_limits, violation_labels
 from gxsim.report.common.unknown import UNKNOWN_CELL, disk_cell
@@ -41,7 +41,7 @@ def stops_scheduling(fit: Row) -> bool:
     return bool(fit["losses_of_control_plane"] or fit["losses_of_webhooks"])
 
 
-def capacity_of(fit: Row) -> Capacity | None:
+def read_capacity(fit: Row) -> Capacity | None:
     """Read a row of ``headroom``. Failures that stop all scheduling are ignored, as they would hide the capacity."""
     prefix = "other_" if stops_scheduling(fit) else ""
     count, binds = fit[f"{prefix}fits"], fit[f"{prefix}binds"]
@@ -82,7 +82,7 @@ def situations_grid(result: Headroom) -> Grid:
     for situation, title in SITUATIONS.items():
         if (fit := fits.get((situation, "requests"))) is None:
             continue
-        if capacity := capacity_of(fit):
+        if capacity := read_capacity(fit):
             counts = (_count_cell(fits.get((situation, measure))) for measure in measures)
             pending = Cell(str(fit["pending"]), "bad" if fit["pending"] else "")
             rows.append(row(title, *counts, pending, capacity.limit or "–", capacity.failed_nodes or "–"))
@@ -91,10 +91,10 @@ def situations_grid(result: Headroom) -> Grid:
             rows.append(row(title, *(Cell("0", "bad") for _ in measures), "–", cause, fit["worst_loss"]))
     columns = (
         Heading("Situation"),
-        *(Heading(title, numeric=True, stays=True) for title in measures.values()),
+        *(Heading(title, numeric=True, keep_if_constant=True) for title in measures.values()),
         Heading("Pending", numeric=True),
         Heading("Limited by"),
-        Heading("Worst failure", least_width=110 if result.p95 else 0),
+        Heading("Worst failure", min_terminal_width=110 if result.p95 else 0),
     )
     legend = "At peak, HPAs are at maxReplicas, all Deployments roll out and all Jobs run."
     title = f"Additional {result.nouns[1]} that fit"
@@ -104,7 +104,7 @@ def situations_grid(result: Headroom) -> Grid:
 def _count_cell(fit: Row | None) -> Cell:
     if fit is None:
         return Cell("–")
-    if (capacity := capacity_of(fit)) is None:
+    if (capacity := read_capacity(fit)) is None:
         return UNKNOWN_CELL
     return Cell(
         f"≥ {capacity.count}" if capacity.is_lower_bound else str(capacity.count), "" if capacity.count else "bad"
@@ -160,8 +160,8 @@ def requests_grid(result: Headroom) -> Grid:
         row(
             workload["workload"],
             str(workload["pods"]),
-            f"{human_cpu(needed(workload, 'cpu_milli'))} of {human_cpu(workload['requests_cpu_milli'])}",
-            f"{human_bytes(needed(workload, 'memory_bytes'))} of {human_bytes(workload['requests_memory_bytes'])}",
+            f"{human_cpu(reference_usage(workload, 'cpu_milli'))} of {human_cpu(workload['requests_cpu_milli'])}",
+            f"{human_bytes(reference_usage(workload, 'memory_bytes'))} of {human_bytes(workload['requests_memory_bytes'])}",
             _advice_cell(workload),
             workload["source"],
         )
@@ -172,8 +172,8 @@ def requests_grid(result: Headroom) -> Grid:
         *headings(REQUESTS_AND_USAGE, "workload", "pods"),
         Heading("CPU used", numeric=True),
         Heading("Memory used", numeric=True),
-        Heading("Fix", stays=True),
-        Heading("Source", least_width=120),
+        Heading("Fix", keep_if_constant=True),
+        Heading("Source", min_terminal_width=120),
     )
     legend = "Usage is p95 where known, otherwise that of the busiest pod; measure a week before you lower a request."
     return Grid(name=REQUESTS_AND_USAGE.name, title="Requests to change", legend=legend, columns=columns, rows=rows)
@@ -213,7 +213,7 @@ def shapes_grid(result: Headroom) -> Grid:
     if any(shape["cost_per_month"] is not None for shape in shapes):
         names += ["machine_type", "cost_per_month"]
     rows = tuple(row(*(shape[name] for name in names)) for shape in cells)
-    columns = tuple(heading(SHAPES[name])._replace(stays=name == "more") for name in names)
+    columns = tuple(heading(SHAPES[name])._replace(keep_if_constant=name == "more") for name in names)
     return Grid(name=SHAPES.name, title="With one more node", columns=columns, rows=rows)
 
 
@@ -227,5 +227,5 @@ def _shape_cells(shape: Row) -> dict[str, str | Cell]:
         "extended": shape["extended"].replace(",", " ") or "–",
         "nodes_for_one": str(shape["nodes_for_one"] or "–"),
         "machine_type": shape["machine_type"] or "–",
-        "cost_per_month": money(shape["cost_per_month"], shape["currency"]),
+        "cost_per_month": format_money(shape["cost_per_month"], shape["currency"]),
     }

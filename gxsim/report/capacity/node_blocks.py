@@ -21,13 +21,13 @@ from gxsim.report.capacity.node_contents import (
     NodeContents,
 )
 from gxsim.report.charts.shapes import Picture
-from gxsim.report.charts.sheet import LINE, SMALL, TEXT, Box, Key, Paper, Sheet, cut, fitting_labels, text_width
+from gxsim.report.charts.sheet import LINE, SMALL, TEXT, Box, Key, Paper, Sheet, cut, fit_labels, text_width
 from gxsim.util.units import counted, human_bytes, human_cpu, listed
 
 RESOURCES = (("CPU", human_cpu), ("Mem", human_bytes))
 NAMESPACE_COLOURS = ("answering", "warn", "good", "arrived", "waiting")  # "bad" is reserved for failures
 OTHERS = "down"
-MOST_NODES = 48  # larger clusters get a heat map
+MAX_DRAWN_NODES = 48  # larger clusters get a heat map
 FEW_NODES = 12  # up to this size, a comparison also draws the unchanged nodes
 GAP, MIN_WIDTH, MIN_HEIGHT, MAX_HEIGHT, PENDING_HEIGHT = 14, 175, 31, 72, 44  # pixels, of a node
 MAX_HEIGHT_ON_SLIDE = 110
@@ -79,7 +79,7 @@ def nodes_picture(sides: Sequence[Contents], paper: Paper, title: str = "", *, a
             choices.insert(total <= FEW_NODES, (differing, f"Showing the {len(rows)} of {total} nodes that change."))
     for shown, note in choices:
         sheet = Sheet(paper, title)
-        if len(shown[0].nodes) <= MOST_NODES and _draw_blocks(sheet, shown, note, arrived):
+        if len(shown[0].nodes) <= MAX_DRAWN_NODES and _draw_blocks(sheet, shown, note, arrived):
             return sheet.picture()
     sheet = Sheet(paper, title)
     _draw_heat_map(sheet, sides, arrived)
@@ -98,7 +98,7 @@ def _draw_blocks(sheet: Sheet, sides: Sequence[Contents], note: str, arrived: st
     nodes = [node for side in sides for node in side.nodes if node.condition not in ABSENT]
     blocks = [block for holder in (*(node.blocks for node in nodes), *(s.pending for s in sides)) for block in holder]
     blocks = [block for block in blocks if any(block.requests)]
-    style = _Style(_namespace_keys(blocks), _full(nodes))
+    style = _Style(_namespace_keys(blocks), _full_bar_amounts(nodes))
     keys = list(style.keys.values())
     if any(block.namespace not in style.keys for block in blocks):
         keys.append(Key("other namespaces", OTHERS))
@@ -154,11 +154,11 @@ def _namespace_keys(blocks: Sequence[Block]) -> dict[str, Key]:
     for namespace, (cpu, memory), _ in blocks:
         shares[namespace] = shares.get(namespace, 0.0) + cpu / totals[0] + memory / totals[1]
     names = sorted(sorted(shares, key=lambda name: (-shares[name], name))[: len(NAMESPACE_COLOURS)])
-    labels = fitting_labels(names, 150, SMALL)
+    labels = fit_labels(names, 150, SMALL)
     return {name: Key(labels[i], NAMESPACE_COLOURS[i], sign=str(i + 1)) for i, name in enumerate(names)}
 
 
-def _full(nodes: Sequence[NodeContents]) -> tuple[int, ...]:
+def _full_bar_amounts(nodes: Sequence[NodeContents]) -> tuple[int, ...]:
     """Return the CPU and memory that fill a bar, or zeros if the nodes differ too much to share a scale."""
     sizes = [[size for node in nodes if (size := max(node.offered[r], node.requested(r)))] or [1] for r in (0, 1)]
     return tuple(map(max, sizes)) if all(max(amounts) <= MAX_RATIO * min(amounts) for amounts in sizes) else (0, 0)
@@ -174,7 +174,7 @@ def _labels(nodes: Sequence[NodeContents], width: float, size: float) -> list[st
     usual = text_width("110 pods", SMALL)
     label_widths = [width - 8 - max(usual, text_width(_state(node), SMALL) + 6) for node in nodes]
     for label_width in label_widths:
-        by_width[label_width] = by_width.get(label_width) or fitting_labels(names, label_width, size)
+        by_width[label_width] = by_width.get(label_width) or fit_labels(names, label_width, size)
     return [by_width[label_width][index] for index, label_width in enumerate(label_widths)]
 
 

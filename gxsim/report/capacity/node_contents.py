@@ -6,8 +6,8 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.analysis.lose.result import LossAnswer
-from gxsim.kube.state import CPU, MEMORY, PENDING, PHASE_RUNNING, READY, ClusterState, kind_of
-from gxsim.simulation.results.pods import key_of_pod
+from gxsim.kube.state import CPU, MEMORY, PENDING, PHASE_RUNNING, READY, ClusterState, pod_workload_kind
+from gxsim.simulation.results.pods import pod_key_in_row
 
 LOST, NOT_READY, CORDONED, BACK, ADDED, REMOVED = "down", "NotReady", "cordoned", "recovered", "added", "removed"
 NOT_YET = "not added yet"
@@ -43,7 +43,7 @@ class Contents(NamedTuple):
     heading: str = ""
 
 
-def contents_of(
+def collect_contents(
     state: ClusterState,
     *,
     arrived: Collection[str] = (),
@@ -85,16 +85,16 @@ def contents_after(answer: LossAnswer) -> Contents:
     """
     state = answer.health.timeline.state
     evicted = np.flatnonzero(state.pod_exists & state.pod_terminating & (state.node_down[state.pod_node] > 0)).tolist()
-    replaced = [pod for pod in evicted if kind_of(state, pod) != "StatefulSet"]
+    replaced = [pod for pod in evicted if pod_workload_kind(state, pod) != "StatefulSet"]
     moved = {
-        key_of_pod(row, "successor") for row in answer.pods.rows() if row["successor_node"] not in ("", row["node"])
+        pod_key_in_row(row, "successor") for row in answer.pods.rows() if row["successor_node"] not in ("", row["node"])
     }
     lost = (answer.state.nodes[node].name for target in answer.targets for node in target.nodes)
     conditions = dict.fromkeys(lost, LOST if answer.duration_s is None else BACK)
-    return contents_of(state, arrived=moved, conditions=conditions, left_out=replaced)
+    return collect_contents(state, arrived=moved, conditions=conditions, left_out=replaced)
 
 
-def contents_of_change(before: ClusterState, after: ClusterState) -> tuple[Contents, Contents]:
+def contents_before_and_after(before: ClusterState, after: ClusterState) -> tuple[Contents, Contents]:
     """Collect both clusters with the same nodes in the same order. A missing node has no capacity."""
 
     def bindings(state: ClusterState) -> set[tuple[str, str]]:
@@ -103,7 +103,7 @@ def contents_of_change(before: ClusterState, after: ClusterState) -> tuple[Conte
 
     added = dict.fromkeys((node.name for node in after.nodes if node.name not in before.node_index), ADDED)
     arrived = {pod for pod, _ in bindings(after) - bindings(before)}
-    old, new = contents_of(before), contents_of(after, arrived=arrived, conditions=added)
+    old, new = collect_contents(before), collect_contents(after, arrived=arrived, conditions=added)
     names = [*before.node_index, *added]
 
     def side(contents: Contents, heading: str, lacking: str) -> Contents:

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from gxsim.analysis.core.input_summary import REFUSED_PODS
+from gxsim.analysis.core.input_summary import REJECTED_PODS
 from gxsim.analysis.edits.placement_diff import MOVES, Difference
 from gxsim.analysis.placement.place import NODE_REQUESTS, PODS_PLACED, Placed
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
@@ -15,7 +15,7 @@ Row = Mapping[str, Any]
 def pods_grid(placed: Placed) -> Grid:
     """Tabulate every pod with its node, Pending pods first."""
     rows = tuple(row(pod["pod"], _node_cell(pod)) for pod in placed.pods().rows())
-    columns = (*headings(PODS_PLACED, "pod"), Heading("Node", stays=True))
+    columns = (*headings(PODS_PLACED, "pod"), Heading("Node", keep_if_constant=True))
     return Grid(name=PODS_PLACED.name, title="Pods", columns=columns, rows=rows)
 
 
@@ -31,8 +31,8 @@ def rejected_grid(placed: Placed) -> Grid:
         row(workload["workload"], Cell(str(workload["missing"]), "bad"), workload["why"])
         for workload in placed.refused().rows()
     )
-    columns = headings(REFUSED_PODS, "workload", "missing", "why")
-    return Grid(name=REFUSED_PODS.name, title="Rejected by admission", columns=columns, rows=rows)
+    columns = headings(REJECTED_PODS, "workload", "missing", "why")
+    return Grid(name=REJECTED_PODS.name, title="Rejected by admission", columns=columns, rows=rows)
 
 
 def node_requests_grid(placed: Placed) -> Grid:

@@ -5,13 +5,13 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Any
 
-from gxsim.analysis.size.levels import RESILIENCE, Rows
-from gxsim.analysis.size.limit import LOSS, RESOURCE, Limit, nodes_left
+from gxsim.analysis.size.limit import LOSS, RESOURCE, SizeLimit, surviving_nodes
+from gxsim.analysis.size.resilience_table import RESILIENCE, Rows
 from gxsim.analysis.size.size import REMOVED, Sizing
 from gxsim.errors import ScenarioError
-from gxsim.loader.nodes.prices import money
+from gxsim.loader.nodes.prices import format_money
 from gxsim.report.capacity.names import join_nodes
-from gxsim.report.charts.bar_rows import Bar, Row, count_scale, draw_rows
+from gxsim.report.charts.bar_rows import Bar, BarRow, count_scale, draw_rows
 from gxsim.report.charts.shapes import Picture
 from gxsim.report.charts.sheet import Key, Paper, Sheet
 from gxsim.report.common.scheduler_reasons import constraint_label, resource_label, short_refusal
@@ -25,7 +25,7 @@ REMOVABLE = Key("can be removed", "good", dotted=True)
 KEEPS_N_MINUS_1 = "Nodes are removed only if N-1 capacity remains."
 
 
-def limit_label(limit: Limit) -> str:
+def limit_label(limit: SizeLimit) -> str:
     """Return a label for the constraint that prevents a plan with fewer nodes."""
     if limit.kind == RESOURCE:
         return resource_label(limit.name)
@@ -43,7 +43,7 @@ def resilience_grid(result: Sizing) -> Grid:
         if level["nodes"] is None:
             rows.append(row(failure, "–", "–", "–", Cell(_why_unreachable(result, level), "bad"), "–", "–"))
             continue
-        limit, cost = result.levels[level["survive"]].limit, money(level["cost_per_month"], level["currency"])
+        limit, cost = result.levels[level["survive"]].limit, format_money(level["cost_per_month"], level["currency"])
         proof = {True: "yes", False: "no", None: "–"}[level["proven"]]
         plan = _plan(result, level)
         rows.append(
@@ -59,7 +59,7 @@ def resilience_grid(result: Sizing) -> Grid:
         )
     columns = (
         *headings(RESILIENCE, "survive", "nodes", "cost_per_month", "cost_added_per_month", "mix"),
-        Heading("Limited by", least_width=110),
+        Heading("Limited by", min_terminal_width=110),
         Heading("Proven"),
     )
     return Grid(name=RESILIENCE.name, title="Cost of resilience", columns=columns, rows=tuple(rows))
@@ -94,7 +94,7 @@ def _are_prices_comparable(levels: Rows) -> bool:
 def _cost_change(level: Level) -> str:
     if not (change := level["cost_added_per_month"]):
         return "unknown" if change is None else "none"
-    return f"{'+' if change > 0 else '-'}{money(abs(change), level['currency'])}"
+    return f"{'+' if change > 0 else '-'}{format_money(abs(change), level['currency'])}"
 
 
 def _plan(result: Sizing, level: Level) -> str:
@@ -111,21 +111,21 @@ def _why_unreachable(result: Sizing, level: Level) -> str:
     outcome = "impossible" if math.isinf(sizing.bound) else "no plan found"
     if sizing.is_at_most:
         outcome += " within max"
-    if not nodes_left(shortage.state).any():
+    if not surviving_nodes(shortage.state).any():
         return f"{outcome}: no node is left"
     return f"{outcome}: {short_refusal(shortage.reason or '', all_nodes=not shortage.lost)} for {shortage.workload}"
 
 
-def _bar_row(result: Sizing, level: Level, is_priced: bool) -> Row:
+def _bar_row(result: Sizing, level: Level, is_priced: bool) -> BarRow:
     failure = FAILURES[level["survive"]]
     if level["nodes"] is None:
-        return Row(failure, (), _why_unreachable(result, level))
+        return BarRow(failure, (), _why_unreachable(result, level))
     total = level["cost_per_month" if is_priced else "nodes"]
     change = level["cost_added_per_month" if is_priced else "nodes_added"]
     before = total - (change or 0) if result.present else 0
     bars = [Bar(0, min(before, total), EXISTING), Bar(before, total, NEW), Bar(total, before, REMOVABLE)]
-    amount = money(total, level["currency"]) if is_priced else counted(total, "node")
+    amount = format_money(total, level["currency"]) if is_priced else counted(total, "node")
     text = f"{amount}: {_plan(result, level)}"
     if level["cost_added_per_month"] and (result.present or not is_priced):
         text += f", {_cost_change(level)} a month"
-    return Row(failure, [bar for bar in bars if bar.end > bar.start], text)
+    return BarRow(failure, [bar for bar in bars if bar.end > bar.start], text)

@@ -6,7 +6,7 @@ from typing import Any
 
 from gxsim.analysis.edits.placement_diff import Difference
 from gxsim.analysis.edits.rollouts import UNREADY_ROLLOUTS
-from gxsim.analysis.headroom.quality import FIGURES, HIGHER, LOWER
+from gxsim.analysis.headroom.quality import HIGHER, LOWER, METRICS
 from gxsim.analysis.whatif.whatif import EMPTYING, FIGURES_BY_CHANGE, STEPS, WhatIf
 from gxsim.report.capacity.placement import change_tone
 from gxsim.report.text.formatting import approximate_duration, counted, listed, plural
@@ -75,7 +75,7 @@ def unready_grid(difference: Difference) -> Grid:
 
 def effects_grid(difference: Difference) -> Grid:
     """Tabulate what happens while the change is applied."""
-    columns = (Heading("Object"), Heading("Effect", stays=True), Heading("Detail", stays=True))
+    columns = (Heading("Object"), Heading("Effect", keep_if_constant=True), Heading("Detail", keep_if_constant=True))
     rows = tuple(row(*cells) for cells in _effects(difference))
     return Grid(name="effects", title="During the change", columns=columns, rows=rows)
 
@@ -108,7 +108,7 @@ def metrics_grid(result: WhatIf) -> Grid:
     """Tabulate the metrics that change, and the node failures that each quorum tolerates."""
     names = list(result.names)
     steps = list(range(len(names))) if len(names) <= MAX_STEPS + 1 else [0, len(names) - 1]
-    metrics = {title: (METRIC_LABELS.get(name, title), better) for name, (better, title) in FIGURES.items()}
+    metrics = {title: (METRIC_LABELS.get(name, title), better) for name, (better, title) in METRICS.items()}
     rows = []
     for metric in result.figures.rows():
         title, values = metric["figure"], [metric[name] for name in names]
@@ -116,7 +116,7 @@ def metrics_grid(result: WhatIf) -> Grid:
             label, better = metrics.get(title, (title, HIGHER))
             rows.append(row(label, *(_value_cell(values[step], values[0], better) for step in steps)))
     titles = ["Before", *(f"Step {step}" for step in steps[1:-1]), "After"][: len(steps)]
-    columns = (Heading("Metric"), *(Heading(title, numeric=True, stays=True) for title in titles))
+    columns = (Heading("Metric"), *(Heading(title, numeric=True, keep_if_constant=True) for title in titles))
     legend = f"Headroom is for {result.typical}."
     return Grid(name=FIGURES_BY_CHANGE.name, title="Before and after", legend=legend, columns=columns, rows=tuple(rows))
 
@@ -151,7 +151,11 @@ def emptying_grid(result: WhatIf) -> Grid:
         row(node["node"], str(node["to_move"]), _can_empty_cell(node), ", ".join(_obstacles(node)) or "–")
         for node in nodes
     )
-    columns = (*headings(EMPTYING, "node", "to_move"), Heading("Can empty", stays=True), Heading("Pods in the way"))
+    columns = (
+        *headings(EMPTYING, "node", "to_move"),
+        Heading("Can empty", keep_if_constant=True),
+        Heading("Pods in the way"),
+    )
     return Grid(name=EMPTYING.name, title="Nodes that can be emptied", columns=columns, rows=rows)
 
 

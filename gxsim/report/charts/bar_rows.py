@@ -13,9 +13,9 @@ from gxsim.report.charts.sheet import (
     Box,
     Key,
     Sheet,
-    fitting_labels,
+    fit_labels,
     text_width,
-    wrapped,
+    wrap_text,
 )
 from gxsim.report.charts.time_axis import STEPS_S
 from gxsim.report.text.formatting import DAY_S
@@ -33,7 +33,7 @@ class Bar(NamedTuple):
     key: Key
 
 
-class Row(NamedTuple):
+class BarRow(NamedTuple):
     """Bars between a label and a text. ``begins_group`` adds a gap above the row."""
 
     label: str
@@ -77,7 +77,7 @@ def row_height(sheet: Sheet, height: float, count: int) -> float:
     return min(MAX_ROW_HEIGHT_ON_SLIDE if sheet.paper.is_fixed else MAX_ROW_HEIGHT, height / count)
 
 
-def draw_rows(sheet: Sheet, rows: Sequence[Row], scale: Callable[[float], Scale]) -> None:
+def draw_rows(sheet: Sheet, rows: Sequence[BarRow], scale: Callable[[float], Scale]) -> None:
     """Draw *rows* and their legend. *scale* returns the axis for the longest bar."""
     sheet.legend([*dict.fromkeys(bar.key for row in rows for bar in row.bars if bar.end > bar.start)])
     gaps = 6 * sum(row.begins_group for row in rows)
@@ -88,7 +88,7 @@ def draw_rows(sheet: Sheet, rows: Sequence[Row], scale: Callable[[float], Scale]
         return
     height = row_height(sheet, box.height - AXIS_HEIGHT - gaps, count)
     size = TEXT if height >= 20 else SMALL
-    labels = fitting_labels([row.label for row in rows], 0.3 * box.width, size)
+    labels = fit_labels([row.label for row in rows], 0.3 * box.width, size)
     left = box.left + max(text_width(label, size) for label in labels) + 10
     ends = [max((bar.end for bar in row.bars), default=0.0) for row in rows]
     axis, whole = scale(max(ends)), box.right - left - 10
@@ -105,7 +105,7 @@ def draw_rows(sheet: Sheet, rows: Sequence[Row], scale: Callable[[float], Scale]
                 bar_box = Box(left + start * pixels, y + 0.15 * height, max(1.5, (stop - start) * pixels), 0.7 * height)
                 sheet.fill(bar_box, key.colour, dotted=key.dotted, layer=1)
         x = left + end * pixels + 6
-        lines = wrapped(row.text, box.right - x, SMALL, 2 if height >= 2 * LINE_IN_ROW else 1)
+        lines = wrap_text(row.text, box.right - x, SMALL, 2 if height >= 2 * LINE_IN_ROW else 1)
         for index, text in enumerate(lines):
             middle = y + height / 2 + (index - (len(lines) - 1) / 2) * LINE_IN_ROW
             sheet.fill(Box(x - 2, middle - 7, text_width(text, SMALL) + 4, 14), "paper")  # hides the grid

@@ -36,7 +36,7 @@ def draw_picture(picture: Picture, axes: Axes) -> None:
     axes.set(xlim=picture.x_limits, ylim=picture.y_limits, yticks=[])
     axes.set_xticks([tick.x for tick in picture.ticks], [tick.label for tick in picture.ticks])
     for tick, label in zip(picture.ticks, axes.get_xticklabels(), strict=True):
-        label.set_horizontalalignment(picture.align_of(tick))
+        label.set_horizontalalignment(picture.tick_alignment(tick))
     for side in ("top", "left", "right"):
         axes.spines[side].set_visible(False)
     axes.spines["bottom"].set(color=LIGHT["faint"], linewidth=AXIS_WIDTH)

@@ -9,7 +9,7 @@ from matplotlib.figure import Figure
 
 from gxsim.report.charts.figure_picture import draw_picture
 from gxsim.report.charts.palette import LIGHT
-from gxsim.report.charts.picture_file import WITHOUT_DATE, drawing
+from gxsim.report.charts.picture_file import WITHOUT_DATE, matplotlib_style
 from gxsim.report.charts.shapes import Picture
 from gxsim.report.charts.sheet import Paper
 
@@ -25,7 +25,9 @@ class ShownFigure(Figure):
         suffix = Path(fname).suffix if isinstance(fname, str | PathLike) else ""
         kind = f".{options['format']}" if options.get("format") else suffix
         dates: dict[str, Any] = {"metadata": WITHOUT_DATE[kind.lower()]} if kind.lower() in WITHOUT_DATE else {}
-        with drawing({"svg.hashsalt": "gxsim", "text.hinting": "no_hinting"}):  # hinting makes small type wider
+        with matplotlib_style(
+            {"svg.hashsalt": "gxsim", "text.hinting": "no_hinting"}
+        ):  # hinting makes small type wider
             super().savefig(fname, **(dates | options))
 
     def _repr_png_(self) -> tuple[bytes, dict[str, Any]]:
@@ -47,7 +49,7 @@ def sheet_figure(picture: Picture, paper: Paper) -> ShownFigure:
         lines=[line._replace(width=line.width * paper.points) for line in picture.lines],
         texts=[text._replace(size=text.size * paper.points) for text in picture.texts],
     )
-    with drawing({"font.family": "DejaVu Sans", "hatch.linewidth": 0.8 * paper.points}):
+    with matplotlib_style({"font.family": "DejaVu Sans", "hatch.linewidth": 0.8 * paper.points}):
         figure = empty_figure(paper, picture.y_limits[0])
         axes = figure.add_axes((0, 0, 1, 1))
         draw_picture(in_points, axes)

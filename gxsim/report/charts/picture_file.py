@@ -25,7 +25,7 @@ logging.getLogger("matplotlib").addHandler(logging.NullHandler())
 
 
 @contextmanager
-def drawing(style: Mapping[Any, Any] | None = None) -> Iterator[None]:
+def matplotlib_style(style: Mapping[Any, Any] | None = None) -> Iterator[None]:
     """Apply *style*, draw dollar signs literally, and silence warnings about missing glyphs."""
     from matplotlib import rc_context
 
@@ -49,7 +49,7 @@ def write_picture(draw: Callable[[], Figure], file: Path) -> None:
 def picture_bytes(draw: Callable[[], Figure], kind: str) -> bytes:
     """Return the figure that *draw* returns in one of the formats ``KINDS``."""
     picture = io.BytesIO()
-    with drawing({"svg.hashsalt": "gxsim"}):  # or the ids in an SVG are random
+    with matplotlib_style({"svg.hashsalt": "gxsim"}):  # or the ids in an SVG are random
         draw().savefig(picture, format=kind[1:], dpi=110, metadata=WITHOUT_DATE.get(kind))
     content = picture.getvalue()
     return printable(content.decode()).encode() if kind == ".svg" else content

@@ -79,7 +79,7 @@ class Picture(NamedTuple):
     texts: Sequence[Text]
     readings: Sequence[Reading] = ()
 
-    def align_of(self, tick: Tick) -> Align:
+    def tick_alignment(self, tick: Tick) -> Align:
         """Return the alignment that keeps the label of *tick* inside the picture."""
         start, end = self.x_limits
         share = (tick.x - start) / (end - start)

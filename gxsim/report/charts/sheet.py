@@ -8,11 +8,11 @@ from functools import cache
 from typing import NamedTuple
 
 from gxsim.report.charts.shapes import AXIS_WIDTH, GRID_WIDTH, Align, Area, Line, Picture, Point, Text, Tick, rectangle
-from gxsim.report.charts.short_labels import MIN_NAME_LENGTH, short_labels
+from gxsim.report.charts.short_labels import MIN_NAME_LENGTH, shorten_labels
 from gxsim.report.text.printable import printable_line
 
 MARGIN, TITLE, TEXT, SMALL, LINE = 14, 15, 12, 10.5, 17  # in pixels: margin, three font sizes, line height
-MOST_TITLE_LINES, AXIS_HEIGHT = 3, 38
+MAX_TITLE_LINES, AXIS_HEIGHT = 3, 38
 # Character widths in font sizes, rounded up from DejaVu Sans, which is wider than most fonts.
 WIDTHS = {"ijl'.,:;|/ IJ": 0.32, "frt-()[]!": 0.41, "cszxyvk": 0.57, "mwMW%…@": 0.98}
 
@@ -74,7 +74,7 @@ class Sheet:
         self._texts: list[Text] = []
         self._bottom = 0.0
         if title:
-            self.write(title, size=TITLE, colour="ink", max_lines=MOST_TITLE_LINES)
+            self.write(title, size=TITLE, colour="ink", max_lines=MAX_TITLE_LINES)
             self.top += 4
 
     @property
@@ -83,7 +83,7 @@ class Sheet:
 
     def write(self, text: str, *, size: float = SMALL, colour: str = "faint", max_lines: int = 2) -> None:
         """Add *text* across the full width, below the previous text."""
-        for line in wrapped(text, self.free.width, size, max_lines):
+        for line in wrap_text(text, self.free.width, size, max_lines):
             self.text(MARGIN, self.top + 0.7 * size, line, size=size, colour=colour)
             self.top += 1.4 * size
 
@@ -176,7 +176,7 @@ def cut(text: str, width: float, size: float) -> str:
     return f"{text.rstrip()}…"
 
 
-def wrapped(text: str, width: float, size: float, max_lines: int) -> list[str]:
+def wrap_text(text: str, width: float, size: float, max_lines: int) -> list[str]:
     """Wrap *text* to *width*, and truncate the last line if the lines run out."""
     lines: list[str] = []
     for word in re.findall(r"\S+(?: (?:%|[kMGTP]B\b)\S*)?", text):
@@ -187,26 +187,26 @@ def wrapped(text: str, width: float, size: float, max_lines: int) -> list[str]:
     return [cut(line, width, size) for line in lines]
 
 
-def fitting_labels(labels: Sequence[str], width: float, size: float) -> list[str]:
+def fit_labels(labels: Sequence[str], width: float, size: float) -> list[str]:
     """Shorten *labels* to *width*, keeping the parts that tell their names apart."""
     short, letters = [*labels], max(map(len, labels), default=0)
     while letters > MIN_NAME_LENGTH and (widest := max(text_width(label, size) for label in short)) > width:
         letters = max(MIN_NAME_LENGTH, min(letters - 1, int(max(map(len, short)) * width / widest)))
-        short = short_labels(labels, letters)
+        short = shorten_labels(labels, letters)
     return [cut(label, width, size) for label in short]
 
 
-def title_of(sentences: Sequence[str], paper: Paper) -> str:
+def fit_title(sentences: Sequence[str], paper: Paper) -> str:
     """Return the leading *sentences* that fit two lines, skipping questions.
 
     A single sentence that is too long loses its lists in parentheses.
     """
 
     def lines(title: str) -> int:
-        return len(wrapped(title, paper.width - 2 * MARGIN, TITLE, MOST_TITLE_LINES + 1))
+        return len(wrap_text(title, paper.width - 2 * MARGIN, TITLE, MAX_TITLE_LINES + 1))
 
     parts = [part for sentence in sentences for part in re.split(r"(?<=[.?]) (?=[A-Z0-9])", sentence)]
     parts = [part for part in parts if not part.endswith("?")]
     titles = (" ".join(parts[:count]) for count in range(len(parts), 1, -1))
     title = next((title for title in titles if lines(title) <= 2), "".join(parts[:1]))
-    return title if lines(title) <= MOST_TITLE_LINES else re.sub(r" \([^()]*/[^()]*\)", "", title)
+    return title if lines(title) <= MAX_TITLE_LINES else re.sub(r" \([^()]*/[^()]*\)", "", title)

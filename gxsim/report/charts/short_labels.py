@@ -4,7 +4,7 @@ import re
 from collections.abc import Sequence
 
 from gxsim.report.charts.shapes import FONT_SIZE, Picture
-from gxsim.report.text.wrapping import name_parts
+from gxsim.report.text.wrapping import split_name
 
 LETTER = 0.55 * FONT_SIZE  # mean character width in DejaVu Sans, a wide font
 MIN_NAME_LENGTH = 12  # after shortening
@@ -12,13 +12,13 @@ _NAME = re.compile(rf"[\w./-]{{{MIN_NAME_LENGTH + 1},}}")
 _DOMAIN = re.compile(r"^([^./]+)\.[a-z][^/]*$")
 
 
-def with_fitting_texts(picture: Picture, width: float) -> Picture:
+def shorten_texts(picture: Picture, width: float) -> Picture:
     """Shorten the texts of *picture* to *width* pixels."""
-    labels = short_labels([text.text for text in picture.texts], int(width / LETTER))
+    labels = shorten_labels([text.text for text in picture.texts], int(width / LETTER))
     return picture._replace(texts=[text._replace(text=new) for text, new in zip(picture.texts, labels, strict=True)])
 
 
-def short_labels(labels: Sequence[str], letters: int) -> list[str]:
+def shorten_labels(labels: Sequence[str], letters: int) -> list[str]:
     """Shorten the names in *labels* until each label has at most *letters* characters, if possible."""
     names = {name for label in labels for name in _NAME.findall(label)}
     hosts = {name: _DOMAIN.sub(r"\1", name) for name in names}
@@ -45,7 +45,7 @@ def _short_name(name: str, letters: int, names: Sequence[str]) -> str:
     """Keep the end of *name*, and as much of its start as distinguishes it from the other *names*."""
     if len(name) <= letters:
         return name
-    parts = name_parts(name)
+    parts = split_name(name)
     for count in range(len(parts)):
         head = "".join(parts[:count])
         space = letters - len(head) - 1

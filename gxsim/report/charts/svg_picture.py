@@ -23,7 +23,7 @@ from gxsim.report.charts.shapes import (
     Reading,
     Text,
 )
-from gxsim.report.charts.short_labels import short_labels, with_fitting_texts
+from gxsim.report.charts.short_labels import shorten_labels, shorten_texts
 
 ANCHORS = {"left": "start", "center": "middle", "right": "end"}
 ABOVE, CENTRED = -0.24, 0.26  # offset of the baseline below a text's point, in font sizes
@@ -77,7 +77,7 @@ def svg_element(picture: Picture, frame: Frame, name: str, *, label: str = "", z
 
     attributes = _labelled(label)
     if zooms:
-        forms = [short_labels([reading.label for reading in picture.readings], letters) for letters in LABEL_LETTERS]
+        forms = [shorten_labels([reading.label for reading in picture.readings], letters) for letters in LABEL_LETTERS]
         chart = json.dumps({**frame._asdict(), "rows": [*map(row, picture.readings, *forms)]}, separators=(",", ":"))
         attributes += " data-chart='" + escape(chart, quote=False).replace("'", "&#39;") + "'"  # avoids many &quot;
 
@@ -86,9 +86,10 @@ def svg_element(picture: Picture, frame: Frame, name: str, *, label: str = "", z
     lines = [line._replace(start=placed(line.start), end=placed(line.end)) for line in picture.lines]
     axis = [Line((x, frame.bottom), (x, frame.bottom + TICK_LENGTH), "faint", AXIS_WIDTH) for x, _ in ticks]
     axis.append(Line((frame.left, frame.bottom), (frame.right, frame.bottom), "faint", AXIS_WIDTH))
-    texts = [text._replace(at=placed(text.at)) for text in with_fitting_texts(picture, frame.right - frame.left).texts]
+    texts = [text._replace(at=placed(text.at)) for text in shorten_texts(picture, frame.right - frame.left).texts]
     texts += [
-        Text((x, frame.bottom + TICK_LABELS), tick.label, "faint", align=picture.align_of(tick)) for x, tick in ticks
+        Text((x, frame.bottom + TICK_LABELS), tick.label, "faint", align=picture.tick_alignment(tick))
+        for x, tick in ticks
     ]
     parts = [
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {frame.width} {frame.height}"{attributes}>',

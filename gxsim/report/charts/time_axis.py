@@ -29,14 +29,14 @@ def spans(result: Result) -> list[Span]:
     """Return the ten minutes after the first failure and the whole run, or only the latter if it is short."""
     horizon_s = result.timeline.horizon_s
     whole = Span("Whole run", 0.0, horizon_s)
-    first_s = first_loss_s(result)
+    first_s = first_failure_s(result)
     if first_s is None or horizon_s < 2 * CLOSE_S:
         return [whole]
     end_s = min(first_s + CLOSE_S, horizon_s)
     return [Span("First 10 minutes", max(0.0, first_s - LEAD_S), end_s), whole]
 
 
-def first_loss_s(result: Result) -> float | None:
+def first_failure_s(result: Result) -> float | None:
     """Return when the first node or pod failed, or None."""
     lost = [*result.tables["node_losses"].columns["lost_s"], *result.tables["pods"].columns["lost_s"]]
     return min(lost, default=None)
@@ -80,7 +80,7 @@ def all_marks(result: Result) -> list[tuple[float, str]]:
     return sorted(dict.fromkeys(mark for mark in moments if mark[0] is not None), key=lambda moment: moment[0])
 
 
-def marks(result: Result, span: Span) -> list[tuple[float, str]]:
+def visible_marks(result: Result, span: Span) -> list[tuple[float, str]]:
     """Return the marks within *span* whose labels do not overlap an earlier one."""
     shown: list[tuple[float, str]] = []
     for second, name in all_marks(result):

@@ -3,13 +3,13 @@
 from collections.abc import Sequence
 from pathlib import Path
 
-from gxsim.analysis.review.bench import Finding, direction_and_title, failed
+from gxsim.analysis.review.bench import MetricComparison, direction_and_title, has_failure
 from gxsim.analysis.review.findings import ERROR, findings_table
 from gxsim.analysis.review.findings import Finding as ChangeFinding
 from gxsim.analysis.review.suite.expectations import RULE
-from gxsim.analysis.review.suite.suite import ALL_FIGURES, read_policy
+from gxsim.analysis.review.suite.suite import ALL_FIGURES, read_suite_file
 from gxsim.model.base.table import Table
-from gxsim.report.text.junit import Check, junit_xml
+from gxsim.report.text.junit import JUnitCase, junit_xml
 
 METRIC_TITLES = {name: direction_and_title(name)[1] for name in (*ALL_FIGURES, "speed")}
 METRIC_TITLES |= {"moved": "pods moved", "case": "whole case"}
@@ -25,7 +25,7 @@ def format_number(value: float | None) -> str:
     return "–" if value is None else f"{value:.2f}".rstrip("0").rstrip(".")
 
 
-def describe_failure(finding: Finding) -> str:
+def describe_failure(finding: MetricComparison) -> str:
     """Say why *finding* fails the suite."""
     if finding.verdict == "broken":
         return f"{finding.figure} fails ({finding.detail})"
@@ -34,9 +34,9 @@ def describe_failure(finding: Finding) -> str:
     return f"{metric_title(finding.figure)}: {format_number(finding.before)} → {format_number(finding.now)}"
 
 
-def failures_table(findings: Sequence[Finding], suite: Path) -> Table:
+def failures_table(findings: Sequence[MetricComparison], suite: Path) -> Table:
     """Return the failures as a ``findings`` table, each at the line of its case in *suite*."""
-    policy, document = read_policy(suite)
+    policy, document = read_suite_file(suite)
     lines = {
         case.name: int(document.at(("spec", "cases", index)).rpartition(":")[2])
         for index, case in enumerate(policy.cases)
@@ -54,16 +54,16 @@ def failures_table(findings: Sequence[Finding], suite: Path) -> Table:
             line=lines.get(finding.case),
         )
         for finding in findings
-        if failed([finding])
+        if has_failure([finding])
     )
 
 
-def junit(suite: str, findings: Sequence[Finding]) -> str:
+def junit(suite: str, findings: Sequence[MetricComparison]) -> str:
     """Return JUnit XML with one test case per metric of each case."""
     return junit_xml(suite, [_check(finding) for finding in findings])
 
 
-def _check(finding: Finding) -> Check:
-    if not failed([finding]):
-        return Check(finding.case, finding.figure)
-    return Check(finding.case, finding.figure, failure=describe_failure(finding), detail=finding.detail)
+def _check(finding: MetricComparison) -> JUnitCase:
+    if not has_failure([finding]):
+        return JUnitCase(finding.case, finding.figure)
+    return JUnitCase(finding.case, finding.figure, failure=describe_failure(finding), detail=finding.detail)

@@ -2,9 +2,9 @@
 
 from dataclasses import replace
 
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.caveats import detail_grids, ranked_caveats
-from gxsim.report.common.view import Answer
-from gxsim.report.text.markdown import SIGNS, escaped, markdown, table_markdown
+from gxsim.report.text.markdown import SIGNS, escape_markdown, grid_markdown, table_markdown
 
 MAX_CHARACTERS = 65_000  # GitHub rejects a comment above 65,536; the poster needs the rest for its marker
 MAX_CAVEATS = 5
@@ -16,18 +16,18 @@ def format_comment(answer: Answer, namespace: str = "") -> str:
     To stay below ``MAX_CHARACTERS``, the longest detail tables are dropped first, then the last rows of the table.
     """
     if answer.beginning is not None:
-        answer = replace(answer, beginning=answer.beginning.in_documents())
+        answer = replace(answer, beginning=answer.beginning.with_portable_paths())
     is_error = answer.verdict is not None and answer.verdict.is_error
     sign = SIGNS.get("bad" if is_error else answer.tone, "")
-    title = f"### gxsim: {sign}{answer.status_word}: {escaped(answer.headline)}"
+    title = f"### gxsim: {sign}{answer.status_word}: {escape_markdown(answer.headline)}"
     closing = [
-        *map(escaped, answer.facts),
-        *(f"**Fix:** {escaped(fix.text)}" for fix in answer.fixes),
-        *(f"> {escaped(caveat)}" for caveat in ranked_caveats(answer, namespace)[:MAX_CAVEATS]),
+        *map(escape_markdown, answer.facts),
+        *(f"**Fix:** {escape_markdown(fix.text)}" for fix in answer.fixes),
+        *(f"> {escape_markdown(caveat)}" for caveat in ranked_caveats(answer, namespace)[:MAX_CAVEATS]),
     ]
     space = MAX_CHARACTERS - len("\n\n".join([title, *closing])) - 100
     text = "\n\n".join([title, *_table_blocks(answer, space), *closing])
-    details = [markdown(grid) for grid in detail_grids(answer)]
+    details = [grid_markdown(grid) for grid in detail_grids(answer)]
     while details and len(text) + len(_collapse(details)) > MAX_CHARACTERS:
         details.remove(max(details, key=len))
     return text + _collapse(details) if details else text

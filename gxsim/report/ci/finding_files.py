@@ -13,7 +13,7 @@ from gxsim.analysis.review.source.repository import repository_path
 from gxsim.analysis.snapshot.live import LIVE_FILE
 from gxsim.model.base.table import Table
 from gxsim.report.ci.findings import format_location
-from gxsim.report.text.junit import Check, junit_xml
+from gxsim.report.text.junit import JUnitCase, junit_xml
 from gxsim.version import VERSION
 
 NO_FILE = "."  # GitHub and GitLab require a location for every finding
@@ -92,7 +92,7 @@ def code_quality(findings: Table) -> str:
 def junit(findings: Table, fail_on: str, command: str = "diff") -> str:
     """Return one test case per finding, or a single passing one. Accepted findings count as skipped."""
     checks = [
-        Check(
+        JUnitCase(
             group=row["object"],
             name=row["name"],
             failure=_message(row) if row["severity"] in FAIL_ON[fail_on] else "",
@@ -101,7 +101,7 @@ def junit(findings: Table, fail_on: str, command: str = "diff") -> str:
         )
         for row in _rows(findings)
     ]
-    return junit_xml(f"gxsim {command}", checks or [Check(CLUSTER, PASSED[command])])
+    return junit_xml(f"gxsim {command}", checks or [JUnitCase(CLUSTER, PASSED[command])])
 
 
 def _rows(findings: Table) -> Iterator[dict[str, Any]]:

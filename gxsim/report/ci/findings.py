@@ -6,8 +6,8 @@ from collections.abc import Iterable, Iterator
 from gxsim.analysis.review.findings import ACCEPTED, ERROR, INFO, WARNING, Finding
 from gxsim.analysis.review.suite.exceptions import EXPIRED, UNUSED
 from gxsim.model.base.table import Table
+from gxsim.report.common.answer import Fix
 from gxsim.report.common.scheduler_reasons import filter_error, short_refusal
-from gxsim.report.common.view import Fix
 from gxsim.report.text.formatting import plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.units import counted, listed
@@ -64,7 +64,7 @@ def findings_grid(findings: Iterable[Finding]) -> Grid:
         row(LEVELS[finding.severity], finding.rule, _describe(finding), format_location(finding.file, finding.line))
         for finding in findings
     )
-    columns = tuple(Heading(title, stays=True) for title in ("Level", "Rule", "Finding", "Where"))
+    columns = tuple(Heading(title, keep_if_constant=True) for title in ("Level", "Rule", "Finding", "Where"))
     return Grid(name="findings", title="All findings", columns=columns, rows=rows)
 
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from gxsim.analysis.headroom.quality import NEITHER
 from gxsim.analysis.review.bench import direction_and_title
-from gxsim.analysis.review.bench_history import Entry
+from gxsim.analysis.review.bench_history import HistoryEntry
 from gxsim.report.charts.palette import LIGHT
 from gxsim.report.text.formatting import counted
 
@@ -20,7 +20,7 @@ COLOURS = ("answering", "bad", "good", "waiting", "warn", "arrived", "ink")
 DASHES, MARKERS = ("-", "--", ":", "-."), "os^Dv"  # lines with equal values stay visible
 
 
-def figure(entries: Sequence[Entry]) -> "Figure":
+def figure(entries: Sequence[HistoryEntry]) -> "Figure":
     """Plot the metrics that differ between *entries*, or all of them if none does."""
     from matplotlib.figure import Figure  # after the handler in picture_file
 
@@ -44,11 +44,11 @@ def figure(entries: Sequence[Entry]) -> "Figure":
     return plot
 
 
-def _has_changed(entries: Sequence[Entry], case: str, name: str) -> bool:
+def _has_changed(entries: Sequence[HistoryEntry], case: str, name: str) -> bool:
     return len({entry.cases.get(case, {}).get(name) for entry in entries} - {None}) > 1
 
 
-def _draw_panel(panel: "Axes", entries: Sequence[Entry], cases: Sequence[str], name: str) -> None:
+def _draw_panel(panel: "Axes", entries: Sequence[HistoryEntry], cases: Sequence[str], name: str) -> None:
     from matplotlib.ticker import MaxNLocator
 
     by_case = [[entry.cases.get(case, {}).get(name, nan) for entry in entries] for case in cases]
@@ -74,6 +74,6 @@ def _draw_panel(panel: "Axes", entries: Sequence[Entry], cases: Sequence[str], n
     panel.spines[["top", "right"]].set_visible(False)
 
 
-def _label(entry: Entry) -> str:
+def _label(entry: HistoryEntry) -> str:
     name = entry.commit[:7] if re.fullmatch("[0-9a-f]{40,}", entry.commit) else entry.commit
     return f"{name}\n{entry.date[:10]}" if entry.date else name

@@ -7,13 +7,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from gxsim.analysis.advise.advise import Improvements
-from gxsim.analysis.advise.gains import GAINS, HEADROOM, NO_ADVICE, NOT_TRIED, OUTAGE, PRICE, UNKNOWN
+from gxsim.analysis.advise.trials import GAINS, HEADROOM, NO_ADVICE, NOT_TRIED, OUTAGE, PRICE, UNKNOWN
 from gxsim.analysis.core.verdict import derive_verdict
-from gxsim.loader.nodes.prices import money
+from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.names import name_in
 from gxsim.report.common.advice import as_sentence, instruction, short_instruction
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.failures.lose import ABOUT_LOSSES
 from gxsim.report.text.formatting import approximate_duration, counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
@@ -109,7 +109,7 @@ def _benefit(gain: Row) -> str:
 
 
 def _monthly(amount: float, gain: Row) -> str:
-    return f"{money(amount, gain['currency'])}/month"
+    return f"{format_money(amount, gain['currency'])}/month"
 
 
 def _fix(gain: Row, input_options: Sequence[str]) -> Fix:
@@ -163,7 +163,7 @@ def _outage_grid(gains: Sequence[Row]) -> Grid:
         if gain["goal"] == OUTAGE
     )
     titles = ("Down", "Worst failure", "The fix also helps", "Dependants")
-    columns = tuple(Heading(title, stays=True) for title in titles)
+    columns = tuple(Heading(title, keep_if_constant=True) for title in titles)
     return Grid(name=GAINS.name, title="Outages with a fix", columns=columns, rows=rows)
 
 

@@ -6,14 +6,14 @@ from collections.abc import Iterator, Sequence
 from gxsim.analysis.alerts.alerts import Alerting
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.outage import standard_failures as standard
-from gxsim.model.base.notes import ABOUT_CONTROL_PLANE, ABOUT_NODE_LOSS, ABOUT_OUTAGES
+from gxsim.model.base.notes import ABOUT_CONTROL_PLANE, ABOUT_NODE_FAILURE, ABOUT_OUTAGES
 from gxsim.model.prometheus.alert_verdicts import UNKNOWN, WITHOUT_NEED
-from gxsim.model.spec.expectation import OF_ALERTS
+from gxsim.model.spec.expectation import ALERT_METRICS
 from gxsim.monitoring.diagnosis.alert_tables import ALERTS, FAILURES
-from gxsim.monitoring.diagnosis.outcomes import MOST_EXPLAINED
+from gxsim.monitoring.diagnosis.outcomes import MAX_EXPLAINED_FAILURES
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.caveats import MAX_CAVEAT_LENGTH
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.sections.alerts import (
     Row,
     alert_detail_grids,
@@ -26,7 +26,7 @@ from gxsim.report.sections.alerts import (
 from gxsim.report.sections.refused_connections import refusals_grid
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.report.text.junit import Check
+from gxsim.report.text.junit import JUnitCase
 
 MAX_FACTS = 3
 Statement = tuple[Verdict, str]
@@ -63,21 +63,21 @@ def alerts_answer(result: Alerting) -> Answer:
         document=lambda: tables_document("AlertsResult", result.tables.values(), passed=result.passed),
         main_table=FAILURES.name if result.kinds else ALERTS.name,
         beginning=result.beginning,
-        about=(ABOUT_NODE_LOSS, ABOUT_CONTROL_PLANE, *ABOUT_OUTAGES),
+        about=(ABOUT_NODE_FAILURE, ABOUT_CONTROL_PLANE, *ABOUT_OUTAGES),
         is_of_namespace=bool(result.kinds),
     )
 
 
-def alerts_checks(result: Alerting) -> list[Check]:
+def alerts_checks(result: Alerting) -> list[JUnitCase]:
     """Return one JUnit test case per expectation, or a skipped one if there are none."""
     suite = result.case.scenario.name
     if not result.verdicts:
-        return [Check(suite, "expectations", skipped="no expectation such as fires(NAME) <= 10m was checked")]
+        return [JUnitCase(suite, "expectations", skipped="no expectation such as fires(NAME) <= 10m was checked")]
     checks = []
     for outcome in result.verdicts:
         observed = f"observed: {outcome.observed_text}"
         failure = "" if outcome.holds else outcome.why_unknown or observed
-        checks.append(Check(suite, outcome.expectation.text, failure=failure, detail=observed))
+        checks.append(JUnitCase(suite, outcome.expectation.text, failure=failure, detail=observed))
     return checks
 
 
@@ -218,9 +218,9 @@ def _caveats(result: Alerting, failures: Sequence[Row]) -> Iterator[str]:
     expectations = result.case.scenario.expect
     if result.kinds:
         yield f"Each failure lasts {duration(standard.DURATION_S)}; none fills memory or disks, or adds load."
-        if skipped := sum(expectation.measure in OF_ALERTS for expectation in expectations):
+        if skipped := sum(expectation.measure in ALERT_METRICS for expectation in expectations):
             yield f"--matrix skips the Scenario's faults and {counted(skipped, 'expectation')}."
-    elif len(failures) > MOST_EXPLAINED and not result.verdicts:
-        yield f"Silent rules are explained for the first {MOST_EXPLAINED} failures only."
+    elif len(failures) > MAX_EXPLAINED_FAILURES and not result.verdicts:
+        yield f"Silent rules are explained for the first {MAX_EXPLAINED_FAILURES} failures only."
     elif skipped := len(expectations) - len(result.verdicts):
         yield f"Use gxsim run to check {counted(skipped, 'other expectation')}."

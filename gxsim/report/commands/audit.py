@@ -7,13 +7,13 @@ from textwrap import shorten as shorten_words
 
 from gxsim.analysis.audit.audit import Audit
 from gxsim.analysis.audit.record import NOT_RECORDED
-from gxsim.analysis.audit.tables import ASSERTIONS, CLAIMS, CONTRADICTIONS, Row, stated_and_found
+from gxsim.analysis.audit.tables import ASSERTIONS, CLAIMS, CONTRADICTIONS, Row, summarize_values
 from gxsim.analysis.audit.verdicts import CONTRADICTED, DEPENDS, HOLDS, VERDICTS
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.model.base.notes import ABOUT_PLAYING
+from gxsim.model.base.notes import ABOUT_SIMULATION
 from gxsim.report.commands.run import about_run
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.text.formatting import plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.text.short_names import shorten
@@ -88,7 +88,7 @@ def _claims_table(result: Audit, claims: Sequence[Row]) -> Grid:
             for assertion in assertions[claim["id"]]
             if assertion[f"{prefix}verdict"] == verdict
         ]
-        stated, actual = (_cut(text) for text in stated_and_found(deciding))
+        stated, actual = (_cut(text) for text in summarize_values(deciding))
         actual = f"{actual}*" if prefix else actual
         rows.append(row(shorten(claim["id"], ID_WIDTH), Cell(verdict, TONES[verdict]), stated, actual))
     is_marked = any(map(_source_prefix, claims))
@@ -131,7 +131,7 @@ def _fix(claim: Row) -> Fix:
 
 
 def _caveats(result: Audit) -> Iterator[str]:
-    if count := sum(note.about == ABOUT_PLAYING for note in result.notes):
+    if count := sum(note.about == ABOUT_SIMULATION for note in result.notes):
         yield f"The simulated scenarios make {counted(count, 'assumption')}."
     if result.record_note:
         yield f"About the record: {result.record_note}"
@@ -191,7 +191,7 @@ def _record_grid(result: Audit, claims: Sequence[Row]) -> Grid:
 
 
 def _fixed_headings(*names: str) -> tuple[Heading, ...]:
-    return tuple(column._replace(stays=True) for column in headings(ASSERTIONS, *names))
+    return tuple(column._replace(keep_if_constant=True) for column in headings(ASSERTIONS, *names))
 
 
 def _contradictions_grid(result: Audit) -> Grid:

@@ -10,7 +10,8 @@ from operator import itemgetter
 from typing import Any
 
 from gxsim.analysis.availability.availability import BOUNDS, EXACT, Availability
-from gxsim.analysis.availability.subjects import PRODUCT, SUBJECT_KINDS, Subject
+from gxsim.analysis.availability.formatting import format_availability, format_downtime
+from gxsim.analysis.availability.subjects import PRODUCT, SUBJECT_KINDS, AvailabilitySubject
 from gxsim.analysis.availability.tables import (
     AFTER_REPAIR,
     AVAILABILITY,
@@ -22,11 +23,10 @@ from gxsim.analysis.availability.tables import (
     NOT_BY_ITSELF,
     RECOVERIES,
 )
-from gxsim.analysis.availability.words import minutes_text, percent_text
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.model.base.notes import ABOUT_NODE_LOSS, ABOUT_OUTAGES
+from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.text.formatting import approximate_duration, approximate_range, percent, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.text.short_names import fit_names, shorten
@@ -74,7 +74,7 @@ def availability_answer(result: Availability) -> Answer:
         ),
         main_table=AVAILABILITY.name,
         beginning=result.beginning,
-        about=(*ABOUT_OUTAGES, ABOUT_NODE_LOSS),
+        about=(*ABOUT_OUTAGES, ABOUT_NODE_FAILURE),
         reports_baseline=True,
         is_of_namespace=True,
     )
@@ -106,7 +106,7 @@ def _display_name(key: str) -> str:
 
 
 def _name(subject: Row) -> str:
-    return _display_name(Subject(subject["kind"], subject["subject"]).key)
+    return _display_name(AvailabilitySubject(subject["kind"], subject["subject"]).key)
 
 
 def _verdict(result: Availability) -> Verdict:
@@ -123,7 +123,7 @@ def _headline(result: Availability) -> str:
     overall, down = _overall(result), _already_down(result)
     if overall is None:
         return f"Already down without any failure: {fit_names(down, 50)}."
-    downtime, availability = minutes_text(overall["down_minutes"]), percent_text(overall["available_percent"])
+    downtime, availability = format_downtime(overall["down_minutes"]), format_availability(overall["available_percent"])
     if down:
         subject = shorten(down[0], 36) if len(down) == 1 else _count_subjects(result.failing)
         rest = f"the rest is down {downtime} a year" if overall["down_minutes"] else "the rest stays up"
@@ -162,9 +162,9 @@ def _subjects_table(result: Availability) -> Grid:
 
     rows = [row(names_cell(down), Cell("0%", "bad"), "always", "already down")] if down else []
     for (cause, band), group in groups.items():
-        downtimes = dict.fromkeys(minutes_text(subject["down_minutes"]) for subject in (group[-1], group[0]))
+        downtimes = dict.fromkeys(format_downtime(subject["down_minutes"]) for subject in (group[-1], group[0]))
         downtime = "-".join(text.lstrip("~") for text in downtimes) if len(downtimes) > 1 else next(iter(downtimes))
-        availability = Cell(percent_text(group[0]["available_percent"]), TONES.get(band, ""))
+        availability = Cell(format_availability(group[0]["available_percent"]), TONES.get(band, ""))
         rows.append(row(names_cell(map(_name, group)), availability, downtime, cause))
     columns = (
         Heading(f"Service ({namespace})" if namespace else "Service"),
@@ -204,14 +204,14 @@ def _facts(result: Availability) -> Iterator[str]:
             causes.pop()
         yield f"Top {plural(len(causes), 'cause', 'causes')}: {', '.join(causes)}."
     if cut_set := _control_plane_cut_set(result):
-        cause, downtime = _short_cause(cut_set), minutes_text(cut_set["down_minutes"])
+        cause, downtime = _short_cause(cut_set), format_downtime(cut_set["down_minutes"])
         yield f"The control plane is down {downtime} a year because {cause} fails."
     if names := _manual_recoveries(result):
         yield f"Assumed to be restored by hand after a node failure: {fit_names(names, 46)}."
     overall = _overall(result)
     if overall and overall["may_be_down_minutes"] is not None:
-        with_inferred = minutes_text(overall["may_be_down_minutes"])
-        if with_inferred != minutes_text(overall["down_minutes"]):
+        with_inferred = format_downtime(overall["may_be_down_minutes"])
+        if with_inferred != format_downtime(overall["down_minutes"]):
             yield f"With inferred dependencies, downtime rises to {with_inferred} a year (see gxsim graph)."
 
 
@@ -248,7 +248,7 @@ def _saving_fixes(result: Availability) -> Iterator[Fix]:
         return
     shares = {part["part"]: part["fussell_vesely"] for part in _overall_rows(result.importance.rows())}
     tied = [_short_component(part) for part, share in shares.items() if share >= (1 - TIE) * shares[fix["part"]]]
-    saving = f"saves {minutes_text(fix['gain_minutes'])} a year{' each' if len(tied) > 1 else ''}"
+    saving = f"saves {format_downtime(fix['gain_minutes'])} a year{' each' if len(tied) > 1 else ''}"
     recoveries = (recovery for recovery in result.recovery_times.rows() if recovery["slowest_part"] == fix["part"])
     bare_pods = {pod.key for pod in result.case.cluster.pods if pod.owner is None and not pod.static}
     workloads = {recovery["workload"] for recovery in recoveries}
@@ -258,7 +258,7 @@ def _saving_fixes(result: Availability) -> Iterator[Fix]:
     yield Fix(f"Remove the dependency on {fit_names(tied, 42)} ({saving}).")
     if fix["faster_gain_minutes"] >= MIN_SAVING_MINUTES:
         component = shorten(_short_component(fix["part"]), 44)
-        yield Fix(f"Halve the repair time of {component} (saves {minutes_text(fix['faster_gain_minutes'])} a year).")
+        yield Fix(f"Halve the repair time of {component} (saves {format_downtime(fix['faster_gain_minutes'])} a year).")
 
 
 def _next_command(result: Availability) -> Sequence[str]:
@@ -295,7 +295,7 @@ def _top_of_each(rows: Iterable[Row], count: int) -> Iterator[Row]:
 
 
 def _cut_set_cells(cut_set: Row) -> tuple[str, str, str]:
-    return cut_set["parts"], minutes_text(cut_set["down_minutes"]), _share(cut_set)
+    return cut_set["parts"], format_downtime(cut_set["down_minutes"]), _share(cut_set)
 
 
 def _cut_sets_grid(result: Availability) -> Grid:
@@ -317,8 +317,8 @@ def _savings_grid(result: Availability) -> Grid:
         rows=tuple(
             row(
                 fix["part"],
-                minutes_text(fix["gain_minutes"]),
-                minutes_text(fix["faster_gain_minutes"]),
+                format_downtime(fix["gain_minutes"]),
+                format_downtime(fix["faster_gain_minutes"]),
                 fix["stops"] or "–",
             )
             for fix in result.fix_first.rows()
@@ -331,13 +331,13 @@ def _subjects_grid(result: Availability) -> Grid:
     for subject in result.availability.rows():
         year_p90, outages = subject["year_p90_minutes"], subject["outages_per_year"]
         durations_s = subject["outage_p50_s"], subject["outage_p99_s"]
-        sampled = dict.fromkeys(minutes_text(subject[f"sampled_{end}_minutes"]) for end in ("low", "high"))
+        sampled = dict.fromkeys(format_downtime(subject[f"sampled_{end}_minutes"]) for end in ("low", "high"))
         rows.append(
             row(
                 _name(subject),
-                minutes_text(subject["down_minutes"]),
+                format_downtime(subject["down_minutes"]),
                 "–" if subject["method"] == EXACT else " to ".join(sampled),
-                "–" if year_p90 is None else minutes_text(year_p90),
+                "–" if year_p90 is None else format_downtime(year_p90),
                 "–" if outages is None else _frequency(outages),
                 *("–" if seconds is None else approximate_duration(seconds) for seconds in durations_s),
             )

@@ -6,14 +6,14 @@ from dataclasses import replace
 from typing import Any
 
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.review.bench import WORST_FIRST, BenchAnswer, Finding, Measured, failed
+from gxsim.analysis.review.bench import WORST_FIRST, BenchResult, CaseMeasurement, MetricComparison, has_failure
 from gxsim.analysis.review.suite.expectations import SCORE
 from gxsim.report.ci.bench import describe_failure, format_number, metric_title
 from gxsim.report.ci.findings import MAX_HEADLINE_LENGTH, idle_exceptions, table_grid
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.caveats import input_gaps, input_grid, note_caveats
-from gxsim.report.common.document import plain, tables_document
-from gxsim.report.common.footer import footer_document
-from gxsim.report.common.view import Answer, Fix
+from gxsim.report.common.document import tables_document, to_json_types
+from gxsim.report.common.input_summary import input_summary_document
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
 from gxsim.util.units import counted
 
@@ -34,10 +34,10 @@ METRIC_HEADINGS = {
 }
 
 
-def bench_answer(result: BenchAnswer) -> Answer:
+def bench_answer(result: BenchResult) -> Answer:
     """Report what differs from the baseline. If nothing does, show the metrics."""
     findings = result.findings or ()
-    failures = [finding for finding in findings if failed([finding])]
+    failures = [finding for finding in findings if has_failure([finding])]
     changes = [finding for finding in findings if finding.verdict != "same"]
     counts = Counter(finding.verdict for finding in findings)
     summary = ", ".join(f"{counts[verdict]} {verdict}" for verdict in WORST_FIRST if counts[verdict])
@@ -55,7 +55,7 @@ def bench_answer(result: BenchAnswer) -> Answer:
     )
 
 
-def _headline(result: BenchAnswer, failures: Sequence[Finding]) -> str:
+def _headline(result: BenchResult, failures: Sequence[MetricComparison]) -> str:
     cases = counted(len(result.measured), "case")
     if result.findings is None:
         return f"Measured {cases} without a baseline."
@@ -67,14 +67,14 @@ def _headline(result: BenchAnswer, failures: Sequence[Finding]) -> str:
     return f"{counted(len(failures), 'check')} failed, the first in case {failures[0].case}."
 
 
-def _fixes(failures: Sequence[Finding]) -> Iterator[Fix]:
+def _fixes(failures: Sequence[MetricComparison]) -> Iterator[Fix]:
     if any(finding.verdict == "broken" for finding in failures):
         yield Fix("Meet the broken expectations, or add an exception to the suite.")
     if any(finding.verdict != "broken" for finding in failures):
         yield Fix("Revert the regression, or accept it as the new baseline with --update.")
 
 
-def _caveats(result: BenchAnswer) -> Iterator[str]:
+def _caveats(result: BenchResult) -> Iterator[str]:
     for name, file in result.left_out.items():
         yield f"Skipped case {name}: {file} is missing."
     for case in result.measured:
@@ -83,13 +83,15 @@ def _caveats(result: BenchAnswer) -> Iterator[str]:
                 yield f"Case {case.name}: {caveat}"
 
 
-def _document(result: BenchAnswer) -> dict[str, Any]:
-    cases = {case.name: footer_document(case.beginning) for case in result.measured if case.beginning is not None}
+def _document(result: BenchResult) -> dict[str, Any]:
+    cases = {
+        case.name: input_summary_document(case.beginning) for case in result.measured if case.beginning is not None
+    }
     document = tables_document("BenchResult", result.tables.values(), suite=result.suite.name)
-    return document | {"cases": plain(cases), "skipped": dict(result.left_out)}
+    return document | {"cases": to_json_types(cases), "skipped": dict(result.left_out)}
 
 
-def _changes_grid(changes: Sequence[Finding]) -> Grid:
+def _changes_grid(changes: Sequence[MetricComparison]) -> Grid:
     rows = tuple(
         row(
             Cell(finding.verdict, TONES[finding.verdict]),
@@ -104,7 +106,7 @@ def _changes_grid(changes: Sequence[Finding]) -> Grid:
     return Grid(name="gate", title="Changes", columns=columns, rows=rows)
 
 
-def _metrics_grid(measured: Sequence[Measured]) -> Grid:
+def _metrics_grid(measured: Sequence[CaseMeasurement]) -> Grid:
     headings = dict(METRIC_HEADINGS)
     if any(SCORE in case.figures for case in measured):
         headings[SCORE] = Heading("Score", True)
@@ -114,11 +116,11 @@ def _metrics_grid(measured: Sequence[Measured]) -> Grid:
     return Grid(name="figures", title="Metrics", columns=(Heading("Case"), *headings.values()), rows=tuple(rows))
 
 
-def _detail_grids(result: BenchAnswer, changes: Sequence[Finding]) -> Iterator[Grid]:
+def _detail_grids(result: BenchResult, changes: Sequence[MetricComparison]) -> Iterator[Grid]:
     yield Grid(
         name="gate",
         title="Details of the changes",
-        columns=(Heading("Case"), Heading("Metric"), Heading("Detail", stays=True)),
+        columns=(Heading("Case"), Heading("Metric"), Heading("Detail", keep_if_constant=True)),
         rows=tuple(row(change.case, metric_title(change.figure), change.detail) for change in changes if change.detail),
     )
     if changes:

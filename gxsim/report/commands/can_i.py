@@ -4,15 +4,15 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from gxsim.analysis.access.can_i import Access
+from gxsim.analysis.access.can_i import CanIResult
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.loader.files.file_names import note_in_documents, source_in_documents
+from gxsim.loader.files.file_names import portable_note, portable_source
 from gxsim.model.base.notes import Note
 from gxsim.model.k8s.rbac import ACCOUNT, ANY, BUILT_IN, MASTERS
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.caveats import note_caveats, notes_grid
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.footer import note_document
-from gxsim.report.common.view import Answer, Fix
+from gxsim.report.common.input_summary import note_document
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.util.units import counted, listed
 
@@ -21,7 +21,7 @@ DECISIONS = {True: (Verdict.OK, "yes"), False: (Verdict.BLOCKED, "no"), None: (V
 MAX_RESOURCES = 4  # per cell of the main table
 
 
-def can_i_answer(access: Access, *, is_terse: bool = False) -> Answer:
+def can_i_answer(access: CanIResult, *, is_terse: bool = False) -> Answer:
     """Report a decision, the subjects that have a permission, or the permissions of a subject.
 
     With *is_terse*, a decision is the bare ``yes`` or ``no`` that ``kubectl auth can-i`` prints.
@@ -54,27 +54,27 @@ def can_i_answer(access: Access, *, is_terse: bool = False) -> Answer:
     return _decide(access, answer)
 
 
-def input_caveats(access: Access) -> list[str]:
+def input_caveats(access: CanIResult) -> list[str]:
     """List what the input lacks, and where the question may have been misread."""
     missing = _missing_kinds(access)
     return [*([missing] if missing else []), *note_caveats(_notes(access))]
 
 
-def _notes(access: Access) -> list[Note]:
-    return [note_in_documents(note, access.case.file_names) for note in access.notes]
+def _notes(access: CanIResult) -> list[Note]:
+    return [portable_note(note, access.case.file_names) for note in access.notes]
 
 
-def _missing_kinds(access: Access) -> str:
+def _missing_kinds(access: CanIResult) -> str:
     return f"The input lacks {listed([f'{kind}s' for kind in access.missing])}." if access.missing else ""
 
 
-def _dangling_bindings(access: Access) -> Iterator[str]:
+def _dangling_bindings(access: CanIResult) -> Iterator[str]:
     for binding in () if access.allowed else access.without_role:
-        source = source_in_documents(binding.source, access.case.file_names)
+        source = portable_source(binding.source, access.case.file_names)
         yield f"{binding} ({source}) refers to {binding.role}, which is not in the input."
 
 
-def _decide(access: Access, answer: Answer) -> Answer:
+def _decide(access: CanIResult, answer: Answer) -> Answer:
     verdict, word = DECISIONS[access.allowed]
     request = _format_request(access, "in all namespaces")
     answer = replace(answer, verdict=verdict, status=word.upper())
@@ -93,7 +93,7 @@ def _decide(access: Access, answer: Answer) -> Answer:
     )
 
 
-def _list_subjects(access: Access, answer: Answer) -> Answer:
+def _list_subjects(access: CanIResult, answer: Answer) -> Answer:
     grants = sorted(access.grants.typed_rows(), key=lambda grant: grant["built_in"])
     subjects = {(grant["subject_kind"], grant["subject"]) for grant in grants}
     custom = [grant for grant in grants if not grant["built_in"]]
@@ -116,7 +116,7 @@ def _list_subjects(access: Access, answer: Answer) -> Answer:
     )
 
 
-def _list_permissions(access: Access, answer: Answer) -> Answer:
+def _list_permissions(access: CanIResult, answer: Answer) -> Answer:
     if MASTERS in access.groups:
         return replace(answer, headline=f"{access.subject} can do everything, as a member of {MASTERS}.")
     custom = [grant for grant in access.grants.typed_rows() if not grant["built_in"]]
@@ -131,7 +131,7 @@ def _list_permissions(access: Access, answer: Answer) -> Answer:
     )
 
 
-def _format_request(access: Access, without_namespace: str) -> str:
+def _format_request(access: CanIResult, without_namespace: str) -> str:
     request = access.request
     assert request is not None
     resource = f"{request.resource}.{request.group}" if request.group else request.resource

@@ -5,7 +5,7 @@ from collections.abc import Hashable, Iterator, Sequence
 from pathlib import PurePath
 
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.review.check import Checked
+from gxsim.analysis.review.check import CheckResult
 from gxsim.analysis.review.check_rules.access_rules import ESCALATION
 from gxsim.analysis.review.findings import ACCEPTED, ERROR, INFO, WARNING, Finding
 from gxsim.model.k8s.names import name_in
@@ -22,8 +22,8 @@ from gxsim.report.ci.findings import (
     table_grid,
 )
 from gxsim.report.common.advice import MAX_FIX_LENGTH, as_sentence
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.terminal import DEFAULT_WIDTH
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.units import counted, listed
@@ -37,7 +37,7 @@ ELLIPSIS = "…"
 Group = list[Finding]  # findings that share a row, worst first
 
 
-def check_answer(checked: Checked) -> Answer:
+def check_answer(checked: CheckResult) -> Answer:
     """Report the worst finding, one row per cause, and the first fixes."""
     causes = _group_by_root_cause(checked.all_findings)
     leading = [group[0] for group in causes]
@@ -64,7 +64,7 @@ def check_answer(checked: Checked) -> Answer:
             unknown=checked.unknown,
         ),
         main_table="findings",
-        beginning=checked.beginning.with_problems_of(checked.namespace),
+        beginning=checked.beginning.filter_by_namespace(checked.namespace),
         reports_baseline=True,
         is_of_namespace=True,
     )
@@ -86,7 +86,7 @@ def _headline(worst: Finding, failure: Finding | None) -> str:
     return first_that_fits(*candidates)
 
 
-def _fixes(checked: Checked, groups: Sequence[Group], failure: Finding | None) -> list[Fix]:
+def _fixes(checked: CheckResult, groups: Sequence[Group], failure: Finding | None) -> list[Fix]:
     """Suggest one fix per row: a new rule before a repeated one, and the worst node *failure* before other warnings."""
     problems = [group for group in groups if group[0].severity in (ERROR, WARNING)]
     first_of_rule: dict[tuple[str, str], Group] = {}
@@ -98,7 +98,7 @@ def _fixes(checked: Checked, groups: Sequence[Group], failure: Finding | None) -
     return list(dict.fromkeys(fixes))[:MAX_FIXES]
 
 
-def _group_fix(checked: Checked, group: Group) -> Fix:
+def _group_fix(checked: CheckResult, group: Group) -> Fix:
     """Word the fix of the first finding, and name the objects that need a fix of the same kind."""
     first, cut = group[0], checked.best_cut
     if cut and (first.severity, first.rule) == (ERROR, ESCALATION):  # one change often closes several paths
@@ -181,7 +181,7 @@ def _summary_grid(groups: Sequence[Group], *, is_snapshot: bool) -> Grid:
     if locations is not None:
         titles.append("Where")
         rows = [(*cells, Cell(location, "quiet")) for cells, location in zip(rows, locations, strict=True)]
-    columns = tuple(Heading(title, stays=True) for title in titles)
+    columns = tuple(Heading(title, keep_if_constant=True) for title in titles)
     return Grid(name="findings", title="Findings", columns=columns, rows=tuple(rows))
 
 
@@ -232,7 +232,7 @@ def _shorten_node(name: str, width: int) -> str:
     return f"…{tail.partition('-')[2] or tail[1:]}"
 
 
-def _detail_grids(checked: Checked) -> Iterator[Grid]:
+def _detail_grids(checked: CheckResult) -> Iterator[Grid]:
     yield findings_grid(checked.all_findings)
     yield table_grid(checked.not_restartable, "Pods that cannot be recreated", "pod", "stage", "field")
     yield _single_points_grid(checked)
@@ -247,24 +247,24 @@ def _detail_grids(checked: Checked) -> Iterator[Grid]:
     yield Grid(
         name="lone_replicas",
         title="Single replicas without known dependants",
-        columns=(Heading("Namespace"), Heading("Workloads", stays=True)),
+        columns=(Heading("Namespace"), Heading("Workloads", keep_if_constant=True)),
         rows=tuple(row(namespace, ", ".join(names)) for namespace, names in by_namespace.items()),
     )
 
 
-def _single_points_grid(checked: Checked) -> Grid:
+def _single_points_grid(checked: CheckResult) -> Grid:
     affected = defaultdict[tuple[str, str], list[str]](list)
     for point in checked.single_points.rows():
         affected[point["lost"], point["state"]].append(point["failing"].removeprefix("Service "))
     return Grid(
         name=checked.single_points.name,
         title="Single points of failure",
-        columns=(Heading("Failure"), Heading("Effect"), Heading("Affected", stays=True)),
+        columns=(Heading("Failure"), Heading("Effect"), Heading("Affected", keep_if_constant=True)),
         rows=tuple(row(*key, ", ".join(names)) for key, names in affected.items()),
     )
 
 
-def _pod_security_grid(checked: Checked) -> Grid:
+def _pod_security_grid(checked: CheckResult) -> Grid:
     workloads = defaultdict[tuple[str, str], list[str]](list)
     for violation in checked.pod_security.rows():
         workloads[violation["level"], violation["reason"]].append(violation["workload"])

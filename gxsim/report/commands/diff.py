@@ -6,17 +6,17 @@ from dataclasses import replace
 from math import inf
 from typing import Any
 
-from gxsim.analysis.core.input_summary import Beginning
+from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.review.base.edits import pod_spec_path
 from gxsim.analysis.review.base.object_changes import Action, FieldChange, ObjectChange
-from gxsim.analysis.review.diff import Review
+from gxsim.analysis.review.diff import DiffResult
 from gxsim.analysis.review.diff_rules.connection_table import CLOSES, OPENS
-from gxsim.analysis.review.diff_rules.removal import MADE_ANEW
-from gxsim.analysis.review.findings import ACCEPTED, CLUSTER, ERROR, NOT_JUDGED, WARNING, Finding, Key, name_of
+from gxsim.analysis.review.diff_rules.removal import RECREATED
+from gxsim.analysis.review.findings import ACCEPTED, CLUSTER, ERROR, NOT_JUDGED, WARNING, Finding, Key, qualified_name
 from gxsim.analysis.review.suite.expectation_rules import AS_BEFORE, HOLDS, NO_OBJECT
 from gxsim.loader.files.documents import dotted_path
-from gxsim.loader.render.placeholders import ABOUT_STAND_INS
+from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from gxsim.model.k8s.names import namespace_in
 from gxsim.report.capacity.placement import changed_nodes_grid, moves_grids
 from gxsim.report.ci.findings import (
@@ -32,11 +32,11 @@ from gxsim.report.ci.findings import (
     table_grid,
     top_fixes,
 )
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.caveats import notes_grid
 from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.footer import footer_document
-from gxsim.report.common.view import Answer, Fix
+from gxsim.report.common.input_summary import input_summary_document
 from gxsim.report.text.formatting import approximate_duration, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.units import counted, listed
@@ -53,7 +53,7 @@ DRIFT_TITLES = ("different", "only in the manifests", "only in the snapshot")
 Rows = list[tuple[Cell, ...]]
 
 
-def diff_answer(review: Review, namespace: str = "", *, is_complete: bool = False) -> Answer:
+def diff_answer(review: DiffResult, namespace: str = "", *, is_complete: bool = False) -> Answer:
     """Report what a change does to *namespace*, or to the whole cluster. *is_complete* lists every finding in full."""
     scoped = review.in_namespace(namespace)
     drift = _drift(review, namespace)
@@ -77,7 +77,7 @@ def diff_answer(review: Review, namespace: str = "", *, is_complete: bool = Fals
     )
 
 
-def _document(review: Review, scoped: Review, drift: dict[str, list[str]]) -> dict[str, Any]:
+def _document(review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]]) -> dict[str, Any]:
     parts = "; ".join(f"{title}: {', '.join(names)}" for title, names in drift.items())
     return tables_document(
         "DiffResult",
@@ -87,19 +87,19 @@ def _document(review: Review, scoped: Review, drift: dict[str, list[str]]) -> di
         passed=not scoped.fails,
         drift=f"The old manifests differ from the snapshot and are assumed applied ({parts})." if drift else "",
         unchecked=[*review.unjudged, *review.lacking],
-        **(footer_document(review.beginning) if review.beginning else {}),
+        **(input_summary_document(review.beginning) if review.beginning else {}),
     )
 
 
-def _relevant_input(review: Review) -> Beginning | None:
+def _relevant_input(review: DiffResult) -> InputSummary | None:
     """Return the input summary. If the change has no effect, keep only the notes that could hide one."""
     if review.has_effect or review.beginning is None:
         return review.beginning
-    notes = tuple(note for note in review.beginning.notes if note.about == ABOUT_STAND_INS)
+    notes = tuple(note for note in review.beginning.notes if note.about == ABOUT_PLACEHOLDERS)
     return replace(review.beginning, notes=notes, unknown_needs=(0, 0))
 
 
-def _headline(review: Review, namespace: str) -> str:
+def _headline(review: DiffResult, namespace: str) -> str:
     worst = _worst_finding(review)
     if worst and (review.verdict is not Verdict.UNKNOWN or worst.rule == NOT_JUDGED):
         return format_headline(worst)
@@ -117,7 +117,7 @@ def _headline(review: Review, namespace: str) -> str:
     return f"The change adds no risk in {namespace}." if namespace else "The change adds no risk."
 
 
-def _worst_finding(review: Review) -> Finding | None:
+def _worst_finding(review: DiffResult) -> Finding | None:
     """Return the first finding. If admission causes a new outage by rejecting pods, prefer that rejection."""
     findings = [finding for finding in review.all_findings if finding.severity in (ERROR, WARNING)]
     if not findings:
@@ -142,7 +142,7 @@ def _edits_first(findings: Sequence[Finding]) -> list[Finding]:
     return sorted(findings, key=lambda finding: finding.rule != "replicas")
 
 
-def _plan(review: Review) -> str:
+def _plan(review: DiffResult) -> str:
     counts = Counter(change.action for change in review.object_changes)
     sentences = []
     if counts:
@@ -156,7 +156,7 @@ def _plan(review: Review) -> str:
     return " ".join(sentences)
 
 
-def _rollout(review: Review) -> str:
+def _rollout(review: DiffResult) -> str:
     """Describe a rollout that no finding covers."""
     if any(map(_concerns_rollout, review.all_findings)) or len(review.drain_obstacles):
         return ""
@@ -180,11 +180,11 @@ def _rollout(review: Review) -> str:
 
 def _concerns_rollout(finding: Finding) -> bool:
     return (
-        finding.rule in ROLLOUT_RULES or finding.after == MADE_ANEW or (finding.rule, finding.after) in STOPPED_STATES
+        finding.rule in ROLLOUT_RULES or finding.after == RECREATED or (finding.rule, finding.after) in STOPPED_STATES
     )
 
 
-def _side_effects(review: Review) -> str:
+def _side_effects(review: DiffResult) -> str:
     pairs = Counter[str]()
     for change in review.connection_changes.rows():
         pairs[change["change"]] += change["pairs"]
@@ -194,12 +194,12 @@ def _side_effects(review: Review) -> str:
     return " ".join(sentences)
 
 
-def _cost(review: Review) -> list[str]:
+def _cost(review: DiffResult) -> list[str]:
     """State how the cost of the nodes changes, unless a finding does."""
     return [] if "cost" in review.findings.columns["rule"] else cost_lines(review.cost, unknown=False)
 
 
-def _caveats(review: Review, scoped: Review, drift: dict[str, list[str]]) -> Iterator[str]:
+def _caveats(review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]]) -> Iterator[str]:
     kept = set(map(id, scoped.all_findings))
     hidden = (finding for finding in review.all_findings if finding.severity == ERROR and id(finding) not in kept)
     if namespaces := sorted({namespace_in(finding.object) for finding in hidden}):
@@ -216,7 +216,7 @@ def _caveats(review: Review, scoped: Review, drift: dict[str, list[str]]) -> Ite
         yield f"The old manifests differ from the snapshot: {listed(drifted, 2)}."
 
 
-def _drift(review: Review, namespace: str) -> dict[str, list[str]]:
+def _drift(review: DiffResult, namespace: str) -> dict[str, list[str]]:
     """Return the objects in which snapshot and old manifests differ, by the kind of difference."""
     drift = defaultdict(list)
     for title, subjects in zip(DRIFT_TITLES, review.drift, strict=True):
@@ -226,7 +226,7 @@ def _drift(review: Review, namespace: str) -> dict[str, list[str]]:
     return dict(drift)
 
 
-def _changes_grid(review: Review, *, is_complete: bool) -> Grid:
+def _changes_grid(review: DiffResult, *, is_complete: bool) -> Grid:
     """List the changed objects, those with the worst findings first."""
     consequences = defaultdict[Key | None, list[Finding]](list)
     for finding in review.all_findings:
@@ -241,14 +241,14 @@ def _changes_grid(review: Review, *, is_complete: bool) -> Grid:
             rows += _finding_rows(findings, None if is_complete else max_findings)
         if is_complete or len(rows) <= MAX_ROWS:
             break
-    columns = (Heading(""), Heading("Change", stays=True))
+    columns = (Heading(""), Heading("Change", keep_if_constant=True))
     return Grid(name=CHANGES_TABLE, title="Changes", columns=columns, rows=tuple(rows))
 
 
 def _object_row(key: Key | None, change: ObjectChange | None, findings: Sequence[Finding]) -> tuple[Cell, ...]:
     sources: list[Finding | ObjectChange] = [*findings, change] if change else [*findings]
     location = next((format_location(source.file, source.line) for source in sources if source.file), "")
-    subject = f"{key[0]} {name_of(key)}" if key else "Cluster or Model"
+    subject = f"{key[0]} {qualified_name(key)}" if key else "Cluster or Model"
     return row(SIGNS[change.action if change else Action.UPDATE], f"{subject} ({location})" if location else subject)
 
 
@@ -286,7 +286,9 @@ def _finding_rows(findings: Sequence[Finding], limit: int | None) -> Rows:
 
 def _consequence(finding: Finding, *, is_brief: bool) -> str:
     """Describe *finding* below the object that causes it."""
-    is_implied = finding.object == CLUSTER or (finding.cause is not None and name_of(finding.cause) == finding.object)
+    is_implied = finding.object == CLUSTER or (
+        finding.cause is not None and qualified_name(finding.cause) == finding.object
+    )
     text = format_message(finding)
     if is_brief and finding.downtime:
         failure, before_s, after_s = finding.downtime
@@ -300,15 +302,15 @@ def _consequence(finding: Finding, *, is_brief: bool) -> str:
     return f"{text}. {format_exception(finding)}" if finding.severity == ACCEPTED else text
 
 
-def _detail_grids(review: Review, drift: dict[str, list[str]], *, is_complete: bool) -> Iterator[Grid]:
+def _detail_grids(review: DiffResult, drift: dict[str, list[str]], *, is_complete: bool) -> Iterator[Grid]:
     if not is_complete:
         yield findings_grid(review.all_findings)
     fields = [(change.key, field) for change in review.object_changes for field in change.fields]
     yield Grid(
         name="fields",
         title="Changed fields",
-        columns=(Heading("Object"), Heading("Field", stays=True)),
-        rows=tuple(row(f"{key[0]} {name_of(key)}", format_field(key[0], field)) for key, field in fields),
+        columns=(Heading("Object"), Heading("Field", keep_if_constant=True)),
+        rows=tuple(row(f"{key[0]} {qualified_name(key)}", format_field(key[0], field)) for key, field in fields),
     )
     yield _connections_grid(review)
     yield table_grid(review.unready_rollouts, "Pods that do not become Ready", "workload", "unready", "why")
@@ -318,18 +320,18 @@ def _detail_grids(review: Review, drift: dict[str, list[str]], *, is_complete: b
         yield from moves_grids(review)
         yield changed_nodes_grid(review)
     elif review.beginning:
-        other_notes = [note for note in review.beginning.notes if note.about != ABOUT_STAND_INS]
+        other_notes = [note for note in review.beginning.notes if note.about != ABOUT_PLACEHOLDERS]
         yield replace(notes_grid(other_notes), title="Other notes")
     yield Grid(
         name="drift",
         title="Drift before the change",
         legend="The old manifests are assumed to be applied.",
-        columns=(Heading("Object"), Heading("Drift", stays=True)),
+        columns=(Heading("Object"), Heading("Drift", keep_if_constant=True)),
         rows=tuple(row(subject, title) for title, subjects in drift.items() for subject in subjects),
     )
 
 
-def _connections_grid(review: Review) -> Grid:
+def _connections_grid(review: DiffResult) -> Grid:
     rows = tuple(
         row(
             Cell(change["change"], "warn" if change["change"] == OPENS else ""),
@@ -340,5 +342,5 @@ def _connections_grid(review: Review) -> Grid:
         )
         for change in review.connection_changes.rows()
     )
-    columns = tuple(Heading(title, stays=True) for title in ("Change", "From", "To", "Ports", "Where"))
+    columns = tuple(Heading(title, keep_if_constant=True) for title in ("Change", "From", "To", "Ports", "Where"))
     return Grid(name=review.connection_changes.name, title="Connections", columns=columns, rows=rows)

@@ -9,24 +9,32 @@ from typing import Any
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.drain.blockers import NO_ACTION, NO_API_SERVER, NODE_DOWN
 from gxsim.analysis.drain.drain import DrainPlan
-from gxsim.analysis.drain.outages import API_SERVER, BUDGET, PROBE, is_ever_away
+from gxsim.analysis.drain.outages import API_SERVER, PDB, PROBE, has_any_outage
 from gxsim.analysis.drain.upgrade import NOT_READY, UpgradePlan
-from gxsim.model.base.notes import ABOUT_OUTAGES, ABOUT_SERVERS
+from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes, shared_namespace
 from gxsim.report.common.advice import MAX_FIX_LENGTH, advice_caveats, advice_fixes, advice_grids
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.failures.drain import detail_grids
-from gxsim.report.failures.drain_outages import Impact, Kind, Plan, find_impacts, impacts_grid, outage_end, time_range
+from gxsim.report.failures.drain_outages import (
+    DrainImpact,
+    ImpactKind,
+    Plan,
+    find_impacts,
+    impacts_grid,
+    outage_end,
+    time_range,
+)
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural
-from gxsim.report.text.wrapping import commands_in
+from gxsim.report.text.wrapping import find_commands
 from gxsim.simulation.reasons import Cause
 from gxsim.simulation.upgrade import NO_API, NOT_BACK
 
 RUN_FIELDS = ("duration_s", "fastest_duration_s", "slowest_duration_s", "seed", "runs", "done_runs")
 BLOCKERS = {Cause.PDB: "a PDB", NODE_DOWN: "a node that is down", NO_API_SERVER: "an API server outage"}
 STOP_REASONS = {NOT_BACK: "it is not Ready after its reboot", NO_API: "the API server is down"}
-GUARD_NAMES = {BUDGET: "a PDB", PROBE: "a readiness probe"}
+GUARD_NAMES = {PDB: "a PDB", PROBE: "a readiness probe"}
 
 
 def drain_answer(
@@ -76,12 +84,18 @@ def upgrade_answer(
         headline=headline,
         facts=course if plan.keeps_quorum is False else [*course, quorum],
         document=lambda: tables_document("UpgradeResult", plan.tables.values(), verdict=str(verdict), **fields),
-        about=(*ABOUT_OUTAGES, ABOUT_SERVERS),
+        about=(*ABOUT_OUTAGES, ABOUT_CONTROL_PLANE_NODES),
     )
 
 
 def _answer(
-    plan: Plan, impacts: Sequence[Impact], namespace: str, *, command: Sequence[str], with_fixes: bool, **fields: Any
+    plan: Plan,
+    impacts: Sequence[DrainImpact],
+    namespace: str,
+    *,
+    command: Sequence[str],
+    with_fixes: bool,
+    **fields: Any,
 ) -> Answer:
     advice = plan.advice if with_fixes else {}
     down = [impact.name for impact in impacts if impact.verdict is Verdict.PERMANENT_OUTAGE]
@@ -101,14 +115,14 @@ def _answer(
     )
 
 
-def _verdict(plan: Plan, impacts: Sequence[Impact], namespace: str) -> Verdict:
+def _verdict(plan: Plan, impacts: Sequence[DrainImpact], namespace: str) -> Verdict:
     """Return the verdict of every output format. It also covers request paths and the slowest pod timings."""
     course = derive_verdict(is_blocked=plan.done_runs < plan.runs, has_warnings=plan.slowest_duration_s is None)
     verdicts = [course, *(impact.verdict for impact in impacts)]
     return max(verdicts if namespace else [plan.verdict, *verdicts])
 
 
-def _fixes(plan: Plan, impacts: Sequence[Impact], simulated: Sequence[Fix]) -> list[Fix]:
+def _fixes(plan: Plan, impacts: Sequence[DrainImpact], simulated: Sequence[Fix]) -> list[Fix]:
     """Order the fixes. The best fix for a permanent outage precedes those that let a blocked drain go ahead."""
     until_repair = approximate_duration(math.inf)
     simulated = [replace(fix, text=fix.text.replace(until_repair, outage_end(plan))) for fix in simulated]
@@ -123,7 +137,7 @@ def _fixes(plan: Plan, impacts: Sequence[Impact], simulated: Sequence[Fix]) -> l
     ]
 
 
-def _outcome(plan: Plan, impacts: Sequence[Impact], namespace: str) -> str:
+def _outcome(plan: Plan, impacts: Sequence[DrainImpact], namespace: str) -> str:
     """Return the predicate of the headline."""
     harm = _worst_harm(impacts, f" in {namespace}" if namespace else "")
     if plan.done_runs < plan.runs:
@@ -143,18 +157,18 @@ def _blockage(plan: Plan) -> str:
     return "does not finish" if isinstance(plan, UpgradePlan) else "times out"
 
 
-def _worst_harm(impacts: Sequence[Impact], where: str) -> str:
-    def names(kind: Kind, *verdicts: Verdict) -> list[str]:
+def _worst_harm(impacts: Sequence[DrainImpact], where: str) -> str:
+    def names(kind: ImpactKind, *verdicts: Verdict) -> list[str]:
         matches = (impact for impact in impacts if impact.kind is kind and impact.verdict in verdicts)
         return list(dict.fromkeys(impact.name for impact in matches))
 
     outages = (Verdict.OUTAGE, Verdict.PERMANENT_OUTAGE)
-    if workloads := names(Kind.POD, Verdict.DATA_LOSS):
+    if workloads := names(ImpactKind.POD, Verdict.DATA_LOSS):
         return f"loses the data of {join_names(workloads, 32)}"
-    down = ["the API server"] if names(Kind.CONTROL_PLANE, *outages) else []
-    if services := names(Kind.SERVICE, *outages):
+    down = ["the API server"] if names(ImpactKind.CONTROL_PLANE, *outages) else []
+    if services := names(ImpactKind.SERVICE, *outages):
         down.append(f"{counted(len(services), 'Service')}{where}")
-    if permanent := len(names(Kind.SERVICE, Verdict.PERMANENT_OUTAGE)):
+    if permanent := len(names(ImpactKind.SERVICE, Verdict.PERMANENT_OUTAGE)):
         if permanent == len(services) == len(down):
             return f"takes down {down[0]}, which stays down"
         return f"takes down {listed(down)}; {permanent} {plural(permanent, 'stays', 'stay')} down"
@@ -162,17 +176,17 @@ def _worst_harm(impacts: Sequence[Impact], where: str) -> str:
         times_s = [time_s for impact in impacts if impact.verdict is Verdict.OUTAGE for time_s in impact.downtimes_s]
         is_temporary = not any(impact.verdict is Verdict.PERMANENT_OUTAGE for impact in impacts)
         return f"takes down {listed(down)}" + (f" for {time_range([0, max(times_s)])}" if is_temporary else "")
-    if groups := names(Kind.QUORUM, *outages):
+    if groups := names(ImpactKind.QUORUM, *outages):
         return f"breaks the quorum of {join_names(groups, 32)}"
-    if traffic := names(Kind.TRAFFIC, *outages):
+    if traffic := names(ImpactKind.TRAFFIC, *outages):
         return f"takes down {join_names(traffic, 32)}"
-    if workloads := names(Kind.POD, Verdict.DEGRADED):
+    if workloads := names(ImpactKind.POD, Verdict.DEGRADED):
         return f"leaves {counted(len(workloads), 'workload')} with fewer ready pods"
-    if services := names(Kind.SERVICE, Verdict.AT_RISK, Verdict.UNKNOWN):
+    if services := names(ImpactKind.SERVICE, Verdict.AT_RISK, Verdict.UNKNOWN):
         return f"may take down {counted(len(services), 'Service')}{where}"
-    if groups := [*names(Kind.CONTROL_PLANE, Verdict.AT_RISK), *names(Kind.QUORUM, Verdict.AT_RISK)]:
+    if groups := [*names(ImpactKind.CONTROL_PLANE, Verdict.AT_RISK), *names(ImpactKind.QUORUM, Verdict.AT_RISK)]:
         return f"may take down {join_names(groups, 32)}"
-    if workloads := [*names(Kind.POD, Verdict.WARNING), *names(Kind.JOB, Verdict.WARNING)]:
+    if workloads := [*names(ImpactKind.POD, Verdict.WARNING), *names(ImpactKind.JOB, Verdict.WARNING)]:
         return f"has side effects on {counted(len(set(workloads)), 'workload')}"
     return ""
 
@@ -181,7 +195,7 @@ def _total_time(plan: Plan) -> str:
     return time_range([plan.fastest_duration_s, plan.slowest_duration_s])
 
 
-def _drain_facts(plan: DrainPlan, impacts: Sequence[Impact]) -> Iterator[str]:
+def _drain_facts(plan: DrainPlan, impacts: Sequence[DrainImpact]) -> Iterator[str]:
     names = plan.nodes.columns["node"]
     if len(names) > 1:
         yield f"Order: {join_nodes(names, 90)}."
@@ -220,20 +234,20 @@ def _upgrade_course(plan: UpgradePlan) -> Iterator[str]:
 
 def _quorum_summary(plan: UpgradePlan) -> str:
     groups = list(plan.quorums.rows())
-    if lost := [group["group"] for group in groups if is_ever_away(group)]:
+    if lost := [group["group"] for group in groups if has_any_outage(group)]:
         return f"Unavailable at times: {listed(lost)}."
     if not groups:
         return "Quorum was not checked: the input shows no consensus group."
     return f"Quorum holds for {join_names([group['group'] for group in groups], 80)}."
 
 
-def _remedies(impacts: Iterable[Impact]) -> Iterator[Fix]:
+def _remedies(impacts: Iterable[DrainImpact]) -> Iterator[Fix]:
     workloads = defaultdict(list)
     for impact in impacts:
         if impact.remedy and impact.remedy not in NO_ACTION and impact.verdict is not Verdict.OK:
             workloads[impact.remedy].append(impact.name)
     for remedy, names in workloads.items():
-        if any(map(remedy.startswith, commands_in(remedy))):
+        if any(map(remedy.startswith, find_commands(remedy))):
             yield Fix(f"Run {remedy}.")
             continue
         max_length = max(30, MAX_FIX_LENGTH - len(f"For , {remedy}."))
@@ -243,7 +257,7 @@ def _remedies(impacts: Iterable[Impact]) -> Iterator[Fix]:
 def _quorum_fixes(plan: Plan) -> Iterator[Fix]:
     if isinstance(plan, DrainPlan):
         return
-    for group in filter(is_ever_away, plan.quorums.rows()):
+    for group in filter(has_any_outage, plan.quorums.rows()):
         name = group["group"]
         if name == API_SERVER or group["never_had_majority"]:
             continue

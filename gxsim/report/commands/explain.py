@@ -9,11 +9,11 @@ from gxsim.analysis.explain.explain import EXPLAIN, Explained
 from gxsim.analysis.explain.explain_failure import CAUSES, ExplainedFailure
 from gxsim.model.base.notes import ABOUT_OUTAGES
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.text.formatting import counted, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
-from gxsim.simulation.reasons.causes import REMEDIES, Cause, text_of_cause
+from gxsim.simulation.reasons.causes import REMEDIES, Cause, format_cause
 from gxsim.simulation.results.health import HEALTH
 
 Row = Mapping[str, Any]
@@ -103,7 +103,11 @@ def _scores_grid(nodes: Sequence[Row], plugins: Sequence[str]) -> Grid:
         else row(node["node"], "–", Cell(f"{node['plugin']}: {node['reasons']}", "bad"))
         for node in nodes
     )
-    columns = (Heading("Node"), Heading("Score", numeric=True, stays=True), Heading("Plugins", stays=True))
+    columns = (
+        Heading("Node"),
+        Heading("Score", numeric=True, keep_if_constant=True),
+        Heading("Plugins", keep_if_constant=True),
+    )
     return Grid(name=EXPLAIN.name, title="Weighted scores and filters", columns=columns, rows=rows)
 
 
@@ -171,7 +175,7 @@ def _causes_grid(result: ExplainedFailure) -> Grid:
 
 def _unready_pods_grid(result: ExplainedFailure) -> Grid:
     rows = tuple(
-        row(pod["pod"] or pod["workload"], text_of_cause(pod["cause"]), pod["why"]) for pod in result.pods.rows()
+        row(pod["pod"] or pod["workload"], format_cause(pod["cause"]), pod["why"]) for pod in result.pods.rows()
     )
     columns = (Heading("Pod"), Heading("Cause"), Heading("Detail"))
     return Grid(name="pods", title="Unavailable pods", columns=columns, rows=rows)

@@ -8,29 +8,29 @@ import numpy as np
 
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.forecast.forecast import StorageForecast
-from gxsim.analysis.forecast.growth import AUTOSCALER_CAPS, MONTHS, NOW, ONE_LESS, Growth
+from gxsim.analysis.forecast.growth import AUTOSCALER_CAPS, MONTHS, N_MINUS_1, NOW, PodGrowthForecast
 from gxsim.model.base.notes import ABOUT_ETCD
 from gxsim.report.capacity.forecast import (
     SOON_DAYS,
     YEAR_DAYS,
-    alike,
+    describe_horizon,
     format_day,
+    group_identical_volumes,
     group_name,
-    horizon,
     storage_grids,
     urgency_tone,
 )
 from gxsim.report.capacity.forecast_document import forecast_document
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import short_limits
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.text.formatting import counted
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
-from gxsim.simulation.storage.amounts import decimal
-from gxsim.simulation.storage.drivers import MONTH_DAYS
+from gxsim.simulation.storage.byte_format import format_decimal_bytes
 from gxsim.simulation.storage.forecast import ALERT_SHARE, Forecast, has_hard_limit
-from gxsim.simulation.storage.plan import Row as Disk
+from gxsim.simulation.storage.growth_drivers import MONTH_DAYS
+from gxsim.simulation.storage.plan import StorageRow as Disk
 
 NOUNS = {"node": "disk of", "volume": "PVC", "copies": "PVC", "etcd": "quota of"}
 P10, P50 = 0, 1
@@ -127,13 +127,13 @@ def _not_full_headline(levels: Forecast, is_known: bool) -> str:
     is_partial = any(disk.is_growth_unknown for disk in levels.rows) or not all(_has_date(levels, i) for i in limits)
     disks = "No disk with known growth" if is_partial else "No disk"
     verb = "is likely to fill" if np.nansum(levels.reached[FULL, limits]) else "fills"
-    return f"{disks} {verb} up within {horizon(levels)}."
+    return f"{disks} {verb} up within {describe_horizon(levels)}."
 
 
 def _fill_grid(result: StorageForecast, start: date | None) -> Grid:
     """Tabulate what fills up, enforced limits first and then by date. If nothing does, list all limits."""
     levels = result.levels
-    groups = [group for group in alike(levels) if _has_date(levels, group[0])]
+    groups = [group for group in group_identical_volumes(levels) if _has_date(levels, group[0])]
     groups = [group for group in groups if np.isfinite(levels.dates[FULL, group[0], P10])] or groups
     groups.sort(key=lambda group: (not has_hard_limit(levels.rows[group[0]]), *levels.dates[FULL, group[0], 1::-1]))
     rows = []
@@ -142,7 +142,7 @@ def _fill_grid(result: StorageForecast, start: date | None) -> Grid:
         tone = urgency_tone(days) if has_hard_limit(disk) else "quiet"
         name = group_name(f"{NOUNS[disk.kind]} {join_names([disk.name], 36)}", group)
         dates = (Cell(format_day(days[quantile], start), tone) for quantile in (P50, P10))
-        rows.append(row(name, decimal(disk.size_bytes), *dates, _impact(result, group[0])))
+        rows.append(row(name, format_decimal_bytes(disk.size_bytes), *dates, _impact(result, group[0])))
     amounts = map(Heading, ("Size", "Full (p50)", "Full (p10)"))
     return Grid(
         name="disks", title="Storage", columns=(Heading("Storage"), *amounts, Heading("Then")), rows=tuple(rows)
@@ -166,7 +166,7 @@ def _impact(result: StorageForecast, index: int) -> Cell:
 def _storage_facts(result: StorageForecast, start: date | None) -> Iterator[str]:
     if limit := result.image_limit:
         when = f"starts {_when(limit.days, start)}" if limit.days else "is due now"
-        yield f"Image garbage collection on {limit.node} {when} and can free {decimal(limit.unused.bytes)}."
+        yield f"Image garbage collection on {limit.node} {when} and can free {format_decimal_bytes(limit.unused.bytes)}."
     days = [
         (standby.disk_days[P50] if standby.node else standby.claim_days[P50], standby)
         for standby in result.lost_standbys
@@ -188,12 +188,12 @@ def _resize_fixes(result: StorageForecast, start: date | None) -> Iterator[Fix]:
         disk, deadline = purchase.row, _when(purchase.by_days, start, is_deadline=True)
         if disk.unused_images and disk.unused_images.limit == ALERT_SHARE:
             deadline = "before it is full"
-        size = f"{decimal(purchase.needed_bytes)} {deadline}"
+        size = f"{format_decimal_bytes(purchase.needed_bytes)} {deadline}"
         if disk.kind == "etcd":
             yield Fix(f"Compact and defragment etcd, or raise --quota-backend-bytes to {size}.")
         else:
             fix = f"Resize the {_name(disk)} to {size}"
-            yield Fix(first_that_fits(f"{fix} (lasts {horizon(levels)}).", f"{fix}.", max_length=95))
+            yield Fix(first_that_fits(f"{fix} (lasts {describe_horizon(levels)}).", f"{fix}.", max_length=95))
 
 
 def _input_fixes(levels: Forecast) -> list[Fix]:
@@ -216,16 +216,16 @@ def _storage_caveats(result: StorageForecast, filling: list[int]) -> Iterator[st
         yield f"The first date assumes {', '.join(assumptions)}."
 
 
-def _first_month(growth: Growth) -> int | None:
+def _first_month(growth: PodGrowthForecast) -> int | None:
     return min((shortage.month for shortage in growth.shortages.values() if shortage.month is not None), default=None)
 
 
-def _month_of_interest(growth: Growth) -> int:
+def _month_of_interest(growth: PodGrowthForecast) -> int:
     month = growth.shortages[NOW].month
     return growth.months if month is None else max(month, 1)
 
 
-def _growth_verdict(growth: Growth) -> Verdict:
+def _growth_verdict(growth: PodGrowthForecast) -> Verdict:
     month = _first_month(growth)
     return derive_verdict(
         is_degraded=growth.shortages[NOW].month == 0,
@@ -234,43 +234,43 @@ def _growth_verdict(growth: Growth) -> Verdict:
     )
 
 
-def _growth_headline(growth: Growth, start: date | None) -> str:
+def _growth_headline(growth: PodGrowthForecast, start: date | None) -> str:
     rate, month = growth.rate, growth.shortages[NOW].month
     subject = f"At {rate.percent:g}% a {rate.period}" + (f" in {rate.name}" if rate.name else "")
     if month is None:
         outcome = f"lasts beyond {_calendar_month(growth.months, start) if start else counted(growth.months, 'month')}"
     else:
         outcome = f"runs out {_month_text(month, start)}" if month else "has already run out"
-    n_minus_1 = growth.shortages.get(ONE_LESS)
+    n_minus_1 = growth.shortages.get(N_MINUS_1)
     if n_minus_1 is None or n_minus_1.month in (None, month):
         return f"{subject}, capacity {outcome}."
     earlier = f"runs out {_month_text(n_minus_1.month, start)}" if n_minus_1.month else "is already gone"
     return f"{subject}, capacity {outcome}; N-1 capacity {earlier}."
 
 
-def _growth_facts(growth: Growth, start: date | None) -> Iterator[str]:
-    if ONE_LESS not in growth.shortages:
+def _growth_facts(growth: PodGrowthForecast, start: date | None) -> Iterator[str]:
+    if N_MINUS_1 not in growth.shortages:
         yield f"With one node down, {growth.losses.why if growth.losses else 'no node is left'}."
     if capped := list(growth.caps.columns["workload"]):
         first = _month_text(min(growth.caps.columns["month"]), start)
         yield f"HPA maxReplicas caps {join_names(capped, 45)}, starting {first}."
 
 
-def _growth_caveats(growth: Growth) -> Iterator[str]:
+def _growth_caveats(growth: PodGrowthForecast) -> Iterator[str]:
     if growth.node_autoscaler:
         yield f"{growth.node_autoscaler} may add nodes; that is not simulated."
     if growth.waiting:
         yield f"Not counted: {counted(growth.waiting, 'pod')} already Pending or rejected for other reasons."
-    if (failures := growth.losses) and failures.scheduling:
-        if fatal := len(failures.stopping) + len(failures.refusing):
+    if (failures := growth.losses) and failures.schedulable:
+        if fatal := len(failures.control_plane_down) + len(failures.webhook_down):
             yield f"Not counted: {counted(fatal, 'node failure')} after which no pod can start."
-        if (checked := len(failures.scheduling) + fatal) < growth.nodes:
+        if (checked := len(failures.schedulable) + fatal) < growth.nodes:
             yield f"Only the {checked} largest of {growth.nodes} node failures were checked."
     if growth.staying:
         yield f"Not counted for N-1: {join_names(growth.staying, 50)} (cannot move)."
 
 
-def _shortages_grid(growth: Growth, start: date | None) -> Grid:
+def _shortages_grid(growth: PodGrowthForecast, start: date | None) -> Grid:
     rows = tuple(
         row(
             "all up" if situation == NOW else f"{join_nodes([shortage.worst_loss], 22) or 'one'} down",
@@ -286,7 +286,7 @@ def _shortages_grid(growth: Growth, start: date | None) -> Grid:
     return Grid(name=MONTHS.name, title="First pods that do not fit", columns=columns, rows=rows)
 
 
-def _hpa_caps_grid(growth: Growth, start: date | None) -> Grid:
+def _hpa_caps_grid(growth: PodGrowthForecast, start: date | None) -> Grid:
     rows = tuple(
         row(cap["workload"], str(cap["replicas"]), str(cap["max_replicas"]), _month_text(cap["month"], start))
         for cap in growth.caps.rows()

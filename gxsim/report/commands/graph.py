@@ -4,15 +4,22 @@ from collections import Counter, defaultdict
 from collections.abc import Sequence
 
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.explain.graph import DEPENDENCIES, KNOWN_NEEDS, REFUSED, GraphAnswer, refusal_of, with_kind
+from gxsim.analysis.explain.graph import (
+    DENIAL_LABELS,
+    DEPENDENCIES,
+    DEPENDENCY_COVERAGE,
+    GraphAnswer,
+    describe_policy_denial,
+    format_vertex,
+)
 from gxsim.model.base.notes import ABOUT_SERVICES
 from gxsim.model.spec.dependencies import START
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.text.formatting import counted, duration, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 from gxsim.simulation.dependencies.graph import FROM_OBJECTS, INFERRED, UNKNOWN, Dependency, Vertex
-from gxsim.simulation.dependencies.states import MAY_FAIL
+from gxsim.simulation.dependencies.propagation import MAY_FAIL
 
 MAX_TARGETS_LENGTH = 48  # characters, so that a row fits one line
 
@@ -61,7 +68,9 @@ def graph_headline(result: GraphAnswer) -> str:
 
 
 def _denied(result: GraphAnswer, edges: Sequence[Dependency]) -> list[Dependency]:
-    return [edge for edge in edges if refusal_of(edge, result.graph)[0] not in ("", REFUSED[MAY_FAIL])]
+    return [
+        edge for edge in edges if describe_policy_denial(edge, result.graph)[0] not in ("", DENIAL_LABELS[MAY_FAIL])
+    ]
 
 
 def _summary_grid(edges: Sequence[Dependency], denied: Sequence[Dependency]) -> Grid:
@@ -77,7 +86,7 @@ def _summary_grid(edges: Sequence[Dependency], denied: Sequence[Dependency]) -> 
         )
         texts = [listed(names, count) for count in range(max(len(names), 2), 1, -1)]
         targets = next((text for text in texts if len(text) <= MAX_TARGETS_LENGTH), texts[-1])
-        name = source.key if source.namespace else with_kind(source)
+        name = source.key if source.namespace else format_vertex(source)
         inferred = sum(edge.origin == INFERRED for edge in outgoing)
         rows.append(
             row(
@@ -88,14 +97,14 @@ def _summary_grid(edges: Sequence[Dependency], denied: Sequence[Dependency]) -> 
         )
     columns = (
         Heading(f"Object ({shared})" if shared else "Object"),
-        Heading("Inferred", numeric=True, least_width=104),
+        Heading("Inferred", numeric=True, min_terminal_width=104),
         Heading("Depends on"),
     )
     return Grid(name="dependency_summary", title="Dependencies by object", columns=columns, rows=tuple(rows))
 
 
 def _denied_grid(result: GraphAnswer) -> Grid:
-    denials = ((edge, *refusal_of(edge, result.graph)) for edge in result.edges)
+    denials = ((edge, *describe_policy_denial(edge, result.graph)) for edge in result.edges)
     rows = dict.fromkeys(row(edge.source.key, edge.target.key, state, why) for edge, state, why in denials if state)
     columns = (Heading("From"), Heading("To"), Heading("Denied"), Heading("Reason"))
     legend = "A denied dependency that was only inferred is removed from the graph."
@@ -106,22 +115,24 @@ def _dependencies_grid(result: GraphAnswer) -> Grid:
     group_sizes = Counter((edge.source, edge.group) for edge in result.graph.dependencies)
     rows = []
     for edge in result.edges:
-        target = with_kind(edge.target) if edge.target.namespace == edge.source.namespace else edge.target.written
+        target = (
+            format_vertex(edge.target) if edge.target.namespace == edge.source.namespace else edge.target.qualified_name
+        )
         kind = f"{edge.kind}, start" if edge.start and edge.kind != START else edge.kind
         if edge.group:
             kind += f" ({edge.enough} of {group_sizes[edge.source, edge.group]})"
         if edge.older_than_s:
             kind += f" (after {duration(edge.older_than_s)})"
-        rows.append(row(edge.source.namespace, with_kind(edge.source), target, kind, edge.origin, edge.why))
+        rows.append(row(edge.source.namespace, format_vertex(edge.source), target, kind, edge.origin, edge.why))
     columns = headings(DEPENDENCIES, "namespace", "from", "to", "kind", "source", "why")
     return Grid(name="dependencies", title="Dependencies", columns=columns, rows=tuple(rows))
 
 
 def _workloads_grid(result: GraphAnswer) -> Grid:
     rows = tuple(
-        row(workload.namespace, with_kind(workload), Cell(state, "warn" if state == UNKNOWN else ""))
+        row(workload.namespace, format_vertex(workload), Cell(state, "warn" if state == UNKNOWN else ""))
         for workload, state in result.known.items()
     )
-    columns = (*headings(KNOWN_NEEDS, "namespace", "workload"), Heading("Dependencies"))
+    columns = (*headings(DEPENDENCY_COVERAGE, "namespace", "workload"), Heading("Dependencies"))
     legend = "Dependencies are unknown if their host names may be built into the image."
     return Grid(name="workloads", title="Workloads", legend=legend, columns=columns, rows=rows)

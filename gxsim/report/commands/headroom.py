@@ -7,28 +7,28 @@ from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.edits.percentile_requests import P95
 from gxsim.analysis.headroom.headroom import PREEMPTION, QUOTA, Headroom
 from gxsim.analysis.headroom.request_advice import LOWER, RAISE
-from gxsim.analysis.headroom.shapes import MOST_FURTHER, SMALLEST
+from gxsim.analysis.headroom.shapes import MAX_EXTRA_NODES, SMALLEST
 from gxsim.analysis.placement.resource_measures import USAGE, VOLUMES
 from gxsim.loader.nodes.machine_types import machine_types
-from gxsim.loader.nodes.prices import money
+from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.notes import ABOUT_USAGE, UNKNOWN
-from gxsim.model.k8s.metrics import LEAST_MOMENTS
+from gxsim.model.k8s.metrics import MIN_P95_SAMPLES
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.report.capacity.headroom import (
     Capacity,
-    capacity_of,
     domains_grid,
     free_capacity_grid,
     hpa_grid,
     nodes_grid,
+    read_capacity,
     requests_grid,
     shapes_grid,
     situations_grid,
 )
 from gxsim.report.capacity.names import first_that_fits, join_names, join_nodes
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import resource_label, short_limits
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.text.formatting import counted, plural
 from gxsim.report.text.grid import Grid
 from gxsim.simulation.reasons import brief_text
@@ -90,14 +90,14 @@ def headroom_answer(result: Headroom, namespace: str = "", *, by_domain: bool = 
 
 def _fits(result: Headroom, measure: str) -> Fits | None:
     rows = {row["situation"]: row for row in result.fits.typed_rows() if row["counting"] == measure}
-    now = capacity_of(rows["now"]) if rows else None
+    now = read_capacity(rows["now"]) if rows else None
     if now is None:
         return None
     if (row := rows.get("n-1")) is None:
         return Fits(now, None, 0, None)
     is_fatal = row["losses_of_control_plane"] or row["losses_of_webhooks"]
     movable = result.movable_pending.get(measure, row["pending"])
-    return Fits(now, capacity_of(row), movable, row if is_fatal else None, row["pending"])
+    return Fits(now, read_capacity(row), movable, row if is_fatal else None, row["pending"])
 
 
 def _has_spare_capacity(fits: Fits) -> bool:
@@ -218,7 +218,7 @@ def _node_fixes(result: Headroom) -> Iterator[Fix]:
     elif useful:
         yield _add_nodes_fix(max(useful, key=lambda shape: (shape["more"], -shape["nodes_for_one"], shape in priced)))
     elif result.is_of_tenant and shapes:
-        yield Fix(f"Try another shape with --buy. Even {MOST_FURTHER} nodes of these shapes do not fit one copy.")
+        yield Fix(f"Try another shape with --buy. Even {MAX_EXTRA_NODES} nodes of these shapes do not fit one copy.")
     if shapes and (last := shapes[-1])["blocked"]:
         yield Fix(f"Avoid {last['like']}: {last['blocked']} does not fit it ({short_limits(last['blocked_by'])}).")
 
@@ -231,7 +231,7 @@ def _add_nodes_fix(shape: Mapping[str, Any]) -> Fix:
     count = shape["nodes_for_one"]
     effects = [f"{max(shape['more'], 1)} more {plural(max(shape['more'], 1), 'fits', 'fit')}"]
     if shape["cost_per_month"] is not None:
-        effects.append(f"{money(count * shape['cost_per_month'], shape['currency'])} a month")
+        effects.append(f"{format_money(count * shape['cost_per_month'], shape['currency'])} a month")
     machine_type = machine_types().get(shape["machine_type"].lower())
     if machine_type and machine_type.arch == "arm64":
         effects.append("needs arm64 images")
@@ -268,7 +268,7 @@ def _caveats(result: Headroom) -> Iterator[str]:
         if QUOTA in result.fits.columns["counting"]:
             yield "Headroom by usage ignores quotas."
         if result.p95.is_unknown:
-            yield f"p95 needs at least {LEAST_MOMENTS} samples, such as from Prometheus."
+            yield f"p95 needs at least {MIN_P95_SAMPLES} samples, such as from Prometheus."
         elif result.p95.is_partial:
             yield f"p95 is known for {result.p95.known} of {result.p95.pods} pods."
     for row in result.fits.rows():

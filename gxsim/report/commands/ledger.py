@@ -9,16 +9,16 @@ from gxsim.fabric.backlog import STALLED
 from gxsim.fabric.series import LedgerSeries
 from gxsim.model.base.notes import ABOUT_SERVICES
 from gxsim.model.spec.ledger import LOST
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.ranges import request_range_grids
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.text.formatting import approximate_duration, duration, listed, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.traffic import ledger_fit
 from gxsim.report.traffic.channel_grids import channel_grids, latency_caveats, rate_range, saturation_grid
 from gxsim.report.traffic.problems import Row, format_rate
 from gxsim.simulation.dependencies.graph import CHANNEL
-from gxsim.simulation.dependencies.states import FAILS, STATES
+from gxsim.simulation.dependencies.propagation import FAILS, STATES
 
 MAX_FACTS = 3
 
@@ -114,7 +114,7 @@ def _outages(result: LedgerAnswer, series: LedgerSeries) -> Iterator[ChannelProb
     if stall := series.longest_pause(STALLED):
         count = sum(pause.state == STALLED for pause in series.pauses)
         text = f"Channel {name} stalls {f'{count:,} times, at worst ' if count > 1 else ''}"
-        text += f"for {approximate_duration(stall.lasts_s)} from {time_of_day(stall.from_s, clock_s)}"
+        text += f"for {approximate_duration(stall.duration_s)} from {time_of_day(stall.from_s, clock_s)}"
         ending = " and does not catch up in this run" if stall.caught_up_s is None else ""
         yield ChannelProblem(Verdict.OUTAGE, f"{text}{ending}.", cause)
     elif failure and failure["failing_s"]:
@@ -148,7 +148,7 @@ def _summary_grid(result: LedgerAnswer, ledgers: Sequence[LedgerSeries]) -> Grid
                 Cell(format_rate(rate), "bad" if rate >= limit["low_per_s"] else ""),
                 rate_range(limit),
                 *(Cell("too few", "quiet") if value_s is None else duration(value_s) for value_s in quantiles_s),
-                Cell(approximate_duration(stall.lasts_s), "bad") if stall else "none",
+                Cell(approximate_duration(stall.duration_s), "bad") if stall else "none",
                 limit["limit"],
             )
         )

@@ -9,12 +9,12 @@ from gxsim.analysis.lose.immediate_impact import ImmediateImpact
 from gxsim.analysis.lose.result import LossAnswer
 from gxsim.analysis.remediation.advice_tables import advised_patches
 from gxsim.kube.state.selection import pods_on_unknown_nodes
-from gxsim.loader.scenario.targets import DOMAIN, KINDS, Target
+from gxsim.loader.scenario.targets import DOMAIN, KINDS, ObjectTarget
 from gxsim.model.k8s.names import is_in_namespace, name_in
 from gxsim.report.common.advice import advice_caveats, advice_fixes, advice_grids, no_fix_facts
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.unknown import why_data_is_unknown
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.failures.lose import (
     ABOUT_LOSSES,
     Impact,
@@ -27,7 +27,7 @@ from gxsim.report.failures.lose import (
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.simulation.dependencies.outages import OutageKind, find_outages
-from gxsim.simulation.dependencies.states import FAILS, STATES
+from gxsim.simulation.dependencies.propagation import FAILS, STATES
 from gxsim.simulation.reasons import Cause, Reason, brief_text
 from gxsim.simulation.results.ranges import DURATION
 from gxsim.util.units import duration_argument, human_bytes, human_duration
@@ -118,7 +118,7 @@ def _down_before(result: LossAnswer) -> list[str]:
     return [name for name in result.down_before if is_in_namespace(name, result.namespace)]
 
 
-def _target_names(targets: Sequence[Target]) -> str:
+def _target_names(targets: Sequence[ObjectTarget]) -> str:
     if len(targets) > 2 and all(target.kind == "Node" for target in targets):
         return counted(len(targets), "node")
     names = [
@@ -232,7 +232,7 @@ def _facts(result: LossAnswer, impacts: Sequence[Impact]) -> Iterator[str]:
         yield f"At least {counted(count, 'Service')} in other namespaces {plural(count, 'goes', 'go')} down."
     yield from _data_facts(result)
     down = {service["service"] for service in result.lost}
-    unanswered = (webhook.name for webhook in result.state.cluster.webhooks_of(down))
+    unanswered = (webhook.name for webhook in result.state.cluster.webhooks_calling(down))
     if webhooks := list(dict.fromkeys([*result.refused_by_webhooks.columns["webhook"], *unanswered])):
         subject = f"Webhook {webhooks[0]} is down and rejects" if len(webhooks) == 1 else ""
         yield f"{subject or f'{len(webhooks)} webhooks are down and reject'} new pods (failurePolicy: Fail)."
@@ -333,7 +333,7 @@ def _pod_fixes(result: LossAnswer) -> Iterator[Fix]:
 
 
 def _default_arguments(result: LossAnswer) -> list[str]:
-    arguments = ["lose", *(target.written for target in result.targets)]
+    arguments = ["lose", *(target.qualified_name for target in result.targets)]
     options = {"--at": result.at, "--for": result.duration_s and duration_argument(result.duration_s)}
     options["-n"] = result.namespace
     return arguments + [word for option, value in options.items() if value for word in (option, value)]
@@ -351,7 +351,7 @@ def _next_command(result: LossAnswer, arguments: Sequence[str], *, is_written: b
 
 
 def _grid(name: str, title: str, titles: Sequence[str], rows: Iterable[Sequence[str | Cell]], legend: str = "") -> Grid:
-    columns = tuple(Heading(text, stays=True) for text in titles)
+    columns = tuple(Heading(text, keep_if_constant=True) for text in titles)
     return Grid(name=name, title=title, legend=legend, columns=columns, rows=tuple(row(*cells) for cells in rows))
 
 

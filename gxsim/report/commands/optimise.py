@@ -10,12 +10,12 @@ from gxsim.analysis.binpacking.layout import LOAD, NODES, PENDING_PODS
 from gxsim.analysis.core.verdict import derive_verdict
 from gxsim.analysis.optimise.optimise import GOALS_TABLE, NODE_LOADS, PLANNED_MOVES, STAYING, Optimised
 from gxsim.analysis.optimise.simulate_moves import DISRUPTED
-from gxsim.loader.nodes.prices import money
+from gxsim.loader.nodes.prices import format_money
 from gxsim.model.base.notes import ABOUT_OUTAGES
 from gxsim.report.capacity.names import join_names, join_nodes, shared_namespace, title_with_namespace
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import overuse_sentences
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.text.formatting import approximate_duration, counted, plural
 from gxsim.report.text.grid import Grid, Heading, headings, row
 
@@ -66,7 +66,11 @@ def _headline(result: Optimised, goal: Row) -> str:
         return "No node can be emptied."
     state = f"can be emptied{moves}" if reached < now else f"{plural(len(emptied), 'is', 'are')} already empty"
     costs, currencies = [node["cost_per_month"] for node in emptied], {node["currency"] for node in emptied}
-    saving = f", saving {money(sum(costs), *currencies)} a month" if None not in costs and len(currencies) == 1 else ""
+    saving = (
+        f", saving {format_money(sum(costs), *currencies)} a month"
+        if None not in costs and len(currencies) == 1
+        else ""
+    )
     return f"{len(emptied)} of {counted(len(result.node_loads), 'node')} {state}{saving}."
 
 

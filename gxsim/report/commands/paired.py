@@ -5,12 +5,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.sweep.measures import DURATION, HOLDS, KNOWN
-from gxsim.analysis.sweep.paired import BETTER, SAME, TOTAL, UNDECIDED, UNKNOWN, VERDICTS, WORSE, Paired, is_share
+from gxsim.analysis.sweep.metrics import DURATION, HOLDS, METRIC_SPECS
+from gxsim.analysis.sweep.paired import BETTER, SAME, TOTAL, UNDECIDED, UNKNOWN, VERDICTS, WORSE, Paired, is_proportion
 from gxsim.analysis.sweep.tables import DIFFERENCES
-from gxsim.model.base.notes import ABOUT_NODE_LOSS, ABOUT_OUTAGES
+from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.sections.measure_values import format_amount, format_difference, format_seeds
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row
 from gxsim.report.text.short_names import fit_names
@@ -38,7 +38,7 @@ def paired_answer(result: Paired) -> Answer:
         details=lambda: [_metrics_grid("All metrics", metrics), _totals_grid(metrics)],
         document=lambda: tables_document("PairedResult", [result.differences], seed=result.seed, runs=result.runs),
         beginning=result.beginning,
-        about=(*ABOUT_OUTAGES, ABOUT_NODE_LOSS),
+        about=(*ABOUT_OUTAGES, ABOUT_NODE_FAILURE),
     )
 
 
@@ -119,7 +119,7 @@ def _metrics_grid(title: str, metrics: Iterable[Row]) -> Grid:
     """Group the objects that have the same values, worst first."""
     groups = defaultdict[tuple[str, ...], list[str]](list)
     for metric in sorted(metrics, key=_rank):
-        unit = HOLDS if is_share(metric["measure"], metric["unit"]) else metric["unit"]
+        unit = HOLDS if is_proportion(metric["measure"], metric["unit"]) else metric["unit"]
         ends = ("difference",) if metric["low"] is None else ("low", "high")
         change = " to ".join(dict.fromkeys(format_difference(metric[end], unit) for end in ends))
         name = "" if _is_overall(metric) else METRIC_NAMES.get(metric["measure"], metric["measure"].replace("_", " "))
@@ -141,5 +141,7 @@ def _metrics_grid(title: str, metrics: Iterable[Row]) -> Grid:
 
 
 def _totals_grid(metrics: Iterable[Row]) -> Grid:
-    rows = tuple(row(metric["object"], KNOWN[metric["measure"]][2]) for metric in metrics if metric["kind"] == TOTAL)
+    rows = tuple(
+        row(metric["object"], METRIC_SPECS[metric["measure"]][2]) for metric in metrics if metric["kind"] == TOTAL
+    )
     return Grid(name="totals", title="Totals", columns=(Heading("Total"), Heading("Meaning")), rows=rows)

@@ -8,15 +8,15 @@ from dataclasses import replace
 import numpy as np
 
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.remediation.request_remedies import BY_ADVICE, REMEDIES
+from gxsim.analysis.remediation.request_remedies import REMEDIES, SEE_ADVICE
 from gxsim.analysis.scenario.paths import PathsAnswer
 from gxsim.analysis.scenario.request_model import SELECTS_NO_POD
 from gxsim.model.base.notes import ABOUT_PATHS, ABOUT_SERVICES
 from gxsim.report.common.advice import advice_caveats, advice_fixes, advice_grids, as_sentence
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.one_namespace import is_only_of_others
+from gxsim.report.common.namespace_filter import is_out_of_scope
 from gxsim.report.common.ranges import request_range_grids
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.sections.beyond_horizon import requests_outside
 from gxsim.report.sections.connections import connections_grid
 from gxsim.report.sections.denied_calls import denied_calls_grid
@@ -35,7 +35,7 @@ from gxsim.report.traffic.request_failures import (
 )
 from gxsim.report.traffic.serving_containers import serving_caveats, serving_fixes
 from gxsim.simulation.dependencies.graph import PATH
-from gxsim.simulation.dependencies.states import MAY_FAIL, STATES
+from gxsim.simulation.dependencies.propagation import MAY_FAIL, STATES
 from gxsim.simulation.results.ranges import FAILED_REQUESTS
 from gxsim.traffic.results.tables import ALL, QUANTILES, is_endless
 from gxsim.traffic.run import ASSUMPTIONS
@@ -106,7 +106,7 @@ def _steps_with_assumed_times(result: PathsAnswer) -> list[str]:
 
 
 def _has_any_service_time(result: PathsAnswer) -> bool:
-    return any(not stop.station.assumed and not stop.within for stop in result.traffic.plan.visited_stops)
+    return any(not stop.station.assumed and not stop.is_pool for stop in result.traffic.plan.visited_stops)
 
 
 def _describe_empty_services(result: PathsAnswer) -> Iterator[str]:
@@ -116,7 +116,7 @@ def _describe_empty_services(result: PathsAnswer) -> Iterator[str]:
 
 def _empty_service_notes(result: PathsAnswer) -> list[str]:
     subjects = (note.subject for note in result.case.notes if note.reason == SELECTS_NO_POD)
-    return [text for text in subjects if not is_only_of_others(text, result.scope, result.case.cluster.namespaces)]
+    return [text for text in subjects if not is_out_of_scope(text, result.scope, result.case.cluster.namespaces)]
 
 
 def _describe_paths_at_risk(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Iterator[str]:
@@ -165,7 +165,7 @@ def _describe_latency(result: PathsAnswer) -> Iterator[str]:
 
 
 def _describe_single_pods(result: PathsAnswer) -> Iterator[str]:
-    stops = (stop for stop in result.traffic.plan.visited_stops if stop.edge is None and not stop.within)
+    stops = (stop for stop in result.traffic.plan.visited_stops if stop.edge is None and not stop.is_pool)
     single = [stop.name for stop in stops if np.count_nonzero(stop.endpoints.replicas.begin_s <= 0) == 1]
     if single and not result.case.scenario.faults:
         yield f"Requests depend on a single pod at {listed(single, 2)}."
@@ -232,7 +232,7 @@ def _fixes(
     yield from (Fix(problem.fix) for problem in problems if problem.fix and problem.verdict >= Verdict.DEGRADED)
     steps, failed = defaultdict[tuple[str, str], list[str]](list), sum(group.failed for group in failures)
     for remedy in result.tables["remedies"].rows():
-        if remedy["failed"] >= MIN_REMEDY_SHARE * failed and remedy["remedy"] not in ("", BY_ADVICE):
+        if remedy["failed"] >= MIN_REMEDY_SHARE * failed and remedy["remedy"] not in ("", SEE_ADVICE):
             steps[remedy["finding"], remedy["remedy"]].append(remedy["step"])
     for (finding, action), names in steps.items():
         yield Fix(f"For {listed(names, 2)} ({finding}), {action}.")

@@ -10,9 +10,9 @@ from gxsim.analysis.placement.place import Placed
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.report.capacity.names import join_names, join_nodes, shared_namespace, title_with_namespace
 from gxsim.report.capacity.placement import node_requests_grid, pods_grid, rejected_grid
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import short_refusal
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.text.formatting import counted, listed, percent, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 

@@ -6,8 +6,8 @@ from typing import Any
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.scenario.quorum import QuorumAnswer
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.sections import quorum
 from gxsim.report.sections.refused_connections import refusals_grid
 from gxsim.report.text.formatting import counted, listed, plural
@@ -104,8 +104,8 @@ def _summary_grid(groups: Sequence[Group], critical_nodes: Mapping[str, Sequence
         Heading("Group"),
         Heading("Up", numeric=True),
         Heading("Tolerates", numeric=True),
-        Heading("Commit", numeric=True, least_width=110),
-        Heading("Failover", numeric=True, least_width=104),
+        Heading("Commit", numeric=True, min_terminal_width=110),
+        Heading("Failover", numeric=True, min_terminal_width=104),
         Heading("Loses quorum with"),
     )
     return Grid(name="consensus_groups", title="Quorum", columns=columns, rows=tuple(rows))

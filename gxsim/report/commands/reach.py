@@ -9,11 +9,11 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.access.reach import CONNECTIONS, ISOLATION, Pairs, Reach
+from gxsim.analysis.access.reach import CONNECTIONS, ISOLATION, ReachMatrix, ReachResult
+from gxsim.analysis.connectivity.connection import ALLOWED, DENIED, NOT_IN_SNAPSHOT, PARTLY, ConnectionResult, Ruling
 from gxsim.analysis.connectivity.expected_connections import FAILS, HOLDS
-from gxsim.analysis.connectivity.one_connection import ALLOWED, DENIED, NOT_IN_SNAPSHOT, PARTLY, Connection, Ruling
-from gxsim.analysis.connectivity.open_ports import alike_pairs, is_proxied
-from gxsim.analysis.connectivity.peers import Party, ShortNames
+from gxsim.analysis.connectivity.open_ports import is_proxied, uniform_blocks
+from gxsim.analysis.connectivity.peers import ConnectionPeer, PeerAbbreviator
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.kube.netpol.connections import OpenPorts, PortSet
 from gxsim.kube.netpol.ranges import ALL_PORTS
@@ -21,8 +21,8 @@ from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import namespace_in
 from gxsim.model.k8s.network_policy import ACCEPT, DENY, EGRESS, INGRESS
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.text.formatting import plural
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
 from gxsim.util.units import counted, listed
@@ -35,7 +35,7 @@ EXPECTATION_TONES: dict[str, Tone] = {FAILS: "bad", UNKNOWN: "warn", HOLDS: "goo
 ACTIONS = {ACCEPT: Cell("allows", "good"), DENY: Cell("denies", "bad")}
 
 
-def reach_answer(reach: Reach, *, table: str = "") -> Answer:
+def reach_answer(reach: ReachResult, *, table: str = "") -> Answer:
     """Report on whatever *reach* was asked. If *table* is given, the document need not contain the others."""
     answer = Answer(
         document=lambda: _document(reach, table), beginning=reach.beginning, reports_baseline=True, is_of_namespace=True
@@ -56,7 +56,7 @@ def reach_answer(reach: Reach, *, table: str = "") -> Answer:
     return _report_overview(answer, reach, reach.pairs, reach.isolation)
 
 
-def _document(reach: Reach, table: str) -> dict[str, Any]:
+def _document(reach: ReachResult, table: str) -> dict[str, Any]:
     if table == ISOLATION.name and reach.isolation is not None:
         return tables_document("ReachResult", [reach.isolation])
     tables = [reach.connections] if reach.has_too_many else reach.tables.values()  # the former raises
@@ -80,7 +80,7 @@ def _format_ports(ports: OpenPorts) -> str:
     return ", ".join(parts)
 
 
-def _report_connection(answer: Answer, connection: Connection) -> Answer:
+def _report_connection(answer: Answer, connection: ConnectionResult) -> Answer:
     ports = str(connection.asked or "any port")
     if not connection.asked and connection.ports.certain:
         ports = _format_ports(connection.ports)
@@ -113,7 +113,7 @@ def _ruling_row(ruling: Ruling) -> tuple[Cell, ...]:
     return row(ruling.side, action, _format_port_set(ruling.ports), f"{policy} ({rule})", ruling.place)
 
 
-def _connection_facts(connection: Connection) -> Iterator[str]:
+def _connection_facts(connection: ConnectionResult) -> Iterator[str]:
     is_explained = connection.verdict in (ALLOWED, DENIED) and connection.rulings and not connection.entrances
     if connection.why and not is_explained:
         yield f"Reason: {connection.why}."
@@ -183,7 +183,7 @@ def _expectations_grid(expected: Table) -> Grid:
     return Grid(name=expected.name, title="All expectations", columns=columns, rows=rows)
 
 
-def _report_peers(answer: Answer, reach: Reach, pairs: Pairs) -> Answer:
+def _report_peers(answer: Answer, reach: ReachResult, pairs: ReachMatrix) -> Answer:
     """Report the targets of one source, or the sources of one target."""
     *workloads_open, is_outside_open = pairs.are_open.ravel().tolist()
     peers = f"{sum(workloads_open)} of {counted(len(workloads_open), 'workload')}"
@@ -209,7 +209,7 @@ def _report_peers(answer: Answer, reach: Reach, pairs: Pairs) -> Answer:
     )
 
 
-def _report_overview(answer: Answer, reach: Reach, pairs: Pairs, isolation: Table) -> Answer:
+def _report_overview(answer: Answer, reach: ReachResult, pairs: ReachMatrix, isolation: Table) -> Answer:
     workloads, in_scope = len(pairs.sources) - 1, len(isolation)
     if not in_scope:
         return replace(answer, headline=f"{reach.namespace or 'The input'} has no workloads.")
@@ -265,7 +265,7 @@ def _matrix_cell(ports: OpenPorts) -> Cell:
     return Cell("?", "warn") if ports.possible else Cell("·", "quiet")
 
 
-def _matrix_grid(pairs: Pairs, namespace: str) -> Grid:
+def _matrix_grid(pairs: ReachMatrix, namespace: str) -> Grid:
     shown = [
         index
         for index, party in enumerate(pairs.sources)
@@ -280,20 +280,23 @@ def _matrix_grid(pairs: Pairs, namespace: str) -> Grid:
         name=CONNECTIONS.name,
         title="Connectivity from row to column",
         legend="• allowed, · denied, ? partly allowed or unknown.",
-        columns=(Heading("From"), *(Heading(str(number), stays=True) for number in range(1, len(shown) + 1))),
+        columns=(
+            Heading("From"),
+            *(Heading(str(number), keep_if_constant=True) for number in range(1, len(shown) + 1)),
+        ),
         rows=rows,
     )
 
 
-def _ports_grid(pairs: Pairs, max_named: int) -> Grid:
+def _ports_grid(pairs: ReachMatrix, max_named: int) -> Grid:
     """Tabulate open ports, with one row for all sources that reach the same ports of the same targets."""
-    short_names = ShortNames(max(pairs.sources, pairs.targets, key=len))
-    blocks = list(islice(alike_pairs(np.where(pairs.are_open, pairs.matrix.codes, -1)), MAX_ROWS + 1))
+    short_names = PeerAbbreviator(max(pairs.sources, pairs.targets, key=len))
+    blocks = list(islice(uniform_blocks(np.where(pairs.are_open, pairs.matrix.codes, -1)), MAX_ROWS + 1))
 
-    def name(parties: Sequence[Party], indexes: Sequence[int]) -> str:
+    def name(parties: Sequence[ConnectionPeer], indexes: Sequence[int]) -> str:
         if len(parties) == 1:
             return parties[0].key
-        return listed(list(short_names.of(parties[index] for index in indexes)), max_named)
+        return listed(list(short_names.abbreviate(parties[index] for index in indexes)), max_named)
 
     rows = tuple(
         row(name(pairs.sources, sources), name(pairs.targets, targets), _format_ports(pairs.matrix.ports[code]))
@@ -303,12 +306,12 @@ def _ports_grid(pairs: Pairs, max_named: int) -> Grid:
         name=CONNECTIONS.name,
         title="Open ports",
         legend=f"Showing the first {MAX_ROWS:,} rows; use -o csv for all." if len(blocks) > MAX_ROWS else "",
-        columns=tuple(Heading(title, stays=True) for title in ("From", "To", "Ports")),
+        columns=tuple(Heading(title, keep_if_constant=True) for title in ("From", "To", "Ports")),
         rows=rows,
     )
 
 
-def _namespaces_grid(pairs: Pairs, isolation: Table) -> Grid:
+def _namespaces_grid(pairs: ReachMatrix, isolation: Table) -> Grid:
     namespaces = [party.vertex.namespace or "outside" for party in pairs.sources]
     last = len(namespaces) - 1
     starts = [index for index, name in enumerate(namespaces) if index in (0, last) or name != namespaces[index - 1]]

@@ -6,14 +6,14 @@ from typing import Any
 
 from gxsim.analysis.alerts.rule_tests import CHECKS, RuleTests
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.monitoring.promql.syntax import duration_text
+from gxsim.monitoring.promql.syntax import format_promql_duration
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.caveats import note_caveats, notes_grid
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.footer import note_document
-from gxsim.report.common.view import Answer, Fix
+from gxsim.report.common.input_summary import note_document
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.report.text.junit import Check
+from gxsim.report.text.junit import JUnitCase
 
 MAX_REMARKS = 3
 Row = Mapping[str, Any]
@@ -40,7 +40,7 @@ def rule_tests_answer(result: RuleTests) -> Answer:
     )
 
 
-def junit_checks(result: RuleTests) -> list[Check]:
+def junit_checks(result: RuleTests) -> list[JUnitCase]:
     """Return one test case per check. Equal titles are numbered, because GitLab would merge them."""
     seen, cases = Counter[tuple[str, str]](), []
     for check in result.checks.rows():
@@ -48,9 +48,9 @@ def junit_checks(result: RuleTests) -> list[Check]:
         seen[file, title] += 1
         name = title if seen[file, title] == 1 else f"{title} #{seen[file, title]}"
         if check["passed"]:
-            cases.append(Check(file, name))
+            cases.append(JUnitCase(file, name))
         else:
-            cases.append(Check(file, name, f"{_location(check)}: {title}", "\n".join(_failure_details(check))))
+            cases.append(JUnitCase(file, name, f"{_location(check)}: {title}", "\n".join(_failure_details(check))))
     return cases
 
 
@@ -76,7 +76,7 @@ def _location(check: Row) -> str:
 
 def _title(check: Row) -> str:
     subject = " ".join((check["alert"] or check["expression"]).split())
-    return f"{subject} at {duration_text(round(check['time_s'] * 1000))}"
+    return f"{subject} at {format_promql_duration(round(check['time_s'] * 1000))}"
 
 
 def _failure_details(check: Row) -> Iterator[str]:

@@ -7,12 +7,12 @@ from dataclasses import replace
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.scenario.result import Result
-from gxsim.model.base.notes import ABOUT_ETCD, ABOUT_NODE_LOSS, ABOUT_OUTAGES, ABOUT_SERVERS
+from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_ETCD, ABOUT_NODE_FAILURE, ABOUT_OUTAGES
 from gxsim.model.base.table import SOONEST_S
 from gxsim.model.k8s.names import split_key
 from gxsim.report.common.advice import advice_caveats, advice_fixes, as_sentence
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.faults import describe_fault
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.run.effect import has_baseline
 from gxsim.report.run.expectations import describe_expectations, expectation_caveats
 from gxsim.report.run.impact import Impact
@@ -65,7 +65,7 @@ def impact_answer(impact: Impact, *, command: Sequence[str] | None = None, with_
         about=about_run(result),
         reports_baseline=True,
         of_all_namespaces="the timeline and the tables of nodes",
-        other_names=impact.scope.others,
+        other_names=impact.scope.excluded_names,
         whole_tables=("impact", "expectations"),
     )
 
@@ -78,7 +78,7 @@ def quiet_answer(result: Result, answer: Answer) -> Answer:
 
 def about_run(result: Result) -> tuple[str, ...]:
     """Return the topics of the assumed values on which the answer depends."""
-    of_nodes = (ABOUT_NODE_LOSS, ABOUT_SERVERS) if len(result.tables["node_losses"]) else ()
+    of_nodes = (ABOUT_NODE_FAILURE, ABOUT_CONTROL_PLANE_NODES) if len(result.tables["node_losses"]) else ()
     return *ABOUT_OUTAGES, ABOUT_ETCD, *of_nodes
 
 

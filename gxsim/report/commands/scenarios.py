@@ -1,8 +1,8 @@
 """The report of ``gxsim scenarios``."""
 
 from gxsim.analysis.core.bundled import BundledScenarios
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer
 from gxsim.report.text.grid import Grid, Heading, row
 
 

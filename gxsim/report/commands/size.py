@@ -8,24 +8,24 @@ from typing import Any
 import numpy as np
 
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
-from gxsim.analysis.size.feasibility import Shortage, losses_of
-from gxsim.analysis.size.levels import RESILIENCE, Rows, cost_of, mix_text
-from gxsim.analysis.size.limit import RESOURCE, RULE, nodes_left, requested_shares
+from gxsim.analysis.size.feasibility import Shortage, enumerate_failures
+from gxsim.analysis.size.limit import RESOURCE, RULE, requested_shares, surviving_nodes
+from gxsim.analysis.size.resilience_table import RESILIENCE, Rows, format_mix, monthly_cost
 from gxsim.analysis.size.size import MIXES, PACKED, REMOVED, REMOVED_IF_PACKED, SCHEDULED, Sizing
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread
-from gxsim.kube.state import PENDING, ClusterState, kind_of, workload_of
-from gxsim.kube.state.names import pods_by_root
+from gxsim.kube.state import PENDING, ClusterState, pod_workload_key, pod_workload_kind
+from gxsim.kube.state.ownership import pods_by_top_owner
 from gxsim.loader.nodes.node_shape import LABEL
-from gxsim.loader.nodes.prices import money
+from gxsim.loader.nodes.prices import format_money
 from gxsim.model.k8s.fit_error import NODE_AFFINITY_CONSTRAINTS, Constraint
 from gxsim.model.k8s.node import HOSTNAME, zone_of
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.volume_drivers import ZONE
 from gxsim.report.capacity.names import first_that_fits, join_names, shared_namespace, title_with_namespace
 from gxsim.report.capacity.size_levels import limit_label, resilience_grid
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import overuse_sentences, resource_label, short_refusal
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.text.formatting import counted, listed, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 from gxsim.util.units import human_bytes, human_cpu
@@ -96,7 +96,7 @@ def _headline(result: Sizing) -> str:
         return _no_fit_headline(result)
     if _lacks_n_minus_1(result):
         assert result.shortage is not None
-        if not nodes_left(result.shortage.state).any():
+        if not surviving_nodes(result.shortage.state).any():
             return "All pods fit now, but no node is left after a node failure."
         pending = f"leaves {counted(len(result.shortage.pods), 'pod')} Pending"
         return first_that_fits(
@@ -114,7 +114,7 @@ def _headline(result: Sizing) -> str:
     cost = f" ({price})" if (price := _monthly_price(added)) else ""
     verb = "Add" if result.present else "Use"
     count = counted(sum(entry["nodes"] for entry in added), "node")
-    return first_that_fits(f"{verb} {mix_text(added)} {goal}{cost}.", f"{verb} {count} {goal}{cost}.")
+    return first_that_fits(f"{verb} {format_mix(added)} {goal}{cost}.", f"{verb} {count} {goal}{cost}.")
 
 
 def _no_fit_headline(result: Sizing) -> str:
@@ -122,7 +122,7 @@ def _no_fit_headline(result: Sizing) -> str:
     if shortage is None or not shortage.reason:
         return "These nodes are too small: DaemonSet pods leave no capacity."
     if len(result.packing):
-        nodes = mix_text(result.rows_of(PACKED)) or "no additional nodes"
+        nodes = format_mix(result.rows_of(PACKED)) or "no additional nodes"
         return f"The pods fit only if they are repacked ({nodes})."
     if result.fits_no_node:
         return f"A pod of {shortage.workload} does not fit even an empty node."
@@ -142,8 +142,8 @@ def _failures(result: Sizing) -> str:
 
 
 def _monthly_price(nodes: Rows) -> str:
-    cost = cost_of(nodes) if nodes else None
-    return "" if cost is None else f"{money(cost, nodes[0]['currency'])} a month"
+    cost = monthly_cost(nodes) if nodes else None
+    return "" if cost is None else f"{format_money(cost, nodes[0]['currency'])} a month"
 
 
 def _facts(result: Sizing) -> Iterator[str]:
@@ -212,7 +212,7 @@ def _fixes(result: Sizing) -> Iterator[Fix]:
     if (shortage := result.shortage) is None:
         return
     state, pod = shortage.state, shortage.pods[0]
-    if not shortage.lost and kind_of(state, pod) == "DaemonSet":
+    if not shortage.lost and pod_workload_kind(state, pod) == "DaemonSet":
         yield Fix(f"Raise the priority of DaemonSet {shortage.workload}; other pods take its capacity.")
     if result.state is not None:
         return
@@ -273,7 +273,7 @@ def _caveats(result: Sizing) -> Iterator[str]:
         yield "All nodes are in one zone, so zone spread has no effect."
     if any(result.survive) or result.resilience:
         yield "Failures are checked for capacity only; gxsim survive simulates outages."
-        checked = sum(not zone for _, zone in losses_of(state, result.survive))
+        checked = sum(not zone for _, zone in enumerate_failures(state, result.survive))
         if 0 < checked < math.comb(int(np.count_nonzero(state.node_exists)), result.survive.nodes):
             yield f"Only the {checked} largest node failures were checked."
         if result.not_replaced and not result.is_loss_asked:
@@ -301,18 +301,18 @@ def _amount_headings() -> tuple[Heading, ...]:
 
 def _amount_cells(entry: Mapping[str, Any]) -> tuple[str, ...]:
     sizes = human_cpu(entry["cpu_milli"]), human_bytes(entry["memory_bytes"])
-    return entry["zone"] or "–", str(entry["nodes"]), *sizes, money(entry["cost_per_month"], entry["currency"])
+    return entry["zone"] or "–", str(entry["nodes"]), *sizes, format_money(entry["cost_per_month"], entry["currency"])
 
 
 def _pending_grid(shortage: Shortage) -> Grid:
-    workloads = [workload_of(shortage.state, pod) for pod in shortage.pods]
+    workloads = [pod_workload_key(shortage.state, pod) for pod in shortage.pods]
     examples, namespace = dict(zip(workloads, shortage.pods, strict=True)), shared_namespace(workloads)
     rows = []
     for workload, count in Counter(workloads).most_common():
         reason = shortage._replace(pods=[examples[workload]]).reason or ""
         cause = (
             short_refusal(reason, all_nodes=not shortage.lost)
-            if nodes_left(shortage.state).any()
+            if surviving_nodes(shortage.state).any()
             else "no node is left"
         )
         rows.append(row(join_names([workload], 52, namespace), Cell(str(count), "bad"), cause))
@@ -334,17 +334,17 @@ def _risks_grid(result: Sizing) -> Grid:
     if result.state is not None:
         risks += [(name, "all replicas are on one node") for name in _colocated_workloads(result.state)]
         risks += [(name, "zone spread has no effect") for name in _ineffective_zone_spreads(result.state)]
-    columns = (Heading("Workload or pod"), Heading("Risk", stays=True))
+    columns = (Heading("Workload or pod"), Heading("Risk", keep_if_constant=True))
     return Grid(name="risks", title="Risks that remain", columns=columns, rows=tuple(row(*risk) for risk in risks))
 
 
 def _colocated_workloads(state: ClusterState) -> Iterator[str]:
     has_node = state.pod_active & (state.pod_node != PENDING)
-    for pods in pods_by_root(state).values():
+    for pods in pods_by_top_owner(state).values():
         bound = [pod for pod in pods if has_node[pod]]
-        is_replicated = len(bound) > 1 and kind_of(state, bound[0]) not in UNREPLICATED_KINDS
+        is_replicated = len(bound) > 1 and pod_workload_kind(state, bound[0]) not in UNREPLICATED_KINDS
         if is_replicated and len(set(state.pod_node[bound].tolist())) == 1:
-            yield workload_of(state, bound[0])
+            yield pod_workload_key(state, bound[0])
 
 
 def _ineffective_zone_spreads(state: ClusterState) -> list[str]:

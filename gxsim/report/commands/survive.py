@@ -7,16 +7,16 @@ from typing import Any
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.lose.result import LossAnswer
-from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, TWO_NODES, ZONES, Method
+from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, TWO_NODES, ZONES, EvaluationMethod
 from gxsim.analysis.remediation.advice_tables import ADVICE
-from gxsim.analysis.survive.score_gains import ScoreGains
+from gxsim.analysis.survive.score_fixes import ScoreFixes
 from gxsim.analysis.survive.survive import Survival
-from gxsim.model.base.notes import ABOUT_OUTAGES, ABOUT_SERVERS
+from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES
 from gxsim.report.commands.lose import loss_fixes
 from gxsim.report.common.advice import as_sentence, no_fix_facts
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.unknown import groups_note
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.failures.lose import Severity, find_impacts
 from gxsim.report.failures.score import score_fixes, score_grids, score_notes, search_notes
 from gxsim.report.failures.survive import (
@@ -32,7 +32,7 @@ from gxsim.report.text.formatting import approximate_range, counted, listed, plu
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, DNS, GROUP, PATH
 
-ABOUT_SURVIVAL = (*ABOUT_OUTAGES, ABOUT_SERVERS)
+ABOUT_SURVIVAL = (*ABOUT_OUTAGES, ABOUT_CONTROL_PLANE_NODES)
 MAX_FACTS = 3
 CRITICAL_EFFECTS = {
     CONTROL_PLANE.kind: "the control plane",
@@ -50,7 +50,7 @@ def survive_answer(
     *options* are added to the suggested ``gxsim lose``, and *command* repeats the question. Searching for fixes takes
     further runs, which *with_fixes* can turn off.
     """
-    gains, facts = result.gains if with_fixes else ScoreGains(), list(_facts(result))
+    gains, facts = result.gains if with_fixes else ScoreFixes(), list(_facts(result))
     worst = next(iter(result.unsafe()), None) if with_fixes and result.has_advice else None
     loss = result.explain(worst) if worst else None
     fixes = _fixes(loss, gains, command)
@@ -76,7 +76,7 @@ def survive_answer(
     )
 
 
-def _fixes(worst: LossAnswer | None, gains: ScoreGains, command: Sequence[str]) -> list[Fix]:
+def _fixes(worst: LossAnswer | None, gains: ScoreFixes, command: Sequence[str]) -> list[Fix]:
     """Lead with what ``lose`` advises for the *worst* failure. Fixes that raise the score follow."""
     if worst is None:
         return list(score_fixes(gains, command))
@@ -121,7 +121,7 @@ def survive_headline(result: Survival) -> str:
         return f"{risk[0].upper()}{risk[1:]}{_worst_loss(result) if nodes > 1 else ''}."
     if ONE_NODE not in result.possible:
         return "Single node failures were not simulated."
-    if inconclusive := result.count(ONE_NODE, Method.INCONCLUSIVE):
+    if inconclusive := result.count(ONE_NODE, EvaluationMethod.INCONCLUSIVE):
         return f"No single point of failure found, but {inconclusive} of {nodes} nodes are inconclusive."
     scope = f" for {result.namespace}" if result.namespace else ""
     reservation = _reservation(result)
@@ -185,7 +185,7 @@ def _facts(result: Survival) -> Iterator[str]:
 def _resilience(result: Survival) -> Iterator[str]:
     if result.resilient_percent is not None:
         count = len(result.resilient_services)
-        bound = "At most " if count and result.count(ONE_NODE, Method.INCONCLUSIVE) else ""
+        bound = "At most " if count and result.count(ONE_NODE, EvaluationMethod.INCONCLUSIVE) else ""
         leftovers = set(result.failing_before.columns["service"]).difference(already_down(result))
         total = len(result.services.keys() - leftovers)  # as lose counts them
         if 0 < count == total and not bound:
@@ -206,7 +206,7 @@ def _area_outages(result: Survival) -> Iterator[str]:
 def _unsafe_pairs(result: Survival) -> Iterator[str]:
     if pairs := [pair for pair in harmful_pairs(result) if pair.outages]:
         possible = result.possible[TWO_NODES]
-        is_complete = result.count(TWO_NODES, Method.SIMULATED, Method.SCREENED) == possible
+        is_complete = result.count(TWO_NODES, EvaluationMethod.SIMULATED, EvaluationMethod.SCREENED) == possible
         share = f"{'' if is_complete else 'At least '}{len(pairs)} of {counted(possible, 'node pair')}"
         yield f"{share} {plural(len(pairs), 'causes', 'cause')} {'additional ' if result.unsafe() else ''}outages."
 
@@ -232,7 +232,7 @@ def _next_command(result: Survival, options: Sequence[str]) -> list[str]:
         return ["check"]
     for kind in (ONE_NODE, ZONES):
         for worst in harmful_failures(result, kind)[:1]:
-            return ["lose", worst.lost if kind == ONE_NODE else f"zone/{worst.failure.name}", *options]
+            return ["lose", worst.label if kind == ONE_NODE else f"zone/{worst.failure.name}", *options]
     return ["lose", result.nodes[0], *options] if len(result.nodes) == 1 else []
 
 

@@ -5,18 +5,18 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.sweep.axes import Dimension, value_text
-from gxsim.analysis.sweep.exposure import are_random
-from gxsim.analysis.sweep.intervals import FEWEST_RUNS
-from gxsim.analysis.sweep.measures import HOLDS, YEARLY, down_at_start
+from gxsim.analysis.sweep.axes import ResolvedAxis, format_axis_value
+from gxsim.analysis.sweep.exposure import has_random_faults
+from gxsim.analysis.sweep.intervals import MIN_RUNS
+from gxsim.analysis.sweep.metrics import HOLDS, YEARLY, down_at_start
 from gxsim.analysis.sweep.plan import ASSUMED_FILE
 from gxsim.analysis.sweep.results import Row, Sweep
 from gxsim.analysis.sweep.tables import FAILED_RUNS, POINT_NOTES, POINTS, SENSITIVITY
-from gxsim.model.base.notes import ABOUT_NODE_LOSS, ABOUT_OUTAGES, ASSUMED
+from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES, ASSUMED
 from gxsim.model.spec.study import GRID, MORRIS, SOBOL
 from gxsim.report.commands.availability import rates_caveats
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.sections.measure_values import (
     OPTIMISTIC_MARK,
     format_column,
@@ -26,7 +26,7 @@ from gxsim.report.sections.measure_values import (
     is_optimistic,
 )
 from gxsim.report.text.formatting import plural
-from gxsim.report.text.grid import Cell, Grid, Heading, heading, headings, row, telling
+from gxsim.report.text.grid import Cell, Grid, Heading, drop_constant_columns, heading, headings, row
 from gxsim.report.text.short_names import fit_names, shorten
 from gxsim.util.units import counted, listed
 
@@ -58,7 +58,7 @@ def sweep_answer(result: Sweep) -> Answer:
         ),
         main_table=POINTS.name,
         beginning=result.beginning,
-        about=(*ABOUT_OUTAGES, ABOUT_NODE_LOSS),
+        about=(*ABOUT_OUTAGES, ABOUT_NODE_FAILURE),
     )
 
 
@@ -193,7 +193,9 @@ def _caveats(result: Sweep) -> Iterator[str]:
         notes = (note["note"] for note in result.point_notes.rows() if note["point"] == ranking[0]["point"])
         yield from [f"At the best point, {note}." for note in notes if not note.startswith(ASSUMED)][:3]
     for axis, sampled in zip(plan.dimensions, zip(*plan.design.points, strict=True), strict=True):
-        if not axis.is_range and (values := [value_text(value) for value in axis.values if value not in sampled]):
+        if not axis.is_range and (
+            values := [format_axis_value(value) for value in axis.values if value not in sampled]
+        ):
             yield f"Not sampled: {axis.name}={listed(values, 3)}; raise samples in the Study."
     yield from _sampling_caveats(result)
     if not _has_study(result):
@@ -221,7 +223,7 @@ def _sampling_caveats(result: Sweep) -> Iterator[str]:
             yield f"The precision of ±{plan.precision.text} was not reached at {_point_numbers(imprecise)}."
     elif all(measure.is_yearly for measure in plan.measures):
         return
-    elif are_random(plan.given.case.scenario.faults) and plan.runs < FEWEST_RUNS:
+    elif has_random_faults(plan.given.case.scenario.faults) and plan.runs < MIN_RUNS:
         yield f"Only {counted(plan.runs, 'run')} per point sample the random faults; use --runs 30."
     elif plan.runs == 1:
         yield "Timings vary between runs. Use --runs 5 for intervals."
@@ -247,7 +249,7 @@ def _points_grid(result: Sweep) -> Grid:
         rows.append(
             row(
                 str(number),
-                *(shorten(value_text(value), 40) for _, value in plan.values(number)),
+                *(shorten(format_axis_value(value), 40) for _, value in plan.values(number)),
                 Cell(format_mean(point), "good" if point["like_best"] else ""),
                 format_interval(point) or "–",
                 *(format_mean(measure[number]) for measure in others),
@@ -257,18 +259,21 @@ def _points_grid(result: Sweep) -> Grid:
         )
     columns = (
         heading(POINTS["point"]),
-        *(Heading(axis.name, numeric=axis.notation is not None, stays=True) for axis in plan.dimensions),
-        Heading(plan.measures[0].text, numeric=True, stays=True),
-        Heading("95% interval", numeric=True, stays=True),
-        *(Heading(measure[0]["measure"], numeric=True, least_width=WIDE, stays=True) for measure in others),
-        Heading("Expectations met", numeric=True, stays=True),
-        Heading("Runs", numeric=True, stays=True),
+        *(Heading(axis.name, numeric=axis.notation is not None, keep_if_constant=True) for axis in plan.dimensions),
+        Heading(plan.measures[0].text, numeric=True, keep_if_constant=True),
+        Heading("95% interval", numeric=True, keep_if_constant=True),
+        *(
+            Heading(measure[0]["measure"], numeric=True, min_terminal_width=WIDE, keep_if_constant=True)
+            for measure in others
+        ),
+        Heading("Expectations met", numeric=True, keep_if_constant=True),
+        Heading("Runs", numeric=True, keep_if_constant=True),
     )
-    return telling(Grid(name=POINTS.name, title="Points, best first", columns=columns, rows=tuple(rows)))
+    return drop_constant_columns(Grid(name=POINTS.name, title="Points, best first", columns=columns, rows=tuple(rows)))
 
 
-def _axis_values(axis: Dimension) -> str:
-    texts = [value_text(value) for value in axis.values]
+def _axis_values(axis: ResolvedAxis) -> str:
+    texts = [format_axis_value(value) for value in axis.values]
     return f"{texts[0]} to {texts[-1]}" if axis.is_range or (axis.notation and len(texts) > 4) else fit_names(texts, 40)
 
 
@@ -292,14 +297,14 @@ def _effects_grid(result: Sweep, index: int) -> Grid:
         legend=f"Mean change {EFFECTS[plan.design.name]}{', over finite values only' if is_partial else ''}.",
         columns=(
             heading(SENSITIVITY["axis"]),
-            Heading("Values", stays=True),
-            Heading("Effect", numeric=True, stays=True),
-            Heading("Variance alone", numeric=True, stays=True),
-            Heading("With interactions", numeric=True, stays=True),
+            Heading("Values", keep_if_constant=True),
+            Heading("Effect", numeric=True, keep_if_constant=True),
+            Heading("Variance alone", numeric=True, keep_if_constant=True),
+            Heading("With interactions", numeric=True, keep_if_constant=True),
         ),
         rows=tuple(rows),
     )
-    return telling(grid)
+    return drop_constant_columns(grid)
 
 
 def _variance_shares(influence: Row) -> tuple[str, str]:
@@ -373,5 +378,5 @@ def _setup_grid(result: Sweep) -> Grid:
         rows.append(row("Excluded", listed(down), "down in the baseline, so patterns in downtime() skip them"))
     if plan.not_varied:
         rows.append(row("Not varied", listed(plan.not_varied), "assumed, but without a default range"))
-    columns = (Heading("Item"), Heading("Name", stays=True), Heading("Detail", stays=True))
+    columns = (Heading("Item"), Heading("Name", keep_if_constant=True), Heading("Detail", keep_if_constant=True))
     return Grid(name="study", title="Study", columns=columns, rows=tuple(rows))

@@ -12,18 +12,18 @@ from gxsim.analysis.backtest.compare import (
     DIFFERS,
     NODE_CHANGES,
     NOT_DECIDED,
-    OTHERWISE,
+    OTHER_CAUSE,
     Comparison,
 )
 from gxsim.analysis.backtest.predicted_pods import GONE, TERMINATING
 from gxsim.analysis.conformance import AGREEMENT, DISAGREEMENTS, SCENARIO_AGREEMENT, Agreement
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.loader.files.file_names import names_in_documents
-from gxsim.model.base.notes import ABOUT_NODE_LOSS, ABOUT_OUTAGES
+from gxsim.loader.files.file_names import portable_names
+from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_OUTAGES
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.document import tables_document
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.text.formatting import counted, duration, listed, plural
-from gxsim.report.text.grid import Cell, Grid, Heading, Tone, headings, row, telling
+from gxsim.report.text.grid import Cell, Grid, Heading, Tone, drop_constant_columns, headings, row
 from gxsim.report.text.short_names import fit_names, shorten
 
 Row = Mapping[str, Any]
@@ -45,14 +45,14 @@ CHANGES = {
     node_changes.TAINTED: "was tainted",
 }
 TONES: dict[str, Tone] = {DIFFERS: "bad", NOT_DECIDED: "warn"}
-POD_COLUMNS = (Heading("Pod"), Heading("Predicted", stays=True), Heading("Actual", stays=True))
+POD_COLUMNS = (Heading("Pod"), Heading("Predicted", keep_if_constant=True), Heading("Actual", keep_if_constant=True))
 POD_WIDTH, STATE_WIDTH = 40, 28
 WIDE = 140  # a terminal with space for the reasons
 
 
 def comparison_answer(result: Comparison) -> Answer:
     """Report the pods that differ from what gxsim predicts from the first snapshot."""
-    pods = [pod for pod in result.pods.rows() if pod["verdict"] != OTHERWISE]
+    pods = [pod for pod in result.pods.rows() if pod["verdict"] != OTHER_CAUSE]
     counts = Counter(pod["verdict"] for pod in pods)
     differing = [pod for pod in pods if pod["verdict"] != AS_PREDICTED]
     if counts[DIFFERS]:
@@ -75,12 +75,14 @@ def comparison_answer(result: Comparison) -> Answer:
         details=lambda: [
             _pods_grid("Differences by pod", differing),
             _nodes_grid(result),
-            _pods_grid("Changed by something else", [pod for pod in result.pods.rows() if pod["verdict"] == OTHERWISE]),
+            _pods_grid(
+                "Changed by something else", [pod for pod in result.pods.rows() if pod["verdict"] == OTHER_CAUSE]
+            ),
             _pods_grid("Pods as predicted", [pod for pod in pods if pod["verdict"] == AS_PREDICTED]),
         ],
         document=lambda: _comparison_document(result, headline),
         beginning=result.beginning,
-        about=(*ABOUT_OUTAGES, ABOUT_NODE_LOSS),
+        about=(*ABOUT_OUTAGES, ABOUT_NODE_FAILURE),
         reports_baseline=True,
     )
 
@@ -107,7 +109,7 @@ def _comparison_caveats(result: Comparison) -> Iterator[str]:
         yield f"Not compared: {fit_names(sorted(namespaces), 45)} (not in {PurePath(file).name})."
     if result.swapped:
         yield f"{PurePath(result.before).name} is older, so it was used as the first snapshot."
-    if count := result.pods.columns["verdict"].count(OTHERWISE):
+    if count := result.pods.columns["verdict"].count(OTHER_CAUSE):
         yield f"Not counted: {counted(count, 'pod')} changed by something else."
     uncordoned = (node_changes.UNCORDONED, node_changes.SCHEDULABLE)
     if nodes := [node["node"] for node in result.nodes.rows() if node["change"] in uncordoned]:
@@ -117,7 +119,7 @@ def _comparison_caveats(result: Comparison) -> Iterator[str]:
 
 
 def _comparison_document(result: Comparison, headline: str) -> dict[str, Any]:
-    names = names_in_documents([result.before, result.after])
+    names = portable_names([result.before, result.after])
     return tables_document(
         "ComparisonResult",
         result.tables.values(),
@@ -153,8 +155,8 @@ def _differences_table(pods: Sequence[Row]) -> Grid:
         name = _pod_name(group[0]) if len(group) == 1 else f"{workload} ({len(group)} pods)"
         actual_cell = Cell(shorten(actual.text, STATE_WIDTH), actual.tone)
         rows.append(row(shorten(name, POD_WIDTH), shorten(predicted, STATE_WIDTH), actual_cell, why))
-    columns = (*POD_COLUMNS, Heading("Why", least_width=WIDE, stays=True))
-    return telling(Grid(name=COMPARED_PODS.name, title="Differences", columns=columns, rows=tuple(rows)))
+    columns = (*POD_COLUMNS, Heading("Why", min_terminal_width=WIDE, keep_if_constant=True))
+    return drop_constant_columns(Grid(name=COMPARED_PODS.name, title="Differences", columns=columns, rows=tuple(rows)))
 
 
 def _pods_grid(title: str, pods: Sequence[Row]) -> Grid:

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.edits.placement_diff import Difference
-from gxsim.analysis.headroom.quality import FIGURES
-from gxsim.analysis.review.diff import Review
+from gxsim.analysis.headroom.quality import METRICS
+from gxsim.analysis.review.diff import DiffResult
 from gxsim.analysis.review.findings import ERROR, FINDINGS, NO_ENDPOINT, NOT_READY, Finding
 from gxsim.analysis.whatif.whatif import WhatIf
 from gxsim.model.base.notes import UNKNOWN
@@ -25,10 +25,10 @@ from gxsim.report.capacity.whatif import (
     unready_grid,
 )
 from gxsim.report.ci.findings import LEVELS, count_severities, findings_grid, format_headline, top_fixes
+from gxsim.report.common.answer import Answer, Fix
 from gxsim.report.common.cost import cost_lines
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.scheduler_reasons import filter_error, short_refusal
-from gxsim.report.common.view import Answer, Fix
 from gxsim.report.terminal import DEFAULT_WIDTH
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, duration, listed, plural
 from gxsim.report.text.grid import Grid, Heading, row
@@ -80,7 +80,7 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
     )
 
 
-def _headline(result: WhatIf, review: Review, difference: Difference, namespace: str) -> str:
+def _headline(result: WhatIf, review: DiffResult, difference: Difference, namespace: str) -> str:
     subject = f"In {namespace}, the change" if namespace else "The change"
     harms = list(_harms(difference, result.more_waiting(namespace)))
     if review.verdict is Verdict.DATA_LOSS or (review.verdict.is_error and not harms):
@@ -123,7 +123,7 @@ def _services_phrase(services: Sequence[str]) -> str:
     return join_names(services, 40) if len(services) == 1 else counted(len(services), "Service")
 
 
-def _summary_grid(review: Review, difference: Difference) -> Grid:
+def _summary_grid(review: DiffResult, difference: Difference) -> Grid:
     """Tabulate the findings, worst first. Many of the same rule and effect share the row of the worst."""
     groups = defaultdict(list)
     for finding in review.all_findings:
@@ -166,7 +166,7 @@ def _outage_facts(difference: Difference) -> Iterator[str]:
         yield f"Down during the change: {names} ({approximate_range([outage['none_s'] for outage in temporary])})."
 
 
-def _capacity_facts(result: WhatIf, review: Review) -> Iterator[str]:
+def _capacity_facts(result: WhatIf, review: DiffResult) -> Iterator[str]:
     """Yield the changes of capacity that no finding reports, such as improvements."""
     rules = review.findings.columns["rule"]
     survival = result.difference.survival.columns
@@ -174,7 +174,7 @@ def _capacity_facts(result: WhatIf, review: Review) -> Iterator[str]:
     if old > new or (old < new and "capacity" not in rules):
         yield f"Afterwards, the worst node failure leaves {counted(new, 'pod')} Pending (was {old})."
     metrics = {metric["figure"]: metric for metric in result.figures.rows()}
-    now, n_minus_1 = (metrics[FIGURES[name][1]] for name in ("headroom", "headroom_n1"))
+    now, n_minus_1 = (metrics[METRICS[name][1]] for name in ("headroom", "headroom_n1"))
     before, after = ([now[step], n_minus_1[step]] for step in (result.names[0], result.names[-1]))
     if before != after and None not in (*before, *after) and "headroom" not in rules:
         yield (
@@ -183,7 +183,7 @@ def _capacity_facts(result: WhatIf, review: Review) -> Iterator[str]:
         )
 
 
-def _fixes(review: Review, difference: Difference) -> Iterator[Fix]:
+def _fixes(review: DiffResult, difference: Difference) -> Iterator[Fix]:
     """Yield the fixes of the errors. Those of a node removal need the simulations that ``drain`` runs."""
     obstructed = difference.drain_obstacles.columns["node"]
     removed = [node["node"] for node in difference.nodes.rows() if node["new_pods"] is None]
@@ -212,14 +212,14 @@ def _lacks_resources(difference: Difference) -> bool:
     return any(Constraint.RESOURCE in error.constraints for error in errors if error)
 
 
-def _next_command(review: Review, difference: Difference) -> Sequence[str]:
+def _next_command(review: DiffResult, difference: Difference) -> Sequence[str]:
     """Suggest a command that takes the same change flags."""
     if difference.newly_pending or len(difference.unready_rollouts):
         return ("place",)
     return ("survive",) if review.verdict is Verdict.AT_RISK else ()
 
 
-def _caveats(review: Review, difference: Difference) -> Iterator[str]:
+def _caveats(review: DiffResult, difference: Difference) -> Iterator[str]:
     if review.unjudged:
         yield f"Not simulated: {join_names(review.unjudged, 80)}."
     if review.lacking:
@@ -228,7 +228,7 @@ def _caveats(review: Review, difference: Difference) -> Iterator[str]:
         yield f"{join_names(held, 50)} {plural(len(held), 'does', 'do')} not roll out to all pods."
 
 
-def _details(result: WhatIf, review: Review) -> Iterator[Grid]:
+def _details(result: WhatIf, review: DiffResult) -> Iterator[Grid]:
     if len(review.findings):
         yield findings_grid(review.all_findings)
         yield from moves_grids(result.difference)

@@ -9,16 +9,16 @@ from itertools import pairwise
 from pathlib import PurePath
 from typing import Any
 
-from gxsim.analysis.outage.outages import MAJORITY
+from gxsim.analysis.outage.outages import QUORUM
 from gxsim.analysis.remediation import fixes
 from gxsim.analysis.remediation.advice_tables import ADVICE
-from gxsim.analysis.remediation.describe import Change
-from gxsim.analysis.remediation.fixes import TOLERATION_S, Code, FixKind
+from gxsim.analysis.remediation.describe import FixCell
+from gxsim.analysis.remediation.fixes import TOLERATION_S, FixKind, ObjectionCode
 from gxsim.analysis.remediation.recovery_actions import FORCE, RECOVERY_ACTIONS, RESTORE, RISKS, TAINT, Risks
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import name_in
-from gxsim.report.common.view import Fix
+from gxsim.report.common.answer import Fix
 from gxsim.report.text.formatting import approximate_duration, approximate_range, plural
 from gxsim.report.text.grid import Grid, Heading, row
 from gxsim.simulation.reasons import brief_text
@@ -102,7 +102,7 @@ def no_fix_facts(tables: Mapping[str, Table]) -> list[str]:
     """Say that the search found no fix, and whether it ruled out a forced deletion. Bare pods have a known fix."""
     if ADVICE.name not in tables or advice_fixes(tables) or advice_caveats(tables):
         return []
-    unfixed = [advice for advice in tables[ADVICE.name].rows() if advice["caveat"] != Code.BARE_POD.value]
+    unfixed = [advice for advice in tables[ADVICE.name].rows() if advice["caveat"] != ObjectionCode.BARE_POD.value]
     if not unfixed:
         return []
     forced = [action for action in tables[RECOVERY_ACTIONS.name].typed_rows() if action["action"] == FORCE]
@@ -122,7 +122,7 @@ def advice_grids(tables: Mapping[str, Table]) -> list[Grid]:
         Grid(
             name=ADVICE.name,
             title="Outages without a fix",
-            columns=(Heading("Down"), Heading("Reason", stays=True)),
+            columns=(Heading("Down"), Heading("Reason", keep_if_constant=True)),
             rows=tuple(row(", ".join(map(_subject, group)), _why_no_fix(group[0])) for group in unfixed),
         ),
         Grid(
@@ -131,8 +131,8 @@ def advice_grids(tables: Mapping[str, Table]) -> list[Grid]:
             legend="Downtime counts from when the node is marked NotReady.",
             columns=(
                 Heading("Down"),
-                *(Heading(title, stays=True) for title in ("Action", "Without", "With")),
-                Heading("Obstacle", stays=any(_why_useless(group[0]) for group in actions)),
+                *(Heading(title, keep_if_constant=True) for title in ("Action", "Without", "With")),
+                Heading("Obstacle", keep_if_constant=any(_why_useless(group[0]) for group in actions)),
             ),
             rows=tuple(row(", ".join(map(_subject, group)), *_recovery_cells(group[0])) for group in actions),
         ),
@@ -155,7 +155,7 @@ def as_sentence(clause: str) -> str:
     return f"{clause[:1].upper()}{clause[1:]}."
 
 
-def instruction(change: Change, names: str) -> str:
+def instruction(change: FixCell, names: str) -> str:
     """Word *change* as an imperative clause about the workloads *names*."""
     steps, is_named = [], False
     for fix, label in zip(change.fixes, change.labels, strict=True):
@@ -167,7 +167,7 @@ def instruction(change: Change, names: str) -> str:
     return listed(steps, len(steps))
 
 
-def short_instruction(change: Change) -> str:
+def short_instruction(change: FixCell) -> str:
     """Word *change* for a table row that already names the workload."""
     steps = []
     for fix, label in zip(change.fixes, change.labels, strict=True):
@@ -298,7 +298,7 @@ def _why_useless(action: Row) -> str:
 
 
 def _subject(advice: Row) -> str:
-    return f"{advice['object']} quorum" if advice["kind"] == MAJORITY else str(advice["object"])
+    return f"{advice['object']} quorum" if advice["kind"] == QUORUM else str(advice["object"])
 
 
 def _why_no_fix(advice: Row) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.core.external_controllers import OPERATOR_REASON
-from gxsim.analysis.core.input_summary import Beginning
+from gxsim.analysis.core.input_summary import InputSummary
 from gxsim.model.base.notes import (
     ABOUT_START_UPS,
     ASSUMED,
@@ -18,7 +18,7 @@ from gxsim.model.base.notes import (
     Note,
 )
 from gxsim.model.k8s.export_command import EXPORTED_KINDS, NEEDED_WITH
-from gxsim.report.common.view import Answer
+from gxsim.report.common.answer import Answer
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.util.units import counted, listed
 
@@ -42,7 +42,7 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
     """List the caveats that could change *answer*, most important first."""
     if answer.beginning is None:
         return list(answer.caveats)
-    beginning = answer.beginning.with_problems_of(namespace)
+    beginning = answer.beginning.filter_by_namespace(namespace)
     caveats = [
         *input_gaps(beginning, answer.about),
         *answer.caveats,
@@ -53,7 +53,7 @@ def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
     return list(dict.fromkeys(caveats))
 
 
-def input_gaps(beginning: Beginning, about: Collection[str] = ()) -> Iterator[str]:
+def input_gaps(beginning: InputSummary, about: Collection[str] = ()) -> Iterator[str]:
     """Yield a sentence on skipped objects, and one on the kinds that the input lacks."""
     if skipped := [note for note in beginning.notes if note.category == LEFT_OUT]:
         yield _summarise(LEFT_OUT, skipped)
@@ -63,7 +63,7 @@ def input_gaps(beginning: Beginning, about: Collection[str] = ()) -> Iterator[st
         yield f"{sentence.removesuffix('.')}, so {consequence}." if consequence else sentence
 
 
-def missing_kinds(beginning: Beginning, about: Collection[str]) -> list[str]:
+def missing_kinds(beginning: InputSummary, about: Collection[str]) -> list[str]:
     """List the object kinds that the input lacks and that an answer *about* these subjects depends on."""
     relevant = (note for note in beginning.notes if not note.about or note.about in about)
     return list(dict.fromkeys(kind for note in relevant for kind in note.missing))
@@ -75,7 +75,7 @@ def missing_kinds_caveat(kinds: Sequence[str], max_names: int = 3) -> str:
     return f"The input lacks {listed([plurals.get(kind, kind) for kind in kinds], max_names)}."
 
 
-def export_hint(beginning: Beginning, kinds: Collection[str]) -> str:
+def export_hint(beginning: InputSummary, kinds: Collection[str]) -> str:
     """Say how to add the missing *kinds* to the input, and who has the permissions to do so."""
     needed = list(kinds)
     for kind in needed:  # grows while it is read: a kind is of no use without those that it refers to
@@ -121,7 +121,7 @@ def _subject(note: Note) -> str:
     return note.subject if note.value is None else f"{note.subject} = {note.value}"
 
 
-def _baseline_problems(beginning: Beginning) -> Iterator[str]:
+def _baseline_problems(beginning: InputSummary) -> Iterator[str]:
     if beginning.taken_down:
         yield f"The manifests take down {listed(beginning.taken_down, 2)}."
     if denied := [need for need in beginning.refused_needs if need.fails]:
@@ -135,7 +135,7 @@ def _baseline_problems(beginning: Beginning) -> Iterator[str]:
         yield f"Already {'Pending or rejected' if len(beginning.refused) else 'Pending'}: {counted(missing, 'pod')}."
 
 
-def _uncertainties(beginning: Beginning, about: Collection[str]) -> Iterator[str]:
+def _uncertainties(beginning: InputSummary, about: Collection[str]) -> Iterator[str]:
     is_simulated = beginning.placed and not (beginning.running or beginning.given)
     if ABOUT_START_UPS in about and (is_simulated or beginning.keeps_simulated_nodes):
         yield "Pod placement is simulated and may differ in a real cluster."
@@ -144,7 +144,7 @@ def _uncertainties(beginning: Beginning, about: Collection[str]) -> Iterator[str
         yield f"Dependencies of {unknown} of {counted(workloads, 'workload')} are unknown."
 
 
-def input_grid(beginning: Beginning) -> Grid:
+def input_grid(beginning: InputSummary) -> Grid:
     """Tabulate everything that was skipped, assumed or already broken in the input."""
     rows = [row(*cells) for cells in (*_initial_state_rows(beginning), *_note_rows(beginning.notes))]
     kinds = list(dict.fromkeys(kind for note in beginning.notes for kind in note.missing))
@@ -158,7 +158,11 @@ def notes_grid(notes: Sequence[Note]) -> Grid:
 
 
 def _notes_grid(rows: Sequence[tuple[Cell, ...]]) -> Grid:
-    columns = (Heading("Note", stays=True), Heading("Subject", stays=True), Heading("Detail", stays=True))
+    columns = (
+        Heading("Note", keep_if_constant=True),
+        Heading("Subject", keep_if_constant=True),
+        Heading("Detail", keep_if_constant=True),
+    )
     return Grid(name="notes", title="Input and assumptions", columns=columns, rows=tuple(rows))
 
 
@@ -173,7 +177,7 @@ def _note_rows(notes: Sequence[Note]) -> Iterator[tuple[str, str, str]]:
             yield title, listed(subjects, len(subjects) if category == LEFT_OUT else MAX_SUBJECTS), reason
 
 
-def _initial_state_rows(beginning: Beginning) -> Iterator[tuple[str, str, str]]:
+def _initial_state_rows(beginning: InputSummary) -> Iterator[tuple[str, str, str]]:
     origins = {
         "running in the snapshot": beginning.running,
         "from the Placement": beginning.given,

@@ -1,7 +1,7 @@
 """Describe how a change of nodes affects the monthly cost."""
 
 from gxsim.analysis.placement.cost import ADDED, AFTER, BEFORE, REMOVED
-from gxsim.loader.nodes.prices import PRICE, money
+from gxsim.loader.nodes.prices import PRICE, format_money
 from gxsim.model.base.table import Table
 from gxsim.util.units import counted
 
@@ -15,6 +15,6 @@ def cost_lines(cost: Table, *, unknown: bool = True) -> list[str]:
         return []
     if not priced:
         return [f"Cost is unknown. Set an hourly price with price= or the {PRICE} annotation."]
-    amounts = {which: money(row["cost_per_month"], row["currency"]) for which, row in rows.items()}
+    amounts = {which: format_money(row["cost_per_month"], row["currency"]) for which, row in rows.items()}
     changes = "; ".join(f"{counted(rows[which]['nodes'], 'node')} {which}: {amounts[which]}" for which in changed)
     return [f"Monthly cost: {amounts[BEFORE]} → {amounts[AFTER]} ({changes})."]

@@ -14,62 +14,62 @@ from typing import Any
 
 from gxsim.analysis.scenario.result import SCHEMA_VERSION
 from gxsim.model.base.table import Table
-from gxsim.report.text.printable import OBEYED, printable
+from gxsim.report.text.printable import CONTROL_CHARACTERS, printable
 from gxsim.version import VERSION
 
 API_VERSION = "gxsim/v1alpha1"
 # Text that a spreadsheet would run as a formula: https://owasp.org/www-community/attacks/CSV_Injection
 FORMULA = re.compile(r"[=+\-@\t\r\n\uff1d\uff0b\uff0d\uff20]")
-AS_THEY_ARE = frozenset({str, int, bool, type(None)})
+JSON_SCALAR_TYPES = frozenset({str, int, bool, type(None)})
 
 
 def tables_document(kind: str, tables: Iterable[Table], **fields: Any) -> dict[str, Any]:
     """Build a JSON result of the given *kind*: the version header, *fields*, and the *tables* by name."""
     head = {"apiVersion": API_VERSION, "kind": kind, "schemaVersion": SCHEMA_VERSION, "gxsim": VERSION}
-    return plain({**head, **fields, "tables": {table.name: table_document(table) for table in tables}})
+    return to_json_types({**head, **fields, "tables": {table.name: table_document(table) for table in tables}})
 
 
-def lines(value: Any, depth: int = 0) -> str:
+def format_json(value: Any, depth: int = 0) -> str:
     """Format *value* as indented JSON that diffs well. A list of scalars stays on one line."""
     indent, closing_indent = "  " * (depth + 1), "  " * depth
     if isinstance(value, dict) and value and not isinstance(value, _Row):
-        inner = ",\n".join(f"{indent}{_dumped(key)}: {lines(child, depth + 1)}" for key, child in value.items())
+        inner = ",\n".join(f"{indent}{_encode(key)}: {format_json(child, depth + 1)}" for key, child in value.items())
         return f"{{\n{inner}\n{closing_indent}}}"
     if isinstance(value, list) and any(issubclass(kind, dict | list) for kind in set(map(type, value))):
-        inner = ",\n".join(f"{indent}{lines(child, depth + 1)}" for child in value)
+        inner = ",\n".join(f"{indent}{format_json(child, depth + 1)}" for child in value)
         return f"[\n{inner}\n{closing_indent}]"
-    return _dumped(value)
+    return _encode(value)
 
 
-def by_rows(document: Mapping[str, Any]) -> str:
+def format_json_rows(document: Mapping[str, Any]) -> str:
     """Format *document* as JSON in which each table is a list of row objects, one per line."""
     tables = {
         name: [_Row(zip(table["columns"], row, strict=True)) for row in zip(*table["columns"].values(), strict=True)]
         for name, table in document["tables"].items()
     }
-    return lines({**document, "tables": tables})
+    return format_json({**document, "tables": tables})
 
 
 class _Row(dict[str, Any]):
     """A mapping that stays on one line."""
 
 
-def _dumped(value: Any) -> str:
+def _encode(value: Any) -> str:
     """Encode *value* as one line of JSON. Non-ASCII letters are kept, and control characters are escaped."""
     text = json.dumps(value, ensure_ascii=False, allow_nan=False)
-    return text if text.isascii() else OBEYED.sub(lambda match: f"\\u{ord(match[0]):04x}", text)
+    return text if text.isascii() else CONTROL_CHARACTERS.sub(lambda match: f"\\u{ord(match[0]):04x}", text)
 
 
-def plain(value: Any) -> Any:
+def to_json_types(value: Any) -> Any:
     """Convert *value* to JSON types, recursively. NaN becomes None, and infinity becomes a string."""
-    if type(value) in AS_THEY_ARE or (type(value) is float and math.isfinite(value)):
+    if type(value) in JSON_SCALAR_TYPES or (type(value) is float and math.isfinite(value)):
         return value
     if isinstance(value, Mapping):
-        return {str(key): plain(child) for key, child in value.items()}
+        return {str(key): to_json_types(child) for key, child in value.items()}
     if isinstance(value, list | tuple):
-        return [plain(child) for child in value]
+        return [to_json_types(child) for child in value]
     if hasattr(value, "tolist"):  # a numpy scalar or array
-        return plain(value.tolist())
+        return to_json_types(value.tolist())
     if isinstance(value, float) and not math.isfinite(value):
         return None if math.isnan(value) else str(value)
     return value
@@ -83,12 +83,12 @@ def csv_text(columns: Mapping[str, Sequence[Any]]) -> str:
     """Format the *columns* of a table as CSV, with an empty field for None and NaN."""
     text = io.StringIO()
     writer = csv.writer(text, lineterminator="\n")
-    writer.writerow(map(_field, columns))  # column names can come from the input
-    writer.writerows(zip(*(map(_field, values) for values in columns.values()), strict=True))
+    writer.writerow(map(_csv_field, columns))  # column names can come from the input
+    writer.writerows(zip(*(map(_csv_field, values) for values in columns.values()), strict=True))
     return text.getvalue()
 
 
-def _field(value: Any) -> Any:
+def _csv_field(value: Any) -> Any:
     """Convert *value* to a CSV field. Text that a spreadsheet would run as a formula gets a leading quote."""
     if isinstance(value, bool):
         return "true" if value else "false"

@@ -2,7 +2,7 @@
 
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.report.text.formatting import counted, duration, time_of_day
-from gxsim.simulation.faults.kinds import WORKFLOW, kind_of
+from gxsim.simulation.faults.kinds import WORKFLOW, find_fault_kind
 
 
 def describe_fault(fault: Fault, start_s: float) -> str:
@@ -21,7 +21,7 @@ def _targets(fault: Fault) -> str:
     """Name the targets of *fault*, unless its action implies them."""
     if fault.kind == WORKFLOW:
         return ""
-    match kind_of(fault, fault.name).targets:
+    match find_fault_kind(fault, fault.name).targets:
         case "the cluster":
             return "/".join(
                 str(fault.parameters[key]) for key in ("namespace", "name", "file") if key in fault.parameters

@@ -8,7 +8,7 @@ from typing import Any
 
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.kinds import API_VERSION
-from gxsim.model.base.fields import file_name, unit_of
+from gxsim.model.base.fields import unit_of, yaml_name
 
 HOW_TO_CORRECT = """\
 # The Model that gxsim paths simulates. Correct it and pass it back with -f, instead of any other Model with paths.
@@ -46,7 +46,7 @@ def file_value(value: Any, unit: str = "") -> Any:
     if is_dataclass(value):
         configured = (field for field in fields(value) if getattr(value, field.name) != _default(field))
         return {
-            file_name(field.name, field.metadata["name"]): file_value(getattr(value, field.name), unit_of(field.name))
+            yaml_name(field.name, field.metadata["name"]): file_value(getattr(value, field.name), unit_of(field.name))
             for field in configured
         }
     if isinstance(value, tuple):

@@ -13,7 +13,7 @@ from gxsim.analysis.core.edit import Patch
 from gxsim.loader.files.documents import SUGGESTED_PATCH
 
 PATCHES = "patches"
-MAX_STEM = 200  # file names are limited to 255 bytes, object names only to 253
+MAX_STEM_LENGTH = 200  # file names are limited to 255 bytes, object names only to 253
 
 
 class _Dumper(yaml.SafeDumper):
@@ -31,7 +31,7 @@ def patch_files(patches: Iterable[Patch]) -> dict[str, str]:
     # The detour through JSON also keeps YAML anchors out of the files.
     for manifest, patch in {json.dumps(patch.manifest): patch for patch in patches}.items():
         stem = "_".join(filter(None, [patch.namespace, patch.kind.lower(), patch.name, patch.purpose]))
-        stem = re.sub(r"[^A-Za-z0-9_.-]", "-", stem)[:MAX_STEM]
+        stem = re.sub(r"[^A-Za-z0-9_.-]", "-", stem)[:MAX_STEM_LENGTH]
         name = f"{stem}_{len(files)}.yaml" if f"{PATCHES}/{stem}.yaml" in files else f"{stem}.yaml"
         verb = ["create", "-f"] if patch.is_new else ["patch", patch.kind.lower(), patch.name, "--patch-file"]
         command = shlex.join(["kubectl", "-n", patch.namespace, *verb, name])
@@ -41,7 +41,7 @@ def patch_files(patches: Iterable[Patch]) -> dict[str, str]:
     return files
 
 
-def earlier_patches(folder: Path) -> set[Path]:
+def find_generated_patches(folder: Path) -> set[Path]:
     """Return the patches that gxsim wrote to the output *folder*. Other files there are the user's."""
     readable = (path for path in (folder / PATCHES).glob("*.yaml") if path.is_file() and os.access(path, os.R_OK))
     return {path for path in readable if path.read_bytes().startswith(SUGGESTED_PATCH.encode())}

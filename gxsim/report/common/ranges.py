@@ -60,11 +60,11 @@ def _format(metric: Row, column: str) -> str:
 
 def grid_of_ranges(ranges: Table | None, seed: int, runs: int) -> Grid:
     """Tabulate the metrics that differ between *runs* runs from *seed* on, the widest range first."""
-    by_key = metrics.by_figure(ranges)
+    by_key = metrics.index_ranges(ranges)
     varying = [
         metric
         for metric in by_key.values()
-        if span(metric) and metric["kind"] != metrics.EXPECTATION and metric["measure"] not in metrics.HARMS
+        if span(metric) and metric["kind"] != metrics.EXPECTATION and metric["measure"] not in metrics.FLAGS
         if not _repeats_downtime(metric, by_key)
     ]
     varying.sort(key=lambda metric: (metric["unit"] != "count", metric["low"] - metric["high"]))

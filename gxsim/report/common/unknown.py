@@ -42,7 +42,7 @@ def groups_note(groups: Iterable[str]) -> str:
 
 def lacks_volumes(state: ClusterState) -> bool:
     """Return True if pods mount PVCs, but the snapshot lacks the PVCs or PVs that show where their data is."""
-    lacking = state.cluster.lacking("PersistentVolumeClaim", "PersistentVolume")
+    lacking = state.cluster.missing_kinds("PersistentVolumeClaim", "PersistentVolume")
     return bool(lacking) and any(template.claims for template in state.templates)
 
 

@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from gxsim.analysis.drain.blockers import OBSTACLES
 from gxsim.analysis.drain.drain import DRAINS, INTERRUPTED, DrainPlan
 from gxsim.analysis.drain.evictions import EVICTIONS, NEW_NODE, NOT_READY
-from gxsim.analysis.drain.outages import API_SERVER, QUORUMS, SERVICES_AWAY, is_ever_away
+from gxsim.analysis.drain.outages import API_SERVER, QUORUMS, SERVICES_AWAY, has_any_outage
 from gxsim.analysis.drain.upgrade import UPGRADES, UpgradePlan
 from gxsim.report.common.ranges import grid_of_ranges
 from gxsim.report.failures.drain_outages import UNTIL, Plan, Row, service_outages, time_range
 from gxsim.report.text.formatting import duration, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
-from gxsim.simulation.dependencies.states import FAILS, STATES
+from gxsim.simulation.dependencies.propagation import FAILS, STATES
 
 ROLES = {"server": "control plane", "worker": "worker"}
 
@@ -43,7 +43,10 @@ def _drains_grid(plan: DrainPlan) -> Grid:
         )
         for node in plan.nodes.rows()
     )
-    columns = (*headings(DRAINS, "node", "evicted", "with_local_data"), Heading("Drain time", True, stays=True))
+    columns = (
+        *headings(DRAINS, "node", "evicted", "with_local_data"),
+        Heading("Drain time", True, keep_if_constant=True),
+    )
     return Grid(name=DRAINS.name, title="Drain order", legend=_first_run_legend(plan), columns=columns, rows=rows)
 
 
@@ -80,7 +83,7 @@ def _obstacles_grid(plan: Plan) -> Grid:
         row(", ".join(pods) or "–", node, Cell("yes", "bad") if blocks else "no", why)
         for (blocks, node, why), pods in groups.items()
     )
-    columns = (Heading("Pods"), Heading("Node"), Heading("Blocks"), Heading("Cause", stays=True))
+    columns = (Heading("Pods"), Heading("Node"), Heading("Blocks"), Heading("Cause", keep_if_constant=True))
     title = "Blockers and side effects"
     return Grid(name=OBSTACLES.name, title=title, legend=_first_run_legend(plan), columns=columns, rows=rows)
 
@@ -104,7 +107,7 @@ def _services_grid(plan: Plan) -> Grid:
         for outage in service_outages(plan).rows()
     )
     titles = ("Service", "State", "Downtime", "Runs", "Root cause")
-    columns = (*map(Heading, titles), Heading("While upgrading", least_width=120))
+    columns = (*map(Heading, titles), Heading("While upgrading", min_terminal_width=120))
     return Grid(name=SERVICES_AWAY.name, title="Services", columns=columns, rows=rows)
 
 
@@ -112,7 +115,7 @@ def _quorums_grid(plan: Plan) -> Grid:
     rows = tuple(
         row(
             *(str(group[name]) for name in ("group", "members", "needed", "lowest_up")),
-            Cell(_downtime(group), "bad") if is_ever_away(group) else "–",
+            Cell(_downtime(group), "bad") if has_any_outage(group) else "–",
             listed(group["all_nodes"], 2) if group["all_nodes"] else "",
         )
         for group in plan.quorums.rows()
@@ -125,7 +128,7 @@ def _quorums_grid(plan: Plan) -> Grid:
 
 def _earlier_recovery_grid(plan: DrainPlan) -> Grid:
     rows = tuple(row(service["service"], service["earlier"]) for service in plan.services.rows() if service["earlier"])
-    columns = (Heading("Service"), Heading("Note", stays=True))
+    columns = (Heading("Service"), Heading("Note", keep_if_constant=True))
     return Grid(name=INTERRUPTED.name, title="Services that may recover earlier", columns=columns, rows=rows)
 
 

@@ -14,33 +14,33 @@ from gxsim.analysis.drain.blockers import (
     LOST_VOTER,
     LOST_WEBHOOK,
     NO_API_SERVER,
-    NO_ROOM,
+    NO_CAPACITY,
     NODE_DOWN,
     OUT_OF_MEMORY,
     PREEMPTED,
 )
 from gxsim.analysis.drain.drain import DrainPlan
-from gxsim.analysis.drain.evictions import LONGER, NEVER, NEW_NODE, UNCORDON
-from gxsim.analysis.drain.outages import API_SERVER, is_ever_away
+from gxsim.analysis.drain.evictions import NEVER, NEW_NODE, NOT_ON_UNCORDON, UNCORDON
+from gxsim.analysis.drain.outages import API_SERVER, has_any_outage
 from gxsim.analysis.drain.upgrade import LOST_VOLUME, UpgradePlan
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.names import is_in_namespace, name_in
 from gxsim.report.capacity.names import join_names, shared_namespace, title_with_namespace
+from gxsim.report.common.answer import verdict_tone
 from gxsim.report.common.scheduler_reasons import filter_error, short_refusal
-from gxsim.report.common.view import verdict_tone
 from gxsim.report.text.formatting import approximate_duration, approximate_range
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.simulation.dependencies.graph import CHANNEL, DNS, PATH, service_vertex
-from gxsim.simulation.dependencies.states import FAILS, STATES
+from gxsim.simulation.dependencies.propagation import FAILS, STATES
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
-from gxsim.simulation.reasons.causes import text_of_cause
+from gxsim.simulation.reasons.causes import format_cause
 
 Plan = DrainPlan | UpgradePlan
 Row = Mapping[str, Any]
 
 TABLE_TEXT_WIDTH = 94  # 100 columns less two gaps
 MIN_NAME_WIDTH = 28
-UNTIL = {UNCORDON: "until uncordon", LONGER: "even after uncordon", NEVER: "permanently"}
+UNTIL = {UNCORDON: "until uncordon", NOT_ON_UNCORDON: "even after uncordon", NEVER: "permanently"}
 CAUSE_LABELS = {
     Cause.PDB: "PDB allows no eviction",
     Cause.VOLUME: "volume is on this node",
@@ -77,7 +77,7 @@ SIDE_EFFECTS = {
 }
 
 
-class Kind(Enum):
+class ImpactKind(Enum):
     """What an impact is about. Among impacts with the same verdict, earlier kinds are listed first."""
 
     CONTROL_PLANE = auto()
@@ -89,11 +89,11 @@ class Kind(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class Impact:
+class DrainImpact:
     """One effect of a plan. ``downtimes_s`` has the fastest and the slowest time of an outage that ends."""
 
     verdict: Verdict
-    kind: Kind
+    kind: ImpactKind
     name: str
     effect: str
     cause: str
@@ -109,7 +109,7 @@ def service_outages(plan: Plan) -> Table:
     return plan.away if isinstance(plan, DrainPlan) else plan.services
 
 
-def find_impacts(plan: Plan, namespace: str = "") -> list[Impact]:
+def find_impacts(plan: Plan, namespace: str = "") -> list[DrainImpact]:
     """List the effects of *plan*, worst first. Services and Jobs are limited to *namespace*."""
     services = [outage for outage in service_outages(plan).rows() if is_in_namespace(outage["service"], namespace)]
     impacts = [
@@ -122,14 +122,16 @@ def find_impacts(plan: Plan, namespace: str = "") -> list[Impact]:
     return sorted(impacts, key=_rank)
 
 
-def _rank(impact: Impact) -> tuple[bool, bool, int, int, bool, float]:
+def _rank(impact: DrainImpact) -> tuple[bool, bool, int, int, bool, float]:
     """Put data loss first. Blockers follow, as nothing else matters until they are resolved."""
     is_loss, is_blocker = impact.verdict is Verdict.DATA_LOSS, impact.verdict is Verdict.BLOCKED
     longest_s = max(impact.downtimes_s, default=math.inf)
     return not is_loss, not is_blocker, -impact.verdict, impact.kind.value, bool(impact.dependency), -longest_s
 
 
-def _outage(outage: Row, kind: Kind, name: str, *, effect: str, cause: str, until: str, dependency: str = "") -> Impact:
+def _outage(
+    outage: Row, kind: ImpactKind, name: str, *, effect: str, cause: str, until: str, dependency: str = ""
+) -> DrainImpact:
     """Build the impact of a row with the columns ``OUTAGES``."""
     fastest_s, slowest_s = outage["fastest_away_s"], outage["slowest_away_s"]
     verdict, downtimes_s = Verdict.OUTAGE, tuple[float, ...]()
@@ -144,7 +146,7 @@ def _outage(outage: Row, kind: Kind, name: str, *, effect: str, cause: str, unti
         verdict = Verdict.UNKNOWN
     elif not outage["outages"]:  # only with another seed, or with slower pods
         verdict = Verdict.AT_RISK
-    return Impact(verdict, kind, name, effect, cause, downtimes_s, dependency)
+    return DrainImpact(verdict, kind, name, effect, cause, downtimes_s, dependency)
 
 
 def outage_end(plan: Plan, service: str = "") -> str:
@@ -152,29 +154,29 @@ def outage_end(plan: Plan, service: str = "") -> str:
     if isinstance(plan, UpgradePlan):
         return "until repair"
     if service and service_vertex(service) in plan.still_refused:
-        return UNTIL[LONGER]
+        return UNTIL[NOT_ON_UNCORDON]
     ends = dict(zip(plan.services.columns["service"], plan.services.columns["until"], strict=True))
     loses_voters = LOST_VOTER in plan.obstacles.columns["cause"]
     needs_voters = ends.get(service) == UNCORDON and loses_voters and any(plan.quorums.columns["lasts"])
     if ends.get(service) and not needs_voters:
         return UNTIL[ends[service]]
-    may_last = loses_voters or not {LONGER, NEVER}.isdisjoint(ends.values())
+    may_last = loses_voters or not {NOT_ON_UNCORDON, NEVER}.isdisjoint(ends.values())
     return "until uncordon or longer" if may_last else UNTIL[UNCORDON]
 
 
-def _quorum_impacts(plan: Plan) -> Iterator[Impact]:
-    for group in filter(is_ever_away, plan.quorums.rows()):
+def _quorum_impacts(plan: Plan) -> Iterator[DrainImpact]:
+    for group in filter(has_any_outage, plan.quorums.rows()):
         name, until = group["group"], outage_end(plan)
         if name == API_SERVER:
-            yield _outage(group, Kind.CONTROL_PLANE, name, effect="down", cause="no control plane", until=until)
+            yield _outage(group, ImpactKind.CONTROL_PLANE, name, effect="down", cause="no control plane", until=until)
         elif group["never_had_majority"]:
-            yield Impact(Verdict.WARNING, Kind.QUORUM, name, "no quorum", "lost before the drain")
+            yield DrainImpact(Verdict.WARNING, ImpactKind.QUORUM, name, "no quorum", "lost before the drain")
         else:
             cause = f"{group['lowest_up']} of {group['members']} members up"
-            yield _outage(group, Kind.QUORUM, name, effect="no quorum", cause=cause, until=until)
+            yield _outage(group, ImpactKind.QUORUM, name, effect="no quorum", cause=cause, until=until)
 
 
-def _traffic_impacts(plan: Plan) -> Iterator[Impact]:
+def _traffic_impacts(plan: Plan) -> Iterator[DrainImpact]:
     """Yield the request paths, channels and name lookups that fail."""
     if isinstance(plan, UpgradePlan):
         return
@@ -185,22 +187,28 @@ def _traffic_impacts(plan: Plan) -> Iterator[Impact]:
         name = "cluster DNS" if entry["kind"] == DNS.kind else f"{entry['kind'].lower()} {entry['object']}"
         dependency = entry["needs"] or entry["first_cause"]
         if entry["to_s"] is not None:
-            impact = Impact(Verdict.OUTAGE, Kind.TRAFFIC, name, "down", "", (entry["failing_s"],), dependency)
+            impact = DrainImpact(
+                Verdict.OUTAGE, ImpactKind.TRAFFIC, name, "down", "", (entry["failing_s"],), dependency
+            )
         else:
-            until = UNTIL[LONGER] if (entry["kind"], entry["object"]) in denied else outage_end(plan)
-            impact = Impact(Verdict.PERMANENT_OUTAGE, Kind.TRAFFIC, name, f"down {until}", "", (), dependency)
+            until = UNTIL[NOT_ON_UNCORDON] if (entry["kind"], entry["object"]) in denied else outage_end(plan)
+            impact = DrainImpact(
+                Verdict.PERMANENT_OUTAGE, ImpactKind.TRAFFIC, name, f"down {until}", "", (), dependency
+            )
         yield replace(impact, is_path=entry["kind"] == PATH)
 
 
-def _service_impacts(plan: Plan, outages: Sequence[Row]) -> Iterator[Impact]:
+def _service_impacts(plan: Plan, outages: Sequence[Row]) -> Iterator[DrainImpact]:
     obstacles = {obstacle["pod"]: obstacle for obstacle in plan.obstacles.typed_rows() if _stops_pod(obstacle)}
     for outage in outages:
         name, dependency = outage["service"], outage["needs"]
         cause = "" if dependency else _endpoint_cause(plan.affected_pods.endpoints.get(name, ()), obstacles)
         effect, until = "down" if outage["state"] == STATES[FAILS] else "at risk", outage_end(plan, name)
-        yield _outage(outage, Kind.SERVICE, name, effect=effect, cause=cause, until=until, dependency=dependency)
+        yield _outage(outage, ImpactKind.SERVICE, name, effect=effect, cause=cause, until=until, dependency=dependency)
         if outage["may_fail_s"] is None and outage["fastest_away_s"] is not None:
-            yield Impact(Verdict.UNKNOWN, Kind.SERVICE, name, f"at risk {until}", "a likely dependency stays down")
+            yield DrainImpact(
+                Verdict.UNKNOWN, ImpactKind.SERVICE, name, f"at risk {until}", "a likely dependency stays down"
+            )
 
 
 def _stops_pod(obstacle: Row) -> bool:
@@ -224,12 +232,12 @@ def obstacle_cause(obstacle: Row) -> str:
         return "local volume is deleted with the node"
     if isinstance(why, Reason) and why.code is ReasonCode.SELECTOR_MATCHES_NO_NODE:
         return "pinned to this node"
-    if obstacle["cause"] == NO_ROOM and filter_error(why):
+    if obstacle["cause"] == NO_CAPACITY and filter_error(why):
         return short_refusal(why, all_nodes=False)
-    return CAUSE_LABELS.get(obstacle["cause"]) or text_of_cause(obstacle["cause"])
+    return CAUSE_LABELS.get(obstacle["cause"]) or format_cause(obstacle["cause"])
 
 
-def _pod_impacts(plan: Plan) -> Iterator[Impact]:
+def _pod_impacts(plan: Plan) -> Iterator[DrainImpact]:
     ends = {pod["pod"]: pod["until"] for pod in plan.pods.rows()}
     for obstacle in plan.obstacles.typed_rows():
         pod, cause = obstacle["pod"], obstacle["cause"]
@@ -239,31 +247,33 @@ def _pod_impacts(plan: Plan) -> Iterator[Impact]:
             verdict, effect = Verdict.DATA_LOSS, "loses its data"
         elif cause in SIDE_EFFECTS:
             verdict, effect = SIDE_EFFECTS[cause]
-        elif isinstance(plan, UpgradePlan) and ends.get(pod) != LONGER:
+        elif isinstance(plan, UpgradePlan) and ends.get(pod) != NOT_ON_UNCORDON:
             verdict, effect = Verdict.OK, "Pending during a reboot"
         else:
-            state = "Pending" if cause in (NO_ROOM, PREEMPTED, Cause.VOLUME, Cause.VOLUME_ZONE) else "not running"
+            state = "Pending" if cause in (NO_CAPACITY, PREEMPTED, Cause.VOLUME, Cause.VOLUME_ZONE) else "not running"
             verdict, effect = Verdict.DEGRADED, f"{state} {UNTIL[ends.get(pod) or UNCORDON]}"
         name = plan.affected_pods.workloads.get(pod) or pod or obstacle["node"]
-        yield Impact(verdict, Kind.POD, name, effect, obstacle_cause(obstacle), pod=pod, remedy=obstacle["remedy"])
+        yield DrainImpact(
+            verdict, ImpactKind.POD, name, effect, obstacle_cause(obstacle), pod=pod, remedy=obstacle["remedy"]
+        )
 
 
-def _job_impacts(plan: Plan, namespace: str) -> Iterator[Impact]:
+def _job_impacts(plan: Plan, namespace: str) -> Iterator[DrainImpact]:
     for job in plan.jobs.rows():
         if is_in_namespace(job["object"], namespace):
             effect = "fails" if job["fewest_failed"] else "may fail"
             cause = f"{job['kind']} is interrupted"
             if job["assumed_run_s"] is not None:
                 cause += " (run time assumed)"
-            yield Impact(Verdict.WARNING, Kind.JOB, job["object"], effect, cause)
+            yield DrainImpact(Verdict.WARNING, ImpactKind.JOB, job["object"], effect, cause)
 
 
-def impacts_grid(impacts: Sequence[Impact]) -> Grid:
+def impacts_grid(impacts: Sequence[DrainImpact]) -> Grid:
     """Tabulate the harmful *impacts*, with one row per effect and cause."""
     groups = defaultdict(list)
     for impact in impacts:
         if impact.verdict is not Verdict.OK:
-            groups[impact.verdict, impact.kind is Kind.TRAFFIC, impact.effect, impact.cause].append(impact)
+            groups[impact.verdict, impact.kind is ImpactKind.TRAFFIC, impact.effect, impact.cause].append(impact)
     namespace = shared_namespace(impact.name for group in groups.values() for impact in group)
     entries = []
     for (verdict, _, effect, cause), group in groups.items():
@@ -280,7 +290,7 @@ def impacts_grid(impacts: Sequence[Impact]) -> Grid:
     return Grid(name="impacts", title="Impact", columns=columns, rows=tuple(rows))
 
 
-def _affected_names(impacts: Sequence[Impact]) -> list[str]:
+def _affected_names(impacts: Sequence[DrainImpact]) -> list[str]:
     """Return the names of what *impacts* affect. Several request paths are replaced by their count."""
     paths = sum(impact.is_path for impact in impacts)
     if paths < 2:
@@ -295,7 +305,7 @@ def _join_whole_names(names: Sequence[str], width: int, namespace: str) -> str:
 
 
 def _last_name(dependency: str) -> str:
-    return "cluster DNS" if dependency == DNS.written else dependency.rpartition("/")[2]
+    return "cluster DNS" if dependency == DNS.qualified_name else dependency.rpartition("/")[2]
 
 
 def time_range(times_s: Sequence[float | None]) -> str:

@@ -10,9 +10,9 @@ from gxsim.analysis.scenario.result import Result
 from gxsim.kube.state.selection import workloads_without_service
 from gxsim.report.charts.bar_rows import row_height, rows_that_fit, time_scale
 from gxsim.report.charts.shapes import Line, Picture
-from gxsim.report.charts.sheet import AXIS_HEIGHT, SMALL, Box, Key, Paper, Sheet, fitting_labels, text_width
-from gxsim.report.charts.time_axis import CLOSE_S, all_marks, first_loss_s
-from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series, service_series, since
+from gxsim.report.charts.sheet import AXIS_HEIGHT, SMALL, Box, Key, Paper, Sheet, fit_labels, text_width
+from gxsim.report.charts.time_axis import CLOSE_S, all_marks, first_failure_s
+from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series, series_since, service_series
 from gxsim.util.units import human_duration
 
 WHOLE, FEWER = Key("up", "whole"), Key("degraded (height: share of endpoints)", "warn")
@@ -36,7 +36,7 @@ def course_of_loss(answer: LossAnswer) -> Course:
     health = answer.health
     alone = workloads_without_service(health.timeline.state)
     names = {*answer.services.columns["service"], *answer.workloads.columns["workload"]} - {*answer.anyway}
-    series = [since(item, answer.lost_s) for item in (*health.services, *ready_series(health.timeline, alone))]
+    series = [series_since(item, answer.lost_s) for item in (*health.services, *ready_series(health.timeline, alone))]
     moments = {
         "lost": [answer.lost_s],
         "detected": answer.node_losses.columns["noticed_s"],
@@ -55,9 +55,9 @@ def course_of_loss(answer: LossAnswer) -> Course:
 
 def course_of_run(result: Result) -> Course:
     """Collect the Services and workloads of a run, from its first failure on."""
-    first_s = first_loss_s(result)
+    first_s = first_failure_s(result)
     alone = ready_series(result.timeline, workloads_without_service(result.timeline.state))
-    series = [since(service, first_s or 0.0) for service in (*service_series(result.timeline), *alone)]
+    series = [series_since(service, first_s or 0.0) for service in (*service_series(result.timeline), *alone)]
     when = "the start" if first_s is None else "the first failure"
     return Course(series, all_marks(result), first_s or 0.0, result.timeline.horizon_s, when)
 
@@ -82,7 +82,7 @@ def course_picture(course: Course, paper: Paper, title: str) -> Picture:
         sheet.write(f"Showing the worst {count} of {len(affected)} affected Services and workloads.")
     shown, area = affected[:count], sheet.free.below(above + 2)
     each = row_height(sheet, area.height - AXIS_HEIGHT, count)
-    labels = fitting_labels([service.name for service in shown], 0.26 * area.width, SMALL)
+    labels = fit_labels([service.name for service in shown], 0.26 * area.width, SMALL)
     left = area.left + max(text_width(label, SMALL) for label in labels) + 10
     box = Box(left, area.top, area.right - SUMMARY_WIDTH_PX - left, each * count + 2)
     sheet.text(area.right, box.top - 6, "at worst", size=SMALL, colour="faint", align="right")

@@ -5,14 +5,14 @@ from pathlib import Path
 from typing import Any
 
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, ZONES, Method
-from gxsim.analysis.survive.fleet import CLUSTERS, Fleet, Member
-from gxsim.analysis.survive.score import score_text
+from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, ZONES, EvaluationMethod
+from gxsim.analysis.survive.fleet import CLUSTERS, Fleet, FleetMember
+from gxsim.analysis.survive.score import format_score
 from gxsim.report.commands.survive import ABOUT_SURVIVAL, shown_verdict, survive_headline
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.caveats import input_gaps, note_caveats
 from gxsim.report.common.document import tables_document
 from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL
-from gxsim.report.common.view import Answer
 from gxsim.report.failures.score import score_notes
 from gxsim.report.failures.survive import area_noun, describe_impact
 from gxsim.report.text.formatting import DAY_S, counted, duration, listed, plural
@@ -59,7 +59,7 @@ def _headline(fleet: Fleet) -> str:
 
 def _notes(fleet: Fleet) -> Iterator[str]:
     for member in fleet.members:
-        notes = [member.without_owners] if member.without_owners else []
+        notes = [member.owner_label_error] if member.owner_label_error else []
         if (beginning := member.survival.beginning) is not None:
             notes += [*input_gaps(beginning, ABOUT_SURVIVAL), *note_caveats(beginning.notes)]
         notes += score_notes(member.score)
@@ -90,7 +90,7 @@ def _main_grid(fleet: Fleet, names: Mapping[str, str]) -> Grid:
     return Grid(name=CLUSTERS.name, title="Clusters", columns=columns, rows=tuple(rows))
 
 
-def _worst_impact(member: Member, width: int) -> Cell:
+def _worst_impact(member: FleetMember, width: int) -> Cell:
     survival, label = member.survival, "down now: "
     if survival.runs_nothing:
         return Cell("no pod is running", "bad")
@@ -100,7 +100,7 @@ def _worst_impact(member: Member, width: int) -> Cell:
         return Cell(describe_impact(survival.unsafe()[0], width), "bad")
     if down := [*survival.down_before, *member.row["failing_before"]]:
         return Cell(label + fit_names(down, width - len(label)), "bad")
-    if inconclusive := survival.count(ONE_NODE, Method.INCONCLUSIVE):
+    if inconclusive := survival.count(ONE_NODE, EvaluationMethod.INCONCLUSIVE):
         return Cell(f"unknown for {counted(inconclusive, 'node')}", "warn")
     areas = [
         counted(count, area_noun(survival, kind)) for kind in (ZONES, REGIONS) if (count := len(survival.unsafe(kind)))
@@ -138,11 +138,11 @@ def _details_grid(fleet: Fleet, names: Mapping[str, str]) -> Grid:
         if text
     ]
     rows += [row(names[name], "Error", error) for name, error in fleet.errors.items()]
-    columns = (Heading("Cluster"), Heading("Topic", stays=True), Heading("Detail", stays=True))
+    columns = (Heading("Cluster"), Heading("Topic", keep_if_constant=True), Heading("Detail", keep_if_constant=True))
     return Grid(name=CLUSTERS.name, title="Details", columns=columns, rows=tuple(rows))
 
 
-def _details(member: Member) -> dict[str, str]:
+def _details(member: FleetMember) -> dict[str, str]:
     cluster = member.row
     headroom = f"limited by {cluster['room_limited_by']}" if cluster["room_limited_by"] else ""
     if cluster["room_otherwise"] is not None:
@@ -153,7 +153,7 @@ def _details(member: Member) -> dict[str, str]:
         "Unsafe zones": ", ".join([*cluster["unsafe_zones"], *cluster["unsafe_regions"]]),
         "Would go down": ", ".join([*cluster["failing_services"], *cluster["failing_workloads"]]),
         "Owners": ", ".join(cluster["owners"]),
-        "Score": "" if member.score.percent is None else score_text(member.score.percent),
+        "Score": "" if member.score.percent is None else format_score(member.score.percent),
         "N-1 headroom": headroom,
         "Blocked drains": ", ".join(cluster["blocked_nodes"]),
         "Blocked by": ", ".join(cluster["drain_blockers"] or cluster["drain_causes"]),

@@ -10,21 +10,29 @@ from enum import IntEnum, auto
 from typing import Any
 
 from gxsim.analysis.lose.result import LossAnswer
-from gxsim.analysis.outage.loss_reasons import OUTLASTS_S
-from gxsim.model.base.notes import ABOUT_OUTAGES, ABOUT_RUN_TIMES, ABOUT_SERVERS
+from gxsim.analysis.outage.outage_reasons import DEPENDENCY_GRACE_S
+from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES, ABOUT_OUTAGES, ABOUT_RUN_TIMES
 from gxsim.model.k8s.names import name_in, namespace_in
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
 from gxsim.report.text.short_names import fit_names
-from gxsim.simulation.dependencies.entry_nodes import senders
+from gxsim.simulation.dependencies.entry_nodes import active_populations
 from gxsim.simulation.dependencies.graph import DNS, ENTRY, GROUP, SERVICE, Vertex
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
-from gxsim.simulation.dependencies.root_cause import FirstCauses, why
-from gxsim.simulation.dependencies.states import MAY_FAIL, STATES
+from gxsim.simulation.dependencies.propagation import MAY_FAIL, STATES
+from gxsim.simulation.dependencies.root_cause import RootCauseFinder, immediate_reason
 from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
-from gxsim.simulation.results.ranges import NO_ENDPOINT, NO_MAJORITY, NO_POD, NOT_BACK, UNAVAILABLE, WORKLOAD, by_figure
+from gxsim.simulation.results.ranges import (
+    NO_ENDPOINT,
+    NO_MAJORITY,
+    NO_POD,
+    NOT_BACK,
+    UNAVAILABLE,
+    WORKLOAD,
+    index_ranges,
+)
 
-ABOUT_LOSSES = (*ABOUT_OUTAGES, ABOUT_RUN_TIMES, ABOUT_SERVERS)  # the assumptions that a failure depends on
+ABOUT_LOSSES = (*ABOUT_OUTAGES, ABOUT_RUN_TIMES, ABOUT_CONTROL_PLANE_NODES)  # the assumptions that a failure depends on
 TABLE_WIDTH = 96  # 100 columns less the gaps
 MAX_CAUSE_WIDTH = 44
 MAX_WORKLOAD_NAME = 32  # operators generate longer names than those of their Services
@@ -161,7 +169,7 @@ def impact_details(impacts: Sequence[Impact]) -> Grid:
         row(", ".join(impact.services) or impact.key, _downtime_cell([impact]), impact.detail or impact.cause)
         for impact in impacts
     )
-    columns = (Heading("Affected"), Heading("Downtime", stays=True), Heading("Cause", stays=True))
+    columns = (Heading("Affected"), Heading("Downtime", keep_if_constant=True), Heading("Cause", keep_if_constant=True))
     return Grid(name="failing", title="Causes in full", columns=columns, rows=tuple(rows))
 
 
@@ -246,10 +254,10 @@ class _OutageImpacts:
 
     def __init__(self, result: LossAnswer):
         self.result, self.graph, self.here = result, result.health.graph, failed_place(result)
-        self.causes = FirstCauses(result.health)
+        self.causes = RootCauseFinder(result.health)
         self.chains = {outage.vertex: self.causes.chain(outage.vertex, outage.start_s) for outage in result.outages}
         self.dependants = Counter(step.vertex for chain in self.chains.values() for step in chain[1:])
-        self.figures = by_figure(result.ranges)
+        self.figures = index_ranges(result.ranges)
         self.services = {service["service"]: service for service in result.services.typed_rows()}
         self.workloads = {workload["workload"]: workload for workload in result.workloads.typed_rows()}
 
@@ -304,7 +312,7 @@ class _OutageImpacts:
 
     def _dependant(self, outage: Outage, **fields: Any) -> Impact:
         chain, root_cause = self.chains[outage.vertex], self._root_cause(outage)
-        detail = brief_text(why(chain)) if chain else ""
+        detail = brief_text(immediate_reason(chain)) if chain else ""
         if afterwards := self.result.afterwards.get(outage.name):
             detail += f"; {afterwards}"
         return self._impact(outage, cause=f"depends on {root_cause}" if root_cause else detail, detail=detail, **fields)
@@ -336,15 +344,15 @@ class _OutageImpacts:
             yield self._impact(group[0], severity=Severity.USERS, name=name, cause=cause, detail=detail, vertices=())
 
     def _entry_point(self, outage: Outage) -> Impact:
-        rates = {users.name: users.rate for users in senders(self.result.case.model)}
+        rates = {users.name: users.rate for users in active_populations(self.result.case.model)}
         share = f" ({rates[outage.name] / sum(rates.values()):.0%} of requests)" if all(rates.values()) else ""
         name = f"users in {outage.name}{share}"
         return self._impact(outage, severity=Severity.USERS, name=name, cause=f"their entry point is {self.here}")
 
     def _quorum(self, outage: Outage) -> Impact:
-        votes = self.result.health.own.votes(outage.vertex)
+        votes = self.result.health.intrinsic.votes(outage.vertex)
         fewest = int(votes.up.min())
-        cause = f"{fewest} of {votes.members} members left" if fewest < votes.needed else "no leader"
+        cause = f"{fewest} of {votes.members} members left" if fewest < votes.quorum else "no leader"
         effects = (store["effect"] for store in self.result.lost_majorities.rows() if store["group"] == outage.name)
         impact = self._impact(
             outage,
@@ -355,7 +363,7 @@ class _OutageImpacts:
             detail="; ".join([cause, *effects]),
         )
         with_log = votes.members - self.result.lost_voters.columns["group"].count(outage.name)
-        if outage.is_permanent and with_log < votes.needed:
+        if outage.is_permanent and with_log < votes.quorum:
             return replace(impact, label="permanent", cause="too many members lose their Raft log")
         return impact
 
@@ -373,7 +381,7 @@ class _OutageImpacts:
         cause = short_cause(endpoints["why"], self.here, outlasts_failure=outlasts_failure)
         detail = brief_text(endpoints["why"])
         if outlasting := self.result.outlasting.get(outage.name):
-            dependency = self._root_cause(outage, endpoints["none_to_s"] + OUTLASTS_S) or "a dependency"
+            dependency = self._root_cause(outage, endpoints["none_to_s"] + DEPENDENCY_GRACE_S) or "a dependency"
             causes = (f"{cause}; then waits for {dependency}", f"depends on {dependency}")
             cause = next((text for text in causes if len(text) <= MAX_CAUSE_WIDTH), causes[-1])
             detail = f"{detail}; then {outlasting}"
@@ -390,7 +398,7 @@ class _OutageImpacts:
         services = tuple(service for impact in group for service in impact.services)
         name = min((impact.name for impact in group), key=len)
         workload, *others = backends
-        is_whole = not others and {service.key for service in self.graph.selecting(workload)} <= set(services)
+        is_whole = not others and {service.key for service in self.graph.services_selecting(workload)} <= set(services)
         if is_whole and len(workload.name) <= MAX_WORKLOAD_NAME:
             name = workload.name
         elif services and all(name != backend.name for backend in backends):
@@ -419,7 +427,7 @@ def _unconfirmed(result: LossAnswer) -> Iterator[Impact]:
         cause = "if its pods run where gxsim places them"
         yield _named(service["service"], severity=Severity.UNCONFIRMED, downtimes_s=(downtime_s,), cause=cause)
     known = {*(outage.name for outage in result.outages), *result.anyway}
-    figures = by_figure(result.ranges)
+    figures = index_ranges(result.ranges)
     for (kind, name, measure), figure in figures.items():
         if measure in (NO_ENDPOINT, NO_POD, NO_MAJORITY, UNAVAILABLE) and not figure["first"] and name not in known:
             known.add(name)
@@ -463,7 +471,7 @@ def _degraded(result: LossAnswer) -> Iterator[Impact]:
 
 
 def _at_risk(result: LossAnswer) -> Iterator[Impact]:
-    causes = FirstCauses(result.health)
+    causes = RootCauseFinder(result.health)
     vertices = {(vertex.kind, vertex.key): vertex for vertex in result.health.graph.vertices}
     for failing in result.failing_objects.where(lambda item: item["state"] == STATES[MAY_FAIL]).typed_rows():
         vertex = vertices[failing["kind"], failing["object"]]

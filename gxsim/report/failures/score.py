@@ -4,12 +4,12 @@ import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
-from gxsim.analysis.outage.ingress_paths import closed_text
-from gxsim.analysis.survive.score import SCORE, SERVICE_SCORES, Score, score_text
-from gxsim.analysis.survive.score_gains import SCORE_GAINS, ScoreGains
+from gxsim.analysis.outage.ingress_paths import describe_blocked_ingress
+from gxsim.analysis.survive.score import SCORE, SERVICE_SCORES, Score, format_score
+from gxsim.analysis.survive.score_fixes import SCORE_GAINS, ScoreFixes
 from gxsim.model.k8s.names import name_in
 from gxsim.report.common.advice import as_sentence, instruction
-from gxsim.report.common.view import Fix
+from gxsim.report.common.answer import Fix
 from gxsim.report.text.formatting import listed
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 
@@ -23,7 +23,7 @@ def score_notes(score: Score) -> list[str]:
     """Say why there is no score, or what it leaves out."""
     notes = []
     if score.closed:
-        notes.append(f"The score ignores that {closed_text(score.closed)}.")
+        notes.append(f"The score ignores that {describe_blocked_ingress(score.closed)}.")
     if score.why_none:
         notes.append(f"No score: {score.why_none}{'; use --score' if score.is_too_large else ''}.")
     if score.not_judged:
@@ -31,7 +31,7 @@ def score_notes(score: Score) -> list[str]:
     return notes
 
 
-def search_notes(gains: ScoreGains) -> list[str]:
+def search_notes(gains: ScoreFixes) -> list[str]:
     """Say where the search for fixes was skipped, cut short or fruitless."""
     if gains.is_too_large:
         return ["Use --advise to search for fixes."]
@@ -40,7 +40,7 @@ def search_notes(gains: ScoreGains) -> list[str]:
     return ["No known fix raises the score."] if gains.tried is not None and not len(gains.table) else []
 
 
-def score_fixes(gains: ScoreGains, command: Sequence[str], covered: Collection[str] = ()) -> Iterator[Fix]:
+def score_fixes(gains: ScoreFixes, command: Sequence[str], covered: Collection[str] = ()) -> Iterator[Fix]:
     """Yield the fixes that raise the score most, except for the workloads *covered*.
 
     With the words of *command*, each shows how to simulate it.
@@ -51,7 +51,7 @@ def score_fixes(gains: ScoreGains, command: Sequence[str], covered: Collection[s
         yield Fix(" ".join(map(as_sentence, [step, *gain["caveat"].items])), commands)
 
 
-def score_grids(score: Score, gains: ScoreGains) -> Iterator[Grid]:
+def score_grids(score: Score, gains: ScoreFixes) -> Iterator[Grid]:
     """Yield the score by kind of failure and by Service, and the fixes that were rejected."""
     rows = tuple(
         row(kind["failure_kind"], str(kind["failures"]), str(kind["outages"]), *_score_cells(kind))
@@ -64,10 +64,14 @@ def score_grids(score: Score, gains: ScoreGains) -> Iterator[Grid]:
     columns = headings(SERVICE_SCORES, "service", "score_percent", "at_worst_percent", "stopped_by")
     yield Grid(name=SERVICE_SCORES.name, title="Score by Service", columns=columns, rows=rows)
     rows = tuple(
-        row(gain["workload"], gain["change"], score_text(gain["score_with_change_percent"]))
+        row(gain["workload"], gain["change"], format_score(gain["score_with_change_percent"]))
         for gain in gains.table.rows()
     )
-    columns = (Heading("Workload"), Heading("Fix", stays=True), Heading("Score", numeric=True, stays=True))
+    columns = (
+        Heading("Workload"),
+        Heading("Fix", keep_if_constant=True),
+        Heading("Score", numeric=True, keep_if_constant=True),
+    )
     yield Grid(name=SCORE_GAINS.name, title="Score with each fix", columns=columns, rows=rows)
     rows = tuple(row(text) for text in gains.refused)
     yield Grid(name=SCORE_GAINS.name, title="Workloads without a fix", columns=(Heading("Reason"),), rows=rows)
@@ -75,7 +79,7 @@ def score_grids(score: Score, gains: ScoreGains) -> Iterator[Grid]:
 
 def _score_cells(scores: Mapping[str, Any]) -> tuple[str, str]:
     is_certain = scores["at_worst_percent"] == scores["score_percent"]
-    return score_text(scores["score_percent"]), "–" if is_certain else score_text(scores["at_worst_percent"])
+    return format_score(scores["score_percent"]), "–" if is_certain else format_score(scores["at_worst_percent"])
 
 
 def _stopped_by(service: Mapping[str, Any]) -> Cell:
@@ -90,9 +94,9 @@ def badge_svg(score: Score) -> str:
     if score.percent is None:
         value, colour = "unknown", GREY
     elif down:
-        value, colour = f"{score_text(score.percent)}, {down} down", RED
+        value, colour = f"{format_score(score.percent)}, {down} down", RED
     else:
-        value, colour = score_text(score.percent), BLUE
+        value, colour = format_score(score.percent), BLUE
     parts, left = [], 0
     for text, fill in ((BADGE_LABEL, GREY), (value, colour)):
         width = LETTER_PX * len(text) + 2 * PADDING_PX

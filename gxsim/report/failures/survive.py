@@ -14,19 +14,19 @@ from gxsim.analysis.outage.damage import (
     ZONES,
     AnyOutage,
     Damage,
-    Method,
+    EvaluationMethod,
     ScreenedOutage,
-    worst_first,
+    sort_worst_first,
 )
 from gxsim.analysis.survive.survive import REGION, SELECTS_NO_POD, ZONE_LABELS, Survival
 from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL, usage_note
 from gxsim.report.failures.lose import Impact, outage_causes
 from gxsim.report.text.formatting import approximate_duration, approximate_range, counted, listed, percent
-from gxsim.report.text.grid import Cell, Grid, Heading, row, telling
+from gxsim.report.text.grid import Cell, Grid, Heading, drop_constant_columns, row
 from gxsim.report.text.short_names import fit_names
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, DNS, GROUP, PATH, SERVICE, Vertex
-from gxsim.simulation.dependencies.states import FAILS, STATES
-from gxsim.simulation.reasons.causes import text_of_cause
+from gxsim.simulation.dependencies.propagation import FAILS, STATES
+from gxsim.simulation.reasons.causes import format_cause
 
 LOADS = ("requests", "limits", "usage")
 MAX_EXPLAINED = 12  # the worst failures, which are simulated again for their causes
@@ -45,18 +45,18 @@ def area_noun(result: Survival, kind: str) -> str:
 
 def harmful_failures(result: Survival, kind: str) -> list[Damage]:
     """List the failures of a *kind* that do any damage, worst first."""
-    return worst_first(damage for damage in result.damages if damage.kind == kind and any(damage.severity))
+    return sort_worst_first(damage for damage in result.damages if damage.kind == kind and any(damage.severity))
 
 
 def harmful_pairs(result: Survival) -> list[Damage]:
     """List the pairs of nodes that do more damage than each node alone, with only that additional damage."""
-    singles, pairs = {damage.lost: damage for damage in result.damages if damage.kind == ONE_NODE}, []
+    singles, pairs = {damage.label: damage for damage in result.damages if damage.kind == ONE_NODE}, []
     for pair in (damage for damage in result.damages if damage.kind == TWO_NODES):
         alone = [singles[node] for node in pair.nodes if node in singles]
         known = {name for single in alone for name in (*single.may_fail, *(outage.name for outage in single.services))}
         may_fail = tuple(name for name in pair.may_fail if name not in known)
-        pairs.append(replace(pair, outages=pair.beyond(singles), may_fail=may_fail))
-    return worst_first(pair for pair in pairs if pair.outages or pair.may_fail)
+        pairs.append(replace(pair, outages=pair.added_outages(singles), may_fail=may_fail))
+    return sort_worst_first(pair for pair in pairs if pair.outages or pair.may_fail)
 
 
 def already_down(result: Survival) -> dict[str, str]:
@@ -72,7 +72,7 @@ def main_grid(result: Survival) -> Grid:
         areas = [*result.unsafe(ZONES), *result.unsafe(REGIONS)]
         damages = [*areas, *damages]
     if not damages and already_down(result):
-        return telling(_already_down_grid(result))
+        return drop_constant_columns(_already_down_grid(result))
     damages = damages or harmful_pairs(result)
     return _damage_grid(result, "Failures that do damage", damages)
 
@@ -87,14 +87,14 @@ def describe_impact(damage: Damage, width: int) -> str:
     suffix = f" ({approximate_range(downtimes_s)})" if downtimes_s and math.inf not in downtimes_s else ""
     dns = {failing["needs"] for failing in damage.causes if failing["kind"] == DNS.kind}
     ranked = sorted(damage.outages, key=lambda outage: _outage_rank(outage, dns))
-    names = ["cluster DNS" if outage.vertex.written in dns else _short_name(outage) for outage in ranked]
+    names = ["cluster DNS" if outage.vertex.qualified_name in dns else _short_name(outage) for outage in ranked]
     return fit_names(names, width - len(suffix)) + suffix
 
 
 def _outage_rank(outage: AnyOutage, dns: Collection[str]) -> tuple[bool, ...]:
     kind = outage.vertex.kind
     is_twin = outage.name.endswith("-headless")  # by convention, the second Service of a workload
-    is_later = not outage.is_permanent and outage.vertex.written not in dns
+    is_later = not outage.is_permanent and outage.vertex.qualified_name not in dns
     return kind != CONTROL_PLANE.kind, kind not in QUORUM_KINDS, is_later, is_twin, kind != SERVICE
 
 
@@ -127,12 +127,12 @@ def _damage_grid(result: Survival, title: str, damages: Sequence[Damage], legend
     is_single = all(damage.kind == ONE_NODE for damage in damages)
     columns = [
         Heading("Node" if is_single else "Failure"),
-        Heading("Outages", stays=True),
-        Heading("Stay down", stays=True),
-        Heading("Impact", stays=True),
+        Heading("Outages", keep_if_constant=True),
+        Heading("Stay down", keep_if_constant=True),
+        Heading("Impact", keep_if_constant=True),
     ]
     if result.owner_label:
-        columns.append(Heading("Owners", stays=True))
+        columns.append(Heading("Owners", keep_if_constant=True))
         width -= MAX_OWNERS_WIDTH + 2
     rows = []
     for name, count, damage in zip(names, counts, damages, strict=True):
@@ -140,7 +140,7 @@ def _damage_grid(result: Survival, title: str, damages: Sequence[Damage], legend
         cells: list[str | Cell] = [
             name,
             count,
-            str(permanent) if damage.method == Method.SIMULATED else UNKNOWN_CELL,
+            str(permanent) if damage.method == EvaluationMethod.SIMULATED else UNKNOWN_CELL,
             Cell(describe_impact(damage, max(width, MIN_IMPACT_WIDTH)), "bad" if permanent else "warn"),
         ]
         if result.owner_label:
@@ -159,7 +159,7 @@ def detail_grids(result: Survival) -> Iterator[Grid]:
     yield _causes_grid(result)
     yield _recovery_grid(result)
     rows = tuple(row(workload, why) for workload, why in result.never_replaced.items())
-    columns = (Heading("Workload"), Heading("Cause", stays=True))
+    columns = (Heading("Workload"), Heading("Cause", keep_if_constant=True))
     yield Grid(name="not_restartable", title="Pods that cannot restart", columns=columns, rows=rows)
 
 
@@ -167,13 +167,19 @@ def _already_down_grid(result: Survival) -> Grid:
     rows = [row(name, why, "") for name, why in result.down_before.items()]
     rows += [row(service["service"], service["why"], service["owner"]) for service in result.failing_before.rows()]
     rows += [row(name, "down at times without any failure", "") for name in result.anyway]
-    columns = (Heading("Already down", stays=True), Heading("Cause", stays=True), Heading("Owner"))
+    columns = (
+        Heading("Already down", keep_if_constant=True),
+        Heading("Cause", keep_if_constant=True),
+        Heading("Owner"),
+    )
     return Grid(name="failing_before", title="Already down", columns=columns, rows=tuple(rows))
 
 
 def explain_outages(result: Survival, damage: Damage) -> dict[Vertex, Impact]:
     """Return what ``lose`` says about each outage of *damage*. That takes another run."""
-    return outage_causes(result.explain(damage)) if damage.outages and damage.method == Method.SIMULATED else {}
+    return (
+        outage_causes(result.explain(damage)) if damage.outages and damage.method == EvaluationMethod.SIMULATED else {}
+    )
 
 
 def _causes_grid(result: Survival) -> Grid:
@@ -188,20 +194,23 @@ def _causes_grid(result: Survival) -> Grid:
             downtime = approximate_duration(downtime_s) if failing["state"] == STATES[FAILS] else "at risk"
             kind = f"{failing['kind'].lower()} " if failing["kind"] in (PATH, CHANNEL) else ""
             owner = str(result.owners.get((failing["kind"], failing["object"]), ""))
-            rows.append(row(damage.lost, f"{kind}{failing['object']}", downtime, why, owner))
-    columns = (Heading("Node"), *(Heading(title, stays=True) for title in ("Affected", "Downtime", "Cause", "Owner")))
+            rows.append(row(damage.label, f"{kind}{failing['object']}", downtime, why, owner))
+    columns = (
+        Heading("Node"),
+        *(Heading(title, keep_if_constant=True) for title in ("Affected", "Downtime", "Cause", "Owner")),
+    )
     return Grid(name="failing_by_loss", title="Causes", columns=columns, rows=tuple(rows))
 
 
 def _recovery_grid(result: Survival) -> Grid:
     kinds = list(result.asked)
-    simulated = (failure for failure in result.matrix.typed_rows() if failure["method"] == Method.SIMULATED)
+    simulated = (failure for failure in result.matrix.typed_rows() if failure["method"] == EvaluationMethod.SIMULATED)
     rows = tuple(
         row(
             failure["lost"],
             Cell(failure["quorum_lost"] or "–", "bad" if failure["quorum_lost"] else ""),
             Cell(str(failure["pods_short"]), "warn" if failure["pods_short"] else ""),
-            ", ".join(f"{count} {text_of_cause(cause)}" for cause, count in failure["causes"].counts) or "–",
+            ", ".join(f"{count} {format_cause(cause)}" for cause, count in failure["causes"].counts) or "–",
             *(_load_cell(failure, load, is_partial=load == "usage" and result.usage.is_partial) for load in LOADS),
         )
         for failure in sorted(simulated, key=lambda failure: (kinds.index(failure["loss"]), failure["rank"]))
@@ -209,7 +218,7 @@ def _recovery_grid(result: Survival) -> Grid:
     columns = (
         Heading("Failure"),
         Heading("Quorum lost"),
-        Heading("Missing pods", numeric=True, stays=True),
+        Heading("Missing pods", numeric=True, keep_if_constant=True),
         Heading("Blocked by"),
         *(Heading(load.capitalize(), numeric=True) for load in LOADS),
     )
@@ -231,11 +240,13 @@ def coverage_caveats(result: Survival) -> list[str]:
     """Say which failures were only screened on the dependency graph."""
     nouns, parts, inconclusive = {ONE_NODE: "nodes", TWO_NODES: "pairs"}, [], 0
     for kind, simulated in result.asked.items():
-        possible, evaluated = result.possible[kind], result.count(kind, *Method)
+        possible, evaluated = result.possible[kind], result.count(kind, *EvaluationMethod)
         if evaluated and simulated < possible:
             parts.append(f"{simulated} of {possible} {nouns.get(kind, f'sets of {kind}')}")
             # The graph yields the pairs that matter, but no larger sets.
-            inconclusive += result.count(kind, Method.INCONCLUSIVE) + (0 if kind == TWO_NODES else possible - evaluated)
+            inconclusive += result.count(kind, EvaluationMethod.INCONCLUSIVE) + (
+                0 if kind == TWO_NODES else possible - evaluated
+            )
     if not parts:
         return []
     rest = f"{inconclusive} are inconclusive" if inconclusive else "the rest were screened"

@@ -9,14 +9,14 @@ from gxsim.analysis.drain.drain import DrainPlan
 from gxsim.analysis.drain.upgrade import REPLACED, UpgradePlan
 from gxsim.analysis.edits.percentile_requests import P95
 from gxsim.analysis.headroom.headroom import Headroom
-from gxsim.analysis.outage.damage import ONE_NODE, TWO_NODES, Damage, Method, worst_first
+from gxsim.analysis.outage.damage import ONE_NODE, TWO_NODES, Damage, EvaluationMethod, sort_worst_first
 from gxsim.analysis.survive.survive import Survival
 from gxsim.model.base.notes import UNKNOWN
-from gxsim.report.capacity.headroom import SITUATIONS, Capacity, capacity_of, stops_scheduling
-from gxsim.report.charts.bar_rows import Bar, Row, count_scale, draw_rows, rows_that_fit, time_scale
+from gxsim.report.capacity.headroom import SITUATIONS, Capacity, read_capacity, stops_scheduling
+from gxsim.report.charts.bar_rows import Bar, BarRow, count_scale, draw_rows, rows_that_fit, time_scale
 from gxsim.report.charts.shapes import Picture
 from gxsim.report.charts.sheet import LINE, Key, Paper, Sheet
-from gxsim.report.charts.short_labels import short_labels
+from gxsim.report.charts.short_labels import shorten_labels
 from gxsim.util.units import counted, human_duration
 
 MEASURES = {
@@ -42,7 +42,7 @@ def headroom_picture(answer: Headroom, paper: Paper, title: str) -> Picture:
         group = [row for fit in present for row in _fit_rows(fit, label, measures)]
         rows += [row._replace(begins_group=not index) for index, row in enumerate(group)]
     unknown = [measure for measure in MEASURES if measure not in known and (measure != P95 or answer.p95 is not None)]
-    rows += [Row(MEASURES[measure].label, (), UNKNOWN, begins_group=True) for measure in unknown]
+    rows += [BarRow(MEASURES[measure].label, (), UNKNOWN, begins_group=True) for measure in unknown]
     sheet = Sheet(paper, title)
     if (p95 := answer.p95) is not None and P95 in known:
         coverage = f" It is known for {p95.known} of {counted(p95.pods, 'pod')}." if p95.is_partial else ""
@@ -51,18 +51,18 @@ def headroom_picture(answer: Headroom, paper: Paper, title: str) -> Picture:
     return sheet.picture()
 
 
-def _fit_rows(fit: Mapping[str, Any], situation: str, measures: list[str]) -> Iterator[Row]:
+def _fit_rows(fit: Mapping[str, Any], situation: str, measures: list[str]) -> Iterator[BarRow]:
     """Yield a bar for *fit*. A failure that stops all scheduling gets its own row, so as not to hide the capacity."""
     key = MEASURES[fit["counting"]]
     label = f"{situation}, {key.label}" if len(measures) > 1 else situation
-    if capacity := capacity_of(fit):
-        yield Row(label, [Bar(0, capacity.count, key)], _capacity_text(capacity, fit))
+    if capacity := read_capacity(fit):
+        yield BarRow(label, [Bar(0, capacity.count, key)], _capacity_text(capacity, fit))
     if not stops_scheduling(fit):
         if capacity is None:
-            yield Row(label, (), UNKNOWN)
+            yield BarRow(label, (), UNKNOWN)
     elif capacity is None or fit["counting"] == measures[-1]:
         cause = "the control plane" if fit["losses_of_control_plane"] else "a webhook"
-        yield Row("" if capacity else label, (), f"0 if {_short(fit['worst_loss'])} fails: {cause} is down")
+        yield BarRow("" if capacity else label, (), f"0 if {_shorten_names(fit['worst_loss'])} fails: {cause} is down")
 
 
 def _capacity_text(capacity: Capacity, fit: Mapping[str, Any]) -> str:
@@ -74,20 +74,22 @@ def _capacity_text(capacity: Capacity, fit: Mapping[str, Any]) -> str:
             text += f" ({failure}{scope})"
         else:
             failure = "next worst failure" if stops_scheduling(fit) else "worst failure"
-            text += f" ({failure}{scope}: {_short(nodes)})"
+            text += f" ({failure}{scope}: {_shorten_names(nodes)})"
     if capacity.limit and not capacity.is_lower_bound:
         text += f", limited by {capacity.limit.rstrip('.')}"
     return text
 
 
-def _short(names: str) -> str:
-    return short_labels([names], NAME_LETTERS)[0]
+def _shorten_names(names: str) -> str:
+    return shorten_labels([names], NAME_LETTERS)[0]
 
 
 def survival_picture(answer: Survival, paper: Paper, title: str) -> Picture:
     """Draw the outages of each failure, worst first. Node pairs appear only if they cause additional outages."""
     singles = {damage.nodes[0]: damage for damage in answer.damages if damage.kind == ONE_NODE}
-    shown = [damage for damage in answer.damages if damage.kind != TWO_NODES or not singles or damage.beyond(singles)]
+    shown = [
+        damage for damage in answer.damages if damage.kind != TWO_NODES or not singles or damage.added_outages(singles)
+    ]
     kinds = list(dict.fromkeys(damage.kind for damage in shown))
     by_kind = ([damage for damage in shown if damage.kind == kind] for kind in kinds)
     ranked = [ranked_row for damages in by_kind for ranked_row in enumerate(_damage_rows(damages))]
@@ -103,25 +105,25 @@ def survival_picture(answer: Survival, paper: Paper, title: str) -> Picture:
     return sheet.picture()
 
 
-def _damage_rows(damages: list[Damage]) -> list[Row]:
+def _damage_rows(damages: list[Damage]) -> list[BarRow]:
     """Return a row per failure of one kind, worst first. Harmless failures share a row."""
     harmful = [damage for damage in damages if damage.outages or damage.may_fail]
     if (harmless := len(damages) - len(harmful)) < 2:
-        return [*map(_damage_row, worst_first(damages))]
+        return [*map(_damage_row, sort_worst_first(damages))]
     noun = {ONE_NODE: "node", TWO_NODES: "pair"}.get(damages[0].kind, damages[0].kind)
     label = f"any of {counted(harmless, f'other {noun}' if harmful else noun)}"
-    return [*map(_damage_row, worst_first(harmful)), Row(label, (), NO_OUTAGE)]
+    return [*map(_damage_row, sort_worst_first(harmful)), BarRow(label, (), NO_OUTAGE)]
 
 
-def _damage_row(damage: Damage) -> Row:
+def _damage_row(damage: Damage) -> BarRow:
     permanent, total = sum(outage.is_permanent for outage in damage.outages), len(damage.outages)
-    label = damage.lost if damage.kind in (ONE_NODE, TWO_NODES) else f"{damage.kind} {damage.lost}"
-    if damage.method != Method.SIMULATED:
+    label = damage.label if damage.kind in (ONE_NODE, TWO_NODES) else f"{damage.kind} {damage.label}"
+    if damage.method != EvaluationMethod.SIMULATED:
         label += " (screened)"
     text = f"{len(damage.may_fail)} at risk" if damage.may_fail else NO_OUTAGE
     if total:
         text = f"{total}: {damage.outages[0].name}{' and others' if total > 1 else ''}"
-    return Row(label, [Bar(0, permanent, PERMANENT), Bar(permanent, total, TEMPORARY)], text)
+    return BarRow(label, [Bar(0, permanent, PERMANENT), Bar(permanent, total, TEMPORARY)], text)
 
 
 def drains_picture(plan: DrainPlan | UpgradePlan, paper: Paper, title: str) -> Picture:
@@ -129,44 +131,44 @@ def drains_picture(plan: DrainPlan | UpgradePlan, paper: Paper, title: str) -> P
     nodes = [*plan.nodes.rows()]
     last_s = max((node[name] or 0.0 for node in nodes for name in ("starts_s", "ends_s")), default=0.0)
     rows = [
-        _turn_row(node) if isinstance(plan, UpgradePlan) else _drain_row(node, 1.25 * last_s or 60) for node in nodes
+        _upgrade_row(node) if isinstance(plan, UpgradePlan) else _drain_row(node, 1.25 * last_s or 60) for node in nodes
     ]
     sheet = Sheet(paper, title)
     if plan.assumed or plan.is_drawn:
         sheet.write("Showing one run. Pod start and stop times vary; the nodes table has the ranges.")
     each = math.ceil(len(rows) / rows_that_fit(sheet, len(rows), reserved=LINE + 2)) if rows else 1
-    groups = [_joined(rows[first : first + each]) for first in range(0, len(rows), each)]
+    groups = [_merge_rows(rows[first : first + each]) for first in range(0, len(rows), each)]
     draw_rows(sheet, groups, partial(time_scale, since="the start"))
     return sheet.picture()
 
 
-def _joined(rows: list[Row]) -> Row:
+def _merge_rows(rows: list[BarRow]) -> BarRow:
     """Merge the rows of consecutive nodes."""
     if len(rows) == 1:
         return rows[0]
     bars = [bar for row in rows for bar in row.bars]
     counts = {"blocked": sum(bar.key is BLOCKED for bar in bars), "not done": sum(not row.bars for row in rows)}
     text = ", ".join(f"{count} {words}" for words, count in counts.items() if count)
-    return Row(f"{rows[0].label} and {len(rows) - 1} more", bars, text)
+    return BarRow(f"{rows[0].label} and {len(rows) - 1} more", bars, text)
 
 
-def _drain_row(node: Mapping[str, Any], open_end_s: float) -> Row:
+def _drain_row(node: Mapping[str, Any], open_end_s: float) -> BarRow:
     start_s, end_s = node["starts_s"], node["ends_s"]
     if start_s is None:
-        return Row(node["node"], (), "not started")
+        return BarRow(node["node"], (), "not started")
     if end_s is None:
-        return Row(node["node"], [Bar(start_s, open_end_s, BLOCKED)], "blocked")
+        return BarRow(node["node"], [Bar(start_s, open_end_s, BLOCKED)], "blocked")
     text = f"{human_duration(end_s - start_s)}, {counted(node['evicted'], 'pod')} evicted"
-    return Row(node["node"], [Bar(start_s, end_s, DRAIN)], text)
+    return BarRow(node["node"], [Bar(start_s, end_s, DRAIN)], text)
 
 
-def _turn_row(node: Mapping[str, Any]) -> Row:
+def _upgrade_row(node: Mapping[str, Any]) -> BarRow:
     start_s, drain_s, end_s = node["starts_s"], node["drain_s"], node["ends_s"]
     if start_s is None or end_s is None:
-        return Row(node["node"], (), node["outcome"] or "not upgraded")
+        return BarRow(node["node"], (), node["outcome"] or "not upgraded")
     if node["blocked"] or drain_s is None:
-        return Row(node["node"], [Bar(start_s, end_s, BLOCKED)], "blocked (wait not shown)")
+        return BarRow(node["node"], [Bar(start_s, end_s, BLOCKED)], "blocked (wait not shown)")
     text = f"drain {human_duration(drain_s)}"
     if node["outcome"] == REPLACED:  # the new node starts first
-        return Row(node["node"], [Bar(start_s, end_s - drain_s, REST), Bar(end_s - drain_s, end_s, DRAIN)], text)
-    return Row(node["node"], [Bar(start_s + drain_s, end_s, REST), Bar(start_s, start_s + drain_s, DRAIN)], text)
+        return BarRow(node["node"], [Bar(start_s, end_s - drain_s, REST), Bar(end_s - drain_s, end_s, DRAIN)], text)
+    return BarRow(node["node"], [Bar(start_s + drain_s, end_s, REST), Bar(start_s, start_s + drain_s, DRAIN)], text)

@@ -8,10 +8,10 @@ from gxsim.model.base.table import Table
 from gxsim.report.charts.shapes import Picture
 from gxsim.report.charts.svg_picture import svg_file
 from gxsim.report.common import document
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.caveats import detail_grids, ranked_caveats
-from gxsim.report.common.view import Answer
 from gxsim.report.page.files import DOCUMENT, PAGE, table_files
-from gxsim.report.text.grid import telling
+from gxsim.report.text.grid import drop_constant_columns
 from gxsim.report.text.templating import render_page
 
 
@@ -26,11 +26,15 @@ def answer_texts(
     """Return the contents of the files by name. *name* is the input, and *pictures* are keyed by title."""
     images = {title: svg_file(picture, title) for title, picture in (pictures or {}).items()}
     page = render_page("answer.html.j2", name=name, question=question, pictures=images, **page_context(answer))
-    return {PAGE: page, DOCUMENT: document.lines(answer.document()) + "\n"} | table_files(tables)
+    return {PAGE: page, DOCUMENT: document.format_json(answer.document()) + "\n"} | table_files(tables)
 
 
 def page_context(answer: Answer) -> dict[str, Any]:
     """Return the template variables for *answer*, without the folder names of this machine."""
     if answer.beginning is not None:
-        answer = replace(answer, beginning=answer.beginning.in_documents())
-    return {"answer": answer, "caveats": ranked_caveats(answer), "details": [*map(telling, detail_grids(answer))]}
+        answer = replace(answer, beginning=answer.beginning.with_portable_paths())
+    return {
+        "answer": answer,
+        "caveats": ranked_caveats(answer),
+        "details": [*map(drop_constant_columns, detail_grids(answer))],
+    }

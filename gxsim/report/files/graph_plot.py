@@ -18,7 +18,7 @@ from gxsim.report.charts.palette import LIGHT
 from gxsim.report.commands.graph import graph_headline
 from gxsim.report.text.printable import printable_line
 from gxsim.report.text.short_names import shorten
-from gxsim.simulation.dependencies.graph import FROM_OBJECTS, HOSTS, INFERRED, PATH, SERVICE, UNKNOWN, Vertex
+from gxsim.simulation.dependencies.graph import FROM_OBJECTS, HOST_KINDS, INFERRED, PATH, SERVICE, UNKNOWN, Vertex
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -69,7 +69,7 @@ class Drawing:
     arrows: Sequence[Arrow]
 
 
-def drawing_of(answer: GraphAnswer, *, verbose: bool = False) -> Drawing:
+def build_drawing(answer: GraphAnswer, *, verbose: bool = False) -> Drawing:
     """Build the boxes and arrows for *answer*. A Service with one workload shares its box.
 
     *verbose* adds separate Services, request paths, telemetry, and implicit dependencies such as volumes.
@@ -101,7 +101,7 @@ def _box(vertex: Vertex, needs: str, *, shows_namespace: bool) -> Box:
     if needs:
         fill = "starting" if needs == UNKNOWN else "whole"
     else:
-        fill = "paper" if vertex.kind in HOSTS else "line"
+        fill = "paper" if vertex.kind in HOST_KINDS else "line"
     return Box(printable_line(vertex.name), printable_line(detail), LIGHT[fill])
 
 
@@ -114,10 +114,10 @@ def dot_lines(drawing: Drawing) -> Iterator[str]:
     yield f"  graph [rankdir=LR, labelloc=t, label={_quoted(drawing.title)}];"
     yield '  node [shape=box, style="rounded,filled"];'
     for vertex, box in drawing.boxes.items():
-        yield f'  {_quoted(vertex.written)} [label={_quoted(box.name, box.detail)}, fillcolor="{box.fill}"];'
+        yield f'  {_quoted(vertex.qualified_name)} [label={_quoted(box.name, box.detail)}, fillcolor="{box.fill}"];'
     for arrow in drawing.arrows:
         style = f'label={_quoted(arrow.kind)}, color="{arrow.colour}", style={"dashed" if arrow.inferred else "solid"}'
-        yield f"  {_quoted(arrow.source.written)} -> {_quoted(arrow.target.written)} [{style}];"
+        yield f"  {_quoted(arrow.source.qualified_name)} -> {_quoted(arrow.target.qualified_name)} [{style}];"
     yield "}"
 
 

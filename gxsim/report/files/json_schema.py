@@ -15,15 +15,15 @@ from typing import Any
 
 from gxsim.analysis.review.suite.suite import FORMER_NAMES, TOLERATED, BenchCase, BenchSuite
 from gxsim.analysis.review.suite.suite import KIND as SUITE
-from gxsim.loader.files.fields import in_unit
+from gxsim.loader.files.fields import format_in_unit
 from gxsim.loader.scenario.kinds import API_VERSION, KINDS
-from gxsim.model.base.fields import file_name, unit_of
+from gxsim.model.base.fields import unit_of, yaml_name
 from gxsim.model.spec.expectation import COMPARISONS, MEASURES, CitedExpectation, Expectation
 from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.study import KIND as STUDY
 from gxsim.model.spec.study import Study
-from gxsim.simulation.faults.kind import OTHERS
-from gxsim.simulation.faults.kinds import ALIASES, FAULTS, STEPS, WORKFLOW
+from gxsim.simulation.faults.fault_kind import EXTRA_PARAMETERS
+from gxsim.simulation.faults.kinds import ALIASES, FAULTS, WORKFLOW, WORKFLOW_ACTIONS
 from gxsim.util.units import DURATION_UNITS
 
 Schema = dict[str, Any]
@@ -61,10 +61,10 @@ def schema_text(kind: str) -> str:
     return json.dumps(schema, indent=1) + "\n"
 
 
-def meaning(field: dataclasses.Field) -> str:
+def describe_field(field: dataclasses.Field) -> str:
     """Describe *field*, including its bounds and the reason if it has no effect."""
     limits = [
-        f"{words} {in_unit(field.metadata[key], field)}"
+        f"{words} {format_in_unit(field.metadata[key], field)}"
         for key, (_, words) in BOUNDS.items()
         if field.metadata[key] is not None
     ]
@@ -106,7 +106,7 @@ def _fields(cls: type, definitions: dict[str, Schema], *, in_fault: bool = False
     hints = typing.get_type_hints(cls)
     properties, required = dict[str, Schema](), list[str]()
     for field in dataclasses.fields(cls):
-        name = file_name(field.name, field.metadata["name"])
+        name = yaml_name(field.name, field.metadata["name"])
         value = _value(hints[field.name], field, definitions, in_fault=in_fault)
         if cls is Fault and name == "at":
             value = {"anyOf": [value, _text(_HALF_OF_DAY, "a time of day such as 2:30 pm")]}
@@ -114,10 +114,10 @@ def _fields(cls: type, definitions: dict[str, Schema], *, in_fault: bool = False
             metrics = dict.fromkeys((*TOLERATED, *FORMER_NAMES), value["additionalProperties"])
             value = {"type": "object", "properties": metrics, "additionalProperties": False}
         value = {"allOf": [value]} if "$ref" in value else value  # siblings of $ref are ignored
-        properties[name] = {"description": meaning(field), **value, **_default(field)}
+        properties[name] = {"description": describe_field(field), **value, **_default(field)}
         if field.default is dataclasses.MISSING and field.default_factory is dataclasses.MISSING:
             required.append(name)
-    others = properties.pop(OTHERS)["additionalProperties"] if OTHERS in properties else False
+    others = properties.pop(EXTRA_PARAMETERS)["additionalProperties"] if EXTRA_PARAMETERS in properties else False
     schema: Schema = {"description": inspect.cleandoc(cls.__doc__ or ""), "type": "object", "properties": properties}
     schema |= {"required": required} if required else {}
     schema |= {"additionalProperties": others}
@@ -205,7 +205,7 @@ def _expectation() -> Schema:
 
 def _rules_in_faults(definitions: dict[str, Schema]) -> Iterator[Schema]:
     """Yield rules for the actions of each kind of fault, and for the parameters of each action."""
-    actions = {WORKFLOW: list(STEPS)}
+    actions = {WORKFLOW: list(WORKFLOW_ACTIONS)}
     for kind in FAULTS.values():
         names = [name for name in dict.fromkeys((kind.action, *ALIASES)) if ALIASES.get(name, name) == kind.action]
         actions.setdefault(kind.kind, []).extend(names)

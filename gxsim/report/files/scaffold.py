@@ -6,16 +6,16 @@ from dataclasses import dataclass
 from importlib import resources
 from pathlib import Path
 
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.explain.graph import graph
 from gxsim.analysis.placement.place import place
-from gxsim.analysis.run.scaffold import subjects_of
+from gxsim.analysis.run.scaffold import choose_scaffold_targets
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.files.documents import STDIN
-from gxsim.loader.files.fields import items_of
-from gxsim.loader.scenario.bases import Layer, has_manifests, layers_of
-from gxsim.loader.scenario.inputs import SCHEDULER, Inputs, path_of
+from gxsim.loader.files.fields import as_list
+from gxsim.loader.scenario.bases import ScenarioLayer, has_manifests, load_layers
+from gxsim.loader.scenario.inputs import SCHEDULER, InputDocuments, resolve_input_path
 from gxsim.loader.scenario.kinds import bundled_name
 from gxsim.loader.scenario.scenario_files import FIELDS
 from gxsim.model.base.notes import Note
@@ -94,26 +94,26 @@ def init(
     """
     if isinstance(paths, Case):
         raise ScenarioError("case", "a Scenario refers to its input by path; pass the files instead of a Case")
-    given, folder = [Path(path_of(path)) for path in items_of(paths)], Path(out)
+    given, folder = [Path(resolve_input_path(path)) for path in as_list(paths)], Path(out)
     for path in (*given, *map(Path, filter(None, [scheduler]))):
         if str(path) == STDIN or (path.exists() and not (path.is_file() or path.is_dir())):
             raise ScenarioError(str(path), NEEDS_FILE)
     check_folder(folder / SCHEMAS, folder)
     schemas = {folder / SCHEMAS / name: content for name, content in _stored_schemas().items()}
-    _check_free({folder / MODEL: None, folder / SCENARIO: None, **schemas}, force=force)
-    case = case_of(given, node_shapes, variables, scheduler, strict=strict)
+    _check_no_overwrite({folder / MODEL: None, folder / SCENARIO: None, **schemas}, force=force)
+    case = resolve_case(given, node_shapes, variables, scheduler, strict=strict)
     if not case.objects:
         raise ScenarioError(" ".join(map(str, given)), "the input has no objects; pass a snapshot or manifests")
     placed = place(case)
-    inputs = Inputs(variables or {})
+    inputs = InputDocuments(variables or {})
     inputs.add(given)
     targets = [folder / MODEL, folder / SCENARIO, *schemas]
     bases = [layer.document for layer in layers] if _is_base(layers := _layers(inputs)) else []
     input_files = {document.file for document in (*inputs.objects, *case.objects, *bases)}
     check_not_input(targets, input_files, "write to another folder")
-    options = [word for shape in items_of(node_shapes) for word in ("--node-shape", shape)]
+    options = [word for shape in as_list(node_shapes) for word in ("--node-shape", shape)]
     options += [word for name, value in (variables or {}).items() for word in ("--set-var", f"{name}={value}")]
-    subjects = subjects_of(placed.state)
+    subjects = choose_scaffold_targets(placed.state)
     files = _named_files(given, inputs, scheduler, folder)
     model = _content(model_lines(subjects, graph(case)))
     scenario = _content(scenario_lines(subjects, files, ["gxsim", "run", SCENARIO, *options]))
@@ -137,7 +137,7 @@ def _stored_schemas() -> dict[str, bytes]:
     return dict(sorted((file.name, file.read_bytes()) for file in files if file.name.endswith(".json")))
 
 
-def _check_free(contents: Mapping[Path, bytes | None], *, force: bool) -> None:
+def _check_no_overwrite(contents: Mapping[Path, bytes | None], *, force: bool) -> None:
     """Raise ScenarioError if writing *contents* would overwrite something different without *force*."""
     for path, content in contents.items():
         if path.exists() and not path.is_file():
@@ -148,18 +148,20 @@ def _check_free(contents: Mapping[Path, bytes | None], *, force: bool) -> None:
 
 
 def _named_files(
-    given: Sequence[Path], inputs: Inputs, scheduler: str | Path | None, folder: Path
+    given: Sequence[Path], inputs: InputDocuments, scheduler: str | Path | None, folder: Path
 ) -> dict[str, str | list[str]]:
     """Return the path fields of the new Scenario: the *given* files, and those of a Scenario among them."""
     files = {Path(document.file) for document in inputs.objects}
     lists = {"manifests": [path for path in given if _contains_any(path, files)], "overlays": [], "patches": []}
-    single = {FIELDS[kind]: Path(chosen.file) for kind in ("Placement", SCHEDULER) if (chosen := inputs.chosen(kind))}
+    single = {FIELDS[kind]: Path(chosen.file) for kind in ("Placement", SCHEDULER) if (chosen := inputs.choose(kind))}
     base, layers = {}, _layers(inputs)
     if _is_base(layers):
         file = layers[-1].document.file
         base = {"base": bundled_name(file) or _relative_path(folder, Path(file))}
         lists["manifests"] = [path for path in lists["manifests"] if not _contains_any(path, [Path(file)])]
-        single = {FIELDS[kind]: single[FIELDS[kind]] for kind in ("Placement", SCHEDULER) if inputs.named(kind)}
+        single = {
+            FIELDS[kind]: single[FIELDS[kind]] for kind in ("Placement", SCHEDULER) if inputs.explicitly_named(kind)
+        }
     for layer in () if base else layers:
         scenario, parent = layer.scenario, layer.folder
         manifests = [parent / name for name in scenario.manifests]
@@ -167,7 +169,7 @@ def _named_files(
         lists["overlays"] += [parent / name for name in scenario.overlays]
         lists["patches"] += [parent / name for name in scenario.patches]
         for kind in ("Placement", SCHEDULER):
-            if (name := getattr(scenario, FIELDS[kind])) and not inputs.named(kind):
+            if (name := getattr(scenario, FIELDS[kind])) and not inputs.explicitly_named(kind):
                 single[FIELDS[kind]] = parent / name
     single |= {FIELDS[SCHEDULER]: Path(scheduler)} if scheduler else {}
     return {
@@ -179,11 +181,11 @@ def _named_files(
     }
 
 
-def _layers(inputs: Inputs) -> list[Layer]:
-    return layers_of(document) if (document := inputs.chosen("Scenario")) else []
+def _layers(inputs: InputDocuments) -> list[ScenarioLayer]:
+    return load_layers(document) if (document := inputs.choose("Scenario")) else []
 
 
-def _is_base(layers: Sequence[Layer]) -> bool:
+def _is_base(layers: Sequence[ScenarioLayer]) -> bool:
     """Return True if the new Scenario must extend *layers*, because no list of files describes their cluster."""
     return has_manifests(layers) and any(layer.scenario.base or layer.scenario.patches for layer in layers)
 

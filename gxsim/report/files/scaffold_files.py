@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from gxsim.analysis.explain.graph import GraphAnswer
-from gxsim.analysis.run.scaffold import Subjects
+from gxsim.analysis.run.scaffold import ScaffoldTargets
 from gxsim.loader.scenario.kinds import API_VERSION
 from gxsim.model.k8s.names import split_key
 from gxsim.model.k8s.volume_drivers import ZONE
@@ -27,7 +27,7 @@ def schema_name(kind: str) -> str:
     return f"{kind.lower()}.schema.json"
 
 
-def model_lines(subjects: Subjects, needs: GraphAnswer) -> Iterator[str]:
+def model_lines(subjects: ScaffoldTargets, needs: GraphAnswer) -> Iterator[str]:
     """Yield a Model with the inferred dependencies and commented examples. It changes no result."""
     yield _schema_line("Model")
     yield "## Facts that the manifests lack. This file changes no result until you edit it."
@@ -59,7 +59,7 @@ def model_lines(subjects: Subjects, needs: GraphAnswer) -> Iterator[str]:
 
 
 def scenario_lines(
-    subjects: Subjects, files: Mapping[str, str | Sequence[str]], command: Sequence[str]
+    subjects: ScaffoldTargets, files: Mapping[str, str | Sequence[str]], command: Sequence[str]
 ) -> Iterator[str]:
     """Yield a Scenario in which one node fails. *files* are its path fields, and *command* runs it."""
     node = subjects.node

@@ -4,7 +4,7 @@ import math
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from gxsim.analysis.sweep.axes import Dimension, value_text
+from gxsim.analysis.sweep.axes import ResolvedAxis, format_axis_value
 from gxsim.analysis.sweep.results import Row, Sweep
 from gxsim.model.spec.study import GRID
 from gxsim.report.charts.shapes import Picture, Tick
@@ -47,7 +47,7 @@ def sweep_pictures(answer: Sweep, paper: Paper) -> dict[str, Picture]:
     return {title: drawn.picture() for title, drawn in sheets.items()}
 
 
-def _value(answer: Sweep, point: Row, axis: Dimension) -> Any:
+def _value(answer: Sweep, point: Row, axis: ResolvedAxis) -> Any:
     return next(value for dimension, value in answer.plan.values(point["point"]) if dimension is axis)
 
 
@@ -82,13 +82,14 @@ def _shade_limits(means: Sequence[float], best: float) -> dict[str, float]:
     return ends | {shades[-1]: near[-1], SHADES[-1]: finite[-1]}
 
 
-def _draw_map(sheet: Sheet, answer: Sweep, *both: Dimension) -> None:
-    across, down = sorted(both, key=lambda axis: sum(len(value_text(value)) + 4 for value in axis.values))
+def _draw_map(sheet: Sheet, answer: Sweep, *both: ResolvedAxis) -> None:
+    across, down = sorted(both, key=lambda axis: sum(len(format_axis_value(value)) + 4 for value in axis.values))
     ranking = answer.ranking
     cells = {
-        tuple(value_text(_value(answer, point, axis)) for axis in (across, down)): point for point in ranking[::-1]
+        tuple(format_axis_value(_value(answer, point, axis)) for axis in (across, down)): point
+        for point in ranking[::-1]
     }
-    columns, rows = ([*map(value_text, axis.values)] for axis in (across, down))
+    columns, rows = ([*map(format_axis_value, axis.values)] for axis in (across, down))
     best, unit = ranking[0]["mean"], ranking[0]["unit"]
     ends = _shade_limits([point["mean"] for point in cells.values() if not point["like_best"]], best)
     if len(answer.plan.dimensions) > 2:
@@ -134,13 +135,13 @@ def _labelled_rows(sheet: Sheet, labels: Sequence[str], values: Sequence[str]) -
     return Box(free.left + middle + 16, free.top, free.width - middle - 46, len(labels) * ROW)
 
 
-def _label(answer: Sweep, point: Row, axes: Sequence[Dimension]) -> str:
+def _label(answer: Sweep, point: Row, axes: Sequence[ResolvedAxis]) -> str:
     """Label *point* with its number and values. The axis names would not fit."""
-    values = " · ".join(value_text(_value(answer, point, axis)) for axis in axes if point["point"])
+    values = " · ".join(format_axis_value(_value(answer, point, axis)) for axis in axes if point["point"])
     return f"{_star(point)} {point['point']}: {values or 'baseline'}".strip()
 
 
-def _draw_ranking(sheet: Sheet, answer: Sweep, points: Sequence[Row], axes: Sequence[Dimension]) -> None:
+def _draw_ranking(sheet: Sheet, answer: Sweep, points: Sequence[Row], axes: Sequence[ResolvedAxis]) -> None:
     baseline, unit = answer.of_measure()[0], points[0]["unit"]
     sheet.legend([*KEYS, Key("worse", OTHER), Key("baseline", BASELINE)])
     sheet.write(f"Point: {' · '.join(axis.name for axis in axes)}")
@@ -173,7 +174,7 @@ def _draw_effects(sheet: Sheet, influences: Sequence[Row]) -> None:
         sheet.fill(Box(box.left, box.top + i * ROW + 4, width, ROW - 8), "answering", dotted=math.isinf(effect))
 
 
-def _draw_panels(sheet: Sheet, answer: Sweep, points: Sequence[Row], axes: Sequence[Dimension]) -> None:
+def _draw_panels(sheet: Sheet, answer: Sweep, points: Sequence[Row], axes: Sequence[ResolvedAxis]) -> None:
     sheet.legend([*KEYS, Key("other points", OTHER)])
     means, unit = [point["mean"] for point in points], points[0]["unit"]
     levels = {format_amount(level, unit): level for level in (min(means), (min(means) + max(means)) / 2, max(means))}
@@ -198,20 +199,20 @@ def _draw_panels(sheet: Sheet, answer: Sweep, points: Sequence[Row], axes: Seque
             sheet.sign(dot, "★" if colour == BEST else "", colour)
 
 
-def _along(axis: Dimension, box: Box) -> tuple[Callable[[Any], float], list[Tick]]:
+def _along(axis: ResolvedAxis, box: Box) -> tuple[Callable[[Any], float], list[Tick]]:
     """Return a function from values of *axis* to positions in *box*, and the ticks that fit."""
-    places = {value_text(value): place for place, value in enumerate(axis.values)}
+    places = {format_axis_value(value): place for place, value in enumerate(axis.values)}
 
     def number(value: Any) -> float:
         if axis.notation is None:
-            return places[value_text(value)]
+            return places[format_axis_value(value)]
         return math.log(axis.notation.read(value)) if axis.is_log else axis.notation.read(value)
 
-    values = sorted([*axis.values, *([axis.at(0.5)] if axis.is_range else [])], key=number)
+    values = sorted([*axis.values, *([axis.value_at(0.5)] if axis.is_range else [])], key=number)
     spacing = max(60.0, box.width / len(values)) if axis.notation is None else 60.0
     x = _scale(number(values[0]), number(values[-1]), box.left + spacing / 2, box.right - spacing / 2)
     ticks = list[Tick]()
     for value in values:
         if not ticks or x(number(value)) - ticks[-1].x >= spacing - 1:
-            ticks.append(Tick(x(number(value)), cut(value_text(value), spacing - 4, SMALL)))
+            ticks.append(Tick(x(number(value)), cut(format_axis_value(value), spacing - 4, SMALL)))
     return lambda value: x(number(value)), ticks

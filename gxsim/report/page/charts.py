@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.scenario.result import Result
 from gxsim.report.charts.shapes import Area, Line, Picture, Point, Reading, Text, Tick, rectangle
-from gxsim.report.charts.time_axis import Span, marks, ticks
+from gxsim.report.charts.time_axis import Span, ticks, visible_marks
 from gxsim.report.page.pods_over_time import ANSWERING, ARRIVED, DEAD, DOWN, STARTING, WAITING, NodePods, Replica
 from gxsim.report.text.formatting import counted
 from gxsim.simulation.results.quorum import QuorumSeries
@@ -253,7 +253,7 @@ def over_time(
 ) -> Picture:
     """Assemble a time chart from row *labels* and shapes, and mark the faults."""
     bottom, top = -0.06, max(len(labels), 1) + 0.12
-    moments = marks(result, span)
+    moments = visible_marks(result, span)
     rows = list(zip(bases(labels), labels, strict=True))
     beyond = [(span.cut_s, "not drawn")] if span.cut_s < span.to_s else []
     return Picture(

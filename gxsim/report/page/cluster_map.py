@@ -8,12 +8,12 @@ from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Any
 
-from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, ZONES, AnyOutage, Damage, Method, worst_first
+from gxsim.analysis.outage.damage import ONE_NODE, REGIONS, ZONES, AnyOutage, Damage, EvaluationMethod, sort_worst_first
 from gxsim.analysis.survive.survive import Survival
 from gxsim.loader.scenario.targets import LABELS
-from gxsim.report.charts.short_labels import short_labels
+from gxsim.report.charts.short_labels import shorten_labels
 from gxsim.report.common import document
-from gxsim.report.common.footer import footer_document
+from gxsim.report.common.input_summary import input_summary_document
 from gxsim.report.failures.lose import Impact
 from gxsim.report.failures.survive import MAX_EXPLAINED, explain_outages
 from gxsim.report.files.answer_page import page_context
@@ -23,8 +23,8 @@ from gxsim.report.text.formatting import approximate_duration, counted, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.templating import render_page
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, NODE, SERVICE, Vertex
-from gxsim.simulation.reasons.causes import Cause, text_of_cause
-from gxsim.simulation.results.health import LEADS_TO
+from gxsim.simulation.reasons.causes import Cause, format_cause
+from gxsim.simulation.results.health import CHAIN_SEPARATOR
 
 MAX_LARGE_TILES = 18  # more nodes do not fit the first screen, and get small tiles
 LARGE_LABEL_LENGTH, SMALL_LABEL_LENGTH = 40, 10
@@ -104,14 +104,14 @@ def cluster_map_files(survival: Survival) -> dict[str, str]:
     )
     content = answer.document() | {"answer": [answer.headline, *answer.facts]}
     if answer.beginning is not None:
-        notes = document.plain(footer_document(answer.beginning, about=answer.about))
+        notes = document.to_json_types(input_summary_document(answer.beginning, about=answer.about))
         content |= {key: value for key, value in notes.items() if key not in content}
-    return {PAGE: page, DOCUMENT: document.lines(content) + "\n"} | table_files(survival.tables)
+    return {PAGE: page, DOCUMENT: document.format_json(content) + "\n"} | table_files(survival.tables)
 
 
 def map_zones(survival: Survival) -> list[Zone]:
     """Group the nodes by zone. Their ids follow the damage, so ``node-0`` is the worst."""
-    singles = {damage.nodes[0]: damage for damage in worst_first(survival.damages) if damage.kind == ONE_NODE}
+    singles = {damage.nodes[0]: damage for damage in sort_worst_first(survival.damages) if damage.kind == ONE_NODE}
     ranked = list(dict.fromkeys((*singles, *survival.nodes)))
     kind, zone_of = _find_zones(survival)
     members = defaultdict[str, list[MapItem]](list)
@@ -150,7 +150,7 @@ def _find_zones(survival: Survival) -> tuple[str, dict[str, str]]:
 
 def _node_labels(names: Sequence[str]) -> list[str]:
     if len(names) <= MAX_LARGE_TILES:
-        return short_labels(names, LARGE_LABEL_LENGTH)
+        return shorten_labels(names, LARGE_LABEL_LENGTH)
     hosts = [name.partition(".")[0] for name in names]
     hosts = hosts if len(set(hosts)) == len(names) else list(names)
     if max(map(len, hosts)) <= SMALL_LABEL_LENGTH:
@@ -186,10 +186,10 @@ def damage_level(damage: Damage) -> Level:
     if any(outage.is_permanent for outage in damage.outages):
         return Level.PERMANENT
     if damage.outages:
-        return Level.TEMPORARY if damage.method == Method.SIMULATED else Level.OUTAGE
+        return Level.TEMPORARY if damage.method == EvaluationMethod.SIMULATED else Level.OUTAGE
     if damage.pods_short:
         return Level.DEGRADED
-    return Level.UNKNOWN if damage.may_fail or damage.method == Method.INCONCLUSIVE else Level.SAFE
+    return Level.UNKNOWN if damage.may_fail or damage.method == EvaluationMethod.INCONCLUSIVE else Level.SAFE
 
 
 def _summarise(damage: Damage) -> str:
@@ -205,26 +205,26 @@ def _summarise(damage: Damage) -> str:
         return f"{counted(damage.pods_short, 'pod')} missing"
     if damage.may_fail:
         return f"{counted(len(damage.may_fail), 'Service')} at risk"
-    return "unknown" if damage.method == Method.INCONCLUSIVE else "no outage"
+    return "unknown" if damage.method == EvaluationMethod.INCONCLUSIVE else "no outage"
 
 
 def _facts(damage: Damage) -> Iterator[str]:
     if services := damage.services:
         yield f"{counted(len(services), 'Service')} {plural(len(services), 'goes', 'go')} down."
     elif not damage.outages:
-        yield "No outage was found." if damage.method == Method.INCONCLUSIVE else "Nothing goes down."
+        yield "No outage was found." if damage.method == EvaluationMethod.INCONCLUSIVE else "Nothing goes down."
     if permanent := sum(outage.is_permanent for outage in services):
         yield f"{permanent} {plural(permanent, 'stays', 'stay')} down until repair."
     if workloads := len(damage.workloads):
         yield f"{counted(workloads, 'workload')} without a Service {plural(workloads, 'goes', 'go')} down."
     if damage.pods_short:
         causes = [
-            f"{POD_CAUSES.get(cause, text_of_cause(cause))} ({count})"
+            f"{POD_CAUSES.get(cause, format_cause(cause))} ({count})"
             for cause, count in damage.metrics["causes"].counts
         ]
         reasons = f": {', '.join(causes)}" if causes else ""
         yield f"{counted(damage.pods_short, 'pod')} {plural(damage.pods_short, 'is', 'are')} not replaced{reasons}."
-    if damage.method != Method.SIMULATED:
+    if damage.method != EvaluationMethod.SIMULATED:
         yield "This failure was checked on the dependency graph, but not simulated."
 
 
@@ -263,8 +263,8 @@ def _cause(damage: Damage, vertex: Vertex, cause: Mapping[str, Any] | None) -> s
         return "too few control-plane nodes are left"
     if cause is None:
         return "its pods, or those of a dependency, run here"
-    failed_nodes = {Vertex(NODE, "", node).written for node in damage.nodes}
-    is_direct = cause["by_itself"] and len(cause["chain"].split(LEADS_TO)) == 2
+    failed_nodes = {Vertex(NODE, "", node).qualified_name for node in damage.nodes}
+    is_direct = cause["by_itself"] and len(cause["chain"].split(CHAIN_SEPARATOR)) == 2
     if is_direct and cause["first_cause"] in failed_nodes:
         return "no ready pod elsewhere"
     return str(cause["why"])

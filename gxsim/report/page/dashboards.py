@@ -11,14 +11,14 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.scenario.result import Result
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.file_names import note_in_documents
+from gxsim.loader.files.file_names import portable_note
 from gxsim.model.base.notes import LEFT_OUT, Note
 from gxsim.report.charts.time_axis import CLOSE_S, STEPS_S, all_marks
 from gxsim.report.page.plots import Panel, svg
 from gxsim.report.text.formatting import duration, listed
 
 if TYPE_CHECKING:
-    from gxsim.analysis.scenario.dashboards import Graph
+    from gxsim.analysis.scenario.dashboards import PanelData
     from gxsim.monitoring.diagnosis.panels import Dashboard
 
 MAX_COARSE, MAX_FINE, FINE_S = 120, 240, 15  # evaluation times over the whole run, and after its faults
@@ -70,19 +70,19 @@ def _text(note: Note, result: Result) -> str:
     """Format *note* without the folder names of this machine."""
     names = result.case.file_names
     files = tuple(file for file in names if file in note.subject or file in note.reason)
-    renamed = note_in_documents(replace(note, files=files), names)
+    renamed = portable_note(replace(note, files=files), names)
     return f"{renamed.subject}: {renamed.reason}"
 
 
 def _section(result: Result) -> Section:
-    from gxsim.analysis.scenario.dashboards import dashboards
+    from gxsim.analysis.scenario.dashboards import evaluate_dashboards
     from gxsim.report.page.panel_pictures import Sampling, panel_picture  # start-up time: only a page needs series
 
     times_s, how_often = _times_s(result)
-    evaluated = dashboards(result, times_s)
-    sampling = Sampling(evaluated.times_s, evaluated.away_s)
+    evaluated = evaluate_dashboards(result, times_s)
+    sampling = Sampling(evaluated.times_s, evaluated.downtimes_s)
 
-    def drawn(graph: Graph) -> DrawnPanel:
+    def drawn(graph: PanelData) -> DrawnPanel:
         title, picture = graph.panel.title, panel_picture(result, graph, sampling)
         panel = Panel(title, ROW_HEIGHT * len(graph.lines), lambda: picture, is_whole_run=True)
         label = f"{title}: {'; '.join(reading.label for reading in picture.readings)}"
@@ -102,7 +102,7 @@ def _section(result: Result) -> Section:
     if evaluated.focus:
         nodes = f"{len(evaluated.focus.nodes)} of {len(result.timeline.state.nodes):,} nodes"
         notes.append(f"Panels marked 'some' cover {nodes}: failed ones, and those with the most pod changes.")
-    if evaluated.away_s:
+    if evaluated.downtimes_s:
         notes.append("Grey means that Prometheus is down.")
     return Section(
         " ".join([*notes, EXPORT_HINT]),
@@ -127,7 +127,7 @@ def _times_s(result: Result) -> tuple[NDArray[np.float64], str]:
     return np.append(times_s, horizon_s), f"every {duration(step_s)}{closer}"
 
 
-def _missing(dashboard: Dashboard, graphs: Sequence[Graph]) -> Iterator[str]:
+def _missing(dashboard: Dashboard, graphs: Sequence[PanelData]) -> Iterator[str]:
     """Yield a sentence per reason why panels are not shown."""
     titles = dict[tuple[str, str], list[str]]()
     for graph in graphs:

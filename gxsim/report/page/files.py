@@ -16,7 +16,7 @@ from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.model.base.table import Table
 from gxsim.report.common import document
-from gxsim.report.common.patch_files import PATCHES, earlier_patches, patch_files
+from gxsim.report.common.patch_files import PATCHES, find_generated_patches, patch_files
 from gxsim.util.atomic_write import check_not_input, write_files
 
 if TYPE_CHECKING:
@@ -62,16 +62,16 @@ def write(result: Result | LossAnswer, folder: str | Path, *, page: bool = True)
 
 def write_loss(loss: LossAnswer, folder: str | Path, *, page: bool = True, command: tuple[str, ...] = ()) -> list[Path]:
     """Write *loss* like the run of the same failure. With the words of *command*, each fix shows how to simulate it."""
-    from gxsim.analysis.lose.lose import loss_run
+    from gxsim.analysis.lose.lose import rerun_as_scenario
 
-    return _write_run(replace(loss_run(loss), command=command), folder, page=page, loss=loss)
+    return _write_run(replace(rerun_as_scenario(loss), command=command), folder, page=page, loss=loss)
 
 
 def _write_run(result: Result, folder: str | Path, *, page: bool, loss: LossAnswer | None = None) -> list[Path]:
     from gxsim.report.commands.run import run_answer  # start-up time: other commands only need the helpers below
 
     content = run_answer(result, with_fixes=False).document()
-    texts = {DOCUMENT: document.lines(content) + "\n", **table_files(result.tables)}
+    texts = {DOCUMENT: document.format_json(content) + "\n", **table_files(result.tables)}
     if page:
         from gxsim.report.page.html import render
 
@@ -93,7 +93,7 @@ def write_texts(texts: Mapping[str, str], folder: Path, case: Case, *, replaces_
     try:
         for parent in sorted({folder, *(path.parent for path in contents)}, reverse=True):
             parent.mkdir(parents=True, exist_ok=True)
-        stale = earlier_patches(folder) | (_earlier_files(folder) if replaces_run else set())
+        stale = find_generated_patches(folder) | (_earlier_files(folder) if replaces_run else set())
         write_files(contents, stale - contents.keys())
     except OSError as error:
         raise ScenarioError(str(folder), f"cannot be written: {error.strerror}") from None
@@ -108,7 +108,7 @@ def check_input_is_kept(case: Case, folder: Path, written: Iterable[Path] = ()) 
     changed = _earlier_files(folder)
     changed = {*changed, *written} - {folder / DOCUMENT} if changed else {folder / DOCUMENT, *written}
     inputs = (file for file, name in case.file_names.items() if name in case.digests)
-    check_not_input(sorted(changed | earlier_patches(folder)), inputs, "choose another output folder")
+    check_not_input(sorted(changed | find_generated_patches(folder)), inputs, "choose another output folder")
 
 
 def _earlier_files(folder: Path) -> set[Path]:

@@ -10,8 +10,8 @@ from gxsim.report.charts.time_axis import STEPS_S, all_marks, spans
 from gxsim.report.commands.lose import lose_answer
 from gxsim.report.commands.run import describe_faults, impact_answer
 from gxsim.report.common.advice import in_documents
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.recorded import recorded_lines
-from gxsim.report.common.view import Answer
 from gxsim.report.files.answer_page import page_context
 from gxsim.report.page.dashboards import dashboard_section
 from gxsim.report.page.details import page_details
@@ -21,7 +21,7 @@ from gxsim.report.page.tiles import tiles
 from gxsim.report.run.expectations import describe_expectations
 from gxsim.report.run.impact import Impact
 from gxsim.report.text.formatting import duration
-from gxsim.report.text.grid import Grid, telling
+from gxsim.report.text.grid import Grid, drop_constant_columns
 from gxsim.report.text.templating import render_page
 
 MAX_BYTES = 1_000_000  # so that the page can be sent by mail
@@ -57,7 +57,7 @@ def render(result: Result, loss: LossAnswer | None = None) -> str:
     context = page_context(answer if loss is None else _as_loss(answer, loss, command))
     is_until_repair = loss is not None and loss.duration_s is None
     details = [grid for grid in context.pop("details") if grid.name != "recorded"]
-    details += map(telling, page_details(result))
+    details += map(drop_constant_columns, page_details(result))
     context |= {
         "name": scenario.name,
         "question": scenario.question or scenario.name,

@@ -7,21 +7,21 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
-from gxsim.analysis.scenario.collected import Collected, collected
 from gxsim.analysis.scenario.result import Result
+from gxsim.analysis.scenario.scraped_series import ScrapedSeries, collect_series
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.model.base.notes import NOT_MODELLED, Note
 from gxsim.model.prometheus.labels import NAME
 from gxsim.monitoring.promql.series import QueryError, Series
-from gxsim.monitoring.promql.store import Store
-from gxsim.monitoring.promql.syntax import Selector, parse
+from gxsim.monitoring.promql.store import SeriesStore
+from gxsim.monitoring.promql.syntax import VectorSelector, parse
 from gxsim.monitoring.rules.manager import evaluate_run
-from gxsim.monitoring.scrape.openmetrics import exposition, samples_from
+from gxsim.monitoring.scrape.openmetrics import encode_openmetrics, samples_from
 from gxsim.util.atomic_write import check_folder, check_not_input, write_file
 from gxsim.util.units import human_bytes
 
-MOST_SAMPLES = 50_000_000  # about 11 GB; promtool reads the whole file once for each block
+MAX_SAMPLES = 50_000_000  # about 11 GB; promtool reads the whole file once for each block
 SERVER = "prometheus --config.file=/dev/null --storage.tsdb.path=blocks --storage.tsdb.retention.time=10y"
 EXAMPLE = """'{__name__=~"up|kube_node_.*|kube_deployment_.*"}'"""
 
@@ -71,20 +71,20 @@ def write_openmetrics(result: Result, path: str | Path, *, match: str | Sequence
     """
     path, match = Path(path), ([match] if isinstance(match, str) else match)
     check_export(result.case, path, match)
-    scraped = collected(result)
+    scraped = collect_series(result)
     notes = (*scraped.notes, *_evaluate_rules(scraped))
     start_ms, end_ms = scraped.run.unix_ms(0.0), scraped.run.unix_ms(result.timeline.horizon_s)
     kept, samples = [], 0
     for series in _selected(scraped.store(), match, start_ms):
         kept.append(series)
         samples += int(series.count.sum())
-        if samples > MOST_SAMPLES:
+        if samples > MAX_SAMPLES:
             remedy = f"give the scenario a shorter horizon, or select series: --match {EXAMPLE}"
-            raise ScenarioError(str(path), f"would have more than {MOST_SAMPLES:,} samples; {remedy}")
+            raise ScenarioError(str(path), f"would have more than {MAX_SAMPLES:,} samples; {remedy}")
     if not kept:
         why = f"no series matches {' or '.join(match)}" if match else "Prometheus scrapes nothing in this run"
         raise ScenarioError(str(path), f"would be empty: {why}")
-    write_file(path, exposition(kept, lambda metric: "; ".join(scraped.assumptions(metric))))
+    write_file(path, encode_openmetrics(kept, lambda metric: "; ".join(scraped.assumptions(metric))))
     start, end = (datetime.fromtimestamp(time_ms / 1000, UTC) for time_ms in (start_ms, end_ms))
     step_ms = max(int(series.step_ms[series.count > 1].max(initial=0)) for series in kept)
     interval_s = step_ms / 1000 or scraped.prometheus.lookback_s
@@ -117,7 +117,7 @@ def export_lines(export: Export) -> Iterator[str]:
     yield f"In Grafana choose the time zone UTC and {export.start:%Y-%m-%d %H:%M:%S} to {export.end:%Y-%m-%d %H:%M:%S}."
 
 
-def _evaluate_rules(scraped: Collected) -> list[Note]:
+def _evaluate_rules(scraped: ScrapedSeries) -> list[Note]:
     """Add ALERTS and the recorded series to the stores, and return a note on each unsupported rule."""
     unsupported = {
         rule.name: reason
@@ -127,7 +127,7 @@ def _evaluate_rules(scraped: Collected) -> list[Note]:
     return [Note(category=NOT_MODELLED, subject=f"rule {name}", reason=why) for name, why in unsupported.items()]
 
 
-def _selected(store: Store, match: Sequence[str], from_ms: int) -> Iterator[Series]:
+def _selected(store: SeriesStore, match: Sequence[str], from_ms: int) -> Iterator[Series]:
     """Yield the series that *match* and have samples from *from_ms* on, sorted by name and labels."""
     selectors = [_selector(text).matchers for text in match] or [()]
     for name in store.names:
@@ -135,7 +135,7 @@ def _selected(store: Store, match: Sequence[str], from_ms: int) -> Iterator[Seri
             all(matcher.matches(name) for matcher in matchers if matcher.name == NAME) for matchers in selectors
         ):
             continue
-        for series in sorted(store.named(name), key=lambda series: series.labels):
+        for series in sorted(store.series_named(name), key=lambda series: series.labels):
             labels = dict(series.labels)
             if any(all(rule.matches(labels.get(rule.name, "")) for rule in matchers) for matchers in selectors):
                 within = samples_from(series, from_ms)
@@ -143,12 +143,12 @@ def _selected(store: Store, match: Sequence[str], from_ms: int) -> Iterator[Seri
                     yield within
 
 
-def _selector(text: str) -> Selector:
+def _selector(text: str) -> VectorSelector:
     expected = f"expected a selector of series, such as {EXAMPLE}"
     try:
         selector = parse(text)
     except QueryError as error:
         raise ScenarioError(f"--match {text}", f"{error}; {expected}") from None
-    if not isinstance(selector, Selector) or selector.offset_ms or selector.at is not None:
+    if not isinstance(selector, VectorSelector) or selector.offset_ms or selector.at is not None:
         raise ScenarioError(f"--match {text}", expected)
     return selector

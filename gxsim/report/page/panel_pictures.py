@@ -6,9 +6,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.scenario.dashboards import Graph, Line
+from gxsim.analysis.scenario.dashboards import ChartLine, PanelData
 from gxsim.analysis.scenario.result import Result
-from gxsim.monitoring.diagnosis.panels import Panel, Unit
+from gxsim.monitoring.diagnosis.panels import DashboardPanel, Unit
 from gxsim.monitoring.promql.series import Floats
 from gxsim.report.charts.shapes import Area, Picture, Point, rectangle
 from gxsim.report.charts.time_axis import Span
@@ -46,7 +46,7 @@ class Sampling(NamedTuple):
     away_s: Sequence[tuple[float, float]]
 
 
-def panel_picture(result: Result, graph: Graph, sampling: Sampling) -> Picture:
+def panel_picture(result: Result, graph: PanelData, sampling: Sampling) -> Picture:
     """Draw the series of *graph* over the whole run. A row is empty where its series has no value."""
     panel, lines, horizon_s = graph.panel, graph.lines, result.timeline.horizon_s
     unsummed = np.array([line.values for line in lines if not _is_sum(panel, line)])
@@ -66,12 +66,12 @@ def panel_picture(result: Result, graph: Graph, sampling: Sampling) -> Picture:
     )
 
 
-def _is_sum(panel: Panel, line: Line) -> bool:
+def _is_sum(panel: DashboardPanel, line: ChartLine) -> bool:
     """Return True if *line* is a sum, which needs its own scale so as not to dwarf the others."""
     return line.is_rest and panel.rest == "sum"
 
 
-def _heights(panel: Panel, values: Floats, scale: Floats) -> Floats:
+def _heights(panel: DashboardPanel, values: Floats, scale: Floats) -> Floats:
     """Normalise *values* to the maximum of *scale*. Block heights start at the minimum instead of 0.
 
     A share is scaled to 100%, unless it measures failures, where even 1% must be visible.
@@ -89,7 +89,7 @@ def _outlines(sampling: Sampling, base: int, heights: Floats) -> list[list[Point
     return [step_outline(sampling.times_s[part], floor[part], base + BAND * heights[part]) for part in stretches]
 
 
-def _label(panel: Panel, line: Line) -> str:
+def _label(panel: DashboardPanel, line: ChartLine) -> str:
     """Return a label such as ``shop/cart and 2 more: 0 to 3``."""
     to_text, more = FORMATS[panel.unit], len(line.names) - 1
     lowest, highest = to_text(float(np.nanmin(line.values))), to_text(float(np.nanmax(line.values)))
@@ -100,7 +100,7 @@ def _label(panel: Panel, line: Line) -> str:
     return f"{name}: {between.join(dict.fromkeys((lowest, highest)))}{gaps}"
 
 
-def _readings(panel: Panel, line: Line, sampling: Sampling) -> list[tuple[float, str]]:
+def _readings(panel: DashboardPanel, line: ChartLine, sampling: Sampling) -> list[tuple[float, str]]:
     """Return the tooltip of *line* from each of its changes on."""
     to_text, filled = FORMATS[panel.unit], np.nan_to_num(line.values, nan=np.finfo(float).max)
     changes = np.append(0, np.flatnonzero(filled[1:] != filled[:-1]) + 1)

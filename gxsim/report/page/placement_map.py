@@ -6,7 +6,7 @@ import numpy as np
 
 from gxsim.analysis.scenario.result import Result
 from gxsim.kube.state import PENDING
-from gxsim.report.charts.short_labels import short_labels
+from gxsim.report.charts.short_labels import shorten_labels
 from gxsim.report.page.charts import CONDITION_WORDS, CONDITIONS, describe_pods
 from gxsim.report.page.pods_over_time import busiest, pod_points
 from gxsim.report.text.formatting import time_of_day
@@ -67,7 +67,7 @@ def placement(result: Result, scale: float = 1.0) -> dict[str, Any]:
     numbers = {pod: i for i, pod in enumerate(dict.fromkeys(change[1] for change in changes))}
     data = {
         "nodes": names,
-        "labels": short_labels(names, max(MIN_LABEL_LENGTH, MAX_LABELS_LENGTH // len(names))),
+        "labels": shorten_labels(names, max(MIN_LABEL_LENGTH, MAX_LABELS_LENGTH // len(names))),
         "pods": [state.pod_key(pod) for pod in numbers],
         "conditions": [(CONDITION_WORDS[kind], *CONDITIONS[kind]) for kind in sorted(CONDITIONS)],
         "changes": [(time_s, numbers[pod], *now) for time_s, pod, *now in changes],

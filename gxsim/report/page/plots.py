@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from gxsim.analysis.scenario.result import Result
 from gxsim.report.charts.palette import LIGHT
-from gxsim.report.charts.picture_file import drawing
+from gxsim.report.charts.picture_file import matplotlib_style
 from gxsim.report.charts.shapes import FONT_SIZE, HATCH_WIDTH, Picture
-from gxsim.report.charts.sheet import MOST_TITLE_LINES, wrapped
-from gxsim.report.charts.short_labels import with_fitting_texts
+from gxsim.report.charts.sheet import MAX_TITLE_LINES, wrap_text
+from gxsim.report.charts.short_labels import shorten_texts
 from gxsim.report.charts.svg_picture import Frame, svg_element
-from gxsim.report.charts.time_axis import Span, first_loss_s, spans
+from gxsim.report.charts.time_axis import Span, first_failure_s, spans
 from gxsim.report.page.charts import (
     CONDITION_WORDS,
     CONDITIONS,
@@ -31,7 +31,7 @@ from gxsim.report.run.node_grids import MAX_NODES, rank_nodes
 from gxsim.report.text.formatting import time_of_day
 from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.results.health import dependent_counts
-from gxsim.simulation.results.nodes import coverage_at_start
+from gxsim.simulation.results.nodes import initial_usage_coverage
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -93,7 +93,7 @@ class Extent(NamedTuple):
         return max(MIN_ROWS, int(rows * self.rows))
 
     def cut_s(self, result: Result) -> float:
-        first_s = first_loss_s(result) or 0.0
+        first_s = first_failure_s(result) or 0.0
         return first_s + self.time * (result.timeline.horizon_s - first_s) if self.time < 1 else math.inf
 
 
@@ -149,10 +149,10 @@ def figure(result: Result, title: str = "") -> ShownFigure:
 
     rows = [chart for chart in charts(result) if chart.overview]
     heights = [TITLE + ABOVE + max(panel.height for panel in chart.panels) + BELOW for chart in rows]
-    width, lines = 2 * (WIDTH + SIDE), wrapped(title, 2 * WIDTH, HEADING, MOST_TITLE_LINES)
+    width, lines = 2 * (WIDTH + SIDE), wrap_text(title, 2 * WIDTH, HEADING, MAX_TITLE_LINES)
     above = HEADING_LINE * len(lines) + 2 * SIDE if lines else 0
     height = above + (sum(heights) or TITLE)
-    with drawing({**STYLE, "figure.facecolor": "white"}):
+    with matplotlib_style({**STYLE, "figure.facecolor": "white"}):
         drawn = ShownFigure(figsize=(width / 72, height / 72), dpi=72)
         for index, line in enumerate(lines):
             y = 1 - (SIDE + HEADING_LINE * (index + 0.5)) / height
@@ -184,7 +184,7 @@ def _draw_row(drawn: Figure, chart: Chart, top: int, size: tuple[int, int]) -> N
         left, bottom = index * across + panel.margin, top - TITLE - ABOVE - panel.height
         drawn.text(left / width, (top - TITLE + 8) / height, panel.title, color=LIGHT["faint"], va="center")
         inside = (left / width, bottom / height, (across - panel.margin - 2 * SIDE) / width, panel.height / height)
-        draw_picture(with_fitting_texts(panel.draw(), inside[2] * width), drawn.add_axes(inside))
+        draw_picture(shorten_texts(panel.draw(), inside[2] * width), drawn.add_axes(inside))
 
 
 def svg(panel: Panel, name: str, label: str = "") -> str:
@@ -238,7 +238,7 @@ def _services(result: Result, extent: Extent, max_rows: int = MAX_SERVICES) -> C
     touched.sort(
         key=lambda row: (
             not row["none_s"],
-            -dependants[service_vertex(row["service"]).written],
+            -dependants[service_vertex(row["service"]).qualified_name],
             -row["none_s"],
             -row["degraded_s"],
             row["service"],
@@ -290,7 +290,7 @@ def _ledger(result: Result, extent: Extent) -> Chart:
 def _load(result: Result, extent: Extent) -> Chart:
     nodes = result.tables["nodes"]
     legend = [("requests", "arrived", False)]
-    if not coverage_at_start(nodes).is_unknown:
+    if not initial_usage_coverage(nodes).is_unknown:
         legend.append(("usage", "answering", False))
     if any(nodes.columns["limits_cpu_milli"]) or any(nodes.columns["limits_memory_bytes"]):
         legend.append(("limits", "bad", False))

@@ -6,12 +6,12 @@ import numpy as np
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.scenario.result import Result
-from gxsim.kube.kubelet.empty_dirs import data_directories, empty_dirs, host_paths
-from gxsim.kube.state import workload_of
+from gxsim.kube.kubelet.node_local_data import data_directories, empty_dirs, host_paths
+from gxsim.kube.state import pod_workload_key
 from gxsim.kube.state.lost_disks import DIRECTORY_LOST
 from gxsim.report.common.unknown import why_data_is_unknown
 from gxsim.report.run.effect import NAMES, Effect, Topic
-from gxsim.simulation.results.pods import key_of_pod
+from gxsim.simulation.results.pods import pod_key_in_row
 
 
 def data_effects(result: Result) -> Iterator[Effect]:
@@ -26,7 +26,7 @@ def data_effects(result: Result) -> Iterator[Effect]:
     for name in sorted({event.name for event in result.timeline.events if event.reason == DIRECTORY_LOST}):
         yield Effect(Verdict.DATA_LOSS, Topic.DATA, name, "data lost", "hostPath or emptyDir on a lost disk", clause)
 
-    outcomes = {key_of_pod(fate): fate["outcome"] for fate in result.tables["pods"].rows()}
+    outcomes = {pod_key_in_row(fate): fate["outcome"] for fate in result.tables["pods"].rows()}
     on_failed_nodes = _pods_on_failed_nodes(result)
     for pod in range(len(state.pod_names)) if outcomes else ():
         outcome, is_deleted = outcomes.get(state.pod_key(pod)), not np.isnan(state.pod_deleted_s[pod])
@@ -39,7 +39,7 @@ def data_effects(result: Result) -> Iterator[Effect]:
             causes.append("its hostPath stays on the old node")
         for cause in causes:
             clause = f"pods of {NAMES} restart without their data"
-            yield Effect(Verdict.WARNING, Topic.DATA, workload_of(state, pod), "starts empty", cause, clause)
+            yield Effect(Verdict.WARNING, Topic.DATA, pod_workload_key(state, pod), "starts empty", cause, clause)
 
 
 def _deleted_claims(result: Result) -> list[str]:
@@ -48,7 +48,7 @@ def _deleted_claims(result: Result) -> list[str]:
     if not state.storage.deletions:
         return []
     pods = np.flatnonzero(state.pod_active & state.pod_ready).tolist()
-    used = {claim for pod in pods for claim in state.templates[state.pod_template[pod]].lasting_claim_keys}
+    used = {claim for pod in pods for claim in state.templates[state.pod_template[pod]].persistent_claim_keys}
     lost = {volume["claim"] for volume in result.tables["volumes"].rows() if volume["lost"]}
     return sorted(used.intersection(state.storage.deletions) - lost)
 
@@ -63,7 +63,7 @@ def _pods_on_failed_nodes(result: Result) -> set[int]:
 
 def why_data_loss_is_unknown(result: Result) -> str:
     """Say why the run cannot tell whether data on volumes is lost, or return an empty string."""
-    from gxsim.analysis.outage.lost_data import claims_without_volume  # start-up time: only the page asks
+    from gxsim.analysis.outage.lost_data import find_pvcs_without_pv  # start-up time: only the page asks
 
-    claims = claims_without_volume(result.state, result.case.cluster, sorted(_pods_on_failed_nodes(result)))
+    claims = find_pvcs_without_pv(result.state, result.case.cluster, sorted(_pods_on_failed_nodes(result)))
     return why_data_is_unknown(result.state, len(claims))

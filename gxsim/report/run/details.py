@@ -20,7 +20,7 @@ from gxsim.report.sections.scalings import scalings_grid
 from gxsim.report.text.formatting import duration, listed, percent
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
 from gxsim.simulation.results.incident.context import CONTROL_PLANE, PEOPLE, SERVICE, TRUTH
-from gxsim.simulation.results.incident.needs import FAILING, WORKING_AGAIN
+from gxsim.simulation.results.incident.dependencies import FAILING, WORKING_AGAIN
 from gxsim.util.units import human_bytes, human_cpu
 
 EVENT_SOURCES = {TRUTH: "actual state", CONTROL_PLANE: "control plane", SERVICE: "clients", PEOPLE: "operator"}

@@ -3,20 +3,20 @@
 from collections.abc import Iterator
 from fnmatch import fnmatchcase
 
-from gxsim.analysis.scenario.expectations import Verdict
+from gxsim.analysis.scenario.expectations import ExpectationResult
 from gxsim.analysis.scenario.result import Result
 from gxsim.report.common.ranges import span
 from gxsim.report.text.formatting import counted, duration, listed
 from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.simulation.results.jobs import run_time_assumption
-from gxsim.simulation.results.ranges import EXPECTATION, by_figure
-from gxsim.simulation.results.uptime import without_pods
+from gxsim.simulation.results.jobs import describe_assumed_run_times
+from gxsim.simulation.results.ranges import EXPECTATION, index_ranges
+from gxsim.simulation.results.uptime import services_without_pods
 
 SERVICE_MEASURES = ("unavailable", "no_endpoint")
 MAX_NAMES = 2
 
 
-def failed_expectations(result: Result) -> list[Verdict]:
+def failed_expectations(result: Result) -> list[ExpectationResult]:
     """Return the expectations that fail in any run."""
     return [item for item in result.verdicts if not item.holds or item.expectation.text in result.failed_seeds]
 
@@ -33,7 +33,7 @@ def describe_expectations(result: Result) -> str:
     return f"{held} in all {result.runs} runs." if result.runs > 1 else f"{held}."
 
 
-def _outcome(result: Result, verdict: Verdict) -> str:
+def _outcome(result: Result, verdict: ExpectationResult) -> str:
     if verdict.why_unknown:
         return "unknown"
     if seeds := result.failed_seeds.get(verdict.expectation.text):
@@ -51,17 +51,19 @@ def expectation_caveats(result: Result) -> Iterator[str]:
         if at_risk := [f"{name} ({duration(time_s)})" for name, time_s in verdict.may_fail_s.items()]:
             yield f"{text} ignores time at risk: {listed(at_risk, MAX_NAMES)}."
     patterns = {item.expectation.argument for item in result.verdicts if item.expectation.measure in SERVICE_MEASURES}
-    if empty := [name for name in without_pods(result.tables) if any(fnmatchcase(name, glob) for glob in patterns)]:
+    if empty := [
+        name for name in services_without_pods(result.tables) if any(fnmatchcase(name, glob) for glob in patterns)
+    ]:
         yield f"Expectations ignore Services without pods: {listed(empty, MAX_NAMES)}."
     if result.not_judged:
         yield f"Skipped: {counted(len(result.not_judged), 'expectation')} about other namespaces."
     if run_times_s := {name: time_s for item in result.verdicts for name, time_s in item.assumed_run_s.items()}:
-        yield f"Assumed: {run_time_assumption(run_times_s)}."
+        yield f"Assumed: {describe_assumed_run_times(run_times_s)}."
 
 
 def expectations_grid(result: Result) -> Grid:
     """Tabulate the expectations, failed ones first."""
-    ranges, failed, rows = by_figure(result.tables.get("ranges")), failed_expectations(result), []
+    ranges, failed, rows = index_ranges(result.tables.get("ranges")), failed_expectations(result), []
     for verdict in sorted(result.verdicts, key=lambda verdict: verdict not in failed):
         expectation, observed = verdict.expectation, verdict.observed_text
         metric = ranges.get((EXPECTATION, expectation.text, expectation.measure))
@@ -72,5 +74,10 @@ def expectations_grid(result: Result) -> Grid:
             outcome = Cell(f"fails in {len(seeds)} of {result.runs} runs", "bad")
         rows.append(row(expectation.text, observed, outcome, expectation.source))
     rows += [row(text, "–", Cell("other namespace", "quiet"), "") for text in result.not_judged]
-    columns = (Heading("Expectation"), Heading("Observed", True), Heading("Result", stays=True), Heading("Source"))
+    columns = (
+        Heading("Expectation"),
+        Heading("Observed", True),
+        Heading("Result", keep_if_constant=True),
+        Heading("Source"),
+    )
     return Grid(name="expectations", title="Expectations", columns=columns, rows=tuple(rows))

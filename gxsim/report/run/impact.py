@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.scenario.result import Result
-from gxsim.report.common.view import verdict_tone
+from gxsim.report.common.answer import verdict_tone
 from gxsim.report.run.data_loss import data_effects
 from gxsim.report.run.effect import NAMES, Effect, ShortNames, Topic
 from gxsim.report.run.outages import UNTIL_THE_END, RunOutages
@@ -16,7 +16,7 @@ from gxsim.report.text.formatting import approximate_duration, counted, listed, 
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.text.short_names import fit_names
 from gxsim.simulation.dependencies import graph
-from gxsim.simulation.results.scope import scope_of
+from gxsim.simulation.results.scope import resolve_scope
 
 MAX_HEADLINE_LENGTH = 88
 CLAUSE_NAMES_WIDTH, COLUMN_GAPS = 36, 4
@@ -38,7 +38,7 @@ class Impact:
 
     def __init__(self, result: Result, namespace: str = ""):
         self.result, self.short_name = result, ShortNames(result)
-        self.scope = scope_of(result.case, namespace)
+        self.scope = resolve_scope(result.case, namespace)
         outages = RunOutages(result, self.short_name)
         effects = list(outages.effects())
         effects += [*data_effects(result), *side_effects(result, outages.explained_workloads)]
@@ -100,7 +100,7 @@ class Impact:
             used = max(len("Affected"), *(len(names) for names, _, _ in rows))
             used += max(len("Impact"), *(len(impact.text) for _, impact, _ in rows))
             rows = [(names, impact, _cut(cause, width - used - COLUMN_GAPS)) for names, impact, cause in rows]
-        columns = tuple(Heading(title, stays=True) for title in ("Affected", "Impact", "Cause"))
+        columns = tuple(Heading(title, keep_if_constant=True) for title in ("Affected", "Impact", "Cause"))
         return Grid(name="impact", title="Impact", columns=columns, rows=tuple(row(*cells) for cells in rows))
 
     def _names(self, group: Sequence[Effect], width: int | None) -> str:

@@ -11,7 +11,7 @@ from gxsim.report.common.unknown import AT_LEAST, UNKNOWN_CELL, disk_cell, group
 from gxsim.report.run.table_grid import NO_VALUE, Columns, Row, table_grid, table_rows
 from gxsim.report.text.formatting import duration, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, Tone, row
-from gxsim.simulation.results.nodes import coverage_at_start
+from gxsim.simulation.results.nodes import initial_usage_coverage
 from gxsim.util.units import human_bytes, human_cpu
 
 MAX_NODES = 10  # in a chart
@@ -122,7 +122,7 @@ def _load(result: Result) -> Grid:
     return Grid(
         name="nodes",
         title="Node load",
-        legend=f"Percent of allocatable at {times}. {usage_note(coverage_at_start(nodes), 'count as 0')}".strip(),
+        legend=f"Percent of allocatable at {times}. {usage_note(initial_usage_coverage(nodes), 'count as 0')}".strip(),
         columns=(Heading("Node"), Heading("Resource"), *amounts),
         rows=tuple(rows),
     )

@@ -14,13 +14,13 @@ from gxsim.report.text.formatting import approximate_duration, counted, percent
 from gxsim.simulation.dependencies import graph
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import Outage, OutageKind, find_outages
-from gxsim.simulation.dependencies.root_cause import CausalStep, FirstCauses, why
-from gxsim.simulation.dependencies.states import FAILS
+from gxsim.simulation.dependencies.propagation import FAILS
+from gxsim.simulation.dependencies.root_cause import CausalStep, RootCauseFinder, immediate_reason
 from gxsim.simulation.reasons import Reason, ReasonCode, brief_text
 from gxsim.simulation.reasons.causes import Cause
 from gxsim.simulation.results.health import is_policy
-from gxsim.simulation.results.uptime import without_pods
-from gxsim.simulation.results.workloads import ready_pods
+from gxsim.simulation.results.uptime import services_without_pods
+from gxsim.simulation.results.workloads import summarize_ready_pods
 
 TOPICS = {
     OutageKind.PATH: Topic.REQUESTS,
@@ -42,13 +42,13 @@ class RunOutages:
     def __init__(self, result: Result, short_name: ShortNames):
         self.result, self.short_name = result, short_name
         self.health = Health(result.timeline, result.case.model, result.services)
-        self.causes = FirstCauses(self.health)
+        self.causes = RootCauseFinder(self.health)
         self.explained_workloads = set[str]()  # their unready pods are given as the cause of an outage
         self._unready = defaultdict[str, list[Row]](list)
         for pods in result.tables["unrecovered"].typed_rows():
             self._unready[pods["workload"]].append(pods)
         self._services = {service["service"]: service for service in result.tables["services"].rows()}
-        self._without_pods = set(without_pods(result.tables))
+        self._without_pods = set(services_without_pods(result.tables))
         self._bridged = {path["path"]: path for path in table_rows(result, "bridged")}
 
     def effects(self) -> Iterator[Effect]:
@@ -73,7 +73,9 @@ class RunOutages:
             return down
         members = {name: pods for name, pods in workloads_without_service(self.result.state).items() if name in down}
         return {
-            pods.workload for pods in ready_pods(self.result.timeline, members) if pods.at_start and not pods.none_s
+            pods.workload
+            for pods in summarize_ready_pods(self.result.timeline, members)
+            if pods.at_start and not pods.none_s
         }
 
     def _empty_service(self, outage: Outage) -> Iterator[Effect]:
@@ -110,7 +112,7 @@ class RunOutages:
         if not outage.is_certain:
             impact, clause = f"at risk {_describe_downtime(outage)}", f"{NAMES} may go down"
             return replace(effect, verdict=Verdict.UNKNOWN, impact=impact, clause=clause, downtime_s=0.0)
-        if outage.kind is OutageKind.PATH and chain and why(chain).code is ReasonCode.SERVED_ON_ONE_SIDE:
+        if outage.kind is OutageKind.PATH and chain and immediate_reason(chain).code is ReasonCode.SERVED_ON_ONE_SIDE:
             impact, clause = f"cut off {_describe_downtime(outage)}", "requests fail on one side of the partition"
             return replace(
                 effect, impact=impact, cause="on one side of the partition", needs="", clause=clause, downtime_s=0.0
@@ -169,7 +171,7 @@ class RunOutages:
             return f"network fault {root.name}"
         if root.kind == graph.WRONG_ADDRESS:
             return f"no such Service: {root.name}"
-        if is_policy(root.written):
+        if is_policy(root.qualified_name):
             return f"denied by NetworkPolicy {root.name}"
         reason = brief_text(_specific_part(step.reason))
         if root == outage.vertex or step.reason.code is ReasonCode.BECAUSE:
@@ -185,14 +187,14 @@ class RunOutages:
         if step.reason.code is ReasonCode.NODE_PARTITIONED:
             return f"{node} is cut off"
         if outage.kind is OutageKind.QUORUM:  # no single node is the cause
-            votes = self.health.own.votes(outage.vertex)
+            votes = self.health.intrinsic.votes(outage.vertex)
             return f"{votes.up.min()} of {votes.members} members up"
         return f"volume is on {node}" if outage.is_direct and self._has_volume_on(outage, node) else f"{node} is down"
 
     def _has_volume_on(self, outage: Outage, node: str) -> bool:
         """Return True if a pod behind *outage* has a volume that no other node can reach."""
         state = self.result.state
-        pods = (pod for workload in self._backends(outage) for pod in self.health.own.pods(workload))
+        pods = (pod for workload in self._backends(outage) for pod in self.health.intrinsic.pods(workload))
         volumes = (volume for pod in pods for volume in pinning_volumes(state, pod))
         return any(set(volume_nodes(state, volume)) == {state.node_index.get(node)} for volume in volumes)
 
@@ -200,7 +202,7 @@ class RunOutages:
 def _fix_by_rule(root: graph.Vertex) -> str:
     if root.kind == graph.WRONG_ADDRESS:
         return f"Correct the address {root.name}."
-    return "Allow the denied connections in a NetworkPolicy (-v lists them)." if is_policy(root.written) else ""
+    return "Allow the denied connections in a NetworkPolicy (-v lists them)." if is_policy(root.qualified_name) else ""
 
 
 def _specific_part(reason: Reason) -> Reason:

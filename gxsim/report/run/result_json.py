@@ -4,12 +4,12 @@ import dataclasses
 from collections.abc import Sequence
 from typing import Any
 
-from gxsim.analysis.scenario.expectations import Verdict
+from gxsim.analysis.scenario.expectations import ExpectationResult
 from gxsim.analysis.scenario.result import SCHEMA_VERSION, Result
 from gxsim.loader.case import Case
-from gxsim.loader.files.file_names import source_in_documents
-from gxsim.report.common.document import API_VERSION, plain, table_document
-from gxsim.report.common.footer import footer_document
+from gxsim.loader.files.file_names import portable_source
+from gxsim.report.common.document import API_VERSION, table_document, to_json_types
+from gxsim.report.common.input_summary import input_summary_document
 from gxsim.report.common.recorded import recorded_lines
 
 KIND = "Result"
@@ -18,7 +18,7 @@ KIND = "Result"
 def result_document(result: Result, headline: str, facts: Sequence[str]) -> dict[str, Any]:
     """Return *result* and the sentences of its answer as plain values for JSON."""
     case = result.case
-    return plain(
+    return to_json_types(
         {
             "apiVersion": API_VERSION,
             "kind": KIND,
@@ -35,13 +35,13 @@ def result_document(result: Result, headline: str, facts: Sequence[str]) -> dict
             **({"namespace": result.namespace, "notJudged": result.not_judged} if result.namespace else {}),
             "assumptions": result.assumptions,
             "notModelled": _not_modelled(case),
-            **(footer_document(result.beginning) if result.beginning is not None else {}),
+            **(input_summary_document(result.beginning) if result.beginning is not None else {}),
             "tables": {name: table_document(table) for name, table in sorted(result.tables.items())},
         }
     )
 
 
-def _verdict(verdict: Verdict) -> dict[str, Any]:
+def _verdict(verdict: ExpectationResult) -> dict[str, Any]:
     remarks = {"whyUnknown": verdict.why_unknown, "mayFailSeconds": dict(verdict.may_fail_s)}
     remarks["source"] = verdict.expectation.source
     entry = {"expectation": verdict.expectation.text, "observed": verdict.observed, "holds": verdict.holds}
@@ -58,7 +58,7 @@ def _scenario(case: Case) -> dict[str, Any]:
 
 def _not_modelled(case: Case) -> list[dict[str, Any]]:
     objects = (
-        dataclasses.replace(item, source=source_in_documents(item.source, case.file_names))
+        dataclasses.replace(item, source=portable_source(item.source, case.file_names))
         for item in case.cluster.unmodelled
     )
     ordered = sorted(objects, key=lambda item: (item.kind, item.name, item.source))

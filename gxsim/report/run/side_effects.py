@@ -19,9 +19,9 @@ from gxsim.report.text.formatting import approximate_duration, counted, duration
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE
 from gxsim.simulation.raft.lost_voters import VOTER_LOST
 from gxsim.simulation.reasons import brief_text
-from gxsim.simulation.reasons.causes import Cause, text_of_cause
+from gxsim.simulation.reasons.causes import Cause, format_cause
 from gxsim.simulation.results import jobs, ranges
-from gxsim.simulation.results.cron_jobs import STILL_RUNS
+from gxsim.simulation.results.cron_jobs import STILL_RUNNING
 from gxsim.simulation.results.degradations import OVER_QUOTA
 from gxsim.simulation.results.events import memory_events
 from gxsim.simulation.results.lags import WRITES
@@ -39,7 +39,7 @@ OTHER_RUN_EFFECTS = {
     ranges.NO_POD: (Verdict.OUTAGE, "down"),
     ranges.NO_MAJORITY: (Verdict.OUTAGE, "down"),
     ranges.NOT_BACK: (Verdict.PERMANENT_OUTAGE, "does not recover"),
-    ranges.PODS_AWAY: (Verdict.DEGRADED, "pods missing"),
+    ranges.PODS_DOWN: (Verdict.DEGRADED, "pods missing"),
     ranges.OUT_OF_MEMORY: (Verdict.DEGRADED, "out of memory"),
     ranges.STUCK_ROLLOUT: (Verdict.DEGRADED, "rollout stuck"),
     ranges.REFUSED: (Verdict.DEGRADED, "pods rejected"),
@@ -70,7 +70,7 @@ def _ineffective_faults(result: Result) -> Iterator[Effect]:
         if starts_too_late(fault, scenario):
             cause, clause = f"the run ends after {duration(scenario.horizon_s)}", f"{NAMES} never starts"
             yield Effect(Verdict.UNKNOWN, Topic.FAULT, f"fault {fault.name or fault.action}", "not run", cause, clause)
-    for (name, *_), run in result.state.records.take(FaultRuns).by_key.items():
+    for (name, *_), run in result.state.records.get_or_create(FaultRuns).by_key.items():
         if run.refused_s < math.inf:
             impact = "not undone" if run.open else "not run"
             cause = "the API server is unavailable"
@@ -92,7 +92,7 @@ def _unready_pods(result: Result, explained_workloads: Collection[str]) -> Itera
         if workload not in explained_workloads:
             impact = f"{counted(sum(pods['pods'] for pods in members), 'pod')} not ready"
             verdict = Verdict.OK if cause == Cause.DAEMON_SET else Verdict.DEGRADED
-            why = brief_text(members[0]["why"]) or text_of_cause(cause)
+            why = brief_text(members[0]["why"]) or format_cause(cause)
             yield Effect(verdict, Topic.PODS, workload, impact, why, clause, is_baseline=is_baseline)
 
     # The table ``unrecovered`` lacks bare pods that run to completion.
@@ -124,7 +124,7 @@ def _killed_pods(result: Result) -> Iterator[Effect]:
 def _drains(result: Result) -> Iterator[Effect]:
     starts_s = dict[str, float]()
     for fault in result.timeline.fault_events:
-        if fault.effect is faults.Effect.DRAINS_NODES and fault.begins:
+        if fault.effect is faults.FaultEffect.DRAINS_NODES and fault.begins:
             starts_s = dict.fromkeys(fault.targets, fault.time_s) | starts_s
     ends = [event for event in result.timeline.events if event.reason in ("NodeDrained", "DrainFailed")]
     for node, start_s in starts_s.items():
@@ -157,7 +157,7 @@ def _rollouts(result: Result) -> Iterator[Effect]:
         elif to_s is not None:
             impact = "rolled out" if from_s is None else f"rolled out in {approximate_duration(to_s - from_s)}"
             yield Effect(Verdict.OK, Topic.OPERATION, workload.key, impact)
-    metrics = ranges.by_figure(result.tables.get("ranges"))
+    metrics = ranges.index_ranges(result.tables.get("ranges"))
     for skew in _rows(result, "skews"):
         in_all_runs = metrics.get((ranges.WORKLOAD, skew["workload"], ranges.SKEW))
         worst = in_all_runs["high"] if in_all_runs else skew["skew"]
@@ -196,7 +196,7 @@ def _rejected_claims(result: Result) -> Iterator[Effect]:
 
 def _jobs(result: Result) -> Iterator[Effect]:
     for cron_job in _rows(result, "cron_jobs"):
-        never_ends = cron_job["why_skipped"] == STILL_RUNS and not cron_job["succeeded"]
+        never_ends = cron_job["why_skipped"] == STILL_RUNNING and not cron_job["succeeded"]
         name, clause = cron_job["cron_job"], f"CronJob {NAMES} misses its schedule"
         if never_ends or cron_job["why_skipped"] not in ON_SCHEDULE:
             impact = f"{cron_job['skipped']} of {cron_job['due']} skipped"
@@ -267,7 +267,7 @@ def _channels(result: Result) -> Iterator[Effect]:
     down = {item["object"] for item in _rows(result, "uptime") if item["kind"] == CHANNEL and item["failing_s"]}
     for series in result.ledgers:
         if series.name not in down and (stall := series.longest_pause(STALLED)):
-            lasts = approximate_duration(stall.lasts_s)
+            lasts = approximate_duration(stall.duration_s)
             cause, clause = f"up to {int(series.most_outbox.max()):,} writes wait", f"{NAMES} stalls for {lasts}"
             yield Effect(Verdict.OUTAGE, Topic.CHANNEL, series.name, f"stalls {lasts}", cause, clause, CHANNEL)
 

@@ -10,8 +10,8 @@ from gxsim.report.common.unknown import UNKNOWN_CELL
 from gxsim.report.run.table_grid import Columns, Row, table_grid, table_rows
 from gxsim.report.text.formatting import duration, listed
 from gxsim.report.text.grid import Cell, Grid
-from gxsim.simulation.results.degradations import empty_disks
-from gxsim.simulation.storage.amounts import decimal
+from gxsim.simulation.results.degradations import empty_disk_caveat
+from gxsim.simulation.storage.byte_format import format_decimal_bytes
 
 MAX_NAMES = 3
 FULL_DISK_BEHAVIOURS = {"ends": "crashes", "refuses": "rejects writes", "drops": "drops data"}
@@ -32,14 +32,14 @@ def _disks(result: Result) -> Grid:
     rows = (disk for disk in table_rows(result, "disks") if disk["alert_s"] is not None or disk["pressure_s"])
     columns: Columns = {
         "Node": "node",
-        "Size": lambda disk: decimal(disk["size_bytes"]),
+        "Size": lambda disk: format_decimal_bytes(disk["size_bytes"]),
         "Used (start→peak→end)": usage,
         "85% at": "@alert_s",
         "DiskPressure at": "@pressure_from_s",
         "For": "pressure_s",
         "Evicted": "evicted",
     }
-    legend = empty_disks(result.timeline, result.case.model).strip()
+    legend = empty_disk_caveat(result.timeline, result.case.model).strip()
     return table_grid(result, "disks", "Disks that run low", columns, rows=rows, legend=legend)
 
 

@@ -7,16 +7,16 @@ from gxsim.analysis.scenario.result import Result
 from gxsim.report.run.table_grid import NO_VALUE, Columns, Row, table_grid, table_rows
 from gxsim.report.text.formatting import duration, listed
 from gxsim.report.text.grid import Cell, Grid, Tone
-from gxsim.simulation.dependencies.states import FAILS, STATES
-from gxsim.simulation.reasons.causes import text_of_cause
+from gxsim.simulation.dependencies.propagation import FAILS, STATES
+from gxsim.simulation.reasons.causes import format_cause
 from gxsim.simulation.results import jobs
-from gxsim.simulation.results.cron_jobs import IS_SUSPENDED, STILL_RUNS
+from gxsim.simulation.results.cron_jobs import IS_SUSPENDED, STILL_RUNNING
 from gxsim.simulation.results.ranges import NOT_RECOVERED
 
 MAX_NAMES = 4
 POD_TONES: dict[str, Tone] = {"stuck": "bad", "Pending": "bad", "not ready yet": "warn"}
 JOB_TONES: dict[str, Tone] = {jobs.CANNOT_END: "bad", jobs.FAILED: "bad", jobs.WAITING: "warn", jobs.REPLACED: "warn"}
-ON_SCHEDULE = ("", IS_SUSPENDED, STILL_RUNS)  # reasons for skipped or late runs that no fault causes
+ON_SCHEDULE = ("", IS_SUSPENDED, STILL_RUNNING)  # reasons for skipped or late runs that no fault causes
 
 
 def workload_grids(result: Result) -> Iterator[Grid]:
@@ -82,7 +82,7 @@ def _pods(result: Result) -> Grid:
     groups = defaultdict[tuple[str, Cell, str], list[float]](list)
     for fate in table_rows(result, "pods"):
         outcome = f"moved to {fate['successor_node']}" if fate["outcome"] == "moved" else fate["outcome"]
-        why = text_of_cause(fate["cause"]) if fate["outcome"] in NOT_RECOVERED else fate["why"]
+        why = format_cause(fate["cause"]) if fate["outcome"] in NOT_RECOVERED else fate["why"]
         groups[fate["workload"], Cell(outcome, POD_TONES.get(fate["outcome"], "")), why].append(fate["without_s"])
     rows: list[Row] = [
         {"workload": workload, "pods": len(downtimes_s), "without_s": max(downtimes_s), "outcome": outcome, "why": why}
@@ -148,7 +148,7 @@ def _jobs(result: Result) -> Grid:
 
 
 def _run_time_legend(rows: Sequence[Row], name_column: str) -> str:
-    assumption = jobs.run_time_assumption({item[name_column]: item["assumed_run_s"] for item in rows})
+    assumption = jobs.describe_assumed_run_times({item[name_column]: item["assumed_run_s"] for item in rows})
     return f"Assumed: {assumption}." if assumption else ""
 
 

@@ -52,7 +52,7 @@ def coverage_grid(result: Alerting) -> Grid:
         )
     columns = (
         Heading("Failure"),
-        Heading("Outages", numeric=True, least_width=104, meaning="Services that go down"),
+        Heading("Outages", numeric=True, min_terminal_width=104, meaning="Services that go down"),
         Heading("First alert"),
         Heading("Fires", numeric=True),
         Heading("Notified", numeric=True),
@@ -76,7 +76,7 @@ def firing_grid(result: Alerting) -> Grid:
             )
         )
     timing = headings(ALERTS, "fires_after_s", "receiver", "notified_after_s")
-    columns = (Heading("Alert"), Heading("Subject", least_width=110), *timing)
+    columns = (Heading("Alert"), Heading("Subject", min_terminal_width=110), *timing)
     return Grid(name=ALERTS.name, title="Alerts", columns=columns, rows=tuple(rows))
 
 

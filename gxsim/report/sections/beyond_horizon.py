@@ -10,8 +10,8 @@ from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.scenario import Scenario
 from gxsim.model.spec.users import Trace
 from gxsim.report.text.formatting import duration, listed, plural
-from gxsim.simulation.faults.kinds import lasts
-from gxsim.util.csv_table import unit_in
+from gxsim.simulation.faults.kinds import has_duration
+from gxsim.util.csv_table import column_unit_s
 
 UNIX_TIMES_S = range(10**8, 10**10)  # longer than any run, and dates up to the year 2286
 UNIT_HINT = " Times are read as seconds."
@@ -48,11 +48,11 @@ def _starts_s(fault: Fault) -> list[float]:
 
 def _fault_caveats(fault: Fault, scenario: Scenario) -> Iterator[str]:
     name, starts_s, horizon = fault.name or fault.action, _starts_s(fault), duration(scenario.horizon_s)
-    if fault.schedule_s and (fault.duration_s or 0.0) >= fault.schedule_s and lasts(fault):
+    if fault.schedule_s and (fault.duration_s or 0.0) >= fault.schedule_s and has_duration(fault):
         times = f"it starts every {duration(fault.schedule_s)} and lasts {duration(fault.duration_s or 0.0)}"
         yield f"{name} is never over: {times}. Are schedule and duration swapped?"
     empty = sum(duration_s == 0 for _, duration_s in fault.trace)
-    if empty and lasts(fault):
+    if empty and has_duration(fault):
         yield f"{name}: {empty:,} of {len(starts_s):,} trace rows {plural(empty, 'has', 'have')} a duration of 0s."
     if starts_too_late(fault, scenario):
         yield f"{name} never begins: it is due at {_format_time(min(starts_s))}, and the run ends after {horizon}."
@@ -71,7 +71,7 @@ def _trace_caveats(name: str, trace: Trace, scenario: Scenario) -> Iterator[str]
     if min(times_s) >= scenario.horizon_s:
         yield f"{name}: the trace starts at {_format_time(first_s)}, after the run. Set begin: {first_s:.12g}s."
         return
-    is_unit_known = not trace.column or unit_in(trace.column) not in (None, 1) or int(first_s) in UNIX_TIMES_S
+    is_unit_known = not trace.column or column_unit_s(trace.column) not in (None, 1) or int(first_s) in UNIX_TIMES_S
     hint = "" if is_unit_known else UNIT_HINT
     yield from _late_rows(name, len(times_s), sum(time_s > scenario.horizon_s for time_s in times_s), scenario, hint)
     is_short = min(times_s) < max(times_s) < scenario.horizon_s / 2

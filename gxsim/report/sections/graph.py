@@ -3,9 +3,9 @@
 from collections.abc import Callable, Iterator
 from dataclasses import fields
 
-from gxsim.analysis.explain.graph import GraphAnswer, with_kind
+from gxsim.analysis.explain.graph import GraphAnswer, format_vertex
 from gxsim.loader.scenario.kinds import API_VERSION
-from gxsim.model.base.fields import file_name, unit_of
+from gxsim.model.base.fields import unit_of, yaml_name
 from gxsim.model.spec import dependencies as kinds
 from gxsim.model.spec.dependencies import NOTHING, Need
 from gxsim.report.common.model_file import file_value, scalar
@@ -51,13 +51,13 @@ def unknown_need_entries(answer: GraphAnswer) -> list[str]:
 
 def _workload_namer(answer: GraphAnswer) -> Callable[[Vertex], str]:
     spans_namespaces = len({workload.namespace for workload in answer.graph.workloads}) > 1
-    return lambda workload: workload.written if spans_namespaces else with_kind(workload)
+    return lambda workload: workload.qualified_name if spans_namespaces else format_vertex(workload)
 
 
 def _need(edge: Dependency, workload: str) -> Need:
     return Need(
         workload=workload,
-        to=with_kind(edge.target),
+        to=format_vertex(edge.target),
         namespace="" if edge.target.namespace == edge.source.namespace else edge.target.namespace,
         kind=edge.kind,
         start=edge.start,
@@ -74,6 +74,6 @@ def _entry(need: Need) -> str:
     pairs = []
     for field in fields(Need):
         if (value := getattr(need, field.name)) != getattr(default, field.name):
-            key = file_name(field.name, field.metadata["name"])
+            key = yaml_name(field.name, field.metadata["name"])
             pairs.append(f"{key}: {scalar(file_value(value, unit_of(field.name)))}")
     return "{" + ", ".join(pairs) + "}"

@@ -4,8 +4,8 @@ import math
 from collections.abc import Mapping
 from typing import Any
 
-from gxsim.analysis.availability.words import minutes_text
-from gxsim.analysis.sweep.measures import DURATION, HOLDS, PERCENT, YEARLY
+from gxsim.analysis.availability.formatting import format_downtime
+from gxsim.analysis.sweep.metrics import DURATION, HOLDS, PERCENT, YEARLY
 from gxsim.util.units import exact_duration
 
 Row = Mapping[str, Any]
@@ -37,7 +37,7 @@ def format_column(row: Row, column: str) -> str:
     """Format a value of the table ``points`` or ``sensitivity``. Failure rates support only two digits."""
     value = row[column]
     if row["unit"] == DURATION and row["measure"].startswith(YEARLY) and value is not None and math.isfinite(value):
-        return minutes_text(value / 60)
+        return format_downtime(value / 60)
     return format_amount(value, row["unit"])
 
 

@@ -30,9 +30,9 @@ def groups_grid(tables: Tables) -> Grid:
     )
     columns = (
         Heading("Group"),
-        Heading("Heartbeat", least_width=112),
+        Heading("Heartbeat", min_terminal_width=112),
         *_numeric("Up", "Nodes", "Spare members", "Spare nodes", "Commit"),
-        Heading("Via follower", numeric=True, least_width=124),
+        Heading("Via follower", numeric=True, min_terminal_width=124),
         *_numeric("Failover", "p99"),
     )
     legend = timing_assumptions(tables)

@@ -7,7 +7,7 @@ from typing import Any
 from gxsim.model.base.table import Table
 from gxsim.report.text.formatting import listed, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, heading, headings, row
-from gxsim.simulation.results.refused_connections import CONSENSUS, KINDS, REFUSED_CONNECTIONS
+from gxsim.simulation.results.denied_connections import CONSENSUS, DENIED_CONNECTIONS, KINDS
 
 Row = Mapping[str, Any]
 MAX_NAMES = 2
@@ -18,14 +18,14 @@ def refusals_grid(table: Table | None, start_s: float) -> Grid:
     groups = _group(table.rows() if table else ())
     groups.sort(key=lambda group: (not group[0]["is_certain"], KINDS.index(group[0]["kind"]), -len(group)))
     columns = (
-        *headings(REFUSED_CONNECTIONS, "kind", "caller", "target", "port"),
+        *headings(DENIED_CONNECTIONS, "kind", "caller", "target", "port"),
         Heading("When"),
-        heading(REFUSED_CONNECTIONS["policy"]),
-        heading(REFUSED_CONNECTIONS["source"], 110),
+        heading(DENIED_CONNECTIONS["policy"]),
+        heading(DENIED_CONNECTIONS["source"], 110),
     )
     is_certain = all(group[0]["is_certain"] for group in groups)
     return Grid(
-        name=REFUSED_CONNECTIONS.name,
+        name=DENIED_CONNECTIONS.name,
         title="Denied connections",
         legend="" if is_certain else "Those marked ? may be denied, and are simulated as allowed.",
         columns=columns,

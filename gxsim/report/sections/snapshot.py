@@ -7,7 +7,7 @@ from itertools import groupby
 from typing import Any
 
 from gxsim.model.k8s.export_command import EXPORTED_KINDS
-from gxsim.model.k8s.snapshot_header import FORBIDDEN, LIST_FAILED, Origin
+from gxsim.model.k8s.snapshot_header import FORBIDDEN, LIST_FAILED, SnapshotHeader
 from gxsim.report.text.formatting import plural
 from gxsim.util.units import counted
 
@@ -23,7 +23,7 @@ def format_redactions(count: int) -> str:
     return f"Redacted {count} {noun} (best effort). To share a snapshot, use --anonymise."
 
 
-def summary(objects: Sequence[Mapping[str, Any]], origin: Origin, file: str, notice: str = "") -> Iterator[str]:
+def summary(objects: Sequence[Mapping[str, Any]], origin: SnapshotHeader, file: str, notice: str = "") -> Iterator[str]:
     """Yield what was saved, *notice*, what was skipped, and the next command. *file* is empty for standard output."""
     sources = {"namespace": origin.namespace, "context": origin.context}
     source = ", ".join(f"{kind} {name}" for kind, name in sources.items() if name)
@@ -39,7 +39,7 @@ def summary(objects: Sequence[Mapping[str, Any]], origin: Origin, file: str, not
         yield f"Next: {shlex.join(['gxsim', 'lose', node, '-f', file])}"
 
 
-def _skipped_kinds(origin: Origin) -> Iterator[str]:
+def _skipped_kinds(origin: SnapshotHeader) -> Iterator[str]:
     """Yield the kinds that could not be listed, with the effect on answers."""
     missing = [kind for kind in EXPORTED_KINDS if kind.name in origin.not_listed]
     for reason, heading in SKIP_HEADINGS.items():

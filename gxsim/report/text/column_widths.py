@@ -5,11 +5,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import product
 
-from gxsim.report.text.wrapping import name_parts, width_of
+from gxsim.report.text.wrapping import display_width, split_name
 
 GAPS = (3, 2)  # spaces between columns, preferred first
-COMFORTABLE = 24  # the narrowest column in which sentences are easy to read
-SHORT_NAME = 14  # names up to this length are never wrapped
+READABLE_WIDTH = 24  # the narrowest column in which sentences are easy to read
+MAX_UNBROKEN_NAME = 14  # names up to this length are never wrapped
 _WORD = re.compile(r"\S+(?:(?<=\d) [a-zA-Z%]{1,3}\b\S*)? *")  # a number keeps its unit
 
 
@@ -18,60 +18,61 @@ class MeasuredColumn:
 
     def __init__(self, title: str, texts: Iterable[str], *, numeric: bool):
         self.title, self.numeric, self._texts = title, numeric, set(texts)
-        self._longest = max(map(width_of, self._texts), default=0)
+        self._longest = max(map(display_width, self._texts), default=0)
         head = title.split(" ", 1) if numeric else [title]
-        self.natural = max(self._longest, *map(width_of, head))
+        self.natural = max(self._longest, *map(display_width, head))
 
     @cached_property
-    def least(self) -> int:
+    def min_width(self) -> int:
         """The width below which a word would be cut."""
         texts = [self.title] if self.numeric else [self.title, *self._texts]
-        pieces = {piece.rstrip() for text in texts for piece in _pieces(text, SHORT_NAME)}
+        pieces = {piece.rstrip() for text in texts for piece in _split_words(text, MAX_UNBROKEN_NAME)}
         longest_number = self._longest if self.numeric else 0
-        return min(self.natural, max(1, longest_number, *map(width_of, pieces)))
+        return min(self.natural, max(1, longest_number, *map(display_width, pieces)))
 
     @property
-    def comfortable(self) -> int:
+    def readable_width(self) -> int:
         """The width below which the cells are hard to read."""
-        return self.least if self.numeric else max(self.least, min(self.natural, COMFORTABLE))
+        return self.min_width if self.numeric else max(self.min_width, min(self.natural, READABLE_WIDTH))
 
 
-def fits_well(columns: Sequence[MeasuredColumn], width: int) -> bool:
+def can_fit_readably(columns: Sequence[MeasuredColumn], width: int) -> bool:
     """Return True if *columns* fit into *width* characters unwrapped, or wrapped to a readable width."""
     available = width - GAPS[-1] * (len(columns) - 1)
     return (
         sum(column.natural for column in columns) <= available
-        or sum(column.comfortable for column in columns) <= available
+        or sum(column.readable_width for column in columns) <= available
     )
 
 
-def shared_width(columns: Sequence[MeasuredColumn], width: int) -> tuple[list[int], int] | None:
+def allocate_widths(columns: Sequence[MeasuredColumn], width: int) -> tuple[list[int], int] | None:
     """Divide *width* among *columns*. Return their widths and the gap, or None if a word would be cut.
 
     The widest columns shrink first.
     """
     natural_widths = [column.natural for column in columns]
-    with_unbroken_titles = [max(column.natural, width_of(column.title)) for column in columns]
+    with_unbroken_titles = [max(column.natural, display_width(column.title)) for column in columns]
     for widths, gap in product((with_unbroken_titles, natural_widths), GAPS):
         if sum(widths) + gap * (len(columns) - 1) <= width:
             return widths, gap
     available = width - GAPS[-1] * (len(columns) - 1)
     for max_width in range(min(max(natural_widths), width), 0, -1):
         widths = [
-            column.least if column.numeric else max(column.least, min(column.natural, max_width)) for column in columns
+            column.min_width if column.numeric else max(column.min_width, min(column.natural, max_width))
+            for column in columns
         ]
         if sum(widths) <= available:
             return widths, GAPS[-1]
     return None
 
 
-def folded(text: str, width: int) -> list[str]:
+def wrap_cell(text: str, width: int) -> list[str]:
     """Wrap the *text* of a cell into lines of at most *width*. Only a word that is longer than a line is cut."""
-    if width_of(text) <= width:
+    if display_width(text) <= width:
         return [text]
     lines = [""]
-    for piece in _pieces(text, width):
-        if width_of((lines[-1] + piece).rstrip()) <= width:
+    for piece in _split_words(text, width):
+        if display_width((lines[-1] + piece).rstrip()) <= width:
             lines[-1] += piece
         else:
             lines += _chop(piece.rstrip(), width)
@@ -83,19 +84,19 @@ def _chop(word: str, width: int) -> list[str]:
     """Cut *word* into parts of at most *width* terminal columns."""
     parts = [""]
     for character in word:
-        if parts[-1] and width_of(parts[-1] + character) > width:
+        if parts[-1] and display_width(parts[-1] + character) > width:
             parts.append("")
         parts[-1] += character
     return parts
 
 
-def _pieces(text: str, width: int) -> Iterator[str]:
+def _split_words(text: str, width: int) -> Iterator[str]:
     """Yield the words of *text* with their trailing spaces. Split those over *width* after slashes and hyphens."""
     for word in _WORD.findall(text):
-        yield from [word] if width_of(word.rstrip()) <= width else name_parts(word)
+        yield from [word] if display_width(word.rstrip()) <= width else split_name(word)
 
 
-def padded(text: str, width: int, *, numeric: bool) -> str:
+def pad_cell(text: str, width: int, *, numeric: bool) -> str:
     """Pad *text* with spaces to *width*. Numbers are aligned right."""
-    space = " " * (width - width_of(text))
+    space = " " * (width - display_width(text))
     return space + text if numeric else text + space

@@ -25,9 +25,9 @@ class Heading(NamedTuple):
 
     title: str
     numeric: bool = False
-    least_width: int = 0
+    min_terminal_width: int = 0
     meaning: str = ""
-    stays: bool = False  # show the column even if all rows have the same value
+    keep_if_constant: bool = False  # show the column even if all rows have the same value
 
 
 def heading(column: Column, min_terminal_width: int = 0, *, meaning: str = "") -> Heading:
@@ -67,7 +67,7 @@ class Grid:
     records_below: int = 0
 
     @property
-    def whole_legend(self) -> str:
+    def full_legend(self) -> str:
         """The meanings of the columns, followed by ``legend``."""
         meanings = (f"{column.title}: {column.meaning}." for column in self.columns if column.meaning)
         return " ".join([*meanings, self.legend]).strip()
@@ -76,8 +76,8 @@ class Grid:
     def paragraphs(self) -> list[str]:
         """The text between the title and the table. It is a single paragraph unless input is missing."""
         if self.missing:
-            return [text for text in (self.note, *self.missing, self.whole_legend) if text]
-        text = f"{self.note} {self.whole_legend}".strip()
+            return [text for text in (self.note, *self.missing, self.full_legend) if text]
+        text = f"{self.note} {self.full_legend}".strip()
         return [text] if text else []
 
 
@@ -86,7 +86,7 @@ def row(*values: str | Cell) -> tuple[Cell, ...]:
     return tuple(value if isinstance(value, Cell) else Cell(value) for value in values)
 
 
-def telling(grid: Grid) -> Grid:
+def drop_constant_columns(grid: Grid) -> Grid:
     """Drop the columns that are empty or have the same value in every row, and put those values in the legend.
 
     The first column is always kept. If it would be the only one left, *grid* is returned unchanged.
@@ -96,7 +96,7 @@ def telling(grid: Grid) -> Grid:
         text = cells[0].text
         if index == 0 or any(cell.text != text for cell in cells):
             continue
-        if text in EMPTY or (len(cells) > 1 and not grid.columns[index].stays):
+        if text in EMPTY or (len(cells) > 1 and not grid.columns[index].keep_if_constant):
             constant[index] = text
     kept = [index for index in range(len(grid.columns)) if index not in constant]
     if not constant or len(kept) == 1:

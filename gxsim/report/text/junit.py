@@ -10,7 +10,7 @@ from typing import NamedTuple
 from gxsim.report.text.printable import printable
 
 
-class Check(NamedTuple):
+class JUnitCase(NamedTuple):
     """One test case. It passes unless it has a *failure* or a reason why it is *skipped*."""
 
     group: str
@@ -20,7 +20,7 @@ class Check(NamedTuple):
     skipped: str = ""
 
 
-def junit_xml(suite: str, checks: Sequence[Check]) -> str:
+def junit_xml(suite: str, checks: Sequence[JUnitCase]) -> str:
     """Return *checks* as one test suite."""
     failures = sum(bool(check.failure) for check in checks)
     root = ET.Element("testsuite", name=suite, tests=str(len(checks)), failures=str(failures), errors="0")

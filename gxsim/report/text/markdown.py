@@ -13,26 +13,28 @@ SIGNS = {"bad": "❌ ", "warn": "⚠️ "}
 MARKUP = re.compile(r"[\\`*\[<|~$]|(?<![^\W_])_|_(?![^\W_])|&(?=#?\w+;)")
 
 
-def markdown(grid: Grid) -> str:
+def grid_markdown(grid: Grid) -> str:
     """Render *grid* with its title and notes."""
-    lines = [f"### {escaped(grid.title)}"]
+    lines = [f"### {escape_markdown(grid.title)}"]
     for text in grid.paragraphs:
-        lines += ["", escaped(text)]
+        lines += ["", escape_markdown(text)]
     return "\n".join([*lines, "", table_markdown(grid)])
 
 
 def table_markdown(grid: Grid) -> str:
     """Return the rows of *grid* as a table. Signs replace the colours."""
-    lines = [_line([escaped(column.title) for column in grid.columns])]
-    lines.append(_line(["---:" if column.numeric else "---" for column in grid.columns]))
-    lines += [_line([f"{SIGNS.get(cell.tone, '')}{escaped(cell.text)}" for cell in cells]) for cells in grid.rows]
+    lines = [_table_row([escape_markdown(column.title) for column in grid.columns])]
+    lines.append(_table_row(["---:" if column.numeric else "---" for column in grid.columns]))
+    lines += [
+        _table_row([f"{SIGNS.get(cell.tone, '')}{escape_markdown(cell.text)}" for cell in cells]) for cells in grid.rows
+    ]
     return "\n".join(lines)
 
 
-def escaped(text: str) -> str:
+def escape_markdown(text: str) -> str:
     """Escape *text* so that Markdown shows it literally, on one line."""
     return MARKUP.sub(r"\\\g<0>", printable(" ".join(text.splitlines())))
 
 
-def _line(cells: Sequence[str]) -> str:
+def _table_row(cells: Sequence[str]) -> str:
     return f"| {' | '.join(cells)} |"

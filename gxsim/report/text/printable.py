@@ -4,7 +4,7 @@ import re
 
 # C0 and C1 controls except tab and newline, Unicode line separators, bidirectional controls, zero-width characters
 # and surrogates. Zero-width joiners are allowed after non-ASCII characters, because emoji, Persian and Hindi need them.
-OBEYED = re.compile(
+CONTROL_CHARACTERS = re.compile(
     "[\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ud800-\udfff]"
     "|(?<![^\x00-\x7f])[\u200c\u200d]"
 )
@@ -12,7 +12,7 @@ OBEYED = re.compile(
 
 def printable(text: str) -> str:
     """Replace each control character in *text* with U+FFFD. Tabs and newlines are kept."""
-    return text if text.isprintable() else OBEYED.sub("\ufffd", text)
+    return text if text.isprintable() else CONTROL_CHARACTERS.sub("\ufffd", text)
 
 
 def printable_line(text: str) -> str:

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from itertools import zip_longest
 from typing import NamedTuple
 
-from gxsim.report.text.column_widths import MeasuredColumn, fits_well, folded, padded, shared_width
+from gxsim.report.text.column_widths import MeasuredColumn, allocate_widths, can_fit_readably, pad_cell, wrap_cell
 from gxsim.report.text.grid import Cell, Grid, Tone
 from gxsim.report.text.printable import printable_line
 from gxsim.report.text.wrapping import is_command
@@ -53,16 +53,16 @@ def lay_out(grid: Grid, width: int, *, wide: bool = False) -> TableLayout:
         index: MeasuredColumn(_header(heading.title), (cells[index].text for cells in rows), numeric=heading.numeric)
         for index, heading in enumerate(grid.columns)
     }
-    optional = [index for index, heading in enumerate(grid.columns) if heading.least_width > width]
-    optional.sort(key=lambda index: grid.columns[index].least_width)
-    while optional and not fits_well(list(columns.values()), width):
+    optional = [index for index, heading in enumerate(grid.columns) if heading.min_terminal_width > width]
+    optional.sort(key=lambda index: grid.columns[index].min_terminal_width)
+    while optional and not can_fit_readably(list(columns.values()), width):
         del columns[optional.pop()]
     shown = list(columns.values())
-    if grid.narrow and not fits_well(shown, width):
+    if grid.narrow and not can_fit_readably(shown, width):
         return lay_out(grid.narrow, width)
     rows = [[cells[index] for index in columns] for cells in rows]
     hidden = [heading.title for index, heading in enumerate(grid.columns) if index not in columns]
-    layout = shared_width(shown, width) if width >= max(MIN_TABLE_WIDTH, grid.records_below) else None
+    layout = allocate_widths(shown, width) if width >= max(MIN_TABLE_WIDTH, grid.records_below) else None
     if layout is None:
         return TableLayout([], [list(_record(shown, cells, width)) for cells in rows], hidden)
     widths, gap = layout
@@ -81,15 +81,15 @@ def _header(title: str) -> str:
 
 
 def _row_lines(cells: Sequence[Cell], columns: Sequence[MeasuredColumn], widths: Sequence[int], gap: int) -> list[Line]:
-    wrapped_cells = [folded(cell.text, width) for cell, width in zip(cells, widths, strict=True)]
+    wrapped_cells = [wrap_cell(cell.text, width) for cell, width in zip(cells, widths, strict=True)]
     if len(wrapped_cells[-1]) > 1 and is_command(cells[-1].text):  # a wrapped command could not be pasted
         wrapped_cells[-1] = [cells[-1].text]
     lines = []
     for parts in zip_longest(*wrapped_cells, fillvalue=""):
         line = []
         for part, cell, column, width in zip(parts, cells, columns, widths, strict=True):
-            text = padded(part, width, numeric=column.numeric).rstrip()
-            filler = padded(part, width, numeric=column.numeric)[len(text) :]
+            text = pad_cell(part, width, numeric=column.numeric).rstrip()
+            filler = pad_cell(part, width, numeric=column.numeric)[len(text) :]
             line += [Span(text, cell.tone), Span(filler + " " * gap)]
         lines.append(line)
     return lines
@@ -98,8 +98,8 @@ def _row_lines(cells: Sequence[Cell], columns: Sequence[MeasuredColumn], widths:
 def _record(columns: Sequence[MeasuredColumn], cells: Sequence[Cell], width: int) -> Iterator[Line]:
     """Yield the first cell as a title, and the others indented below it."""
     first, *others = cells
-    yield from ([Span(text, first.tone)] for text in folded(first.text, width) if text)
+    yield from ([Span(text, first.tone)] for text in wrap_cell(first.text, width) if text)
     for column, cell in zip(columns[1:], others, strict=True):
-        texts = folded(f"{column.title}: {cell.text}", max(width - 4, 1)) if cell.text else []
+        texts = wrap_cell(f"{column.title}: {cell.text}", max(width - 4, 1)) if cell.text else []
         for number, text in enumerate(texts):
             yield [Span("    " if number else "  "), Span(text, cell.tone)]

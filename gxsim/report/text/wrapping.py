@@ -17,13 +17,13 @@ _PART = re.compile(r".+?(?:[/-]+(?=\S)|$)")  # one segment of a long name
 _CONTINUED = re.compile(r" +--?[a-z].*|.* \\")  # a line of a multi-line command
 
 
-def wrapped(text: str, width: int) -> list[str]:
+def wrap_text(text: str, width: int) -> list[str]:
     """Wrap *text* into lines of *width*. Only a command or an unbreakable part of a name can be longer."""
-    if width_of(text) <= width or _CONTINUED.fullmatch(text):
+    if display_width(text) <= width or _CONTINUED.fullmatch(text):
         return [text]
     lines = [""]
-    for piece in _pieces(text, width):
-        if lines[-1].strip() and width_of((lines[-1] + piece).rstrip()) > width:
+    for piece in _unbreakable_parts(text, width):
+        if lines[-1].strip() and display_width((lines[-1] + piece).rstrip()) > width:
             lines.append("")
         lines[-1] += piece
     return [line.rstrip() for line in lines]
@@ -34,29 +34,29 @@ def is_command(text: str) -> bool:
     return re.fullmatch(_COMMAND, text) is not None
 
 
-def commands_in(text: str) -> list[str]:
+def find_commands(text: str) -> list[str]:
     """Return the gxsim and kubectl commands in *text*, without trailing punctuation."""
     return [piece["command"].rstrip(",;.") for piece in _PIECE.finditer(text) if piece["command"]]
 
 
-def name_parts(name: str) -> list[str]:
+def split_name(name: str) -> list[str]:
     """Split *name* after each run of slashes and hyphens."""
     return _PART.findall(name)
 
 
-def width_of(text: str) -> int:
+def display_width(text: str) -> int:
     """Return the number of terminal columns that *text* occupies."""
     if text.isascii():
         return len(text)
     return sum(2 if east_asian_width(char) in "WF" else 1 for char in text if not combining(char))
 
 
-def _pieces(text: str, width: int) -> Iterator[str]:
+def _unbreakable_parts(text: str, width: int) -> Iterator[str]:
     """Yield the parts of *text* that must not be broken, each with its trailing spaces."""
     indent = len(text) - len(text.lstrip())
     for piece in _PIECE.finditer(text):
         available = width - indent if piece.start() == indent else width
-        if piece["command"] or width_of(piece[0].rstrip()) <= available:
+        if piece["command"] or display_width(piece[0].rstrip()) <= available:
             yield piece[0]
         else:
-            yield from name_parts(piece[0])
+            yield from split_name(piece[0])

@@ -64,9 +64,9 @@ def _channels_grid(result: Result) -> Grid:
                 f"{int(series.committed.sum()):,}",
                 f"{int(series.height[-1]):,}",
                 str(sum(pause.state == STALLED for pause in series.pauses)),
-                Cell(duration(stall.lasts_s), "bad") if stall else "–",
+                Cell(duration(stall.duration_s), "bad") if stall else "–",
                 Cell("not yet", "bad") if stall and stall.caught_up_s is None else caught_up,
-                Cell(duration(idle.lasts_s), "warn") if idle else "–",
+                Cell(duration(idle.duration_s), "warn") if idle else "–",
                 f"{int(series.most_outbox.max()):,}",
                 duration(float(series.projector_lag_s.max())),
             )

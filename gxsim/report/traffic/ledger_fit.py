@@ -2,11 +2,11 @@
 
 from collections.abc import Iterator
 
-from gxsim.fabric.caliper_fit import CAPACITY, LEDGER_FIT_ROUNDS, MANY_FAILED, Fit
+from gxsim.fabric.caliper_fit import CAPACITY, LEDGER_FIT_ROUNDS, MANY_FAILED, CaliperFit
 from gxsim.fabric.capacity import PROJECTOR, SUBMITTER
 from gxsim.model.spec.model import Model
 from gxsim.report.common.advice import as_sentence
-from gxsim.report.common.view import Fix
+from gxsim.report.common.answer import Fix
 from gxsim.report.text.formatting import duration
 from gxsim.report.text.grid import Cell, Grid, Heading, headings, row
 from gxsim.report.traffic.problems import Row, format_rate
@@ -14,14 +14,14 @@ from gxsim.report.traffic.problems import Row, format_rate
 MAX_PLAUSIBLE_SCALE = 5.0  # beyond this factor, the Model probably describes other peers or transactions
 
 
-def describe_fit(fit: Fit) -> str:
+def describe_fit(fit: CaliperFit) -> str:
     """Say which round was used and what it shows."""
     bound = "at least " if fit.costs.is_lower_bound else ""
     measured = fit.used.round
     return f"Round {measured.name!r} shows that the peers of {fit.channel} commit {bound}{format_rate(measured.rate)}."
 
 
-def fit_conflicts(fit: Fit, limit: Row) -> Iterator[str]:
+def fit_conflicts(fit: CaliperFit, limit: Row) -> Iterator[str]:
     """Yield what keeps the simulated channel, with its capacity *limit*, below the measured rate."""
     measured = format_rate(fit.used.round.rate)
     for conflict in fit.costs.contradictions:
@@ -30,7 +30,7 @@ def fit_conflicts(fit: Fit, limit: Row) -> Iterator[str]:
         yield f"The Model's {limit['low_limit']} allows only {format_rate(limit['low_per_s'])}; Caliper bypasses it."
 
 
-def fit_fixes(fit: Fit) -> Iterator[Fix]:
+def fit_fixes(fit: CaliperFit) -> Iterator[Fix]:
     """Yield the edits to the Model that make it match the measurement."""
     if fit.costs.scale:
         low, high = fit.costs.scale
@@ -40,7 +40,7 @@ def fit_fixes(fit: Fit) -> Iterator[Fix]:
         yield Fix("Benchmark a send rate above capacity to narrow the range.")
 
 
-def fit_caveats(fit: Fit, model: Model) -> Iterator[str]:
+def fit_caveats(fit: CaliperFit, model: Model) -> Iterator[str]:
     """Yield reasons to doubt the fit, the most specific first."""
     measured, scale = fit.used.round, fit.costs.scale
     ledger = next(ledger for ledger in model.ledgers if ledger.name == fit.channel)
@@ -62,7 +62,7 @@ def fit_caveats(fit: Fit, model: Model) -> Iterator[str]:
         yield "Other channels are assumed to have run at their mean rates."
 
 
-def fit_grids(fit: Fit) -> list[Grid]:
+def fit_grids(fit: CaliperFit) -> list[Grid]:
     """Tabulate the round that was used, and why each of the others was not."""
     measured, other_limit = fit.used.round, fit.costs.limited_by
     values = {

@@ -7,14 +7,14 @@ from typing import Any, NamedTuple
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.model.base.table import Table
-from gxsim.report.common.view import verdict_tone
+from gxsim.report.common.answer import verdict_tone
 from gxsim.report.text.formatting import approximate_duration, counted, duration, listed, plural, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.traffic.capacity import CPU, MAX_CONNECTIONS, POOL
+from gxsim.traffic.results.callers import AFFINITY, KEPT, NO_POD_AT_CALLER, NOT_READY, STOPPING
 from gxsim.traffic.results.overloads import BRIEF_S, RETRIES
-from gxsim.traffic.results.stopping_pods import AFFINITY, KEPT, NO_POD_AT_CALLER, NOT_READY, STOPPING
 from gxsim.traffic.results.tables import ALL
-from gxsim.traffic.topology.stated_load import BURST, PROFILE, TRACE
+from gxsim.traffic.topology.configured_load import BURST, PROFILE, TRACE
 
 Row = Mapping[str, Any]
 Tables = Mapping[str, Table]
@@ -77,7 +77,7 @@ def problems_grid(problems: Sequence[Problem]) -> Grid:
     rows = tuple(
         row(Cell(problem.kind, verdict_tone(problem.verdict)), problem.text, problem.fix) for problem in problems
     )
-    columns = tuple(Heading(title, stays=True) for title in ("Problem", "Detail", "Fix"))
+    columns = tuple(Heading(title, keep_if_constant=True) for title in ("Problem", "Detail", "Fix"))
     return Grid(name="traffic_problems", title="Traffic problems", columns=columns, rows=rows)
 
 

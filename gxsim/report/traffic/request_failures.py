@@ -12,8 +12,8 @@ from gxsim.report.common.caveats import MAX_CAVEAT_LENGTH
 from gxsim.report.text.formatting import approximate_duration, counted, listed, percent, plural, time_of_day
 from gxsim.report.text.grid import Cell, Grid, Heading, row
 from gxsim.report.traffic.problems import LOAD_RISES, POOL_SEPARATOR, Row, step_name, table_rows
-from gxsim.traffic.results.failure_causes import Rise, failure_causes
-from gxsim.traffic.results.stopping_pods import NO_POD_AT_CALLER
+from gxsim.traffic.results.callers import NO_POD_AT_CALLER
+from gxsim.traffic.results.failure_causes import LoadIncrease, find_failure_causes
 from gxsim.traffic.results.tables import FAILURES
 
 OUTAGE_SHARE = 0.5  # a path that fails this share of its requests is down, not degraded
@@ -87,7 +87,7 @@ def describe_incident(result: PathsAnswer) -> Iterator[str]:
     later = [counts for key, counts in failures.counts.items() if not key.from_start]
     if not later or not (counts := np.sum(later, axis=0)).any():
         return
-    lasts_s = float(failures.slots.lengths_s[failures.failing(counts)].sum())
+    lasts_s = float(failures.slots.lengths_s[failures.failing_slots(counts)].sum())
     begin = time_of_day(failures.span_s(counts)[0], result.case.scenario.clock_s)
     when = f"for {approximate_duration(lasts_s)} from {begin}" if lasts_s else f"at {begin}"
     triggers = list(dict.fromkeys(find_triggers(result)))
@@ -103,8 +103,8 @@ def describe_incident(result: PathsAnswer) -> Iterator[str]:
 
 def find_triggers(result: PathsAnswer) -> Iterator[str]:
     """Yield a description of each fault and load peak that may have caused requests to fail."""
-    for cause in failure_causes(result.failures, result.fault_events, result.tables.get("overloads")):
-        if isinstance(cause, Rise):
+    for cause in find_failure_causes(result.failures, result.fault_events, result.tables.get("overloads")):
+        if isinstance(cause, LoadIncrease):
             yield LOAD_RISES[cause.kind].format(cause.population)
         else:
             yield f"{cause.action} of {listed(cause.targets, 2)}" if cause.targets else cause.action
@@ -130,8 +130,8 @@ def failures_grid(result: PathsAnswer, groups: Sequence[FailureGroup]) -> Grid:
         Heading(f"Step ({namespace})" if namespace else "Step"),
         Heading("Failed", numeric=True),
         Heading("Share", numeric=True),
-        Heading("From", least_width=110),
-        Heading("Path", least_width=130),
+        Heading("From", min_terminal_width=110),
+        Heading("Path", min_terminal_width=130),
         Heading("Cause"),
     )
     return Grid(name="request_failures", title="Failed requests", columns=columns, rows=rows)

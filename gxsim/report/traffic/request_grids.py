@@ -109,7 +109,11 @@ def _rate(phase: Row) -> str:
 
 
 def _outcome_headings() -> tuple[Heading, ...]:
-    return heading(PATHS["answered_percent"]), *headings(PATHS, "p50_s", "p99_s"), Heading("Failures", least_width=100)
+    return (
+        heading(PATHS["answered_percent"]),
+        *headings(PATHS, "p50_s", "p99_s"),
+        Heading("Failures", min_terminal_width=100),
+    )
 
 
 def _outcome(phase: Row) -> tuple[Cell, ...]:
@@ -197,7 +201,7 @@ def _stations_grid(table: Table) -> Grid:
     )
     columns = (
         *headings(STATIONS, "step", "phase"),
-        Heading("Pods x servers", numeric=True, least_width=120),
+        Heading("Pods x servers", numeric=True, min_terminal_width=120),
         *headings(STATIONS, "visits_per_second", "utilisation_percent", "busiest_percent", "wait_s"),
         heading(STATIONS["unserved_per_second"]),
     )

@@ -4,19 +4,19 @@ from collections.abc import Iterator
 
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.traffic.topology.routes import Plan
+from gxsim.traffic.topology.routes import TrafficPlan
 
 
-def serving_caveats(plan: Plan) -> list[str]:
+def serving_caveats(plan: TrafficPlan) -> list[str]:
     """List the guesses that decide when stopping pods begin to refuse connections."""
     return list(
         dict.fromkeys(text for service, template in _stopping_pods(plan) for text in _guesses(service, template))
     )
 
 
-def serving_fixes(plan: Plan) -> list[str]:
+def serving_fixes(plan: TrafficPlan) -> list[str]:
     """List a fix for each preStop hook that stops its server before it sleeps."""
-    containers = ((service, service.container_in(template)) for service, template in _stopping_pods(plan))
+    containers = ((service, service.serving_container(template)) for service, template in _stopping_pods(plan))
     fixes = (
         f"Sleep before stopping the server in the preStop hook of {service.key} (container {container.name})."
         for service, container in containers
@@ -25,14 +25,14 @@ def serving_fixes(plan: Plan) -> list[str]:
     return list(dict.fromkeys(fixes))
 
 
-def _stopping_pods(plan: Plan) -> Iterator[tuple[Service, PodTemplate]]:
+def _stopping_pods(plan: TrafficPlan) -> Iterator[tuple[Service, PodTemplate]]:
     for stop in plan.visited_stops:
         if stop.service is not None and not stop.station.accepts_while_stopping:
-            yield from ((stop.service, template) for template in stop.stopped)
+            yield from ((stop.service, template) for template in stop.terminated_templates)
 
 
 def _guesses(service: Service, template: PodTemplate) -> Iterator[str]:
-    serving, *candidates = service.containers_in(template)
+    serving, *candidates = service.serving_containers(template)
     different = [container for container in candidates if container.listens_for_s != serving.listens_for_s]
     earlier = [
         container
@@ -45,6 +45,6 @@ def _guesses(service: Service, template: PodTemplate) -> Iterator[str]:
     elif earlier:
         first = min(earlier, key=lambda container: container.listens_for_s)
         yield f"Container {serving.name} of {service.key} is assumed not to need {first.name}, which stops earlier."
-    hook = service.container_in(template).pre_stop
+    hook = service.serving_container(template).pre_stop
     if hook.unknown_first and not hook.stops_first:
         yield f"`{hook.unknown_first}` in the preStop hook of {service.key} is assumed to leave the server listening."

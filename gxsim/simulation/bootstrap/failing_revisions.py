@@ -4,27 +4,27 @@ from collections.abc import Mapping, Sequence
 
 import numpy as np
 
-from gxsim.kube.controllers.common.inherited_failures import Failing, FailingTemplates
+from gxsim.kube.controllers.common.inherited_failures import FailingTemplates, TemplateFailure
 from gxsim.kube.controllers.common.names import REVISION_LABEL, revision_name
-from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, PHASES, ClusterState, root_of
+from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, PHASES, ClusterState, pod_top_owner
 from gxsim.model.base.notes import ABOUT_START_UPS, ASSUMED, Note
 from gxsim.model.k8s.cluster import CONFIGURING_KINDS
-from gxsim.model.k8s.pod import BACK_OFF, STARTING, UNCONFIGURED, Pod
-from gxsim.simulation.bootstrap.snapshot import is_looping, just_runs
+from gxsim.model.k8s.pod import BACK_OFF, CONFIG_ERROR, STARTING, Pod
+from gxsim.simulation.bootstrap.snapshot import is_crash_looping, is_plain_running
 
-UNPULLED = ("ErrImagePull", "ImagePullBackOff")  # pkg/kubelet/images/types.go
-LATER_S = 300.0  # a pod created this long after its StatefulSet is not the first of its ordinal
-AT_ONCE_S = 2.0  # the kubelet first reports a pod, as not Ready, within this time
+IMAGE_PULL_ERRORS = ("ErrImagePull", "ImagePullBackOff")  # pkg/kubelet/images/types.go
+REPLACEMENT_AGE_S = 300.0  # a pod created this long after its StatefulSet is not the first of its ordinal
+FIRST_STATUS_S = 2.0  # the kubelet first reports a pod, as not Ready, within this time
 
 
-def restore_failing(state: ClusterState, row: int, pods: Mapping[int, Pod]) -> None:
+def mark_failing_revision(state: ClusterState, row: int, pods: Mapping[int, Pod]) -> None:
     """Mark the current template of the owner in *row* as failing if none of its *pods* (by row) can run.
 
     Kubernetes cannot know this, but an operator does: a new pod has the same image and configuration. Otherwise a node
     failure would seem to complete a broken rollout. A new revision also counts as failing if none of its pods has
     become Ready, although one has had more time than earlier pods needed.
     """
-    if all(map(just_runs, pods.values())) and not any(pod.waiting for pod in pods.values()):
+    if all(map(is_plain_running, pods.values())) and not any(pod.waiting for pod in pods.values()):
         return
     owner = state.owners[row]
     live = {index: pod for index, pod in pods.items() if state.pod_phase[index] <= PHASE_RUNNING}
@@ -33,21 +33,21 @@ def restore_failing(state: ClusterState, row: int, pods: Mapping[int, Pod]) -> N
     current = {index: pod for index, pod in live.items() if not labels[index] or labels[index] == revision_name(owner)}
     if not current:
         return
-    reasons = {BACK_OFF if is_looping(state, pod) else pod.waiting for pod in current.values()}
+    reasons = {BACK_OFF if is_crash_looping(state, pod) else pod.waiting for pod in current.values()}
     if state.cluster.applied_kinds & CONFIGURING_KINDS:
-        reasons = {"" if reason == UNCONFIGURED else reason for reason in reasons}
+        reasons = {"" if reason == CONFIG_ERROR else reason for reason in reasons}
     if reasons and not reasons & {"", *STARTING}:
         crashes = reasons == {BACK_OFF} and all(pod.phase == PHASES[PHASE_RUNNING] for pod in current.values())
         symptom = "crash" if crashes else "cannot start"
         reason = f"all pods of the current revision {symptom} ({sorted(reasons)[0]}); new pods are assumed to fail too"
-    elif state.details.pod_stuck[list(current)].any() and _is_unseen(state, row, current):
+    elif state.details.pod_stuck[list(current)].any() and _was_never_ready(state, row, current):
         crashes, reason = False, "no pod of the current revision has become Ready; assumed to stay that way"
         state.details.pod_stuck[list(current)] = True
     else:
-        _note_unpulled(state, [row for row, pod in current.items() if pod.waiting in UNPULLED])
+        _note_pull_failures(state, [row for row, pod in current.items() if pod.waiting in IMAGE_PULL_ERRORS])
         return
     ordinals = frozenset(int(state.pod_ordinal[index]) for index in current)
-    state.records.take(FailingTemplates).owners[row] = Failing(
+    state.records.get_or_create(FailingTemplates).owners[row] = TemplateFailure(
         revision=owner.revision,
         crashes=crashes,
         ordinals=ordinals if owner.kind == "StatefulSet" and len(current) < len(live) else None,
@@ -56,7 +56,7 @@ def restore_failing(state: ClusterState, row: int, pods: Mapping[int, Pod]) -> N
     state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason))
 
 
-def _is_unseen(state: ClusterState, row: int, pods: Mapping[int, Pod]) -> bool:
+def _was_never_ready(state: ClusterState, row: int, pods: Mapping[int, Pod]) -> bool:
     """Return True if nothing shows that the revision of *pods*, of the owner in *row*, has ever been Ready.
 
     At least one pod must be on a node. A Ready pod in a sibling ReplicaSet with the same pod spec, as after ``kubectl
@@ -91,22 +91,24 @@ def _has_worked(state: ClusterState, row: int, pods: Sequence[Pod]) -> bool:
         or not workload.current_revision == workload.update_revision != ""
     ):
         return False
-    return all(pod.created_unix_s is not None and pod.created_unix_s > created_unix_s + LATER_S for pod in pods)
+    return all(
+        pod.created_unix_s is not None and pod.created_unix_s > created_unix_s + REPLACEMENT_AGE_S for pod in pods
+    )
 
 
 def _was_ready(pod: Pod) -> bool:
     """Return True if *pod* is or may have been Ready. A pod that never was has a condition as old as itself."""
     if pod.ready or pod.start_s is None or pod.ready_since_unix_s is None:
         return True
-    return pod.ready_since_unix_s > pod.start_s + AT_ONCE_S
+    return pod.ready_since_unix_s > pod.start_s + FIRST_STATUS_S
 
 
-def _note_unpulled(state: ClusterState, pods: list[int]) -> None:
+def _note_pull_failures(state: ClusterState, pods: list[int]) -> None:
     """Note that new pods are assumed to start, although *pods* cannot pull an image that their siblings have.
 
     Either the registry no longer has the image, or only one node cannot reach it.
     """
     if pods:
-        subject = state.owners[root_of(state, pods[0])].subject
+        subject = state.owners[pod_top_owner(state, pods[0])].subject
         reason = f"new pods are assumed to start, although {state.pod_names[pods[0]]} cannot pull its image"
         state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, about=ABOUT_START_UPS))

@@ -14,25 +14,25 @@ import numpy as np
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.admission.admission import Admission
-from gxsim.kube.controllers.admission.node_name import bind_to_named, rejection
-from gxsim.kube.controllers.admission.observed_mutations import (
-    RefusedTemplate,
-    RefusedTemplates,
-    learn_admission,
-    refused_template,
+from gxsim.kube.controllers.admission.node_name import bind_by_node_name, kubelet_rejection_reason
+from gxsim.kube.controllers.admission.observed_admission import (
+    ObservedDenial,
+    ObservedDenials,
+    find_observed_denial,
+    learn_mutations,
 )
-from gxsim.kube.controllers.admission.pod_control import NewPod, create, report_if_refused
+from gxsim.kube.controllers.admission.pod_control import NewPod, report_if_rejected, try_create_pod
 from gxsim.kube.controllers.common.deletion import DELETION_COST
-from gxsim.kube.controllers.node.taint_eviction import execute_taints, is_overdue
+from gxsim.kube.controllers.node.taint_eviction import is_overdue, no_execute_taints
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
-from gxsim.kube.controllers.volume.ephemeral_claims import delete_ownerless_claims, lacking_claims
+from gxsim.kube.controllers.volume.ephemeral_claims import delete_ownerless_claims, missing_ephemeral_claims
 from gxsim.kube.controllers.volume.immediate_claims import bind_immediately
 from gxsim.kube.controllers.volume.volume_binder import has_class, provision
-from gxsim.kube.controllers.workloads.daemon_set import outliving
+from gxsim.kube.controllers.workloads.daemon_set import ensure_daemon_tolerations
 from gxsim.kube.controllers.workloads.missing_pods import missing_pods, next_pod
 from gxsim.kube.controllers.workloads.replica_set import is_active
 from gxsim.kube.scheduler.decision import Decision
-from gxsim.kube.scheduler.observed_failures import refuse_as_before
+from gxsim.kube.scheduler.observed_failures import record_observed_rejection
 from gxsim.kube.scheduler.queue import Framework
 from gxsim.kube.scheduler.volumes import PodVolumes, bind_volumes
 from gxsim.kube.state import (
@@ -45,44 +45,44 @@ from gxsim.kube.state import (
     ClusterState,
 )
 from gxsim.kube.state.columns import LONG_AGO_S, ReadyPod
-from gxsim.kube.state.rng_keys import take_draw_keys
-from gxsim.kube.state.selection import shown_namespaces
+from gxsim.kube.state.rng_keys import set_draw_keys
+from gxsim.kube.state.selection import namespaces_with_known_pods
 from gxsim.kube.state.templates import extended_resources
-from gxsim.loader.files.fields import unknown_name
-from gxsim.loader.files.problems import refuse_left_out
+from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.files.problems import raise_if_any_left_out
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import ADMITTING_KINDS, CONFIGURING_KINDS, PLACING_KINDS, Cluster
 from gxsim.model.k8s.denial import Denial
 from gxsim.model.k8s.job import COMPLETION_INDEX
 from gxsim.model.k8s.pod import Pod, PodTemplate
 from gxsim.model.spec.placement import Placement
-from gxsim.simulation.bootstrap.failing_revisions import restore_failing
+from gxsim.simulation.bootstrap.failing_revisions import mark_failing_revision
 from gxsim.simulation.bootstrap.job_durations import restore_run_times
-from gxsim.simulation.bootstrap.local_images import LocalImages
-from gxsim.simulation.bootstrap.owners import OVER, Owners, pinned_node
+from gxsim.simulation.bootstrap.local_images import LocalImageCheck
+from gxsim.simulation.bootstrap.owners import TERMINAL_PHASES, OwnerResolver, pinned_node
 from gxsim.simulation.bootstrap.snapshot import (
-    STARTS_WITHIN_S,
-    ShownVolumes,
-    await_volumes,
+    STUCK_AFTER_S,
+    VolumeRestorer,
+    container_start_s,
     has_no_status,
-    just_runs,
-    known_s,
-    note_drivers,
-    note_reach,
-    note_readiness,
-    restore,
+    is_plain_running,
+    note_assumed_drivers,
+    note_assumed_readiness,
+    note_assumed_topology,
+    restore_job_status,
     restore_nodes,
-    restore_workload,
-    started_s,
+    restore_pod,
+    to_simulation_time_s,
+    unstick_volume_waiters,
 )
-from gxsim.simulation.bootstrap.startup_times import restore_start_ups
+from gxsim.simulation.bootstrap.startup_times import restore_startup_times
 from gxsim.util.gc_tuning import collector_paused
 from gxsim.util.rng import object_key
 from gxsim.util.units import counted
 
 
 @collector_paused()
-def start(
+def initialize_state(
     state: ClusterState,
     framework: Framework,
     placement: Placement | None = None,
@@ -96,14 +96,14 @@ def start(
     snapshot go to ``state.notes``. If *schedules* is False, stop once all pods are created. *draw_keys* are a Case's
     random-stream keys. Raise ScenarioError if the placement names an unknown pod or node.
     """
-    builder = Start(state, framework, placement or Placement())
+    builder = InitialStateBuilder(state, framework, placement or Placement())
     builder.create()
-    take_draw_keys(state, draw_keys or {})
+    set_draw_keys(state, draw_keys or {})
     if schedules:
         builder.finish()
 
 
-def starts_alike(state: ClusterState, cluster: Cluster) -> bool:
+def has_same_initial_state(state: ClusterState, cluster: Cluster) -> bool:
     """Return True if *cluster* would give the same initial state as *state*, with identical workload objects."""
     current = state.cluster
     # compared below, as far as they matter
@@ -113,67 +113,69 @@ def starts_alike(state: ClusterState, cluster: Cluster) -> bool:
         and all(map(is_, cluster.workloads, current.workloads))
         and cluster.configurations == current.configurations
         and not (cluster.applied_kinds ^ current.applied_kinds) & (PLACING_KINDS | ADMITTING_KINDS | CONFIGURING_KINDS)
-        and shown_namespaces(cluster) == shown_namespaces(current)
+        and namespaces_with_known_pods(cluster) == namespaces_with_known_pods(current)
         and not any(workload.added for later in cluster.later_manifests.values() for workload in later.workloads)
         and extended_resources(cluster) == extended_resources(current)
     )
 
 
-class Start:
+class InitialStateBuilder:
     """Builds one initial state: call ``create``, then ``finish``."""
 
     def __init__(self, state: ClusterState, framework: Framework, placement: Placement):
         self.state, self.framework = state, framework
         self.admission = Admission(state, binds_named=True)
         self.placement = placement
-        self.places = _places(state, placement)
+        self.placed_nodes = _resolve_placement(state, placement)
         self.restored: set[int] = set()  # rows of the pods that run, or ran, where the input says
-        self.of_new_nodes: set[int] = set()  # rows of the pods that snapshot DaemonSets create for added nodes
+        self.new_node_pods: set[int] = set()  # rows of the pods that snapshot DaemonSets create for added nodes
         self.has_free_volumes = any(not volume.claim for volume in state.cluster.volumes)
-        self.volumes = ShownVolumes(state)
-        self.shown = shown_namespaces(state.cluster)
-        self.of_owner: dict[int, list[int]] = defaultdict(list)  # rows of the input's pods
+        self.volumes = VolumeRestorer(state)
+        self.namespaces_with_pods = namespaces_with_known_pods(state.cluster)
+        self.pods_by_owner: dict[int, list[int]] = defaultdict(list)  # rows of the input's pods
         self.templates: dict[int, list[PodTemplate]] = defaultdict(list)  # the distinct templates of each owner's pods
 
     def create(self) -> None:
         """Create the owners, pods and PVCs. The order of the steps matters."""
         restore_nodes(self.state)
         delete_ownerless_claims(self.state)
-        owners = Owners(self.state, LONG_AGO_S)
-        restore_start_ups(self.state, owners.of_pods)
-        restore_run_times(self.state, owners.of_pods)
-        for is_plain, pods in groupby(zip(self.state.cluster.pods, owners.of_pods, strict=True), self._is_plain):
+        owners = OwnerResolver(self.state, LONG_AGO_S)
+        restore_startup_times(self.state, owners.pod_owners)
+        restore_run_times(self.state, owners.pod_owners)
+        for is_plain, pods in groupby(zip(self.state.cluster.pods, owners.pod_owners, strict=True), self._is_plain):
             if is_plain:
                 self._adopt_plain(pods)
             else:
                 for pod, owner in pods:
                     self._adopt(pod, owner)
-        self._create_ephemeral_claims()
-        await_volumes(self.state)
+        self._create_ephemeral_pvcs()
+        unstick_volume_waiters(self.state)
         for owner in range(len(self.state.owners)):
-            restore_workload(self.state, owner, self.of_owner[owner])
-            restore_failing(self.state, owner, {row: self.state.cluster.pods[row] for row in self.of_owner[owner]})
+            restore_job_status(self.state, owner, self.pods_by_owner[owner])
+            mark_failing_revision(
+                self.state, owner, {row: self.state.cluster.pods[row] for row in self.pods_by_owner[owner]}
+            )
             self._learn_admission(owner)
             if self.state.owners[owner].kind == "Job":
                 self._note_old_job(owner)
             else:
-                self._fill(owner)
-        self._check_places()
+                self._create_missing_pods(owner)
+        self._check_placement()
         bind_immediately(self.state)
 
     def finish(self) -> None:
         """Schedule and start the waiting pods, and record the assumptions."""
         self._schedule()
-        self._settle_in()
+        self._start_bound_pods()
         self._note_overdue()
-        note_drivers(self.state)
-        note_reach(self.state)
-        note_readiness(self.state)
+        note_assumed_drivers(self.state)
+        note_assumed_topology(self.state)
+        note_assumed_readiness(self.state)
 
     def _note_overdue(self) -> None:
         """Add a note for each node whose taints should already have evicted pods. Those pods are assumed to stay."""
         state = self.state
-        tainted = [node for node in range(len(state.nodes)) if execute_taints(state, node)]
+        tainted = [node for node in range(len(state.nodes)) if no_execute_taints(state, node)]
         for node in tainted:
             pods = np.flatnonzero(state.pod_exists & (state.pod_node == node) & (state.pod_phase <= PHASE_RUNNING))
             count = sum(is_overdue(state, pod) for pod in pods.tolist())
@@ -187,19 +189,24 @@ class Start:
         """Return True if the (pod, owner row) pair is an ordinary running pod, as nearly all are."""
         pod, owner = owned
         has_new_volumes = pod.template.ephemeral_volumes or (pod.placed and self.has_free_volumes)
-        return owner != NO_OWNER and pod.node_name in self.state.node_index and just_runs(pod) and not has_new_volumes
+        return (
+            owner != NO_OWNER
+            and pod.node_name in self.state.node_index
+            and is_plain_running(pod)
+            and not has_new_volumes
+        )
 
     def _adopt_plain(self, pods: Iterable[tuple[Pod, int]]) -> None:
         """Add many ordinary running pods in one batch. This is the fast path of ``_adopt``."""
         state, names, ready = self.state, list[str](), list[ReadyPod]()
         for row, (pod, owner) in enumerate(pods, len(state.pod_names)):
-            template, ordinal = self._as_owned(pod, owner)
+            template, ordinal = self._template_and_ordinal(pod, owner)
             node = state.node_index[pod.node_name]
             if template.claims:
                 self.volumes.restore(pod, node)
                 self._provision(template, node)
-            self.places.pop((template.namespace, "Pod", pod.name), None)
-            self.of_owner[owner].append(row)
+            self.placed_nodes.pop((template.namespace, "Pod", pod.name), None)
+            self.pods_by_owner[owner].append(row)
             self.restored.add(row)
             names.append(pod.name)
             ready.append(
@@ -209,54 +216,56 @@ class Start:
                     pod_ordinal=ordinal,
                     pod_node=node,
                     pod_draw_key=_draw_key(pod),
-                    pod_created_s=known_s(state, pod.created_unix_s),
-                    pod_started_s=started_s(state, pod),
-                    pod_ready_since_s=known_s(state, pod.ready_since_unix_s),
+                    pod_created_s=to_simulation_time_s(state, pod.created_unix_s),
+                    pod_started_s=container_start_s(state, pod),
+                    pod_ready_since_s=to_simulation_time_s(state, pod.ready_since_unix_s),
                     pod_restarts=pod.restarts,
                     pod_origin=_origin(pod),
                 )
             )
         state.create_ready(names, ready)
 
-    def _as_owned(self, pod: Pod, owner: int) -> tuple[PodTemplate, int]:
+    def _template_and_ordinal(self, pod: Pod, owner: int) -> tuple[PodTemplate, int]:
         """Return the template and ordinal that *pod* gets in the state. A DaemonSet pod's ordinal is its node row."""
         state = self.state
         kind = state.owners[owner].kind if owner != NO_OWNER else ""
         ordinal, template = -1, pod.template
         if kind == "DaemonSet":
             ordinal = state.node_index.get(pod.node_name or pinned_node(pod), -1)
-            template = outliving(template)
+            template = ensure_daemon_tolerations(template)
         elif kind == "StatefulSet":
             ordinal = state.owners[owner].ordinal_of(pod.name)
         elif kind == "Job" and (index := template.annotations.get(COMPLETION_INDEX, "")).isdecimal():
             ordinal = int(index)
         node_name = state.owners[owner].template.node_name if owner != NO_OWNER else ""
-        return self._shared(owner, replace(template, node_name=node_name) if node_name else template), ordinal
+        return self._intern_template(owner, replace(template, node_name=node_name) if node_name else template), ordinal
 
     def _adopt(self, pod: Pod, owner: int) -> None:
         """Add one pod from the input to the state, bound to its node if it has one."""
         state, namespace = self.state, pod.template.namespace
-        template, ordinal = self._as_owned(pod, owner)
+        template, ordinal = self._template_and_ordinal(pod, owner)
         if is_rejected := owner == NO_OWNER and self._is_rejected(pod):
             template = replace(template, node_name=pod.node_name)
-        created_s = known_s(state, pod.created_unix_s)
+        created_s = to_simulation_time_s(state, pod.created_unix_s)
         row = state.create(pod.name, template, now=created_s, owner=owner, ordinal=ordinal, draw_key=_draw_key(pod))
-        self.of_owner[owner].append(row)
-        placed_nodes = self.places.pop((namespace, "Pod", pod.name), [])
+        self.pods_by_owner[owner].append(row)
+        placed_nodes = self.placed_nodes.pop((namespace, "Pod", pod.name), [])
         if is_rejected:
-            bind_to_named(state, row, state.node_index[pod.node_name])
+            bind_by_node_name(state, row, state.node_index[pod.node_name])
         elif pod.node_name in state.node_index:
-            if template.ephemeral_volumes and pod.phase not in OVER:  # a bound pod proves that its PVCs exist
-                for pvc in lacking_claims(state, row):
+            if (
+                template.ephemeral_volumes and pod.phase not in TERMINAL_PHASES
+            ):  # a bound pod proves that its PVCs exist
+                for pvc in missing_ephemeral_claims(state, row):
                     state.storage.put_claim(pvc)
-                pod = replace(pod, template=pod.template.of_pod(pod.name))
-            if pod.phase not in OVER and not has_no_status(pod):
+                pod = replace(pod, template=pod.template.for_pod(pod.name))
+            if pod.phase not in TERMINAL_PHASES and not has_no_status(pod):
                 self.volumes.restore(pod, state.node_index[pod.node_name])
             self._bind(row, state.node_index[pod.node_name], _origin(pod))
-            restore(state, row, pod)
+            restore_pod(state, row, pod)
             self.restored.add(row)
-        elif pod.phase in OVER:  # its node may be long gone
-            restore(state, row, pod)
+        elif pod.phase in TERMINAL_PHASES:  # its node may be long gone
+            restore_pod(state, row, pod)
         elif pod.node_name:
             raise ScenarioError(
                 pod.source, f"pod {pod.name} is bound to node {pod.node_name!r}, which is not in the input"
@@ -271,9 +280,9 @@ class Start:
     def _is_rejected(self, pod: Pod) -> bool:
         """Return True if *pod* comes from a manifest and names a node whose kubelet would reject it."""
         is_new = pod.node_name in self.state.node_index and not pod.uid and has_no_status(pod)
-        return is_new and bool(rejection(self.state, pod.template, self.state.node_index[pod.node_name]))
+        return is_new and bool(kubelet_rejection_reason(self.state, pod.template, self.state.node_index[pod.node_name]))
 
-    def _create_ephemeral_claims(self) -> None:
+    def _create_ephemeral_pvcs(self) -> None:
         """Create the missing ephemeral PVCs of the input's unscheduled pods."""
         state = self.state
         for row, pod in enumerate(state.cluster.pods):
@@ -282,7 +291,7 @@ class Start:
                 if state.pod_node[row] != PENDING:
                     self._provision(state.templates[state.pod_template[row]], int(state.pod_node[row]))
 
-    def _shared(self, owner: int, template: PodTemplate) -> PodTemplate:
+    def _intern_template(self, owner: int, template: PodTemplate) -> PodTemplate:
         """Return *template*, or an equivalent earlier one of the same ReplicaSet.
 
         The scheduler and PDBs evaluate each distinct template, so sharing saves time.
@@ -290,7 +299,7 @@ class Start:
         if owner == NO_OWNER or self.state.owners[owner].kind != "ReplicaSet":
             return template
         for other in self.templates[owner]:
-            if other is template or _alike(other, template):
+            if other is template or _is_equivalent(other, template):
                 return other
         self.templates[owner].append(template)
         return template
@@ -298,41 +307,41 @@ class Start:
     def _learn_admission(self, owner: int) -> None:
         """Apply to new pods of *owner* the changes that admission made to its newest pod."""
         state = self.state
-        live = [row for row in self.of_owner[owner] if is_active(state, row) and state.pod_node[row] != PENDING]
+        live = [row for row in self.pods_by_owner[owner] if is_active(state, row) and state.pod_node[row] != PENDING]
         if live:
             pod = max(live, key=lambda row: (float(state.pod_created_s[row]), row))
             stored = state.templates[state.pod_template[pod]]
-            made = next_pod(state, owner, int(state.pod_ordinal[pod]), self.of_owner[owner]).template
-            learn_admission(state, owner, made, stored)
+            made = next_pod(state, owner, int(state.pod_ordinal[pod]), self.pods_by_owner[owner]).template
+            learn_mutations(state, owner, made, stored)
 
     # ---- missing pods -------------------------------------------------------------------------------------------
 
-    def _fill(self, owner: int) -> None:
+    def _create_missing_pods(self, owner: int) -> None:
         """Create the pods that *owner* lacks, until a quota or the snapshot's cluster rejects one."""
-        state, key = self.state, self._places_key(owner)
-        workload_nodes = self.places.pop(key, [])
-        for pod in missing_pods(state, owner, self.of_owner[owner]):
-            nodes = self.places.pop((pod.template.namespace, "Pod", pod.name), workload_nodes)
-            self._take_refusal(owner)
-            is_later = refused_template(state, owner) is None and self._comes_later(owner)
-            if is_later and not self._is_of_new_node(pod):
-                report_if_refused(state, pod, self.admission, LONG_AGO_S)
+        state, key = self.state, self._placement_key(owner)
+        workload_nodes = self.placed_nodes.pop(key, [])
+        for pod in missing_pods(state, owner, self.pods_by_owner[owner]):
+            nodes = self.placed_nodes.pop((pod.template.namespace, "Pod", pod.name), workload_nodes)
+            self._record_rejection(owner)
+            is_later = find_observed_denial(state, owner) is None and self._is_created_in_run(owner)
+            if is_later and not self._is_for_new_node(pod):
+                report_if_rejected(state, pod, self.admission, LONG_AGO_S)
                 if state.owners[owner].kind == "DaemonSet":
                     continue
                 return
-            row = create(state, pod, self.admission, LONG_AGO_S)
+            row = try_create_pod(state, pod, self.admission, LONG_AGO_S)
             if row is None:
                 return
             if is_later:
-                self.of_new_nodes.add(row)
+                self.new_node_pods.add(row)
             if nodes and state.pod_node[row] == PENDING:
                 self._bind(row, nodes.pop(0), ORIGIN_PLACEMENT)
             elif state.pod_node[row] in nodes:  # its template names that node, too
                 nodes.remove(state.pod_node.item(row))
         if workload_nodes:
-            self.places[key] = workload_nodes
+            self.placed_nodes[key] = workload_nodes
 
-    def _places_key(self, owner: int) -> tuple[str, str, str]:
+    def _placement_key(self, owner: int) -> tuple[str, str, str]:
         """Return the Placement key for all pods of *owner*. A ReplicaSet goes by the name of its Deployment."""
         controller = self.state.owners[owner]
         parent = self.state.owners[controller.parent] if controller.parent != NO_OWNER else controller
@@ -340,11 +349,11 @@ class Start:
 
     def _note_old_job(self, owner: int) -> None:
         """Record a rejection for a Job that started long ago and never created a pod."""
-        began_s = known_s(self.state, self.state.owners[owner].workload.started_unix_s)
-        if began_s < -STARTS_WITHIN_S and not self.of_owner[owner]:
-            self._take_refusal(owner)
+        began_s = to_simulation_time_s(self.state, self.state.owners[owner].workload.started_unix_s)
+        if began_s < -STUCK_AFTER_S and not self.pods_by_owner[owner]:
+            self._record_rejection(owner)
 
-    def _comes_later(self, owner: int) -> bool:
+    def _is_created_in_run(self, owner: int) -> bool:
         """Return True if the next pod of *owner* is created during the run, because the snapshot lacks it.
 
         A manifest given with the snapshot counts as already rolled out. If the input lacks a namespace's pods, each
@@ -354,31 +363,39 @@ class Start:
         parents = [self.state.owners[controller.parent].workload] if controller.parent != NO_OWNER else []
         if any(workload.created_unix_s is None for workload in (controller.workload, *parents)):
             return False
-        if controller.namespace in self.shown:
+        if controller.namespace in self.namespaces_with_pods:
             return True
         present = controller.workload.present_pods
-        return present is not None and self._active(owner) >= present
+        return present is not None and self._count_active(owner) >= present
 
-    def _is_of_new_node(self, pod: NewPod) -> bool:
+    def _is_for_new_node(self, pod: NewPod) -> bool:
         """Return True if *pod* is a DaemonSet pod for a node added to the snapshot. Such nodes have no uid."""
         return self.state.owners[pod.owner].kind == "DaemonSet" and not self.state.nodes[pod.ordinal].uid
 
-    def _active(self, owner: int) -> int:
+    def _count_active(self, owner: int) -> int:
         """Count the active pods of *owner*."""
         return int(np.count_nonzero(self.state.pod_active & (self.state.pod_owner == owner)))
 
-    def _changed_lately(self, owner: int) -> bool:
+    def _has_changed_recently(self, owner: int) -> bool:
         """Return True if *owner* or one of its pods changed so recently that the next pod may still come."""
         state, workload = self.state, self.state.owners[owner].workload
-        pods = self.of_owner[owner]
-        times_s = [known_s(state, workload.created_unix_s), *state.pod_created_s[pods], *state.pod_ready_since_s[pods]]
-        return any(time_s > -STARTS_WITHIN_S for time_s in times_s)
+        pods = self.pods_by_owner[owner]
+        times_s = [
+            to_simulation_time_s(state, workload.created_unix_s),
+            *state.pod_created_s[pods],
+            *state.pod_ready_since_s[pods],
+        ]
+        return any(time_s > -STUCK_AFTER_S for time_s in times_s)
 
-    def _take_refusal(self, owner: int) -> None:
+    def _record_rejection(self, owner: int) -> None:
         """Record that the cluster rejects the missing pods of *owner*, unless a quota in the input explains it."""
         state, controller = self.state, self.state.owners[owner]
         denial, present = controller.workload.refused, controller.workload.present_pods or 0
-        if denial is None or self._active(owner) < present or (not denial.problem and self._changed_lately(owner)):
+        if (
+            denial is None
+            or self._count_active(owner) < present
+            or (not denial.problem and self._has_changed_recently(owner))
+        ):
             return
         if state.cluster.applied_kinds & ADMITTING_KINDS:
             return  # the applied manifests may have removed the cause
@@ -387,7 +404,7 @@ class Start:
         # If only the pod count is known, the running pods prove that their template is admitted.
         replaced = denial.exceeded_quota or not denial.problem
         unknown = f"the cluster created only {counted(present, 'pod')}; check the Events of the {controller.kind}"
-        state.records.take(RefusedTemplates).owners[owner] = RefusedTemplate(
+        state.records.get_or_create(ObservedDenials).owners[owner] = ObservedDenial(
             namespace=controller.namespace,
             revision=controller.revision,
             denial=denial if denial.problem else Denial(problem=unknown),
@@ -417,14 +434,14 @@ class Start:
         """
         state = self.state
         pending = np.flatnonzero((state.pod_node == PENDING) & state.pod_active).tolist()
-        pending.sort(key=lambda p: (p not in self.of_new_nodes, -state.templates[state.pod_template[p]].priority, p))
+        pending.sort(key=lambda p: (p not in self.new_node_pods, -state.templates[state.pod_template[p]].priority, p))
         pending = [pod for pod in pending if not state.templates[state.pod_template[pod]].scheduling_gates]
-        for was_unschedulable, group in groupby(pending, self._was_refused):
+        for was_unschedulable, group in groupby(pending, self._was_unschedulable):
             pods = list(group)
-            runs = map(self._decide_refused, pods) if was_unschedulable else self.framework.decide_runs(pods)
+            runs = map(self._decide_unschedulable, pods) if was_unschedulable else self.framework.decide_batches(pods)
             for run in runs:
                 self._bind_run(run)
-        self._retry([pod for pod in pending if state.pod_node[pod] == PENDING and not self._was_refused(pod)])
+        self._retry([pod for pod in pending if state.pod_node[pod] == PENDING and not self._was_unschedulable(pod)])
 
     def _retry(self, pods: list[int]) -> None:
         """Retry those of *pods* that may have been waiting for another pod, until no more of them fit.
@@ -452,24 +469,24 @@ class Start:
         elif run[0].node != PENDING:
             self._bind(run[0].pod, run[0].node, ORIGIN_SCHEDULER)
 
-    def _decide_refused(self, pod: int) -> list[Decision]:
-        self._keep_refused(pod)
+    def _decide_unschedulable(self, pod: int) -> list[Decision]:
+        self._keep_unschedulable(pod)
         return [self.framework.decide(pod)]
 
-    def _was_refused(self, pod: int) -> bool:
+    def _was_unschedulable(self, pod: int) -> bool:
         """Return True if the real scheduler has long reported *pod* as unschedulable, and so has retried it.
 
         That says nothing if the manifests given with the snapshot affect scheduling.
         """
         snapshot_pod = self.state.cluster.pods[pod] if pod < len(self.state.cluster.pods) else None
         since_s = (
-            known_s(self.state, snapshot_pod.unschedulable_since_unix_s)
+            to_simulation_time_s(self.state, snapshot_pod.unschedulable_since_unix_s)
             if snapshot_pod and snapshot_pod.unschedulable
             else 0.0
         )
-        return since_s < -STARTS_WITHIN_S and not self.state.cluster.applied_kinds & PLACING_KINDS
+        return since_s < -STUCK_AFTER_S and not self.state.cluster.applied_kinds & PLACING_KINDS
 
-    def _keep_refused(self, pod: int) -> None:
+    def _keep_unschedulable(self, pod: int) -> None:
         """Keep *pod* off the snapshot's nodes where it appears to fit, as the input lacks the real obstacle.
 
         Added nodes, which have no uid, were never tried by the real scheduler.
@@ -478,25 +495,25 @@ class Start:
         rejecting = self.framework.explain(pod).feasible & was_tried
         if not rejecting.any():
             return
-        refuse_as_before(self.state, pod, rejecting)
+        record_observed_rejection(self.state, pod, rejecting)
         message = self.state.cluster.pods[pod].unschedulable.rstrip(".")
         reason = (
             f"appears to fit, but the real scheduler rejects it; stays Pending until a pod leaves a node: {message}"
         )
         self.state.notes.append(Note(category=ASSUMED, subject=f"Pod {self.state.pod_key(pod)}", reason=reason))
 
-    def _settle_in(self) -> None:
+    def _start_bound_pods(self) -> None:
         """Mark the bound pods that are not from a snapshot as running and Ready since long ago.
 
         Skip pods of a failing revision, pods whose volume is attached to another node, and pods whose image is
         unavailable.
         """
-        state, images = self.state, LocalImages(self.state)
+        state, images = self.state, LocalImageCheck(self.state)
         holders = VolumeHolders(state, np.flatnonzero(state.pod_active & state.pod_running).tolist())
         for pod in range(len(state.pod_names)):
             if pod in self.restored or state.details.pod_stuck[pod]:
                 continue
-            if state.pod_node[pod] != PENDING and state.pod_phase[pod] <= PHASE_RUNNING and images.lets_start(pod):
+            if state.pod_node[pod] != PENDING and state.pod_phase[pod] <= PHASE_RUNNING and images.can_start(pod):
                 if (holder := holders.take(pod)) is None:
                     state.start(pod, LONG_AGO_S)
                     state.mark_pod_ready(pod, LONG_AGO_S)
@@ -505,23 +522,23 @@ class Start:
                 state.notes.append(
                     Note(category=ASSUMED, subject=f"Pod {state.pod_key(pod)}", reason=reason, first=True)
                 )
-        images.note_unknown()
+        images.note_assumptions()
 
-    def _check_places(self) -> None:
+    def _check_placement(self) -> None:
         """Raise ScenarioError if the placement lists a node for a pod that no workload creates.
 
         If the workload's manifest was left out as invalid, report that instead.
         """
         for index, placed in enumerate(self.placement.pods):
-            if placed.key not in self.places:
+            if placed.key not in self.placed_nodes:
                 continue
             namespace, kind, name = placed.key
             key, state = f"{namespace}/{name}", self.state
             subjects = (f"{kind} {key}", f"{kind} {name}" if namespace == "default" else "")
-            refuse_left_out(note for note in state.cluster.notes if note.subject in subjects)
+            raise_if_any_left_out(note for note in state.cluster.notes if note.subject in subjects)
             known = {owner.key for owner in state.owners if owner.kind == kind}
             known |= {state.pod_key(pod) for pod in range(len(state.pod_names) if kind == "Pod" else 0)}
-            hint = "" if key in known else f"; {unknown_name(key, sorted(known))}"
+            hint = "" if key in known else f"; {suggest_name(key, sorted(known))}"
             problem = f"{kind} {key} is not in the manifests or has fewer replicas{hint}"
             raise ScenarioError(f"pods[{index}]", problem)
 
@@ -534,7 +551,7 @@ def _origin(pod: Pod) -> int:
     return ORIGIN_SCHEDULER if pod.placed else ORIGIN_SNAPSHOT
 
 
-def _alike(template: PodTemplate, other: PodTemplate) -> bool:
+def _is_equivalent(template: PodTemplate, other: PodTemplate) -> bool:
     """Return True if two pods of one owner behave the same, ignoring annotations such as those from node plugins."""
     return (
         template.labels == other.labels
@@ -542,7 +559,7 @@ def _alike(template: PodTemplate, other: PodTemplate) -> bool:
         and template.init_containers == other.init_containers
         and template.requests == other.requests
         and template.tolerations == other.tolerations
-        and template.lasting_claims == other.lasting_claims
+        and template.persistent_claims == other.persistent_claims
         and template.ephemeral_volumes == other.ephemeral_volumes
         and template.node_selector == other.node_selector
         and template.node_affinity == other.node_affinity
@@ -559,7 +576,7 @@ def _may_wait_for_pods(template: PodTemplate) -> bool:
     )
 
 
-def _places(state: ClusterState, placement: Placement) -> dict[tuple[str, str, str], list[int]]:
+def _resolve_placement(state: ClusterState, placement: Placement) -> dict[tuple[str, str, str], list[int]]:
     """Return the node rows that *placement* assigns, keyed by (namespace, Pod or Deployment, name)."""
     return {
         placed.key: [state.node_index[node] for node in ((placed.node,) if placed.pod else placed.nodes)]

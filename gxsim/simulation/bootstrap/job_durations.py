@@ -6,8 +6,8 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from gxsim.kube.kubelet.pod_timing import RunTimes, Timings
-from gxsim.kube.state import NO_OWNER, ClusterState, root_of, top_owner
+from gxsim.kube.kubelet.pod_timing import PodLifecycles, RunTimes
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner, top_owner
 from gxsim.model.base.notes import ABOUT_RUN_TIMES, ASSUMED, UNKNOWN, Note
 from gxsim.model.k8s.cluster import Workload
 from gxsim.util.units import human_duration
@@ -25,20 +25,20 @@ def restore_run_times(state: ClusterState, owners: Sequence[int]) -> None:
         if row != NO_OWNER and state.owners[row].kind == "Job" and pod.ran_s is not None:
             pod_times_s[top_owner(state, row)].append(pod.ran_s)
     for row, owner in enumerate(state.owners):
-        if owner.kind == "Job" and (ran_s := _pod_s(owner.workload)) is not None:
+        if owner.kind == "Job" and (ran_s := _estimate_pod_run_s(owner.workload)) is not None:
             job_times_s[top_owner(state, row)].append(ran_s)
-    state.records.take(RunTimes).run_s.update(
+    state.records.get_or_create(RunTimes).run_s.update(
         {row: max(times_s) for row, times_s in {**job_times_s, **pod_times_s}.items()}
     )
 
 
-def run_time_notes(state: ClusterState, timings: Timings) -> Iterator[Note]:
+def run_time_notes(state: ClusterState, timings: PodLifecycles) -> Iterator[Note]:
     """Yield a note on the assumed run time of each unfinished Job and active CronJob that *timings* do not cover."""
-    yield from _longer_than_usual(state, timings)
-    run_times = state.records.take(RunTimes).run_s
+    yield from _overdue_job_notes(state, timings)
+    run_times = state.records.get_or_create(RunTimes).run_s
     for row, owner in enumerate(state.owners):
         is_top_level_job = owner.kind in ("CronJob", "Job") and owner.parent == NO_OWNER
-        if not is_top_level_job or owner.workload.finished or timings.gives_run(owner.template):
+        if not is_top_level_job or owner.workload.finished or timings.has_run_time(owner.template):
             continue
         if owner.workload.cron is not None and owner.workload.cron.suspend:
             continue
@@ -54,13 +54,13 @@ def run_time_notes(state: ClusterState, timings: Timings) -> Iterator[Note]:
         )
 
 
-def _longer_than_usual(state: ClusterState, timings: Timings) -> Iterator[Note]:
+def _overdue_job_notes(state: ClusterState, timings: PodLifecycles) -> Iterator[Note]:
     """Yield a note for each Job whose pods have already run longer than its predecessors did."""
-    run_times = state.records.take(RunTimes).run_s
+    run_times = state.records.get_or_create(RunTimes).run_s
     running = np.flatnonzero(state.pod_running & (state.pod_owner != NO_OWNER)).tolist()
-    jobs = {int(state.pod_owner[pod]): pod for pod in running if root_of(state, pod) in run_times}
+    jobs = {int(state.pod_owner[pod]): pod for pod in running if pod_top_owner(state, pod) in run_times}
     for row, pod in jobs.items():
-        if state.pod_started_s[pod] + timings.of(state, pod).run_s < 0:
+        if state.pod_started_s[pod] + timings.for_pod(state, pod).run_s < 0:
             yield Note(
                 category=UNKNOWN,
                 subject=f"Job {state.owners[row].key}",
@@ -69,7 +69,7 @@ def _longer_than_usual(state: ClusterState, timings: Timings) -> Iterator[Note]:
             )
 
 
-def _pod_s(job: Workload) -> float | None:
+def _estimate_pod_run_s(job: Workload) -> float | None:
     """Estimate the run time of one pod of *job* from its start and completion.
 
     None unless it succeeded without failures.

@@ -12,10 +12,10 @@ from functools import cached_property
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.controllers.admission.count_quotas import admit_owner, counts_as
 from gxsim.kube.controllers.common.names import CONTROLLER_LABELS, HASH_LABEL, REVISION_LABEL, template_hash
-from gxsim.kube.controllers.workloads.replica_set import replica_set_of
+from gxsim.kube.controllers.workloads.replica_set import build_replica_set
 from gxsim.kube.controllers.workloads.stateful_set import revision_label
 from gxsim.kube.state import NO_OWNER, ClusterState, Owner
-from gxsim.kube.state.label_index import LabelIndex, headings_of_pod, index_of_selectors
+from gxsim.kube.state.label_index import LabelIndex, build_selector_index, pod_index_keys
 from gxsim.kube.state.workloads import Rollouts
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.cluster import Service, Workload
@@ -23,20 +23,20 @@ from gxsim.model.k8s.pod import OwnerReference, Pod, PodTemplate
 from gxsim.model.k8s.selectors import NodeSelector, NodeSelectorTerm, Requirement
 
 Key = tuple[str, str, str]  # kind, namespace, name
-CHILDREN = {"ReplicaSet": "Deployment", "Job": "CronJob"}  # child kind -> parent kind
-SAME_AS = {"ReplicationController": "ReplicaSet"}  # controllers that replace pods in the same way
+PARENT_KINDS = {"ReplicaSet": "Deployment", "Job": "CronJob"}  # child kind -> parent kind
+EQUIVALENT_KINDS = {"ReplicationController": "ReplicaSet"}  # controllers that replace pods in the same way
 REPLICATED = ("ReplicaSet", "ReplicationController")  # their pods have generated names
-REPLICA_SETS = Note(
+MISSING_REPLICA_SETS_NOTE = Note(
     category=ASSUMED,
     subject="ReplicaSets",
     reason="pods are matched to Deployments by name",
     missing=("ReplicaSet",),
 )
-KNOWN = (*REPLICATED, "StatefulSet", "DaemonSet", "Job")  # the pod controllers that gxsim simulates
-OVER = ("Succeeded", "Failed")
+KNOWN_CONTROLLERS = (*REPLICATED, "StatefulSet", "DaemonSet", "Job")  # the pod controllers that gxsim simulates
+TERMINAL_PHASES = ("Succeeded", "Failed")
 
 
-class Owners:
+class OwnerResolver:
     """Adds the input's workloads to *state* as owners. ``pod_owners`` holds each input pod's owner row, in order."""
 
     def __init__(self, state: ClusterState, created_s: float):
@@ -47,7 +47,7 @@ class Owners:
         self.admission = Admission(state)
         self.rows: dict[Key, int] = {}
         self.pods: dict[Key, list[Pod]] = defaultdict(list)
-        keys = [self._key(pod) for pod in state.cluster.pods]
+        keys = [self._owner_key(pod) for pod in state.cluster.pods]
         self._note_one_off()
         for owner_key, pod in zip(keys, state.cluster.pods, strict=True):
             if owner_key is not None:
@@ -59,29 +59,29 @@ class Owners:
             parent = self._parent(workload)
             if parent is not None:
                 self.children[parent].append(workload)
-        self.unlisted = self._unlisted_sets()
+        self.unlisted = self._find_unlisted_sets()
         for key, workload in self.workloads.items():
             if self._parent(workload) is None:
-                self._take(key, workload)
+                self._add_workload(key, workload)
         for key in [key for key in self.pods if key not in self.rows]:
-            self._assume(key, self.pods[key])
-        self.of_pods = [self._row(key, pod) for key, pod in zip(keys, state.cluster.pods, strict=True)]
+            self._add_assumed_owner(key, self.pods[key])
+        self.pod_owners = [self._owner_row(key, pod) for key, pod in zip(keys, state.cluster.pods, strict=True)]
 
     # ---- pod ownership ------------------------------------------------------------------------------------------
 
     @cached_property
     def _selectors(self) -> tuple[list[Key], LabelIndex]:
-        return list(self.workloads), index_of_selectors((w.namespace, w.selector) for w in self.workloads.values())
+        return list(self.workloads), build_selector_index((w.namespace, w.selector) for w in self.workloads.values())
 
     @cached_property
-    def _lasting_services(self) -> tuple[list[Service], LabelIndex]:
+    def _standalone_services(self) -> tuple[list[Service], LabelIndex]:
         services = [service for service in self.state.cluster.services if service.owner is None]
-        return services, index_of_selectors((service.namespace, service.selector) for service in services)
+        return services, build_selector_index((service.namespace, service.selector) for service in services)
 
     def _selecting(self, namespace: str, labels: Mapping[str, str]) -> Iterator[Key]:
         """Yield the keys of the workloads whose selectors match *labels* in *namespace*, in input order."""
         keys, index = self._selectors
-        for number in index.numbers(headings_of_pod(namespace, labels)):
+        for number in index.lookup(pod_index_keys(namespace, labels)):
             selector = self.workloads[keys[number]].selector
             if selector is not None and selector.matches(labels):
                 yield keys[number]
@@ -89,12 +89,12 @@ class Owners:
     def _parent(self, workload: Workload) -> Key | None:
         """Return the key of a ReplicaSet's Deployment or a Job's CronJob; None if it is not in the input."""
         if workload.owner is None and workload.kind == "ReplicaSet":
-            return self._set_adopter(workload)
-        if workload.owner is None or CHILDREN.get(workload.kind) != workload.owner.kind:
+            return self._adopting_deployment(workload)
+        if workload.owner is None or PARENT_KINDS.get(workload.kind) != workload.owner.kind:
             return None
         return workload.owner_key if workload.owner_key in self.workloads else None
 
-    def _set_adopter(self, replica_set: Workload) -> Key | None:
+    def _adopting_deployment(self, replica_set: Workload) -> Key | None:
         """Return the key of the Deployment whose selector adopts an ownerless ReplicaSet, or None.
 
         If several match, prefer the one that the ReplicaSet is named after. Source: getReplicaSetsForDeployment in
@@ -105,26 +105,26 @@ class Owners:
         deployments = [key for key in self._selecting(namespace, labels) if key[0] == "Deployment"]
         return named if named in deployments else next(iter(deployments), None)
 
-    def _key(self, pod: Pod) -> Key | None:
+    def _owner_key(self, pod: Pod) -> Key | None:
         """Return the key of the controller that replaces *pod*, in the input or not. None for bare and static pods."""
         if pod.static or self._is_one_off(pod):
             return None
-        return pod.owner_key or (self._adopter(pod) if pod.node_name else None)
+        return pod.owner_key or (self._adopting_workload(pod) if pod.node_name else None)
 
     def _is_one_off(self, pod: Pod) -> bool:
         """Return True if *pod* runs to completion under an unknown controller, and so is not replaced.
 
         A pod that a Service without an owner selects is a server, whatever its ``restartPolicy``.
         """
-        if pod.owner is None or pod.owner.kind in KNOWN or not pod.template.runs_to_completion:
+        if pod.owner is None or pod.owner.kind in KNOWN_CONTROLLERS or not pod.template.runs_to_completion:
             return False
-        services, index = self._lasting_services
-        numbers = index.numbers(headings_of_pod(pod.template.namespace, pod.template.labels))
+        services, index = self._standalone_services
+        numbers = index.lookup(pod_index_keys(pod.template.namespace, pod.template.labels))
         return not any(services[number].selects(pod.template) for number in numbers)
 
     def _note_one_off(self) -> None:
         """Add a note for each unknown controller that is assumed not to replace its pods."""
-        one_off = [pod for pod in self.state.cluster.pods if pod.phase not in OVER and self._is_one_off(pod)]
+        one_off = [pod for pod in self.state.cluster.pods if pod.phase not in TERMINAL_PHASES and self._is_one_off(pod)]
         subjects = [
             f"{pod.owner.kind} {pod.template.namespace}/{pod.owner.name}"
             for pod in one_off
@@ -134,7 +134,7 @@ class Owners:
         notes = (Note(category=ASSUMED, subject=subject, reason=reason) for subject in dict.fromkeys(subjects))
         self.state.notes.extend(notes)
 
-    def _row(self, key: Key | None, pod: Pod) -> int:
+    def _owner_row(self, key: Key | None, pod: Pod) -> int:
         """Return the owner row for *pod* and its owner *key*. A StatefulSet owns only pods with matching names."""
         if key is None:
             return NO_OWNER
@@ -144,7 +144,7 @@ class Owners:
             NO_OWNER if controller and controller.kind == "StatefulSet" and controller.ordinal_of(pod.name) < 0 else row
         )
 
-    def _adopter(self, pod: Pod) -> Key | None:
+    def _adopting_workload(self, pod: Pod) -> Key | None:
         """Return the key of the workload whose selector adopts an ownerless running pod (ClaimPods), or None.
 
         This handles exports without ``ownerReferences``. A Deployment adopts through a ReplicaSet, which need not be in
@@ -163,11 +163,11 @@ class Owners:
 
     # ---- owners in the input ------------------------------------------------------------------------------------
 
-    def _take(self, key: Key, workload: Workload) -> None:
+    def _add_workload(self, key: Key, workload: Workload) -> None:
         """Add *workload* as an owner, with the ReplicaSets or Jobs that it created."""
-        row = self._own(key, Owner.of(workload, created_s=self.created_s))
+        row = self._add_owner(key, Owner.from_workload(workload, created_s=self.created_s))
         if workload.kind == "Deployment":
-            self._take_sets(row, workload, key)
+            self._add_replica_sets(row, workload, key)
             return
         if workload.kind in ("StatefulSet", "DaemonSet"):
             self._name_revision(self.state.owners[row], self.pods[key])
@@ -176,13 +176,13 @@ class Owners:
         elif workload.kind in REPLICATED:
             self.state.owners[row].role_templates = _role_templates(workload.template, self.pods[key])
         for child in self.children[key]:
-            owner = Owner.of(child, parent=row, created_s=self.created_s)
-            self._own(child.full_key, owner)
+            owner = Owner.from_workload(child, parent=row, created_s=self.created_s)
+            self._add_owner(child.full_key, owner)
 
-    def _own(self, key: Key, owner: Owner) -> int:
+    def _add_owner(self, key: Key, owner: Owner) -> int:
         """Add *owner* to the state under *key*, and return its row."""
-        owner.kind = SAME_AS.get(owner.kind, owner.kind)
-        self.rows[key] = self.state.own(owner)
+        owner.kind = EQUIVALENT_KINDS.get(owner.kind, owner.kind)
+        self.rows[key] = self.state.add_owner(owner)
         self.set_counts[key[1]] += counts_as(owner, "ReplicaSet") - (key in self.awaited_sets)
         self.awaited_sets.discard(key)
         return self.rows[key]
@@ -194,11 +194,13 @@ class Owners:
         label among *pods*, preferring pods that match the template. A manifest whose template matches no pod is a new
         revision.
         """
-        live = [pod.template for pod in pods if pod.phase not in OVER]
+        live = [pod.template for pod in pods if pod.phase not in TERMINAL_PHASES]
         if not live:
             return
         labels = Counter(template.labels.get(REVISION_LABEL, "") for template in live)
-        matching = {template.labels.get(REVISION_LABEL, "") for template in live if owner.template.makes(template)}
+        matching = {
+            template.labels.get(REVISION_LABEL, "") for template in live if owner.template.could_create(template)
+        }
         commonest = max(sorted(labels), key=lambda label: (label in matching, labels[label]))
         if owner.workload.update_revision or matching or _is_live(owner.workload):
             owner.name_revision(owner.workload.update_revision or commonest)
@@ -207,44 +209,44 @@ class Owners:
 
     # ---- ReplicaSets of a Deployment ----------------------------------------------------------------------------
 
-    def _take_sets(self, row: int, deployment: Workload, key: Key) -> None:
+    def _add_replica_sets(self, row: int, deployment: Workload, key: Key) -> None:
         """Add a Deployment's ReplicaSets: those in the input, those inferred from its pods, or a new one."""
-        sets = [Owner.of(workload, parent=row, created_s=self.created_s) for workload in self.children[key]]
+        sets = [Owner.from_workload(workload, parent=row, created_s=self.created_s) for workload in self.children[key]]
         for replica_set in sets:
             replica_set.name_revision(
                 replica_set.template.labels.get(HASH_LABEL) or template_hash(replica_set.template)
             )
-        sets += [self._set_of(row, unlisted, self.pods[unlisted]) for unlisted in self.unlisted[key]]
+        sets += [self._infer_replica_set(row, unlisted, self.pods[unlisted]) for unlisted in self.unlisted[key]]
         controller = self.state.owners[row]
         pods = {s.name: self.pods.get(s.full_key, []) for s in sets}
-        current = _current_set(controller, sets, pods)
+        current = _find_current_replica_set(controller, sets, pods)
         if current is not None:
             controller.name_revision(current.revision_name)
             listed = _is_live(deployment) and current.workload.kind == "ReplicaSet"
             if not listed and not any(s.replicas for s in sets if s is not current):
                 current.replicas = controller.replicas  # the Deployment may have been scaled since
-        elif not sets and not _is_held_back(deployment):
+        elif not sets and not _is_paused_without_pods(deployment):
             template, replicas = deployment.template, deployment.replicas
-            first = replica_set_of(self.state, row, template, self.created_s, replicas=replicas)
-            sets = [first] if deployment.present_pods or self._admits(first) else []
+            first = build_replica_set(self.state, row, template, self.created_s, replicas=replicas)
+            sets = [first] if deployment.present_pods or self._is_admitted(first) else []
         # emits an Event if a quota rejects it
         elif not deployment.paused and self.admission.quotas.get(deployment.namespace):
-            self._admits(replica_set_of(self.state, row, deployment.template, self.created_s))
+            self._is_admitted(build_replica_set(self.state, row, deployment.template, self.created_s))
         for replica_set in sets:
             replica_set.role_templates = _role_templates(replica_set.template, pods.get(replica_set.name, ()))
-        rows = {self._own(s.full_key, s) for s in sets}
+        rows = {self._add_owner(s.full_key, s) for s in sets}
         running = [index for index in rows if self.state.owners[index].replicas]
         if current is not None and running == [self.rows[current.full_key]]:
-            self.state.records.take(Rollouts).complete[row] = running[0]
+            self.state.records.get_or_create(Rollouts).complete[row] = running[0]
 
-    def _admits(self, replica_set: Owner) -> bool:
+    def _is_admitted(self, replica_set: Owner) -> bool:
         """Return True if quotas admit a new ReplicaSet, counting all ReplicaSets of the input, added or not."""
         if not self.admission.quotas.get(replica_set.namespace):
             return True
         present = self.set_counts[replica_set.namespace]
         return admit_owner(self.state, replica_set, self.admission, self.created_s, present=present)
 
-    def _unlisted_sets(self) -> dict[Key, list[Key]]:
+    def _find_unlisted_sets(self) -> dict[Key, list[Key]]:
         """Return the ReplicaSets that pods name but the input lacks, by the Deployment that created them."""
         result: dict[Key, list[Key]] = defaultdict(list)
         for key, pods in self.pods.items():
@@ -257,27 +259,27 @@ class Owners:
             if deployment[2] != name and (selector is None or selector.matches(labels)):
                 result[deployment].append(key)
         if result and self.state.cluster.lacks("ReplicaSet"):
-            self.state.notes.append(REPLICA_SETS)
+            self.state.notes.append(MISSING_REPLICA_SETS_NOTE)
         return result
 
-    def _set_of(self, row: int, key: Key, pods: Sequence[Pod]) -> Owner:
+    def _infer_replica_set(self, row: int, key: Key, pods: Sequence[Pod]) -> Owner:
         """Infer the ReplicaSet *key* of the Deployment in *row* from its *pods*."""
         controller = self.state.owners[row]
         template, hashed = _shared_template(pods), pods[0].template.labels[HASH_LABEL]
-        owner = replica_set_of(self.state, row, controller.template, self.created_s, hashed=hashed)
+        owner = build_replica_set(self.state, row, controller.template, self.created_s, hashed=hashed)
         owner.name = key[2]
-        if not controller.template.makes(template):
+        if not controller.template.could_create(template):
             owner.template = template
-        owner.replicas = sum(pod.phase not in OVER and not pod.terminating for pod in pods)
+        owner.replicas = sum(pod.phase not in TERMINAL_PHASES and not pod.terminating for pod in pods)
         owner.name_revision(hashed)
         return owner
 
     # ---- owners that the input lacks ----------------------------------------------------------------------------
 
-    def _assume(self, key: Key, pods: Sequence[Pod]) -> None:
+    def _add_assumed_owner(self, key: Key, pods: Sequence[Pod]) -> None:
         """Add an owner for *pods* whose controller is unknown or missing, using the known kind that they resemble."""
         kind, namespace, name = key
-        live = [pod for pod in pods if pod.phase not in OVER and not pod.terminating]
+        live = [pod for pod in pods if pod.phase not in TERMINAL_PHASES and not pod.terminating]
         if not live:
             return
         if kind == "Job":
@@ -289,17 +291,17 @@ class Owners:
             assumed_kind = "StatefulSet" if fixed else "ReplicaSet"
         if assumed_kind == "ReplicaSet" and len({pod.template.claims for pod in live}) > 1:
             for pod in live:  # each pod has its own volumes, which its replacement keeps
-                self._own(("Pod", namespace, pod.name), self._assumed(key, assumed_kind, [pod]))
+                self._add_owner(("Pod", namespace, pod.name), self._infer_owner(key, assumed_kind, [pod]))
         else:
-            self._own(key, self._assumed(key, assumed_kind, live))
+            self._add_owner(key, self._infer_owner(key, assumed_kind, live))
         missing, reason = tuple[str, ...](), f"assumed to recreate pods like a {assumed_kind}"
-        if kind in KNOWN:
-            missing = self.state.cluster.lacking(kind, CHILDREN.get(kind, kind), namespace=namespace)
+        if kind in KNOWN_CONTROLLERS:
+            missing = self.state.cluster.missing_kinds(kind, PARENT_KINDS.get(kind, kind), namespace=namespace)
             reason = f"{'' if missing else 'not in the input; '}assumed to recreate its pods"
         subject = f"{kind} {namespace}/{name}"
         self.state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, missing=missing))
 
-    def _assumed(self, key: Key, assumed_kind: str, pods: Sequence[Pod]) -> Owner:
+    def _infer_owner(self, key: Key, assumed_kind: str, pods: Sequence[Pod]) -> Owner:
         """Build an owner of *assumed_kind* that could have created *pods*."""
         kind, namespace, name = key
         newest, template = _newest(pods), _shared_template(pods)
@@ -311,7 +313,7 @@ class Owners:
             kind=assumed_kind,
             namespace=namespace,
             name=newest.name.rpartition("-")[0] if numbered else name,
-            template=_for_nodes(template, pods) if assumed_kind == "DaemonSet" else template,
+            template=_restrict_to_nodes(template, pods) if assumed_kind == "DaemonSet" else template,
             replicas=len(pods),
             completions=len(pods),
             parallelism=len(pods),
@@ -320,7 +322,7 @@ class Owners:
             update_strategy="OnDelete",
             first_ordinal=min(ordinals),
         )
-        owner = Owner.of(workload, created_s=self.created_s)
+        owner = Owner.from_workload(workload, created_s=self.created_s)
         owner.name_revision(newest.template.labels.get(REVISION_LABEL, ""))
         if assumed_kind == "StatefulSet":
             owner.pod_templates = dict(zip(ordinals, (pod.template for pod in pods), strict=True))
@@ -330,14 +332,14 @@ class Owners:
         return owner
 
 
-def _current_set(deployment: Owner, sets: Sequence[Owner], pods: dict[str, list[Pod]]) -> Owner | None:
+def _find_current_replica_set(deployment: Owner, sets: Sequence[Owner], pods: dict[str, list[Pod]]) -> Owner | None:
     """Return the ReplicaSet created from the Deployment's current template; None if it does not exist yet.
 
     The template of a ReplicaSet inferred from its pods may differ, because admission mutates pods.
     """
     revision = deployment.workload.update_revision
-    same = [s for s in sets if _is_same(deployment.template, s.template)]
-    similar = [s for s in sets if deployment.template.makes(s.template)]
+    same = [s for s in sets if _equals_ignoring_hash(deployment.template, s.template)]
+    similar = [s for s in sets if deployment.template.could_create(s.template)]
     same = same or [s for s in similar if revision and s.workload.update_revision == revision] or similar
     if not same and _is_live(deployment.workload):
         same = [s for s in sets if s.workload.kind != "ReplicaSet"]
@@ -358,7 +360,7 @@ def _current_template(controller: Owner, pods: Sequence[Pod]) -> PodTemplate | N
     return None
 
 
-def _is_held_back(deployment: Workload) -> bool:
+def _is_paused_without_pods(deployment: Workload) -> bool:
     """Return True if *deployment* was paused before it had a ReplicaSet. It creates one only when resumed.
 
     Source: sync in kubernetes pkg/controller/deployment/sync.go.
@@ -371,7 +373,7 @@ def _is_live(workload: Workload) -> bool:
     return workload.created_unix_s is not None
 
 
-def _is_same(template: PodTemplate, other: PodTemplate) -> bool:
+def _equals_ignoring_hash(template: PodTemplate, other: PodTemplate) -> bool:
     """Return True if a ReplicaSet's template *other* equals *template* apart from the hash label (EqualIgnoreHash)."""
     if not template.manifest:
         return template_hash(template) == template_hash(other)
@@ -432,7 +434,7 @@ def _role_templates(template: PodTemplate, pods: Sequence[Pod]) -> dict[PodTempl
     counts: dict[PodTemplate, int] = {}
     for pod in pods:
         labels = pod.template.labels
-        if pod.phase in OVER or pod.terminating or labels == template.labels:
+        if pod.phase in TERMINAL_PHASES or pod.terminating or labels == template.labels:
             continue
         role = next((role for role in counts if role.labels == labels), None) or replace(template, labels=labels)
         counts[role] = counts.get(role, 0) + 1
@@ -446,7 +448,7 @@ def pinned_node(pod: Pod) -> str:
     return next((field.values[0] for field in fields if len(field.values) == 1), "")
 
 
-def _for_nodes(template: PodTemplate, pods: Sequence[Pod]) -> PodTemplate:
+def _restrict_to_nodes(template: PodTemplate, pods: Sequence[Pod]) -> PodTemplate:
     """Return *template* with a node affinity for exactly the nodes on which *pods* run."""
     nodes = tuple(sorted({pod.node_name or pinned_node(pod) for pod in pods}))
     field = Requirement("metadata.name", "In", nodes)

@@ -12,15 +12,15 @@ from functools import cached_property
 
 import numpy as np
 
-from gxsim.kube.apiserver.pod_references import lacks_for_certain
+from gxsim.kube.apiserver.pod_references import has_missing_reference
 from gxsim.kube.controllers.common.inherited_failures import CRASHES_AFTER_S, FailingTemplates
 from gxsim.kube.controllers.volume.attach_detach import AttachedVolumes
 from gxsim.kube.controllers.volume.volume_binder import provision
 from gxsim.kube.controllers.workloads.job_counts import replaces_only_failed
 from gxsim.kube.controllers.workloads.replica_set import is_active
-from gxsim.kube.kubelet.image_pulls import Images, full_name
-from gxsim.kube.kubelet.pod_timing import StartUp, StartUps
-from gxsim.kube.scheduler.volume_topology import node_affinity, topology_keys
+from gxsim.kube.kubelet.image_pulls import Images, full_image_name
+from gxsim.kube.kubelet.pod_timing import ObservedStartup, ObservedStartups
+from gxsim.kube.scheduler.volume_topology import provisioned_node_affinity, topology_keys
 from gxsim.kube.state import (
     PENDING,
     PHASE_FAILED,
@@ -31,7 +31,7 @@ from gxsim.kube.state import (
     READY,
     UNKNOWN,
     ClusterState,
-    root_of,
+    pod_top_owner,
 )
 from gxsim.kube.state.columns import LONG_AGO_S
 from gxsim.kube.state.control_plane import Attachments
@@ -40,33 +40,33 @@ from gxsim.model.base.notes import ABOUT_ATTACHMENTS, ABOUT_SERVICES, ASSUMED, N
 from gxsim.model.k8s.cluster import CONFIGURING_KINDS, Claim, Volume, Workload
 from gxsim.model.k8s.job import INDEX_FAILURES
 from gxsim.model.k8s.node import Node
-from gxsim.model.k8s.pod import BACK_OFF, STARTING, UNCONFIGURED, ClaimTemplate, Pod
-from gxsim.model.k8s.volume_drivers import HAND_MADE, UNKNOWN_DISKS, is_exclusive, is_taken_to_attach
+from gxsim.model.k8s.pod import BACK_OFF, CONFIG_ERROR, STARTING, ClaimTemplate, Pod
+from gxsim.model.k8s.volume_drivers import STATIC_PROVISIONER, UNKNOWN_DISKS, is_attachment_assumed, is_exclusive
 from gxsim.util.units import human_duration
 
-STARTS_WITHIN_S = 300.0  # a pod that has not started or become Ready by then is stuck
-ENDS_WITHIN_S = 60.0  # after its grace period; a pod that remains is held by a finalizer or a volume
+STUCK_AFTER_S = 300.0  # a pod that has not started or become Ready by then is stuck
+STUCK_TERMINATING_S = 60.0  # after its grace period; a pod that remains is held by a finalizer or a volume
 PROBES_S = 30.0  # three probes at the default period
 ATTACHED = "a zonal disk that attaches to one node at a time"
 LOCAL = "a local disk on the pod's node"
 # A container that ran longer resets its back-off (hasExpired in client-go util/flowcontrol/backoff.go).
-RESETS_AFTER_S = 600.0
+BACKOFF_RESET_S = 600.0
 
 
 def restore_nodes(state: ClusterState) -> None:
     """Mark the nodes with an Unknown Ready condition as down, and restore taint times and cached images."""
-    pulled = state.records.take(Images).pulled
+    pulled = state.records.get_or_create(Images).pulled
     for row, node in enumerate(state.nodes):
         if state.node_ready[row] == UNKNOWN:
             state.fail(row)
-        pulled.update((row, full_name(name)) for image in node.images for name in image.names)
+        pulled.update((row, full_image_name(name)) for image in node.images for name in image.names)
         for taint in node.taints:
-            added_s = _time_s(state, taint.added_unix_s or _lost_unix_s(node, taint.key))
+            added_s = _time_s(state, taint.added_unix_s or _not_ready_since_unix_s(node, taint.key))
             if added_s is not None:
                 state.taint_times_s[row, taint.key, taint.effect] = added_s
 
 
-def _lost_unix_s(node: Node, key: str) -> float | None:
+def _not_ready_since_unix_s(node: Node, key: str) -> float | None:
     """Return when *node* stopped being Ready if *key* is the not-ready or unreachable taint; else None."""
     is_lost = key in ("node.kubernetes.io/unreachable", "node.kubernetes.io/not-ready")
     return node.condition_since_unix_s if is_lost else None
@@ -78,40 +78,40 @@ def _time_s(state: ClusterState, unix_s: float | None) -> float | None:
     return None if unix_s is None or taken_s is None else min(0.0, unix_s - taken_s)
 
 
-def just_runs(pod: Pod) -> bool:
+def is_plain_running(pod: Pod) -> bool:
     """Return True if *pod* is simply Running and Ready, so that restoring it needs no special handling."""
     is_special = pod.terminating or pod.static or pod.disrupted or pod.waiting == BACK_OFF
     return pod.ready and pod.phase == PHASES[PHASE_RUNNING] and not is_special
 
 
-def started_s(state: ClusterState, pod: Pod) -> float:
+def container_start_s(state: ClusterState, pod: Pod) -> float:
     """Return the simulation time at which the containers of the running *pod* started."""
-    return known_s(state, pod.started_unix_s or pod.start_s)
+    return to_simulation_time_s(state, pod.started_unix_s or pod.start_s)
 
 
-def restore(state: ClusterState, row: int, pod: Pod) -> None:
+def restore_pod(state: ClusterState, row: int, pod: Pod) -> None:
     """Give the bound pod in *row* the status that *pod* has in the snapshot."""
     state.details.pod_static[row] = pod.static
     state.details.pod_disrupted[row] = pod.disrupted
     state.pod_restarts[row] = pod.restarts
     if pod.phase in (PHASES[PHASE_SUCCEEDED], PHASES[PHASE_FAILED]):
         state.finish(row, PHASES.index(pod.phase))
-        state.details.pod_exited_s[row] = known_s(state, pod.exited_unix_s)
+        state.details.pod_exited_s[row] = to_simulation_time_s(state, pod.exited_unix_s)
     elif has_no_status(pod):
         state.start(row, LONG_AGO_S)
         state.mark_pod_ready(row, LONG_AGO_S)
     elif pod.phase in (PHASES[PHASE_RUNNING], "Unknown"):  # until 1.22, the phase of pods on a failed node
         _restore_running(state, row, pod)
     else:
-        usual_s = state.records.take(StartUps).usual_s(root_of(state, row))
+        usual_s = state.records.get_or_create(ObservedStartups).usual_s(pod_top_owner(state, row))
         state.details.pod_stuck[row] = _is_stuck(state, pod, usual_s)
     if pod.terminating:
         state.terminate(row, _time_s(state, pod.deleted_unix_s) or 0.0, pod.deletion_grace_s)
         over_s = float(state.pod_deleted_s[row] + state.pod_grace_s[row])
-        state.details.pod_stuck[row] = over_s < -ENDS_WITHIN_S and state.node_ready[state.pod_node[row]] == READY
+        state.details.pod_stuck[row] = over_s < -STUCK_TERMINATING_S and state.node_ready[state.pod_node[row]] == READY
 
 
-class ShownVolumes:
+class VolumeRestorer:
     """Creates the PVCs and PVs that the input lacks but its running pods prove to exist."""
 
     def __init__(self, state: ClusterState):
@@ -123,7 +123,7 @@ class ShownVolumes:
         state, classes = self.state, self.classes
         for name in dict.fromkeys(pod.template.claims):
             key = f"{pod.template.namespace}/{name}"
-            pvc = state.storage.claims.get(key) or self._assumed_claim(pod, name)
+            pvc = state.storage.claims.get(key) or self._assume_pvc(pod, name)
             if pvc.bound and pvc.volume in state.storage.volumes:
                 continue
             volume = state.storage.volumes.get(self._volume_names.get(key, ""))
@@ -138,7 +138,9 @@ class ShownVolumes:
                     else "reachable according to its StorageClass"
                 )
                 if is_exclusive(pvc):
-                    assumption = {UNKNOWN_DISKS: ATTACHED, HAND_MADE: LOCAL}.get(storage_class.provisioner, assumption)
+                    assumption = {UNKNOWN_DISKS: ATTACHED, STATIC_PROVISIONER: LOCAL}.get(
+                        storage_class.provisioner, assumption
+                    )
             elif volume is None:
                 volume = Volume(
                     name=pvc.volume or f"pvc-{pvc.namespace}-{name}",
@@ -148,22 +150,24 @@ class ShownVolumes:
                     claim=key,
                     phase="Bound",
                     csi_driver=UNKNOWN_DISKS,
-                    node_affinity=node_affinity(state, pvc, UNKNOWN_DISKS, node),
+                    node_affinity=provisioned_node_affinity(state, pvc, UNKNOWN_DISKS, node),
                 )
                 state.storage.put_volume(volume)
                 assumption = ATTACHED if is_exclusive(pvc) else "reachable from every node"
             else:
                 assumption = ""
                 if key not in state.storage.claims and state.cluster.lacks("PersistentVolumeClaim", pvc.namespace):
-                    state.notes.append(_missing_claim(key))
+                    state.notes.append(_missing_pvc_note(key))
             if volume is not None:
                 state.storage.put_claim(replace(pvc, volume=volume.name, bound=True, lost=pvc.lost or is_lost))
             if assumption and not is_lost:
-                missing = state.cluster.lacking("PersistentVolumeClaim", "PersistentVolume", namespace=pvc.namespace)
+                missing = state.cluster.missing_kinds(
+                    "PersistentVolumeClaim", "PersistentVolume", namespace=pvc.namespace
+                )
                 subject, reason = f"PersistentVolume of {key}", f"assumed to be {assumption}"
                 state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, missing=missing))
 
-    def _assumed_claim(self, pod: Pod, name: str) -> Claim:
+    def _assume_pvc(self, pod: Pod, name: str) -> Claim:
         """Build the missing PVC *name* of the running *pod*, with the most likely StorageClass.
 
         That is the StatefulSet's class, else the default class, else the most common one, else any. The PVC is
@@ -175,18 +179,18 @@ class ShownVolumes:
         likely = [
             *(claim.storage_class for claim in templates if claim.storage_class and f"{claim.name}-{pod.name}" == name),
             *(storage_class.name for storage_class in classes if storage_class.default),
-            *(other for other, _ in self._claims_of_classes.most_common(1)),
+            *(other for other, _ in self._pvc_count_by_class.most_common(1)),
             *(storage_class.name for storage_class in classes),
         ]
         metadata = {"namespace": namespace, "name": name}
-        is_listed = bool(pod.uid) and self.state.cluster.lists("PersistentVolumeClaim", namespace)
+        is_listed = bool(pod.uid) and self.state.cluster.has_exported("PersistentVolumeClaim", namespace)
         return Claim(
             missing=is_listed and all(f"{claim.name}-{pod.name}" != name for claim in templates),
             namespace=namespace,
             name=name,
             storage_class=likely[0] if likely else None,
             size_bytes=0,
-            access_modes=("ReadWriteMany" if len(self._nodes_of_claims[namespace, name]) > 1 else "ReadWriteOnce",),
+            access_modes=("ReadWriteMany" if len(self._nodes_by_pvc[namespace, name]) > 1 else "ReadWriteOnce",),
             manifest={"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata},
         )
 
@@ -196,7 +200,7 @@ class ShownVolumes:
         cluster = self.state.cluster
         named = {claim.volume for claim in cluster.claims if claim.bound and claim.uid}
         shown = named & {volume.name for volume in cluster.volumes}
-        return cluster.lists("PersistentVolume") and 2 * len(shown) > len(named)
+        return cluster.has_exported("PersistentVolume") and 2 * len(shown) > len(named)
 
     @cached_property
     def _volume_names(self) -> dict[str, str]:
@@ -208,12 +212,12 @@ class ShownVolumes:
         return {workload.full_key: workload.claim_templates for workload in self.state.cluster.workloads}
 
     @cached_property
-    def _claims_of_classes(self) -> Counter[str]:
+    def _pvc_count_by_class(self) -> Counter[str]:
         live = (claim for claim in self.state.cluster.claims if claim.uid or claim.bound)
         return Counter(claim.storage_class for claim in live if claim.storage_class)
 
     @cached_property
-    def _nodes_of_claims(self) -> dict[tuple[str, str], set[str]]:
+    def _nodes_by_pvc(self) -> dict[tuple[str, str], set[str]]:
         nodes = defaultdict[tuple[str, str], set[str]](set)
         for pod in self.state.cluster.pods:
             for name in pod.template.claims if pod.node_name else ():
@@ -221,36 +225,36 @@ class ShownVolumes:
         return nodes
 
 
-def _missing_claim(key: str) -> Note:
+def _missing_pvc_note(key: str) -> Note:
     """Build the note for the PVC *key*, which is not in the input although its PV is."""
     reason, missing = "assumed to be bound to the PVs that reference them", ("PersistentVolumeClaim",)
     return Note(category=ASSUMED, subject=f"PersistentVolumeClaim {key}", reason=reason, missing=missing)
 
 
-def await_volumes(state: ClusterState) -> None:
+def unstick_volume_waiters(state: ClusterState) -> None:
     """Unmark stuck pods that only wait for a volume attached to another node. They start once it is detached."""
     waiting = np.flatnonzero(state.pod_active & ~state.pod_running & (state.pod_node != PENDING)).tolist()
     stuck = [pod for pod in waiting if state.details.pod_stuck[pod]]
     volumes, nodes = AttachedVolumes(Attachments()), defaultdict[str, set[int]](set)
     for pod in np.flatnonzero(state.pod_running & state.pod_exists).tolist() if stuck else ():
-        for name in volumes.volumes_of(state, state.templates[state.pod_template[pod]]):
+        for name in volumes.attachable_volumes(state, state.templates[state.pod_template[pod]]):
             nodes[name].add(int(state.pod_node[pod]))
     for pod in stuck:
-        needed = volumes.volumes_of(state, state.templates[state.pod_template[pod]])
+        needed = volumes.attachable_volumes(state, state.templates[state.pod_template[pod]])
         exclusive = [name for name in needed if volumes.is_exclusive(state, name)]
         elsewhere = any(nodes[name] - {int(state.pod_node[pod])} for name in exclusive)
         if elsewhere and state.cluster.pods[pod].waiting in ("", *STARTING):
             state.details.pod_stuck[pod] = False
 
 
-def note_drivers(state: ClusterState) -> None:
+def note_assumed_drivers(state: ClusterState) -> None:
     """Add a note for each CSI driver that is only assumed to attach volumes, if its volumes can change nodes."""
     unknown = {
         volume.csi_driver
         for volume in state.storage.volumes.values()
-        if volume.claim and _is_mobile(state, volume) and is_taken_to_attach(volume, state.cluster.csi_drivers)
+        if volume.claim and _is_mobile(state, volume) and is_attachment_assumed(volume, state.cluster.csi_drivers)
     }
-    reason, missing = "assumed to attach each volume to one node", state.cluster.lacking("CSIDriver")
+    reason, missing = "assumed to attach each volume to one node", state.cluster.missing_kinds("CSIDriver")
     for name in sorted(unknown):
         subject = f"CSIDriver {name}"
         state.notes.append(
@@ -258,7 +262,7 @@ def note_drivers(state: ClusterState) -> None:
         )
 
 
-def note_reach(state: ClusterState) -> None:
+def note_assumed_topology(state: ClusterState) -> None:
     """Add a note for each StorageClass whose new volumes have an unknown topology."""
     classes = {known.name: known for known in state.cluster.storage_classes if not known.assumed}
     unknown = set()
@@ -268,20 +272,20 @@ def note_reach(state: ClusterState) -> None:
             continue  # nothing was provisioned for it, or its class needs no further note
         if topology_keys(state, pvc, storage_class.provisioner, state.nodes[:1]) == [None]:
             unknown.add(storage_class.name)
-    reason, missing = "assumed to be reachable within their zone", state.cluster.lacking("CSINode")
+    reason, missing = "assumed to be reachable within their zone", state.cluster.missing_kinds("CSINode")
     for name in sorted(unknown):
         subject = f"new volumes of StorageClass {name}"
         state.notes.append(Note(category=ASSUMED, subject=subject, reason=reason, missing=missing))
 
 
-def note_readiness(state: ClusterState) -> None:
+def note_assumed_readiness(state: ClusterState) -> None:
     """Add a note for each recently started pod whose future readiness is only assumed."""
-    failing = state.records.take(FailingTemplates).owners
+    failing = state.records.get_or_create(FailingTemplates).owners
     for row, pod in enumerate(state.cluster.pods):
         runs_s = -float(state.pod_started_s[row])
-        if not state.pod_running[row] or runs_s > STARTS_WITHIN_S or state.pod_owner[row] in failing:
+        if not state.pod_running[row] or runs_s > STUCK_AFTER_S or state.pod_owner[row] in failing:
             continue
-        if pod.ready and _crashed_lately(state, pod):
+        if pod.ready and _has_crashed_recently(state, pod):
             reason = f"assumed to stay Ready despite {pod.restarts} restarts"
         elif pod.ready or state.node_ready[state.pod_node[row]] != READY:
             continue
@@ -298,9 +302,9 @@ def _is_mobile(state: ClusterState, volume: Volume) -> bool:
     return affinity is None or len(state.node_lookup.selected(affinity)) > 1
 
 
-def restore_workload(state: ClusterState, row: int, pods: Sequence[int]) -> None:
+def restore_job_status(state: ClusterState, row: int, pods: Sequence[int]) -> None:
     """Restore the status of the Job or CronJob in owner *row*. *pods* are the rows of its pods."""
-    owner, workload, jobs = state.owners[row], state.owners[row].workload, state.records.take(Jobs)
+    owner, workload, jobs = state.owners[row], state.owners[row].workload, state.records.get_or_create(Jobs)
     if owner.kind == "CronJob" and workload.last_schedule_unix_s is not None:
         jobs.scheduled_unix_s[row] = workload.last_schedule_unix_s
     elif owner.kind == "Job":
@@ -328,25 +332,27 @@ def _job_status(state: ClusterState, job: Workload, pods: Sequence[int]) -> JobS
         failures=job.failed,
         last_failure_s=max(failures_s, default=-math.inf),
         suspended=job.suspend and job.created_unix_s is not None,
-        completed_indexes=set().union(*(_below(interval, job.completions) for interval in progress.completed_indexes)),
-        failed_indexes=set().union(*(_below(interval, job.completions) for interval in progress.failed_indexes)),
+        completed_indexes=set().union(
+            *(_clip_indexes(interval, job.completions) for interval in progress.completed_indexes)
+        ),
+        failed_indexes=set().union(*(_clip_indexes(interval, job.completions) for interval in progress.failed_indexes)),
         index_failures={
             index: (int(count), 0)
             for index, annotations in annotated.items()
             if (count := annotations.get(INDEX_FAILURES, "")).isdecimal()
         },
         end=progress.end,
-        ended_s=known_s(state, job.finished_unix_s) if job.finished else None,
+        ended_s=to_simulation_time_s(state, job.finished_unix_s) if job.finished else None,
         complete=job.finished and progress.end is not None and progress.end.succeeded,
     )
 
 
-def _below(indexes: range, completions: int | None) -> range:
+def _clip_indexes(indexes: range, completions: int | None) -> range:
     """Return the part of *indexes* that exists in a Job with this number of *completions*."""
     return range(indexes.start, min(indexes.stop, completions or 0))
 
 
-def known_s(state: ClusterState, unix_s: float | None) -> float:
+def to_simulation_time_s(state: ClusterState, unix_s: float | None) -> float:
     """Convert *unix_s* to simulation time, or return ``LONG_AGO_S`` if it is unknown."""
     time_s = _time_s(state, unix_s)
     return LONG_AGO_S if time_s is None else time_s
@@ -358,18 +364,18 @@ def has_no_status(pod: Pod) -> bool:
     return pod.phase == PHASES[PHASE_PENDING] and not has_times and not pod.placed
 
 
-def is_looping(state: ClusterState, pod: Pod) -> bool:
+def is_crash_looping(state: ClusterState, pod: Pod) -> bool:
     """Return True if *pod* is crash-looping, whether it is in CrashLoopBackOff or running at the moment.
 
     A running pod counts if it is not Ready and its next exit would be backed off.
     """
-    return pod.waiting == BACK_OFF or (not pod.ready and _crashed_lately(state, pod))
+    return pod.waiting == BACK_OFF or (not pod.ready and _has_crashed_recently(state, pod))
 
 
-def _crashed_lately(state: ClusterState, pod: Pod) -> bool:
+def _has_crashed_recently(state: ClusterState, pod: Pod) -> bool:
     """Return True if *pod* has restarted more than once and its back-off has not been reset."""
-    runs_s = -known_s(state, pod.started_unix_s or pod.exited_unix_s)
-    return pod.restarts > 1 and max(runs_s, pod.last_run_s or 0.0) < RESETS_AFTER_S
+    runs_s = -to_simulation_time_s(state, pod.started_unix_s or pod.exited_unix_s)
+    return pod.restarts > 1 and max(runs_s, pod.last_run_s or 0.0) < BACKOFF_RESET_S
 
 
 def _is_stuck(state: ClusterState, pod: Pod, usual_s: float) -> bool:
@@ -378,26 +384,26 @@ def _is_stuck(state: ClusterState, pod: Pod, usual_s: float) -> bool:
     *usual_s* is the start-up time of the other pods of its workload.
     """
     if pod.placed and pod.template.unconfigured:  # left by a simulated rollout, so the missing object is known
-        return lacks_for_certain(state.cluster, pod.template)
-    began_s = known_s(state, pod.start_s or pod.created_unix_s)
-    if pod.waiting == UNCONFIGURED and state.cluster.applied_kinds & CONFIGURING_KINDS:
+        return has_missing_reference(state.cluster, pod.template)
+    began_s = to_simulation_time_s(state, pod.start_s or pod.created_unix_s)
+    if pod.waiting == CONFIG_ERROR and state.cluster.applied_kinds & CONFIGURING_KINDS:
         return False
-    return pod.waiting not in ("", *STARTING) or began_s < -STARTS_WITHIN_S - usual_s or is_looping(state, pod)
+    return pod.waiting not in ("", *STARTING) or began_s < -STUCK_AFTER_S - usual_s or is_crash_looping(state, pod)
 
 
 def _restore_running(state: ClusterState, row: int, pod: Pod) -> None:
     """Restore a running or crash-looping pod. One that has been unready for unusually long stays unready."""
-    state.start(row, started_s(state, pod))
-    if is_looping(state, pod):
+    state.start(row, container_start_s(state, pod))
+    if is_crash_looping(state, pod):
         exited_s = _time_s(state, pod.exited_unix_s)
         state.crash(row)
         state.count_exits(row, pod.restarts + 1, 0.0 if exited_s is None else exited_s)
-        state.loop(row, CRASHES_AFTER_S)
+        state.set_crash_loop(row, CRASHES_AFTER_S)
         state.details.pod_stuck[row] = True  # it exits before it serves
     elif pod.ready:
-        state.mark_pod_ready(row, known_s(state, pod.ready_since_unix_s))
+        state.mark_pod_ready(row, to_simulation_time_s(state, pod.ready_since_unix_s))
     elif state.node_ready[state.pod_node[row]] == READY:
-        state.details.pod_stuck[row] = _unready_s(state, row, pod) > _starts_within_s(state, row)
+        state.details.pod_stuck[row] = _unready_s(state, row, pod) > _readiness_deadline_s(state, row)
         state.pod_answering[row] = False
 
 
@@ -406,11 +412,13 @@ def _unready_s(state: ClusterState, row: int, pod: Pod) -> float:
     runs_s = -float(state.pod_started_s[row])
     if not pod.restarts or pod.ready_since_unix_s is None:
         return runs_s
-    back_s = known_s(state, state.nodes[state.pod_node[row]].condition_since_unix_s)
-    return max(runs_s, -max(known_s(state, pod.ready_since_unix_s), back_s))
+    back_s = to_simulation_time_s(state, state.nodes[state.pod_node[row]].condition_since_unix_s)
+    return max(runs_s, -max(to_simulation_time_s(state, pod.ready_since_unix_s), back_s))
 
 
-def _starts_within_s(state: ClusterState, row: int) -> float:
+def _readiness_deadline_s(state: ClusterState, row: int) -> float:
     """Return how long the pod in *row* may take to become Ready: its workload's usual time plus a margin."""
-    usual_s = state.records.take(StartUps).of_owner.get(root_of(state, row), StartUp()).shown_s
-    return STARTS_WITHIN_S if usual_s is None else usual_s + min(STARTS_WITHIN_S, usual_s + PROBES_S)
+    usual_s = (
+        state.records.get_or_create(ObservedStartups).by_owner.get(pod_top_owner(state, row), ObservedStartup()).shown_s
+    )
+    return STUCK_AFTER_S if usual_s is None else usual_s + min(STUCK_AFTER_S, usual_s + PROBES_S)

@@ -6,8 +6,8 @@ The shortest time among a workload's pods counts, because later readiness change
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
-from gxsim.kube.kubelet.pod_timing import StartUp, StartUps, Timings
-from gxsim.kube.kubelet.probes import Run, passing_s
+from gxsim.kube.kubelet.pod_timing import ObservedStartup, ObservedStartups, PodLifecycles
+from gxsim.kube.kubelet.probes import ContainerRun, readiness_passed_s
 from gxsim.kube.state import NO_OWNER, ClusterState, top_owner
 from gxsim.model.base.notes import ABOUT_PULLS, ABOUT_START_UPS, ASSUMED, UNKNOWN, Note
 from gxsim.model.k8s.pod import Pod
@@ -15,37 +15,37 @@ from gxsim.util.units import human_duration
 
 # The default progressDeadlineSeconds (kubernetes pkg/apis/apps/v1/defaults.go). A longer time may come from a probe
 # that failed for a while.
-LONGEST_S = 600.0
-ALIKE = 0.1  # the relative difference within which two long start-ups confirm each other
-SLIGHT_S = 10.0  # the default probe period; shorter times say little about the application
+MAX_PLAUSIBLE_S = 600.0
+CONFIRMATION_TOLERANCE = 0.1  # the relative difference within which two long start-ups confirm each other
+MIN_SIGNIFICANT_S = 10.0  # the default probe period; shorter times say little about the application
 
-Shown = tuple[float, float]  # how long a pod took, and when its containers started
+Sample = tuple[float, float]  # how long a pod took, and when its containers started
 
 
-def restore_start_ups(state: ClusterState, owners: Sequence[int]) -> None:
+def restore_startup_times(state: ClusterState, owners: Sequence[int]) -> None:
     """Record the start-up times of each workload. *owners* holds each snapshot pod's owner row."""
     pods_by_owner: dict[int, list[Pod]] = defaultdict(list)
     for pod, owner in zip(state.cluster.pods, owners, strict=True):
         if owner != NO_OWNER:
             pods_by_owner[top_owner(state, owner)].append(pod)
     for owner, pods in pods_by_owner.items():
-        state.records.take(StartUps).of_owner[owner] = _start_up(pods)
+        state.records.get_or_create(ObservedStartups).by_owner[owner] = _estimate_startup(pods)
 
 
-def start_up_notes(state: ClusterState, timings: Timings) -> Iterator[Note]:
+def startup_notes(state: ClusterState, timings: PodLifecycles) -> Iterator[Note]:
     """Yield a note for each start-up time that comes from the snapshot rather than *timings*, longest first."""
-    start_ups = state.records.take(StartUps)
-    for row in sorted(start_ups.of_owner, key=lambda row: -start_ups.usual_s(row)):
-        owner, start_up = state.owners[row], start_ups.of_owner[row]
+    start_ups = state.records.get_or_create(ObservedStartups)
+    for row in sorted(start_ups.by_owner, key=lambda row: -start_ups.usual_s(row)):
+        owner, start_up = state.owners[row], start_ups.by_owner[row]
         subject = owner.subject
-        gives_start = timings.gives_start(owner.template)
+        gives_start = timings.has_start_time(owner.template)
         parts = [
             0.0 if gives_start else start_up.init_s,
-            0.0 if timings.gives_ready(owner.template) else start_up.ready_s,
+            0.0 if timings.has_ready_time(owner.template) else start_up.ready_s,
         ]
         if any(part != 0.0 for part in parts):
             yield _note(subject, parts, "pod startup time", ABOUT_START_UPS)
-        if start_up.pull_s != 0.0 and not gives_start and not timings.gives_pull(owner.template):
+        if start_up.pull_s != 0.0 and not gives_start and not timings.has_pull_time(owner.template):
             yield _note(subject, [start_up.pull_s], "image pull time", ABOUT_PULLS)
 
 
@@ -62,25 +62,27 @@ def _note(subject: str, parts_s: Sequence[float | None], label: str, about: str)
     return Note(category=UNKNOWN, subject=subject, reason=reason, about=about)
 
 
-def _start_up(pods: Sequence[Pod]) -> StartUp:
+def _estimate_startup(pods: Sequence[Pod]) -> ObservedStartup:
     """Estimate a workload's start-up times from its *pods*. Pods that found their image cached say nothing of pulls."""
-    pulls = [sample for sample in _shown(pods, "pull_s") if sample[0] > SLIGHT_S]
-    inits, readies = _shown(pods, "init_s"), _shown(pods, "start_up_s")
+    pulls = [sample for sample in _samples(pods, "pull_s") if sample[0] > MIN_SIGNIFICANT_S]
+    inits, readies = _samples(pods, "init_s"), _samples(pods, "start_up_s")
     fastest = min(pods, key=lambda pod: float("inf") if pod.start_up_s is None else pod.start_up_s)
-    return StartUp(
-        pull_s=_needed_s(pulls),
-        init_s=_needed_s(inits) if inits and inits[0][0] > SLIGHT_S else 0.0,
-        ready_s=_needed_s(readies) if readies and readies[0][0] > _probed_s(fastest) + SLIGHT_S else 0.0,
-        shown_s=_needed_s(readies) if readies else None,
+    return ObservedStartup(
+        pull_s=_shortest_plausible_s(pulls),
+        init_s=_shortest_plausible_s(inits) if inits and inits[0][0] > MIN_SIGNIFICANT_S else 0.0,
+        ready_s=_shortest_plausible_s(readies)
+        if readies and readies[0][0] > _probe_delay_s(fastest) + MIN_SIGNIFICANT_S
+        else 0.0,
+        shown_s=_shortest_plausible_s(readies) if readies else None,
     )
 
 
-def _shown(pods: Sequence[Pod], field: str) -> list[Shown]:
+def _samples(pods: Sequence[Pod], field: str) -> list[Sample]:
     """Return a sample of the duration *field* for each of *pods* that has it, shortest first."""
     return sorted((getattr(pod, field), pod.started_unix_s or 0.0) for pod in pods if getattr(pod, field) is not None)
 
 
-def _needed_s(samples: Sequence[Shown]) -> float | None:
+def _shortest_plausible_s(samples: Sequence[Sample]) -> float | None:
     """Return the shortest of the sorted *samples*; 0 if there are none, and None if it is implausibly long.
 
     A long time is accepted if another pod, started at a different time, took about as long.
@@ -88,15 +90,15 @@ def _needed_s(samples: Sequence[Shown]) -> float | None:
     if not samples:
         return 0.0
     first_s, started_s = samples[0]
-    tolerance_s = ALIKE * first_s
+    tolerance_s = CONFIRMATION_TOLERANCE * first_s
     confirmed = any(
         took_s - first_s <= tolerance_s and abs(other_s - started_s) > tolerance_s for took_s, other_s in samples[1:]
     )
-    return first_s if first_s <= LONGEST_S or confirmed else None
+    return first_s if first_s <= MAX_PLAUSIBLE_S or confirmed else None
 
 
-def _probed_s(pod: Pod) -> float:
+def _probe_delay_s(pod: Pod) -> float:
     """Return how long its probes alone can delay the readiness of *pod*."""
     startup = [c.startup_probe for c in pod.template.containers if c.startup_probe]
     readiness = [c.readiness_probe for c in pod.template.containers if c.readiness_probe]
-    return passing_s(readiness, startup, Run(started_s=0.0, seen_s=1.0, answers_s=0.0, share=1.0))
+    return readiness_passed_s(readiness, startup, ContainerRun(started_s=0.0, seen_s=1.0, answers_s=0.0, share=1.0))

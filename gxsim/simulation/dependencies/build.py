@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from gxsim.kube.state import NO_OWNER, ClusterState
-from gxsim.loader.scenario.targets import place_of
+from gxsim.loader.scenario.targets import node_location
 from gxsim.model.base.notes import UNKNOWN as NOT_KNOWN
 from gxsim.model.base.notes import Note
 from gxsim.model.k8s.cluster import Cluster
@@ -19,12 +19,12 @@ from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.dependencies import ALIVE, ANSWER, READY, START, TELEMETRY
 from gxsim.model.spec.model import Model
-from gxsim.simulation.dependencies.calls import Calls
 from gxsim.simulation.dependencies.channels import channel_dependencies, projection_dependencies, projection_vertex
-from gxsim.simulation.dependencies.cluster_names import host_vertex, named_service, with_wrong_addresses
-from gxsim.simulation.dependencies.declared import Stated, stated_needs
+from gxsim.simulation.dependencies.cluster_dns_names import host_vertex, parse_service_host, redirect_to_wrong_addresses
+from gxsim.simulation.dependencies.connections import Connections
+from gxsim.simulation.dependencies.declared import DeclaredDependencies, resolve_declared_dependencies
+from gxsim.simulation.dependencies.denied_dependencies import DependencyPolicyChecker, denial_notes, is_disproved
 from gxsim.simulation.dependencies.entry_nodes import entry_dependencies, entry_vertices
-from gxsim.simulation.dependencies.file_servers import file_server_dependencies
 from gxsim.simulation.dependencies.graph import (
     ALL_STATED,
     CONTROL_PLANE,
@@ -33,7 +33,7 @@ from gxsim.simulation.dependencies.graph import (
     DOMAIN,
     EXTERNAL,
     FROM_MODEL,
-    HOSTS,
+    HOST_KINDS,
     INFERRED,
     NODE,
     NONE_FOUND,
@@ -46,17 +46,26 @@ from gxsim.simulation.dependencies.graph import (
     ZONE,
     Dependency,
     Graph,
-    Restrictions,
+    PolicyRestrictions,
     Vertex,
     group_vertex,
     service_vertex,
 )
 from gxsim.simulation.dependencies.inferred import inferred_dependencies, is_self_contained
+from gxsim.simulation.dependencies.nfs_servers import nfs_dependencies
 from gxsim.simulation.dependencies.paths import path_dependencies
-from gxsim.simulation.dependencies.refused_needs import RefusedNeeds, is_disproved, notes_on_refusals
-from gxsim.simulation.dependencies.separate_databases import behind_one_name, find_unreplicated_pods, on_pods_with_data
-from gxsim.simulation.dependencies.stores import claims_on, group_of, has_several, stores
-from gxsim.simulation.dependencies.workloads import TO_AN_END, Workloads, workloads_of
+from gxsim.simulation.dependencies.quorum_stores import (
+    find_backed_pvcs,
+    find_quorum_stores,
+    is_replicated,
+    store_group_name,
+)
+from gxsim.simulation.dependencies.separate_databases import (
+    add_data_pod_dependencies,
+    find_database_candidates,
+    find_unreplicated_pods,
+)
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS, WorkloadIndex, index_workloads
 from gxsim.simulation.raft.members import member_nodes
 from gxsim.util.kernels.quorum import majority
 from gxsim.util.units import listed
@@ -68,12 +77,12 @@ DNS_SERVICES = (
     "kube-system/rke2-coredns-rke2-coredns",
     "openshift-dns/dns-default",
 )
-OF_PODS = (START, READY, ALIVE)  # dependency kinds that affect pods but say nothing about serving requests
-JOB_ENDS_AFTER_S = 1.0  # assumed: connection refused; a timeout takes longer but has the same result
+POD_LIFECYCLE_KINDS = (START, READY, ALIVE)  # dependency kinds that affect pods but say nothing about serving requests
+JOB_EXIT_DELAY_S = 1.0  # assumed: connection refused; a timeout takes longer but has the same result
 
 
 @dataclass(slots=True)
-class BuiltGraph:
+class GraphCache:
     """State record that caches the graph, with the Model, cluster and owner count that it was built from.
 
     ``ever_inferred`` holds every edge that the manifests have implied at any time in the run.
@@ -83,31 +92,31 @@ class BuiltGraph:
     model: Model | None = None
     cluster: Cluster | None = None
     owners: int = 0
-    found: frozenset[Dependency] = frozenset()
+    ever_inferred: frozenset[Dependency] = frozenset()
 
 
-def graph_of(state: ClusterState, model: Model) -> Graph:
+def get_graph(state: ClusterState, model: Model) -> Graph:
     """Return the dependency graph of *state* under *model*, building it if necessary.
 
     Copies of the state share the graph until a manifest is applied. Raise ScenarioError if the Model's ``needs`` name
     an unknown object.
     """
-    cached = state.records.take(BuiltGraph)
+    cached = state.records.get_or_create(GraphCache)
     has_new_workloads = any(owner.parent == NO_OWNER for owner in state.owners[cached.owners :])
     if cached.graph is None or cached.model is not model or cached.cluster is not state.cluster or has_new_workloads:
-        workloads = workloads_of(state)
+        workloads = index_workloads(state)
         inferred = list(inferred_dependencies(state.cluster, workloads))
-        cached.found = cached.found.union(map(_as_listed, inferred))
-        build = partial(_build, state, model, workloads, inferred=inferred, ever_inferred=cached.found)
+        cached.ever_inferred = cached.ever_inferred.union(map(_normalize, inferred))
+        build = partial(_build, state, model, workloads, inferred=inferred, ever_inferred=cached.ever_inferred)
         earlier = cached.graph if cached.model is model else None
-        cached.graph = _under_policies(state, model, workloads, build=build, earlier=earlier)
+        cached.graph = _build_with_policies(state, model, workloads, build=build, earlier=earlier)
         cached.model, cached.cluster = model, state.cluster
     cached.owners = len(state.owners)
     return cached.graph
 
 
-def _under_policies(
-    state: ClusterState, model: Model, workloads: Workloads, *, build: Callable[..., Graph], earlier: Graph | None
+def _build_with_policies(
+    state: ClusterState, model: Model, workloads: WorkloadIndex, *, build: Callable[..., Graph], earlier: Graph | None
 ) -> Graph:
     """Call *build* and apply NetworkPolicies, dropping the inferred edges that they deny from the start.
 
@@ -115,36 +124,38 @@ def _under_policies(
     *earlier* graph says what was denied at the start.
     """
     graph = build()
-    if not (state.cluster.network_policies or (earlier and earlier.restrictions.refused)):
+    if not (state.cluster.network_policies or (earlier and earlier.restrictions.denied)):
         return graph
-    checker = RefusedNeeds(Calls(state, graph, model), workloads)
-    deniable = list(checker.refusable())
-    denied = {dependency: denial for dependency in deniable if (denial := checker.refused(dependency))}
+    checker = DependencyPolicyChecker(Connections(state, graph, model), workloads)
+    deniable = list(checker.find_deniable())
+    denied = {dependency: denial for dependency in deniable if (denial := checker.find_denial(dependency))}
     removed = [dependency for dependency, denial in denied.items() if is_disproved(dependency, denial)]
     if earlier:
-        denied = dict(earlier.restrictions.refused)
+        denied = dict(earlier.restrictions.denied)
         removed = [dependency for dependency in removed if dependency in earlier.restrictions.removed]
     graph = build(removed=frozenset(removed)) if removed else graph
-    graph.restrictions = Restrictions(denied, tuple(removed), frozenset(deniable).difference(removed))
-    graph.notes += tuple(dict.fromkeys((*notes_on_refusals(denied, removed), *checker.notes_on_webhooks())))
+    graph.restrictions = PolicyRestrictions(denied, tuple(removed), frozenset(deniable).difference(removed))
+    graph.notes += tuple(dict.fromkeys((*denial_notes(denied, removed), *checker.webhook_notes())))
     return graph
 
 
 def _build(
     state: ClusterState,
     model: Model,
-    workloads: Workloads,
+    workloads: WorkloadIndex,
     *,
     inferred: Sequence[Dependency],
     ever_inferred: Collection[Dependency],
     removed: Collection[Dependency] = (),
 ) -> Graph:
     """Combine the edges from all sources into a graph, leaving out those in *removed*."""
-    groups, group_edges = _groups(state, model, workloads)
+    groups, group_edges = _consensus_groups_and_edges(state, model, workloads)
     all_groups = [*groups, *(group_vertex(group.name) for group in model.consensus_groups)]
     projections = {projection_vertex(ledger): ledger for ledger in model.ledgers}
-    later = list(_applied_later(state.cluster))
-    declared = stated_needs(model.needs, workloads, [*all_groups, *projections], later, found=ever_inferred)
+    later = list(_vertices_applied_later(state.cluster))
+    declared = resolve_declared_dependencies(
+        model.needs, workloads, [*all_groups, *projections], later, ever_inferred=ever_inferred
+    )
     dns = [vertex for vertex in map(service_vertex, DNS_SERVICES) if workloads.backends.get(vertex)][:1]
     edges_for_channel = partial(channel_dependencies, groups=groups, services=state.cluster.services)
     channels = [d for ledger in model.ledgers for d in edges_for_channel(ledger, model, workloads)]
@@ -157,25 +168,25 @@ def _build(
     path_edges = list(path_dependencies(model, workloads.backends, dns))
     paths = list(dict.fromkeys(d.source for d in path_edges if d.source.kind == PATH))
     data_plane_edges = [*path_edges, *entry_dependencies(model, state.cluster, paths), *channels]
-    declared.dependencies = list(_following_manifests(declared.dependencies, inferred, ever_inferred))
-    app_edges = list(_as_in_manifests(_by_precedence(declared, data_plane_edges, inferred), inferred))
-    app_edges = list(with_wrong_addresses(app_edges, inferred))
+    declared.dependencies = list(_sync_with_manifests(declared.dependencies, inferred, ever_inferred))
+    app_edges = list(_add_manifest_details(_merge_by_precedence(declared, data_plane_edges, inferred), inferred))
+    app_edges = list(redirect_to_wrong_addresses(app_edges, inferred))
     app_edges = [
-        _ending(d) if d.source.kind in TO_AN_END and d.kind == ANSWER and d.is_certain else d for d in app_edges
+        _make_fatal(d) if d.source.kind in BATCH_KINDS and d.kind == ANSWER and d.is_certain else d for d in app_edges
     ]
     app_edges = [dependency for dependency in app_edges if dependency not in removed]
-    databases = list(behind_one_name(state, model))
+    databases = list(find_database_candidates(state, model))
     dependencies = [
-        *on_pods_with_data(app_edges, databases),
+        *add_data_pod_dependencies(app_edges, databases),
         *group_edges,
-        *_of_objects(workloads),
-        *file_server_dependencies(state, workloads),
-        *_of_aliases(state.cluster, workloads),
-        *_of_webhooks(state.cluster),
-        *(lookup for lookup in _of_dns(workloads, app_edges, dns) if lookup not in removed),
+        *_selector_and_volume_edges(workloads),
+        *nfs_dependencies(state, workloads),
+        *_external_name_edges(state.cluster, workloads),
+        *_webhook_edges(state.cluster),
+        *(lookup for lookup in _dns_edges(workloads, app_edges, dns) if lookup not in removed),
     ]
     hosts = [Vertex(kind, "", node.name) for node in state.nodes for kind in (NODE, DISK)]
-    zones = [Vertex(ZONE, "", zone) for node in state.nodes if (zone := zone_of(node))]
+    zones = [Vertex(ZONE, "", zone) for node in state.nodes if (zone := node_zone(node))]
     zones += [Vertex(DOMAIN, "", domain.name) for domain in model.failure_domains if any(map(domain.has, state.nodes))]
     volumes = [Vertex(VOLUME, claim.namespace, claim.name) for claim in state.storage.claims.values()]
     graph = Graph(
@@ -192,31 +203,31 @@ def _build(
         dependencies,
         workloads=workloads.owners,
         backends=workloads.backends,
-        known=_known(workloads, app_edges, declared),
-        notes=[*declared.notes, *_notes_on_names(dependencies)],
+        known=_classify_knowledge(workloads, app_edges, declared),
+        notes=[*declared.notes, *_unresolved_name_notes(dependencies)],
     )
     graph.unreplicated = find_unreplicated_pods(databases, graph)
     return graph
 
 
-def zone_of(node: Node) -> str:
+def node_zone(node: Node) -> str:
     """Return the zone of *node*, or an empty string if it has none."""
-    return place_of(node, "Zone")
+    return node_location(node, "Zone")
 
 
-def _applied_later(cluster: Cluster) -> Iterator[Vertex]:
+def _vertices_applied_later(cluster: Cluster) -> Iterator[Vertex]:
     """Yield the workloads and Services of the manifests that are applied during the run."""
     for objects in cluster.later_manifests.values():
         yield from (Vertex(*workload.full_key) for workload in objects.workloads)
         yield from (service_vertex(service.key) for service in objects.services)
 
 
-def _as_listed(dependency: Dependency) -> Dependency:
+def _normalize(dependency: Dependency) -> Dependency:
     """Strip the reason and the fields that a ``needs`` entry cannot express, so that edges can be compared."""
     return replace(dependency, why="", pods=(), name_only=False, port=0)
 
 
-def _following_manifests(
+def _sync_with_manifests(
     entries: Iterable[Dependency], inferred: Iterable[Dependency], ever_inferred: Collection[Dependency]
 ) -> Iterator[Dependency]:
     """Yield the Model's *entries*, replacing each one that merely repeats an inferred edge by that edge.
@@ -225,29 +236,31 @@ def _following_manifests(
     """
     present = defaultdict[Dependency, list[Dependency]](list)
     for dependency in inferred:
-        present[_as_listed(dependency)].append(dependency)
+        present[_normalize(dependency)].append(dependency)
     for entry in entries:
-        yield from present[_as_listed(entry)] if _as_listed(entry) in ever_inferred else [entry]
+        yield from present[_normalize(entry)] if _normalize(entry) in ever_inferred else [entry]
 
 
-def _by_precedence(
-    declared: Stated, data_plane_edges: Sequence[Dependency], inferred: Iterable[Dependency]
+def _merge_by_precedence(
+    declared: DeclaredDependencies, data_plane_edges: Sequence[Dependency], inferred: Iterable[Dependency]
 ) -> list[Dependency]:
     """Merge the edges: the Model's first, then those of paths and channels, then inferred ones for other pairs."""
     declared_hints = [d for d in declared.dependencies if d.origin == INFERRED]
-    declared_pairs = declared.wrong | {
-        _pair(d) for d in declared.dependencies if d.origin == FROM_MODEL and d.kind not in OF_PODS
+    declared_pairs = declared.excluded | {
+        _pair(d) for d in declared.dependencies if d.origin == FROM_MODEL and d.kind not in POD_LIFECYCLE_KINDS
     }
     dependencies = [d for d in data_plane_edges if _pair(d) not in declared_pairs]
-    serving_pairs = declared_pairs | {_pair(d) for d in (*dependencies, *declared_hints) if d.kind not in OF_PODS}
-    startup_pairs = declared.wrong | {_pair(d) for d in declared.dependencies if d.is_at_start}
+    serving_pairs = declared_pairs | {
+        _pair(d) for d in (*dependencies, *declared_hints) if d.kind not in POD_LIFECYCLE_KINDS
+    }
+    startup_pairs = declared.excluded | {_pair(d) for d in declared.dependencies if d.is_startup_dependency}
     hints = [d for d in inferred if d.source not in declared.complete]
-    hints = [d for d in hints if _pair(d) not in (startup_pairs if d.is_at_start else serving_pairs)]
+    hints = [d for d in hints if _pair(d) not in (startup_pairs if d.is_startup_dependency else serving_pairs)]
     hints = sorted([*declared_hints, *hints], key=lambda d: (d.source, d.target, d.kind))
     return [*(d for d in declared.dependencies if d.origin == FROM_MODEL), *dependencies, *hints]
 
 
-def _as_in_manifests(edges: Iterable[Dependency], inferred: Sequence[Dependency]) -> Iterator[Dependency]:
+def _add_manifest_details(edges: Iterable[Dependency], inferred: Sequence[Dependency]) -> Iterator[Dependency]:
     """Yield *edges* with the details that only manifests give: pod names, ports and DNS-only waits."""
     calls = {_pair(d): d for d in inferred if d.kind == ANSWER}
     waits = {_pair(d): d for d in inferred if d.kind == START}
@@ -261,7 +274,7 @@ def _as_in_manifests(edges: Iterable[Dependency], inferred: Sequence[Dependency]
             yield dependency
 
 
-def _notes_on_names(dependencies: Iterable[Dependency]) -> Iterator[Note]:
+def _unresolved_name_notes(dependencies: Iterable[Dependency]) -> Iterator[Note]:
     """Yield one note that lists the cluster DNS names which are called but match no Service."""
     hosts = sorted({d.target.name for d in dependencies if d.target.kind == UNRESOLVED and d.kind != TELEMETRY})
     if hosts:
@@ -269,16 +282,18 @@ def _notes_on_names(dependencies: Iterable[Dependency]) -> Iterator[Note]:
         yield Note(category=NOT_KNOWN, subject=f"reachability of {listed(hosts, 3)}", reason=reason)
 
 
-def _ending(dependency: Dependency) -> Dependency:
+def _make_fatal(dependency: Dependency) -> Dependency:
     """Make the edge fatal: a Job's containers exit with an error when a serving dependency is down."""
-    return replace(dependency, ends_after_s=JOB_ENDS_AFTER_S)
+    return replace(dependency, ends_after_s=JOB_EXIT_DELAY_S)
 
 
 def _pair(dependency: Dependency) -> tuple[Vertex, Vertex]:
     return dependency.source, dependency.target
 
 
-def _known(workloads: Workloads, edges: Sequence[Dependency], declared: Stated) -> dict[Vertex, str]:
+def _classify_knowledge(
+    workloads: WorkloadIndex, edges: Sequence[Dependency], declared: DeclaredDependencies
+) -> dict[Vertex, str]:
     """Classify how much is known about each workload's dependencies. An unresolved name makes them unknown.
 
     An inferred external host does not count, as it may be a mere link. A Job with a database image is a client of the
@@ -292,12 +307,14 @@ def _known(workloads: Workloads, edges: Sequence[Dependency], declared: Stated) 
     origins |= {d.source: UNKNOWN for d in edges if d.target.kind == UNRESOLVED and d.kind != TELEMETRY}
     return {
         workload: origins.get(workload)
-        or (NONE_FOUND if workload.kind not in TO_AN_END and is_self_contained(templates[0]) else UNKNOWN)
+        or (NONE_FOUND if workload.kind not in BATCH_KINDS and is_self_contained(templates[0]) else UNKNOWN)
         for workload, templates in workloads.templates.items()
     }
 
 
-def _groups(state: ClusterState, model: Model, workloads: Workloads) -> tuple[list[Vertex], list[Dependency]]:
+def _consensus_groups_and_edges(
+    state: ClusterState, model: Model, workloads: WorkloadIndex
+) -> tuple[list[Vertex], list[Dependency]]:
     """Return the consensus groups with a member in the input, and the edges from and to them."""
     groups, dependencies, voting = list[Vertex](), list[Dependency](), set[Vertex]()
     for group in model.consensus_groups:
@@ -311,13 +328,13 @@ def _groups(state: ClusterState, model: Model, workloads: Workloads) -> tuple[li
         groups += [vertex] if nodes or members else []
         dependencies += [Dependency(source=member, target=vertex, why="its pods are members") for member in members]
         enough = int(majority(len(nodes) + group.outside)) - group.outside
-        dependencies += _on_nodes(vertex, [state.nodes[node].name for node in nodes], enough, "hosts a member")
+        dependencies += _node_dependencies(vertex, [state.nodes[node].name for node in nodes], enough, "hosts a member")
         if group.control_plane and (nodes or members):
             dependencies.append(Dependency(source=CONTROL_PLANE, target=vertex, why="stores all API objects"))
     api_servers = () if model.control_plane.servers_outside else model.control_plane.servers
-    dependencies += _on_nodes(CONTROL_PLANE, api_servers, 1, "hosts an API server")
+    dependencies += _node_dependencies(CONTROL_PLANE, api_servers, 1, "hosts an API server")
     by_row = {row: workload for workload, rows in workloads.owners.items() for row in rows}
-    replicated = [store for store in stores(state) if has_several(state, store)]
+    replicated = [store for store in find_quorum_stores(state) if is_replicated(state, store)]
     detected = [store for store in replicated if not voting.intersection(map(by_row.get, store.voters))]
     for store in detected:
         vertex, certain = group_vertex(store.name), store.quorum.stops_all  # otherwise some requests succeed
@@ -325,39 +342,39 @@ def _groups(state: ClusterState, model: Model, workloads: Workloads) -> tuple[li
         groups.append(vertex)
         members = [by_row[row] for row in store.voters if row in by_row]
         dependencies += [Dependency(source=member, target=vertex, why=why, certain=certain) for member in members]
-    claims = claims_on(state, replicated)
+    claims = find_backed_pvcs(state, replicated)
     for workload, templates in workloads.templates.items() if claims else ():
-        for store in dict.fromkeys(claims[key] for key in _claims(templates) if key in claims):
+        for store in dict.fromkeys(claims[key] for key in _persistent_pvc_keys(templates) if key in claims):
             why = f"its volumes are provided by {store.kind}"
-            target = group_vertex(group_of(state, model, store))
+            target = group_vertex(store_group_name(state, model, store))
             dependencies.append(Dependency(source=workload, target=target, why=why, is_direct=False))
     return groups, dependencies
 
 
-def _on_nodes(source: Vertex, nodes: Sequence[str], enough: int, why: str) -> list[Dependency]:
+def _node_dependencies(source: Vertex, nodes: Sequence[str], enough: int, why: str) -> list[Dependency]:
     """Return a group of edges that makes *source* depend on *enough* of the *nodes*."""
     targets = [Vertex(NODE, "", name) for name in nodes] if enough > 0 else []
     return [Dependency(source=source, target=target, why=why, group="nodes", enough=enough) for target in targets]
 
 
-def _claims(templates: Iterable[PodTemplate]) -> list[str]:
-    return list(dict.fromkeys(key for t in templates for key in t.lasting_claim_keys))
+def _persistent_pvc_keys(templates: Iterable[PodTemplate]) -> list[str]:
+    return list(dict.fromkeys(key for t in templates for key in t.persistent_claim_keys))
 
 
-def _of_objects(workloads: Workloads) -> Iterator[Dependency]:
+def _selector_and_volume_edges(workloads: WorkloadIndex) -> Iterator[Dependency]:
     """Yield the edges from Services to their workloads, and from workloads to their volumes."""
     for service, backends in workloads.backends.items():
         yield from (
             Dependency(source=service, target=workload, why="selects its pods", group="pods") for workload in backends
         )
     for workload, templates in workloads.templates.items():
-        for key in _claims(templates):
+        for key in _persistent_pvc_keys(templates):
             yield Dependency(
                 source=workload, target=Vertex(VOLUME, *split_key(key)), kind=START, why="mounted by a pod"
             )
 
 
-def _of_webhooks(cluster: Cluster) -> Iterator[Dependency]:
+def _webhook_edges(cluster: Cluster) -> Iterator[Dependency]:
     """Yield an edge from each admission webhook to its Service.
 
     Workloads get no edge to the webhook: running pods do not need it, and admission checks it for each new pod.
@@ -369,16 +386,16 @@ def _of_webhooks(cluster: Cluster) -> Iterator[Dependency]:
         )
 
 
-def _of_aliases(cluster: Cluster, workloads: Workloads) -> Iterator[Dependency]:
+def _external_name_edges(cluster: Cluster, workloads: WorkloadIndex) -> Iterator[Dependency]:
     """Yield an edge from each ExternalName Service to the Service or external host that it names."""
     for service in (service for service in cluster.services if service.external_name):
-        target, pods = named_service(service.external_name)
+        target, pods = parse_service_host(service.external_name)
         if target is None or target not in workloads.backends:
             target, pods = host_vertex(service.external_name), ()
         yield Dependency(source=service_vertex(service.key), target=target, why="target of its externalName", pods=pods)
 
 
-def _of_dns(workloads: Workloads, edges: Sequence[Dependency], dns: Sequence[Vertex]) -> Iterator[Dependency]:
+def _dns_edges(workloads: WorkloadIndex, edges: Sequence[Dependency], dns: Sequence[Vertex]) -> Iterator[Dependency]:
     """Yield the edges from DNS to its Service, and to DNS from each workload that calls others by name.
 
     A running caller is only at risk without DNS, because open connections and caches keep working. A pod that waits for
@@ -387,19 +404,19 @@ def _of_dns(workloads: Workloads, edges: Sequence[Dependency], dns: Sequence[Ver
     for service in dns:
         yield Dependency(source=DNS, target=service, why="serves DNS queries")
         dns_clients = {
-            workload for workload, templates in workloads.templates.items() if asks_cluster_dns(templates[0])
+            workload for workload, templates in workloads.templates.items() if uses_cluster_dns(templates[0])
         }
         dns_clients -= set(workloads.backends[service])
-        by_name = [d for d in edges if d.source in dns_clients and d.target.kind in (SERVICE, *HOSTS)]
+        by_name = [d for d in edges if d.source in dns_clients and d.target.kind in (SERVICE, *HOST_KINDS)]
         for workload in dict.fromkeys(d.source for d in by_name if d.kind in (ANSWER, READY, ALIVE)):
             yield Dependency(source=workload, target=DNS, why="resolves the hosts that it calls", certain=False)
-        certain_waiters = {d.source for d in by_name if d.is_at_start and d.is_certain}
-        for workload in dict.fromkeys(d.source for d in by_name if d.is_at_start):
+        certain_waiters = {d.source for d in by_name if d.is_startup_dependency and d.is_certain}
+        for workload in dict.fromkeys(d.source for d in by_name if d.is_startup_dependency):
             why = "resolves the hosts that it waits for"
             yield Dependency(source=workload, target=DNS, kind=START, why=why, certain=workload in certain_waiters)
 
 
-def asks_cluster_dns(template: PodTemplate) -> bool:
+def uses_cluster_dns(template: PodTemplate) -> bool:
     """Return True if pods of *template* send lookups to cluster DNS (getPodDNSType in pkg/kubelet/network/dns)."""
     policy = (template.manifest.get("spec") or {}).get("dnsPolicy")
     return policy == "ClusterFirstWithHostNet" or not (template.host_network or policy in ("Default", "None"))

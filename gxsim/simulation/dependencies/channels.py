@@ -24,7 +24,7 @@ from gxsim.simulation.dependencies.graph import (
     group_vertex,
     service_vertex,
 )
-from gxsim.simulation.dependencies.workloads import Workloads
+from gxsim.simulation.dependencies.workloads import WorkloadIndex
 from gxsim.simulation.raft.peer_ports import ORDERER_PORT, declared_ports
 
 # A peer tries its CouchDB four times, with a doubling 125 ms back-off, and then panics: maxRetries in Fabric's
@@ -35,23 +35,25 @@ PEER_PORT, COUCHDB_PORT = 7051, 5984  # peer.listenAddress and couchDBAddress in
 
 
 def channel_dependencies(
-    ledger: Ledger, model: Model, workloads: Workloads, *, groups: Collection[Vertex], services: Iterable[Service]
+    ledger: Ledger, model: Model, workloads: WorkloadIndex, *, groups: Collection[Vertex], services: Iterable[Service]
 ) -> Iterator[Dependency]:
     """Yield the edges of *ledger* whose targets are in the input; none unless its orderers are in *groups*."""
     if group_vertex(ledger.orderers) not in groups:
         return
-    ports = _usual_ports(ledger, model, workloads, services)
-    for dependency in _all_of(ledger, workloads):
+    ports = _default_ports(ledger, model, workloads, services)
+    for dependency in _all_channel_edges(ledger, workloads):
         if dependency.target in workloads.backends or dependency.target.kind != SERVICE:
             yield replace(dependency, port=ports.get(dependency.target, 0)) if dependency.caller else dependency
 
 
-def usual_port(templates: Iterable[PodTemplate], usual: int) -> int | None:
+def assume_default_port(templates: Iterable[PodTemplate], usual: int) -> int | None:
     """Return the port *usual*, or None (unknown) if one of *templates* declares only other ports."""
     return usual if all(not ports or usual in ports for ports in map(declared_ports, templates)) else None
 
 
-def _usual_ports(ledger: Ledger, model: Model, workloads: Workloads, services: Iterable[Service]) -> dict[Vertex, int]:
+def _default_ports(
+    ledger: Ledger, model: Model, workloads: WorkloadIndex, services: Iterable[Service]
+) -> dict[Vertex, int]:
     """Map the orderer group and the peer Services to Fabric's default ports, where they use them (0 if unknown)."""
     group = next((group for group in model.consensus_groups if group.name == ledger.orderers), None)
     members = (
@@ -65,7 +67,7 @@ def _usual_ports(ledger: Ledger, model: Model, workloads: Workloads, services: I
         if service.key in ledger.peers and any(port.port == PEER_PORT for port in service.ports)
     )
     ports = {service_vertex(service.key): PEER_PORT for service in peers}
-    return ports | {group_vertex(ledger.orderers): usual_port(members, ORDERER_PORT) or 0}
+    return ports | {group_vertex(ledger.orderers): assume_default_port(members, ORDERER_PORT) or 0}
 
 
 def projection_vertex(ledger: Ledger) -> Vertex:
@@ -86,12 +88,12 @@ def projection_dependencies(ledger: Ledger, model: Model, workloads: Iterable[Ve
         yield make_edge(target=Vertex(PATH, "", path.name), why="writes commands", group="writes")
 
 
-def quiet_projections(model: Model) -> set[Vertex]:
+def idle_projections(model: Model) -> set[Vertex]:
     """Return the projections of the channels that receive no writes."""
     return {projection_vertex(ledger) for ledger in model.ledgers if not write_rate(model, ledger)}
 
 
-def _all_of(ledger: Ledger, workloads: Workloads) -> Iterator[Dependency]:
+def _all_channel_edges(ledger: Ledger, workloads: WorkloadIndex) -> Iterator[Dependency]:
     """Yield every edge of *ledger*, including those to Services that are not in the input."""
     channel, make_edge = Vertex(CHANNEL, "", ledger.name), partial(Dependency, origin=FROM_CHANNELS)
     outbox, event_peer = service_vertex(ledger.outbox), service_vertex(ledger.event_peer)

@@ -5,14 +5,14 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.fields import unknown_name
-from gxsim.loader.scenario.targets import Target, means
+from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.scenario.targets import ObjectTarget, matches_target
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.spec import dependencies as kinds
 from gxsim.model.spec.dependencies import (
     ALIVE,
     ANSWER,
-    NO_NEED,
+    NO_DEPENDENCY,
     NOTHING,
     PROJECTION,
     READY,
@@ -21,9 +21,9 @@ from gxsim.model.spec.dependencies import (
     LocatedNeed,
     Need,
 )
-from gxsim.simulation.dependencies.cluster_names import host_vertex, named_service
-from gxsim.simulation.dependencies.graph import FROM_MODEL, HOSTS, INFERRED, SERVICE, Dependency, Vertex
-from gxsim.simulation.dependencies.workloads import Workloads
+from gxsim.simulation.dependencies.cluster_dns_names import host_vertex, parse_service_host
+from gxsim.simulation.dependencies.graph import FROM_MODEL, HOST_KINDS, INFERRED, SERVICE, Dependency, Vertex
+from gxsim.simulation.dependencies.workloads import WorkloadIndex
 from gxsim.util.units import listed
 
 ByName = dict[str, list[Vertex]]
@@ -32,7 +32,7 @@ INFERRED_KINDS = (ANSWER, START, TELEMETRY)  # an entry of another kind was edit
 
 
 @dataclass(slots=True)
-class Stated:
+class DeclaredDependencies:
     """The resolved ``needs`` of a Model.
 
     ``excluded`` holds the (source, target) pairs declared with ``kind: none``. ``complete`` holds the workloads
@@ -40,63 +40,63 @@ class Stated:
     """
 
     dependencies: list[Dependency] = field(default_factory=list)
-    wrong: set[tuple[Vertex, Vertex]] = field(default_factory=set)
+    excluded: set[tuple[Vertex, Vertex]] = field(default_factory=set)
     complete: set[Vertex] = field(default_factory=set)
     notes: list[Note] = field(default_factory=list)
 
 
-def stated_needs(
+def resolve_declared_dependencies(
     needs: Sequence[Need],
-    workloads: Workloads,
+    workloads: WorkloadIndex,
     groups: Collection[Vertex],
     later: Collection[Vertex] = (),
     *,
-    found: Collection[Dependency] = (),
-) -> Stated:
+    ever_inferred: Collection[Dependency] = (),
+) -> DeclaredDependencies:
     """Resolve *needs* against *workloads*, their Services, and the consensus *groups* and projections.
 
     Entries about objects that the run applies *later* take effect once those exist. An entry labelled ``inferred`` that
     repeats an edge in *ever_inferred* stays inferred. Raise ScenarioError for an unknown or ambiguous name.
     """
-    declared, hints = Stated(), {(d.source, d.target, d.kind) for d in found}
-    sources = _by_name([*workloads.owners, *(vertex for vertex in later if vertex.kind != SERVICE)])
-    targets = _by_name([*workloads.backends, *groups, *(vertex for vertex in later if vertex.kind == SERVICE)])
+    declared, hints = DeclaredDependencies(), {(d.source, d.target, d.kind) for d in ever_inferred}
+    sources = _index_by_name([*workloads.owners, *(vertex for vertex in later if vertex.kind != SERVICE)])
+    targets = _index_by_name([*workloads.backends, *groups, *(vertex for vertex in later if vertex.kind == SERVICE)])
     locations: dict[Dependency, str] = {}
     for index, need in enumerate(needs):
         location = need.at if isinstance(need, LocatedNeed) else f"needs[{index}]"
         is_inferred = need.label == kinds.INFERRED and need.kind in INFERRED_KINDS
         try:
-            source = _find(need.workload, sources, f"{location}.from", "workload")
-            target = None if need.to == NOTHING else _target(need, source, targets, sources, f"{location}.to")
+            source = _resolve_name(need.workload, sources, f"{location}.from", "workload")
+            target = None if need.to == NOTHING else _resolve_target(need, source, targets, sources, f"{location}.to")
         except ScenarioError as error:
             if not is_inferred:
                 raise
             declared.notes.append(
-                _without_effect(location, error.problem)
+                _no_effect_note(location, error.problem)
             )  # the generated list is older than the cluster
             continue
         if target is None:
             declared.complete.add(source)
             continue
-        if need.kind == NO_NEED:
-            declared.wrong.add((source, target))
+        if need.kind == NO_DEPENDENCY:
+            declared.excluded.add((source, target))
         elif source in workloads.owners:
             is_inferred |= need.label == kinds.INFERRED and (source, target, need.kind) in hints
-            dependency = _dependency(need, source, target, INFERRED if is_inferred else FROM_MODEL)
+            dependency = _to_dependency(need, source, target, INFERRED if is_inferred else FROM_MODEL)
             locations[dependency] = location
-            if probe := _lacking_probe(dependency, workloads):
-                declared.notes.append(_without_effect(location, f"{source.title} has no {probe.replace('_', ' ')}"))
+            if probe := _missing_probe(dependency, workloads):
+                declared.notes.append(_no_effect_note(location, f"{source.title} has no {probe.replace('_', ' ')}"))
     corrected = {(d.source, d.target, d.kind) for d in locations if d.origin == FROM_MODEL}
     corrected |= {
-        (source, target, kind) for source, target in declared.wrong for kind in (*INFERRED_KINDS, kinds.DEGRADES)
+        (source, target, kind) for source, target in declared.excluded for kind in (*INFERRED_KINDS, kinds.DEGRADES)
     }
     kept = [d for d in locations if d.origin == FROM_MODEL or (d.source, d.target, d.kind) not in corrected]
-    declared.dependencies = list(_with_effect(kept, workloads))
+    declared.dependencies = list(_drop_missing_probes(kept, workloads))
     _check_groups(locations)
     return declared
 
 
-def _dependency(need: Need, source: Vertex, target: Vertex, origin: str) -> Dependency:
+def _to_dependency(need: Need, source: Vertex, target: Vertex, origin: str) -> Dependency:
     return Dependency(
         source=source,
         target=target,
@@ -110,66 +110,70 @@ def _dependency(need: Need, source: Vertex, target: Vertex, origin: str) -> Depe
     )
 
 
-def _by_name(vertices: Sequence[Vertex]) -> ByName:
+def _index_by_name(vertices: Sequence[Vertex]) -> ByName:
     named: ByName = {}
     for vertex in dict.fromkeys(vertices):
         named.setdefault(vertex.name, []).append(vertex)
     return named
 
 
-def _target(need: Need, source: Vertex, targets: ByName, workloads: ByName, location: str) -> Vertex:
+def _resolve_target(need: Need, source: Vertex, targets: ByName, workloads: ByName, location: str) -> Vertex:
     """Resolve ``need.to`` to a vertex. Without a namespace, prefer that of *source*, or else a unique match."""
     kind, _, host = need.to.partition("/")
-    if kind in HOSTS and host:
-        service, _ = named_service(host)
+    if kind in HOST_KINDS and host:
+        service, _ = parse_service_host(host)
         return service if service and service in targets.get(service.name, ()) else host_vertex(host)
     if kind == PROJECTION:
         projections = [vertex for vertices in targets.values() for vertex in vertices if vertex.kind == PROJECTION]
         if not projections:
             raise ScenarioError(location, f"cannot depend on {need.to}: the Model has no ledgers")
-        return _find(need.to, _by_name(projections), location, "projection")
+        return _resolve_name(need.to, _index_by_name(projections), location, "projection")
     workload_kinds = {vertex.kind for vertices in workloads.values() for vertex in vertices}
     if need.older_than_s is not None and workload_kinds.intersection(need.to.split("/")[-2:-1]):
-        return _find(need.to, workloads, location, "workload", need.namespace, near=source.namespace)
-    return _find(need.to, targets, location, "Service or consensus group", need.namespace, near=source.namespace)
+        return _resolve_name(need.to, workloads, location, "workload", need.namespace, near=source.namespace)
+    return _resolve_name(
+        need.to, targets, location, "Service or consensus group", need.namespace, near=source.namespace
+    )
 
 
-def _find(text: str, known: ByName, location: str, noun: str, namespace: str = "", *, near: str = "") -> Vertex:
+def _resolve_name(text: str, known: ByName, location: str, noun: str, namespace: str = "", *, near: str = "") -> Vertex:
     """Return the vertex in *known* that *text* refers to, within *namespace* if given, preferring the namespace *near*.
 
     Raise ScenarioError at *location* if there is no unique match. *noun* names the expected kind in the message.
     """
     namesakes = (vertex for vertex in known.get(text.rpartition("/")[2], ()) if namespace in ("", vertex.namespace))
-    matches = [v for v in namesakes if means(text, Target(kind=v.kind, name=v.name, namespace=v.namespace))]
+    matches = [
+        v for v in namesakes if matches_target(text, ObjectTarget(kind=v.kind, name=v.name, namespace=v.namespace))
+    ]
     matches = [vertex for vertex in matches if vertex.namespace == near] or matches
     if len(matches) > 1:
-        choices = " or ".join(vertex.written for vertex in matches[:4])
+        choices = " or ".join(vertex.qualified_name for vertex in matches[:4])
         raise ScenarioError(location, f"{text!r} matches {len(matches)} objects; use {choices}")
     if not matches:
         is_long = bool(namespace) or text.count("/") > 1
-        names = [v.written if is_long else f"{v.kind}/{v.name}" for vertices in known.values() for v in vertices]
+        names = [v.qualified_name if is_long else f"{v.kind}/{v.name}" for vertices in known.values() for v in vertices]
         name = f"{namespace}/{text}" if namespace else text
-        raise ScenarioError(location, f"{noun} {name!r} not found; {unknown_name(name, dict.fromkeys(names))}")
+        raise ScenarioError(location, f"{noun} {name!r} not found; {suggest_name(name, dict.fromkeys(names))}")
     return matches[0]
 
 
-def _lacking_probe(dependency: Dependency, workloads: Workloads) -> str:
+def _missing_probe(dependency: Dependency, workloads: WorkloadIndex) -> str:
     """Return the name of the probe that *dependency* refers to if the workload has no such probe; else ""."""
     probe = PROBES.get(dependency.kind, "")
     containers = (c for template in workloads.templates[dependency.source] for c in template.containers)
     return "" if not probe or any(getattr(container, probe) for container in containers) else probe
 
 
-def _with_effect(dependencies: Sequence[Dependency], workloads: Workloads) -> Iterator[Dependency]:
+def _drop_missing_probes(dependencies: Sequence[Dependency], workloads: WorkloadIndex) -> Iterator[Dependency]:
     """Yield *dependencies* without those on missing probes, keeping their start-up part if they have one."""
     for dependency in dependencies:
-        if not _lacking_probe(dependency, workloads):
+        if not _missing_probe(dependency, workloads):
             yield dependency
         elif dependency.start:
             yield replace(dependency, kind=START)
 
 
-def _without_effect(location: str, reason: str) -> Note:
+def _no_effect_note(location: str, reason: str) -> Note:
     source, _, subject = location.rpartition(": spec.")
     return Note(category=NO_EFFECT, subject=subject, reason=reason, source=source, first=True)
 

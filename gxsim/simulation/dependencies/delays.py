@@ -7,7 +7,7 @@ from gxsim.errors import ScenarioError
 from gxsim.model.k8s.node import Node
 from gxsim.model.spec.model import Network, Region
 from gxsim.model.spec.users import Population
-from gxsim.util.kernels.pairs import ByGroups, among
+from gxsim.util.kernels.pairs import GroupedMatrix, submatrix
 
 EARTH_RADIUS_KM = 6371.0088
 
@@ -26,7 +26,7 @@ def region_delays(network: Network) -> NDArray:
 
     Delays follow from distance. If ``network.delays`` is ``links``, a configured link overrides the distance.
     """
-    delays = _by_distance(network, [(r.latitude, r.longitude) for r in network.regions])
+    delays = _delays_from_distance(network, [(r.latitude, r.longitude) for r in network.regions])
     np.fill_diagonal(delays, network.same_region_delay_s)
     index = {region.name: i for i, region in enumerate(network.regions)}
     for link in network.links if network.delays == "links" else ():
@@ -35,40 +35,40 @@ def region_delays(network: Network) -> NDArray:
     return delays
 
 
-def delays_by_region(network: Network | None, nodes: list[Node]) -> ByGroups:
+def delays_by_region(network: Network | None, nodes: list[Node]) -> GroupedMatrix:
     """Return the one-way delays between *nodes* in seconds, stored by region; all 0 without a network.
 
     Raise ScenarioError for a node without a known region.
     """
     if network is None:
-        return ByGroups(np.zeros(len(nodes), np.intp), np.zeros((1, 1)), 0.0)
-    region_indices = np.array([_region_of(network, node)[0] for node in nodes], np.intp)
-    return ByGroups(region_indices, region_delays(network), network.same_node_delay_s)
+        return GroupedMatrix(np.zeros(len(nodes), np.intp), np.zeros((1, 1)), 0.0)
+    region_indices = np.array([_find_region(network, node)[0] for node in nodes], np.intp)
+    return GroupedMatrix(region_indices, region_delays(network), network.same_node_delay_s)
 
 
 def node_delays(network: Network | None, nodes: list[Node]) -> NDArray:
     """Return the (nodes, nodes) one-way delays in seconds as a dense array; all 0 without a network."""
     if network is None:
         return np.zeros((len(nodes), len(nodes)))
-    return among(delays_by_region(network, nodes), np.arange(len(nodes)))
+    return submatrix(delays_by_region(network, nodes), np.arange(len(nodes)))
 
 
 def user_delays(network: Network | None, populations: tuple[Population, ...], nodes: list[Node]) -> NDArray:
     """Return the (populations, nodes) one-way delays in seconds. They follow from distance, as users have no links."""
     if network is None:
         return np.zeros((len(populations), len(nodes)))
-    regions = [_region_of(network, node)[1] for node in nodes]
+    regions = [_find_region(network, node)[1] for node in nodes]
     coordinates = [(p.latitude, p.longitude) for p in populations] + [(r.latitude, r.longitude) for r in regions]
-    delays = _by_distance(network, coordinates)[: len(populations), len(populations) :]
+    delays = _delays_from_distance(network, coordinates)[: len(populations), len(populations) :]
     return np.maximum(delays, network.same_region_delay_s)
 
 
-def _by_distance(network: Network, coordinates: list[tuple[float, float]]) -> NDArray:
+def _delays_from_distance(network: Network, coordinates: list[tuple[float, float]]) -> NDArray:
     degrees = np.array(coordinates, float).reshape(-1, 2)
     return great_circle_km(degrees[:, 0], degrees[:, 1]) * network.route_factor / network.fibre_speed_km_per_s
 
 
-def _region_of(network: Network, node: Node) -> tuple[int, Region]:
+def _find_region(network: Network, node: Node) -> tuple[int, Region]:
     name = node.labels.get(network.region_label, "")
     for index, region in enumerate(network.regions):
         if region.name == name:

@@ -11,36 +11,36 @@ import networkx as nx
 
 from gxsim.model.spec.dependencies import ANSWER
 from gxsim.model.spec.request_paths import Path
-from gxsim.simulation.dependencies.entry_points import Entries, Entry
-from gxsim.simulation.dependencies.graph import SERVICE, grouped
+from gxsim.simulation.dependencies.entry_points import EntryPoint, EntryPointFinder
+from gxsim.simulation.dependencies.graph import SERVICE, split_into_groups
 
 
-class Calls:
+class CallGraph:
     """The acyclic graph of calls between Services, starting at *entries*.
 
     Queue simulation needs one order of Services, so ``order`` also respects the Model's *declared* paths. ``omitted``
     maps each reason to the calls (``caller > called``) that are not simulated.
     """
 
-    def __init__(self, services: Entries, entries: Sequence[Entry], declared: Iterable[Path] = ()):
-        self.services, self.left_out = services, dict[str, dict[str, None]]()
+    def __init__(self, services: EntryPointFinder, entries: Sequence[EntryPoint], declared: Iterable[Path] = ()):
+        self.services, self.omitted = services, dict[str, dict[str, None]]()
         self.graph = nx.DiGraph()
         waiting = [entry.service for entry in entries]
         self.graph.add_nodes_from(waiting)
         proxies = {entry.proxy for entry in entries}
         for caller in waiting:
-            for called, is_certain in sorted(self._called_by(caller).items(), reverse=True):
+            for called, is_certain in sorted(self._find_callees(caller).items(), reverse=True):
                 if called not in proxies:
                     if called not in self.graph:
                         waiting.append(called)
                     self.graph.add_edge(caller, called, certain=is_certain)
-        self.order = self._order(entries, declared)
+        self.order = self._rank_services(entries, declared)
         for caller, called in list(self.graph.edges):
             if self.order[called] < self.order[caller]:
-                self._leave_out(caller, called, "it would create a cycle")
+                self._omit(caller, called, "it would create a cycle")
                 self.graph.remove_edge(caller, called)
 
-    def path(self, entry: Entry) -> Path:
+    def build_path(self, entry: EntryPoint) -> Path:
         """Build the request path that starts at *entry*. Its share of the traffic is 0."""
         steps = sorted(nx.descendants(self.graph, entry.service), key=self.order.__getitem__)
         certain_calls = nx.subgraph_view(self.graph, filter_edge=lambda *edge: self.graph.edges[edge]["certain"])
@@ -66,32 +66,34 @@ class Calls:
             source=f"the dependency graph ({entry.why})",
         )
 
-    def _called_by(self, service: str) -> dict[str, bool]:
+    def _find_callees(self, service: str) -> dict[str, bool]:
         """Map each Service that the pods of *service* need for serving to whether all of them certainly need it."""
         graph, workloads = self.services.graph, self.services.workloads(service)
         certain = dict[str, set[object]]()
         for workload in workloads:
             serving = (
                 edge
-                for edge in graph.needs(workload)
-                if edge.target.kind == SERVICE and edge.as_need_to_answer().kind == ANSWER
+                for edge in graph.direct_dependencies(workload)
+                if edge.target.kind == SERVICE and edge.as_serving_dependency().kind == ANSWER
             )
             # a volume mount is not a call
-            for group in grouped(dependency for dependency in serving if dependency.is_direct or dependency.certain):
+            for group in split_into_groups(
+                dependency for dependency in serving if dependency.is_direct or dependency.certain
+            ):
                 for dependency in group:
-                    target, pods = graph.called(dependency)
+                    target, pods = graph.resolve_target(dependency)
                     replicas = self.services.replicas(target.key)
                     if not set(workloads).isdisjoint(self.services.workloads(target.key)):
                         continue
                     if not self.services.workloads(target.key):
-                        self._leave_out(service, target.key, "it has no pods in the input")
+                        self._omit(service, target.key, "it has no pods in the input")
                     elif len(group) > dependency.enough or (pods and replicas > 1):
-                        self._leave_out(service, target.key, "the dependency has alternatives or targets specific pods")
+                        self._omit(service, target.key, "the dependency has alternatives or targets specific pods")
                     else:
                         certain.setdefault(target.key, set()).update([workload] if dependency.is_certain else [])
         return {called: len(callers) == len(workloads) for called, callers in certain.items()}
 
-    def _order(self, entries: Sequence[Entry], declared: Iterable[Path]) -> dict[str, int]:
+    def _rank_services(self, entries: Sequence[EntryPoint], declared: Iterable[Path]) -> dict[str, int]:
         """Rank the Services so that each caller comes as shortly as possible before the Services that it calls."""
         rooted = self.graph.copy()
         largest = sorted(entries, key=lambda entry: -len(nx.descendants(self.graph, entry.service)))
@@ -107,5 +109,5 @@ class Calls:
         in_order = nx.lexicographical_topological_sort(ordered, key=lambda step: rank.get(step, -len(rank)))
         return {service: position for position, service in enumerate(in_order)}
 
-    def _leave_out(self, caller: str, called: str, reason: str) -> None:
-        self.left_out.setdefault(reason, {})[f"{caller} > {called}"] = None
+    def _omit(self, caller: str, called: str, reason: str) -> None:
+        self.omitted.setdefault(reason, {})[f"{caller} > {called}"] = None

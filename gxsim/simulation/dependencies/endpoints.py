@@ -6,10 +6,10 @@ from dataclasses import dataclass, replace
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.state import ENDPOINT_READY, NO_ENDPOINT, roots
-from gxsim.kube.state.applied_objects import AppliedObjects, versions_of
-from gxsim.kube.state.autoscaling import Scaling, replica_changes
-from gxsim.kube.state.selection import Periods, ever, lasting_services, member_rows
+from gxsim.kube.state import ENDPOINT_READY, NO_ENDPOINT, pod_top_owners
+from gxsim.kube.state.applied_objects import AppliedObjects, service_versions
+from gxsim.kube.state.autoscaling import ScalingDecision, replica_changes
+from gxsim.kube.state.selection import MemberPeriods, all_member_pods, long_running_services, service_member_periods
 from gxsim.kube.state.timeline import Changes, Timeline
 from gxsim.kube.state.workloads import Resize
 from gxsim.model.k8s.cluster import Service
@@ -72,8 +72,10 @@ def service_series(timeline: Timeline) -> list[ServiceSeries]:
     """Return the endpoint counts of every Service that has a pod during the run, in input order."""
     state = timeline.state
     services = {service.key: service for service in state.cluster.services}
-    members = lasting_services(state)
-    selectorless = {name: ever(periods) for name, periods in members.items() if services[name].selector is None}
+    members = long_running_services(state)
+    selectorless = {
+        name: all_member_pods(periods) for name, periods in members.items() if services[name].selector is None
+    }
     selectorless = {name: pods for name, pods in selectorless.items() if pods}
     endpoints = timeline.changes("pod_endpoint")
     series: list[ServiceSeries] = []
@@ -87,27 +89,27 @@ def service_series(timeline: Timeline) -> list[ServiceSeries]:
             if name not in selectorless and services[name].publish_not_ready_addresses == includes_unready
         }
         if periods_by_service:
-            series += _series(timeline, periods_by_service, (endpoints.times_s, endpoints.rows, listed))
+            series += _build_series(timeline, periods_by_service, (endpoints.times_s, endpoints.rows, listed))
     if selectorless:
         pods = np.isin(
             np.arange(len(state.pod_names)), [pod for members_ever in selectorless.values() for pod in members_ever]
         )
-        ready, started_up = _ready(timeline.written_endpoints(pods)), _started_up(timeline, pods)
-        for service in _series(timeline, _always(selectorless), ready, started_up):
-            series.append(_with_outside(service, len(services[service.name].outside_endpoints)))
+        ready, started_up = _ready_points(timeline.selectorless_endpoints(pods)), _started_up_points(timeline, pods)
+        for service in _build_series(timeline, _as_single_period(selectorless), ready, started_up):
+            series.append(_add_external_endpoints(service, len(services[service.name].outside_endpoints)))
     order = {name: position for position, name in enumerate(services)}
-    changed = {change.after.key for change in state.records.take(AppliedObjects).services}
-    added = {name for name in changed if versions_of(state, services[name])[0][1] is None}
+    changed = {change.after.key for change in state.records.get_or_create(AppliedObjects).services}
+    added = {name for name in changed if service_versions(state, services[name])[0][1] is None}
     series = [replace(service, added=True) if service.name in added else service for service in series]
     return sorted(series, key=lambda service: order[service.name])
 
 
-def _always(members: Mapping[str, list[int]]) -> dict[str, Periods]:
+def _as_single_period(members: Mapping[str, list[int]]) -> dict[str, MemberPeriods]:
     """Give each set of pods a single membership period that starts at time 0."""
     return {name: [(0.0, pods)] for name, pods in members.items()}
 
 
-def _with_outside(service: ServiceSeries, count: int) -> ServiceSeries:
+def _add_external_endpoints(service: ServiceSeries, count: int) -> ServiceSeries:
     """Add *count* endpoints outside the cluster, which no simulated failure affects."""
     return replace(
         service,
@@ -124,22 +126,22 @@ def ready_series(timeline: Timeline, members: Mapping[str, list[int]]) -> list[S
     """
     changes = [timeline.changes(quantity) for quantity in ("pod_ready", "pod_terminating")]
     times, rows, values = combine([(c.times_s, c.rows, c.values) for c in changes], [0, 0])
-    return _series(timeline, _always(members), (times, rows, (values[:, 0] > 0) & (values[:, 1] == 0)))
+    return _build_series(timeline, _as_single_period(members), (times, rows, (values[:, 0] > 0) & (values[:, 1] == 0)))
 
 
 def running_series(timeline: Timeline, services: Sequence[Service]) -> list[ServiceSeries]:
     """Return counts for *services* that list every pod which has started up and still runs, Ready or not."""
     changes = [timeline.changes(quantity) for quantity in ("pod_running", "pod_answering")]
     times, rows, values = combine([(c.times_s, c.rows, c.values) for c in changes], [0, 0])
-    members = member_rows(timeline.state, services)
-    return _series(timeline, members, (times, rows, (values[:, 0] > 0) & (values[:, 1] > 0)))
+    members = service_member_periods(timeline.state, services)
+    return _build_series(timeline, members, (times, rows, (values[:, 0] > 0) & (values[:, 1] > 0)))
 
 
-def _ready(endpoints: Changes) -> Points:
+def _ready_points(endpoints: Changes) -> Points:
     return endpoints.times_s, endpoints.rows, endpoints.values == ENDPOINT_READY
 
 
-def _started_up(timeline: Timeline, pods: NDArray[np.bool_]) -> Points:
+def _started_up_points(timeline: Timeline, pods: NDArray[np.bool_]) -> Points:
     """Return the change-points at which the pods in the mask *pods* serve: from the first Ready after each start.
 
     No controller removes the endpoints of a selectorless Service, so clients reach a pod that is still starting up.
@@ -147,7 +149,7 @@ def _started_up(timeline: Timeline, pods: NDArray[np.bool_]) -> Points:
     serving, ready = timeline.changes("pod_serving"), timeline.changes("pod_ready")
     points: list[tuple[float, int, bool]] = []
     for pod in np.flatnonzero(pods).tolist():
-        (up_s, up), (ready_s, is_ready) = serving.of(pod), ready.of(pod)
+        (up_s, up), (ready_s, is_ready) = serving.for_row(pod), ready.for_row(pod)
         times_s, answers = np.union1d(up_s, ready_s), False
         for time_s, serves, ready_now in zip(
             times_s, at(up_s, up, times_s), at(ready_s, is_ready, times_s), strict=True
@@ -158,8 +160,8 @@ def _started_up(timeline: Timeline, pods: NDArray[np.bool_]) -> Points:
     return np.array(times, float), np.array(rows, np.int64), np.array(values, bool)
 
 
-def _series(
-    timeline: Timeline, members: Mapping[str, Periods], believed: Points, serving: Points | None = None
+def _build_series(
+    timeline: Timeline, members: Mapping[str, MemberPeriods], believed: Points, serving: Points | None = None
 ) -> list[ServiceSeries]:
     """Build a series for each non-empty set in *members*. *believed* says when each pod is listed as ready.
 
@@ -171,17 +173,19 @@ def _series(
     times, rows, values = combine([believed, serving], [0, 0])
     ready = values[:, 0] > 0
     pods = len(timeline.state.pod_names)
-    counted = [Counted(steps(times, rows, holds), pods) for holds in (ready, ready & (values[:, 1] > 0))]
-    series = [_counted(name, periods, *counted) for name, periods in members.items() if ever(periods)]
+    counted = [PodCounter(steps(times, rows, holds), pods) for holds in (ready, ready & (values[:, 1] > 0))]
+    series = [
+        _count_endpoints(name, periods, *counted) for name, periods in members.items() if all_member_pods(periods)
+    ]
     if not (scalings := replica_changes(timeline.state)):
         return series
-    root = roots(timeline.state)
-    owners = {service.name: set(root[ever(members[service.name])].tolist()) for service in series}
+    root = pod_top_owners(timeline.state)
+    owners = {service.name: set(root[all_member_pods(members[service.name])].tolist()) for service in series}
     return [_with_scalings(service, owners[service.name], scalings, timeline.horizon_s) for service in series]
 
 
 def _with_scalings(
-    service: ServiceSeries, owners: set[int], changes: Sequence[Scaling | Resize], horizon_s: float
+    service: ServiceSeries, owners: set[int], changes: Sequence[ScalingDecision | Resize], horizon_s: float
 ) -> ServiceSeries:
     """Fill in ``autoscaled`` and ``scaled_to_zero_s`` from the replica *changes* of the Service's *owners*."""
     if not (scalings := [change for change in changes if change.owner in owners]):
@@ -203,11 +207,11 @@ def _with_scalings(
     ):  # replicas that did not serve at the start are removed first
         autoscaled += max(0, replicas - service.answering_at_start)
     service = replace(service, times_s=times_s, believed=believed, answering=answering, autoscaled=autoscaled)
-    is_off &= levels(service, answering) == NONE
+    is_off &= classify_endpoints(service, answering) == NONE
     return replace(service, scaled_to_zero_s=float(durations(times_s, horizon_s)[is_off].sum()))
 
 
-class Counted:
+class PodCounter:
     """Counts how many pods of any set meet a condition over time, from +1/-1 change-points sorted by pod."""
 
     def __init__(self, points: Points, pods: int):
@@ -216,13 +220,15 @@ class Counted:
         self.at_start = frozenset(rows[self._times_s == 0].tolist())
         self.changing = frozenset(rows[self._times_s != 0].tolist())
 
-    def of(self, pods: Sequence[int]) -> tuple[NDArray, NDArray]:
+    def count_over_time(self, pods: Sequence[int]) -> tuple[NDArray, NDArray]:
         """Return the times at which the count for *pods* changes, and the count from each time on."""
         points = [point for pod in pods for point in range(self._first[pod], self._first[pod + 1])]
         return count(self._times_s[points], self._step[points])
 
 
-def _counted(name: str, periods: Periods, believed_pods: Counted, answering_pods: Counted) -> ServiceSeries:
+def _count_endpoints(
+    name: str, periods: MemberPeriods, believed_pods: PodCounter, answering_pods: PodCounter
+) -> ServiceSeries:
     """Build the series of one Service, whose member pods may differ between *periods*."""
     from_s, pods = periods[0]
     if len(periods) == 1 and believed_pods.changing.isdisjoint(pods) and answering_pods.changing.isdisjoint(pods):
@@ -230,7 +236,7 @@ def _counted(name: str, periods: Periods, believed_pods: Counted, answering_pods
         believed = np.array([len(believed_pods.at_start.intersection(pods))])
         answering = np.array([len(answering_pods.at_start.intersection(pods))])
     else:
-        counts = [[counted.of(pods) for _, pods in periods] for counted in (believed_pods, answering_pods)]
+        counts = [[counted.count_over_time(pods) for _, pods in periods] for counted in (believed_pods, answering_pods)]
         begins_s = np.array([from_s for from_s, _ in periods])
         changes = (times for period_counts in counts for times, _ in period_counts)
         grid = np.unique(np.concatenate([begins_s[np.isfinite(begins_s)], *changes]))
@@ -244,7 +250,7 @@ def _counted(name: str, periods: Periods, believed_pods: Counted, answering_pods
     )
 
 
-def since(service: ServiceSeries, time_s: float) -> ServiceSeries:
+def series_since(service: ServiceSeries, time_s: float) -> ServiceSeries:
     """Return the series from *time_s* on. Its initial count is the one just before that time."""
     if len(service.times_s) == 1 and service.times_s[0] < time_s and service.autoscaled is None:
         return replace(service, answering_at_start=int(service.answering[0]), times_s=np.array([time_s]))
@@ -267,7 +273,7 @@ def since(service: ServiceSeries, time_s: float) -> ServiceSeries:
     )
 
 
-def levels(service: ServiceSeries, endpoints: NDArray) -> NDArray[np.int64]:
+def classify_endpoints(service: ServiceSeries, endpoints: NDArray) -> NDArray[np.int64]:
     """Classify each count in *endpoints* as ``WHOLE``, ``DEGRADED`` or ``NONE`` for *service*."""
     nonzero_state = np.where(endpoints < service.expected, DEGRADED, WHOLE)
     had_endpoints = np.maximum.accumulate(endpoints) > 0 if service.added else service.answering_at_start > 0

@@ -16,9 +16,15 @@ from gxsim.model.spec.dependencies import ANSWER, DEGRADES
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.users import HealthCheck, Population
 from gxsim.simulation.dependencies.delays import user_delays
-from gxsim.simulation.dependencies.failover import changes, checked, first_healthy, named_nodes, preferred
+from gxsim.simulation.dependencies.entry_failover import (
+    dns_answers,
+    first_healthy,
+    has_dns_failover,
+    run_health_checks,
+    sort_by_preference,
+)
 from gxsim.simulation.dependencies.graph import ENTRY, FROM_PATHS, NODE, Dependency, Vertex
-from gxsim.simulation.dependencies.states import DEGRADED, FAILS, MAY_FAIL, WORKING, WORKS, Steps
+from gxsim.simulation.dependencies.propagation import DEGRADED, FAILS, MAY_FAIL, WORKING, WORKS, StateSeries
 from gxsim.util.kernels.intervals import at
 
 
@@ -26,20 +32,20 @@ def node_changes_s(timeline: Timeline) -> NDArray:
     """Return the sorted times, including 0, at which a node fails or recovers or a node partition starts or ends."""
     levels_s = (timeline.levels(*key)[0] for key in timeline.level_keys if key[0] == "cut_off")
     down_s = timeline.changes("node_down").times_s
-    return np.unique(np.concatenate([[0.0], down_s, change_times(partitions_of(timeline)), *levels_s]))
+    return np.unique(np.concatenate([[0.0], down_s, change_times(node_partitions(timeline)), *levels_s]))
 
 
-def away(timeline: Timeline, times_s: NDArray) -> NDArray[np.bool_]:
+def unreachable_nodes(timeline: Timeline, times_s: NDArray) -> NDArray[np.bool_]:
     """Return a (times, nodes) mask of the nodes that serve no requests because they are down or fully isolated."""
     faults = np.array([timeline.at("node_down", time_s) for time_s in times_s.tolist()])
-    is_unreachable = faults > cut_off(timeline, times_s)  # being cut off counts as one fault in node_down
-    for partition in partitions_of(timeline):
+    is_unreachable = faults > cut_off_nodes(timeline, times_s)  # being cut off counts as one fault in node_down
+    for partition in node_partitions(timeline):
         if partition.far is None:
-            is_unreachable[:, list(partition.near.nodes)] |= partition.lasts(times_s)[:, None]
+            is_unreachable[:, list(partition.near.nodes)] |= partition.is_active_at(times_s)[:, None]
     return is_unreachable
 
 
-def cut_off(timeline: Timeline, times_s: NDArray) -> NDArray[np.bool_]:
+def cut_off_nodes(timeline: Timeline, times_s: NDArray) -> NDArray[np.bool_]:
     """Return a (times, nodes) mask of the nodes that a partition cuts off from the control plane."""
     is_cut_off = np.zeros((len(times_s), len(timeline.node_names)), bool)
     for key in timeline.level_keys:
@@ -48,13 +54,13 @@ def cut_off(timeline: Timeline, times_s: NDArray) -> NDArray[np.bool_]:
     return is_cut_off
 
 
-def partitions_of(timeline: Timeline) -> list[Degradation]:
+def node_partitions(timeline: Timeline) -> list[Degradation]:
     """Return the faults that block all traffic between nodes. ``hops`` handles partitions between pods."""
     severing = (fault for fault in timeline.degradations if fault.severs and fault.near.nodes)
     return [fault for fault in severing if fault.far is None or fault.far.nodes]
 
 
-def senders(model: Model) -> list[Population]:
+def active_populations(model: Model) -> list[Population]:
     """Return the populations of *model* that send requests."""
     return [
         population
@@ -65,12 +71,12 @@ def senders(model: Model) -> list[Population]:
 
 def entry_vertices(model: Model) -> list[Vertex]:
     """Return an entry vertex for each active population that sends its requests to a node."""
-    return [Vertex(ENTRY, "", users.name) for users in senders(model) if users.edge]
+    return [Vertex(ENTRY, "", users.name) for users in active_populations(model) if users.edge]
 
 
 def entry_dependencies(model: Model, cluster: Cluster, paths: Sequence[Vertex]) -> Iterator[Dependency]:
     """Yield the edges from *paths* to the entry points, and from each entry point without failover to its node."""
-    populations = senders(model)
+    populations = active_populations(model)
     entering = [population for population in populations if population.edge]
     all_use_entries = len(entering) == len(populations)
     for users in entering:
@@ -84,20 +90,20 @@ def entry_dependencies(model: Model, cluster: Cluster, paths: Sequence[Vertex]) 
 
 def entry_nodes(model: Model, cluster: Cluster, users: Population) -> set[str]:
     """Return the names of the nodes to which a load balancer or DNS may send *users*."""
-    if balancer := _balancer(model, cluster, users):
+    if balancer := _find_load_balancer(model, cluster, users):
         return {users.edge, *(balancer[1] or (node.name for node in cluster.nodes))}
-    edges = model.edges if model.dns and changes(model.dns) else ()
+    edges = model.edges if model.dns and has_dns_failover(model.dns) else ()
     return {users.edge, *(name for edge in edges for name in edge.nodes)}
 
 
 def mean_cached_s(model: Model, cluster: Cluster, users: Population) -> float:
     """Return how long a user caches a stale DNS answer: half its TTL, as in ``traffic.vectorized.arrivals``."""
-    if (dns := model.dns) is None or _balancer(model, cluster, users):
+    if (dns := model.dns) is None or _find_load_balancer(model, cluster, users):
         return 0.0
     return (dns.ttl_s + dns.overstaying * max(dns.overstay_s - dns.ttl_s, 0.0)) / 2
 
 
-def _balancer(model: Model, cluster: Cluster, users: Population) -> tuple[HealthCheck, Sequence[str]] | None:
+def _find_load_balancer(model: Model, cluster: Cluster, users: Population) -> tuple[HealthCheck, Sequence[str]] | None:
     """Return the health check and node names (empty: all) of the load balancer of *users*, or None.
 
     This mirrors ``traffic.topology.load_balancers``.
@@ -120,7 +126,7 @@ class EntryNodes:
         self.timeline, self.model, self.state = timeline, model, timeline.state
         self.populations = {population.name: population for population in model.populations}
 
-    def of(self, entry: Vertex) -> Steps:
+    def entry_state(self, entry: Vertex) -> StateSeries:
         """Return the state of the node that serves *entry* over time.
 
         The entry is degraded while only some DNS caches still point to a failed node.
@@ -128,64 +134,64 @@ class EntryNodes:
         users = self.populations[entry.name]
         if users.edge not in self.state.node_index or not self._states[:, self.state.node_index[users.edge]].any():
             return WORKING
-        from_s, nodes, until_s = self._answers(users)
+        from_s, nodes, until_s = self._routing(users)
         times_s = np.unique(np.concatenate([self._times_s, from_s, until_s]))
         times_s = times_s[(times_s >= 0) & (times_s <= self.timeline.horizon_s)]
         states = self._states[np.searchsorted(self._times_s, times_s, side="right") - 1][:, nodes]
         is_used = (from_s <= times_s[:, None]) & (times_s[:, None] < until_s)
         best, worst = np.where(is_used, states, FAILS).min(axis=1), np.where(is_used, states, WORKS).max(axis=1)
-        cap = MAY_FAIL if self._follows_pods(users) else FAILS
-        return Steps.of(times_s, np.minimum(np.maximum(best, np.minimum(worst, DEGRADED)), cap))
+        cap = MAY_FAIL if self._checks_local_pods(users) else FAILS
+        return StateSeries.from_changes(times_s, np.minimum(np.maximum(best, np.minimum(worst, DEGRADED)), cap))
 
-    def node(self, entry: Vertex, time_s: float) -> Vertex:
+    def worst_node(self, entry: Vertex, time_s: float) -> Vertex:
         """Return the least healthy of the nodes to which users of *entry* are sent at *time_s*."""
-        from_s, nodes, until_s = self._answers(self.populations[entry.name])
+        from_s, nodes, until_s = self._routing(self.populations[entry.name])
         used = nodes[(from_s <= time_s) & (time_s < until_s)]
         states = self._states[np.searchsorted(self._times_s, time_s, side="right") - 1, used]
         return Vertex(NODE, "", self.state.nodes[used[states.argmax()]].name)
 
-    def _answers(self, users: Population) -> tuple[NDArray, NDArray, NDArray]:
+    def _routing(self, users: Population) -> tuple[NDArray, NDArray, NDArray]:
         """Return the routing of *users* as three arrays: start time, node row, and the time when caches expire."""
         state, dns, cached_s = self.state, self.model.dns, 0.0
         home_node, delays_s = state.node_index[users.edge], user_delays(self.model.network, (users,), state.nodes)[0]
-        if balancer := _balancer(self.model, state.cluster, users):
+        if balancer := _find_load_balancer(self.model, state.cluster, users):
             check, names = balancer
             rows = [row for row, node in enumerate(state.nodes) if node.name in names or not names]
-            hosts = preferred(np.array(rows), home_node, delays_s)
-            from_s, nodes = first_healthy(hosts, *checked(check, self._times_s, ~self._away[:, hosts]))
+            hosts = sort_by_preference(np.array(rows), home_node, delays_s)
+            from_s, nodes = first_healthy(hosts, *run_health_checks(check, self._times_s, ~self._unreachable[:, hosts]))
         else:
-            from_s, nodes = named_nodes(
+            from_s, nodes = dns_answers(
                 self.model,
                 home_node,
                 names=self.timeline.node_names,
                 delays_s=delays_s,
                 down_s=self._times_s,
-                down=self._away,
+                down=self._unreachable,
             )
             cached_s = max(dns.ttl_s, dns.overstay_s if dns.overstaying else 0.0) if dns else 0.0
         return from_s, nodes, np.append(from_s[1:] + cached_s, np.inf)
 
-    def _follows_pods(self, users: Population) -> bool:
+    def _checks_local_pods(self, users: Population) -> bool:
         """Return True if the load balancer's checks also require a local pod, so *users* may be on another node."""
         steps = {step for path in self.model.paths for step in path.steps[:2]}
         services = (service for service in self.state.cluster.services if service.key in steps)
         is_local = any(service.external_traffic_policy == "Local" for service in services)
-        return is_local and _balancer(self.model, self.state.cluster, users) is not None
+        return is_local and _find_load_balancer(self.model, self.state.cluster, users) is not None
 
     @cached_property
     def _times_s(self) -> NDArray:
         return node_changes_s(self.timeline)
 
     @cached_property
-    def _away(self) -> NDArray:
-        return away(self.timeline, self._times_s)
+    def _unreachable(self) -> NDArray:
+        return unreachable_nodes(self.timeline, self._times_s)
 
     @cached_property
     def _states(self) -> NDArray:
         """The (times, nodes) states. A node fails for users while it is unreachable or reaches no other node."""
-        fails, rows = self._away.copy(), set(range(len(self.state.nodes)))
-        for cut in partitions_of(self.timeline):
+        fails, rows = self._unreachable.copy(), set(range(len(self.state.nodes)))
+        for cut in node_partitions(self.timeline):
             for side, other_side in ((cut.near, cut.far), (cut.far, cut.near)) if cut.far else ():
                 isolated = [row for row in side.nodes if len(rows) > 1 and rows - {row} <= set(other_side.nodes)]
-                fails[:, isolated] |= cut.lasts(self._times_s)[:, None]
+                fails[:, isolated] |= cut.is_active_at(self._times_s)[:, None]
         return np.where(fails, FAILS, WORKS)

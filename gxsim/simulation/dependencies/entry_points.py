@@ -7,14 +7,14 @@ from typing import NamedTuple
 
 from gxsim.kube.state import ClusterState
 from gxsim.loader.objects.ingress_annotations import AUTH_URL, NGINX
-from gxsim.loader.objects.ingresses import HTTP_ROUTE, Backend
+from gxsim.loader.objects.ingresses import HTTP_ROUTE, RouteBackend
 from gxsim.model.k8s.cluster import WEB_PORTS, Service
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.simulation.dependencies.build import DNS_SERVICES
-from gxsim.simulation.dependencies.cluster_names import named_service
+from gxsim.simulation.dependencies.cluster_dns_names import parse_service_host
 from gxsim.simulation.dependencies.graph import SERVICE, Graph, Vertex, service_vertex
 from gxsim.simulation.dependencies.inferred import is_self_contained
-from gxsim.simulation.dependencies.workloads import TO_AN_END, workloads_of
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS, index_workloads
 
 # Public images of ingress controllers, keyed by a word in the name of their class or controller.
 CONTROLLERS = {
@@ -30,7 +30,7 @@ EXPOSED = ("LoadBalancer", "NodePort")
 UNCALLED = "no callers in the input"
 
 
-class Entry(NamedTuple):
+class EntryPoint(NamedTuple):
     """A Service that users call, and *why* it is considered an entry point.
 
     *proxy* is the Service of the ingress controller in front of it, if any, and *product* is that controller's
@@ -41,15 +41,15 @@ class Entry(NamedTuple):
     why: str
     proxy: str = ""
     product: str = ""
-    route: Backend | None = None
+    route: RouteBackend | None = None
 
 
-class Entries:
+class EntryPointFinder:
     """Finds the Services of *state* that users call. *backends* come from its Ingresses and HTTPRoutes."""
 
-    def __init__(self, state: ClusterState, graph: Graph, backends: Sequence[Backend]):
+    def __init__(self, state: ClusterState, graph: Graph, backends: Sequence[RouteBackend]):
         self.state, self.graph, self.backends = state, graph, backends
-        self.templates = {workload: templates[0] for workload, templates in workloads_of(state).templates.items()}
+        self.templates = {workload: templates[0] for workload, templates in index_workloads(state).templates.items()}
         webhooks = {webhook.service for webhook in state.cluster.webhooks}
         services = (s for s in state.cluster.services if self.workloads(s.key) and s.key not in webhooks)
         self.services = {service.key: service for service in sorted(services, key=_rank)}
@@ -60,7 +60,7 @@ class Entries:
         return [
             workload
             for workload in self.graph.backends.get(service_vertex(service), ())
-            if workload.kind not in TO_AN_END
+            if workload.kind not in BATCH_KINDS
         ]
 
     def replicas(self, service: str) -> int:
@@ -74,28 +74,28 @@ class Entries:
             for owner_rows in rows_by_workload
         )
 
-    def routed(self) -> list[Entry]:
+    def routed_entries(self) -> list[EntryPoint]:
         """Return an entry point for each route to a Service with pods."""
-        return [self._routed(backend) for backend in self.backends if backend.service in self.services]
+        return [self._entry_for_route(backend) for backend in self.backends if backend.service in self.services]
 
-    def authenticating(self, entry: Entry) -> Vertex | None:
+    def auth_service(self, entry: EntryPoint) -> Vertex | None:
         """Return the Service named in the route's ``auth-url``, or None. Its errors fail the request (auth_request)."""
         url = dict(entry.route.annotations if entry.route else ()).get(f"{NGINX}/{AUTH_URL}", "")
-        service, _ = named_service(re.split("[:/?]", url.partition("://")[2])[0])
+        service, _ = parse_service_host(re.split("[:/?]", url.partition("://")[2])[0])
         return service if service and service.key in self.services else None
 
-    def found(self) -> list[Entry]:
+    def find_all(self) -> list[EntryPoint]:
         """Return the entry points: route backends and exposed Services.
 
         Services without callers are added if there are neither, or if an ingress controller has no routes.
         """
-        routed = self.routed()
+        routed = self.routed_entries()
         proxies = {*self.products, *(entry.proxy for entry in routed), *DNS_SERVICES}
         running = [key for key in self.services if key not in proxies and self.replicas(key)]
         kinds = {key: self.services[key].type for key in running}
-        others = [Entry(key, f"of type {kind}") for key, kind in kinds.items() if kind in EXPOSED]
+        others = [EntryPoint(key, f"of type {kind}") for key, kind in kinds.items() if kind in EXPOSED]
         if not routed and (self.products or not others):
-            others += [Entry(key, UNCALLED) for key in self._uncalled(running)]
+            others += [EntryPoint(key, UNCALLED) for key in self._find_uncalled(running)]
         entries = {entry.service: entry for entry in reversed(routed)}
         taken = {workload for service in entries for workload in self.workloads(service)}
         for entry in others:  # one Service per workload
@@ -104,14 +104,14 @@ class Entries:
                 taken.update(self.workloads(entry.service))
         return sorted(entries.values())
 
-    def _uncalled(self, services: Sequence[str]) -> list[str]:
+    def _find_uncalled(self, services: Sequence[str]) -> list[str]:
         """Return the *services* that nothing calls, preferring applications. If all are called, return the first."""
         called = {
             workload
             for dependency in (*self.graph.dependencies, *self.graph.restrictions.removed)
             if dependency.target.kind == SERVICE
             and dependency.source in self.graph.workloads
-            and dependency.source.kind not in TO_AN_END
+            and dependency.source.kind not in BATCH_KINDS
             for workload in self.workloads(dependency.target.key)
             if workload != dependency.source
         }
@@ -122,12 +122,14 @@ class Entries:
         uncalled = [key for key in applications or user_facing if called.isdisjoint(self.workloads(key))]
         return uncalled or (applications or user_facing)[:1]
 
-    def _routed(self, backend: Backend) -> Entry:
+    def _entry_for_route(self, backend: RouteBackend) -> EntryPoint:
         proxy = next(self._proxies(backend), "")
         proxy = "" if proxy == backend.service else proxy
-        return Entry(backend.service, f"{backend.kind} {backend.name}", proxy, self.products.get(proxy, ""), backend)
+        return EntryPoint(
+            backend.service, f"{backend.kind} {backend.name}", proxy, self.products.get(proxy, ""), backend
+        )
 
-    def _proxies(self, backend: Backend) -> Iterator[str]:
+    def _proxies(self, backend: RouteBackend) -> Iterator[str]:
         """Yield the Services whose pods may route to *backend*, most likely first."""
         if backend.kind == HTTP_ROUTE:
             for key in self.services:
@@ -140,13 +142,13 @@ class Entries:
 
     def _product(self, service: str) -> str:
         images = [container.image for template in self._templates(service) for container in template.containers]
-        return min(filter(None, map(product_of, images)), key=list(CONTROLLERS).index, default="")
+        return min(filter(None, map(detect_ingress_controller, images)), key=list(CONTROLLERS).index, default="")
 
     def _templates(self, service: str) -> list[PodTemplate]:
         return [self.templates[workload] for workload in self.workloads(service)]
 
 
-def product_of(image: str) -> str:
+def detect_ingress_controller(image: str) -> str:
     """Return the name of the ingress controller that *image* runs, or "" for other software."""
     return next(
         (name for name, patterns in CONTROLLERS.items() if any(fnmatchcase(image, pattern) for pattern in patterns)), ""
@@ -161,7 +163,7 @@ def _rank(service: Service) -> tuple[bool, bool, bool, str]:
 
 def _is_for_users(service: Service) -> bool:
     """Return True unless all port names show that only Prometheus or the API server calls *service*."""
-    return not service.ports or any(port.is_for_users for port in service.ports)
+    return not service.ports or any(port.is_user_facing for port in service.ports)
 
 
 def _arguments(template: PodTemplate) -> list[str]:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import NamedTuple
 
-from gxsim.kube.netpol.verdicts import Verdict
+from gxsim.kube.netpol.verdicts import ConnectionVerdict
 from gxsim.model.base.notes import Note
 from gxsim.model.spec.dependencies import ALIVE, ANSWER, DEGRADES, READY, START
 from gxsim.util.graph_search import reachable
@@ -23,9 +23,9 @@ ENTRY = "Entry"  # the entry point of a user population with an ``edge``, named 
 UNRESOLVED = "Unresolved"  # a cluster DNS name that matches no Service in the input
 WRONG_ADDRESS = "Address"  # such a name, when the Model has the Service in another namespace; always down
 SLOW_DISK = "SlowDisk"  # the disks that one fault slows down, named after the fault like a Link
-HOSTS = (EXTERNAL, UNRESOLVED)
+HOST_KINDS = (EXTERNAL, UNRESOLVED)
 
-ENDED = "DependencyLost"  # Event reason (gxsim's own) for a container that exits because a dependency is down
+DEPENDENCY_LOST = "DependencyLost"  # Event reason (gxsim's own) for a container that exits because a dependency is down
 
 # The origin of a dependency. For one workload and one Service, the first four take precedence in this order.
 FROM_MODEL, FROM_PATHS, FROM_CHANNELS, INFERRED, FROM_OBJECTS = "model", "paths", "channels", "inferred", "objects"
@@ -47,7 +47,7 @@ class Vertex(NamedTuple):
         return f"{self.namespace}/{self.name}" if self.namespace else self.name
 
     @property
-    def written(self) -> str:
+    def qualified_name(self) -> str:
         """A name that is unique across kinds, such as ``shop/Service/cart`` or ``Node/worker-2``."""
         return "/".join(filter(None, (self.namespace, self.kind, self.name)))
 
@@ -130,21 +130,21 @@ class Dependency:
         return self.certain and self.origin != INFERRED
 
     @property
-    def is_at_start(self) -> bool:
+    def is_startup_dependency(self) -> bool:
         """True if pods contact the target before they start. The kubelet handles volumes itself."""
         return (self.start or self.kind == START) and self.target.kind != VOLUME
 
     @property
-    def holds_start(self) -> bool:
+    def blocks_startup(self) -> bool:
         """True if pods cannot start while the target is down."""
-        return self.is_at_start and not self.name_only
+        return self.is_startup_dependency and not self.name_only
 
     @property
-    def acts_on_pods(self) -> bool:
+    def affects_pods(self) -> bool:
         """True if pods cannot start, become unready or exit while the target is down."""
-        return self.holds_start or self.kind in (READY, ALIVE) or self.ends_after_s is not None
+        return self.blocks_startup or self.kind in (READY, ALIVE) or self.ends_after_s is not None
 
-    def as_need_to_answer(self) -> "Dependency":
+    def as_serving_dependency(self) -> "Dependency":
         """Return the edge as it acts in the long run, once probes have reached their thresholds.
 
         A readiness or liveness dependency becomes a serving dependency, because an unready or restarting pod does not
@@ -167,7 +167,7 @@ class DenialMessage(NamedTuple):
         return f"{statement}: {self.cause}" if self.cause else statement
 
 
-class RefusedNeed(NamedTuple):
+class DeniedDependency(NamedTuple):
     """A dependency that NetworkPolicies deny, may deny, or deny between some pods.
 
     *state* is FAILS, MAY_FAIL or DEGRADED respectively. *policy* is the deciding policy and *source* its file and line.
@@ -178,25 +178,25 @@ class RefusedNeed(NamedTuple):
     message: DenialMessage
     policy: Vertex
     source: str
-    verdict: Verdict
+    verdict: ConnectionVerdict
     port: tuple[int | None, str]
-    reached: tuple[Vertex, ...] = ()
+    reachable_backends: tuple[Vertex, ...] = ()
 
     @property
     def why(self) -> str:
         return str(self.message)
 
 
-class Restrictions(NamedTuple):
+class PolicyRestrictions(NamedTuple):
     """The effect of NetworkPolicies on the graph.
 
     *denied* holds the dependencies that are denied at the start. *removed* lists those of them that were only inferred
     and are dropped from the graph. *deniable* holds all that the current policies could deny under any pod placement.
     """
 
-    refused: Mapping[Dependency, RefusedNeed]
+    denied: Mapping[Dependency, DeniedDependency]
     removed: tuple[Dependency, ...]
-    refusable: frozenset[Dependency]
+    deniable: frozenset[Dependency]
 
 
 class Graph:
@@ -227,29 +227,29 @@ class Graph:
         backends: Mapping[Vertex, tuple[Vertex, ...]] | None = None,
         known: Mapping[Vertex, str] | None = None,
         notes: Iterable[Note] = (),
-        restrictions: Restrictions | None = None,
+        restrictions: PolicyRestrictions | None = None,
     ):
         self.dependencies = tuple(dict.fromkeys(dependencies))
         ends = (vertex for dependency in self.dependencies for vertex in (dependency.source, dependency.target))
         self.vertices = dict.fromkeys((*vertices, *ends))
         self.workloads, self.backends, self.known = workloads or {}, backends or {}, known or {}
-        self.notes, self.restrictions = tuple(notes), restrictions or Restrictions({}, (), frozenset())
+        self.notes, self.restrictions = tuple(notes), restrictions or PolicyRestrictions({}, (), frozenset())
         self.unreplicated: Mapping[Vertex, tuple[str, ...]] = {}
-        self._needs = defaultdict[Vertex, list[Dependency]](list)
-        self._needed_by = defaultdict[Vertex, list[Vertex]](list)
+        self._outgoing = defaultdict[Vertex, list[Dependency]](list)
+        self._dependents = defaultdict[Vertex, list[Vertex]](list)
         for dependency in self.dependencies:
-            self._needs[dependency.source].append(dependency)
-            self._needed_by[dependency.target].append(dependency.source)
+            self._outgoing[dependency.source].append(dependency)
+            self._dependents[dependency.target].append(dependency.source)
 
-    def needs(self, vertex: Vertex) -> list[Dependency]:
+    def direct_dependencies(self, vertex: Vertex) -> list[Dependency]:
         """Return the outgoing edges of *vertex*."""
-        return self._needs.get(vertex, [])
+        return self._outgoing.get(vertex, [])
 
-    def needed_by(self, vertex: Vertex) -> list[Vertex]:
+    def direct_dependents(self, vertex: Vertex) -> list[Vertex]:
         """Return the vertices that depend directly on *vertex*."""
-        return self._needed_by.get(vertex, [])
+        return self._dependents.get(vertex, [])
 
-    def called(self, dependency: Dependency) -> tuple[Vertex, tuple[str, ...]]:
+    def resolve_target(self, dependency: Dependency) -> tuple[Vertex, tuple[str, ...]]:
         """Return the vertex that the source of *dependency* connects to, and the pods it calls (empty: any).
 
         DNS and ExternalName Services resolve to the Service behind them.
@@ -257,81 +257,90 @@ class Graph:
         target, pods, seen = dependency.target, () if dependency.by_data else dependency.pods, set[Vertex]()
         while target not in seen and (target == DNS or target.kind == SERVICE):
             seen.add(target)
-            for alias in (alias for alias in self.needs(target) if alias.target.kind == SERVICE):
+            for alias in (alias for alias in self.direct_dependencies(target) if alias.target.kind == SERVICE):
                 target, pods = alias.target, alias.pods
         return target, pods
 
-    def onward_needs(self, dependency: Dependency) -> list[Dependency]:
+    def onward_dependencies(self, dependency: Dependency) -> list[Dependency]:
         """Return the edge from each backend of the target to ``dependency.onward``; empty unless all have one."""
         backends = self.backends.get(dependency.target, ()) if dependency.onward else ()
         edges = {
-            backend: edge for backend in backends for edge in self.needs(backend) if edge.target == dependency.onward
+            backend: edge
+            for backend in backends
+            for edge in self.direct_dependencies(backend)
+            if edge.target == dependency.onward
         }
         return list(edges.values()) if len(edges) == len(backends) else []
 
-    def looks_up(self, workload: Vertex) -> bool:
+    def uses_cluster_dns(self, workload: Vertex) -> bool:
         """Return True if the pods of *workload* use cluster DNS to resolve the hosts that they call."""
-        return any(dependency.target == DNS and dependency.kind == ANSWER for dependency in self.needs(workload))
+        return any(
+            dependency.target == DNS and dependency.kind == ANSWER for dependency in self.direct_dependencies(workload)
+        )
 
-    def first_lookup(self, workload: Vertex) -> Dependency | None:
+    def initial_dns_dependency(self, workload: Vertex) -> Dependency | None:
         """Return the DNS dependency that applies to *workload* while none of its pods has an open connection.
 
         Return None if it does not use cluster DNS, or has no declared dependency on a Service or host.
         """
         declared = (
-            d.target for d in self.needs(workload) if d.origin in (FROM_MODEL, FROM_CHANNELS) and d.kind == ANSWER
+            d.target
+            for d in self.direct_dependencies(workload)
+            if d.origin in (FROM_MODEL, FROM_CHANNELS) and d.kind == ANSWER
         )
-        called = next((target for target in declared if target.kind in (SERVICE, *HOSTS)), None)
-        if called is None or not self.looks_up(workload):
+        called = next((target for target in declared if target.kind in (SERVICE, *HOST_KINDS)), None)
+        if called is None or not self.uses_cluster_dns(workload):
             return None
         why = f"its pods started while DNS was down and cannot resolve {called.title}"
         return Dependency(source=workload, target=DNS, origin=FROM_MODEL, why=why)
 
-    def below(self, vertex: Vertex) -> list[Vertex]:
+    def serving_closure(self, vertex: Vertex) -> list[Vertex]:
         """Return *vertex* and the transitive dependencies that it needs to serve requests, except DNS."""
         return self.with_dependencies(
-            [vertex], lambda edge: edge.as_need_to_answer().kind == ANSWER and edge.target != DNS
+            [vertex], lambda edge: edge.as_serving_dependency().kind == ANSWER and edge.target != DNS
         )
 
     def with_dependencies(
         self, vertices: Iterable[Vertex], follow: Callable[[Dependency], bool] | None = None
     ) -> list[Vertex]:
         """Return *vertices* and their transitive dependencies, breadth first. *follow* selects the edges."""
-        return reachable(vertices, lambda source: (edge.target for edge in filter(follow, self.needs(source))))
+        return reachable(
+            vertices, lambda source: (edge.target for edge in filter(follow, self.direct_dependencies(source)))
+        )
 
     def subgraph(self, sources: Iterable[Vertex]) -> "Graph":
         """Return the graph of *sources* and their transitive dependencies."""
         vertices = self.with_dependencies(sources)
         return Graph(
             vertices,
-            [dependency for vertex in vertices for dependency in self.needs(vertex)],
+            [dependency for vertex in vertices for dependency in self.direct_dependencies(vertex)],
             workloads={vertex: self.workloads[vertex] for vertex in vertices if vertex in self.workloads},
             backends={vertex: self.backends[vertex] for vertex in vertices if vertex in self.backends},
             restrictions=self.restrictions,
         )
 
-    def above(self, vertices: Iterable[Vertex]) -> list[Vertex]:
+    def with_dependents(self, vertices: Iterable[Vertex]) -> list[Vertex]:
         """Return *vertices* and their transitive dependents, in graph order. Unknown vertices are ignored."""
-        reached = reachable((vertex for vertex in vertices if vertex in self.vertices), self.needed_by)
+        reached = reachable((vertex for vertex in vertices if vertex in self.vertices), self.direct_dependents)
         return sorted(reached, key=self._positions.__getitem__)
 
-    def selecting(self, workload: Vertex) -> list[Vertex]:
+    def services_selecting(self, workload: Vertex) -> list[Vertex]:
         """Return the Services that select *workload*."""
-        return self._selecting.get(workload, [])
+        return self._services_by_workload.get(workload, [])
 
     @cached_property
     def _positions(self) -> dict[Vertex, int]:
         return {vertex: position for position, vertex in enumerate(self.vertices)}
 
     @cached_property
-    def _selecting(self) -> dict[Vertex, list[Vertex]]:
+    def _services_by_workload(self) -> dict[Vertex, list[Vertex]]:
         services = defaultdict[Vertex, list[Vertex]](list)
         for service, workloads in self.backends.items():
             for workload in workloads:
                 services[workload].append(service)
         return services
 
-    def of_kind(self, kind: str) -> list[Vertex]:
+    def vertices_by_kind(self, kind: str) -> list[Vertex]:
         """Return all vertices of the given *kind*."""
         return [vertex for vertex in self.vertices if vertex.kind == kind]
 
@@ -343,7 +352,7 @@ class Graph:
         return f"<Graph: {len(self.vertices)} objects, {len(self.dependencies)} dependencies>"
 
 
-def grouped(dependencies: Iterable[Dependency]) -> Iterator[list[Dependency]]:
+def split_into_groups(dependencies: Iterable[Dependency]) -> Iterator[list[Dependency]]:
     """Yield the dependencies of one source as lists: each ungrouped one alone, then each k-of-n group."""
     groups = defaultdict[str, list[Dependency]](list)
     for dependency in dependencies:

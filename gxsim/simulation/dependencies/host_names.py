@@ -11,7 +11,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 
-class Host(NamedTuple):
+class HostMention(NamedTuple):
     """A lower-case host name, its port (0 if none is given), and the name of the setting that contains it, if any.
 
     *certain* is True if only a host can appear in that context. Other matches may be an image with its tag or part of a
@@ -56,44 +56,46 @@ _AUTHORITY = re.compile(r"[^/?#]*")
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
 
 # Name suffixes of settings that hold a host, and of those that hold either a host or a product name.
-_OF_HOSTS = re.compile(r"(?:(?<!V)HOST|HOST_?NAME|ADDR|ADDRESS|ADDRESSE|URL|URI|ENDPOINT|DSN)S?$")
-_PERHAPS_OF_HOSTS = re.compile(r"(?:SERVER|BROKER|NODE|SEED|UPSTREAM|BACKEND|SERVICE|SERVICE_NAME|SVC)S?$")
+_HOST_SETTING = re.compile(r"(?:(?<!V)HOST|HOST_?NAME|ADDR|ADDRESS|ADDRESSE|URL|URI|ENDPOINT|DSN)S?$")
+_POSSIBLE_HOST_SETTING = re.compile(r"(?:SERVER|BROKER|NODE|SEED|UPSTREAM|BACKEND|SERVICE|SERVICE_NAME|SVC)S?$")
 _SECRET = re.compile(r"(?:PASSWORD|PASSWD|PASS|PWD|TOKEN|SECRET|KEY|USER|USERNAME|IMAGE)$")
 # Settings that say how a program is reached, or by whom, rather than what it calls.
 _NOT_CALLED = re.compile(
     r"NO_?PROXY|ALLOWED|WHITELIST|CORS|ORIGINS|ADVERTISE|LISTEN|(?:^|_)BIND|REDIRECT|VIRTUAL_HOST"
     r"|(?:^|_)(?:PUBLIC|SITE|CANONICAL)_(?:BASE_)?UR[LI]$"
 )
-_WITHOUT_HOST = frozenset("file unix sqlite sqlite3 s3 s3a gs classpath docker oci secret vault env k8s spiffe".split())
+_HOSTLESS_SCHEMES = frozenset(
+    "file unix sqlite sqlite3 s3 s3a gs classpath docker oci secret vault env k8s spiffe".split()
+)
 _RESOLVERS = ("dns", "xds", "kubernetes")  # dns:///name:port, grpc/doc/naming.md
-_NO_NAMES = frozenset("localhost true false yes no on off none null nil auto default http https tcp udp".split())
+_NON_HOST_WORDS = frozenset("localhost true false yes no on off none null nil auto default http https tcp udp".split())
 
 
 @lru_cache(maxsize=4096)
-def setting_words(name: str) -> str:
+def normalize_setting_name(name: str) -> str:
     """Normalise a setting name: ``db.host``, ``--db-host`` and ``dbHost`` all become ``DB_HOST``."""
     return "_".join(_WORD.findall(name)).upper()
 
 
-def host_names(text: str, setting: str = "") -> list[Host]:
+def extract_hosts(text: str, setting: str = "") -> list[HostMention]:
     """Return the distinct hosts mentioned in *text*. *setting* is the name of the variable that holds the text."""
-    words = setting_words(setting)
+    words = normalize_setting_name(setting)
     if _is_ignored(words):
         return []
     if "\n" in text:
         text = _COMMENT.sub("", text)
-    mentions = [*_of_setting(text, setting, words)] if len(text) < 2000 and "\n" not in text.strip() else []
+    mentions = [*_hosts_in_setting(text, setting, words)] if len(text) < 2000 and "\n" not in text.strip() else []
     if not text.replace("-", "").isalnum():
-        mentions += (host for line in text.splitlines() for host in _of_line(line, setting))
+        mentions += (host for line in text.splitlines() for host in _hosts_in_line(line, setting))
     if upstreams := _UPSTREAM.findall(text) if "upstream" in text else ():
         groups = {name.lower() for name, _ in upstreams}  # in proxy_pass, these names refer to the upstream blocks
         mentions = [host for host in mentions if host.name not in groups or host.port]
         servers = (server for _, block in upstreams for server in _SERVER.findall(block))
-        mentions += (Host(name.lower(), int(port or 0), setting) for name, port in servers)
-    hosts: dict[tuple[str, int], Host] = {}
+        mentions += (HostMention(name.lower(), int(port or 0), setting) for name, port in servers)
+    hosts: dict[tuple[str, int], HostMention] = {}
     for host in mentions:
         key = host.name, host.port
-        if _is_name(host.name) and (key not in hosts or host.certain > hosts[key].certain):
+        if _is_host_name(host.name) and (key not in hosts or host.certain > hosts[key].certain):
             hosts[key] = host
     return list(hosts.values())
 
@@ -103,23 +105,23 @@ def _is_ignored(words: str) -> bool:
 
 
 @lru_cache(maxsize=4096)
-def _is_telling(words: str) -> bool:
+def _is_informative(words: str) -> bool:
     """Return True if a normalised setting name shows that its value is a host, or that it must be ignored."""
-    return _is_ignored(words) or bool(_OF_HOSTS.search(words) or _PERHAPS_OF_HOSTS.search(words))
+    return _is_ignored(words) or bool(_HOST_SETTING.search(words) or _POSSIBLE_HOST_SETTING.search(words))
 
 
-def _is_name(name: str) -> bool:
+def _is_host_name(name: str) -> bool:
     """Return True if *name* can be the name of another machine, and is not an IP address, number or keyword."""
-    return name not in _NO_NAMES and not name.rpartition(".")[2].isdigit() and ".." not in name
+    return name not in _NON_HOST_WORDS and not name.rpartition(".")[2].isdigit() and ".." not in name
 
 
-def _of_setting(value: str, setting: str, words: str) -> Iterator[Host]:
+def _hosts_in_setting(value: str, setting: str, words: str) -> Iterator[HostMention]:
     """Yield the hosts in *value* if the setting's normalised name (*words*) says that it holds one or more hosts."""
-    certain = bool(_OF_HOSTS.search(words))
-    if not certain and not _PERHAPS_OF_HOSTS.search(words):
+    certain = bool(_HOST_SETTING.search(words))
+    if not certain and not _POSSIBLE_HOST_SETTING.search(words):
         return
     if "://" in value or "@" in value or "=" in value:
-        yield from _of_urls(value, setting, certain=True)
+        yield from _hosts_in_urls(value, setting, certain=True)
         return
     entries = [entry for entry in _SEPARATORS.split(value) if entry]
     matches = [match for entry in entries if (match := _ADDRESS.fullmatch(entry))]
@@ -129,46 +131,52 @@ def _of_setting(value: str, setting: str, words: str) -> Iterator[Host]:
     may_be_local = words in ("HOST", "HOSTNAME", "HOST_NAME")  # often the name of the program's own machine
     for match in matches:
         if match[2] or "/" not in match[0] or "." in match[1]:  # otherwise it is a path
-            yield Host(match[1].lower(), int(match[2] or 0), setting, bool(match[2]) or (certain and not may_be_local))
+            yield HostMention(
+                match[1].lower(), int(match[2] or 0), setting, bool(match[2]) or (certain and not may_be_local)
+            )
 
 
-def _of_line(line: str, setting: str) -> Iterator[Host]:
+def _hosts_in_line(line: str, setting: str) -> Iterator[HostMention]:
     """Yield the hosts in one line of a value, script or file."""
     if "=" in line or ":" in line or "--" in line:
         kept, end = [], 0  # the line without the values of ignored settings
         for match in _ASSIGNMENT.finditer(line):
             key = match[1] or match[2]
-            words = setting_words(key)
-            value = _VALUE.match(line, match.end()) if match.start() >= end and _is_telling(words) else None
+            words = normalize_setting_name(key)
+            value = _VALUE.match(line, match.end()) if match.start() >= end and _is_informative(words) else None
             if value is None:
                 continue
             if not _is_ignored(words):
-                yield from _of_setting(value[0], setting or key, words)
+                yield from _hosts_in_setting(value[0], setting or key, words)
             elif not line.endswith("://", 0, match.start()):  # otherwise it is the user name in a URL
                 kept.append(line[end : value.start()])
                 end = value.end()
         line = " ".join([*kept, line[end:]])
     if "://" in line:
-        yield from _of_urls(line, setting, certain=False)
+        yield from _hosts_in_urls(line, setting, certain=False)
         line = _URL.sub(" ", line)
     for sign, pattern in ((".svc", _IN_CLUSTER), ("@tcp(", _GO_MYSQL), ("/dev/tcp/", _BASH_SOCKET), (":", _WITH_PORT)):
         for match in pattern.finditer(line) if sign in line else ():
-            yield Host(match[1].lower(), int(match[2] or 0), setting, pattern is not _WITH_PORT)
+            yield HostMention(match[1].lower(), int(match[2] or 0), setting, pattern is not _WITH_PORT)
     for sign, pattern in (("of ", _REPLICA_OF), ("oracle:", _ORACLE), (";", _SQL_SERVER)):
         for match in pattern.finditer(line) if sign in line else ():
-            yield Host(match[1].lower(), int(match[2] or 0), setting, pattern is not _SQL_SERVER or bool(match[2]))
+            yield HostMention(
+                match[1].lower(), int(match[2] or 0), setting, pattern is not _SQL_SERVER or bool(match[2])
+            )
     for match in _PROGRAM.finditer(line) if " " in line else ():
-        names = _operands(match[2]) if match[1] else _HOST_OPTION.findall(match[2])
-        yield from (Host(name.lower(), 0, setting) for name in names[:1])
+        names = _host_operands(match[2]) if match[1] else _HOST_OPTION.findall(match[2])
+        yield from (HostMention(name.lower(), 0, setting) for name in names[:1])
 
 
-def _operands(arguments: str) -> list[str]:
+def _host_operands(arguments: str) -> list[str]:
     """Return the program arguments that look like a host without a port."""
     matches = (_ADDRESS.fullmatch(word.strip("\"'")) for word in arguments.split())
-    return [match[1] for match in matches if match and not match[2] and match[1][0].isalpha() and _is_name(match[1])]
+    return [
+        match[1] for match in matches if match and not match[2] and match[1][0].isalpha() and _is_host_name(match[1])
+    ]
 
 
-def _of_urls(text: str, setting: str, *, certain: bool) -> Iterator[Host]:
+def _hosts_in_urls(text: str, setting: str, *, certain: bool) -> Iterator[HostMention]:
     """Yield the hosts of the URLs in *text*. One URL may have several (``mongodb://a:1,b:2/db``).
 
     Passwords may contain ``/`` and ``@`` although RFC 3986 forbids it. If the host is ambiguous, no candidate is
@@ -176,7 +184,7 @@ def _of_urls(text: str, setting: str, *, certain: bool) -> Iterator[Host]:
     """
     for match in _URL.finditer(re.sub(r"[,;](?=[\w+:]{1,30}://)", " ", text)):
         scheme, rest = match[1].lower(), match[2]
-        if scheme in _WITHOUT_HOST:
+        if scheme in _HOSTLESS_SCHEMES:
             continue
         rest = rest.lstrip("/") if scheme in _RESOLVERS else rest
         authority = _authority(rest)
@@ -184,7 +192,7 @@ def _of_urls(text: str, setting: str, *, certain: bool) -> Iterator[Host]:
         for part in (authority,) if is_clear else (authority, _authority(rest.rpartition("@")[2])):
             for entry in part.rpartition("@")[2].partition(";")[0].rstrip(")]}\\").split(","):
                 if address := _ADDRESS.fullmatch(entry):
-                    yield Host(address[1].lower(), int(address[2] or 0), setting, certain and is_clear)
+                    yield HostMention(address[1].lower(), int(address[2] or 0), setting, certain and is_clear)
 
 
 def _authority(rest: str) -> str:

@@ -8,17 +8,17 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.datastores.catalog import software_of
-from gxsim.kube.state import PENDING, roots
+from gxsim.kube.datastores.catalog import identify_datastore
+from gxsim.kube.state import PENDING, pod_top_owners
 from gxsim.kube.state.degradation import DISK_SLOW, LINK_ACTIONS, Degradation
 from gxsim.kube.state.lost_disks import LostDisks, LostVolume
-from gxsim.kube.state.selection import members_of
+from gxsim.kube.state.selection import service_membership
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.volume_nodes import disk_nodes, volume_nodes
 from gxsim.model.k8s.cluster import Volume
 from gxsim.model.spec.model import Model
-from gxsim.simulation.dependencies.build import zone_of
-from gxsim.simulation.dependencies.channels import quiet_projections
+from gxsim.simulation.dependencies.build import node_zone
+from gxsim.simulation.dependencies.channels import idle_projections
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series
 from gxsim.simulation.dependencies.entry_nodes import EntryNodes
 from gxsim.simulation.dependencies.graph import (
@@ -38,13 +38,22 @@ from gxsim.simulation.dependencies.graph import (
     Vertex,
     group_vertex,
 )
-from gxsim.simulation.dependencies.refusals import Refusals
-from gxsim.simulation.dependencies.states import DEGRADED, FAILING, FAILS, WORKING, WORKS, Steps, on_one_grid, worst
-from gxsim.simulation.dependencies.stores import Store, member_count, stores, voting_groups
-from gxsim.simulation.dependencies.voter_links import VoterLinks, linked_count, linked_members
-from gxsim.simulation.dependencies.workloads import TO_AN_END, workloads_of_pods
+from gxsim.simulation.dependencies.policy_denials import PolicyDenials
+from gxsim.simulation.dependencies.propagation import (
+    DEGRADED,
+    FAILING,
+    FAILS,
+    WORKING,
+    WORKS,
+    StateSeries,
+    align_series,
+    worst,
+)
+from gxsim.simulation.dependencies.quorum_stores import QuorumStore, find_quorum_stores, member_count, voting_groups
+from gxsim.simulation.dependencies.voter_links import VoterLinks, count_connected_members, members_under_policies
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS, pod_workload_vertices
 from gxsim.simulation.raft.members import Members, member_nodes, member_pods
-from gxsim.simulation.raft.slow_disks import LEADERLESS
+from gxsim.simulation.raft.write_stalls import LEADERLESS
 from gxsim.util.kernels.intervals import combine, count, steps
 from gxsim.util.kernels.quorum import majority
 
@@ -60,12 +69,12 @@ class Votes(NamedTuple):
     up: NDArray
 
     @property
-    def needed(self) -> int:
+    def quorum(self) -> int:
         """The quorum size."""
         return int(majority(self.members))
 
 
-class OwnStates:
+class IntrinsicHealth:
     """The intrinsic state of each vertex of *graph* over *timeline*. Call it with a vertex; results are cached.
 
     *services* are the endpoint counts of the run.
@@ -78,27 +87,29 @@ class OwnStates:
         self.groups = {group_vertex(group.name): group for group in voting_groups(self.state, model)}
         self.domains = {domain.name: domain for domain in model.failure_domains}
         self.entries = EntryNodes(timeline, model)
-        self._known: dict[Vertex, Steps] = dict.fromkeys(quiet_projections(model), FAILING)
+        self._cache: dict[Vertex, StateSeries] = dict.fromkeys(idle_projections(model), FAILING)
         self._nodes: dict[Hashable, list[Vertex]] = {}  # this and the next two caches are keyed by _nodes_key
-        self._lost_nodes: dict[tuple[Hashable, float], Vertex | None] = {}
-        self._all_down: dict[Hashable, Steps] = {}
+        self._failed_nodes: dict[tuple[Hashable, float], Vertex | None] = {}
+        self._all_down: dict[Hashable, StateSeries] = {}
 
-    def __call__(self, vertex: Vertex) -> Steps:
-        if vertex not in self._known:
-            compute = OF_KIND.get(vertex.kind, OwnStates._of_workload if vertex in self.graph.workloads else None)
+    def __call__(self, vertex: Vertex) -> StateSeries:
+        if vertex not in self._cache:
+            compute = STATE_BY_KIND.get(
+                vertex.kind, IntrinsicHealth._workload_state if vertex in self.graph.workloads else None
+            )
             steps = compute(self, vertex) if compute else WORKING
-            self._known[vertex] = steps if steps is not WORKING and steps.states.any() else WORKING
-        return self._known[vertex]
+            self._cache[vertex] = steps if steps is not WORKING and steps.states.any() else WORKING
+        return self._cache[vertex]
 
     # ---- pods ---------------------------------------------------------------------------------------------------
 
     @cached_property
     def pod_workloads(self) -> list[Vertex]:
         """The workload of every pod, indexed by pod row."""
-        return workloads_of_pods(self.state, self.graph)
+        return pod_workload_vertices(self.state, self.graph)
 
     @cached_property
-    def answering(self) -> tuple[NDArray, NDArray, NDArray]:
+    def serving_changes(self) -> tuple[NDArray, NDArray, NDArray]:
         """The times, pod rows and +1/-1 steps at which pods start or stop serving as Ready replicas, sorted by pod."""
         changes = [self.timeline.changes(quantity) for quantity in ANSWERING]
         times_s, rows, values = combine([(c.times_s, c.rows, c.values) for c in changes], [0, 0, 0])
@@ -114,33 +125,33 @@ class OwnStates:
     def pods(self, vertex: Vertex) -> list[int]:
         """Return the rows of all pods that a workload, Service or consensus group has had during the run."""
         if vertex not in self._pods:
-            self._pods[vertex] = self._members_of(vertex)
+            self._pods[vertex] = self._find_member_pods(vertex)
         return self._pods[vertex]
 
-    def _members_of(self, vertex: Vertex) -> list[int]:
+    def _find_member_pods(self, vertex: Vertex) -> list[int]:
         if vertex.kind == SERVICE and vertex.key in self.services:
-            return np.flatnonzero(members_of(self.state, self.services[vertex.key]).ever).tolist()
+            return np.flatnonzero(service_membership(self.state, self.services[vertex.key]).ever).tolist()
         if vertex in self.groups:
             return np.flatnonzero(member_pods(self.state, self.groups[vertex])).tolist()
         if vertex.kind == GROUP and vertex in self.stores:
-            return np.flatnonzero(np.isin(roots(self.state), self.stores[vertex].voters)).tolist()
+            return np.flatnonzero(np.isin(pod_top_owners(self.state), self.stores[vertex].voters)).tolist()
         return []
 
-    def points_of(self, pods: Sequence[int]) -> NDArray[np.intp]:
+    def change_indices(self, pods: Sequence[int]) -> NDArray[np.intp]:
         """Return the indices into ``serving_changes`` that belong to *pods*."""
         firsts = self._first_points
         return np.array([point for pod in pods for point in range(firsts[pod], firsts[pod + 1])], np.intp)
 
     @cached_property
     def _first_points(self) -> list[int]:
-        return np.searchsorted(self.answering[1], np.arange(len(self.state.pod_names) + 1)).tolist()
+        return np.searchsorted(self.serving_changes[1], np.arange(len(self.state.pod_names) + 1)).tolist()
 
-    def answering_of(self, pods: Sequence[int]) -> tuple[NDArray, NDArray, NDArray]:
+    def serving_changes_for(self, pods: Sequence[int]) -> tuple[NDArray, NDArray, NDArray]:
         """Return the part of ``serving_changes`` that belongs to *pods*."""
-        (times_s, rows, step), points = self.answering, self.points_of(pods)
+        (times_s, rows, step), points = self.serving_changes, self.change_indices(pods)
         return times_s[points], rows[points], step[points]
 
-    def stops(self, vertex: Vertex) -> tuple[NDArray, NDArray]:
+    def pod_stops(self, vertex: Vertex) -> tuple[NDArray, NDArray]:
         """Return the times, in order, at which pods of *vertex* stopped serving, and the rows of those pods.
 
         Members of a consensus group count even if they are not Ready.
@@ -150,41 +161,43 @@ class OwnStates:
             serving = self.timeline.changes("pod_serving")
             stopped = np.isin(serving.rows, pods) & (serving.values == 0)
             return serving.times_s[stopped], serving.rows[stopped]
-        times_s, rows, step = self.answering_of(pods)
+        times_s, rows, step = self.serving_changes_for(pods)
         order = np.argsort(times_s[step < 0], kind="stable")
         return times_s[step < 0][order], rows[step < 0][order]
 
-    def _of_workload(self, workload: Vertex) -> Steps:
-        if workload.kind in TO_AN_END:
+    def _workload_state(self, workload: Vertex) -> StateSeries:
+        if workload.kind in BATCH_KINDS:
             return WORKING
         pods = self.pods(workload)
-        times_s, _, step = self.answering_of(pods)
+        times_s, _, step = self.serving_changes_for(pods)
         if len(step) and not times_s.any() and not self._has_full_disk:
             return WORKING
-        return worst(_by_count(*count(np.append(0.0, times_s), np.append(0, step)), 1), self._of_writes(pods))
+        return worst(
+            _state_from_counts(*count(np.append(0.0, times_s), np.append(0, step)), 1), self._write_state(pods)
+        )
 
-    def of_named_pods(self, service: Vertex, names: Sequence[str]) -> Steps:
+    def named_pods_state(self, service: Vertex, names: Sequence[str]) -> StateSeries:
         """Return a state that fails while no pod of *service* with one of these *names* serves.
 
         It always works if the Service never had such a pod. A pod with the same PVCs, such as a Deployment's
         replacement pod, counts as the named pod.
         """
         state = self.state
-        pvcs = {pod: state.templates[state.pod_template[pod]].lasting_claims for pod in self.pods(service)}
+        pvcs = {pod: state.templates[state.pod_template[pod]].persistent_claims for pod in self.pods(service)}
         named = {pod for pod in pvcs if state.pod_names[pod] in names}
         volumes = {pvcs[pod] for pod in named if state.pod_ordinal[pod] < 0} - {()}
         pods = [pod for pod in pvcs if pod in named or pvcs[pod] in volumes]
-        times_s, _, step = self.answering_of(pods)
-        return _by_count(*count(np.append(0.0, times_s), np.append(0, step)), 1) if pods else WORKING
+        times_s, _, step = self.serving_changes_for(pods)
+        return _state_from_counts(*count(np.append(0.0, times_s), np.append(0, step)), 1) if pods else WORKING
 
-    def _of_service(self, service: Vertex) -> Steps:
+    def _service_state(self, service: Vertex) -> StateSeries:
         series = self.series.get(service.key)
         if series is not None and len(series.times_s) == 1 and series.answering[0]:
             return WORKING
         if series is not None:
             # a new Service fails only after it has served
             is_new = series.added & (np.maximum.accumulate(series.answering) == 0)
-            return _by_count(series.times_s, np.where(is_new, 1, series.answering), 1)
+            return _state_from_counts(series.times_s, np.where(is_new, 1, series.answering), 1)
         known = self.services.get(service.key)
         is_empty = known is not None and known.selector is not None and known.owner is None
         return FAILING if is_empty and not self.state.cluster.lacks("Pod", service.namespace) else WORKING
@@ -192,14 +205,14 @@ class OwnStates:
     # ---- consensus groups ---------------------------------------------------------------------------------------
 
     @cached_property
-    def stores(self) -> dict[Vertex, Store]:
+    def stores(self) -> dict[Vertex, QuorumStore]:
         """The quorum-based datastores that were recognised by their images."""
-        return {group_vertex(store.name): store for store in stores(self.state)}
+        return {group_vertex(store.name): store for store in find_quorum_stores(self.state)}
 
     @cached_property
     def voter_links(self) -> dict[Vertex, VoterLinks]:
         """The connections within each consensus group that runs in pods. Empty without NetworkPolicies."""
-        denials = Refusals(self.timeline)
+        denials = PolicyDenials(self.timeline)
         groups = [group for group in {**self.groups, **self.stores} if self.pods(group)] if denials else []
         return {
             vertex: VoterLinks(self.timeline, denials, self.pods(vertex), self.groups.get(vertex)) for vertex in groups
@@ -207,7 +220,7 @@ class OwnStates:
 
     def members(self, group: Vertex) -> Members:
         """Return the voters of a configured consensus group over time, with NetworkPolicies applied."""
-        return linked_members(self.timeline, self.groups[group])
+        return members_under_policies(self.timeline, self.groups[group])
 
     def votes(self, group: Vertex) -> Votes:
         """Return the number of available voters of a consensus group or datastore. All commands use this count."""
@@ -216,49 +229,49 @@ class OwnStates:
             return Votes(len(voters.names), voters.times_s, voters.up.sum(axis=1))
         series = ready_series(self.timeline, {group.key: self.pods(group)})
         times_s, up = (series[0].times_s, series[0].answering) if series else (np.zeros(1), np.zeros(1, np.int64))
-        if (links := self.voter_links.get(group)) and links.are_refused:
-            times_s, up = linked_count(links, self.answering_of(links.pods))
+        if (links := self.voter_links.get(group)) and links.has_denials:
+            times_s, up = count_connected_members(links, self.serving_changes_for(links.pods))
         return Votes(member_count(self.state, self.stores[group]), times_s, up)
 
-    def _of_group(self, group: Vertex) -> Steps:
+    def _group_state(self, group: Vertex) -> StateSeries:
         if group not in self.groups and group not in self.stores:
             return WORKING
         votes = self.votes(group)
-        return worst(_by_count(votes.times_s, votes.up, votes.needed), self.without_leader(group))
+        return worst(_state_from_counts(votes.times_s, votes.up, votes.quorum), self.leaderless_state(group))
 
-    def without_leader(self, group: Vertex) -> Steps:
+    def leaderless_state(self, group: Vertex) -> StateSeries:
         """Return a state that fails while *group* has quorum but cannot keep a leader (see ``raft.write_stalls``)."""
         times_s, is_leaderless = self.timeline.levels(LEADERLESS, group.key)
-        return Steps.of(times_s, np.where(is_leaderless > 0, FAILS, WORKS)) if len(times_s) else WORKING
+        return StateSeries.from_changes(times_s, np.where(is_leaderless > 0, FAILS, WORKS)) if len(times_s) else WORKING
 
-    def _of_control_plane(self, _: Vertex) -> Steps:
+    def _control_plane_state(self, _: Vertex) -> StateSeries:
         times_s, works = self.timeline.levels("control_plane")
-        return Steps.of(times_s, np.where(works > 0, WORKS, FAILS))
+        return StateSeries.from_changes(times_s, np.where(works > 0, WORKS, FAILS))
 
     # ---- nodes, links and disks ---------------------------------------------------------------------------------
 
-    def _of_node(self, node: Vertex) -> Steps:
+    def _node_state(self, node: Vertex) -> StateSeries:
         """Return FAILS while *node* is down or cut off, and DEGRADED while it is cordoned or its kubelet is stopped."""
         row, series = self.state.node_index.get(node.name, PENDING), []
         for quantity, state in (("node_down", FAILS), ("node_kubelet_down", DEGRADED), ("unschedulable", DEGRADED)):
-            times_s, values = self.timeline.changes(quantity).of(row)
+            times_s, values = self.timeline.changes(quantity).for_row(row)
             if len(times_s):
-                series.append(Steps.of(times_s, np.where(values > 0, state, WORKS)))
+                series.append(StateSeries.from_changes(times_s, np.where(values > 0, state, WORKS)))
         return worst(*series)
 
     def nodes(self, vertex: Vertex) -> list[Vertex]:
         """Return the nodes of a zone, failure domain or consensus group, or the nodes to which a volume is pinned."""
         key = self._nodes_key(vertex)
         if key not in self._nodes:
-            self._nodes[key] = self._nodes_of(vertex)
+            self._nodes[key] = self._find_nodes(vertex)
         return self._nodes[key]
 
-    def lost_node(self, vertex: Vertex, time_s: float) -> Vertex | None:
+    def failed_node(self, vertex: Vertex, time_s: float) -> Vertex | None:
         """Return the most recently failed node of *vertex* that is down at *time_s*, or None."""
         key = self._nodes_key(vertex), time_s
-        if key not in self._lost_nodes:
-            self._lost_nodes[key] = self.last_down(self.nodes(vertex), time_s)
-        return self._lost_nodes[key]
+        if key not in self._failed_nodes:
+            self._failed_nodes[key] = self.last_down(self.nodes(vertex), time_s)
+        return self._failed_nodes[key]
 
     def last_down(self, nodes: Iterable[Vertex], time_s: float) -> Vertex | None:
         """Return the most recently failed of the *nodes* that are down at *time_s*, or None."""
@@ -270,113 +283,123 @@ class OwnStates:
         volume = self._volume(vertex) if vertex.kind == VOLUME else None
         return volume.node_affinity if volume else vertex
 
-    def _nodes_of(self, vertex: Vertex) -> list[Vertex]:
+    def _find_nodes(self, vertex: Vertex) -> list[Vertex]:
         state = self.state
         if vertex.kind == GROUP:
             has_nodes = vertex in self.groups and not self.groups[vertex].namespace
             rows = member_nodes(state, self.groups[vertex]) if has_nodes else []
             return [Vertex(NODE, "", state.nodes[row].name) for row in rows]
         if vertex.kind == ZONE:
-            return [Vertex(NODE, "", node.name) for node in state.nodes if zone_of(node) == vertex.name]
+            return [Vertex(NODE, "", node.name) for node in state.nodes if node_zone(node) == vertex.name]
         if vertex.kind == DOMAIN:
             return [Vertex(NODE, "", node.name) for node in state.nodes if self.domains[vertex.name].has(node)]
         volume = self._volume(vertex)
         rows = volume_nodes(state, volume) if volume and volume.node_affinity else []
         return [Vertex(NODE, "", state.nodes[row].name) for row in rows]
 
-    def _of_zone(self, zone: Vertex) -> Steps:
-        times_s, states = on_one_grid([self(node) for node in self.nodes(zone)])
-        return Steps.of(times_s, np.maximum(states.min(axis=0), np.minimum(states.max(axis=0), DEGRADED)))
+    def _zone_state(self, zone: Vertex) -> StateSeries:
+        times_s, states = align_series([self(node) for node in self.nodes(zone)])
+        return StateSeries.from_changes(
+            times_s, np.maximum(states.min(axis=0), np.minimum(states.max(axis=0), DEGRADED))
+        )
 
-    def _of_link(self, link: Vertex) -> Steps:
+    def _degradation_state(self, link: Vertex) -> StateSeries:
         cuts = [cut for cut in self.timeline.degradations if cut.fault == link.name]
-        return worst(*(during(cut.begin_s, cut.end_s, FAILS if cut.severs else DEGRADED) for cut in cuts))
+        return worst(*(state_during(cut.begin_s, cut.end_s, FAILS if cut.severs else DEGRADED) for cut in cuts))
 
-    def _of_disk(self, disk: Vertex) -> Steps:
+    def _disk_state(self, disk: Vertex) -> StateSeries:
         """Return FAILS while *disk* is full, and DEGRADED while it is low on space or has DiskPressure."""
         keys = (("disk_short", disk.name), ("taint", disk.name, DISK_PRESSURE, "NoSchedule"))
         levels = (self.timeline.levels(*key) for key in keys)
         short = (
-            Steps.of(times_s, np.where(is_short > 0, DEGRADED, WORKS)) for times_s, is_short in levels if len(times_s)
+            StateSeries.from_changes(times_s, np.where(is_short > 0, DEGRADED, WORKS))
+            for times_s, is_short in levels
+            if len(times_s)
         )
-        return worst(self._full(disk.name), *short)
+        return worst(self._full_disk_state(disk.name), *short)
 
-    def _full(self, node: str) -> Steps:
+    def _full_disk_state(self, node: str) -> StateSeries:
         times_s, writable = self.timeline.levels("writable", node)
-        return Steps.of(times_s, np.where(writable > 0, WORKS, FAILS)) if len(times_s) else WORKING
+        return StateSeries.from_changes(times_s, np.where(writable > 0, WORKS, FAILS)) if len(times_s) else WORKING
 
     @cached_property
     def _has_full_disk(self) -> bool:
-        return any(self._full(key[1]).states.any() for key in self.timeline.level_keys if key[0] == "writable")
+        return any(
+            self._full_disk_state(key[1]).states.any() for key in self.timeline.level_keys if key[0] == "writable"
+        )
 
-    def _of_writes(self, pods: Sequence[int]) -> Steps:
+    def _write_state(self, pods: Sequence[int]) -> StateSeries:
         """Return DEGRADED while one of *pods* serves on a full disk and rejects or drops writes."""
         state, series = self.state, []
         for pod in pods if self._has_full_disk else ():
-            at_full = software_of(state.templates[state.pod_template[pod]]).at_full
+            at_full = identify_datastore(state.templates[state.pod_template[pod]]).at_full
             if at_full in ("refuses", "drops") and state.pod_node[pod] != PENDING:
-                disk = self._full(state.nodes[state.pod_node[pod]].name)
-                times_s, states = on_one_grid([disk, Steps.of(*self.timeline.changes("pod_serving").of(pod))])
-                series.append(Steps.of(times_s, np.where(states.all(axis=0), DEGRADED, WORKS)))
+                disk = self._full_disk_state(state.nodes[state.pod_node[pod]].name)
+                times_s, states = align_series(
+                    [disk, StateSeries.from_changes(*self.timeline.changes("pod_serving").for_row(pod))]
+                )
+                series.append(StateSeries.from_changes(times_s, np.where(states.all(axis=0), DEGRADED, WORKS)))
         return worst(*series)
 
-    def _of_volume(self, vertex: Vertex) -> Steps:
+    def _volume_state(self, vertex: Vertex) -> StateSeries:
         """Return FAILS while the volume is lost or all its nodes are down, and DEGRADED while it is full or wiped."""
-        volume, full = self._volume(vertex), self.full_claim(vertex)
+        volume, full = self._volume(vertex), self.full_pvc_state(vertex)
         if volume is None or not self.nodes(vertex):
             return full
-        series = [self._unreached(vertex), full]
+        series = [self._all_nodes_down_state(vertex), full]
         for lost in self.lost_volumes.get(vertex.key, ()):
-            series.append(during(lost.lost_s, lost.replaced_s, DEGRADED if lost.starts_empty else FAILS))
+            series.append(state_during(lost.lost_s, lost.replaced_s, DEGRADED if lost.starts_empty else FAILS))
         for row in disk_nodes(self.state, volume) if self._has_full_disk else ():
-            disk = self._full(self.state.nodes[row].name)
-            series.append(Steps.of(disk.times_s, np.minimum(disk.states, DEGRADED)))
+            disk = self._full_disk_state(self.state.nodes[row].name)
+            series.append(StateSeries.from_changes(disk.times_s, np.minimum(disk.states, DEGRADED)))
         return worst(*series)
 
     def _volume(self, vertex: Vertex) -> Volume | None:
         pvc = self.state.storage.claims.get(vertex.key)
         return self.state.storage.volumes.get(pvc.volume) if pvc else None
 
-    def _unreached(self, volume: Vertex) -> Steps:
+    def _all_nodes_down_state(self, volume: Vertex) -> StateSeries:
         """Return a state that fails while all nodes of *volume* are down."""
         key = self._nodes_key(volume)
         if key not in self._all_down:
-            times_s, states = on_one_grid([self(node) for node in self.nodes(volume)])
+            times_s, states = align_series([self(node) for node in self.nodes(volume)])
             is_down = (states == FAILS).all(axis=0)
-            self._all_down[key] = Steps.of(times_s, np.where(is_down, FAILS, WORKS)) if is_down.any() else WORKING
+            self._all_down[key] = (
+                StateSeries.from_changes(times_s, np.where(is_down, FAILS, WORKS)) if is_down.any() else WORKING
+            )
         return self._all_down[key]
 
-    def full_claim(self, volume: Vertex) -> Steps:
+    def full_pvc_state(self, volume: Vertex) -> StateSeries:
         """Return a state that is DEGRADED while *volume*, a PVC with its own capacity, is full."""
         times_s, writable = self.timeline.levels("writable_claim", volume.key)
-        return Steps.of(times_s, np.where(writable > 0, WORKS, DEGRADED)) if len(times_s) else WORKING
+        return StateSeries.from_changes(times_s, np.where(writable > 0, WORKS, DEGRADED)) if len(times_s) else WORKING
 
     @cached_property
     def lost_volumes(self) -> dict[str, list[LostVolume]]:
         """The volumes that were destroyed during the run, by PVC key."""
         lost: dict[str, list[LostVolume]] = {}
-        for volume in self.state.records.take(LostDisks).volumes.values():
+        for volume in self.state.records.get_or_create(LostDisks).volumes.values():
             lost.setdefault(volume.claim, []).append(volume)
         return lost
 
 
-OF_KIND = {
-    SERVICE: OwnStates._of_service,
-    GROUP: OwnStates._of_group,
-    CONTROL_PLANE.kind: OwnStates._of_control_plane,
-    NODE: OwnStates._of_node,
-    ZONE: OwnStates._of_zone,
-    DOMAIN: OwnStates._of_zone,
-    LINK: OwnStates._of_link,
-    SLOW_DISK: OwnStates._of_link,
-    DISK: OwnStates._of_disk,
-    VOLUME: OwnStates._of_volume,
-    ENTRY: lambda intrinsic, vertex: intrinsic.entries.of(vertex),
+STATE_BY_KIND = {
+    SERVICE: IntrinsicHealth._service_state,
+    GROUP: IntrinsicHealth._group_state,
+    CONTROL_PLANE.kind: IntrinsicHealth._control_plane_state,
+    NODE: IntrinsicHealth._node_state,
+    ZONE: IntrinsicHealth._zone_state,
+    DOMAIN: IntrinsicHealth._zone_state,
+    LINK: IntrinsicHealth._degradation_state,
+    SLOW_DISK: IntrinsicHealth._degradation_state,
+    DISK: IntrinsicHealth._disk_state,
+    VOLUME: IntrinsicHealth._volume_state,
+    ENTRY: lambda intrinsic, vertex: intrinsic.entries.entry_state(vertex),
     WRONG_ADDRESS: lambda intrinsic, vertex: FAILING,
 }
 
 
-def vertex_of_fault(degradation: Degradation) -> Vertex | None:
+def degradation_vertex(degradation: Degradation) -> Vertex | None:
     """Return the Link or SlowDisk vertex of *degradation*, or None if it affects neither links nor disks."""
     if degradation.action in LINK_ACTIONS:
         return Vertex(LINK, "", degradation.fault)
@@ -385,14 +408,16 @@ def vertex_of_fault(degradation: Degradation) -> Vertex | None:
     return None
 
 
-def during(begin_s: float, end_s: float, state: int) -> Steps:
+def state_during(begin_s: float, end_s: float, state: int) -> StateSeries:
     """Return a series that has *state* from *begin_s* to *end_s* (which may be infinite), and works otherwise."""
     times_s = np.array([begin_s, end_s])
-    return Steps.of(times_s[np.isfinite(times_s)], np.array([state, WORKS])[np.isfinite(times_s)])
+    return StateSeries.from_changes(times_s[np.isfinite(times_s)], np.array([state, WORKS])[np.isfinite(times_s)])
 
 
-def _by_count(times_s: NDArray, counts: NDArray, needed: int) -> Steps:
+def _state_from_counts(times_s: NDArray, counts: NDArray, needed: int) -> StateSeries:
     """Return FAILS while *counts* is below *needed*, and DEGRADED while it is below its initial value."""
     if len(counts) == 1 and counts[0] >= needed:
         return WORKING
-    return Steps.of(times_s, np.where(counts < needed, FAILS, np.where(counts < counts[0], DEGRADED, WORKS)))
+    return StateSeries.from_changes(
+        times_s, np.where(counts < needed, FAILS, np.where(counts < counts[0], DEGRADED, WORKS))
+    )

@@ -17,109 +17,134 @@ from gxsim.simulation.dependencies.graph import (
     Vertex,
     service_vertex,
 )
-from gxsim.simulation.dependencies.intrinsic_health import OwnStates, during
-from gxsim.simulation.dependencies.paths import caller_of, looks_up
-from gxsim.simulation.dependencies.pod_links import lives_of
-from gxsim.simulation.dependencies.states import FAILS, WORKING, WORKS, States, Steps, on_one_grid, worst
+from gxsim.simulation.dependencies.intrinsic_health import IntrinsicHealth, state_during
+from gxsim.simulation.dependencies.paths import calling_step, needs_lookup_per_call
+from gxsim.simulation.dependencies.pod_connections import container_lifetimes
+from gxsim.simulation.dependencies.propagation import (
+    FAILS,
+    WORKING,
+    WORKS,
+    PropagatedStates,
+    StateSeries,
+    align_series,
+    worst,
+)
 from gxsim.util.kernels.intervals import runs
 
 
 def keeps_connections(model: Model, path: Path, step: str) -> bool:
     """Return True if pods call *step* over persistent connections, so that only new connections need DNS."""
     proxies = {edge.name for edge in model.edges}
-    between_pods = step not in proxies and caller_of(path, step) not in ("", *proxies)
-    return between_pods and model.station_of(step) is not None and not looks_up(model, path, step)
+    between_pods = step not in proxies and calling_step(path, step) not in ("", *proxies)
+    return between_pods and model.find_station(step) is not None and not needs_lookup_per_call(model, path, step)
 
 
-def unconnected(intrinsic: OwnStates, model: Model, *, pod: int, step: str, dns: Steps) -> Steps:
+def disconnected_state(
+    intrinsic: IntrinsicHealth, model: Model, *, pod: int, step: str, dns: StateSeries
+) -> StateSeries:
     """Return a state that fails while *pod* runs without a connection to *step* and *dns* is down.
 
     A pod has no connection if its containers started during the DNS outage, or if all pods of *step* that predate the
     outage have stopped. An nginx ``upstream`` keeps the address that it resolved at start-up, so only the first case
     applies to it.
     """
-    station = model.station_of(step)
-    return _unconnected(intrinsic, pod=pod, step=None if station and station.upstream else step, dns=dns)
+    station = model.find_station(step)
+    return _disconnected_state(intrinsic, pod=pod, step=None if station and station.upstream else step, dns=dns)
 
 
-def _unconnected(intrinsic: OwnStates, *, pod: int, step: str | None, dns: Steps) -> Steps:
+def _disconnected_state(intrinsic: IntrinsicHealth, *, pod: int, step: str | None, dns: StateSeries) -> StateSeries:
     """Compute ``disconnected_state``. If *step* is None, only a start of the pod's own containers disconnects it."""
-    ends_s, gaps = np.append(dns.times_s, np.inf), list[Steps]()
+    ends_s, gaps = np.append(dns.times_s, np.inf), list[StateSeries]()
     for first, past in zip(*runs(dns.states == FAILS), strict=True):
         from_s, to_s = float(ends_s[first]), float(ends_s[past])
         kept_s = np.inf if step is None else _last_stop_s(intrinsic, step, from_s)
-        for start_s, stop_s in lives_of(intrinsic.timeline, pod):
-            begin_s = kept_s if _is_before(start_s, from_s) else start_s
+        for start_s, stop_s in container_lifetimes(intrinsic.timeline, pod):
+            begin_s = kept_s if _predates_outage(start_s, from_s) else start_s
             end_s = min(stop_s, to_s)
             if begin_s < end_s:
-                gaps.append(during(begin_s, end_s, FAILS))
+                gaps.append(state_during(begin_s, end_s, FAILS))
     return worst(*gaps)
 
 
-def _is_before(start_s: float, failure_s: float) -> bool:
+def _predates_outage(start_s: float, failure_s: float) -> bool:
     """Return True if a container started at *start_s* predates the DNS outage. One that runs at time 0 always does."""
     return start_s < failure_s or start_s == 0
 
 
-def _last_stop_s(intrinsic: OwnStates, step: str, failure_s: float) -> float:
+def _last_stop_s(intrinsic: IntrinsicHealth, step: str, failure_s: float) -> float:
     """Return when the last pod of *step* that predates the DNS outage stops, and at least *failure_s*."""
-    lives = (life for pod in intrinsic.pods(service_vertex(step)) for life in lives_of(intrinsic.timeline, pod))
-    return max([failure_s, *(stop_s for start_s, stop_s in lives if _is_before(start_s, failure_s))])
+    lives = (
+        life for pod in intrinsic.pods(service_vertex(step)) for life in container_lifetimes(intrinsic.timeline, pod)
+    )
+    return max([failure_s, *(stop_s for start_s, stop_s in lives if _predates_outage(start_s, failure_s))])
 
 
-def with_kept_connections(states: States, intrinsic: OwnStates, model: Model | None = None) -> States:
+def add_dns_connection_failures(
+    states: PropagatedStates, intrinsic: IntrinsicHealth, model: Model | None = None
+) -> PropagatedStates:
     """Extend *states* so that a workload fails while all of its serving pods lack both a connection and DNS.
 
     With a *model*, a request path also fails while no serving pod of one of its steps can call the next step.
     """
-    dns, failed_lookups = states.of(DNS), dict[Dependency, Steps]()
+    dns, failed_lookups = states.overall(DNS), dict[Dependency, StateSeries]()
     if dns.states.max() != FAILS:
         return states
-    for lookup in filter(None, map(states.graph.first_lookup, states.graph.workloads)):
+    for lookup in filter(None, map(states.graph.initial_dns_dependency, states.graph.workloads)):
         pods = intrinsic.pods(lookup.source)
-        failed_lookups[lookup] = _all_unconnected(
-            intrinsic, pods, [_unconnected(intrinsic, pod=p, step=None, dns=dns) for p in pods]
+        failed_lookups[lookup] = _all_disconnected_state(
+            intrinsic, pods, [_disconnected_state(intrinsic, pod=p, step=None, dns=dns) for p in pods]
         )
-    failed_lookups |= _of_paths(states.graph, intrinsic, model, dns) if model else {}
+    failed_lookups |= _failed_path_lookups(states.graph, intrinsic, model, dns) if model else {}
     failed_lookups = {dependency: steps for dependency, steps in failed_lookups.items() if steps.states.any()}
-    return _WithLookups(states, failed_lookups) if failed_lookups else states
+    return _StatesWithLookups(states, failed_lookups) if failed_lookups else states
 
 
-def _of_paths(graph: Graph, intrinsic: OwnStates, model: Model, dns: Steps) -> dict[Dependency, Steps]:
+def _failed_path_lookups(
+    graph: Graph, intrinsic: IntrinsicHealth, model: Model, dns: StateSeries
+) -> dict[Dependency, StateSeries]:
     """Map the DNS dependency of each keep-alive path step to the times when all its callers are disconnected."""
-    failed_lookups = dict[Dependency, Steps]()
+    failed_lookups = dict[Dependency, StateSeries]()
     for path in model.paths:
         source = Vertex(PATH, "", path.name)
-        for dependency in graph.needs(source):
+        for dependency in graph.direct_dependencies(source):
             step = dependency.target.key
             if dependency.kind == ANSWER and dependency.target.kind == SERVICE and keeps_connections(model, path, step):
-                pods = intrinsic.pods(service_vertex(caller_of(path, step)))
-                gaps = [unconnected(intrinsic, model, pod=pod, step=step, dns=dns) for pod in pods]
+                pods = intrinsic.pods(service_vertex(calling_step(path, step)))
+                gaps = [disconnected_state(intrinsic, model, pod=pod, step=step, dns=dns) for pod in pods]
                 why = f"new connections resolve {step}"
                 lookup = Dependency(source=source, target=DNS, origin=FROM_PATHS, why=why)
-                failed_lookups[lookup] = _all_unconnected(intrinsic, pods, gaps)
+                failed_lookups[lookup] = _all_disconnected_state(intrinsic, pods, gaps)
     return failed_lookups
 
 
-def _all_unconnected(intrinsic: OwnStates, pods: Sequence[int], gaps: Sequence[Steps]) -> Steps:
+def _all_disconnected_state(
+    intrinsic: IntrinsicHealth, pods: Sequence[int], gaps: Sequence[StateSeries]
+) -> StateSeries:
     """Return a state that fails while some of *pods* serve and all of those are disconnected, as given by *gaps*."""
     if all(gap is WORKING for gap in gaps):
         return WORKING
-    times_s, _, change = intrinsic.answering
-    serving = [Steps.of(times_s[points], change[points] > 0) for points in (intrinsic.points_of([pod]) for pod in pods)]
-    grid_s, states = on_one_grid([*gaps, *serving])
+    times_s, _, change = intrinsic.serving_changes
+    serving = [
+        StateSeries.from_changes(times_s[points], change[points] > 0)
+        for points in (intrinsic.change_indices([pod]) for pod in pods)
+    ]
+    grid_s, states = align_series([*gaps, *serving])
     is_disconnected, is_serving = states[: len(pods)] == FAILS, states[len(pods) :] > 0
-    return Steps.of(
+    return StateSeries.from_changes(
         grid_s, np.where(is_serving.any(axis=0) & (is_disconnected | ~is_serving).all(axis=0), FAILS, WORKS)
     )
 
 
-class _WithLookups(States):
+class _StatesWithLookups(PropagatedStates):
     """*states* plus DNS dependencies that apply only at times. *failed_lookups* says when each of them fails."""
 
-    def __init__(self, states: States, failed_lookups: Mapping[Dependency, Steps]):
-        self.lacking = failed_lookups
-        super().__init__(states.graph, states.own, [*states.dependencies, *failed_lookups], states.cuts, states.caps)
+    def __init__(self, states: PropagatedStates, failed_lookups: Mapping[Dependency, StateSeries]):
+        self.failed_lookups = failed_lookups
+        super().__init__(
+            states.graph, states.intrinsic, [*states.dependencies, *failed_lookups], states.cuts, states.caps
+        )
 
-    def of_target(self, dependency: Dependency) -> Steps:
-        return self.lacking[dependency] if dependency in self.lacking else super().of_target(dependency)
+    def target_state(self, dependency: Dependency) -> StateSeries:
+        return (
+            self.failed_lookups[dependency] if dependency in self.failed_lookups else super().target_state(dependency)
+        )

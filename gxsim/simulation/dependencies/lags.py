@@ -12,12 +12,12 @@ from typing import NamedTuple
 from gxsim.kube.state.records import TOLERANCE_S
 from gxsim.model.base.table import SOONEST_S
 from gxsim.simulation.dependencies.graph import CHANNEL, PATH, Dependency, Vertex
-from gxsim.simulation.dependencies.states import FAILS, States
+from gxsim.simulation.dependencies.propagation import FAILS, PropagatedStates
 
 EVERY_POD = -1  # stands for all pods, including future ones, when the target itself is down
 
 
-class Stages(NamedTuple):
+class PipelineStages(NamedTuple):
     """Which stages of a ledger work: commands are *written*, the channel *commits*, and the projector *projects*."""
 
     written: bool
@@ -25,14 +25,14 @@ class Stages(NamedTuple):
     projects: bool
 
 
-class Projection(NamedTuple):
+class ProjectionState(NamedTuple):
     """When a projection last saved an event (None while events flow), and whether commands or blocks are queued."""
 
     saved_s: float | None
     has_commands: bool = False
     has_blocks: bool = False
 
-    def under(self, stages: Stages, now: float) -> "Projection":
+    def advance(self, stages: PipelineStages, now: float) -> "ProjectionState":
         """Return the state from *now* on with these *stages*. Draining a backlog refreshes the projection once."""
         has_commands = self.has_commands or stages.written
         has_blocks = self.has_blocks or (has_commands and stages.commits)
@@ -41,16 +41,16 @@ class Projection(NamedTuple):
             saved_s = None
         else:
             saved_s = now if is_saved or self.saved_s is None else self.saved_s
-        return Projection(saved_s, has_commands and not stages.commits, has_blocks and not stages.projects)
+        return ProjectionState(saved_s, has_commands and not stages.commits, has_blocks and not stages.projects)
 
 
-def stages_of(dependencies: Sequence[Dependency], states: States, time_s: float) -> Stages:
+def pipeline_stages(dependencies: Sequence[Dependency], states: PropagatedStates, time_s: float) -> PipelineStages:
     """Return which stages work at *time_s*, given the *dependencies* of one projection."""
     projection = dependencies[0].source
-    targets = [(d.target.kind, states.of(d.target).at(time_s) != FAILS) for d in dependencies]
+    targets = [(d.target.kind, states.overall(d.target).at(time_s) != FAILS) for d in dependencies]
     paths = [works for kind, works in targets if kind == PATH]
-    return Stages(
-        written=bool(states.own(projection).at(time_s) != FAILS) and (any(paths) or not paths),
+    return PipelineStages(
+        written=bool(states.intrinsic(projection).at(time_s) != FAILS) and (any(paths) or not paths),
         commits=all(works for kind, works in targets if kind == CHANNEL),
         projects=all(works for kind, works in targets if kind not in (PATH, CHANNEL)),
     )
@@ -59,7 +59,7 @@ def stages_of(dependencies: Sequence[Dependency], states: States, time_s: float)
 class Lag(NamedTuple):
     """A period in which *pod* (or ``EVERY_POD``) receives no updates from the target of a dependency."""
 
-    need: Dependency
+    dependency: Dependency
     pod: int
     since_s: float
     until_s: float = math.inf
@@ -67,7 +67,7 @@ class Lag(NamedTuple):
     @property
     def limit_s(self) -> float:
         """The time at which the probe starts to fail if the lag continues."""
-        return self.since_s + (self.need.older_than_s or 0.0)
+        return self.since_s + (self.dependency.older_than_s or 0.0)
 
 
 @dataclass(slots=True)
@@ -78,52 +78,52 @@ class Lags:
     state since.
     """
 
-    lasting: dict[tuple[Dependency, int], Lag] = field(default_factory=dict)
+    ongoing: dict[tuple[Dependency, int], Lag] = field(default_factory=dict)
     ended: list[Lag] = field(default_factory=list)
-    projections: dict[Vertex, tuple[Projection, float, Projection]] = field(default_factory=dict)
+    projections: dict[Vertex, tuple[ProjectionState, float, ProjectionState]] = field(default_factory=dict)
 
-    def saved_s(self, vertex: Vertex, stages: Stages, now: float, *, age_s: float) -> float | None:
+    def update_projection(self, vertex: Vertex, stages: PipelineStages, now: float, *, age_s: float) -> float | None:
         """Update the projection *vertex* and return when it last saved an event; None while events flow.
 
         *age_s* is its age at time 0. If called several times at one instant, the last *stages* win.
         """
-        first = Projection(-age_s)
+        first = ProjectionState(-age_s)
         before, instant_s, since = self.projections.get(vertex, (first, now, first))
         before = since if now > max(instant_s, SOONEST_S) else before  # a fault at 0 leaves no time for an event
-        self.projections[vertex] = before, now, before.under(stages, now)
+        self.projections[vertex] = before, now, before.advance(stages, now)
         return self.projections[vertex][2].saved_s
 
-    def note(self, dependency: Dependency, pod: int, since_s: float | None, now: float) -> None:
+    def record(self, dependency: Dependency, pod: int, since_s: float | None, now: float) -> None:
         """Record that *pod* has lagged behind the target of *dependency* since *since_s*. None ends the lag."""
-        lag = self.lasting.get((dependency, pod))
+        lag = self.ongoing.get((dependency, pod))
         if lag and lag.since_s != since_s:
-            del self.lasting[dependency, pod]
+            del self.ongoing[dependency, pod]
             if now > max(lag.since_s, SOONEST_S):
                 self.ended.append(lag._replace(until_s=now))
         if since_s is not None:
-            self.lasting[dependency, pod] = Lag(dependency, pod, since_s)
+            self.ongoing[dependency, pod] = Lag(dependency, pod, since_s)
 
     def since_s(self, dependency: Dependency, pod: int, now: float) -> float:
         """Return when *pod* started to lag behind the target of *dependency*; *now* if it does not lag."""
-        return min((lag.since_s for lag in self._of(dependency, pod)), default=now)
+        return min((lag.since_s for lag in self._ongoing_for(dependency, pod)), default=now)
 
     def is_too_old(self, dependency: Dependency, pod: int, now: float) -> bool:
         """Return True if the lag of *pod* behind the target of *dependency* has reached its limit."""
-        return any(lag.limit_s <= now + TOLERANCE_S for lag in self._of(dependency, pod))
+        return any(lag.limit_s <= now + TOLERANCE_S for lag in self._ongoing_for(dependency, pod))
 
-    def too_old(self, now: float) -> list[Lag]:
+    def over_limit(self, now: float) -> list[Lag]:
         """Return the ongoing lags that have reached their limits."""
-        return [lag for lag in self.lasting.values() if lag.limit_s <= now + TOLERANCE_S]
+        return [lag for lag in self.ongoing.values() if lag.limit_s <= now + TOLERANCE_S]
 
     def was_too_old(self, dependency: Dependency, time_s: float) -> bool:
         """Return True if any lag of *dependency* was at or past its limit at *time_s*."""
-        lags = (lag for lag in (*self.ended, *self.lasting.values()) if lag.need == dependency)
+        lags = (lag for lag in (*self.ended, *self.ongoing.values()) if lag.dependency == dependency)
         return any(lag.limit_s - TOLERANCE_S <= time_s <= lag.until_s for lag in lags)
 
     def next_limit_s(self, after_s: float) -> float:
         """Return the first time after *after_s* at which a lag reaches its limit; inf if none does."""
-        limits_s = (lag.limit_s for lag in self.lasting.values())
+        limits_s = (lag.limit_s for lag in self.ongoing.values())
         return min((limit_s for limit_s in limits_s if limit_s > after_s + TOLERANCE_S), default=math.inf)
 
-    def _of(self, dependency: Dependency, pod: int) -> Iterator[Lag]:
-        return (self.lasting[key] for key in ((dependency, EVERY_POD), (dependency, pod)) if key in self.lasting)
+    def _ongoing_for(self, dependency: Dependency, pod: int) -> Iterator[Lag]:
+        return (self.ongoing[key] for key in ((dependency, EVERY_POD), (dependency, pod)) if key in self.ongoing)

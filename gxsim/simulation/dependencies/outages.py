@@ -8,15 +8,15 @@ from functools import cache, partial
 
 import numpy as np
 
-from gxsim.kube.state import roots
+from gxsim.kube.state import pod_top_owners
 from gxsim.kube.state.selection import pods_on_unknown_nodes, workloads_without_service
 from gxsim.model.base.table import SOONEST_S
 from gxsim.simulation.dependencies import graph
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, Vertex, group_vertex
-from gxsim.simulation.dependencies.health import Health, Interval
+from gxsim.simulation.dependencies.health import Health, HealthInterval
 from gxsim.simulation.dependencies.intrinsic_health import Votes
-from gxsim.simulation.dependencies.states import FAILS, MAY_FAIL, WORKING, Steps, worst
-from gxsim.simulation.dependencies.stores import Store, group_of, has_several
+from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, WORKING, StateSeries, worst
+from gxsim.simulation.dependencies.quorum_stores import QuorumStore, is_replicated, store_group_name
 from gxsim.util.kernels.intervals import at, total_duration_s
 
 # A failure shifts the timing of unrelated start-ups and crash loops. Extra downtime within either margin is noise.
@@ -48,7 +48,7 @@ class Outage:
     """The downtime of one object in one run."""
 
     vertex: Vertex
-    intervals: tuple[Interval, ...]  # at least one, in order of time
+    intervals: tuple[HealthInterval, ...]  # at least one, in order of time
     is_permanent: bool  # still down when the run ends
     is_direct: bool  # it lacks endpoints, pods, data or quorum itself, and not only a dependency
     is_preexisting: bool = False  # also down in the baseline
@@ -134,33 +134,39 @@ def find_outages(
 def outage_candidates(health: Health) -> list[Vertex]:
     """List the objects that can have an outage. A Service stands for the workloads that it selects."""
     unselected = workloads_without_service(health.timeline.state)
-    workloads = (health.own.pod_workloads[pod] for pods in unselected.values() for pod in pods)
-    groups = (group_vertex(name) for name, _ in judged_groups(health))
+    workloads = (health.intrinsic.pod_workloads[pod] for pods in unselected.values() for pod in pods)
+    groups = (group_vertex(name) for name, _ in evaluated_groups(health))
     return list(dict.fromkeys((*called_or_dependent(health), *workloads, *groups, CONTROL_PLANE)))
 
 
 def called_or_dependent(health: Health) -> Iterator[Vertex]:
     """Yield the objects that clients call, and the workloads without a Service that lose a dependency."""
     for vertex in health.graph.vertices:
-        is_unselected = vertex in health.graph.workloads and not health.graph.selecting(vertex)
-        if vertex.kind in CALLED_KINDS or (is_unselected and health.states.by_needs(vertex).states.max() >= MAY_FAIL):
+        is_unselected = vertex in health.graph.workloads and not health.graph.services_selecting(vertex)
+        if vertex.kind in CALLED_KINDS or (
+            is_unselected and health.states.from_dependencies(vertex).states.max() >= MAY_FAIL
+        ):
             yield vertex
 
 
-def judged_groups(health: Health) -> Iterator[tuple[str, Votes]]:
+def evaluated_groups(health: Health) -> Iterator[tuple[str, Votes]]:
     """Yield the name and votes of each configured or detected consensus group that has members."""
     configured = [group.name for group in health.model.consensus_groups]
-    for name in dict.fromkeys([*configured, *(group for _, group in judged_stores(health))]):
-        if (votes := health.own.votes(group_vertex(name))).members:
+    for name in dict.fromkeys([*configured, *(group for _, group in evaluated_stores(health))]):
+        if (votes := health.intrinsic.votes(group_vertex(name))).members:
             yield name, votes
 
 
-def judged_stores(health: Health) -> Iterator[tuple[Store, str]]:
+def evaluated_stores(health: Health) -> Iterator[tuple[QuorumStore, str]]:
     """Yield each replicated datastore whose nodes are known, with the name of its consensus group."""
     state = health.timeline.state
-    replicated = [store for store in health.own.stores.values() if has_several(state, store)]
-    unplaced = set(roots(state)[pods_on_unknown_nodes(state)].tolist()) if replicated else set()
-    return ((store, group_of(state, health.model, store)) for store in replicated if unplaced.isdisjoint(store.voters))
+    replicated = [store for store in health.intrinsic.stores.values() if is_replicated(state, store)]
+    unplaced = set(pod_top_owners(state)[pods_on_unknown_nodes(state)].tolist()) if replicated else set()
+    return (
+        (store, store_group_name(state, health.model, store))
+        for store in replicated
+        if unplaced.isdisjoint(store.voters)
+    )
 
 
 def _prefer_new(preexisting: Outage | None, other: Outage | None) -> Outage | None:
@@ -173,7 +179,7 @@ def _compare_with_baseline(
     vertex: Vertex,
     from_s: float,
     *,
-    measure: Callable[[Health, Vertex], Iterable[Interval]],
+    measure: Callable[[Health, Vertex], Iterable[HealthInterval]],
     state: int,
 ) -> Outage | None:
     """Return the time that *vertex* spends in *state* according to *measure*, marked as new or pre-existing."""
@@ -199,7 +205,7 @@ def _compare_with_baseline(
     return replace(outage, is_preexisting=True)
 
 
-def _build_outage(health: Health, vertex: Vertex, intervals: Sequence[Interval]) -> Outage:
+def _build_outage(health: Health, vertex: Vertex, intervals: Sequence[HealthInterval]) -> Outage:
     intrinsic = _intrinsic_status(health, vertex)
     return Outage(
         vertex=vertex,
@@ -209,45 +215,45 @@ def _build_outage(health: Health, vertex: Vertex, intervals: Sequence[Interval])
     )
 
 
-def _intrinsic_status(health: Health, vertex: Vertex) -> Steps:
-    return worst(health.own(vertex), health.missing_data(vertex))
+def _intrinsic_status(health: Health, vertex: Vertex) -> StateSeries:
+    return worst(health.intrinsic(vertex), health.missing_data(vertex))
 
 
-def _intrinsic_intervals(health: Health, vertex: Vertex) -> Iterable[Interval]:
-    return health.intervals_of(_intrinsic_status(health, vertex))
+def _intrinsic_intervals(health: Health, vertex: Vertex) -> Iterable[HealthInterval]:
+    return health.unhealthy_intervals(_intrinsic_status(health, vertex))
 
 
-def _unhealthy_intervals(health: Health, vertex: Vertex) -> Iterable[Interval]:
+def _unhealthy_intervals(health: Health, vertex: Vertex) -> Iterable[HealthInterval]:
     return _control_plane_downtime(health) if vertex == CONTROL_PLANE else health.intervals(vertex)
 
 
-def _control_plane_downtime(health: Health) -> Iterator[Interval]:
+def _control_plane_downtime(health: Health) -> Iterator[HealthInterval]:
     """Yield the intervals in which the API server, etcd, the controllers or the scheduler are unavailable.
 
     A leader election that another node wins while the API stays writable is a failover, not an outage.
     """
     api = api_status(health)
     leaders = health.timeline.levels("control_plane_leader")
-    for interval in health.intervals_of(worst(health.own(CONTROL_PLANE), api)):
+    for interval in health.unhealthy_intervals(worst(health.intrinsic(CONTROL_PLANE), api)):
         old_leader, new_leader = at(*leaders, np.array([np.nextafter(interval.from_s, 0.0), interval.to_s]))
         has_new_leader = interval.to_s < health.timeline.horizon_s and new_leader != old_leader
         if not has_new_leader or _fails_during(api, interval):
             yield interval
 
 
-def api_status(health: Health) -> Steps:
+def api_status(health: Health) -> StateSeries:
     """Return the state of the Kubernetes API: it fails while no API server is up or etcd rejects writes."""
     levels = map(health.timeline.levels, ("apiserver_up", "etcd_quorum"))
-    return worst(*(Steps.of(times_s, (is_up < 1) * FAILS) for times_s, is_up in levels))
+    return worst(*(StateSeries.from_changes(times_s, (is_up < 1) * FAILS) for times_s, is_up in levels))
 
 
-def _fails_during(steps: Steps, interval: Interval) -> bool:
+def _fails_during(steps: StateSeries, interval: HealthInterval) -> bool:
     if steps is WORKING:
         return False
     is_within = (steps.times_s > interval.from_s) & (steps.times_s < interval.to_s)
     return bool(steps.at(interval.from_s) == FAILS or FAILS in steps.states[is_within])
 
 
-def _clip(intervals: Iterable[Interval], from_s: float, to_s: float) -> list[Interval]:
-    clipped = (Interval(max(start_s, from_s), min(end_s, to_s), state) for start_s, end_s, state in intervals)
+def _clip(intervals: Iterable[HealthInterval], from_s: float, to_s: float) -> list[HealthInterval]:
+    clipped = (HealthInterval(max(start_s, from_s), min(end_s, to_s), state) for start_s, end_s, state in intervals)
     return [interval for interval in clipped if interval.from_s < interval.to_s]

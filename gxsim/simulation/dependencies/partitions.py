@@ -15,66 +15,66 @@ from numpy.typing import NDArray
 
 from gxsim.kube.state import PENDING
 from gxsim.kube.state.degradation import OUTSIDE, Degradation
-from gxsim.kube.state.selection import members_of
+from gxsim.kube.state.selection import service_membership
 from gxsim.model.spec.model import Model
-from gxsim.simulation.dependencies.calls import USERS, Calls, callers_of
-from gxsim.simulation.dependencies.graph import DNS, GROUP, NODE, PATH, SERVICE, Dependency, RefusedNeed, Vertex
-from gxsim.simulation.dependencies.intrinsic_health import OwnStates, during
-from gxsim.simulation.dependencies.reach import (
-    Cut,
-    Firewall,
-    Mask,
-    Moments,
-    Places,
-    Reach,
-    Voters,
-    are_listed,
-    outside_pods,
-)
-from gxsim.simulation.dependencies.refusals import Period, Refusals
-from gxsim.simulation.dependencies.states import (
+from gxsim.simulation.dependencies.connections import USERS, Connections, find_pod_callers
+from gxsim.simulation.dependencies.graph import DNS, GROUP, NODE, PATH, SERVICE, DeniedDependency, Dependency, Vertex
+from gxsim.simulation.dependencies.intrinsic_health import IntrinsicHealth, state_during
+from gxsim.simulation.dependencies.policy_denials import PolicyDenials, PolicyPeriod
+from gxsim.simulation.dependencies.propagation import (
     DEGRADED,
     FAILING,
     FAILS,
     MAY_FAIL,
     WORKING,
     WORKS,
-    States,
-    Steps,
-    on_one_grid,
+    PropagatedStates,
+    StateSeries,
+    align_series,
     worst,
+)
+from gxsim.simulation.dependencies.reachability import (
+    Mask,
+    PartitionBarrier,
+    PodSamples,
+    PolicyBarrier,
+    ProcessLocations,
+    Reachability,
+    Voters,
+    host_processes,
+    receives_traffic,
 )
 
 
-class Severed(NamedTuple):
+class BlockedDependency(NamedTuple):
     """A partition or policy restriction (*cut*) that blocks *caller* from a dependency while *steps* is FAILS.
 
     *directly* is FAILS while the caller reaches no pod of the target. At other times it reaches only pods whose own
     dependencies are blocked.
     """
 
-    cut: "Partition | Restriction"
+    cut: "PartitionReachability | PolicyReachability"
     caller: Vertex
-    steps: Steps
-    directly: Steps
+    steps: StateSeries
+    directly: StateSeries
 
 
-class _Span:
+class _SampledPeriod:
     """The sample times from *begin_s* to *end_s*: every node failure or recovery, and the times in *more_s*."""
 
-    def __init__(self, intrinsic: OwnStates, begin_s: float, end_s: float, extra_times_s: Sequence[NDArray]):
+    def __init__(self, intrinsic: IntrinsicHealth, begin_s: float, end_s: float, extra_times_s: Sequence[NDArray]):
         self.own, self.end_s, timeline = intrinsic, end_s, intrinsic.timeline
         changes_s = np.unique(np.concatenate([*extra_times_s, timeline.changes("node_down").times_s]))
         self.times_s = np.append(begin_s, changes_s[(changes_s > begin_s) & (changes_s < end_s)])
         self.column = cache(self._column)
-        self.moments = Moments(intrinsic.state, self.column("pod_serving") > 0, intrinsic.pods, cache(self._voters))
+        self.moments = PodSamples(intrinsic.state, self.column("pod_serving") > 0, intrinsic.pods, cache(self._voters))
 
-    def steps(self, states: NDArray) -> Steps:
+    def to_series(self, states: NDArray) -> StateSeries:
         """Convert one state per sample time into a series that works outside the period."""
         if not states.any():
             return WORKING
         times_s, states = np.append(self.times_s, self.end_s), np.append(states, WORKS)
-        return Steps.of(times_s[np.isfinite(times_s)], states[np.isfinite(times_s)])
+        return StateSeries.from_changes(times_s[np.isfinite(times_s)], states[np.isfinite(times_s)])
 
     def _column(self, quantity: str) -> NDArray:
         """Return the (rows, times) values of the Timeline column *quantity*."""
@@ -87,207 +87,232 @@ class _Span:
         nodes, pods, needed = (
             intrinsic.nodes(group),
             np.array(intrinsic.pods(group), np.intp),
-            intrinsic.votes(group).needed,
+            intrinsic.votes(group).quorum,
         )
         needed -= intrinsic.groups[group].outside if group in intrinsic.groups else 0
         if not nodes:
-            return Voters(self.moments.places(pods), self.moments.serving[pods], needed)
-        members = outside_pods([intrinsic.state.node_index[node.name] for node in nodes])
+            return Voters(self.moments.locations(pods), self.moments.serving[pods], needed)
+        members = host_processes([intrinsic.state.node_index[node.name] for node in nodes])
         up = np.array([intrinsic(node).at(self.times_s) != FAILS for node in nodes])
         return Voters(members, up, needed)
 
 
-class Partition:
+class PartitionReachability:
     """The reachability between pods during *cut*, a partial network partition."""
 
-    def __init__(self, intrinsic: OwnStates, cut: Degradation):
+    def __init__(self, intrinsic: IntrinsicHealth, cut: Degradation):
         self.own, self.cut = intrinsic, cut
-        self._span = _Span(intrinsic, cut.begin_s, cut.end_s, [intrinsic.timeline.changes("pod_serving").times_s])
-        self._reach = Reach(intrinsic.graph, Cut(cut), self._span.moments, intrinsic.graph.workloads)
+        self._span = _SampledPeriod(
+            intrinsic, cut.begin_s, cut.end_s, [intrinsic.timeline.changes("pod_serving").times_s]
+        )
+        self._reach = Reachability(
+            intrinsic.graph, PartitionBarrier(cut), self._span.moments, intrinsic.graph.workloads
+        )
 
-    def severed(self, callers: Sequence[int], dependency: Dependency, *, directly: bool = False) -> Steps:
+    def blocked_state(self, callers: Sequence[int], dependency: Dependency, *, directly: bool = False) -> StateSeries:
         """Return a state that fails while the partition blocks all serving *callers* from the dependency.
 
         With *directly*, ignore that the pods they reach may have blocked dependencies of their own.
         """
         moments, pods = self._span.moments, np.array(callers, np.intp)
-        fails = self._reach.severs(moments.places(pods), moments.serving[pods], dependency, directly=directly)
-        return self._span.steps(np.where(fails, FAILS, WORKS))
+        fails = self._reach.blocks_all(moments.locations(pods), moments.serving[pods], dependency, directly=directly)
+        return self._span.to_series(np.where(fails, FAILS, WORKS))
 
 
-class Restriction:
+class PolicyReachability:
     """The reachability between pods under the NetworkPolicies of one *period*.
 
     Only the *deniable* dependencies are evaluated, plus those of the objects that depend on their sources.
     """
 
-    def __init__(self, intrinsic: OwnStates, calls: Calls, period: Period, deniable: Collection[Dependency]):
+    def __init__(
+        self, intrinsic: IntrinsicHealth, calls: Connections, period: PolicyPeriod, deniable: Collection[Dependency]
+    ):
         self.own, self.calls, self._policies = intrinsic, calls, period.policies
-        self._above = dict.fromkeys(intrinsic.graph.above(dependency.source for dependency in deniable))
-        self._needs = [edge for source in self._above for edge in intrinsic.graph.needs(source) if calls.callers(edge)]
-        ends = {end for edge in self._needs for end in (*calls.callers(edge), intrinsic.graph.called(edge)[0])}
+        self._affected = dict.fromkeys(intrinsic.graph.with_dependents(dependency.source for dependency in deniable))
+        self._dependencies = [
+            edge
+            for source in self._affected
+            for edge in intrinsic.graph.direct_dependencies(source)
+            if calls.callers(edge)
+        ]
+        ends = {
+            end
+            for edge in self._dependencies
+            for end in (*calls.callers(edge), intrinsic.graph.resolve_target(edge)[0])
+        }
         pods = [pod for end in ends for pod in intrinsic.pods(end)]
         changes = map(intrinsic.timeline.changes, ("pod_serving", "pod_endpoint", "pod_terminating", "pod_node"))
         changes_s = [change.times_s[np.isin(change.rows, pods)] for change in changes]
-        self._span = _Span(intrinsic, period.from_s, period.to_s, changes_s)
+        self._span = _SampledPeriod(intrinsic, period.from_s, period.to_s, changes_s)
         moments = self._span.moments._replace(listed=self._listed)
-        workloads = [vertex for vertex in self._above if vertex in intrinsic.graph.workloads]
-        self._firewall = Firewall(calls, period.policies, deniable)
-        self._reach = Reach(intrinsic.graph, self._firewall, moments, workloads)
-        self._at_worst = Reach(intrinsic.graph, self._firewall._replace(stopping=MAY_FAIL), moments, ())
+        workloads = [vertex for vertex in self._affected if vertex in intrinsic.graph.workloads]
+        self._firewall = PolicyBarrier(calls, period.policies, deniable)
+        self._reach = Reachability(intrinsic.graph, self._firewall, moments, workloads)
+        self._pessimistic_reach = Reachability(
+            intrinsic.graph, self._firewall._replace(threshold=MAY_FAIL), moments, ()
+        )
 
-    def severed(self) -> Iterator[tuple[Dependency, Severed]]:
+    def blocked_dependencies(self) -> Iterator[tuple[Dependency, BlockedDependency]]:
         """Yield the dependencies that the policies deny, may deny or partly deny at some time."""
-        for dependency in self._needs:
+        for dependency in self._dependencies:
             for caller in self.calls.callers(dependency):
                 callers = (*self._callers(caller, dependency), dependency)
                 directly = np.full(len(self._span.times_s), WORKS)
-                if dependency in self._firewall.refusable:
-                    directly[self._reach.hinders(*callers)] = DEGRADED
-                    directly[self._at_worst.severs(*callers, directly=True)] = MAY_FAIL
-                    directly[self._reach.severs(*callers, directly=True)] = FAILS
-                    directly[self._is_as_at_start(dependency, directly)] = WORKS
-                states = np.where(self._reach.severs(*callers), FAILS, directly)
-                states[self._is_as_at_start(dependency, states)] = WORKS
+                if dependency in self._firewall.deniable:
+                    directly[self._reach.blocks_some(*callers)] = DEGRADED
+                    directly[self._pessimistic_reach.blocks_all(*callers, directly=True)] = MAY_FAIL
+                    directly[self._reach.blocks_all(*callers, directly=True)] = FAILS
+                    directly[self._is_preexisting(dependency, directly)] = WORKS
+                states = np.where(self._reach.blocks_all(*callers), FAILS, directly)
+                states[self._is_preexisting(dependency, states)] = WORKS
                 if states.any():
-                    yield dependency, Severed(self, caller, self._span.steps(states), self._span.steps(directly))
+                    yield (
+                        dependency,
+                        BlockedDependency(self, caller, self._span.to_series(states), self._span.to_series(directly)),
+                    )
 
-    def refused(self, dependency: Dependency, caller: Vertex, time_s: float) -> RefusedNeed | None:
+    def find_denial(self, dependency: Dependency, caller: Vertex, time_s: float) -> DeniedDependency | None:
         """Describe the policy that blocks *caller* from the target of *dependency* at *time_s*; None if none does."""
         moment, firewall = int(np.searchsorted(self._span.times_s, time_s, "right")) - 1, self._firewall
         if (voters := self._span.moments.voters(dependency.target)) is not None:
             called, listed = voters.members, voters.up
         else:
-            pods, listed = self._reach.called(dependency)
-            called = self._span.moments.places(pods)
+            pods, listed = self._reach.backends(dependency)
+            called = self._span.moments.locations(pods)
         callers, calling = self._callers(caller, dependency)
         sources = list(compress(firewall.ends(callers), calling[:, moment]))
-        targets = [*compress(firewall.ends(called), listed[:, moment]), *self.calls.hosts(dependency)]
-        return self.calls.refused(self._policies, dependency, caller, sources, targets)
+        targets = [*compress(firewall.ends(called), listed[:, moment]), *self.calls.external_targets(dependency)]
+        return self.calls.find_denial(self._policies, dependency, caller, sources, targets)
 
-    def _is_as_at_start(self, dependency: Dependency, states: NDArray) -> Mask:
+    def _is_preexisting(self, dependency: Dependency, states: NDArray) -> Mask:
         """Return a mask of the *states* that are no worse than at the start, and are ignored.
 
         The cluster evidently worked with a denial that was uncertain, or that affected an uncertain dependency.
         """
-        denial = self.own.graph.restrictions.refused.get(dependency)
+        denial = self.own.graph.restrictions.denied.get(dependency)
         if denial is None or (dependency.is_certain and denial.state != MAY_FAIL):
             return np.zeros(len(states), bool)
         return states <= denial.state
 
-    def _callers(self, caller: Vertex, dependency: Dependency) -> tuple[Places, Mask]:
+    def _callers(self, caller: Vertex, dependency: Dependency) -> tuple[ProcessLocations, Mask]:
         """Return the processes of *caller*, and a (processes, times) mask of when each makes calls.
 
         For a probe or start-up dependency, scheduled pods that are still waiting count while no pod serves.
         """
-        span, nodes = self._span, self.calls.nodes(caller)
+        span, nodes = self._span, self.calls.caller_nodes(caller)
         if caller == USERS:
-            return outside_pods([OUTSIDE]), np.ones((1, len(span.times_s)), bool)
+            return host_processes([OUTSIDE]), np.ones((1, len(span.times_s)), bool)
         if nodes:
-            return outside_pods(nodes), span.column("node_down")[nodes] == 0
+            return host_processes(nodes), span.column("node_down")[nodes] == 0
         pods = np.array(self.own.pods(caller), np.intp)
         calling = span.moments.serving[pods]
         if caller.kind == SERVICE and len(pods):
             calling = calling & self._listed(caller, pods)
-        elif dependency.acts_on_pods:
+        elif dependency.affects_pods:
             is_live = (span.column("pod_exists")[pods] > 0) & (span.column("pod_terminating")[pods] == 0)
             calling = np.where(calling.any(axis=0), calling, is_live & (span.column("pod_node")[pods] != PENDING))
-        return span.moments.places(pods), calling
+        return span.moments.locations(pods), calling
 
     def _listed(self, vertex: Vertex, pods: NDArray) -> Mask:
         """Return a (pods, times) mask of when the Service *vertex* sends traffic to each of *pods*."""
         span, service = self._span, self.own.services[vertex.key]
-        members = members_of(self.own.state, service)
-        listed = are_listed(service, span.column("pod_endpoint")[pods], span.column("pod_terminating")[pods] > 0)
+        members = service_membership(self.own.state, service)
+        listed = receives_traffic(service, span.column("pod_endpoint")[pods], span.column("pod_terminating")[pods] > 0)
         return listed & members.pods[:, pods][members.period(span.times_s)].T
 
 
-def severed_dependencies(
-    intrinsic: OwnStates, model: Model, cuts: Sequence[Partition]
-) -> Iterator[tuple[Dependency, Severed]]:
+def find_blocked_by_partitions(
+    intrinsic: IntrinsicHealth, model: Model, cuts: Sequence[PartitionReachability]
+) -> Iterator[tuple[Dependency, BlockedDependency]]:
     """Yield the dependencies for which one of *cuts* at some time blocks all serving pods of the caller."""
     for dependency in intrinsic.graph.dependencies if cuts else ():
-        for caller, partition in product(callers_of(intrinsic.graph, model, dependency), cuts):
-            steps = partition.severed(intrinsic.pods(caller), dependency)
+        for caller, partition in product(find_pod_callers(intrinsic.graph, model, dependency), cuts):
+            steps = partition.blocked_state(intrinsic.pods(caller), dependency)
             if steps.states.any():
-                directly = partition.severed(intrinsic.pods(caller), dependency, directly=True)
-                yield dependency, Severed(partition, caller, steps, directly)
+                directly = partition.blocked_state(intrinsic.pods(caller), dependency, directly=True)
+                yield dependency, BlockedDependency(partition, caller, steps, directly)
 
 
-def refused_dependencies(intrinsic: OwnStates, model: Model, denials: Refusals) -> Iterator[tuple[Dependency, Severed]]:
+def find_blocked_by_policies(
+    intrinsic: IntrinsicHealth, model: Model, denials: PolicyDenials
+) -> Iterator[tuple[Dependency, BlockedDependency]]:
     """Yield the dependencies that the NetworkPolicies of the run block at some time.
 
     The graph knows which ones can be denied, unless the policies changed during the run.
     """
     if not denials:
         return
-    calls, deniable = Calls(intrinsic.state, intrinsic.graph, model), intrinsic.graph.restrictions.refusable
+    calls, deniable = Connections(intrinsic.state, intrinsic.graph, model), intrinsic.graph.restrictions.deniable
     if len(intrinsic.timeline.objects.policies) > 1:
         deniable = frozenset(filter(calls.callers, intrinsic.graph.dependencies))
     for period in denials.periods if deniable else ():
         if period.policies:
-            yield from Restriction(
-                intrinsic, Calls(intrinsic.state, intrinsic.graph, model, period), period, deniable
-            ).severed()
+            yield from PolicyReachability(
+                intrinsic, Connections(intrinsic.state, intrinsic.graph, model, period), period, deniable
+            ).blocked_dependencies()
 
 
-def severed_onward(by_workload: Sequence[Sequence[Severed]]) -> Iterator[Severed]:
+def inherit_onward_blocks(by_workload: Sequence[Sequence[BlockedDependency]]) -> Iterator[BlockedDependency]:
     """Yield the blocks that a Service's caller inherits while all backends are blocked from the onward target.
 
     *by_workload* holds the blocks of each backend's onward dependency.
     """
-    times_s, states = on_one_grid([worst(*(block.steps for block in cuts)) for cuts in by_workload])
-    all_blocked = Steps.of(times_s, states.min(axis=0))
+    times_s, states = align_series([worst(*(block.steps for block in cuts)) for cuts in by_workload])
+    all_blocked = StateSeries.from_changes(times_s, states.min(axis=0))
     for block in by_workload[0]:
-        times_s, states = on_one_grid([block.steps, all_blocked])
-        yield block._replace(steps=Steps.of(times_s, states.min(axis=0)), directly=WORKING)
+        times_s, states = align_series([block.steps, all_blocked])
+        yield block._replace(steps=StateSeries.from_changes(times_s, states.min(axis=0)), directly=WORKING)
 
 
-def cut_from_dns(cuts: Sequence[Partition], pod: int) -> Steps:
+def dns_partition_state(cuts: Sequence[PartitionReachability], pod: int) -> StateSeries:
     """Return a state that fails while a partition blocks *pod* from all serving DNS pods."""
-    return worst(*(partition.severed([pod], Dependency(source=DNS, target=DNS)) for partition in cuts))
+    return worst(*(partition.blocked_state([pod], Dependency(source=DNS, target=DNS)) for partition in cuts))
 
 
-def caps_of_paths(intrinsic: OwnStates) -> dict[Vertex, Steps]:
+def path_state_caps(intrinsic: IntrinsicHealth) -> dict[Vertex, StateSeries]:
     """Return the worst state allowed for each request path during partial partitions.
 
     A path is only at risk while the partitioned nodes run all of its steps, because they may still serve users.
     """
     if not any(cut.is_partial for cut in intrinsic.timeline.degradations):
         return {}
-    far_side = States(intrinsic.graph, lambda vertex: _on_far_side(intrinsic, vertex))
-    caps = {path: far_side.of(path) for path in intrinsic.graph.of_kind(PATH)}
-    return {path: Steps.of(s.times_s, np.where(s.states == FAILS, FAILS, MAY_FAIL)) for path, s in caps.items()}
+    far_side = PropagatedStates(intrinsic.graph, lambda vertex: _far_side_state(intrinsic, vertex))
+    caps = {path: far_side.overall(path) for path in intrinsic.graph.vertices_by_kind(PATH)}
+    return {
+        path: StateSeries.from_changes(s.times_s, np.where(s.states == FAILS, FAILS, MAY_FAIL))
+        for path, s in caps.items()
+    }
 
 
-def _on_far_side(intrinsic: OwnStates, vertex: Vertex) -> Steps:
+def _far_side_state(intrinsic: IntrinsicHealth, vertex: Vertex) -> StateSeries:
     """Return the intrinsic state of *vertex* as seen by users of the nodes that are cut off from the control plane."""
     if vertex.kind == NODE:
-        return _reached(intrinsic, vertex.name)
+        return _far_side_node_state(intrinsic, vertex.name)
     if vertex.kind != SERVICE or vertex.key not in intrinsic.series:
         return intrinsic(vertex) if vertex.kind == SERVICE else WORKING
     pods = list(_pods_on_far_side(intrinsic, vertex))
     if not pods:
         return FAILING
-    times_s, states = on_one_grid(pods)
-    return Steps.of(times_s, states.min(axis=0))
+    times_s, states = align_series(pods)
+    return StateSeries.from_changes(times_s, states.min(axis=0))
 
 
-def _pods_on_far_side(intrinsic: OwnStates, service: Vertex) -> Iterator[Steps]:
+def _pods_on_far_side(intrinsic: IntrinsicHealth, service: Vertex) -> Iterator[StateSeries]:
     """Yield a state for each pod of *service* that works while the pod runs on a partitioned node."""
     for pod in intrinsic.pods(service):
         if (node := int(intrinsic.state.pod_node[pod])) != PENDING:
-            times_s, runs = intrinsic.timeline.changes("pod_running").of(pod)
-            running = Steps.of(np.append(0.0, times_s), np.where(np.append(False, runs), WORKS, FAILS))
-            yield worst(running, _reached(intrinsic, intrinsic.state.nodes[node].name))
+            times_s, runs = intrinsic.timeline.changes("pod_running").for_row(pod)
+            running = StateSeries.from_changes(np.append(0.0, times_s), np.where(np.append(False, runs), WORKS, FAILS))
+            yield worst(running, _far_side_node_state(intrinsic, intrinsic.state.nodes[node].name))
 
 
-def _reached(intrinsic: OwnStates, node: str) -> Steps:
+def _far_side_node_state(intrinsic: IntrinsicHealth, node: str) -> StateSeries:
     """Return a state that works only while *node* is cut off from the control plane but not from users."""
     times_s, cut_off = intrinsic.timeline.levels("cut_off", node)
     row = intrinsic.state.node_index.get(node)
     isolations = (
         cut for cut in intrinsic.timeline.degradations if cut.severs and cut.far is None and row in cut.near.nodes
     )
-    partitioned = Steps.of(np.append(0.0, times_s), np.where(np.append(0.0, cut_off) > 0, WORKS, FAILS))
-    return worst(partitioned, *(during(cut.begin_s, cut.end_s, FAILS) for cut in isolations))
+    partitioned = StateSeries.from_changes(np.append(0.0, times_s), np.where(np.append(0.0, cut_off) > 0, WORKS, FAILS))
+    return worst(partitioned, *(state_during(cut.begin_s, cut.end_s, FAILS) for cut in isolations))

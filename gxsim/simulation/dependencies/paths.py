@@ -21,39 +21,39 @@ from gxsim.simulation.dependencies.graph import (
 Backends = Mapping[Vertex, Sequence[Vertex]]  # workloads by Service
 
 
-def caller_of(path: Path, step: str) -> str:
+def calling_step(path: Path, step: str) -> str:
     """Return the step of *path* that calls *step*; "" for the first step, which users call."""
     position = path.steps.index(step)
     for parallel in path.parallel:
         if step in parallel.steps[1:] and step not in path.callers:
-            return caller_of(path, parallel.steps[0])
+            return calling_step(path, parallel.steps[0])
     return path.callers.get(step, path.steps[position - 1] if position else "")
 
 
-def looks_up(model: Model, path: Path, step: str) -> bool:
+def needs_lookup_per_call(model: Model, path: Path, step: str) -> bool:
     """Return True if every call to *step* starts with a DNS lookup, because the calling pod keeps no connection.
 
     Users and proxies outside Kubernetes call by address. So does an nginx ``upstream``, which resolves names at
     start-up. The result is False for a step without a station, as nothing is known about it.
     """
-    station, proxies = model.station_of(step), {edge.name for edge in model.edges}
-    if station is None or step in proxies or caller_of(path, step) in ("", *proxies):
+    station, proxies = model.find_station(step), {edge.name for edge in model.edges}
+    if station is None or step in proxies or calling_step(path, step) in ("", *proxies):
         return False
     return not (station.pool or station.connections or station.upstream)
 
 
-def is_known_to_look_up(model: Model, path: Path, step: str) -> bool:
+def is_lookup_certain(model: Model, path: Path, step: str) -> bool:
     """Return True if the Model declares both the call to *step* and its station.
 
     Otherwise its callers may keep their connections open.
     """
-    station = model.station_of(step)
+    station = model.find_station(step)
     return step not in path.inferred and station is not None and not station.assumed
 
 
-def looked_up(model: Model, path: Path) -> list[str]:
+def steps_needing_lookup(model: Model, path: Path) -> list[str]:
     """Return the required steps of *path* that need a DNS lookup for every call."""
-    return [step for step in _needed_steps(model, path) if looks_up(model, path, step)]
+    return [step for step in _required_steps(model, path) if needs_lookup_per_call(model, path, step)]
 
 
 def path_dependencies(model: Model, backends: Backends, dns: Sequence[Vertex]) -> Iterator[Dependency]:
@@ -68,7 +68,7 @@ def path_dependencies(model: Model, backends: Backends, dns: Sequence[Vertex]) -
             source, target = Vertex(PROXY, "", name), Vertex(NODE, "", node)
             yield Dependency(source=source, target=target, origin=FROM_PATHS, why="runs on this node", group="nodes")
     for path in paths:
-        yield from _of_path(model, path, has_dns=bool(dns))
+        yield from _path_edges(model, path, has_dns=bool(dns))
     paths_by_step = defaultdict[str, list[Path]](list)
     for path in paths:
         for step in dict.fromkeys(path.steps):
@@ -77,22 +77,22 @@ def path_dependencies(model: Model, backends: Backends, dns: Sequence[Vertex]) -
     for step, step_paths in paths_by_step.items():
         used = [path for path in step_paths if path.share > 0] or step_paths
         for workload in backends[service_vertex(step)]:
-            yield from _of_workload(model, workload, step, used)
+            yield from _workload_edges(model, workload, step, used)
 
 
-def _vertex(model: Model, step: str) -> Vertex:
+def _step_vertex(model: Model, step: str) -> Vertex:
     return Vertex(PROXY, "", step) if any(edge.name == step for edge in model.edges) else service_vertex(step)
 
 
-def _of_path(model: Model, path: Path, *, has_dns: bool) -> Iterator[Dependency]:
+def _path_edges(model: Model, path: Path, *, has_dns: bool) -> Iterator[Dependency]:
     """Yield the edges from *path* to its steps, to DNS, and to the channels that it writes to."""
-    source, needed = Vertex(PATH, "", path.name), _needed_steps(model, path)
+    source, needed = Vertex(PATH, "", path.name), _required_steps(model, path)
     fan_outs = {step: (number, p) for number, p in enumerate(path.parallel) if p.wait_for for step in p.steps}
     for step in dict.fromkeys(path.steps):
         number, parallel = fan_outs.get(step, (0, None))
         yield Dependency(
             source=source,
-            target=_vertex(model, step),
+            target=_step_vertex(model, step),
             kind=ANSWER if step in needed else DEGRADES,
             origin=FROM_PATHS,
             why="step of the path",
@@ -100,8 +100,8 @@ def _of_path(model: Model, path: Path, *, has_dns: bool) -> Iterator[Dependency]
             enough=parallel.wait_for if parallel else 1,
             certain=step not in path.inferred,
         )
-    if has_dns and (resolved := looked_up(model, path)):
-        certain = [step for step in resolved if is_known_to_look_up(model, path, step)]
+    if has_dns and (resolved := steps_needing_lookup(model, path)):
+        certain = [step for step in resolved if is_lookup_certain(model, path, step)]
         why = f"each call resolves {(certain or resolved)[0]}"
         yield Dependency(source=source, target=DNS, origin=FROM_PATHS, why=why, certain=bool(certain))
     for ledger in model.ledgers if path.writes else ():
@@ -110,14 +110,14 @@ def _of_path(model: Model, path: Path, *, has_dns: bool) -> Iterator[Dependency]
             yield Dependency(source=source, target=target, kind=ASYNCHRONOUS, origin=FROM_PATHS, why="writes to it")
 
 
-def _needed_steps(model: Model, path: Path) -> list[str]:
+def _required_steps(model: Model, path: Path) -> list[str]:
     """Return the steps that every request of *path* requires: no optional cache, and nothing behind a cache."""
     optional = {
         step for parallel in path.parallel if 0 < parallel.wait_for < len(parallel.steps) for step in parallel.steps
     }
     needed = []
     for step in path.steps:
-        station = model.station_of(step)
+        station = model.find_station(step)
         if step not in optional and not (station and station.passed_over):
             needed.append(step)
         if station and station.hit_ratio > 0:
@@ -125,23 +125,28 @@ def _needed_steps(model: Model, path: Path) -> list[str]:
     return needed
 
 
-def _called(path: Path, step: str) -> list[str]:
+def _downstream_steps(path: Path, step: str) -> list[str]:
     """Return the steps that *step* calls in *path*, directly or indirectly, except inferred ones."""
     called = [step]
     for later in path.steps[path.steps.index(step) + 1 :]:
-        if later not in called and caller_of(path, later) in called:
+        if later not in called and calling_step(path, later) in called:
             called.append(later)
     return [later for later in called[1:] if later not in path.inferred]
 
 
-def _of_workload(model: Model, workload: Vertex, step: str, paths: Sequence[Path]) -> Iterator[Dependency]:
+def _workload_edges(model: Model, workload: Vertex, step: str, paths: Sequence[Path]) -> Iterator[Dependency]:
     """Yield the edges of *workload*, a backend of *step*, so that it fails once none of its *paths* works."""
-    station = model.station_of(step)
+    station = model.find_station(step)
     if station and (station.passed_over or station.hit_ratio > 0):
         return  # a cache calls nothing; on a miss its caller continues
-    needed = [[other for other in _called(path, step) if other in _needed_steps(model, path)] for path in paths]
+    needed = [
+        [other for other in _downstream_steps(path, step) if other in _required_steps(model, path)] for path in paths
+    ]
     direct = {
-        other: path for path in reversed(paths) for other in _called(path, step) if caller_of(path, other) == step
+        other: path
+        for path in reversed(paths)
+        for other in _downstream_steps(path, step)
+        if calling_step(path, other) == step
     }
     always = [other for other in needed[0] if all(other in required for required in needed)]
     # every path requires one of the direct callees
@@ -149,7 +154,7 @@ def _of_workload(model: Model, workload: Vertex, step: str, paths: Sequence[Path
     for other, path in sorted(direct.items(), key=lambda pair: pair[0]):
         yield Dependency(
             source=workload,
-            target=_vertex(model, other),
+            target=_step_vertex(model, other),
             kind=ANSWER if other in always else DEGRADES,
             origin=FROM_PATHS,
             why=f"path {path.name}",
@@ -157,5 +162,9 @@ def _of_workload(model: Model, workload: Vertex, step: str, paths: Sequence[Path
         )
     for other in always if not direct.keys() & always else ():
         yield Dependency(
-            source=workload, target=_vertex(model, other), origin=FROM_PATHS, why="on all of its paths", is_direct=False
+            source=workload,
+            target=_step_vertex(model, other),
+            origin=FROM_PATHS,
+            why="on all of its paths",
+            is_direct=False,
         )

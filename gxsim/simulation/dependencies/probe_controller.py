@@ -10,21 +10,21 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.controllers.common.informer import TOLERANCE_S
-from gxsim.kube.netpol.connections import policies_of
-from gxsim.kube.state import PENDING, ClusterState, Event, roots
-from gxsim.kube.state.columns import AT_EACH_START, IN_INIT_CONTAINER, NO_WAIT, Unmet
+from gxsim.kube.netpol.connections import get_network_policies
+from gxsim.kube.state import PENDING, ClusterState, Event, pod_top_owners
+from gxsim.kube.state.columns import AT_EACH_START, IN_INIT_CONTAINER, NO_WAIT, UnmetDependencies
 from gxsim.kube.state.control_plane import FailingServices
-from gxsim.kube.state.selection import selected
+from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.spec.dependencies import ALIVE, READY, START
 from gxsim.model.spec.model import Model
-from gxsim.simulation.dependencies.build import graph_of
-from gxsim.simulation.dependencies.calls import Calls
-from gxsim.simulation.dependencies.channels import projection_vertex, quiet_projections
+from gxsim.simulation.dependencies.build import get_graph
+from gxsim.simulation.dependencies.channels import idle_projections, projection_vertex
+from gxsim.simulation.dependencies.connections import Connections
 from gxsim.simulation.dependencies.graph import (
     CONTROL_PLANE,
+    DEPENDENCY_LOST,
     DNS,
-    ENDED,
-    HOSTS,
+    HOST_KINDS,
     NODE,
     SERVICE,
     WEBHOOK,
@@ -33,26 +33,26 @@ from gxsim.simulation.dependencies.graph import (
     Graph,
     Vertex,
     group_vertex,
-    grouped,
+    split_into_groups,
 )
-from gxsim.simulation.dependencies.lags import EVERY_POD, Lags, stages_of
-from gxsim.simulation.dependencies.reach import (
+from gxsim.simulation.dependencies.lags import EVERY_POD, Lags, pipeline_stages
+from gxsim.simulation.dependencies.propagation import FAILING, FAILS, PROPAGATING, WORKING, PropagatedStates
+from gxsim.simulation.dependencies.quorum_stores import find_quorum_stores, member_count, voting_groups
+from gxsim.simulation.dependencies.reachability import (
     Barrier,
-    Cut,
-    Firewall,
-    Moments,
-    Places,
-    Reach,
+    PartitionBarrier,
+    PodSamples,
+    PolicyBarrier,
+    ProcessLocations,
+    Reachability,
     Voters,
-    are_listed,
-    outside_pods,
+    host_processes,
+    receives_traffic,
 )
-from gxsim.simulation.dependencies.states import FAILING, FAILS, PROPAGATING, WORKING, States
-from gxsim.simulation.dependencies.stores import member_count, stores, voting_groups
-from gxsim.simulation.dependencies.voter_links import WithoutDns, follow_lookups, members_apart
-from gxsim.simulation.dependencies.workloads import TO_AN_END, by_owner, workload_of_pod
-from gxsim.simulation.raft.members import member_pods, members_up, nodes_of_voters
-from gxsim.simulation.raft.slow_disks import is_too_slow
+from gxsim.simulation.dependencies.voter_links import MemberDnsDenials, find_isolated_members, update_dns_denials
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS, pod_workload_vertex, workloads_by_owner
+from gxsim.simulation.raft.members import count_members_up, live_voter_nodes, member_pods
+from gxsim.simulation.raft.write_stalls import is_too_slow
 from gxsim.util.kernels.quorum import majority
 
 Pods = NDArray[np.intp]
@@ -60,236 +60,258 @@ LOOKUP = Dependency(source=DNS, target=DNS)  # any pod's DNS lookup
 
 
 @dataclass(slots=True)
-class DueEnds:
+class PendingExits:
     """State record that maps each pod row to when its containers will exit, and to the missing dependency."""
 
     pods: dict[int, tuple[float, str]] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
-class Unconnected:
+class DisconnectedPods:
     """State record of the pods that started while DNS was unreachable, and so have no open connections."""
 
     pods: set[int] = field(default_factory=set)
 
 
-class NeedsOfPods:
+class ProbeController:
     """Controller that reports unmet dependencies to the kubelets, and failed webhook Services to admission.
 
     It solves the graph only when a watched object fails or recovers.
     """
 
     def __init__(self, state: ClusterState, model: Model):
-        self.model, self.ends = model, state.records.take(DueEnds).pods
-        self.unconnected = state.records.take(Unconnected).pods
-        self.lags, self._followed_s, self._quiet = state.records.take(Lags), -math.inf, quiet_projections(model)
+        self.model, self.pending_exits = model, state.records.get_or_create(PendingExits).pods
+        self.disconnected = state.records.get_or_create(DisconnectedPods).pods
+        self.lags, self._synced_s, self._idle_projections = (
+            state.records.get_or_create(Lags),
+            -math.inf,
+            idle_projections(model),
+        )
         self._ages_s = {projection_vertex(ledger): ledger.projection_age_s for ledger in model.ledgers}
-        self._watch(state, graph_of(state, model))
+        self._watch(state, get_graph(state, model))
 
     def _watch(self, state: ClusterState, graph: Graph) -> None:
         """Index the dependencies that affect pods, and everything that decides whether their targets fail."""
-        self.graph, self._acting = graph, defaultdict[Vertex, list[Dependency]](list)
+        self.graph, self._pod_dependencies = graph, defaultdict[Vertex, list[Dependency]](list)
         for dependency in graph.dependencies:
-            if dependency.acts_on_pods:
-                self._acting[dependency.source].append(dependency)
-        self._lagging = [d for edges in self._acting.values() for d in edges if d.older_than_s is not None]
+            if dependency.affects_pods:
+                self._pod_dependencies[dependency.source].append(dependency)
+        self._lagging = [d for edges in self._pod_dependencies.values() for d in edges if d.older_than_s is not None]
         self._seen = (-1, -1, b"", -1)
         self._webhooks = [d for d in graph.dependencies if d.source.kind == WEBHOOK]
-        self._watched = dict.fromkeys(d.target for edges in (*self._acting.values(), self._webhooks) for d in edges)
-        self._below = list[Dependency]()
-        self._watch_below(list(self._watched))
-        if not (self._watched or self._acting):
+        self._watched = dict.fromkeys(
+            d.target for edges in (*self._pod_dependencies.values(), self._webhooks) for d in edges
+        )
+        self._transitive = list[Dependency]()
+        self._watch_transitive(list(self._watched))
+        if not (self._watched or self._pod_dependencies):
             return
-        self._first_lookups = [lookup for vertex in self._watched if (lookup := graph.first_lookup(vertex))]
-        probing = [d.source for edges in self._acting.values() for d in edges if d.kind != START and d.is_certain]
-        self._looking_up = dict.fromkeys([*filter(graph.looks_up, probing), *(d.source for d in self._first_lookups)])
-        if self._looking_up and DNS not in self._watched:
+        self._first_lookups = [lookup for vertex in self._watched if (lookup := graph.initial_dns_dependency(vertex))]
+        probing = [
+            d.source for edges in self._pod_dependencies.values() for d in edges if d.kind != START and d.is_certain
+        ]
+        self._dns_clients = dict.fromkeys(
+            [*filter(graph.uses_cluster_dns, probing), *(d.source for d in self._first_lookups)]
+        )
+        if self._dns_clients and DNS not in self._watched:
             self._watched[DNS] = None
-            self._watch_below([DNS])
-        self._names_pods = any(d.pods for edges in (*self._acting.values(), self._below) for d in edges)
+            self._watch_transitive([DNS])
+        self._names_pods = any(d.pods for edges in (*self._pod_dependencies.values(), self._transitive) for d in edges)
         self._services = {service.key: service for service in state.cluster.services}
         self._groups = {group_vertex(group.name): group for group in voting_groups(state, self.model)}
-        self._stores = {group_vertex(store.name): store for store in (stores(state) if self._watched else ())}
-        self._selecting = {key for key, service in self._services.items() if service.selector is not None}
-        self._by_owner, self._of_workloads = by_owner(graph.workloads), defaultdict[Vertex, list[int]](list)
+        self._stores = {
+            group_vertex(store.name): store for store in (find_quorum_stores(state) if self._watched else ())
+        }
+        self._has_selector = {key for key, service in self._services.items() if service.selector is not None}
+        self._by_owner, self._workload_pods = workloads_by_owner(graph.workloads), defaultdict[Vertex, list[int]](list)
         self._pods: dict[Vertex, Pods] = {}
         self._pod_count, self._failing, self._lookups = -1, set[Vertex](), list[Dependency]()
-        self._severed, self._reaches = list[Dependency](), list[Reach]()
-        self._states, self._failed = States(graph, lambda _: WORKING, ()), dict[Vertex, bool]()
-        self._last_look: tuple[object, int] = None, 0  # the inputs shared by all pods, and the length of ``touched``
-        self._apart: dict[Vertex, frozenset[int]] = {}  # members that policies cut off from the largest part of a group
-        self._linked: dict[Vertex, list[bytes]] = {}  # the pods, nodes and start times behind that result
-        deniable, watching = graph.restrictions.refusable, {*self._watched, *self._acting}
-        self._firewall: Firewall | None = None
+        self._blocked, self._reaches = list[Dependency](), list[Reachability]()
+        self._states, self._failed = PropagatedStates(graph, lambda _: WORKING, ()), dict[Vertex, bool]()
+        self._last_check: tuple[object, int] = None, 0  # the inputs shared by all pods, and the length of ``touched``
+        self._isolated_members: dict[
+            Vertex, frozenset[int]
+        ] = {}  # members that policies cut off from the largest part of a group
+        self._isolation_keys: dict[Vertex, list[bytes]] = {}  # the pods, nodes and start times behind that result
+        deniable, watching = graph.restrictions.deniable, {*self._watched, *self._pod_dependencies}
+        self._firewall: PolicyBarrier | None = None
         if any(d.source in watching or d.source.kind == WEBHOOK for d in deniable):
-            self._firewall = Firewall(Calls(state, graph, self.model), policies_of(state.cluster), deniable)
+            self._firewall = PolicyBarrier(
+                Connections(state, graph, self.model), get_network_policies(state.cluster), deniable
+            )
 
-    def _watch_below(self, waiting: list[Vertex]) -> None:
+    def _watch_transitive(self, waiting: list[Vertex]) -> None:
         """Also watch the transitive, certain dependencies of the vertices in *waiting*."""
         while waiting:
-            for dependency in self.graph.needs(waiting.pop()):
+            for dependency in self.graph.direct_dependencies(waiting.pop()):
                 if dependency.kind in PROPAGATING and dependency.is_certain:
-                    self._below.append(dependency)
+                    self._transitive.append(dependency)
                     if dependency.target not in self._watched:
                         waiting.append(dependency.target)
                     self._watched[dependency.target] = None
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        if (graph := graph_of(state, self.model)) is not self.graph:
+        if (graph := get_graph(state, self.model)) is not self.graph:
             self._watch(state, graph)
         if not self._watched:
             return False
         changed = False
         seen = len(state.touched), len(state.published), state.node_down.tobytes(), state.degradations.revision
-        if seen != self._seen or self.lags.next_limit_s(self._followed_s) <= now + TOLERANCE_S:
-            self._seen, self._followed_s = seen, now
-            changed = self._follow(state, now)
-        return self._end(state, now) or changed
+        if seen != self._seen or self.lags.next_limit_s(self._synced_s) <= now + TOLERANCE_S:
+            self._seen, self._synced_s = seen, now
+            changed = self._sync(state, now)
+        return self._exit_due_containers(state, now) or changed
 
     def due(self, state: ClusterState, now: float) -> float:
-        return min([self.lags.next_limit_s(now), *(time_s for time_s, _ in self.ends.values())])
+        return min([self.lags.next_limit_s(now), *(time_s for time_s, _ in self.pending_exits.values())])
 
     # ---- which objects are down ---------------------------------------------------------------------------------
 
-    def _follow(self, state: ClusterState, now: float) -> bool:
+    def _sync(self, state: ClusterState, now: float) -> bool:
         """Recompute which watched objects are down and update the affected pods. Return True on a change."""
         if self._pod_count != len(state.pod_names):
-            self._find_pods(state)
+            self._index_new_pods(state)
         serving = state.pod_serving
-        self._find_apart(state, serving, now)
-        failing = {vertex for vertex in self._watched if self._fails(state, vertex, serving, now)}
+        self._update_isolated_members(state, serving, now)
+        failing = {vertex for vertex in self._watched if self._is_down(state, vertex, serving, now)}
         has_cut = self._names_pods or bool(self._firewall) or any(cut.is_partial for cut in state.degradations.open)
         if not (
             failing
-            or state.records.take(FailingServices).names
+            or state.records.get_or_create(FailingServices).names
             or self._failing
-            or self._severed
+            or self._blocked
             or has_cut
-            or any(self._apart.values())
+            or any(self._isolated_members.values())
             or state.details.pod_lacks.any()
-            or self.ends
-            or self.unconnected
-            or self.lags.lasting
+            or self.pending_exits
+            or self.disconnected
+            or self.lags.ongoing
         ):
-            self._follow_lags(state, serving, now)
+            self._update_lags(state, serving, now)
             return False
-        self._reaches = self._reaches_of(state, serving) if has_cut else []
-        blocked = [d for d in self._below if self._is_severed(state, d, serving)] if has_cut else []
-        if failing != self._failing or blocked != self._severed:
-            self._severed = blocked
+        self._reaches = self._compute_reachability(state, serving) if has_cut else []
+        blocked = [d for d in self._transitive if self._is_blocked(state, d, serving)] if has_cut else []
+        if failing != self._failing or blocked != self._blocked:
+            self._blocked = blocked
             self._solve(failing, self._lookups)
-        self._find_unconnected(state, now)
-        lookups = [lookup for lookup in self._first_lookups if self._are_unconnected(state, lookup.source, serving)]
+        self._update_disconnected(state, now)
+        lookups = [lookup for lookup in self._first_lookups if self._is_disconnected(state, lookup.source, serving)]
         if lookups != self._lookups:
             self._solve(failing, lookups)
-        self._follow_lags(state, serving, now)
+        self._update_lags(state, serving, now)
         failed_webhooks = {
-            d.target.key for d in self._webhooks if self._has_failed(d.target) or self._is_refused(state, d)
+            d.target.key for d in self._webhooks if self._has_failed(d.target) or self._is_webhook_denied(state, d)
         }
-        record = state.records.take(FailingServices)
+        record = state.records.get_or_create(FailingServices)
         changed, record.names = failed_webhooks != record.names, failed_webhooks
-        is_stale = self._with_news(state, now, has_cut=has_cut)
-        for workload, dependencies in self._acting.items():
+        is_stale = self._pods_to_recheck(state, now, has_cut=has_cut)
+        for workload, dependencies in self._pod_dependencies.items():
             pods = self._pods[workload]
             if len(pods := pods[is_stale[pods]]):
-                changed |= self._tell(state, pods, dependencies, serving, now)
+                changed |= self._apply_to_pods(state, pods, dependencies, serving, now)
         return changed
 
-    def _with_news(self, state: ClusterState, now: float, *, has_cut: bool) -> NDArray[np.bool_]:
+    def _pods_to_recheck(self, state: ClusterState, now: float, *, has_cut: bool) -> NDArray[np.bool_]:
         """Return a mask of the pods whose unmet dependencies may have changed since the last check.
 
         If nothing is partitioned and the same objects are down, only the pods that changed need checking.
         """
-        is_uniform = not (has_cut or any(self._apart.values()) or self._has_failed(DNS))
-        common = (self._states, self.lags.too_old(now), state.node_down.tobytes()) if is_uniform else None
-        (before, touched), self._last_look = self._last_look, (common, len(state.touched))
+        is_uniform = not (has_cut or any(self._isolated_members.values()) or self._has_failed(DNS))
+        common = (self._states, self.lags.over_limit(now), state.node_down.tobytes()) if is_uniform else None
+        (before, touched), self._last_check = self._last_check, (common, len(state.touched))
         is_stale = np.full(len(state.pod_names), common is None or common != before)
         is_stale[state.touched[touched:]] = True
         return is_stale & state.pod_exists
 
-    def _follow_lags(self, state: ClusterState, serving: NDArray[np.bool_], now: float) -> None:
+    def _update_lags(self, state: ClusterState, serving: NDArray[np.bool_], now: float) -> None:
         """Record which pods lag behind their ``olderThan`` dependencies, and since when."""
         lags, present = self.lags, set[tuple[Dependency, int]]()
         for dependency in self._lagging:
             if dependency.target in self._ages_s:
-                stages = stages_of(self.graph.needs(dependency.target), self._states, now)
+                stages = pipeline_stages(self.graph.direct_dependencies(dependency.target), self._states, now)
                 since_s = {
-                    EVERY_POD: lags.saved_s(dependency.target, stages, now, age_s=self._ages_s[dependency.target])
+                    EVERY_POD: lags.update_projection(
+                        dependency.target, stages, now, age_s=self._ages_s[dependency.target]
+                    )
                 }
             else:
                 pods = self._pods[dependency.source]
                 scheduled = pods[state.pod_exists[pods] & (state.pod_node[pods] != PENDING)].tolist()
                 lagging = [EVERY_POD] if self._has_failed(dependency.target) else []
-                lagging += [pod for pod in scheduled if self._is_lost(state, pod, dependency, serving)]
+                lagging += [pod for pod in scheduled if self._is_unavailable(state, pod, dependency, serving)]
                 since_s = {pod: lags.since_s(dependency, pod, now) for pod in lagging}
             for pod, time_s in since_s.items():
-                lags.note(dependency, pod, time_s, now)
+                lags.record(dependency, pod, time_s, now)
                 present.add((dependency, pod))
-        for dependency, pod in [key for key in lags.lasting if key not in present]:
-            lags.note(dependency, pod, None, now)
+        for dependency, pod in [key for key in lags.ongoing if key not in present]:
+            lags.record(dependency, pod, None, now)
 
     def _solve(self, failing: set[Vertex], lookups: list[Dependency]) -> None:
         """Propagate the *failing* vertices through the watched dependencies and the extra DNS *lookups*."""
         self._failing, self._lookups, self._failed = failing, lookups, {}
-        edges, cuts = [*self._below, *lookups], dict.fromkeys(self._severed, FAILING)
-        self._states = States(self.graph, lambda vertex: FAILING if vertex in failing else WORKING, edges, cuts)
+        edges, cuts = [*self._transitive, *lookups], dict.fromkeys(self._blocked, FAILING)
+        self._states = PropagatedStates(
+            self.graph, lambda vertex: FAILING if vertex in failing else WORKING, edges, cuts
+        )
 
-    def _find_apart(self, state: ClusterState, serving: NDArray[np.bool_], now: float) -> None:
+    def _update_isolated_members(self, state: ClusterState, serving: NDArray[np.bool_], now: float) -> None:
         """Update which members of each watched consensus group NetworkPolicies cut off from the rest."""
-        if not policies_of(state.cluster):
-            record = state.records.take(WithoutDns)
+        if not get_network_policies(state.cluster):
+            record = state.records.get_or_create(MemberDnsDenials)
             record.since_s, record.back_s = {}, {}
             return
         for group in filter(self._watched.__contains__, (*self._groups, *self._stores)):
             pods = self._pods[group][state.pod_exists[self._pods[group]]]
             key = [array.tobytes() for array in (pods, serving[pods], state.pod_node[pods], state.pod_started_s[pods])]
-            if key != self._linked.get(group):
-                self._linked[group] = key
-                follow_lookups(state, pods.tolist(), now)
-                self._apart[group] = members_apart(state, pods[serving[pods]].tolist(), self._groups.get(group))
+            if key != self._isolation_keys.get(group):
+                self._isolation_keys[group] = key
+                update_dns_denials(state, pods.tolist(), now)
+                self._isolated_members[group] = find_isolated_members(
+                    state, pods[serving[pods]].tolist(), self._groups.get(group)
+                )
 
-    def _find_unconnected(self, state: ClusterState, now: float) -> None:
+    def _update_disconnected(self, state: ClusterState, now: float) -> None:
         """Update the set of pods without open connections. Pods that run at time 0 are connected."""
-        has_failed = bool(self._looking_up) and self._has_failed(DNS)
+        has_failed = bool(self._dns_clients) and self._has_failed(DNS)
         if not has_failed and not self._reaches:
-            self.unconnected.clear()
+            self.disconnected.clear()
             return
-        for pods in (self._pods[workload] for workload in self._looking_up):
+        for pods in (self._pods[workload] for workload in self._dns_clients):
             for pod in pods[state.pod_exists[pods]].tolist():
                 if not has_failed and not self._is_cut(pod, LOOKUP):
-                    self.unconnected.discard(pod)
+                    self.disconnected.discard(pod)
                 elif not state.pod_running[pod] or 0 < now == state.pod_started_s[pod]:
-                    self.unconnected.add(pod)
+                    self.disconnected.add(pod)
 
-    def _are_unconnected(self, state: ClusterState, workload: Vertex, serving: NDArray[np.bool_]) -> bool:
+    def _is_disconnected(self, state: ClusterState, workload: Vertex, serving: NDArray[np.bool_]) -> bool:
         """Return True if *workload* has serving pods and none of them has an open connection."""
-        if not self.unconnected:
+        if not self.disconnected:
             return False
-        answering = _answering(state, self._pods[workload], serving).tolist()
-        return bool(answering) and self.unconnected.issuperset(answering)
+        answering = _serving_ready_pods(state, self._pods[workload], serving).tolist()
+        return bool(answering) and self.disconnected.issuperset(answering)
 
-    def _find_pods(self, state: ClusterState) -> None:
+    def _index_new_pods(self, state: ClusterState) -> None:
         """Refresh the pod rows of each relevant vertex that may have gained new pods."""
         new, self._pod_count = range(max(0, self._pod_count), len(state.pod_names)), len(state.pod_names)
         for pod in new:
-            self._of_workloads[workload_of_pod(state, pod, self._by_owner)].append(pod)
+            self._workload_pods[pod_workload_vertex(state, pod, self._by_owner)].append(pod)
         namespaces = {state.templates[state.pod_template[pod]].namespace for pod in new}
-        for vertex in (*self._watched, *self._acting):
-            is_local = vertex in self.graph.workloads or (vertex.kind == SERVICE and vertex.key in self._selecting)
+        for vertex in (*self._watched, *self._pod_dependencies):
+            is_local = vertex in self.graph.workloads or (vertex.kind == SERVICE and vertex.key in self._has_selector)
             if is_local and vertex in self._pods and vertex.namespace not in namespaces:
                 continue
             if vertex.kind == SERVICE and vertex.key in self._services:
-                self._pods[vertex] = np.flatnonzero(selected(state, self._services[vertex.key]))
+                self._pods[vertex] = np.flatnonzero(service_pod_mask(state, self._services[vertex.key]))
             elif vertex in self._groups:
                 self._pods[vertex] = np.flatnonzero(member_pods(state, self._groups[vertex]))
             elif vertex in self._stores:
-                self._pods[vertex] = np.flatnonzero(np.isin(roots(state), self._stores[vertex].voters))
+                self._pods[vertex] = np.flatnonzero(np.isin(pod_top_owners(state), self._stores[vertex].voters))
             else:
-                self._pods[vertex] = np.array(self._of_workloads.get(vertex, ()), np.intp)
+                self._pods[vertex] = np.array(self._workload_pods.get(vertex, ()), np.intp)
 
-    def _fails(self, state: ClusterState, vertex: Vertex, serving: NDArray[np.bool_], now: float) -> bool:
+    def _is_down(self, state: ClusterState, vertex: Vertex, serving: NDArray[np.bool_], now: float) -> bool:
         """Return True if *vertex* is down regardless of its dependencies. This mirrors ``IntrinsicHealth``."""
-        pods, isolated = self._pods[vertex], len(self._apart.get(vertex, ()))
+        pods, isolated = self._pods[vertex], len(self._isolated_members.get(vertex, ()))
         if vertex.kind == SERVICE:
             service = self._services.get(vertex.key)
             if service is None or service.outside_endpoints or (service.selector is None and not len(pods)):
@@ -297,36 +319,36 @@ class NeedsOfPods:
             if not len(pods) and (service.owner or state.cluster.lacks("Pod", service.namespace)):
                 return False
             return not len(self._endpoints(state, vertex, serving))
-        if vertex in self._quiet or vertex.kind == WRONG_ADDRESS:
+        if vertex in self._idle_projections or vertex.kind == WRONG_ADDRESS:
             return True
         if vertex.kind == NODE:
             return bool(vertex.name in state.node_index and state.node_down[state.node_index[vertex.name]])
         if vertex in self._groups:
             group = self._groups[vertex]
-            up, voters = members_up(state, group)
+            up, voters = count_members_up(state, group)
             has_timers = group in self.model.consensus_groups
             return bool(voters > 0 and up - isolated < majority(voters)) or (
                 has_timers and is_too_slow(state, group, now)
             )
         if vertex in self._stores:  # members waiting for quorum are not Ready, but they vote
             return bool(serving[pods].sum() - isolated < majority(member_count(state, self._stores[vertex])))
-        if vertex in self.graph.workloads and vertex.kind not in TO_AN_END:
-            return not len(_answering(state, pods, serving))
+        if vertex in self.graph.workloads and vertex.kind not in BATCH_KINDS:
+            return not len(_serving_ready_pods(state, pods, serving))
         return False
 
     def _endpoints(self, state: ClusterState, vertex: Vertex, serving: NDArray[np.bool_]) -> Pods:
         """Return the rows of the pods that are serving endpoints of the Service *vertex*."""
         service, pods = self._services[vertex.key], self._pods[vertex]
-        return pods[serving[pods] & are_listed(service, state.pod_endpoint[pods], state.pod_terminating[pods])]
+        return pods[serving[pods] & receives_traffic(service, state.pod_endpoint[pods], state.pod_terminating[pods])]
 
     def _has_failed(self, vertex: Vertex) -> bool:
         if vertex not in self._failed:
-            self._failed[vertex] = bool(self._states.of(vertex).states[0] == FAILS)
+            self._failed[vertex] = bool(self._states.overall(vertex).states[0] == FAILS)
         return self._failed[vertex]
 
     # ---- the effect on pods -------------------------------------------------------------------------------------
 
-    def _tell(
+    def _apply_to_pods(
         self, state: ClusterState, pods: Pods, dependencies: list[Dependency], serving: NDArray[np.bool_], now: float
     ) -> bool:
         """Record which of *dependencies* each of *pods* lacks, and schedule exits. Return True on a change."""
@@ -337,32 +359,38 @@ class NeedsOfPods:
                 node >= 0 and state.node_down[node] > 0
             )  # the pod may still reach what is partitioned with it
             unmet = [] if is_node_down else list(self._unmet(state, pod, dependencies, serving, now))
-            waits = [AT_EACH_START if d.is_certain else IN_INIT_CONTAINER for d in unmet if d.holds_start]
+            waits = [AT_EACH_START if d.is_certain else IN_INIT_CONTAINER for d in unmet if d.blocks_startup]
             kinds = {dependency.kind for dependency in unmet}
-            changed |= state.lack(pod, Unmet(max(waits, default=NO_WAIT), READY in kinds, ALIVE in kinds), now)
+            changed |= state.set_unmet_dependencies(
+                pod, UnmetDependencies(max(waits, default=NO_WAIT), READY in kinds, ALIVE in kinds), now
+            )
             exits = [(now + d.ends_after_s, d.target.title) for d in unmet if d.ends_after_s is not None]
             if exits and state.pod_running[pod]:
-                self.ends.setdefault(pod, min(exits))
+                self.pending_exits.setdefault(pod, min(exits))
             else:
-                self.ends.pop(pod, None)
+                self.pending_exits.pop(pod, None)
         return changed
 
     def _unmet(
         self, state: ClusterState, pod: int, dependencies: list[Dependency], serving: NDArray[np.bool_], now: float
     ) -> Iterator[Dependency]:
         """Yield one unavailable dependency for each group of *dependencies* that *pod* cannot satisfy."""
-        for group in grouped(dependencies):
-            lost = [d for d in group if d.older_than_s is None and self._is_lost(state, pod, d, serving)]
+        for group in split_into_groups(dependencies):
+            lost = [d for d in group if d.older_than_s is None and self._is_unavailable(state, pod, d, serving)]
             lost += [d for d in group if d.older_than_s is not None and self.lags.is_too_old(d, pod, now)]
             if len(group) - len(lost) < (group[0].enough if group[0].group else 1):
                 yield lost[0]
 
-    def _is_lost(self, state: ClusterState, pod: int, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:
+    def _is_unavailable(
+        self, state: ClusterState, pod: int, dependency: Dependency, serving: NDArray[np.bool_]
+    ) -> bool:
         """Return True if *pod* cannot reach the target of *dependency*, or needs DNS and cannot reach that."""
-        if pod in self._apart.get(dependency.target, ()) or self._lacks_named_pods(state, dependency, serving):
+        if pod in self._isolated_members.get(dependency.target, ()) or self._lacks_named_pods(
+            state, dependency, serving
+        ):
             return True
         required = [dependency]
-        uses_dns = dependency.source in self._looking_up and dependency.target.kind in (SERVICE, *HOSTS)
+        uses_dns = dependency.source in self._dns_clients and dependency.target.kind in (SERVICE, *HOST_KINDS)
         if uses_dns and not self._has_connection(state, pod, dependency):
             required.append(LOOKUP)
         return any(self._has_failed(edge.target) or self._is_cut(pod, edge) for edge in required)
@@ -370,24 +398,26 @@ class NeedsOfPods:
     def _has_connection(self, state: ClusterState, pod: int, dependency: Dependency) -> bool:
         """Return True if *pod* needs no DNS lookup for *dependency*. A failing probe has no connection."""
         if dependency.kind == READY:
-            return bool(state.pod_ready[pod]) and pod not in self.unconnected
+            return bool(state.pod_ready[pod]) and pod not in self.disconnected
         if dependency.kind == ALIVE:
-            return bool(state.details.pod_unalive_s[pod] == np.inf) and pod not in self.unconnected
-        return dependency.ends_after_s is None or pod not in self.unconnected
+            return bool(state.details.pod_unalive_s[pod] == np.inf) and pod not in self.disconnected
+        return dependency.ends_after_s is None or pod not in self.disconnected
 
     def _is_cut(self, pod: int, dependency: Dependency) -> bool:
         """Return True if a partial partition or a policy blocks *pod* from the target of *dependency*."""
-        return not all(reach.has(reach.moments.places(np.array([pod])), dependency).all() for reach in self._reaches)
+        return not all(
+            reach.can_reach(reach.moments.locations(np.array([pod])), dependency).all() for reach in self._reaches
+        )
 
-    def _is_refused(self, state: ClusterState, webhook: Dependency) -> bool:
+    def _is_webhook_denied(self, state: ClusterState, webhook: Dependency) -> bool:
         """Return True if policies block all API servers from the Service of *webhook*."""
-        if self._firewall is None or webhook not in self._firewall.refusable:
+        if self._firewall is None or webhook not in self._firewall.deniable:
             return False
-        servers = outside_pods(self._firewall.calls.nodes(CONTROL_PLANE))
+        servers = host_processes(self._firewall.calls.caller_nodes(CONTROL_PLANE))
         reach = next(reach for reach in self._reaches if reach.barrier is self._firewall)
-        return bool(reach.severs(servers, state.node_down[servers.node, None] == 0, webhook).all())
+        return bool(reach.blocks_all(servers, state.node_down[servers.node, None] == 0, webhook).all())
 
-    def _reaches_of(self, state: ClusterState, serving: NDArray[np.bool_]) -> list[Reach]:
+    def _compute_reachability(self, state: ClusterState, serving: NDArray[np.bool_]) -> list[Reachability]:
         """Compute the current reachability across each open partial partition and under the policies."""
 
         def pods(vertex: Vertex) -> Pods:
@@ -396,36 +426,36 @@ class NeedsOfPods:
             is_known = vertex.key in self._services and vertex in self._pods
             return self._endpoints(state, vertex, serving) if is_known else np.empty(0, np.intp)
 
-        moments = Moments(state, serving[:, None], cache(pods), cache(partial(self._voters, state, serving)))
+        moments = PodSamples(state, serving[:, None], cache(pods), cache(partial(self._voters, state, serving)))
         workloads = [vertex for vertex in self._watched if vertex in self.graph.workloads]
-        barriers: list[Barrier] = [Cut(cut) for cut in state.degradations.open if cut.is_partial]
+        barriers: list[Barrier] = [PartitionBarrier(cut) for cut in state.degradations.open if cut.is_partial]
         barriers += [self._firewall] if self._firewall else []
-        return [Reach(self.graph, barrier, moments, workloads) for barrier in barriers]
+        return [Reachability(self.graph, barrier, moments, workloads) for barrier in barriers]
 
     def _voters(self, state: ClusterState, serving: NDArray[np.bool_], group: Vertex) -> Voters | None:
         """Return the current voters of *group*, or None if it is not a consensus group."""
         if group in self._groups:
-            nodes, voters = nodes_of_voters(state, self._groups[group])
+            nodes, voters = live_voter_nodes(state, self._groups[group])
             needed = int(majority(voters)) - self._groups[group].outside
             if not self._groups[group].namespace:
                 inside = [node for node in nodes if node != PENDING]
-                return Voters(outside_pods(inside), np.ones((len(inside), 1), bool), needed)
+                return Voters(host_processes(inside), np.ones((len(inside), 1), bool), needed)
         elif group in self._stores:
             needed = int(majority(member_count(state, self._stores[group])))
         else:
             return None
         pods = self._pods[group]
-        return Voters(Places(state.pod_node[pods], pods), serving[pods, None], needed)
+        return Voters(ProcessLocations(state.pod_node[pods], pods), serving[pods, None], needed)
 
-    def _is_severed(self, state: ClusterState, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:
+    def _is_blocked(self, state: ClusterState, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:
         """Return True if the source of *dependency* is blocked from a target that may still serve others."""
         caller = dependency.source if dependency.source in self.graph.workloads else dependency.caller
         pods = self._pods[caller] if caller and caller in self._pods else np.empty(0, np.intp)
-        onward = [edge for edge in self.graph.onward_needs(dependency) if edge.is_certain]
-        if onward and all(self._is_severed(state, edge, serving) for edge in onward):
+        onward = [edge for edge in self.graph.onward_dependencies(dependency) if edge.is_certain]
+        if onward and all(self._is_blocked(state, edge, serving) for edge in onward):
             return True
-        callers = Places(state.pod_node[pods], pods)
-        is_cut = any(reach.severs(callers, serving[pods, None], dependency).all() for reach in self._reaches)
+        callers = ProcessLocations(state.pod_node[pods], pods)
+        is_cut = any(reach.blocks_all(callers, serving[pods, None], dependency).all() for reach in self._reaches)
         return is_cut or self._lacks_named_pods(state, dependency, serving)
 
     def _lacks_named_pods(self, state: ClusterState, dependency: Dependency, serving: NDArray[np.bool_]) -> bool:
@@ -434,18 +464,24 @@ class NeedsOfPods:
         named = [pod for pod in backends if state.pod_names[pod] in dependency.pods]
         return bool(named) and not np.isin(named, self._endpoints(state, dependency.target, serving)).any()
 
-    def _end(self, state: ClusterState, now: float) -> bool:
+    def _exit_due_containers(self, state: ClusterState, now: float) -> bool:
         """Crash the containers whose exit is due. Return True if any exit was due."""
-        due = sorted(pod for pod, (time_s, _) in self.ends.items() if time_s <= now + TOLERANCE_S)
+        due = sorted(pod for pod, (time_s, _) in self.pending_exits.items() if time_s <= now + TOLERANCE_S)
         for pod in due:
-            _, lacking = self.ends.pop(pod)
+            _, lacking = self.pending_exits.pop(pod)
             if state.pod_running[pod]:
                 state.emit(
-                    Event(now, "Pod", state.pod_key(pod), ENDED, f"Container exited because {lacking} is unavailable")
+                    Event(
+                        now,
+                        "Pod",
+                        state.pod_key(pod),
+                        DEPENDENCY_LOST,
+                        f"Container exited because {lacking} is unavailable",
+                    )
                 )
                 state.crash(pod)
         return bool(due)
 
 
-def _answering(state: ClusterState, pods: Pods, serving: NDArray[np.bool_]) -> Pods:
+def _serving_ready_pods(state: ClusterState, pods: Pods, serving: NDArray[np.bool_]) -> Pods:
     return pods[serving[pods] & state.pod_ready[pods] & ~state.pod_terminating[pods]]

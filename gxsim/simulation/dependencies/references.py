@@ -9,9 +9,9 @@ from typing import Any
 import msgspec
 
 from gxsim.model.k8s.cluster import Configurations, Service
-from gxsim.model.k8s.pod import SAVED_NEEDS, PodTemplate
-from gxsim.simulation.dependencies.host_names import Host, host_names, setting_words
-from gxsim.simulation.dependencies.settings import Settings, SettingsReader, objects_in, with_shell_variables
+from gxsim.model.k8s.pod import SAVED_DEPENDENCIES, PodTemplate
+from gxsim.simulation.dependencies.host_names import HostMention, extract_hosts, normalize_setting_name
+from gxsim.simulation.dependencies.settings import ContainerSettings, SettingsReader, expand_shell_variables, objects_in
 
 ANSWER, START, DEGRADES, TELEMETRY, WRONG = "answer", "start", "degrades", "telemetry", "none"
 COMMAND = "command"
@@ -19,7 +19,7 @@ COMMAND = "command"
 # OTLP (opentelemetry.io/docs/specs/otlp), Zipkin, and Jaeger's agent and collector (jaegertracing.io/docs, "APIs"),
 # StatsD and Datadog's traces (docs.datadoghq.com/agent/configuration/network).
 TELEMETRY_PORTS = frozenset({4317, 4318, 9411, 6831, 6832, 14250, 14268, 8125, 8126})
-_OF_TELEMETRY = re.compile(
+_TELEMETRY_SETTING = re.compile(
     r"(?:^|_)(?:OTEL|OTLP|OPENTELEMETRY|ZIPKIN|JAEGER|TRACING|TRACES?|(?:DOG)?STATSD|SENTRY|APM|PUSHGATEWAY|DD_AGENT)_"
 )
 GOSSIP_SEED = "GOSSIP_BOOTSTRAP_"  # a Fabric peer uses it to discover peers, and serves without it (core.yaml)
@@ -31,17 +31,19 @@ _SWITCH = re.compile(r"(?:(ENABLE|DISABLE|USE)_(\w+)|(\w+)_(ENABLE|DISABLE)D?)")
 _TRUTH = {"true": True, "1": True, "yes": True, "on": True, "false": False, "0": False, "no": False, "off": False}
 
 _LOOP = re.compile(r"\b(?:until|while)\s(.{1,1000}?)[;\n]\s*do\b(.{0,2000}?)\bdone\b", re.DOTALL)
-_LEAVES = re.compile(r"\bbreak\b|\bexit 0")
+_LOOP_EXIT = re.compile(r"\bbreak\b|\bexit 0")
 _WAITER = re.compile(r"\b(?:wait-for[\w.-]*|wait4x|dockerize)\s[^\n;&]*")
 _LOOKUP = re.compile(r"\b(?:nslookup|dig|getent)\s")
-_MAY_GO_ON = re.compile(r"\|\||\bdone\b|\bfi\b|;\s*(?:true|exit 0)\b")  # a script that may succeed despite a failure
+_TOLERATES_FAILURE = re.compile(
+    r"\|\||\bdone\b|\bfi\b|;\s*(?:true|exit 0)\b"
+)  # a script that may succeed despite a failure
 # a script that writes configuration for other containers
 _WRITES = re.compile(r"\b(?:envsubst|sed|tee|cp|gomplate|confd)\s|>\s*(?!/dev/)[/$\"]")
 _POD = re.compile(r".+-\d+")  # a StatefulSet pod name
 
 _STORES = "db|database|mongo|mongodb|mysql|mariadb|postgres|postgresql|redis|valkey|memcached|cache|rabbitmq"
-_STORE_OF = re.compile(rf"(.+)-(?:{_STORES})|(?:{_STORES})-(.+)")
-_PROGRAM_END = re.compile(r"-(?:service|svc|server|api|app)$")
+_STORE_NAME = re.compile(rf"(.+)-(?:{_STORES})|(?:{_STORES})-(.+)")
+_APP_SUFFIX = re.compile(r"-(?:service|svc|server|api|app)$")
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,7 +70,7 @@ class Reference:
 
 
 @dataclass(frozen=True, slots=True)
-class Saved:
+class SavedReferences:
     """The references that a snapshot stores in place of ConfigMaps and Secrets.
 
     If *complete*, they cover all settings.
@@ -78,48 +80,48 @@ class Saved:
     complete: bool = False
 
 
-class References:
+class ReferenceFinder:
     """Finds the references of pod templates to the *services* of one cluster."""
 
     def __init__(self, services: Iterable[Service], configurations: Configurations):
         self._services = {(service.namespace, service.name): service for service in services}
         self._reader = SettingsReader(configurations)
-        self._hosts: dict[tuple[str, str], list[Host]] = {}
+        self._hosts: dict[tuple[str, str], list[HostMention]] = {}
         self._words: dict[str, str] = {}
         self._stores: dict[tuple[str, str], list[Service]] = defaultdict(list)
         for service in self._services.values():
-            if match := _STORE_OF.fullmatch(service.name):
-                self._stores[service.namespace, _PROGRAM_END.sub("", match[1] or match[2])].append(service)
+            if match := _STORE_NAME.fullmatch(service.name):
+                self._stores[service.namespace, _APP_SUFFIX.sub("", match[1] or match[2])].append(service)
 
-    def of(self, template: PodTemplate, owner: str = "") -> list[Reference]:
+    def find(self, template: PodTemplate, owner: str = "") -> list[Reference]:
         """Return the distinct references of *template*. The name of its *owner* enables guesses from similar names."""
-        saved = _saved(template)
-        missing_before = self._reader.lacking
-        references = [] if saved.complete else list(self._named(template))
+        saved = _load_saved(template)
+        missing_before = self._reader.missing_count
+        references = [] if saved.complete else list(self._scan_containers(template))
         kept = [reference for reference in saved.references if (reference.namespace, reference.name) in self._services]
         if saved.complete:
             return kept
-        if kept and self._reader.lacking > missing_before:
-            references = _with_saved(references, kept)
-        return _each_once([*references, *self._guessed(template, owner)])
+        if kept and self._reader.missing_count > missing_before:
+            references = _merge_with_saved(references, kept)
+        return _deduplicate([*references, *self._guess_from_names(template, owner)])
 
-    def _named(self, template: PodTemplate) -> Iterator[Reference]:
+    def _scan_containers(self, template: PodTemplate) -> Iterator[Reference]:
         """Yield the references in the settings and probes of all containers of *template*."""
         spec = template.manifest.get("spec") or {}
         called = set[tuple[str, str]]()  # by long-running containers
         for group in ("containers", "initContainers"):
             for container, read in zip(objects_in(spec.get(group)), _containers(template, group), strict=False):
-                settings = self._reader.settings(container, spec, template.namespace)
+                settings = self._reader.read(container, spec, template.namespace)
                 if group == "initContainers" and container.get("restartPolicy") != "Always":
-                    yield from self._of_init_container(settings, template, read.name, called)
+                    yield from self._scan_init_container(settings, template, read.name, called)
                     continue
-                for reference in self._of_container(settings, template):
+                for reference in self._scan_container(settings, template):
                     called.add((reference.namespace, reference.name))
                     yield replace(reference, kind=TELEMETRY) if read.image_name in SCRAPERS else reference
-                yield from self._of_probes(container, settings, template)
+                yield from self._scan_probes(container, settings, template)
 
-    def _of_init_container(
-        self, settings: Settings, template: PodTemplate, container: str, called: Collection[tuple[str, str]]
+    def _scan_init_container(
+        self, settings: ContainerSettings, template: PodTemplate, container: str, called: Collection[tuple[str, str]]
     ) -> Iterator[Reference]:
         """Yield the references of an init container, marking those that block start-up.
 
@@ -127,11 +129,14 @@ class References:
         latter does not apply if the script tolerates failure or writes the name to a file. Nor does it apply to
         Services *called* by other containers, because containers often share all their variables.
         """
-        waits = list(self._awaited(settings, template, container))
+        waits = list(self._scan_waits(settings, template, container))
         yield from waits
         awaited = {(wait.namespace, wait.name) for wait in waits}
-        writes_files, may_continue = _WRITES.search(settings.command), waits or _MAY_GO_ON.search(settings.command)
-        for reference in self._of_container(settings, template):
+        writes_files, may_continue = (
+            _WRITES.search(settings.command),
+            waits or _TOLERATES_FAILURE.search(settings.command),
+        )
+        for reference in self._scan_container(settings, template):
             key = reference.namespace, reference.name
             if reference.kind != ANSWER or key in called or writes_files or (may_continue and key not in awaited):
                 yield reference
@@ -139,79 +144,81 @@ class References:
                 why, group = f"{reference.why} in init container {container}", reference.group
                 yield replace(reference, kind=START, why=why, group=group and f"{group} of {container}")
 
-    def _of_probes(
-        self, container: Mapping[str, Any], settings: Settings, template: PodTemplate
+    def _scan_probes(
+        self, container: Mapping[str, Any], settings: ContainerSettings, template: PodTemplate
     ) -> Iterator[Reference]:
         """Yield the references to Services in the commands of exec probes."""
         for probe in ("readinessProbe", "livenessProbe", "startupProbe"):
             words = ((container.get(probe) or {}).get("exec") or {}).get("command") or ()
-            command = with_shell_variables(" ".join(map(str, words)), settings.variables)
+            command = expand_shell_variables(" ".join(map(str, words)), settings.variables)
             for host in self._hosts_in(command, "", template.namespace) if command else ():
                 why = f"{probe} checks {host.name}"
-                yield from self._reference(host._replace(certain=False), template, probe, why)
+                yield from self._to_reference(host._replace(certain=False), template, probe, why)
 
-    def _of_container(self, settings: Settings, template: PodTemplate) -> Iterator[Reference]:
+    def _scan_container(self, settings: ContainerSettings, template: PodTemplate) -> Iterator[Reference]:
         """Yield the references in a container's variables, command line and mounted files."""
         variables = settings.variables
-        disabled = self._switched_off(variables)
+        disabled = self._disabled_prefixes(variables)
         for name, value in variables.items():
-            if value and not (disabled and self._words_of(name).startswith(disabled)):
-                hosts = self._hosts_in(with_shell_variables(value, variables), name, template.namespace)
+            if value and not (disabled and self._normalized_name(name).startswith(disabled)):
+                hosts = self._hosts_in(expand_shell_variables(value, variables), name, template.namespace)
                 verb = "is" if len(hosts) == 1 else "includes"
-                yield from _as_members(
+                yield from _group_numbered_hosts(
                     [
                         reference
                         for h in hosts
-                        for reference in self._reference(h, template, name, f"{name} {verb} {h.name}")
+                        for reference in self._to_reference(h, template, name, f"{name} {verb} {h.name}")
                     ]
                 )
         for host in self._hosts_in(settings.command, "", template.namespace) if settings.command else ():
             why = f"{host.setting} is {host.name}" if host.setting[:2] == "--" else f"command references {host.name}"
-            yield from self._reference(host, template, COMMAND, why)
+            yield from self._to_reference(host, template, COMMAND, why)
         for (_, key), text in settings.files.items():
             # A file with a single word is a setting, as in a mounted Secret.
             setting = key if len(text) < 300 and len(text.split()) == 1 else ""
-            for host in self._hosts_in(with_shell_variables(text, variables), setting, template.namespace):
+            for host in self._hosts_in(expand_shell_variables(text, variables), setting, template.namespace):
                 # Files are full of documentation links, so an unknown host needs a port or a cluster DNS name.
                 mention = host._replace(certain=host.certain and (".svc" in host.name or bool(host.port)))
-                yield from self._reference(mention, template, key, f"file {key} references {host.name}")
+                yield from self._to_reference(mention, template, key, f"file {key} references {host.name}")
 
-    def _hosts_in(self, text: str, setting: str, namespace: str) -> Sequence[Host]:
+    def _hosts_in(self, text: str, setting: str, namespace: str) -> Sequence[HostMention]:
         """Return the hosts in *text*, including the Services named by ``*_SERVICE_HOST`` variables."""
         if (text, setting) not in self._hosts:
-            self._hosts[text, setting] = host_names(text, setting)
+            self._hosts[text, setting] = extract_hosts(text, setting)
         hosts = self._hosts[text, setting]
         if "_SERVICE_HOST" not in text:
             return hosts
         names = (name.lower().replace("_", "-") for name in _SERVICE_VARIABLE.findall(text))
-        return [*hosts, *(Host(name, 0, setting) for name in names if (namespace, name) in self._services)]
+        return [*hosts, *(HostMention(name, 0, setting) for name in names if (namespace, name) in self._services)]
 
-    def _words_of(self, setting: str) -> str:
+    def _normalized_name(self, setting: str) -> str:
         if setting not in self._words:
-            self._words[setting] = f"{setting_words(setting)}_"
+            self._words[setting] = f"{normalize_setting_name(setting)}_"
         return self._words[setting]
 
-    def _switched_off(self, variables: Mapping[str, str]) -> tuple[str, ...]:
+    def _disabled_prefixes(self, variables: Mapping[str, str]) -> tuple[str, ...]:
         """Return the variable prefixes of disabled features, such as ``MCP_`` for ``MCP_ENABLED=false``."""
         features = []
         for name, value in variables.items():
             truth = _TRUTH.get(value.lower()) if len(value) < 6 else None
-            match = None if truth is None else _SWITCH.fullmatch(self._words_of(name)[:-1])
+            match = None if truth is None else _SWITCH.fullmatch(self._normalized_name(name)[:-1])
             if match and truth == ((match[1] or match[4]) == "DISABLE"):
                 features.append(f"{match[2] or match[3]}_")
         return tuple(features)
 
-    def _reference(self, host: Host, template: PodTemplate, setting: str, why: str) -> Iterator[Reference]:
+    def _to_reference(self, host: HostMention, template: PodTemplate, setting: str, why: str) -> Iterator[Reference]:
         """Yield the reference for *host*, unless it is doubtful, the pod's own Service or the API server."""
-        service = self.service_of(host, template.namespace)
+        service = self.resolve_service(host, template.namespace)
         if service is None and not host.certain:
             return
         ports = {host.port} if host.port or service is None else {port.port for port in service.ports}
-        is_telemetry = not TELEMETRY_PORTS.isdisjoint(ports) or _OF_TELEMETRY.search(self._words_of(host.setting))
+        is_telemetry = not TELEMETRY_PORTS.isdisjoint(ports) or _TELEMETRY_SETTING.search(
+            self._normalized_name(host.setting)
+        )
         if is_telemetry:
             kind = TELEMETRY
         else:
-            kind = DEGRADES if GOSSIP_SEED in self._words_of(host.setting) else ANSWER
+            kind = DEGRADES if GOSSIP_SEED in self._normalized_name(host.setting) else ANSWER
         if service is None:
             if host.name != "kubernetes" and not host.name.startswith("kubernetes.default"):
                 yield Reference("", host.name, kind, why, setting)
@@ -226,9 +233,11 @@ class References:
                 ),
                 0,
             )
-            yield Reference(service.namespace, service.name, kind, why, setting, pods=_pods(host, service), port=port)
+            yield Reference(
+                service.namespace, service.name, kind, why, setting, pods=_named_pods(host, service), port=port
+            )
 
-    def service_of(self, host: Host, namespace: str) -> Service | None:
+    def resolve_service(self, host: HostMention, namespace: str) -> Service | None:
         """Return the Service that *host* resolves to for pods in *namespace*, or None.
 
         Accepted forms include ``db``, ``db.shop.svc`` and ``db-0.db.shop``. Source: kubernetes/dns
@@ -241,16 +250,16 @@ class References:
         if len(parts) == 1:
             service = self._services.get((namespace, parts[0]))
         elif len(parts) == 2:
-            service = None if is_full else self._of_member(namespace, parts[1], is_pod=is_pod)
+            service = None if is_full else self._resolve_endpoint_service(namespace, parts[1], is_pod=is_pod)
             service = self._services.get((parts[1], parts[0])) or service
         elif len(parts) == 3:
-            service = self._of_member(parts[2], parts[1], is_pod=is_pod)
+            service = self._resolve_endpoint_service(parts[2], parts[1], is_pod=is_pod)
         if service and host.port and not host.certain and service.ports and _has_cluster_ip(host, service):
             has_port = any(host.port in (port.port, port.target_port) for port in service.ports)
             return service if has_port else None  # otherwise it is an image, such as postgres:16
         return service
 
-    def _of_member(self, namespace: str, name: str, *, is_pod: bool) -> Service | None:
+    def _resolve_endpoint_service(self, namespace: str, name: str, *, is_pod: bool) -> Service | None:
         """Return the Service *name* if ``<endpoint>.<name>`` resolves, or None.
 
         *is_pod* says that the host is known to be a pod and not an external name. CoreDNS also answers these names for
@@ -260,43 +269,43 @@ class References:
         service = self._services.get((namespace, name))
         return service if service and not service.external_name and (service.headless or is_pod) else None
 
-    def _awaited(self, settings: Settings, template: PodTemplate, container: str) -> Iterator[Reference]:
+    def _scan_waits(self, settings: ContainerSettings, template: PodTemplate, container: str) -> Iterator[Reference]:
         """Yield the Services that an init container waits for."""
-        for wait in _waits(settings.command):
+        for wait in _find_wait_commands(settings.command):
             for host in self._hosts_in(wait, "", template.namespace):
-                service = self.service_of(host, template.namespace)
+                service = self.resolve_service(host, template.namespace)
                 if service is None or service.selects(template) or (service.namespace, service.name) == _API:
                     continue
                 # Only the names of headless Services and pods stop resolving without ready endpoints.
                 resolves = _has_cluster_ip(host, service) or service.publish_not_ready_addresses
-                name_only, pods = resolves and bool(_LOOKUP.search(wait)), _pods(host, service)
+                name_only, pods = resolves and bool(_LOOKUP.search(wait)), _named_pods(host, service)
                 why = f"init container {container} waits for {'the DNS name ' if name_only else ''}{host.name}"
                 yield Reference(service.namespace, service.name, START, why, COMMAND, pods=pods, name_only=name_only)
 
-    def _guessed(self, template: PodTemplate, owner: str) -> Iterator[Reference]:
+    def _guess_from_names(self, template: PodTemplate, owner: str) -> Iterator[Reference]:
         """Yield guesses such as ``orders`` needs ``orders-db``. All 33 were right in the measured applications."""
-        for service in self._stores.get((template.namespace, _PROGRAM_END.sub("", owner)), ()):
+        for service in self._stores.get((template.namespace, _APP_SUFFIX.sub("", owner)), ()):
             if not service.selects(template):
-                yield Reference(service.namespace, service.name, ANSWER, guess_why(service.name), guess=True)
+                yield Reference(service.namespace, service.name, ANSWER, format_guess_reason(service.name), guess=True)
 
 
-def _pods(host: Host, service: Service) -> tuple[str, ...]:
+def _named_pods(host: HostMention, service: Service) -> tuple[str, ...]:
     """Return the name of the pod of *service* that *host* names, as a tuple; empty if it names the whole Service."""
     first = host.name.partition(".")[0]
     return (first,) if first != service.name and _POD.fullmatch(first) else ()
 
 
-def _has_cluster_ip(host: Host, service: Service) -> bool:
+def _has_cluster_ip(host: HostMention, service: Service) -> bool:
     """Return True if *host* resolves to the cluster IP of *service* rather than to pod addresses."""
-    return not service.headless and not _pods(host, service)
+    return not service.headless and not _named_pods(host, service)
 
 
-def guess_why(service: str) -> str:
+def format_guess_reason(service: str) -> str:
     """Return the reason to show for a guessed reference."""
     return f"guessed from the name {service}"
 
 
-def _as_members(references: list[Reference]) -> list[Reference]:
+def _group_numbered_hosts(references: list[Reference]) -> list[Reference]:
     """Group the *references* of one variable if their names differ only in digits, as in ``kafka-0,kafka-1``."""
     if len({reference.name for reference in references}) < 2:
         return references
@@ -308,17 +317,17 @@ def _containers(template: PodTemplate, group: str) -> Sequence[Any]:
     return template.containers if group == "containers" else template.init_containers
 
 
-def _waits(command: str) -> Iterator[str]:
+def _find_wait_commands(command: str) -> Iterator[str]:
     """Yield the parts of *command* that are retried until they succeed. A loop that can give up does not count."""
     for condition, body in _LOOP.findall(command):
         if condition.strip() in ("true", ":", "[ 1 ]"):
-            yield from (body,) if len(_LEAVES.findall(body)) == 1 and not re.search(r"-g[et]\b|-eq\b", body) else ()
-        elif not _LEAVES.search(body) and not re.search(r"\|\||-l[et]\b", condition):
+            yield from (body,) if len(_LOOP_EXIT.findall(body)) == 1 and not re.search(r"-g[et]\b|-eq\b", body) else ()
+        elif not _LOOP_EXIT.search(body) and not re.search(r"\|\||-l[et]\b", condition):
             yield condition
     yield from (wait for wait in _WAITER.findall(command) if "||" not in wait)
 
 
-def _each_once(references: Sequence[Reference]) -> list[Reference]:
+def _deduplicate(references: Sequence[Reference]) -> list[Reference]:
     """Keep one start-up reference and one other reference per target. A call overrides telemetry."""
     first: dict[tuple[str, str, bool], Reference] = {}
     waits = {(reference.namespace, reference.name) for reference in references if reference.kind == START}
@@ -342,21 +351,21 @@ def _each_once(references: Sequence[Reference]) -> list[Reference]:
 # ---- references stored in a snapshot --------------------------------------------------------------------------------
 
 
-def _saved(template: PodTemplate) -> Saved:
+def _load_saved(template: PodTemplate) -> SavedReferences:
     """Decode the references that a snapshot stored in *template*; empty if there are none or they are invalid."""
-    text = template.saved_needs or template.annotations.get(SAVED_NEEDS)
+    text = template.saved_needs or template.annotations.get(SAVED_DEPENDENCIES)
     try:
-        saved = msgspec.json.decode(text, type=Saved) if text else Saved()
+        saved = msgspec.json.decode(text, type=SavedReferences) if text else SavedReferences()
     except msgspec.DecodeError:
-        return Saved()  # not written by gxsim, so fall back to the settings
+        return SavedReferences()  # not written by gxsim, so fall back to the settings
     return (
         saved
         if all(reference.kind in (ANSWER, START, DEGRADES, TELEMETRY, WRONG) for reference in saved.references)
-        else Saved()
+        else SavedReferences()
     )
 
 
-def _with_saved(scanned: Sequence[Reference], saved: Sequence[Reference]) -> list[Reference]:
+def _merge_with_saved(scanned: Sequence[Reference], saved: Sequence[Reference]) -> list[Reference]:
     """Merge the *scanned* references with the *saved* ones. A variable set in a manifest overrides the snapshot."""
     excluded = {(reference.namespace, reference.name) for reference in saved if reference.kind == WRONG}
     settings = {reference.setting for reference in scanned} - {COMMAND}

@@ -12,24 +12,24 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.kube.kubelet.replication_slots import Slots
+from gxsim.kube.kubelet.replication_slots import ReplicationSlotStates
 from gxsim.kube.state import PENDING, Event
 from gxsim.kube.state.degradation import DISK_SLOW, Degradation
-from gxsim.kube.state.selection import lacking_ports
+from gxsim.kube.state.selection import find_unresolved_target_ports
 from gxsim.kube.state.timeline import FaultEvent
 from gxsim.model.spec.dependencies import ALIVE, PROJECTION, READY
-from gxsim.model.spec.fault import Effect
-from gxsim.simulation.dependencies.build import zone_of
+from gxsim.model.spec.fault import FaultEffect
+from gxsim.simulation.dependencies.build import node_zone
 from gxsim.simulation.dependencies.graph import (
     CONTROL_PLANE,
+    DEPENDENCY_LOST,
     DISK,
     DNS,
     DOMAIN,
-    ENDED,
     ENTRY,
     FROM_MODEL,
     GROUP,
-    HOSTS,
+    HOST_KINDS,
     INFERRED,
     LINK,
     NODE,
@@ -43,24 +43,24 @@ from gxsim.simulation.dependencies.graph import (
     Vertex,
 )
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.dependencies.intrinsic_health import vertex_of_fault
+from gxsim.simulation.dependencies.intrinsic_health import degradation_vertex
 from gxsim.simulation.dependencies.lags import Lags
-from gxsim.simulation.dependencies.partitions import Partition
-from gxsim.simulation.dependencies.states import DEGRADED, FAILS, MAY_FAIL, is_selector
-from gxsim.simulation.raft.conditions import FELT
+from gxsim.simulation.dependencies.partitions import PartitionReachability
+from gxsim.simulation.dependencies.propagation import DEGRADED, FAILS, MAY_FAIL, is_selector
+from gxsim.simulation.raft.conditions import RAFT_FAULT_ACTIONS
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.simulation.raft.lost_voters import VOTER_LOST
 from gxsim.simulation.reasons import Reason, ReasonCode
 from gxsim.util.kernels.intervals import at
 from gxsim.util.units import human_duration
 
-OF_EVENTS = {  # why a pod stops, by Event reason
+STOP_REASONS = {  # why a pod stops, by Event reason
     "OOMKilling": Reason(ReasonCode.IS_OOM_KILLED),
     "Evicted": Reason(ReasonCode.IS_EVICTED),
     "Preempted": Reason(ReasonCode.IS_PREEMPTED),
     "TaintManagerEviction": Reason(ReasonCode.IS_EVICTED_BY_TAINT),
 }
-RECENT_S = 3600.0  # how long before a pod stops an Event can explain it; longer than any usual grace period
+EVENT_LOOKBACK_S = 3600.0  # how long before a pod stops an Event can explain it; longer than any usual grace period
 
 
 class CausalStep(NamedTuple):
@@ -76,7 +76,7 @@ class CausalStep(NamedTuple):
     dependency: Dependency | None = None
 
 
-class _Next(NamedTuple):
+class _Cause(NamedTuple):
     """A candidate explanation: its *reason*, and the *vertex* and *time_s* to examine next.
 
     The chain ends here if *vertex* is None, or with the step *last* if that is set.
@@ -89,18 +89,18 @@ class _Next(NamedTuple):
     last: CausalStep | None = None
 
 
-class FirstCauses:
+class RootCauseFinder:
     """Traces outages in the run of *health* to their root causes."""
 
     def __init__(self, health: Health):
-        self.health, self.own, self.states = health, health.own, health.states
+        self.health, self.intrinsic, self.states = health, health.intrinsic, health.states
         self.timeline, self.state = health.timeline, health.timeline.state
         self._stops: dict[Vertex, tuple[np.ndarray, np.ndarray]] = {}
-        self._known: dict[tuple[Vertex, float], Iterator[_Next]] = {}
+        self._cause_cache: dict[tuple[Vertex, float], Iterator[_Cause]] = {}
 
     def chain(self, vertex: Vertex, time_s: float) -> list[CausalStep]:
         """Return the steps from *vertex* to its root cause at *time_s*; empty if it is healthy."""
-        if self.health.missing_data(vertex).at(time_s) > self.states.of(vertex).at(time_s):
+        if self.health.missing_data(vertex).at(time_s) > self.states.overall(vertex).at(time_s):
             return self._missing_data_chain(vertex, time_s)
         return self._graph_chain(vertex, time_s)
 
@@ -108,15 +108,15 @@ class FirstCauses:
         """Return the chain for a Service that lacks a pod with unreplicated data."""
         pods = self.health.unreplicated_pods[service]
         since_s, name = min((steps.since_s(time_s), name) for name, steps in pods.items() if steps.at(time_s))
-        times_s, rows = self.own.stops(service)
+        times_s, rows = self.intrinsic.pod_stops(service)
         pod = min(rows[times_s == since_s].tolist(), key=lambda row: self.state.pod_names[row] != name)
-        cause = self._of_pod(pod, since_s)
+        cause = self._pod_cause(pod, since_s)
         step = CausalStep(service, FAILS, since_s, cause.reason.wrap(ReasonCode.UNREPLICATED_DATA, name))
-        return [step, *self._graph_chain(cause.vertex or self.own.pod_workloads[pod], cause.time_s or since_s)]
+        return [step, *self._graph_chain(cause.vertex or self.intrinsic.pod_workloads[pod], cause.time_s or since_s)]
 
     def _graph_chain(self, vertex: Vertex, time_s: float) -> list[CausalStep]:
         """Search the dependency graph for the chain from *vertex* to its root cause at *time_s*."""
-        if not self.states.of(vertex).at(time_s):
+        if not self.states.overall(vertex).at(time_s):
             return []
         chain, seen = list[CausalStep](), {vertex}
         choices = [(vertex, time_s, self._causes(vertex, time_s))]
@@ -127,7 +127,7 @@ class FirstCauses:
             if cause is None:
                 last = choices.pop()
                 continue
-            steps = self.states.of(vertex)
+            steps = self.states.overall(vertex)
             chain.append(
                 CausalStep(vertex, int(steps.at(time_s)), steps.since_s(time_s), cause.reason, cause.dependency)
             )
@@ -137,21 +137,21 @@ class FirstCauses:
                 return chain
             seen.add(cause.vertex)
             choices.append((cause.vertex, cause.time_s, self._causes(cause.vertex, cause.time_s)))
-        steps = self.states.of(last[0])
+        steps = self.states.overall(last[0])
         return [
             CausalStep(last[0], int(steps.at(last[1])), steps.since_s(last[1]), Reason(ReasonCode.DEPENDENCY_CYCLE))
         ]
 
-    def of_need(self, dependency: Dependency, time_s: float) -> list[CausalStep]:
+    def dependency_chain(self, dependency: Dependency, time_s: float) -> list[CausalStep]:
         """Return the chain that explains why *dependency* is unmet at *time_s*; empty unless it is for all pods."""
-        steps = self.states.of_target(dependency)
+        steps = self.states.target_state(dependency)
         if steps.at(time_s) != FAILS:
             return []
-        cause = self._through(dependency, time_s, _dependency_reason(dependency))
+        cause = self._follow_dependency(dependency, time_s, _dependency_reason(dependency))
         further = [cause.last] if cause.last else self.chain(cause.vertex or dependency.target, time_s)
         return [CausalStep(dependency.source, FAILS, steps.since_s(time_s), cause.reason, dependency), *further]
 
-    def cut_of(self, chain: Sequence[CausalStep]) -> str:
+    def describe_network_block(self, chain: Sequence[CausalStep]) -> str:
         """Describe the partition or NetworkPolicy that is the root cause of *chain*; "" for any other cause.
 
         An example is ``fault cut blocks shop/web from reaching shop/db``.
@@ -160,7 +160,7 @@ class FirstCauses:
         if dependency is None or not (root_cause.kind == LINK or root_cause.kind.endswith("NetworkPolicy")):
             return ""
         time_s = max(chain[-2].since_s, chain[-1].since_s)
-        if (block := self.health.cut(dependency, time_s)) is None or block.directly.at(time_s) != FAILS:
+        if (block := self.health.find_block(dependency, time_s)) is None or block.directly.at(time_s) != FAILS:
             return ""
         target = (
             f"a quorum of {dependency.target.key}" if dependency.target.kind == GROUP else TITLES.get(dependency.target)
@@ -168,88 +168,96 @@ class FirstCauses:
         noun = "fault" if root_cause.kind == LINK else "NetworkPolicy"
         return f"{noun} {root_cause.key} blocks {block.caller.key} from reaching {target or dependency.target.key}"
 
-    def by_needs_of_pods(self, pods: Sequence[int], time_s: float) -> Reason | None:
+    def dependency_stop_reason(self, pods: Sequence[int], time_s: float) -> Reason | None:
         """Return the dependency failure that stopped the last of *pods* to stop by *time_s*.
 
         Return None if none of them stopped, or the cause was not a dependency.
         """
-        times_s, rows, step = self.own.answering_of(pods)
+        times_s, rows, step = self.intrinsic.serving_changes_for(pods)
         stops = (step < 0) & (times_s <= time_s)
         if not stops.any():
             return None
         stopped_s = float(times_s[stops].max())
-        causes = [(pod, self._of_pod(pod, stopped_s)) for pod in rows[stops & (times_s == stopped_s)].tolist()]
-        pod, cause = min(causes, key=_by_what_follows)
+        causes = [(pod, self._pod_cause(pod, stopped_s)) for pod in rows[stops & (times_s == stopped_s)].tolist()]
+        pod, cause = min(causes, key=_cause_priority)
         return cause.reason.wrap(ReasonCode.ABOUT_POD, self.state.pod_names[pod]) if cause.dependency else None
 
-    def _causes(self, vertex: Vertex, time_s: float) -> Iterator[_Next]:
+    def _causes(self, vertex: Vertex, time_s: float) -> Iterator[_Cause]:
         """Iterate over the explanations of *vertex* at *time_s*, best first. Cached, as chains overlap."""
-        self._known[vertex, time_s], causes = tee(self._known.get((vertex, time_s)) or self._all_causes(vertex, time_s))
+        self._cause_cache[vertex, time_s], causes = tee(
+            self._cause_cache.get((vertex, time_s)) or self._generate_causes(vertex, time_s)
+        )
         return causes
 
-    def _all_causes(self, vertex: Vertex, time_s: float) -> Iterator[_Next]:
-        intrinsic, dependency_state = self.own(vertex), int(self.states.by_needs(vertex).at(time_s))
+    def _generate_causes(self, vertex: Vertex, time_s: float) -> Iterator[_Cause]:
+        intrinsic, dependency_state = self.intrinsic(vertex), int(self.states.from_dependencies(vertex).at(time_s))
         state = int(intrinsic.at(time_s))
         if (
             dependency_state > state
             or dependency_state == state == DEGRADED
             or (dependency_state == FAILS and vertex == CONTROL_PLANE)
         ):
-            yield from self._of_needs(vertex, time_s, dependency_state)
+            yield from self._dependency_causes(vertex, time_s, dependency_state)
         if state >= dependency_state:
-            cause = self._of_itself(vertex, intrinsic.since_s(time_s) if state else time_s, fails=state == FAILS)
+            cause = self._intrinsic_cause(vertex, intrinsic.since_s(time_s) if state else time_s, fails=state == FAILS)
             yield cause
-            yield _Next(cause.reason)
+            yield _Cause(cause.reason)
 
-    def _of_needs(self, vertex: Vertex, time_s: float, state: int) -> Iterator[_Next]:
+    def _dependency_causes(self, vertex: Vertex, time_s: float, state: int) -> Iterator[_Cause]:
         """Yield a cause for each dependency that puts *vertex* in *state*, worst and earliest failure first."""
         states, failing = self.states, list[Dependency]()
         for group in states.groups(vertex):
             if states.effect(group).at(time_s) < state:
                 continue
             if is_selector(group[0]):
-                having_pods = [d for d in group if self.own(d.target).at(time_s) != FAILS] or group
-                failing += [d for d in having_pods if states.by_needs(d.target).at(time_s) >= state]
+                having_pods = [d for d in group if self.intrinsic(d.target).at(time_s) != FAILS] or group
+                failing += [d for d in having_pods if states.from_dependencies(d.target).at(time_s) >= state]
             else:
                 failing += [
-                    d for d in group if states.of_target(d).at(time_s) >= MAY_FAIL or self.health.cut(d, time_s)
+                    d
+                    for d in group
+                    if states.target_state(d).at(time_s) >= MAY_FAIL or self.health.find_block(d, time_s)
                 ]
         for dependency in sorted(failing, key=lambda d: self._rank(d, time_s)):
-            is_capped = vertex in states.caps and states.of_target(dependency).at(time_s) > state
+            is_capped = vertex in states.caps and states.target_state(dependency).at(time_s) > state
             reason = _dependency_reason(dependency)
             if is_capped:
                 reason = reason.wrap(ReasonCode.SERVED_ON_ONE_SIDE, reason.object)
-            yield self._by_policy(dependency, time_s) or self._through(dependency, time_s, reason)
+            yield self._policy_cause(dependency, time_s) or self._follow_dependency(dependency, time_s, reason)
 
     def _rank(self, dependency: Dependency, time_s: float) -> tuple[int, float, bool]:
-        target = self.states.of_target(dependency)
-        return -int(target.at(time_s)), target.since_s(time_s), bool(self.own(dependency.target).at(time_s) != FAILS)
+        target = self.states.target_state(dependency)
+        return (
+            -int(target.at(time_s)),
+            target.since_s(time_s),
+            bool(self.intrinsic(dependency.target).at(time_s) != FAILS),
+        )
 
-    def _through(self, dependency: Dependency, time_s: float, reason: Reason) -> _Next:
+    def _follow_dependency(self, dependency: Dependency, time_s: float, reason: Reason) -> _Cause:
         """Follow *dependency* to the policy or partition that blocks it, or else to its target."""
-        if denial := self._by_policy(dependency, time_s):
+        if denial := self._policy_cause(dependency, time_s):
             return denial._replace(reason=reason.also(denial.reason))
-        block = self.health.cut(dependency, time_s)
+        block = self.health.find_block(dependency, time_s)
         if (
             block is not None
-            and isinstance(block.cut, Partition)
-            and self.states.of(dependency.target).at(time_s) != FAILS
+            and isinstance(block.cut, PartitionReachability)
+            and self.states.overall(dependency.target).at(time_s) != FAILS
         ):
             is_direct = block.directly.at(time_s) == FAILS
-            onward = self.health.graph.onward_needs(dependency)
-            if onward and not is_direct and all(self.health.cut(edge, time_s) for edge in onward):
-                return _Next(reason, dependency.target, time_s, dependency)
+            onward = self.health.graph.onward_dependencies(dependency)
+            if onward and not is_direct and all(self.health.find_block(edge, time_s) for edge in onward):
+                return _Cause(reason, dependency.target, time_s, dependency)
             code = ReasonCode.CUT_OFF_FROM_DEPENDENCY if is_direct else ReasonCode.DEPENDENCY_DOWN_ON_THIS_SIDE
             if dependency.target.kind == GROUP and not (dependency.caller and is_direct):
                 code = ReasonCode.NO_QUORUM_ON_THIS_SIDE
             reason = reason.wrap(code, reason.object, caller=dependency.caller.title if dependency.caller else "it")
-            return _Next(reason, Vertex(LINK, "", block.cut.cut.fault), time_s, dependency)
-        return _Next(reason, dependency.target, time_s, dependency)
+            return _Cause(reason, Vertex(LINK, "", block.cut.cut.fault), time_s, dependency)
+        return _Cause(reason, dependency.target, time_s, dependency)
 
-    def _by_policy(self, dependency: Dependency, time_s: float) -> _Next | None:
+    def _policy_cause(self, dependency: Dependency, time_s: float) -> _Cause | None:
         """Return the policy that denies *dependency* as the cause; None if its target is worse or failed earlier."""
-        block, target = self.health.cut(dependency, time_s), self.states.of(dependency.target)
-        if block is None or (denial := self.health.refused(dependency, time_s)) is None:
+        block, target = self.health.find_block(dependency, time_s), self.states.overall(dependency.target)
+        if block is None or (denial := self.health.find_denial(dependency, time_s)) is None:
             return None
         state, since_s = int(block.directly.at(time_s)), block.directly.since_s(time_s)
         if target.at(time_s) >= max(state, MAY_FAIL) and (
@@ -259,7 +267,7 @@ class FirstCauses:
         code = ReasonCode.POLICY_MAY_DENY if state == MAY_FAIL else ReasonCode.POLICY_DENIES
         denies = _with_note(Reason(code, dependency.target.title), denial.source)
         last = CausalStep(denial.policy, state, since_s, denies)
-        return _Next(
+        return _Cause(
             Reason(ReasonCode.VERBATIM, dependency.target.title, {"message": denial.why}),
             denial.policy,
             time_s,
@@ -269,153 +277,161 @@ class FirstCauses:
 
     # ---- intrinsic failures -------------------------------------------------------------------------------------
 
-    def _of_itself(self, vertex: Vertex, since_s: float, *, fails: bool) -> _Next:
+    def _intrinsic_cause(self, vertex: Vertex, since_s: float, *, fails: bool) -> _Cause:
         """Explain the intrinsic state that *vertex* entered at *since_s*: down if *fails*, else degraded."""
         if vertex.kind == ENTRY:
-            entered = self.own.entries.node(vertex, since_s)
+            entered = self.intrinsic.entries.worst_node(vertex, since_s)
             code = ReasonCode.ALL_USERS_ENTER_AT if fails else ReasonCode.SOME_USERS_ENTER_AT
-            return _Next(Reason(code, entered.name), entered, since_s)
+            return _Cause(Reason(code, entered.name), entered, since_s)
         if vertex.kind == NODE:
-            return self._of_node(vertex, since_s)
-        if vertex.kind == GROUP and fails and self.own.without_leader(vertex).at(since_s):
-            return self._of_elections(vertex, since_s)
-        if vertex.kind == GROUP and (links := self.own.voter_links.get(vertex)) and (why := links.why_apart(since_s)):
-            return _Next(_WHAT[GROUP][fails].wrap(ReasonCode.BECAUSE, other=why))
+            return self._node_cause(vertex, since_s)
+        if vertex.kind == GROUP and fails and self.intrinsic.leaderless_state(vertex).at(since_s):
+            return self._leaderless_cause(vertex, since_s)
+        if (
+            vertex.kind == GROUP
+            and (links := self.intrinsic.voter_links.get(vertex))
+            and (why := links.describe_denial(since_s))
+        ):
+            return _Cause(_SYMPTOMS[GROUP][fails].wrap(ReasonCode.BECAUSE, other=why))
         if vertex.kind == SLOW_DISK:
             slow = next(degradation for degradation in self.timeline.degradations if degradation.fault == vertex.name)
-            return _Next(Reason(ReasonCode.SLOW_WRITES, details={"delay_s": slow.amount}))
-        if vertex.kind in (ZONE, DOMAIN, VOLUME) or (vertex.kind == GROUP and not self.own.pods(vertex)):
-            return self._of_nodes(vertex, since_s, fails=fails)
+            return _Cause(Reason(ReasonCode.SLOW_WRITES, details={"delay_s": slow.amount}))
+        if vertex.kind in (ZONE, DOMAIN, VOLUME) or (vertex.kind == GROUP and not self.intrinsic.pods(vertex)):
+            return self._node_set_cause(vertex, since_s, fails=fails)
         if vertex.kind == DISK:
-            return self._of_space(
+            return self._full_disk_cause(
                 vertex, since_s, Reason(ReasonCode.FULL) if fails else Reason(ReasonCode.LOW_ON_SPACE)
             )
         if vertex.kind == WRONG_ADDRESS:
-            return _Next(Reason(ReasonCode.NO_SUCH_SERVICE))
+            return _Cause(Reason(ReasonCode.NO_SUCH_SERVICE))
         if vertex.kind == PROJECTION:
-            return _Next(Reason(ReasonCode.NO_CHANNEL_EVENTS))
+            return _Cause(Reason(ReasonCode.NO_CHANNEL_EVENTS))
         if vertex.kind == LINK:
-            return _Next(Reason(ReasonCode.LINK_CUT) if fails else Reason(ReasonCode.LINK_DEGRADED))
+            return _Cause(Reason(ReasonCode.LINK_CUT) if fails else Reason(ReasonCode.LINK_DEGRADED))
         if vertex == CONTROL_PLANE:
-            fault = self._fault(since_s, effects=(Effect.STOPS_COMPONENTS, Effect.STOPS_ETCD, Effect.SLOWS_DOWN))
+            fault = self._active_fault(
+                since_s, effects=(FaultEffect.STOPS_COMPONENTS, FaultEffect.STOPS_ETCD, FaultEffect.SLOWS_DOWN)
+            )
             roles = control_plane_roles(self.state, self.health.model)
             control_plane_nodes = (Vertex(NODE, "", self.state.nodes[row].name) for row in roles.api_servers)
-            if fault is None and (node := self.own.last_down(control_plane_nodes, since_s)):
-                return _Next(Reason(ReasonCode.CONTROLLERS_RAN_ON, node.name), node, since_s)
-            return _Next(_with_fault(Reason(ReasonCode.CONTROL_PLANE_DOWN), fault))
-        return self._of_pods(vertex, since_s, fails=fails)
+            if fault is None and (node := self.intrinsic.last_down(control_plane_nodes, since_s)):
+                return _Cause(Reason(ReasonCode.CONTROLLERS_RAN_ON, node.name), node, since_s)
+            return _Cause(_with_fault(Reason(ReasonCode.CONTROL_PLANE_DOWN), fault))
+        return self._pod_set_cause(vertex, since_s, fails=fails)
 
-    def _of_elections(self, group: Vertex, since_s: float) -> _Next:
+    def _leaderless_cause(self, group: Vertex, since_s: float) -> _Cause:
         """Explain why a group with quorum has no leader: the latest fault that affects its members."""
-        members = self.own.members(group)
+        members = self.intrinsic.members(group)
         change = np.searchsorted(members.times_s, since_s, side="right") - 1
         node, pod = members.node[change], members.pod[change]
 
         def is_felt(fault: Degradation) -> bool:
             if fault.action == DISK_SLOW:
                 return bool(fault.near.has(node, pod).any())
-            return bool(fault.meets(node[:, None], pod[:, None], node, pod).any())
+            return bool(fault.affects_link(node[:, None], pod[:, None], node, pod).any())
 
         begun = [
             degradation
             for degradation in self.timeline.degradations
-            if degradation.action in FELT and degradation.begin_s <= since_s
+            if degradation.action in RAFT_FAULT_ACTIONS and degradation.begin_s <= since_s
         ]
         relevant = [degradation for degradation in begun if since_s < degradation.end_s and is_felt(degradation)]
         if not relevant:
-            return _Next(
+            return _Cause(
                 Reason(ReasonCode.NO_LEADER).wrap(ReasonCode.BECAUSE, other=Reason(ReasonCode.ELECTION_TIMEOUT))
             )
         code = ReasonCode.MEMBER_LINKS_CUT if relevant[-1].severs else ReasonCode.MEMBER_LINKS_DEGRADED
         if relevant[-1].action == DISK_SLOW:
             code = ReasonCode.MEMBER_DISKS_SLOW
         reason = Reason(ReasonCode.NO_LEADER).wrap(ReasonCode.BECAUSE, other=Reason(code))
-        return _Next(reason, vertex_of_fault(relevant[-1]), since_s)
+        return _Cause(reason, degradation_vertex(relevant[-1]), since_s)
 
-    def _of_space(self, vertex: Vertex, since_s: float, symptom: Reason) -> _Next:
+    def _full_disk_cause(self, vertex: Vertex, since_s: float, symptom: Reason) -> _Cause:
         """Explain a full disk or network volume. If WAL retained for a standby fills it, follow the standby."""
         state, node = self.state, self.state.node_index.get(vertex.name) if vertex.kind == DISK else None
-        fillings = state.records.take(Slots).fillings(since_s)
+        fillings = state.records.get_or_create(ReplicationSlotStates).fillings(since_s)
         standby_pvcs = {
             c for f in fillings if f.primary.node == node or f.primary.claim == vertex.key for c in f.standbys
         }
-        times_s, pods, steps = self.own.answering
+        times_s, pods, steps = self.intrinsic.serving_changes
         stops = (steps < 0) & (times_s <= since_s) & bool(standby_pvcs)
         for stopped_s, pod in sorted(zip(times_s[stops].tolist(), pods[stops].tolist(), strict=True), reverse=True):
             template = state.templates[state.pod_template[pod]]
             if any(key in standby_pvcs for key in template.claim_keys):
-                cause = self._of_pod(pod, stopped_s)
+                cause = self._pod_cause(pod, stopped_s)
                 wal = cause.reason.wrap(ReasonCode.FILLED_BY_WAL, state.pod_names[pod])
                 reason = symptom.wrap(ReasonCode.BECAUSE, other=wal)
-                following = cause.vertex or self.own.pod_workloads[pod]
+                following = cause.vertex or self.intrinsic.pod_workloads[pod]
                 return cause._replace(reason=reason, vertex=following, time_s=cause.time_s or stopped_s)
-        return _Next(symptom)
+        return _Cause(symptom)
 
-    def _of_node(self, node: Vertex, since_s: float) -> _Next:
+    def _node_cause(self, node: Vertex, since_s: float) -> _Cause:
         """Explain a cordoned, partitioned or failed node, following a failure of its whole domain or zone."""
-        if self.own(node).at(since_s) != FAILS:
-            fault = self._fault(since_s, node.name)
-            return _Next(
+        if self.intrinsic(node).at(since_s) != FAILS:
+            fault = self._active_fault(since_s, node.name)
+            return _Cause(
                 Reason(ReasonCode.FAULT_UNDER_WAY, fault.action) if fault else Reason(ReasonCode.NODE_CORDONED)
             )
         if at(*self.timeline.levels("cut_off", node.name), since_s) > 0:
-            cuts = (cut for cut in self.timeline.degradations if cut.severs and cut.lasts(np.array(since_s)))
+            cuts = (cut for cut in self.timeline.degradations if cut.severs and cut.is_active_at(np.array(since_s)))
             link = next((Vertex(LINK, "", cut.fault) for cut in cuts if cut.near.nodes), None)
-            return _Next(Reason(ReasonCode.NODE_PARTITIONED), link, since_s)
-        fault = self._fault(since_s, node.name)
-        if fault and fault.domain and self.own(domain := Vertex(DOMAIN, "", fault.domain)).at(since_s) == FAILS:
-            return _Next(Reason(ReasonCode.DOMAIN_DOWN, domain.name), domain, since_s)
+            return _Cause(Reason(ReasonCode.NODE_PARTITIONED), link, since_s)
+        fault = self._active_fault(since_s, node.name)
+        if fault and fault.domain and self.intrinsic(domain := Vertex(DOMAIN, "", fault.domain)).at(since_s) == FAILS:
+            return _Cause(Reason(ReasonCode.DOMAIN_DOWN, domain.name), domain, since_s)
         row = self.state.node_index.get(node.name, PENDING)
-        zone = Vertex(ZONE, "", zone_of(self.state.nodes[row]))
-        if zone.name and len(self.own.nodes(zone)) > 1 and self.own(zone).at(since_s) == FAILS:
-            return _Next(Reason(ReasonCode.ZONE_DOWN, zone.name), zone, since_s)
-        return _Next(_with_fault(Reason(ReasonCode.NODE_DOWN, "it"), fault))
+        zone = Vertex(ZONE, "", node_zone(self.state.nodes[row]))
+        if zone.name and len(self.intrinsic.nodes(zone)) > 1 and self.intrinsic(zone).at(since_s) == FAILS:
+            return _Cause(Reason(ReasonCode.ZONE_DOWN, zone.name), zone, since_s)
+        return _Cause(_with_fault(Reason(ReasonCode.NODE_DOWN, "it"), fault))
 
-    def _of_nodes(self, vertex: Vertex, since_s: float, *, fails: bool) -> _Next:
+    def _node_set_cause(self, vertex: Vertex, since_s: float, *, fails: bool) -> _Cause:
         """Explain the state of a zone, failure domain, volume, or consensus group that runs on nodes."""
-        if vertex.kind == VOLUME and not fails and self.own.full_claim(vertex).at(since_s):
-            return self._of_space(vertex, since_s, Reason(ReasonCode.FULL))
-        nodes, node = self.own.nodes(vertex), self.own.lost_node(vertex, since_s)
+        if vertex.kind == VOLUME and not fails and self.intrinsic.full_pvc_state(vertex).at(since_s):
+            return self._full_disk_cause(vertex, since_s, Reason(ReasonCode.FULL))
+        nodes, node = self.intrinsic.nodes(vertex), self.intrinsic.failed_node(vertex, since_s)
         if vertex.kind in (ZONE, DOMAIN):
             if fails:
-                return _Next(Reason(ReasonCode.ALL_NODES_DOWN))
-            return _Next(Reason(ReasonCode.SOME_NODES_DOWN), node, since_s)
+                return _Cause(Reason(ReasonCode.ALL_NODES_DOWN))
+            return _Cause(Reason(ReasonCode.SOME_NODES_DOWN), node, since_s)
         if vertex.kind == GROUP:
-            symptom = _WHAT[GROUP][fails]
+            symptom = _SYMPTOMS[GROUP][fails]
             if node is None:
-                return _Next(symptom)
-            return _Next(symptom.wrap(ReasonCode.BECAUSE, other=Reason(ReasonCode.NODE_DOWN, node.name)), node, since_s)
-        lost = self.own.lost_volumes.get(vertex.key, ())
+                return _Cause(symptom)
+            return _Cause(
+                symptom.wrap(ReasonCode.BECAUSE, other=Reason(ReasonCode.NODE_DOWN, node.name)), node, since_s
+            )
+        lost = self.intrinsic.lost_volumes.get(vertex.key, ())
         if node is None and not fails and any(volume.lost_s <= since_s < volume.replaced_s for volume in lost):
-            return _Next(Reason(ReasonCode.VOLUME_EMPTY))
+            return _Cause(Reason(ReasonCode.VOLUME_EMPTY))
         if node is not None:
             code = ReasonCode.VOLUME_ON_NODE if len(nodes) == 1 else ReasonCode.VOLUME_UNREACHABLE
-            return _Next(Reason(code, node.name), node, since_s)
+            return _Cause(Reason(code, node.name), node, since_s)
         if fails:
-            return _Next(Reason(ReasonCode.VOLUME_GONE))
-        return _Next(Reason(ReasonCode.DISK_FULL), Vertex(DISK, "", nodes[0].name), since_s)
+            return _Cause(Reason(ReasonCode.VOLUME_GONE))
+        return _Cause(Reason(ReasonCode.DISK_FULL), Vertex(DISK, "", nodes[0].name), since_s)
 
-    def _of_pods(self, vertex: Vertex, since_s: float, *, fails: bool) -> _Next:
+    def _pod_set_cause(self, vertex: Vertex, since_s: float, *, fails: bool) -> _Cause:
         """Explain a Service, workload or consensus group by the last of its pods to stop serving."""
-        symptom = _WHAT.get(vertex.kind, _OF_WORKLOADS)[fails]
+        symptom = _SYMPTOMS.get(vertex.kind, _WORKLOAD_SYMPTOMS)[fails]
         if vertex not in self._stops:
-            self._stops[vertex] = self.own.stops(vertex)
+            self._stops[vertex] = self.intrinsic.pod_stops(vertex)
         times_s, pods = self._stops[vertex]
-        if not self.own.pods(vertex):
-            service = self.own.services.get(vertex.key) if vertex.kind == SERVICE else None
-            if service and (names := lacking_ports(self.state, service)):
-                return _Next(Reason(ReasonCode.NO_NAMED_PORT, details={"names": tuple(names)}))
-            return _Next(Reason(ReasonCode.SELECTS_NO_POD) if vertex.kind == SERVICE else Reason(ReasonCode.NO_PODS))
+        if not self.intrinsic.pods(vertex):
+            service = self.intrinsic.services.get(vertex.key) if vertex.kind == SERVICE else None
+            if service and (names := find_unresolved_target_ports(self.state, service)):
+                return _Cause(Reason(ReasonCode.NO_NAMED_PORT, details={"names": tuple(names)}))
+            return _Cause(Reason(ReasonCode.SELECTS_NO_POD) if vertex.kind == SERVICE else Reason(ReasonCode.NO_PODS))
         if not len(times_s) or times_s[0] > since_s:
-            full = (disk for pod in self.own.pods(vertex) if (disk := self._full_disk(pod, since_s)))
+            full = (disk for pod in self.intrinsic.pods(vertex) if (disk := self._full_disk(pod, since_s)))
             disk = next(full, None)
             if disk is None:
-                return _Next(symptom.wrap(ReasonCode.FROM_THE_START))
-            return _Next(Reason(ReasonCode.CANNOT_WRITE), disk, since_s)
+                return _Cause(symptom.wrap(ReasonCode.FROM_THE_START))
+            return _Cause(Reason(ReasonCode.CANNOT_WRITE), disk, since_s)
         stopped_s = float(times_s[times_s <= since_s][-1])
-        causes = [(pod, self._of_pod(pod, stopped_s)) for pod in pods[times_s == stopped_s].tolist()]
-        pod, cause = min(causes, key=_by_what_follows)
-        workload = self.own.pod_workloads[pod]
+        causes = [(pod, self._pod_cause(pod, stopped_s)) for pod in pods[times_s == stopped_s].tolist()]
+        pod, cause = min(causes, key=_cause_priority)
+        workload = self.intrinsic.pod_workloads[pod]
         if vertex.kind == GROUP and any(
             e.reason == VOTER_LOST for e in self.timeline.events if e.related == vertex.name
         ):
@@ -426,73 +442,77 @@ class FirstCauses:
         )
         return cause._replace(reason=reason, vertex=following, time_s=cause.time_s or stopped_s)
 
-    def _of_pod(self, pod: int, stopped_s: float) -> _Next:
+    def _pod_cause(self, pod: int, stopped_s: float) -> _Cause:
         """Explain why *pod* stopped serving at *stopped_s*."""
-        state, workload = self.state, self.own.pod_workloads[pod]
+        state, workload = self.state, self.intrinsic.pod_workloads[pod]
         node = Vertex(NODE, "", state.nodes[state.pod_node[pod]].name)
-        if self.own(node).at(stopped_s) == FAILS:
-            return _Next(Reason(ReasonCode.RUNS_ON, node.name), node, stopped_s)
+        if self.intrinsic(node).at(stopped_s) == FAILS:
+            return _Cause(Reason(ReasonCode.RUNS_ON, node.name), node, stopped_s)
         for cut in self.timeline.degradations:
-            if cut.severs and cut.far is None and pod in cut.near.pods and cut.lasts(np.array(stopped_s)):
-                return _Next(Reason(ReasonCode.IS_PARTITIONED), Vertex(LINK, "", cut.fault), stopped_s)
-        events = [e for e in self._events[state.pod_key(pod)] if stopped_s - RECENT_S <= e.time_s <= stopped_s]
+            if cut.severs and cut.far is None and pod in cut.near.pods and cut.is_active_at(np.array(stopped_s)):
+                return _Cause(Reason(ReasonCode.IS_PARTITIONED), Vertex(LINK, "", cut.fault), stopped_s)
+        events = [e for e in self._events[state.pod_key(pod)] if stopped_s - EVENT_LOOKBACK_S <= e.time_s <= stopped_s]
         event = next((e for e in reversed(events) if e.time_s > self._started_s(pod, stopped_s)), None)
-        if cause := self._of_probes(pod, stopped_s, event):
+        if cause := self._probe_cause(pod, stopped_s, event):
             return cause
         if disk := self._full_disk(pod, stopped_s):
-            return _Next(Reason(ReasonCode.EXITS_ON_FULL_DISK), disk, stopped_s)
+            return _Cause(Reason(ReasonCode.EXITS_ON_FULL_DISK), disk, stopped_s)
         if event and event.reason == "Evicted" and event.resource not in ("", "memory"):
-            if self.own(disk := Vertex(DISK, "", node.name)).at(event.time_s):
-                return _Next(Reason(ReasonCode.IS_EVICTED_BY_DISK_PRESSURE), disk, event.time_s)
-            return _Next(Reason(ReasonCode.EXCEEDS_STORAGE_LIMIT))
-        known = OF_EVENTS.get(event.reason) if event else None
+            if self.intrinsic(disk := Vertex(DISK, "", node.name)).at(event.time_s):
+                return _Cause(Reason(ReasonCode.IS_EVICTED_BY_DISK_PRESSURE), disk, event.time_s)
+            return _Cause(Reason(ReasonCode.EXCEEDS_STORAGE_LIMIT))
+        known = STOP_REASONS.get(event.reason) if event else None
         if event and event.probe:
             known = Reason(ReasonCode.FAILS_PROBE, details={"probe": event.probe})
         reason = known or Reason(ReasonCode.STOPS)
-        if fault := self._fault(stopped_s, state.pod_key(pod), workload.key):
-            return _Next(_with_fault(reason, fault))
-        if fault := self._fault(stopped_s, node.name):
-            return _Next(_with_note(reason, f"{fault.action} of {node.name}"), node, stopped_s)
-        return _Next(known or _with_fault(reason, self._fault(stopped_s, effects=(Effect.CHANGES_OBJECTS,))))
+        if fault := self._active_fault(stopped_s, state.pod_key(pod), workload.key):
+            return _Cause(_with_fault(reason, fault))
+        if fault := self._active_fault(stopped_s, node.name):
+            return _Cause(_with_note(reason, f"{fault.action} of {node.name}"), node, stopped_s)
+        return _Cause(
+            known or _with_fault(reason, self._active_fault(stopped_s, effects=(FaultEffect.CHANGES_OBJECTS,)))
+        )
 
-    def _of_probes(self, pod: int, stopped_s: float, event: Event | None) -> _Next | None:
+    def _probe_cause(self, pod: int, stopped_s: float, event: Event | None) -> _Cause | None:
         """Return the dependency failure that made *pod* unready or ended it with *event*, or None."""
-        workload, serves = self.own.pod_workloads[pod], self._at("pod_serving", pod, stopped_s) > 0
+        workload, serves = self.intrinsic.pod_workloads[pod], self._pod_value_at("pod_serving", pod, stopped_s) > 0
         without_dns = cut_off = None
-        for dependency in self.health.graph.needs(workload):
+        for dependency in self.health.graph.direct_dependencies(workload):
             target = dependency.target.title
             if dependency.older_than_s is not None:
-                if not self.state.records.take(Lags).was_too_old(dependency, event.time_s if event else stopped_s):
+                if not self.state.records.get_or_create(Lags).was_too_old(
+                    dependency, event.time_s if event else stopped_s
+                ):
                     continue
                 target += f" with a maximum lag of {human_duration(dependency.older_than_s)}"
             if dependency.kind == READY and serves:
                 time_s, reason = stopped_s, Reason(ReasonCode.FAILS_READINESS_PROBE, target)
             elif dependency.kind == ALIVE and event and event.probe:
                 time_s, reason = event.time_s, Reason(ReasonCode.FAILS_LIVENESS_PROBE, target)
-            elif dependency.ends_after_s is not None and event and event.reason == ENDED:
+            elif dependency.ends_after_s is not None and event and event.reason == DEPENDENCY_LOST:
                 time_s, reason = event.time_s, Reason(ReasonCode.EXITS_WITHOUT, target)
             else:
                 continue
             for moment_s in (time_s, float(np.nextafter(time_s, 0.0))):
-                if self.states.of_target(dependency).at(moment_s) == FAILS:
-                    return self._through(dependency, moment_s, reason)
-            cut_off = cut_off or self._by_partition(pod, dependency, time_s, reason)
-            if self.health.graph.looks_up(workload) and dependency.target.kind in (SERVICE, *HOSTS):
-                lookup = next(edge for edge in self.health.graph.needs(workload) if edge.target == DNS)
-                if without_dns is None and self.states.of_target(lookup).at(time_s) == FAILS:
-                    without_dns = self._through(lookup, time_s, reason.wrap(ReasonCode.LOOKUP_FAILS))
-                cut_off = cut_off or self._by_partition(pod, lookup, time_s, reason.wrap(ReasonCode.NEEDS_LOOKUP))
+                if self.states.target_state(dependency).at(moment_s) == FAILS:
+                    return self._follow_dependency(dependency, moment_s, reason)
+            cut_off = cut_off or self._partition_cause(pod, dependency, time_s, reason)
+            if self.health.graph.uses_cluster_dns(workload) and dependency.target.kind in (SERVICE, *HOST_KINDS):
+                lookup = next(edge for edge in self.health.graph.direct_dependencies(workload) if edge.target == DNS)
+                if without_dns is None and self.states.target_state(lookup).at(time_s) == FAILS:
+                    without_dns = self._follow_dependency(lookup, time_s, reason.wrap(ReasonCode.LOOKUP_FAILS))
+                cut_off = cut_off or self._partition_cause(pod, lookup, time_s, reason.wrap(ReasonCode.NEEDS_LOOKUP))
         return without_dns or cut_off
 
-    def _by_partition(self, pod: int, dependency: Dependency, time_s: float, reason: Reason) -> _Next | None:
+    def _partition_cause(self, pod: int, dependency: Dependency, time_s: float, reason: Reason) -> _Cause | None:
         """Return the partition that blocks this one *pod* from the target of *dependency*, or None."""
         for directly in (True, False):
             code = ReasonCode.CUT_OFF_FROM_DEPENDENCY if directly else ReasonCode.DEPENDENCY_DOWN_ON_THIS_SIDE
             for partition in self.health.partitions:
-                steps = partition.severed([pod], dependency, directly=directly)
+                steps = partition.blocked_state([pod], dependency, directly=directly)
                 for moment_s in (time_s, float(np.nextafter(time_s, 0.0))):
                     if steps.at(moment_s) == FAILS:
-                        return _Next(
+                        return _Cause(
                             reason.wrap(code, caller="it"), Vertex(LINK, "", partition.cut.fault), moment_s, dependency
                         )
         return None
@@ -501,18 +521,18 @@ class FirstCauses:
         """Return the node disk or PVC of *pod* that is full at *time_s*, or None."""
         node = int(self.state.pod_node[pod])
         disk = Vertex(DISK, "", self.state.nodes[node].name) if node != PENDING else None
-        if disk and self.own(disk).at(time_s) == FAILS:
+        if disk and self.intrinsic(disk).at(time_s) == FAILS:
             return disk
         template = self.state.templates[self.state.pod_template[pod]]
         volumes = (Vertex(VOLUME, template.namespace, claim) for claim in template.claims)
-        return next((volume for volume in volumes if self.own.full_claim(volume).at(time_s)), None)
+        return next((volume for volume in volumes if self.intrinsic.full_pvc_state(volume).at(time_s)), None)
 
-    def _at(self, quantity: str, pod: int, time_s: float) -> float:
-        return float(at(*self.timeline.changes(quantity).of(pod), time_s))
+    def _pod_value_at(self, quantity: str, pod: int, time_s: float) -> float:
+        return float(at(*self.timeline.changes(quantity).for_row(pod), time_s))
 
     def _started_s(self, pod: int, before_s: float) -> float:
         """Return the last time before *before_s* at which the containers of *pod* started; 0 if none."""
-        times_s, running = self.timeline.changes("pod_running").of(pod)
+        times_s, running = self.timeline.changes("pod_running").for_row(pod)
         return float(max(times_s[(running > 0) & (times_s < before_s)], default=0.0))
 
     @cached_property
@@ -520,7 +540,7 @@ class FirstCauses:
         """The Events that explain why a pod stops, by pod key."""
         events = defaultdict[str, list[Event]](list)
         for event in self.timeline.events:
-            if event.reason in (*OF_EVENTS, ENDED) or event.probe:
+            if event.reason in (*STOP_REASONS, DEPENDENCY_LOST) or event.probe:
                 events[event.name].append(event)
         return events
 
@@ -533,21 +553,21 @@ class FirstCauses:
                 faults[target].append(event)
         return faults
 
-    def _fault(self, time_s: float, *targets: str, effects: tuple[Effect, ...] = ()) -> FaultEvent | None:
+    def _active_fault(self, time_s: float, *targets: str, effects: tuple[FaultEffect, ...] = ()) -> FaultEvent | None:
         """Return the latest fault that is active at *time_s*, filtered by *targets* and *effects* if given."""
         events = (event for target in targets or ("",) for event in self._faults[target] if event.time_s <= time_s)
         last = {event.fault: event for event in events if not effects or event.effect in effects}
         return max((event for event in last.values() if event.begins), key=lambda event: event.time_s, default=None)
 
 
-_OF_WORKLOADS = (Reason(ReasonCode.FEWER_READY_PODS), Reason(ReasonCode.NO_READY_POD))
-_WHAT = {  # the symptoms of a degraded and of a failed object
+_WORKLOAD_SYMPTOMS = (Reason(ReasonCode.FEWER_READY_PODS), Reason(ReasonCode.NO_READY_POD))
+_SYMPTOMS = {  # the symptoms of a degraded and of a failed object
     SERVICE: (Reason(ReasonCode.FEWER_ENDPOINTS), Reason(ReasonCode.NO_READY_ENDPOINT)),
     GROUP: (Reason(ReasonCode.FEWER_MEMBERS), Reason(ReasonCode.NO_QUORUM)),
 }
 
 
-def _by_what_follows(pod_cause: tuple[int, _Next]) -> tuple[bool, Vertex]:
+def _cause_priority(pod_cause: tuple[int, _Cause]) -> tuple[bool, Vertex]:
     """Return a sort key for pods that stop together, preferring a cause that leads to another object."""
     return pod_cause[1].vertex is None, pod_cause[1].vertex or Vertex("", "", "")
 
@@ -577,6 +597,6 @@ def _dependency_reason(dependency: Dependency) -> Reason:
     return Reason(ReasonCode.DEPENDS_ON, target)
 
 
-def why(chain: list[CausalStep]) -> Reason:
+def immediate_reason(chain: list[CausalStep]) -> Reason:
     """Return the first reason of the chain; for a Service that fails with its workload, the workload's."""
     return next(step.reason for step in chain if not (step.dependency and is_selector(step.dependency)))

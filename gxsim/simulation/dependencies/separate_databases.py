@@ -11,21 +11,21 @@ from functools import cache
 import numpy as np
 
 from gxsim.kube.datastores.catalog import keeps_data
-from gxsim.kube.datastores.replication import CLIENT_PORTS, is_exporter, runs_alone, sets_up_replication
-from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, root_of
-from gxsim.kube.state.selection import lasting_services
+from gxsim.kube.datastores.replication import CLIENT_PORTS, is_exporter, is_standalone_database, sets_up_replication
+from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_top_owner
+from gxsim.kube.state.selection import long_running_services
 from gxsim.model.k8s.cluster import Service, ServicePort
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.dependencies import ANSWER, TELEMETRY
 from gxsim.model.spec.model import Model
-from gxsim.model.spec.storage import STANDBY_LABEL, Store, store_in_force
+from gxsim.model.spec.storage import STANDBY_LABEL, Store, find_deployed_store
 from gxsim.simulation.dependencies.graph import SERVICE, Dependency, Graph, Vertex, service_vertex
-from gxsim.simulation.dependencies.stores import store_of
+from gxsim.simulation.dependencies.quorum_stores import detect_quorum_store
 from gxsim.simulation.dependencies.workloads import POD
 from gxsim.util.units import listed
 
 NUMBERS = dict(enumerate(("one", "two", "three", "four", "five", "six", "seven", "eight", "nine"), 1))
-MOST_NAMES = 3
+MAX_LISTED_NAMES = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,38 +62,38 @@ class SeparateDatabases:
         return self.workloads[0].key
 
     @property
-    def needed(self) -> tuple[str, ...]:
+    def data_pods(self) -> tuple[str, ...]:
         """The names of the pods that hold data."""
         return self.pods if self.with_data is None else self.with_data
 
     @property
     def without_data(self) -> tuple[str, ...]:
-        return tuple(pod for pod in self.pods if pod not in self.needed)
+        return tuple(pod for pod in self.pods if pod not in self.data_pods)
 
     @property
     def summary(self) -> str:
         """A clause such as ``shop/db routes to three databases that do not share their data``."""
         share = "do not share" if self.is_stated else "do not appear to share"
-        return f"{self.service} routes to {_number(len(self.pods))} databases that {share} their data"
+        return f"{self.service} routes to {_spell_number(len(self.pods))} databases that {share} their data"
 
     @property
     def effect(self) -> str:
         """A clause that describes the effect on requests."""
-        count, lacking = _number(len(self.pods)), self.without_data
-        which = f"{listed(lacking, MOST_NAMES)} {'lack' if lacking[1:] else 'lacks'} the data" if lacking else ""
+        count, lacking = _spell_number(len(self.pods)), self.without_data
+        which = f"{listed(lacking, MAX_LISTED_NAMES)} {'lack' if lacking[1:] else 'lacks'} the data" if lacking else ""
         if not self.is_called:
             return f"{which or f'a write would reach only one of {count}'}, but nothing is known to call this Service"
         if lacking:
-            return f"{which}, so {_number(len(lacking))} of {count} requests {'fail' if lacking[1:] else 'fails'}"
+            return f"{which}, so {_spell_number(len(lacking))} of {count} requests {'fail' if lacking[1:] else 'fails'}"
         others = len(self.pods) - 1
-        misses = f"so {_number(others)} of {count} reads {'miss' if others > 1 else 'misses'} it"
+        misses = f"so {_spell_number(others)} of {count} reads {'miss' if others > 1 else 'misses'} it"
         return f"each write reaches only one of {count}, {misses}"
 
     @property
     def remedy(self) -> str:
         if self.is_stated:
             return "Select a single pod, or set up replication"
-        names = listed([workload.key for workload in self.workloads], MOST_NAMES)
+        names = listed([workload.key for workload in self.workloads], MAX_LISTED_NAMES)
         return f"No replication is configured in {names}. If they do replicate, set replicas under stores in a Model"
 
     @property
@@ -101,7 +101,7 @@ class SeparateDatabases:
         return f"{self.summary}: {self.effect}. {self.remedy}."
 
 
-def separate_databases(state: ClusterState, model: Model, graph: Callable[[], Graph]) -> list[SeparateDatabases]:
+def find_separate_databases(state: ClusterState, model: Model, graph: Callable[[], Graph]) -> list[SeparateDatabases]:
     """Return the Services with separate databases that are called, or are meant for clients.
 
     *graph* is called only if there is a candidate.
@@ -109,19 +109,19 @@ def separate_databases(state: ClusterState, model: Model, graph: Callable[[], Gr
     graph = cache(graph)
     candidates = (
         replace(databases, is_called=_is_called(graph(), databases.service))
-        for databases in behind_one_name(state, model)
+        for databases in find_database_candidates(state, model)
     )
     return [databases for databases in candidates if databases.is_called or databases.is_for_clients]
 
 
-def behind_one_name(state: ClusterState, model: Model) -> Iterator[SeparateDatabases]:
+def find_database_candidates(state: ClusterState, model: Model) -> Iterator[SeparateDatabases]:
     """Yield the separate databases behind each Service, whether or not anything calls it."""
-    members = _members(state, model)
+    members = _find_database_pods(state, model)
     if len(members) < 2:
         return
     services = {service.key: service for service in state.cluster.services}
-    for key, periods in sorted(lasting_services(state).items()):
-        separate = _separate([members[pod] for pod in periods[-1][1] if pod in members])
+    for key, periods in sorted(long_running_services(state).items()):
+        separate = _distinct_databases([members[pod] for pod in periods[-1][1] if pod in members])
         if len(separate) > 1:
             stores = [member.store for member in separate if member.store]
             with_data = tuple(member.name for member in separate if not member.lacks_data)
@@ -136,7 +136,7 @@ def behind_one_name(state: ClusterState, model: Model) -> Iterator[SeparateDatab
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Member:
+class _DatabasePod:
     """A pod that keeps data in *claims*. *template* is its workload's, and *store* is its entry in the Model."""
 
     name: str
@@ -150,38 +150,38 @@ class _Member:
         return bool(self.store and self.store.lacks_data(self.name, self.workload.name))
 
     @property
-    def is_alone(self) -> bool:
+    def is_unreplicated(self) -> bool:
         """True if it is declared or detected to have no replica. Quorum members always replicate."""
         if self.store:
-            return not self.store.replicas and not store_of(self.template, has_volume=True)
-        return runs_alone(self.template)
+            return not self.store.replicas and not detect_quorum_store(self.template, has_volume=True)
+        return is_standalone_database(self.template)
 
     @property
     def replicates(self) -> bool:
         return bool(self.store and self.store.replicas) or sets_up_replication(self.template)
 
 
-def _members(state: ClusterState, model: Model) -> dict[int, _Member]:
+def _find_database_pods(state: ClusterState, model: Model) -> dict[int, _DatabasePod]:
     """Return, by row, the active pods that have a persistent volume or an entry in the Model's ``stores``."""
-    stores, members = [store for store in model.stores if store.in_force], dict[int, _Member]()
+    stores, members = [store for store in model.stores if store.in_force], dict[int, _DatabasePod]()
     namespaces = {store.namespace for store in stores}
     is_candidate = np.array(
-        [bool(candidate.lasting_claims) or candidate.namespace in namespaces for candidate in state.templates], bool
+        [bool(candidate.persistent_claims) or candidate.namespace in namespaces for candidate in state.templates], bool
     )
     for pod in np.flatnonzero(state.pod_active & is_candidate[state.pod_template]).tolist():
-        template, root, name = state.templates[state.pod_template[pod]], root_of(state, pod), state.pod_names[pod]
+        template, root, name = state.templates[state.pod_template[pod]], pod_top_owner(state, pod), state.pod_names[pod]
         owner = None if root == NO_OWNER else state.owners[root]
         workload = (
             Vertex(owner.kind, template.namespace, owner.name) if owner else Vertex(POD, template.namespace, name)
         )
-        store = store_in_force(stores, workload.namespace, workload.name)
-        if not (template.lasting_claims or store) or STANDBY_LABEL in template.labels:
+        store = find_deployed_store(stores, workload.namespace, workload.name)
+        if not (template.persistent_claims or store) or STANDBY_LABEL in template.labels:
             continue
-        claims = template.lasting_claims or _places_without_claim(state, pod)
+        claims = template.persistent_claims or _non_pvc_locations(state, pod)
         is_standby = workload.key in state.cluster.with_standby and not (store and store.pods_with_data)
-        if is_standby and (workload.kind == "StatefulSet" or not template.lasting_claims):
-            claims = [workload.written]  # a standby has the same data
-        members[pod] = _Member(
+        if is_standby and (workload.kind == "StatefulSet" or not template.persistent_claims):
+            claims = [workload.qualified_name]  # a standby has the same data
+        members[pod] = _DatabasePod(
             name=name,
             workload=workload,
             template=owner.template if owner else template,
@@ -191,7 +191,7 @@ def _members(state: ClusterState, model: Model) -> dict[int, _Member]:
     return members
 
 
-def _places_without_claim(state: ClusterState, pod: int) -> list[str]:
+def _non_pvc_locations(state: ClusterState, pod: int) -> list[str]:
     """Return keys for where a pod without a PVC keeps data: NFS exports, hostPaths, or the pod itself."""
     spec, node = state.templates[state.pod_template[pod]].manifest.get("spec") or {}, int(state.pod_node[pod])
     volumes = spec.get("volumes") or ()
@@ -203,10 +203,10 @@ def _places_without_claim(state: ClusterState, pod: int) -> list[str]:
     return locations or [f"pod {pod}"]
 
 
-def _separate(members: Sequence[_Member]) -> list[_Member]:
+def _distinct_databases(members: Sequence[_DatabasePod]) -> list[_DatabasePod]:
     """Return one of *members* per unreplicated database; none if one workload may be a replica of another."""
     by_workload = {member.workload: member for member in members} if members[1:] else {}
-    unreplicated = {workload for workload, member in by_workload.items() if member.is_alone}
+    unreplicated = {workload for workload, member in by_workload.items() if member.is_unreplicated}
     stores = [member.store for workload, member in by_workload.items() if member.store and workload in unreplicated]
     if unreplicated and len(by_workload) > 1 and not any(store.pods_with_data for store in stores):
         in_doubt = (
@@ -216,7 +216,7 @@ def _separate(members: Sequence[_Member]) -> list[_Member]:
         )
         if any(member.replicates for member in by_workload.values()) or (not stores and any(in_doubt)):
             return []
-    by_claims = dict[frozenset[str], _Member]()
+    by_claims = dict[frozenset[str], _DatabasePod]()
     for member in (member for member in members if member.workload in unreplicated):
         by_claims.setdefault(member.claims, member)
     # A pod that mounts all volumes of another pod, and more, works on the same data.
@@ -228,13 +228,13 @@ def _separate(members: Sequence[_Member]) -> list[_Member]:
 def find_unreplicated_pods(candidates: Iterable[SeparateDatabases], graph: Graph) -> dict[Vertex, tuple[str, ...]]:
     """Map each Service that clients use to the pods whose data has no replica, according to the Model."""
     return {
-        service_vertex(databases.service): databases.needed
+        service_vertex(databases.service): databases.data_pods
         for databases in candidates
         if databases.is_stated and (databases.is_for_clients or _is_called(graph, databases.service))
     }
 
 
-def on_pods_with_data(
+def add_data_pod_dependencies(
     dependencies: Iterable[Dependency], candidates: Sequence[SeparateDatabases]
 ) -> Iterator[Dependency]:
     """Yield *dependencies*, tying serving dependencies on declared *candidates* to the pods with data.
@@ -248,8 +248,8 @@ def on_pods_with_data(
         if databases is None or dependency.kind != ANSWER or dependency.pods:
             yield dependency
             continue
-        yield replace(dependency, pods=databases.needed, by_data=True) if databases.without_data else dependency
-        for pod in databases.needed if databases.needed[1:] and not dependency.group else ():
+        yield replace(dependency, pods=databases.data_pods, by_data=True) if databases.without_data else dependency
+        for pod in databases.data_pods if databases.data_pods[1:] and not dependency.group else ():
             why = f"no other pod has the data of {pod}"
             yield Dependency(
                 source=dependency.source,
@@ -263,7 +263,7 @@ def on_pods_with_data(
             )
 
 
-def _is_for_clients(service: Service, members: Sequence[_Member]) -> bool:
+def _is_for_clients(service: Service, members: Sequence[_DatabasePod]) -> bool:
     if service.headless:
         return False
     if declared := [member.template for member in members if member.store]:
@@ -275,7 +275,7 @@ def _is_for_clients(service: Service, members: Sequence[_Member]) -> bool:
 
 def _is_for_metrics(port: ServicePort, template: PodTemplate) -> bool:
     """Return True if *port* is named like a metrics port, or belongs to an exporter sidecar."""
-    container = template.container_with(port.target_port)
+    container = template.container_with_port(port.target_port)
     is_of_sidecar = container is not None and len(template.containers) > 1 and is_exporter(container)
     return is_of_sidecar or "metrics" in f"{port.name} {port.target_port}"
 
@@ -283,10 +283,10 @@ def _is_for_metrics(port: ServicePort, template: PodTemplate) -> bool:
 def _is_called(graph: Graph, key: str) -> bool:
     """Return True if anything but its own pods calls the Service *key* as a whole, not just one named pod."""
     service = service_vertex(key)
-    callers = (caller for caller in graph.needed_by(service) if caller not in graph.backends.get(service, ()))
-    edges = (edge for caller in callers for edge in graph.needs(caller) if edge.target == service)
+    callers = (caller for caller in graph.direct_dependents(service) if caller not in graph.backends.get(service, ()))
+    edges = (edge for caller in callers for edge in graph.direct_dependencies(caller) if edge.target == service)
     return any(edge.kind != TELEMETRY and (not edge.pods or edge.by_data) for edge in edges)
 
 
-def _number(count: int) -> str:
+def _spell_number(count: int) -> str:
     return NUMBERS.get(count, str(count))

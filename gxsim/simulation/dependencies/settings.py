@@ -12,13 +12,15 @@ from gxsim.model.k8s.cluster import Configurations
 Object = Mapping[str, Any]
 
 # $(NAME) as the kubelet expands it, where $$ is a dollar sign (kubernetes third_party/forked/golang/expansion).
-_OF_KUBELET = re.compile(r"\$\$|\$\(([\w.-]+)\)")
-_OF_SHELL = re.compile(r"\$(\w+)|\$\{(?:env:)?(\w+)(?::-?([^${}]*))?\}")  # also as Spring and OpenTelemetry write it
-MOST_LETTERS = 1 << 17  # of one variable: MAX_ARG_STRLEN in Linux, execve(2)
+_KUBELET_VARIABLE = re.compile(r"\$\$|\$\(([\w.-]+)\)")
+_SHELL_VARIABLE = re.compile(
+    r"\$(\w+)|\$\{(?:env:)?(\w+)(?::-?([^${}]*))?\}"
+)  # also as Spring and OpenTelemetry write it
+MAX_VALUE_LENGTH = 1 << 17  # of one variable: MAX_ARG_STRLEN in Linux, execve(2)
 
 
 @dataclass(frozen=True, slots=True)
-class Settings:
+class ContainerSettings:
     """A container's environment ``variables``, its ``command`` with arguments, and its mounted ``files``."""
 
     variables: Mapping[str, str]
@@ -34,16 +36,20 @@ class SettingsReader:
     """
 
     configurations: Configurations
-    lacking: int = 0
+    missing_count: int = 0
     _decoded: dict[tuple[str, str, str], dict[str, str]] = field(default_factory=dict)
 
-    def settings(self, container: Object, spec: Object, namespace: str) -> Settings:
+    def read(self, container: Object, spec: Object, namespace: str) -> ContainerSettings:
         """Return the settings of *container*, which belongs to the pod *spec*."""
         variables = self._variables(container, namespace)
         words = [*_list(container.get("command")), *_list(container.get("args"))]
-        command = with_shell_variables(_expanded(" ".join(map(str, words)), variables), variables) if words else ""
+        command = (
+            expand_shell_variables(_expand_kubelet_variables(" ".join(map(str, words)), variables), variables)
+            if words
+            else ""
+        )
         mounts = objects_in(container.get("volumeMounts"))
-        return Settings(variables, command, dict(self._files(mounts, spec, namespace)) if mounts else {})
+        return ContainerSettings(variables, command, dict(self._files(mounts, spec, namespace)) if mounts else {})
 
     def _variables(self, container: Object, namespace: str) -> dict[str, str]:
         """Resolve ``envFrom`` and ``env``, as makeEnvironmentVariables in pkg/kubelet/kubelet_pods.go does."""
@@ -55,7 +61,7 @@ class SettingsReader:
         for variable in objects_in(container.get("env")):
             name, value_from = str(variable.get("name")), variable.get("valueFrom")
             if not value_from:
-                variables[name] = _expanded(_text(variable.get("value")), variables)
+                variables[name] = _expand_kubelet_variables(_text(variable.get("value")), variables)
             elif (value := self._value_from(_object(value_from), namespace)) is not None:
                 variables[name] = value
         return variables
@@ -87,7 +93,7 @@ class SettingsReader:
             return {}
         key = kind, namespace, str(name)
         if key not in self.configurations:
-            self.lacking += name != "kube-root-ca.crt"  # admission mounts this one into every pod
+            self.missing_count += name != "kube-root-ca.crt"  # admission mounts this one into every pod
             return {}
         if key not in self._decoded:
             self._decoded[key] = _texts(self.configurations[key], encoded=kind == "Secret")
@@ -103,17 +109,19 @@ def _texts(obj: Object, *, encoded: bool) -> dict[str, str]:
     return texts | {str(key): _text(value) for key, value in _object(obj.get("stringData")).items()}
 
 
-def _expanded(text: str, variables: Mapping[str, str]) -> str:
+def _expand_kubelet_variables(text: str, variables: Mapping[str, str]) -> str:
     if "$" not in text:
         return text
-    return _OF_KUBELET.sub(lambda match: variables.get(match[1], match[0]) if match[1] else "$", text)[:MOST_LETTERS]
+    return _KUBELET_VARIABLE.sub(lambda match: variables.get(match[1], match[0]) if match[1] else "$", text)[
+        :MAX_VALUE_LENGTH
+    ]
 
 
-def with_shell_variables(text: str, variables: Mapping[str, str]) -> str:
+def expand_shell_variables(text: str, variables: Mapping[str, str]) -> str:
     """Expand ``$NAME``, ``${NAME}`` and ``${NAME:-default}`` in *text*, leaving unknown variables as they are."""
     if "$" not in text:
         return text
-    return _OF_SHELL.sub(lambda match: variables.get(match[1] or match[2], match[3] or match[0])[:2000], text)
+    return _SHELL_VARIABLE.sub(lambda match: variables.get(match[1] or match[2], match[3] or match[0])[:2000], text)
 
 
 def objects_in(value: Any) -> list[Object]:

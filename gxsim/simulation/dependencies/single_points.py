@@ -10,10 +10,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.kube.state import PENDING, ClusterState, roots
-from gxsim.kube.state.selection import ever, lasting_services, one_off_pods, pods_on_unknown_nodes
+from gxsim.kube.state import PENDING, ClusterState, pod_top_owners
+from gxsim.kube.state.selection import all_member_pods, long_running_services, one_off_pods, pods_on_unknown_nodes
 from gxsim.model.spec.model import Model
-from gxsim.simulation.dependencies.build import graph_of, zone_of
+from gxsim.simulation.dependencies.build import get_graph, node_zone
 from gxsim.simulation.dependencies.graph import (
     GROUP,
     NODE,
@@ -26,16 +26,16 @@ from gxsim.simulation.dependencies.graph import (
     group_vertex,
     service_vertex,
 )
-from gxsim.simulation.dependencies.states import FAILS, MAY_FAIL, failing_by_policies, failing_without
-from gxsim.simulation.dependencies.stores import has_several, member_count, stores, voting_groups
-from gxsim.simulation.dependencies.workloads import POD, TO_AN_END, workloads_of_pods
-from gxsim.simulation.raft.members import nodes_of_voters, pods_of_voters
+from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, find_down_by_policy, propagate_failure
+from gxsim.simulation.dependencies.quorum_stores import find_quorum_stores, is_replicated, member_count, voting_groups
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS, POD, pod_workload_vertices
+from gxsim.simulation.raft.members import live_voter_nodes, live_voter_pods
 from gxsim.util.kernels.quorum import majority
 
-Subject = Vertex | Dependency  # a dependency on specific pods of a Service fails with those pods
+Dependent = Vertex | Dependency  # a dependency on specific pods of a Service fails with those pods
 
 
-class Members(NamedTuple):
+class Redundancy(NamedTuple):
     """The *pods* that an object relies on, and how many of them it can *spare* (negative if it is already down)."""
 
     pods: Sequence[int]
@@ -74,82 +74,88 @@ class SinglePoints:
     """
 
     def __init__(self, state: ClusterState, model: Model):
-        self.state, self.model, self.graph = state, model, graph_of(state, model)
-        self.workloads = workloads_of_pods(state, self.graph)
+        self.state, self.model, self.graph = state, model, get_graph(state, model)
+        self.workloads = pod_workload_vertices(state, self.graph)
         self._is_up = state.pod_active & (state.pod_ready if state.nodes else True)
         self.voters: dict[Vertex, int] = {}  # the voter count of each consensus group
-        self.members: dict[Subject, Members] = {**self._of_workloads(), **self._of_services(), **self._of_groups()}
-        self.members |= self._of_named_pods()
-        self.found = list(self._find())
+        self.members: dict[Dependent, Redundancy] = {
+            **self._workload_redundancy(),
+            **self._service_redundancy(),
+            **self._group_redundancy(),
+        }
+        self.members |= self._named_pod_redundancy()
+        self.points = list(self._find())
 
     def _find(self) -> Iterator[SinglePoint]:
         """Yield the single points, smallest first. Skip a node or zone whose impact smaller points already cover."""
         covered = defaultdict[Vertex, set[Vertex]](set)  # the impact of the smaller points in each node or zone
-        for point in self._of_pods():
+        for point in self._pod_points():
             yield point
-            for domain in (domain for pod in point.pods for domain in self._places(pod)):
+            for domain in (domain for pod in point.pods for domain in self._domains(pod)):
                 covered[domain].update(point.hit, point.fails)
-        for volume, affected in self._lost_with(VOLUME).items():
+        for volume, affected in self._affected_by_domain(VOLUME).items():
             if len({pod for pods in affected.values() for pod in pods}) > 1:  # otherwise the pod's own point covers it
-                yield self._point(volume, affected)
+                yield self._build_point(volume, affected)
         for kind in (NODE, ZONE):
-            for domain, affected in self._lost_with(kind).items():
-                point = self._point(domain, affected, self.nodes_in(domain))
-                if remainder := _beyond(point, covered[domain]):
+            for domain, affected in self._affected_by_domain(kind).items():
+                point = self._build_point(domain, affected, self.nodes_in(domain))
+                if remainder := _without_covered(point, covered[domain]):
                     yield remainder
                     for zone in self._zones.get(domain, ()):
                         covered[zone].update(point.hit, point.fails)
 
     # ---- members ------------------------------------------------------------------------------------------------
 
-    def _any_of(self, pods: Iterable[int]) -> Members:
+    def _one_required(self, pods: Iterable[int]) -> Redundancy:
         """Describe an object that works while at least one of *pods* is up."""
         up = [pod for pod in pods if self._is_up[pod]]
-        return Members(up, len(up) - 1)
+        return Redundancy(up, len(up) - 1)
 
-    def _of_workloads(self) -> dict[Subject, Members]:
+    def _workload_redundancy(self) -> dict[Dependent, Redundancy]:
         state, pods = self.state, defaultdict[Vertex, list[int]](list)
         for pod in np.flatnonzero(state.pod_active & ~one_off_pods(state)).tolist():
             pods[self.workloads[pod]].append(pod)
-        return {workload: self._any_of(rows) for workload, rows in pods.items() if workload.kind not in TO_AN_END}
+        return {
+            workload: self._one_required(rows) for workload, rows in pods.items() if workload.kind not in BATCH_KINDS
+        }
 
-    def _of_services(self) -> dict[Subject, Members]:
-        members = dict[Subject, Members]()
+    def _service_redundancy(self) -> dict[Dependent, Redundancy]:
+        members = dict[Dependent, Redundancy]()
         services = {service.key: service for service in self.state.cluster.services}
         is_active = self.state.pod_active
-        for key, periods in lasting_services(self.state).items():
-            service, pods = services[key], [pod for pod in ever(periods) if is_active[pod]]
+        for key, periods in long_running_services(self.state).items():
+            service, pods = services[key], [pod for pod in all_member_pods(periods) if is_active[pod]]
             if service.outside_endpoints or not (pods or (service.selector and self.state.nodes)):
                 continue
-            if not (pods and all(self.workloads[pod].kind in TO_AN_END for pod in pods)):
-                members[service_vertex(key)] = self._any_of(pods)
+            if not (pods and all(self.workloads[pod].kind in BATCH_KINDS for pod in pods)):
+                members[service_vertex(key)] = self._one_required(pods)
         return members
 
-    def _of_groups(self) -> dict[Subject, Members]:
+    def _group_redundancy(self) -> dict[Dependent, Redundancy]:
         """Return the redundancy of the consensus groups that run in pods. The graph covers those on nodes."""
-        state, members = self.state, dict[Subject, Members]()
+        state, members = self.state, dict[Dependent, Redundancy]()
         for group in voting_groups(state, self.model):
             vertex = group_vertex(group.name)
-            self.voters[vertex] = nodes_of_voters(state, group)[1]
+            self.voters[vertex] = live_voter_nodes(state, group)[1]
             if group.namespace and self.voters[vertex]:
                 selects = [group.selects_pod(template.namespace, template.labels) for template in state.templates]
                 selected_pods = np.flatnonzero(self._is_up & np.array(selects, bool)[state.pod_template]).tolist()
-                up = pods_of_voters(state, group) if state.nodes else selected_pods
-                members[vertex] = self._majority(up, vertex, group.outside)
-        for store in (store for store in stores(state) if has_several(state, store)):
+                up = live_voter_pods(state, group) if state.nodes else selected_pods
+                members[vertex] = self._quorum_required(up, vertex, group.outside)
+        for store in (store for store in find_quorum_stores(state) if is_replicated(state, store)):
             vertex = group_vertex(store.name)
             if vertex in self.graph.vertices and vertex not in members:
                 self.voters[vertex] = member_count(state, store)
-                pods = np.flatnonzero(self._is_up & np.isin(roots(state), store.voters)).tolist()
-                members[vertex] = self._majority(pods, vertex)
+                pods = np.flatnonzero(self._is_up & np.isin(pod_top_owners(state), store.voters)).tolist()
+                members[vertex] = self._quorum_required(pods, vertex)
         return members
 
-    def _majority(self, pods: Sequence[int], group: Vertex, outside: int = 0) -> Members:
+    def _quorum_required(self, pods: Sequence[int], group: Vertex, outside: int = 0) -> Redundancy:
         """Describe a *group* that needs a quorum of its voters: *pods*, plus *outside* members elsewhere."""
-        return Members(pods, len(pods) + outside - int(majority(self.voters[group])))
+        return Redundancy(pods, len(pods) + outside - int(majority(self.voters[group])))
 
-    def _of_named_pods(self) -> dict[Subject, Members]:
-        members = dict[Subject, Members]()
+    def _named_pod_redundancy(self) -> dict[Dependent, Redundancy]:
+        members = dict[Dependent, Redundancy]()
         for dependency in (
             dependency
             for dependency in self.graph.dependencies
@@ -158,37 +164,37 @@ class SinglePoints:
             if pods := [
                 pod for pod in self.members[dependency.target].pods if self.state.pod_names[pod] in dependency.pods
             ]:
-                members[dependency] = self._any_of(pods)
+                members[dependency] = self._one_required(pods)
         return members
 
     # ---- failures -----------------------------------------------------------------------------------------------
 
-    def _of_pods(self) -> Iterator[SinglePoint]:
+    def _pod_points(self) -> Iterator[SinglePoint]:
         """Yield a point for each pod that is an object's only one, and each group that can spare no member."""
-        sole_pod_of = defaultdict[int, list[Subject]](list)
+        sole_pod_of = defaultdict[int, list[Dependent]](list)
         for subject, (pods, spare) in self.members.items():
             if spare == 0 and len(pods) == 1:
                 sole_pod_of[pods[0]].append(subject)
             elif spare == 0 and isinstance(subject, Vertex):
-                yield self._point(subject, {subject: pods})
+                yield self._build_point(subject, {subject: pods})
         for pod, subjects in sole_pod_of.items():
-            yield self._point(self._pod_vertex(pod), dict.fromkeys(subjects, (pod,)))
+            yield self._build_point(self._pod_vertex(pod), dict.fromkeys(subjects, (pod,)))
 
-    def _lost_with(self, kind: str) -> dict[Vertex, dict[Subject, Sequence[int]]]:
+    def _affected_by_domain(self, kind: str) -> dict[Vertex, dict[Dependent, Sequence[int]]]:
         """Map each volume, node or zone (by *kind*) to the objects with too many pods in it, and those pods."""
-        affected = defaultdict[Vertex, dict[Subject, Sequence[int]]](dict)
+        affected = defaultdict[Vertex, dict[Dependent, Sequence[int]]](dict)
         for subject, (pods, spare) in self.members.items():
-            counts = Counter(domain for pod in pods for domain in self._places(pod) if domain.kind == kind)
+            counts = Counter(domain for pod in pods for domain in self._domains(pod) if domain.kind == kind)
             for domain in (domain for domain, count in counts.items() if count > spare >= 0):
-                affected[domain][subject] = [pod for pod in pods if domain in self._places(pod)]
-        for node in (node for node in self.graph.of_kind(NODE) if self.graph.needed_by(node)):
+                affected[domain][subject] = [pod for pod in pods if domain in self._domains(pod)]
+        for node in (node for node in self.graph.vertices_by_kind(NODE) if self.graph.direct_dependents(node)):
             affected |= {
                 container: affected[container]
                 for container in (node, *self._zones.get(node, ()))
                 if container.kind == kind
             }
         for pod, _ in self._unreplicated:
-            affected |= {domain: affected[domain] for domain in self._places(pod) if domain.kind == kind}
+            affected |= {domain: affected[domain] for domain in self._domains(pod) if domain.kind == kind}
         return affected
 
     @cached_property
@@ -205,46 +211,52 @@ class SinglePoints:
     def _pod_vertex(self, pod: int) -> Vertex:
         return Vertex(POD, self.workloads[pod].namespace, self.state.pod_names[pod])
 
-    def _point(self, lost: Vertex, hit: dict[Subject, Sequence[int]], nodes: Collection[Vertex] = ()) -> SinglePoint:
+    def _build_point(
+        self, lost: Vertex, hit: dict[Dependent, Sequence[int]], nodes: Collection[Vertex] = ()
+    ) -> SinglePoint:
         """Propagate the failure of *lost*, with the objects it has *hit* and its *nodes*, through the graph."""
         vertices = [subject for subject in hit if isinstance(subject, Vertex)]
         cut = [subject for subject in hit if isinstance(subject, Dependency)]
         failed = {*vertices, *nodes}
-        is_needed = cut or any(source not in failed for vertex in failed for source in self.graph.needed_by(vertex))
-        states = failing_without(self.graph, failed, cut=cut, down=self._down) if is_needed else {}
+        is_needed = cut or any(
+            source not in failed for vertex in failed for source in self.graph.direct_dependents(vertex)
+        )
+        states = propagate_failure(self.graph, failed, cut=cut, down=self._already_down) if is_needed else {}
         for pod, service in self._unreplicated:  # as in Health.missing_data, this does not propagate to callers
-            if service not in hit and lost in (self._pod_vertex(pod), *self._places(pod)):
+            if service not in hit and lost in (self._pod_vertex(pod), *self._domains(pod)):
                 hit = hit | {service: [pod]}
                 vertices.append(service)
                 failed.add(service)
         others = {
-            vertex: state for vertex, state in states.items() if vertex not in failed and vertex not in self._down
+            vertex: state
+            for vertex, state in states.items()
+            if vertex not in failed and vertex not in self._already_down
         }
         failed_groups = [vertex for vertex, state in others.items() if (vertex.kind, state) == (GROUP, FAILS)]
         return SinglePoint(
             lost=lost,
             pods=tuple(dict.fromkeys(pod for pods in hit.values() for pod in pods)),
-            hit=(*failed_groups, *(vertex for vertex in vertices if vertex not in self._down)),
+            hit=(*failed_groups, *(vertex for vertex in vertices if vertex not in self._already_down)),
             fails=tuple(vertex for vertex, state in others.items() if state == FAILS and vertex.kind != GROUP),
             may_fail=tuple(vertex for vertex, state in others.items() if state == MAY_FAIL),
         )
 
     @cached_property
-    def _down(self) -> frozenset[Vertex]:
+    def _already_down(self) -> frozenset[Vertex]:
         """The vertices that are already down before any failure."""
         down = [
             subject for subject, members in self.members.items() if members.spare < 0 and isinstance(subject, Vertex)
         ]
         down += [Vertex(NODE, "", self.state.nodes[row].name) for row in np.flatnonzero(self.state.node_down).tolist()]
-        failing = (vertex for vertex, state in failing_without(self.graph, down).items() if state == FAILS)
-        return frozenset((*down, *failing, *failing_by_policies(self.graph)))
+        failing = (vertex for vertex, state in propagate_failure(self.graph, down).items() if state == FAILS)
+        return frozenset((*down, *failing, *find_down_by_policy(self.graph)))
 
     # ---- failure domains ----------------------------------------------------------------------------------------
 
     @cached_property
     def _zones(self) -> dict[Vertex, tuple[Vertex, ...]]:
         """The zone of each node that has one. Empty if all nodes are in the same zone."""
-        zones = {Vertex(NODE, "", node.name): zone_of(node) for node in self.state.nodes}
+        zones = {Vertex(NODE, "", node.name): node_zone(node) for node in self.state.nodes}
         has_several_zones = len(set(zones.values()) - {""}) > 1
         return {node: (Vertex(ZONE, "", zone),) for node, zone in zones.items() if zone and has_several_zones}
 
@@ -254,16 +266,16 @@ class SinglePoints:
             return [node for node, zones in self._zones.items() if domain in zones]
         return [domain] if domain.kind == NODE else []
 
-    def _places(self, pod: int) -> tuple[Vertex, ...]:
+    def _domains(self, pod: int) -> tuple[Vertex, ...]:
         """Return the volumes, node and zone of *pod*, as far as the input shows them."""
-        return self._places_of_pods[pod]
+        return self._domains_by_pod[pod]
 
     @cached_property
-    def _places_of_pods(self) -> list[tuple[Vertex, ...]]:
+    def _domains_by_pod(self) -> list[tuple[Vertex, ...]]:
         state, nodes = self.state, [Vertex(NODE, "", node.name) for node in self.state.nodes]
         node_domains = {row: (node, *self._zones.get(node, ())) for row, node in enumerate(nodes)} | {PENDING: ()}
         volumes = [
-            tuple(Vertex(VOLUME, template.namespace, name) for name in dict.fromkeys(template.lasting_claims))
+            tuple(Vertex(VOLUME, template.namespace, name) for name in dict.fromkeys(template.persistent_claims))
             for template in state.templates
         ]
         rows = np.where(pods_on_unknown_nodes(state), PENDING, state.pod_node).tolist()
@@ -273,7 +285,7 @@ class SinglePoints:
         ]
 
 
-def _beyond(point: SinglePoint, covered: set[Vertex]) -> SinglePoint | None:
+def _without_covered(point: SinglePoint, covered: set[Vertex]) -> SinglePoint | None:
     """Remove from *point* the objects that smaller points have *covered*. Return None if nothing is left."""
     hit, fails, may_fail = (
         tuple(vertex for vertex in vertices if vertex not in covered)

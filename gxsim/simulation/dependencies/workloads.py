@@ -7,19 +7,19 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.state import NO_OWNER, ClusterState, root_of, roots
-from gxsim.kube.state.selection import selected
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner, pod_top_owners
+from gxsim.kube.state.selection import service_pod_mask
 from gxsim.loader.scenario.targets import workload_target
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.simulation.dependencies.graph import Graph, Vertex, service_vertex
 
 POD = "Pod"  # the kind of a bare pod
-TO_AN_END = ("Job", "CronJob")  # kinds that run to completion and need no Ready pod
+BATCH_KINDS = ("Job", "CronJob")  # kinds that run to completion and need no Ready pod
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Workloads:
+class WorkloadIndex:
     """The rows of each workload's top-level ``owners``, and its ``templates`` with the current one first.
 
     ``backends`` maps each Service to the workloads that it selects.
@@ -30,7 +30,7 @@ class Workloads:
     backends: dict[Vertex, tuple[Vertex, ...]]
 
 
-def workloads_of(state: ClusterState) -> Workloads:
+def index_workloads(state: ClusterState) -> WorkloadIndex:
     """Index the workloads of *state*. Each bare pod is a workload of its own."""
     owners, templates = defaultdict[Vertex, tuple[int, ...]](tuple), defaultdict[Vertex, list[PodTemplate]](list)
     for row, owner in enumerate(state.owners):
@@ -39,7 +39,7 @@ def workloads_of(state: ClusterState) -> Workloads:
             vertex = Vertex(target.kind, target.namespace, target.name)
             owners[vertex] += (row,)
             templates[vertex].insert(0 if owner.replicas else len(templates[vertex]), owner.template)
-    pod_workloads = _of_pods(state, owners)
+    pod_workloads = _map_pods_to_workloads(state, owners)
     for vertex, index in dict.fromkeys(zip(pod_workloads, state.pod_template.tolist(), strict=True)):
         owners.setdefault(vertex, ())
         if state.templates[index] not in templates[vertex]:
@@ -51,13 +51,13 @@ def workloads_of(state: ClusterState) -> Workloads:
     backends = {}
     for service in state.cluster.services:
         if service.selector is None:
-            pods = np.flatnonzero(selected(state, service)).tolist() if service.endpoints else []
+            pods = np.flatnonzero(service_pod_mask(state, service)).tolist() if service.endpoints else []
             backends[service_vertex(service.key)] = tuple(dict.fromkeys(pod_workloads[pod] for pod in pods))
         else:
             candidates = _candidates(service, by_label)
             reached = (vertex for vertex in candidates if any(map(service.reaches, templates[vertex])))
             backends[service_vertex(service.key)] = tuple(reached)
-    return Workloads(owners=dict(owners), templates=dict(templates), backends=backends)
+    return WorkloadIndex(owners=dict(owners), templates=dict(templates), backends=backends)
 
 
 def _candidates(service: Service, by_label: dict[tuple[str, str, str], dict[Vertex, None]]) -> dict[Vertex, None]:
@@ -66,33 +66,35 @@ def _candidates(service: Service, by_label: dict[tuple[str, str, str], dict[Vert
     return min((by_label.get((service.namespace, r.key, r.values[0]), {}) for r in requirements), key=len, default={})
 
 
-def workloads_of_pods(state: ClusterState, graph: Graph) -> list[Vertex]:
+def pod_workload_vertices(state: ClusterState, graph: Graph) -> list[Vertex]:
     """Return the workload of every pod, indexed by pod row."""
-    return _of_pods(state, graph.workloads)
+    return _map_pods_to_workloads(state, graph.workloads)
 
 
-def _of_pods(state: ClusterState, owners: Mapping[Vertex, tuple[int, ...]]) -> list[Vertex]:
-    workloads = by_owner(owners)
-    return [workloads.get(root) or _alone(state, pod) for pod, root in enumerate(roots(state).tolist())]
+def _map_pods_to_workloads(state: ClusterState, owners: Mapping[Vertex, tuple[int, ...]]) -> list[Vertex]:
+    workloads = workloads_by_owner(owners)
+    return [
+        workloads.get(root) or _bare_pod_vertex(state, pod) for pod, root in enumerate(pod_top_owners(state).tolist())
+    ]
 
 
-def by_owner(owners: Mapping[Vertex, tuple[int, ...]]) -> dict[int, Vertex]:
+def workloads_by_owner(owners: Mapping[Vertex, tuple[int, ...]]) -> dict[int, Vertex]:
     """Invert *owners* into a map from top-level owner row to workload."""
     return {row: vertex for vertex, rows in owners.items() for row in rows}
 
 
-def workload_of_pod(state: ClusterState, pod: int, workloads: Mapping[int, Vertex]) -> Vertex:
+def pod_workload_vertex(state: ClusterState, pod: int, workloads: Mapping[int, Vertex]) -> Vertex:
     """Return the workload of *pod*, given the map from ``workloads_by_owner``."""
-    return workloads.get(root_of(state, pod)) or _alone(state, pod)
+    return workloads.get(pod_top_owner(state, pod)) or _bare_pod_vertex(state, pod)
 
 
-def _alone(state: ClusterState, pod: int) -> Vertex:
+def _bare_pod_vertex(state: ClusterState, pod: int) -> Vertex:
     return Vertex(POD, state.templates[state.pod_template[pod]].namespace, state.pod_names[pod])
 
 
-def pods_of(state: ClusterState, graph: Graph, workload: Vertex) -> NDArray[np.bool_]:
+def workload_pod_mask(state: ClusterState, graph: Graph, workload: Vertex) -> NDArray[np.bool_]:
     """Return a mask over all pods that selects those of *workload*."""
     if owners := graph.workloads[workload]:
-        return np.isin(roots(state), owners)
+        return np.isin(pod_top_owners(state), owners)
     bare = np.flatnonzero(state.pod_owner == NO_OWNER).tolist()
     return np.isin(np.arange(len(state.pod_names)), [pod for pod in bare if state.pod_key(pod) == workload.key])

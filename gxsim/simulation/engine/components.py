@@ -12,15 +12,15 @@ from typing import Protocol
 import numpy as np
 
 from gxsim.errors import InvariantError
-from gxsim.kube.controllers.admission.admission import Admission, Judgements
+from gxsim.kube.controllers.admission.admission import Admission, AdmissionCache
 from gxsim.kube.controllers.common.deletion import EVICTION_WRITES
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer
-from gxsim.kube.controllers.common.sync_offsets import Phases
+from gxsim.kube.controllers.common.sync_offsets import SyncOffsets
 from gxsim.kube.controllers.disruption.eviction import Drains, Eviction
-from gxsim.kube.controllers.disruption.pdb import Budgets
+from gxsim.kube.controllers.disruption.pdb import PDBStatuses
 from gxsim.kube.controllers.ephemeral_volume import EphemeralVolume
 from gxsim.kube.controllers.hpa.controller import HorizontalAutoscaler, interrupt_syncs
-from gxsim.kube.controllers.hpa.load import StatedLoad
+from gxsim.kube.controllers.hpa.load import ConfiguredLoad
 from gxsim.kube.controllers.node.cloud_nodes import CloudNodes
 from gxsim.kube.controllers.node.lease import Leases
 from gxsim.kube.controllers.node.node_lifecycle import NodeLifecycle
@@ -37,30 +37,42 @@ from gxsim.kube.controllers.workloads.job import DueSyncs, Job
 from gxsim.kube.controllers.workloads.replica_set import ReplicaSet
 from gxsim.kube.controllers.workloads.stateful_set import StatefulSet
 from gxsim.kube.kubelet.image_pulls import Images
-from gxsim.kube.kubelet.kubelet import Kubelet, Plans
+from gxsim.kube.kubelet.kubelet import Kubelet, KubeletPlans
 from gxsim.kube.kubelet.memory import MemoryUse, NodeMemory
-from gxsim.kube.kubelet.memory_pressure import MemoryLooks, MemoryPressure
-from gxsim.kube.kubelet.pod_timing import Applications, StartingPods, Timings
+from gxsim.kube.kubelet.memory_pressure import MemoryChecks, MemoryPressure
+from gxsim.kube.kubelet.pod_timing import Applications, PodLifecycles, StartingPods
 from gxsim.kube.kubelet.pressure import MEMORY_PRESSURE
 from gxsim.kube.scheduler.queue import Framework, Scheduler
 from gxsim.kube.state import ClusterState, Event
-from gxsim.kube.state.control_plane import Attachments, Cut, Processes, ProvisionedClaims, VolumeWork
+from gxsim.kube.state.control_plane import (
+    AttachDetachState,
+    Attachments,
+    ControlPlaneStatus,
+    NetworkPartition,
+    ProvisionedClaims,
+)
 from gxsim.kube.state.degradation import OUTSIDE
-from gxsim.kube.state.node_resources import Pressures
+from gxsim.kube.state.node_resources import PressureState
 from gxsim.kube.state.records import CONTROLLERS, SCHEDULER
 from gxsim.kube.state.timeline import LevelKey
-from gxsim.simulation.dependencies.probe_controller import NeedsOfPods
-from gxsim.simulation.dependencies.stores import voting_groups
-from gxsim.simulation.engine.control_plane_restart import exited_s, leads_s, reconnected_s, sides, through_s
+from gxsim.simulation.dependencies.probe_controller import ProbeController
+from gxsim.simulation.dependencies.quorum_stores import voting_groups
+from gxsim.simulation.engine.control_plane_recovery import (
+    etcd_reached_time_s,
+    informer_relist_time_s,
+    leader_exit_time_s,
+    lease_acquired_time_s,
+    resolve_partitions,
+)
 from gxsim.simulation.engine.heartbeats import Heartbeats
 from gxsim.simulation.engine.node_storage import NodeStorage
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.raft.lost_voters import LostVoters
-from gxsim.simulation.raft.slow_disks import has_slow_disks, slow_commit_s
+from gxsim.simulation.raft.write_stalls import has_slow_disks, slow_commit_s
 from gxsim.util.rng import Streams
 
 APISERVER, ETCD = "kube-apiserver", "etcd"
-NOWHERE = -1  # the leader runs on none of the cluster's nodes
+NO_NODE = -1  # the leader runs on none of the cluster's nodes
 DISK = "ephemeral-storage"
 REGISTRY = "registry"  # the image registry
 QUOTA = "etcd quota"  # a pseudo-component for etcd's NOSPACE alarm
@@ -80,7 +92,7 @@ class Controller(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class Timers:
+class TimersOnly:
     """A *controller* that has lost its watches. It only fires the timers that it has already set."""
 
     controller: TaintEviction | Job
@@ -97,7 +109,7 @@ def _without_watches(controllers: list[Controller]) -> list[Controller]:
     periodic = [controller for controller in controllers if isinstance(controller, NodeLifecycle | CronJob)]
     return [
         *periodic,
-        *(Timers(controller) for controller in controllers if isinstance(controller, TaintEviction | Job)),
+        *(TimersOnly(controller) for controller in controllers if isinstance(controller, TaintEviction | Job)),
     ]
 
 
@@ -115,11 +127,11 @@ class Components:
         framework: Framework,
         streams: Streams,
         leases: Leases,
-        phases: Phases,
+        phases: SyncOffsets,
     ):
         control_plane, kubelet = setup.control_plane, setup.kubelet
         self.state, self.framework, self.control_plane, self.phases = state, framework, control_plane, phases
-        take = state.records.take
+        take = state.records.get_or_create
         self.leases, self.informer = leases, take(Informer)
         self.attachments, self.images = AttachedVolumes(take(Attachments)), take(Images)
         self.admission = Admission(
@@ -127,20 +139,22 @@ class Components:
             sync_phase_s=phases.quota_s,
             sync_period_s=control_plane.quota_sync_s,
             binds_named=True,
-            judgements=take(Judgements),
+            judgements=take(AdmissionCache),
         )
         self.etcd, self.etcd_outside = [state.node_index[name] for name in setup.etcd_members], setup.etcd_outside
         self.etcd_profile, self.lost_voters = setup.etcd_profile, LostVoters(voting_groups(state, setup.model))
         self.etcd_group = next((group for group in setup.model.consensus_groups if group.control_plane), None)
-        self.servers = [state.node_index[name] for name in control_plane.servers] or self.etcd
-        self.heartbeats = Heartbeats(state, leases, self.servers, streams)
-        self.status = take(Processes, lambda: Processes(leader=state.node_index.get(control_plane.leader, NOWHERE)))
+        self.control_plane_nodes = [state.node_index[name] for name in control_plane.servers] or self.etcd
+        self.heartbeats = Heartbeats(state, leases, self.control_plane_nodes, streams)
+        self.status = take(
+            ControlPlaneStatus, lambda: ControlPlaneStatus(leader=state.node_index.get(control_plane.leader, NO_NODE))
+        )
         self.status.write_s, self.burst_write_s = setup.write_s, setup.burst_write_s
-        self.raised, self.down = self.status.levels, self.status.down
-        timings = Timings(
+        self.extra_levels, self.down = self.status.levels, self.status.down
+        timings = PodLifecycles(
             kubelet, setup.pod_timings, setup.recoveries_s, draw=streams.draw_one, start_spread_s=setup.start_spread_s
         )
-        self.applications, self.needs = Applications(timings, take(StartingPods)), NeedsOfPods(state, setup.model)
+        self.applications, self.probes = Applications(timings, take(StartingPods)), ProbeController(state, setup.model)
         self.kubelets = Kubelet(
             kubelet,
             timings,
@@ -149,7 +163,7 @@ class Components:
             attachments=self.attachments,
             images=self.images,
             phases=phases,
-            plans=take(Plans),
+            plans=take(KubeletPlans),
             processes=self.status,
             counts_restarts_early=setup.counts_restarts_early,
         )
@@ -157,7 +171,7 @@ class Components:
             state, setup, leases=leases, informer=self.informer, phases=phases, servers=self.etcd
         )
         self.memory = NodeMemory(
-            state, take(MemoryUse, lambda: MemoryUse.of_hosts(state, setup.host_usage)), setup.usage
+            state, take(MemoryUse, lambda: MemoryUse.from_hosts(state, setup.host_usage)), setup.usage
         )
         self.memory_pressure = MemoryPressure(
             self.memory,
@@ -165,20 +179,22 @@ class Components:
             leases=leases,
             informer=self.informer,
             phases=phases,
-            pressures=take(Pressures, lambda: Pressures.none(len(state.nodes)), name=MEMORY_PRESSURE.condition),
-            looks=take(MemoryLooks, lambda: MemoryLooks(np.full(len(state.nodes), np.inf))),
+            pressures=take(PressureState, lambda: PressureState.none(len(state.nodes)), name=MEMORY_PRESSURE.condition),
+            looks=take(MemoryChecks, lambda: MemoryChecks(np.full(len(state.nodes), np.inf))),
         )
         self.watches_memory = kubelet.memory_available_bytes > 0
-        self.began_unix_s, self.budgets = setup.began_unix_s, take(Budgets)
-        self.evictions = Eviction(control_plane, self.informer, self.budgets, take(Drains))
+        self.began_unix_s, self.pdbs = setup.began_unix_s, take(PDBStatuses)
+        self.evictions = Eviction(control_plane, self.informer, self.pdbs, take(Drains))
         has_load = setup.follows_load and setup.model.populations
-        self.load = StatedLoad(setup.model, setup.began_unix_s) if has_load else None
+        self.load = ConfiguredLoad(setup.model, setup.began_unix_s) if has_load else None
         self.processes: dict[str, list[Controller]] = {}
-        self._parted_by: tuple[list[Cut], bytes] | None = None  # the cuts and ``node_down`` at the last check
+        self._partition_key: tuple[list[NetworkPartition], bytes] | None = (
+            None  # the cuts and ``node_down`` at the last check
+        )
         self._live: dict[tuple[bool, bool, bool], list[Controller]] = {}  # cleared when a process stops or starts
         for name in (CONTROLLERS, SCHEDULER):
             if name in self.status.running:
-                self.processes[name] = self._controllers_of(name, 0.0, restarted=False)
+                self.processes[name] = self._create_process(name, 0.0, restarted=False)
 
     @property
     def api_up(self) -> bool:
@@ -188,12 +204,12 @@ class Components:
     @property
     def api_reads(self) -> bool:
         """True if the API server serves reads and deletes, as it does over quota (etcdserver/apply/capped.go)."""
-        has_started = self._apiserver_runs() and self.status.booted_s is None
-        return has_started and self.has_quorum() and self._has_server() and not self._etcd_times_out()
+        has_started = self._is_apiserver_running() and self.status.booted_s is None
+        return has_started and self.has_quorum() and self._has_control_plane_node() and not self._etcd_times_out()
 
     # ---- what is running ----------------------------------------------------------------------------------------
 
-    def live(self, now: float) -> list[Controller]:
+    def active_controllers(self, now: float) -> list[Controller]:
         """Return the controllers that can act at *now*, in reconcile order.
 
         Controllers without watches only run their timers. Without an API server, kubelets keep their known containers
@@ -201,16 +217,16 @@ class Components:
         """
         condition = self.status.api_up, self.leases.is_blind(now), self.storage.watched
         if condition not in self._live:
-            self._live[condition] = self._acting(now)
+            self._live[condition] = self._select_controllers(now)
         return self._live[condition]
 
-    def _acting(self, now: float) -> list[Controller]:
+    def _select_controllers(self, now: float) -> list[Controller]:
         storage = self.storage
         physics: list[Controller] = [self.applications, self.memory, self.lost_voters]
         if storage.watched:
             physics += storage.physics
         if not self.status.api_up:
-            return [self.kubelets, *physics, self.needs]
+            return [self.kubelets, *physics, self.probes]
         controllers, scheduler = self.processes.get(CONTROLLERS, []), self.processes.get(SCHEDULER, [])
         if self.leases.is_blind(now):
             controllers, scheduler = _without_watches(controllers), []
@@ -219,12 +235,12 @@ class Components:
             pressures += [storage.limits, storage.disk_pressure]
         syncs = [DueSyncs(controller) for controller in controllers if isinstance(controller, Job)]
         first: list[Controller] = [*syncs, self.kubelets] if self.phases.syncs_first else [self.kubelets, *syncs]
-        return [*first, *physics, *pressures, self.evictions, *controllers, *scheduler, self.needs]
+        return [*first, *physics, *pressures, self.evictions, *controllers, *scheduler, self.probes]
 
     def fail(self, name: str, now: float) -> None:
         """Stop the component *name* for one more fault. Controllers and the scheduler lose their in-memory state."""
         self.down[name] += 1
-        self._end(name)
+        self._stop_process(name)
         self.status.starts_s.pop(name, None)
         if name == REGISTRY:
             self.images.registry_back_s = math.inf
@@ -240,7 +256,9 @@ class Components:
         self.down[name] -= 1
         if self.down[name] == 0 and name in (CONTROLLERS, SCHEDULER):
             waits = self.control_plane.leader_election and not released
-            self.status.starts_s[name] = (leads_s(self.control_plane, now) if waits else now) + self._start_delay_s()
+            self.status.starts_s[name] = (
+                lease_acquired_time_s(self.control_plane, now) if waits else now
+            ) + self._start_delay_s()
         elif self.down[name] == 0 and name == REGISTRY:
             self.images.registry_back_s = now
         elif self.down[name] == 0 and name == APISERVER:
@@ -251,30 +269,30 @@ class Components:
         start_s = self.phases.component_start_s
         return self.control_plane.component_start_s if start_s is None else start_s
 
-    def cut(self, cut: Cut) -> None:
+    def cut(self, cut: NetworkPartition) -> None:
         """Start a network partition between two sets of nodes."""
         self.status.cuts.append(cut)
 
-    def heal(self, cut: Cut) -> None:
+    def heal(self, cut: NetworkPartition) -> None:
         """End a network partition that ``cut`` started."""
         self.status.cuts.remove(cut)
 
-    def members_up(self) -> int:
+    def count_etcd_members_up(self) -> int:
         """Count the etcd members that are running and not partitioned away."""
-        return sum(self._serves(node) for node in self.etcd) + self.etcd_outside
+        return sum(self._is_serving(node) for node in self.etcd) + self.etcd_outside
 
-    def _serves(self, node: int) -> bool:
+    def _is_serving(self, node: int) -> bool:
         """Return True if the control-plane process on *node* is running and reachable."""
-        return bool(self.state.node_down[node] == 0) and self._process_runs(node)
+        return bool(self.state.node_down[node] == 0) and self._is_process_running(node)
 
-    def _process_runs(self, node: int) -> bool:
+    def _is_process_running(self, node: int) -> bool:
         """Return True if the control-plane process on *node* runs. In K3s it stops with the kubelet."""
         stopped = self.control_plane.single_process and self.state.node_kubelet_down[node] > 0
         return not stopped and node not in self.storage.exited and node not in self.status.without_log
 
     def _server_levels(self) -> dict[LevelKey, float]:
         """Return the ``("server", node)`` levels: 0 while etcd is stopped on a running host. Absent means 1."""
-        runs = {node: self._process_runs(node) for node in self.etcd}
+        runs = {node: self._is_process_running(node) for node in self.etcd}
         self.status.ended |= {node for node, lives in runs.items() if not lives}
         return {("server", self.state.nodes[node].name): float(runs[node]) for node in sorted(self.status.ended)}
 
@@ -289,36 +307,39 @@ class Components:
         """
         nodes = self.state.nodes
         return {
-            **self.raised,
+            **self.extra_levels,
             **self.storage.levels(now),
             **self._server_levels(),
-            **{("cut_off", nodes[row].name): float(row in self.status.cut_off) for row in sorted(self.status.parted)},
+            **{
+                ("cut_off", nodes[row].name): float(row in self.status.cut_off)
+                for row in sorted(self.status.ever_cut_off)
+            },
             ("control_plane",): float(self.status.api_up and len(self.processes) == 2),
             ("controllers_up",): float(self.status.api_up and CONTROLLERS in self.processes),
             ("control_plane_leader",): float(self.status.leader),
             ("apiserver_up",): float(self.status.api_up),
-            ("etcd_members_up",): float(self.members_up()),
-            ("etcd_quorum",): float(self._takes_writes()),
+            ("etcd_members_up",): float(self.count_etcd_members_up()),
+            ("etcd_quorum",): float(self._accepts_writes()),
             ("etcd_commit_s",): self.status.commit_s,
             ("etcd_too_slow",): float(self._leases_time_out() or self._etcd_times_out()),
         }
 
     # ---- state transitions --------------------------------------------------------------------------------------
 
-    def follow(self, now: float) -> None:
+    def update(self, now: float) -> None:
         """Update the status of the network, the API server and etcd, and start the processes that are due."""
-        self._part()
-        self.heartbeats.follow(now)
-        self.storage.follow(now)
+        self._apply_partitions()
+        self.heartbeats.update(now)
+        self.storage.update(now)
         if self.status.starts_s.get(APISERVER, math.inf) <= now + TOLERANCE_S:
             del self.status.starts_s[APISERVER]
-        self._follow_boot(now)
-        self.status.stopped = frozenset(node for node in self.etcd if not self._process_runs(node))
+        self._update_cold_start(now)
+        self.status.stopped = frozenset(node for node in self.etcd if not self._is_process_running(node))
         self.status.commit_s = self._commit_s(now)
-        if self._keeps_no_leader() or NO_LEADER in self.raised:
-            self.raised[NO_LEADER] = float(self._keeps_no_leader())
-        serves, reads = self._apiserver_runs(), self.api_reads
-        up = reads and self._takes_writes()
+        if self._is_etcd_leaderless() or NO_LEADER in self.extra_levels:
+            self.extra_levels[NO_LEADER] = float(self._is_etcd_leaderless())
+        serves, reads = self._is_apiserver_running(), self.api_reads
+        up = reads and self._accepts_writes()
         if self.status.api_up and not up:
             self.status.lost_s = now
             if self.load:
@@ -326,66 +347,66 @@ class Components:
         if not serves and not self.status.lost_watches:
             self.status.lost_watches = True
             self.leases.lose_watches(now)
-        self.status.lost_servers |= not up and self._holds_for_all_servers(self._is_stopped)
+        self.status.lost_servers |= not up and self._all_control_plane_nodes(self._is_stopped)
         if up and not self.status.api_up:
-            self._api_returns(now)
+            self._on_api_recovery(now)
         self.status.api_up = up
         # The timeout of the kubelet's heartbeat client is its status period (run in cmd/kubelet/app/server.go).
         renews = up and self.status.commit_s <= self.kubelets.parameters.status_period_s
-        self.leases.follow(now, self.state.node_heartbeats, api_up=renews, reads=reads)
-        self._move_leader(now)
-        self._follow_renewals(now)
+        self.leases.update(now, self.state.node_heartbeats, api_up=renews, reads=reads)
+        self._fail_over_leader(now)
+        self._update_lease_renewals(now)
         if self._leases_time_out():
             return
         for name, start_s in list(self.status.starts_s.items()):
             if self.status.api_up and start_s <= now + TOLERANCE_S:
                 del self.status.starts_s[name]
-                self._start(name, now)
+                self._start_process(name, now)
 
-    def _follow_boot(self, now: float) -> None:
+    def _update_cold_start(self, now: float) -> None:
         """Track a cold start: after all control-plane nodes stop, the first one back needs its start time."""
         status = self.status
-        if self._holds_for_all_servers(lambda node: self._is_stopped(node) or not self._process_runs(node)):
+        if self._all_control_plane_nodes(lambda node: self._is_stopped(node) or not self._is_process_running(node)):
             status.booted_s = math.inf
         elif status.booted_s == math.inf:
             status.booted_s = now + self.control_plane.apiserver_start_s
         if status.booted_s is not None and status.booted_s <= now + TOLERANCE_S:
             status.booted_s = None
 
-    def _move_leader(self, now: float) -> None:
+    def _fail_over_leader(self, now: float) -> None:
         """Fail the controllers and scheduler over to another node once the old leader's lease expires."""
-        if self.status.leader == NOWHERE or self._serves(self.status.leader):
+        if self.status.leader == NO_NODE or self._is_serving(self.status.leader):
             return
-        if not self._has_server():
+        if not self._has_control_plane_node():
             return  # nothing can take over
-        self.status.leader = next((node for node in self.servers if self._serves(node)), NOWHERE)
+        self.status.leader = next((node for node in self.control_plane_nodes if self._is_serving(node)), NO_NODE)
         for name in (CONTROLLERS, SCHEDULER):
-            if self._end(name):
-                self.status.starts_s[name] = leads_s(self.control_plane, now) + self._start_delay_s()
+            if self._stop_process(name):
+                self.status.starts_s[name] = lease_acquired_time_s(self.control_plane, now) + self._start_delay_s()
 
-    def _follow_renewals(self, now: float) -> None:
+    def _update_lease_renewals(self, now: float) -> None:
         """Stop leaders whose lease renewals time out. Nobody acquires the lease until writes are fast again."""
         status = self.status
         if self._leases_time_out():
             status.unrenewed_s = min(status.unrenewed_s, now)
-            if now >= self._exits_s() - TOLERANCE_S:
-                for name in filter(self._end, (CONTROLLERS, SCHEDULER)):
+            if now >= self._leader_exit_s() - TOLERANCE_S:
+                for name in filter(self._stop_process, (CONTROLLERS, SCHEDULER)):
                     status.starts_s[name] = now
                     self.state.emit(Event(now, "Lease", name, "LeaderElectionLost", "etcd commits are too slow"))
         elif status.unrenewed_s < math.inf:
             status.unrenewed_s = math.inf
             for name in status.starts_s.keys() & {CONTROLLERS, SCHEDULER}:
-                first_s = leads_s(self.control_plane, now) + self._start_delay_s()
+                first_s = lease_acquired_time_s(self.control_plane, now) + self._start_delay_s()
                 status.starts_s[name] = max(status.starts_s[name], first_s)
 
-    def _exits_s(self) -> float:
+    def _leader_exit_s(self) -> float:
         """Return when the leaders exit for failed renewals; inf if renewals succeed or no leader runs."""
-        return exited_s(self.control_plane, self.status.unrenewed_s) if self.processes else math.inf
+        return leader_exit_time_s(self.control_plane, self.status.unrenewed_s) if self.processes else math.inf
 
     def due(self, now: float) -> float:
         """Return the next time at which a process starts or exits, watches resume, or heartbeats change."""
         next_s = self.storage.due_s()
-        next_s = min(next_s, self.heartbeats.due_s, self._exits_s(), self.status.booted_s or math.inf)
+        next_s = min(next_s, self.heartbeats.due_s, self._leader_exit_s(), self.status.booted_s or math.inf)
         if APISERVER in self.status.starts_s:
             return min(next_s, self.status.starts_s[APISERVER])
         if not self.status.api_up:
@@ -393,10 +414,10 @@ class Components:
         watches_resume_s = self.leases.blind_until_s if self.leases.is_blind(now) else math.inf
         return min([next_s, watches_resume_s, *(() if self._leases_time_out() else self.status.starts_s.values())])
 
-    def _apiserver_runs(self) -> bool:
+    def _is_apiserver_running(self) -> bool:
         return self.down[APISERVER] == 0 and APISERVER not in self.status.starts_s
 
-    def _takes_writes(self) -> bool:
+    def _accepts_writes(self) -> bool:
         return self.has_quorum() and not self.down[QUOTA] and not self._etcd_times_out()
 
     def _commit_s(self, now: float) -> float:
@@ -404,14 +425,14 @@ class Components:
         if not self.etcd or not has_slow_disks(self.state):
             return 0.0
         nodes = [*self.etcd, *[OUTSIDE] * self.etcd_outside]
-        up = [node == OUTSIDE or self._serves(node) for node in nodes]
+        up = [node == OUTSIDE or self._is_serving(node) for node in nodes]
         return slow_commit_s(self.state, self.etcd_profile, now, nodes=nodes, up=up)
 
     def _etcd_times_out(self) -> bool:
         """Return True if etcd requests fail, by timeout (ReqTimeout in server/config/config.go) or leader loss."""
-        return self.status.commit_s > self.etcd_profile.patience_s or self._keeps_no_leader()
+        return self.status.commit_s > self.etcd_profile.request_timeout_s or self._is_etcd_leaderless()
 
-    def _keeps_no_leader(self) -> bool:
+    def _is_etcd_leaderless(self) -> bool:
         commit_s = self.status.commit_s
         return commit_s > 0 and not self.etcd_profile.keeps_leader(len(self.etcd) + self.etcd_outside, commit_s)
 
@@ -423,84 +444,94 @@ class Components:
         """Return True if a majority of the etcd members is up and connected."""
         if self.down[ETCD] or not self.status.has_leader:
             return False
-        return not self.etcd or self.members_up() > (len(self.etcd) + self.etcd_outside) // 2
+        return not self.etcd or self.count_etcd_members_up() > (len(self.etcd) + self.etcd_outside) // 2
 
-    def _has_server(self) -> bool:
+    def _has_control_plane_node(self) -> bool:
         """Return True if a control-plane node is up, or the control plane runs outside the cluster."""
-        outside = not self.servers or self.control_plane.servers_outside > 0
-        return outside or any(self._serves(node) for node in self.servers)
+        outside = not self.control_plane_nodes or self.control_plane.servers_outside > 0
+        return outside or any(self._is_serving(node) for node in self.control_plane_nodes)
 
     def _is_stopped(self, node: int) -> bool:
         """Return True if the host of *node* is stopped, and not just partitioned."""
         return bool(self.state.node_down[node] > (node in self.status.cut_off))
 
-    def _holds_for_all_servers(self, condition: Callable[[int], bool]) -> bool:
+    def _all_control_plane_nodes(self, condition: Callable[[int], bool]) -> bool:
         """Return True if the control plane runs only on cluster nodes that all meet *condition*."""
-        return bool(self.servers) and not self.control_plane.servers_outside and all(map(condition, self.servers))
+        return (
+            bool(self.control_plane_nodes)
+            and not self.control_plane.servers_outside
+            and all(map(condition, self.control_plane_nodes))
+        )
 
-    def _part(self) -> None:
+    def _apply_partitions(self) -> None:
         """Mark the nodes on the losing side of the open partitions as failed, and restore those that rejoin."""
         if not self.status.cuts and not self.status.cut_off:
             return
-        if self._parted_by == (self.status.cuts, self.state.node_down.tobytes()):
+        if self._partition_key == (self.status.cuts, self.state.node_down.tobytes()):
             return
         cut_off = np.isin(np.arange(len(self.state.nodes)), sorted(self.status.cut_off))
         # Every control-plane node reaches an external etcd, so it does not need the other nodes.
-        members, outside = (self.etcd, self.etcd_outside) if self.etcd else (self.servers, len(self.servers))
+        members, outside = (
+            (self.etcd, self.etcd_outside) if self.etcd else (self.control_plane_nodes, len(self.control_plane_nodes))
+        )
         up = self.state.node_down - cut_off == 0
-        desired, self.status.has_leader = sides(self.status.cuts, members, up, outside)
+        desired, self.status.has_leader = resolve_partitions(self.status.cuts, members, up, outside)
         for node in sorted(desired - self.status.cut_off):
             self.state.fail(node)
         for node in sorted(self.status.cut_off - desired):
             self.state.repair(node)
-        self.status.cut_off, self.status.parted = desired, self.status.parted | desired
-        self._parted_by = [*self.status.cuts], self.state.node_down.tobytes()
+        self.status.cut_off, self.status.ever_cut_off = desired, self.status.ever_cut_off | desired
+        self._partition_key = [*self.status.cuts], self.state.node_down.tobytes()
 
-    def _api_returns(self, now: float) -> None:
+    def _on_api_recovery(self, now: float) -> None:
         """Reconnect watches after an API outage. Leaders that missed their renew deadline restart."""
         parameters = self.control_plane
         if self.status.lost_watches:
             jitter, starting_s = self.phases.watch_jitter, self.leases.starting_s
             self.leases.regain_watches(
-                reconnected_s(parameters, self.status.lost_s, now, jitter, starting_s=starting_s)
+                informer_relist_time_s(parameters, self.status.lost_s, now, jitter, starting_s=starting_s)
             )
         if parameters.leader_election and now - self.status.lost_s > parameters.renew_deadline_s:
             is_new = self.status.lost_watches or self.status.lost_servers  # none of their requests hangs
-            got_s = now if is_new else through_s(parameters, self.status.lost_s, now)
+            got_s = now if is_new else etcd_reached_time_s(parameters, self.status.lost_s, now)
             for name in (CONTROLLERS, SCHEDULER):
                 if self.down[name] == 0:
-                    self._end(name)
-                    first_s = leads_s(parameters, got_s) + self._start_delay_s()
+                    self._stop_process(name)
+                    first_s = lease_acquired_time_s(parameters, got_s) + self._start_delay_s()
                     self.status.starts_s[name] = max(first_s, self.status.starts_s.get(name, now))
         self.status.lost_watches = self.status.lost_servers = False
 
-    def _end(self, name: str) -> bool:
+    def _stop_process(self, name: str) -> bool:
         """Stop the process *name* and return True if it was running. Without controllers, PDB statuses go stale."""
         if name == CONTROLLERS:
-            self.budgets.stop(self.state)
+            self.pdbs.stop(self.state)
         self.state.records.forget(name)
         self.status.running.discard(name)
         self._live.clear()
         return self.processes.pop(name, None) is not None
 
-    def _start(self, name: str, now: float) -> None:
+    def _start_process(self, name: str, now: float) -> None:
         if name == CONTROLLERS:
             self.leases.regain_watches(now)
-            self.budgets.start()
+            self.pdbs.start()
         self.status.running.add(name)
         self._live.clear()
-        self.processes[name] = self._controllers_of(name, now, restarted=True)
+        self.processes[name] = self._create_process(name, now, restarted=True)
 
-    def _controllers_of(self, name: str, now: float, *, restarted: bool) -> list[Controller]:
+    def _create_process(self, name: str, now: float, *, restarted: bool) -> list[Controller]:
         """Create the controllers of the process *name*. Unless *restarted*, they resume from the state."""
-        return self._controllers(now, restarted=restarted) if name == CONTROLLERS else [self._scheduler()]
+        return (
+            self._create_controller_manager(now, restarted=restarted)
+            if name == CONTROLLERS
+            else [self._create_scheduler()]
+        )
 
-    def _scheduler(self) -> Controller:
+    def _create_scheduler(self) -> Controller:
         return Scheduler(
             self.state, self.framework, self.control_plane, first_flush_s=self.phases.flush_s, processes=self.status
         )
 
-    def _controllers(self, now: float, *, restarted: bool) -> list[Controller]:
+    def _create_controller_manager(self, now: float, *, restarted: bool) -> list[Controller]:
         """Create the controllers of a kube-controller-manager. If *restarted*, periodic loops start at *now*."""
         state, parameters, informer = self.state, self.control_plane, self.informer
         pod_gc_s = now if restarted else self.phases.pod_gc_s
@@ -546,12 +577,12 @@ class Components:
                 new_uid=self.phases.new_uid,
                 burst_write_s=self.burst_write_s,
             ),
-            EphemeralVolume(self.admission, state.records.take(AwaitedClaims)),
-            VolumeBinder(parameters, self.leases, state.records.take(ProvisionedClaims)),
+            EphemeralVolume(self.admission, state.records.get_or_create(AwaitedClaims)),
+            VolumeBinder(parameters, self.leases, state.records.get_or_create(ProvisionedClaims)),
             AttachDetach(
                 parameters,
                 self.attachments,
-                state.records.take(VolumeWork),
+                state.records.get_or_create(AttachDetachState),
                 leases=self.leases,
                 phases=self.phases,
                 status_period_s=self.kubelets.parameters.status_period_s,

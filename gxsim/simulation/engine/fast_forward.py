@@ -18,16 +18,16 @@ from gxsim.kube.kubelet.disk_pressure import DiskPressure
 from gxsim.kube.kubelet.memory_pressure import MemoryPressure
 from gxsim.kube.scheduler.queue import Scheduler
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.control_plane import Promises
+from gxsim.kube.state.control_plane import NodeReservations
 from gxsim.kube.state.records import TOLERANCE_S
 from gxsim.simulation.engine.components import Components, Controller
 
 # As a fraction of the elapsed time. Differences of floats within a factor of two are exact, so the clock hits the same
 # instants.
-LONGEST_LEAP = 0.5
+MAX_SKIP_FRACTION = 0.5
 
 
-class Repeater(Protocol):
+class Retrier(Protocol):
     """A controller that retries periodically. A retry is idle if it has already failed after *still_s*."""
 
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
@@ -37,16 +37,16 @@ class Repeater(Protocol):
         """Account for the idle retries before *until_s* without running them."""
 
 
-class Stillness:
+class FastForward:
     """Tracks when the cluster last changed, and skips the idle retries after that."""
 
     def __init__(self, components: Components):
         self._components, self._state = components, components.state
-        self._promises = self._state.records.take(Promises)
+        self._promises = self._state.records.get_or_create(NodeReservations)
         self._changed_s = self._step_s = -math.inf
         self._revisions: tuple[int, ...] = ()
 
-    def note(self, now: float, *, is_disturbed: bool) -> None:
+    def record_step(self, now: float, *, is_disturbed: bool) -> None:
         """Record a simulation step at *now*. *is_disturbed* means that something other than a controller caused it."""
         state, promises = self._state, self._promises
         logs = (state.touched, state.revised, state.revised_nodes, self._components.memory.revised)
@@ -55,14 +55,14 @@ class Stillness:
             self._changed_s, self._revisions = now, revisions
         self._step_s = now
 
-    def leap(self, now: float, until_s: float) -> bool:
+    def skip_idle_retries(self, now: float, until_s: float) -> bool:
         """Skip the idle retries from *now* up to at most *until_s*. Return True if nothing is left to do at *now*."""
         if self._step_s <= self._changed_s:
             return False
         state, components = self._state, self._components
         still_s = max(self._changed_s, components.admission.steady_s) + TOLERANCE_S
-        live = [(controller, _repeater(controller)) for controller in components.live(now)]
-        until_s = min(until_s, now * (1 + LONGEST_LEAP), components.due(self._step_s))
+        live = [(controller, _as_retrier(controller)) for controller in components.active_controllers(now)]
+        until_s = min(until_s, now * (1 + MAX_SKIP_FRACTION), components.due(self._step_s))
         for controller, retrier in live:
             # Ask as of the last step, as the main loop did.
             busy_s = retrier.busy_s(state, self._step_s, still_s) if retrier else controller.due(state, self._step_s)
@@ -74,7 +74,7 @@ class Stillness:
         return True
 
 
-def _repeater(controller: Controller) -> Repeater | None:
+def _as_retrier(controller: Controller) -> Retrier | None:
     if isinstance(controller, Deployment | ReplicaSet | StatefulSet | DaemonSet):
         return controller.queue
     return controller if isinstance(controller, Scheduler | Job | Eviction | DiskPressure | MemoryPressure) else None

@@ -14,11 +14,11 @@ from numpy.typing import NDArray
 from gxsim.kube.controllers.node.lease import Leases
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.degradation import DELAY, LOSS, OUTSIDE, links_at
-from gxsim.util.kernels.retransmission import exchange_failure
+from gxsim.util.kernels.retransmission import timeout_probability
 from gxsim.util.rng import Streams
 
-SHORT = 3  # consecutive failures that leave the last renewal less than five periods old
-RARE = 1e-4  # below this probability, the next gap is a hundred thousand years away
+MAX_HARMLESS_FAILURES = 3  # consecutive failures that leave the last renewal less than five periods old
+MIN_FAILURE_PROBABILITY = 1e-4  # below this probability, the next gap is a hundred thousand years away
 
 
 @dataclass(slots=True)
@@ -28,13 +28,13 @@ class Renewals:
     ``revision`` is the revision of the degradations that the probabilities are based on.
     """
 
-    chance: NDArray[np.float64]
-    turn_s: NDArray[np.float64]
+    failure_probability: NDArray[np.float64]
+    toggle_s: NDArray[np.float64]
     draws: NDArray[np.int64]
     revision: int = 0
 
     @classmethod
-    def sure(cls, nodes: int) -> "Renewals":
+    def reliable(cls, nodes: int) -> "Renewals":
         """Return the record for *nodes* nodes whose renewals never fail."""
         return cls(np.zeros(nodes), np.full(nodes, np.inf), np.zeros(nodes, np.int64))
 
@@ -44,70 +44,74 @@ class Heartbeats:
 
     def __init__(self, state: ClusterState, leases: Leases, control_plane_nodes: Sequence[int], streams: Streams):
         self._state, self._leases, self._streams = state, leases, streams
-        self._servers = sorted(control_plane_nodes) or [OUTSIDE]
-        self._renewals = state.records.take(Renewals, lambda: Renewals.sure(len(state.nodes)))
-        self._chance, self._turn_s = self._renewals.chance, self._renewals.turn_s
-        self.due_s = float(self._turn_s.min(initial=math.inf))  # when the next node is muted or unmuted
+        self._control_plane_nodes = sorted(control_plane_nodes) or [OUTSIDE]
+        self._renewals = state.records.get_or_create(Renewals, lambda: Renewals.reliable(len(state.nodes)))
+        self._probability, self._toggle_s = self._renewals.failure_probability, self._renewals.toggle_s
+        self.due_s = float(self._toggle_s.min(initial=math.inf))  # when the next node is muted or unmuted
 
-    def follow(self, now: float) -> None:
+    def update(self, now: float) -> None:
         """React to changed links, and mute or unmute the nodes that are due at *now*."""
         if self._state.degradations.revision != self._renewals.revision:
             self._renewals.revision = self._state.degradations.revision
-            self._look(now)
+            self._refresh_probabilities(now)
         elif now < self.due_s:
             return
-        for node in np.flatnonzero(self._turn_s <= now).tolist():
-            self._turn(node, now)
-        self.due_s = float(self._turn_s.min(initial=math.inf))
+        for node in np.flatnonzero(self._toggle_s <= now).tolist():
+            self._toggle(node, now)
+        self.due_s = float(self._toggle_s.min(initial=math.inf))
 
-    def _look(self, now: float) -> None:
+    def _refresh_probabilities(self, now: float) -> None:
         """Redraw the next gap for each node whose failure probability has changed."""
-        probability = self._chances(now)
-        for node in np.flatnonzero(probability != self._chance).tolist():
-            self._chance[node] = probability[node]
+        probability = self._failure_probabilities(now)
+        for node in np.flatnonzero(probability != self._probability).tolist():
+            self._probability[node] = probability[node]
             self._state.degradations.unmute_heartbeats(node)
-            self._turn_s[node] = self._falls_silent_s(node, now)
+            self._toggle_s[node] = self._draw_gap_start_s(node, now)
 
-    def _turn(self, node: int, now: float) -> None:
+    def _toggle(self, node: int, now: float) -> None:
         degradations = self._state.degradations
         if degradations.silent[node]:
             degradations.unmute_heartbeats(node)
-            self._turn_s[node] = self._falls_silent_s(node, now)
+            self._toggle_s[node] = self._draw_gap_start_s(node, now)
         else:
             degradations.mute_heartbeats(node)
-            self._turn_s[node] = now + self._leases.period_s * (1 + self._failures(node))
+            self._toggle_s[node] = now + self._leases.period_s * (1 + self._draw_gap_length(node))
 
-    def _chances(self, now: float) -> NDArray[np.float64]:
+    def _failure_probabilities(self, now: float) -> NDArray[np.float64]:
         """Return each node's renewal failure probability on its best link to an API server (0 if it runs one)."""
         probability = np.zeros(len(self._state.nodes))
         if not any(degradation.action in (DELAY, LOSS) for degradation in self._state.degradations.open):
             return probability
-        ends = np.array([*range(len(probability)), *self._servers])
+        ends = np.array([*range(len(probability)), *self._control_plane_nodes])
         links = links_at(self._state.degradations.open, now, ends, np.full(len(ends), OUTSIDE))
-        for node in set(range(len(probability))) - set(self._servers):
+        for node in set(range(len(probability))) - set(self._control_plane_nodes):
             targets = range(len(probability), len(ends))
-            probability[node] = min(self._failing(links.loss, links.delay_s, node, server) for server in targets)
+            probability[node] = min(
+                self._link_failure_probability(links.loss, links.delay_s, node, server) for server in targets
+            )
         return probability
 
-    def _failing(self, loss: NDArray, delay_s: NDArray, node: int, server: int) -> float:
+    def _link_failure_probability(self, loss: NDArray, delay_s: NDArray, node: int, server: int) -> float:
         there, back = float(loss[node, server]), float(loss[server, node])
         round_trip_s = float(delay_s[node, server] + delay_s[server, node])
         if there == back == round_trip_s == 0:
             return 0.0
-        return exchange_failure(there, back, round_trip_s, self._leases.period_s)
+        return timeout_probability(there, back, round_trip_s, self._leases.period_s)
 
-    def _falls_silent_s(self, node: int, now: float) -> float:
+    def _draw_gap_start_s(self, node: int, now: float) -> float:
         """Draw the time of the last successful renewal of *node* before its next noticeable gap."""
-        probability = float(self._chance[node])
-        if probability < RARE:
+        probability = float(self._probability[node])
+        if probability < MIN_FAILURE_PROBABILITY:
             return math.inf
         last_s = float(self._leases.renewed_s(now)[node])
         return max(now, last_s + self._leases.period_s * renewals_before_silence(probability, self._rng(node)))
 
-    def _failures(self, node: int) -> float:
+    def _draw_gap_length(self, node: int) -> float:
         """Draw the number of failed renewals in a gap of *node*, given that the gap is noticeable."""
-        probability = float(self._chance[node])
-        return math.inf if probability >= 1 else SHORT + float(self._rng(node).geometric(1 - probability))
+        probability = float(self._probability[node])
+        return (
+            math.inf if probability >= 1 else MAX_HARMLESS_FAILURES + float(self._rng(node).geometric(1 - probability))
+        )
 
     def _rng(self, node: int) -> np.random.Generator:
         """Return the generator for the next draw of *node*."""
@@ -124,8 +128,8 @@ def renewals_before_silence(probability: float, rng: np.random.Generator) -> int
     """
     if probability >= 1:
         return 0
-    short_runs = int(rng.geometric(probability**SHORT)) - 1
+    short_runs = int(rng.geometric(probability**MAX_HARMLESS_FAILURES)) - 1
     good = int(rng.negative_binomial(short_runs + 1, probability)) + short_runs  # each short run ends with a success
-    weights = probability ** np.arange(SHORT)
-    failed = rng.multinomial(short_runs, weights / weights.sum()) @ np.arange(1, SHORT + 1)
+    weights = probability ** np.arange(MAX_HARMLESS_FAILURES)
+    failed = rng.multinomial(short_runs, weights / weights.sum()) @ np.arange(1, MAX_HARMLESS_FAILURES + 1)
     return good + int(failed)

@@ -6,17 +6,17 @@ from collections.abc import Sequence
 import numpy as np
 
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer
-from gxsim.kube.controllers.common.sync_offsets import Phases
+from gxsim.kube.controllers.common.sync_offsets import SyncOffsets
 from gxsim.kube.controllers.node.lease import Leases
 from gxsim.kube.kubelet.disk_pressure import DiskPressure
-from gxsim.kube.kubelet.disks import Contents, Disks, used
+from gxsim.kube.kubelet.disks import DiskContents, Disks, initial_disk_use
 from gxsim.kube.kubelet.full_disk import NoSpace
 from gxsim.kube.kubelet.network_volumes import NetworkVolumes
 from gxsim.kube.kubelet.pressure import DISK_PRESSURE
-from gxsim.kube.kubelet.replication_slots import ReplicationSlots, Slots
+from gxsim.kube.kubelet.replication_slots import ReplicationSlots, ReplicationSlotStates
 from gxsim.kube.kubelet.storage_limits import StorageLimits
 from gxsim.kube.state import ClusterState, Event
-from gxsim.kube.state.node_resources import DiskUse, FullDisks, Pressures
+from gxsim.kube.state.node_resources import DiskUse, FullDisks, PressureState
 from gxsim.kube.state.timeline import LevelKey
 from gxsim.simulation.engine.setup import Setup
 
@@ -31,14 +31,14 @@ class NodeStorage:
         *,
         leases: Leases,
         informer: Informer,
-        phases: Phases,
+        phases: SyncOffsets,
         servers: Sequence[int],
     ):
         """Set up the disks. *servers* are the rows of the nodes that run etcd."""
-        self.state, self.control_plane, self.servers = state, setup.control_plane, servers
-        contents, count = setup.contents or Contents.nothing(state), len(state.nodes)
-        self.disks = Disks(contents, state.records.take(DiskUse, lambda: used(contents)))
-        self.full = state.records.take(
+        self.state, self.control_plane, self.etcd_nodes = state, setup.control_plane, servers
+        contents, count = setup.contents or DiskContents.nothing(state), len(state.nodes)
+        self.disks = Disks(contents, state.records.get_or_create(DiskUse, lambda: initial_disk_use(contents)))
+        self.full = state.records.get_or_create(
             FullDisks,
             lambda: FullDisks(
                 watched=setup.contents is not None, writable=np.ones(count, bool), since_s=np.full(count, -math.inf)
@@ -47,7 +47,11 @@ class NodeStorage:
         self.no_space = NoSpace(self.disks, informer, self.full)
         self.volumes = NetworkVolumes(state, contents)
         slots = ReplicationSlots(
-            contents.replications, self.disks, volumes=self.volumes, informer=informer, slots=state.records.take(Slots)
+            contents.replications,
+            self.disks,
+            volumes=self.volumes,
+            informer=informer,
+            slots=state.records.get_or_create(ReplicationSlotStates),
         )
         self.physics: list[NoSpace | NetworkVolumes | ReplicationSlots] = [
             self.no_space,
@@ -60,7 +64,9 @@ class NodeStorage:
             leases=leases,
             informer=informer,
             phases=phases,
-            pressures=state.records.take(Pressures, lambda: Pressures.none(count), name=DISK_PRESSURE.condition),
+            pressures=state.records.get_or_create(
+                PressureState, lambda: PressureState.none(count), name=DISK_PRESSURE.condition
+            ),
         )
         self.limits = StorageLimits(self.disks, setup.kubelet, leases=leases, phases=phases)
         self._levels_recorded = False  # whether the Timeline has any disk levels yet
@@ -75,7 +81,7 @@ class NodeStorage:
     def watch(self, now: float) -> None:
         """Start simulating the disks at *now*."""
         self.full.watched = True
-        self.disks.follow(self.state, now)
+        self.disks.sync(self.state, now)
 
     def look_ahead(self, until_s: float) -> None:
         """Let the disks skip updates for as long as they reach no threshold before the run ends at *until_s*."""
@@ -86,7 +92,7 @@ class NodeStorage:
         if self.volumes.full.writable.all():
             self.volumes.disks.look_ahead(until_s)
 
-    def follow(self, now: float) -> None:
+    def update(self, now: float) -> None:
         """Stop the processes that cannot write, and restart those that can again.
 
         An etcd member that cannot write exits, and systemd keeps restarting it until there is space. If the control
@@ -95,7 +101,7 @@ class NodeStorage:
         if not self.watched:
             return
         self.no_space.reconcile(self.state, now)
-        for node in self.servers:
+        for node in self.etcd_nodes:
             writable, exited = bool(self.no_space.writable[node]), node in self.exited
             if not writable and not exited:
                 self._exit(node, now)
@@ -119,7 +125,7 @@ class NodeStorage:
         """
         if not self.watched:
             return {}
-        changed = [(node, self.state.nodes[node].name) for node in self._turned(now)]
+        changed = [(node, self.state.nodes[node].name) for node in self._changed_nodes(now)]
         used: dict[LevelKey, float] = {("disk_used", name): self.disks.used_bytes(node, now) for node, name in changed}
         rates: dict[LevelKey, float] = {
             ("disk_rate", name): float(self.disks.rate_bytes[node]) for node, name in changed
@@ -132,9 +138,9 @@ class NodeStorage:
         }
         return {**self.no_space.levels(self.state), **self.volumes.levels(now), **used, **rates, **short}
 
-    def _turned(self, now: float) -> list[int]:
+    def _changed_nodes(self, now: float) -> list[int]:
         """Return the nodes whose disk growth changed at *now*. A resumed run first reports all earlier changes."""
-        changed = set(self.disks.turned(now))
+        changed = set(self.disks.changed_nodes(now))
         if not self._levels_recorded:
             self._levels_recorded = True
             changed |= set(np.flatnonzero(self.disks.levels.since_s > 0).tolist())

@@ -12,30 +12,30 @@ import simpy
 
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.spec.model import ConsensusGroup
-from gxsim.simulation.dependencies.voter_links import linked_members
-from gxsim.simulation.raft.conditions import Conditions, conditions
-from gxsim.simulation.raft.group import Group, Moment
-from gxsim.simulation.raft.history import LeaderHistory, Record
+from gxsim.simulation.dependencies.voter_links import members_under_policies
+from gxsim.simulation.raft.conditions import GroupConditions, condition_changes
+from gxsim.simulation.raft.group import RaftCluster, VoterChange
+from gxsim.simulation.raft.history import HistoryRecorder, LeaderHistory
 from gxsim.simulation.raft.members import Members
-from gxsim.simulation.raft.profiles import profile_of
+from gxsim.simulation.raft.profiles import group_profile
 from gxsim.simulation.raft.voter import NO_MEMBER
-from gxsim.util.kernels.pairs import Pairs
+from gxsim.util.kernels.pairs import PairMatrix
 from gxsim.util.kernels.quorum import has_quorum
 from gxsim.util.rng import Streams
 
 WARM_UP_TRIES = 100  # election timeouts to wait for a first leader
-QUIET_TIMEOUTS = 20  # after this many election timeouts without a leader, further ones look the same
-OnMoments = Callable[[Iterable[Moment]], None]
+FUTILE_TIMEOUTS = 20  # after this many election timeouts without a leader, further ones look the same
+OnMoments = Callable[[Iterable[VoterChange]], None]
 
 
-class RaftGroup:
+class RaftProcess:
     """A consensus group driven by *env*. *on_moments* receives the state changes of each step.
 
     Every message and timeout is a SimPy event. While only heartbeats would be sent, the process sleeps and later skips
     them. The group's clock runs ahead of *env* by the length of its warm-up.
     """
 
-    def __init__(self, env: simpy.Environment, group: Group, on_moments: OnMoments):
+    def __init__(self, env: simpy.Environment, group: RaftCluster, on_moments: OnMoments):
         self.env, self.group, self.on_moments = env, group, on_moments
         self.ahead_s = group.now_s - float(env.now)
         self._asleep = False
@@ -49,7 +49,7 @@ class RaftGroup:
         """The current time on the group's clock."""
         return float(self.env.now) + self.ahead_s
 
-    def act(self, action: Callable[..., Iterable[Moment] | None], *arguments: Any) -> None:
+    def act(self, action: Callable[..., Iterable[VoterChange] | None], *arguments: Any) -> None:
         """Bring the group up to date and call *action*, such as its crash, restart or propose method."""
         self._catch_up()
         self.on_moments(action(*arguments) or ())
@@ -63,112 +63,114 @@ class RaftGroup:
         while True:
             self._wake = self.env.event()
             if self.group.now_s >= next_check_s:
-                self._asleep = self._quiet()
+                self._asleep = self._is_settled()
                 next_check_s = self.group.now_s + self.group.profile.election_timeout_s
             pause_s = math.inf if self._asleep else max(0.0, self.group.next_s - self.now_s)
             yield self._wake if math.isinf(pause_s) else self.env.timeout(pause_s) | self._wake
             self._catch_up()
 
-    def _quiet(self) -> bool:
+    def _is_settled(self) -> bool:
         """Return True if the group has settled, so that every election timeout looks like the next."""
         group, timeout_s = self.group, self.group.profile.election_timeout_s
         if group.leader != NO_MEMBER:
             self._led_s = group.now_s
-        is_futile = group.profile.pre_vote and group.now_s - self._led_s > QUIET_TIMEOUTS * timeout_s
-        is_unstable = group.lossy or group.stalling
+        is_futile = group.profile.pre_vote and group.now_s - self._led_s > FUTILE_TIMEOUTS * timeout_s
+        is_unstable = group.is_lossy or group.is_stalling
         trip_s = 2 * (max(map(max, group.delays_s)) + max(map(max, group.jitter_s)))
         # late responses miss a quorum check
         settles_s = timeout_s if trip_s < timeout_s / 2 else 2 * timeout_s + trip_s
-        return is_futile or (group.now_s - self._acted_s >= settles_s and group.steady() and not is_unstable)
+        return is_futile or (group.now_s - self._acted_s >= settles_s and group.is_steady() and not is_unstable)
 
     def _catch_up(self) -> None:
         """Skip the sleep in whole election timeouts, the period of a leader's checks, and simulate the rest."""
         if self._asleep:
             timeout_s = self.group.profile.election_timeout_s
-            self.group.leap(max(0, int((self.now_s - self.group.now_s) / timeout_s) - 1) * timeout_s)
+            self.group.fast_forward(max(0, int((self.now_s - self.group.now_s) / timeout_s) - 1) * timeout_s)
             self._asleep = False
         self.on_moments(self.group.advance(self.now_s))
 
 
-def leader_histories(
+def simulate_elections(
     timeline: Timeline,
     groups: Sequence[ConsensusGroup],
-    delays_s: Pairs,  # (nodes, nodes), one way
+    delays_s: PairMatrix,  # (nodes, nodes), one way
     streams: Streams,
 ) -> list[LeaderHistory]:
     """Simulate each of *groups* over *timeline* and return its leader history. Skip groups without members."""
     histories = []
     for group in groups:
-        group_members = linked_members(timeline, group)
+        group_members = members_under_policies(timeline, group)
         if group_members.names:
-            group_conditions = conditions(group_members, delays_s, timeline.degradations)
+            group_conditions = condition_changes(group_members, delays_s, timeline.degradations)
             rng = streams.take(f"consensus/{group.name}")
-            histories.append(leader_history(group_members, group_conditions, timeline.horizon_s, rng))
+            histories.append(simulate_group(group_members, group_conditions, timeline.horizon_s, rng))
     return histories
 
 
-def leader_history(
-    members: Members, changes: Sequence[Conditions], horizon_s: float, rng: np.random.Generator
+def simulate_group(
+    members: Members, changes: Sequence[GroupConditions], horizon_s: float, rng: np.random.Generator
 ) -> LeaderHistory:
     """Simulate the group of *members* under the time-ordered *changes* until *horizon_s*.
 
     A group that starts with quorum has a leader at time 0.
     """
-    group = Group(profile_of(members.group), changes[0].delays_s, rng)
-    _set(group, changes[0])
+    group = RaftCluster(group_profile(members.group), changes[0].delays_s, rng)
+    _apply_conditions(group, changes[0])
     for member in np.flatnonzero(~changes[0].running):
         group.crash(int(member))
     _warm_up(group, bool(has_quorum(changes[0].running)))
-    env, record = simpy.Environment(), Record(group)
-    driver = Story(env, group, record, changes)
-    env.process(driver.unfold())
+    env, record = simpy.Environment(), HistoryRecorder(group)
+    driver = ConditionDriver(env, group, record, changes)
+    env.process(driver.run())
     env.run(until=horizon_s)
     return record.history(members)
 
 
-class Story:
+class ConditionDriver:
     """Applies each change of conditions to a group at its time, and records how the group reacts."""
 
-    def __init__(self, env: simpy.Environment, group: Group, record: Record, changes: Sequence[Conditions]):
-        self.env, self.record, self.meets, self.now = env, record, changes, changes[0]
-        self.raft = RaftGroup(env, group, self.write)
-        record.note(0.0, self.now)
+    def __init__(
+        self, env: simpy.Environment, group: RaftCluster, record: HistoryRecorder, changes: Sequence[GroupConditions]
+    ):
+        self.env, self.record, self.changes, self.current = env, record, changes, changes[0]
+        self.raft = RaftProcess(env, group, self.write)
+        record.record(0.0, self.current)
 
-    def unfold(self) -> Generator[Any, Any, None]:
+    def run(self) -> Generator[Any, Any, None]:
         """Apply the changes in order (SimPy process)."""
-        for change in self.meets[1:]:
+        for change in self.changes[1:]:
             yield self.env.timeout(change.time_s - float(self.env.now))
             self.raft.act(self._change, change)
-            self.record.note(float(self.env.now), self.now)
+            self.record.record(float(self.env.now), self.current)
 
-    def write(self, moments: Iterable[Moment]) -> None:
+    def write(self, moments: Iterable[VoterChange]) -> None:
         for moment in moments:
-            self.record.note(moment.time_s - self.raft.ahead_s, self.now)
+            self.record.record(moment.time_s - self.raft.ahead_s, self.current)
 
-    def _change(self, change: Conditions) -> Iterable[Moment]:
-        before, self.now = self.now, change
+    def _change(self, change: GroupConditions) -> Iterable[VoterChange]:
+        before, self.current = self.current, change
         group = self.raft.group
-        _set(group, change)
+        _apply_conditions(group, change)
         for member in np.flatnonzero(before.running & ~change.running):
             group.crash(int(member))
         for member in np.flatnonzero(~before.running & change.running):
             yield from group.restart(int(member))
 
 
-def _set(group: Group, current: Conditions) -> None:
+def _apply_conditions(group: RaftCluster, current: GroupConditions) -> None:
     """Apply the link and disk *current* conditions to *group*."""
     group.relink(current.delays_s, jitter_s=current.jitter_s, loss=current.loss, passes=current.passes)
     group.persist_s = current.persist_s.tolist()
 
 
-def _warm_up(group: Group, quorum: bool) -> None:
+def _warm_up(group: RaftCluster, quorum: bool) -> None:
     """Run *group* until it has a stable leader. Give up without *quorum*, or if its links are too slow."""
     timeout_s = group.profile.election_timeout_s
     for _ in range(WARM_UP_TRIES):
         group.run(timeout_s)
         if not quorum:
             return
-        if group.steady():
+        if group.is_steady():
             group.run(timeout_s * group.rng.uniform(2.0, 3.0))
-            if group.steady():
+            if group.is_steady():
                 return

@@ -3,11 +3,11 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from gxsim.kube.kubelet.disks import Contents
+from gxsim.kube.kubelet.disks import DiskContents
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet, PodTiming
 from gxsim.model.k8s.metrics import HostUsage, Usage
 from gxsim.model.spec.model import Model
-from gxsim.simulation.raft.profiles import PROFILES, Profile
+from gxsim.simulation.raft.profiles import PROFILES, RaftProfile
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,10 +44,10 @@ class Setup:
     pod_timings: Sequence[PodTiming] = ()
     etcd_members: Sequence[str] = ()
     etcd_outside: int = 0
-    etcd_profile: Profile = PROFILES["etcd"]
+    etcd_profile: RaftProfile = PROFILES["etcd"]
     usage: Sequence[Usage] = ()
     host_usage: Sequence[HostUsage] = ()
-    contents: Contents | None = None
+    contents: DiskContents | None = None
     began_unix_s: float = 0.0
     model: Model = field(default_factory=Model)
     follows_load: bool = True

@@ -5,10 +5,10 @@ from dataclasses import replace
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState
-from gxsim.loader.scenario.targets import domain_rows, place_of
+from gxsim.loader.scenario.targets import failure_domain_nodes, node_location
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.model.spec.model import FailureDomain
-from gxsim.simulation.faults.targets import nodes_of
+from gxsim.simulation.faults.targets import select_nodes
 
 ZONE_CHAOS, REGION_OUTAGE = "ZoneChaos", "region-outage"
 
@@ -18,17 +18,19 @@ def has_common_cause(fault: Fault) -> bool:
     return fault.kind in (ZONE_CHAOS, "NetworkChaos") or bool(fault.selector.failure_domains)
 
 
-def by_cause(state: ClusterState, fault: Fault, domains: Sequence[FailureDomain], path: str) -> list[Fault]:
+def split_by_common_cause(
+    state: ClusterState, fault: Fault, domains: Sequence[FailureDomain], path: str
+) -> list[Fault]:
     """Split *fault* into one fault per failure domain or zone, resolving domains to node names.
 
     Each part gets its own name, and therefore its own random times. *path* locates the fault in a ScenarioError.
     """
     if fault.target is not None:
-        fault = replace(fault, target=_with_nodes(state, fault.target, domains, f"{path}.target"))
+        fault = replace(fault, target=_resolve_domains(state, fault.target, domains, f"{path}.target"))
     if fault.selector.failure_domains:
-        selectors = _by_domain(state, fault, domains, path)
+        selectors = _selectors_by_domain(state, fault, domains, path)
     elif fault.kind == ZONE_CHAOS and fault.mtbf_s is not None and fault.mode == "all":
-        selectors = _by_place(state, fault)
+        selectors = _selectors_by_zone(state, fault)
     else:
         return [fault]
     if len(selectors) == 1:
@@ -36,7 +38,7 @@ def by_cause(state: ClusterState, fault: Fault, domains: Sequence[FailureDomain]
     return [replace(fault, name=f"{fault.name} ({name})", selector=selector) for name, selector in selectors.items()]
 
 
-def _by_domain(
+def _selectors_by_domain(
     state: ClusterState, fault: Fault, domains: Sequence[FailureDomain], path: str
 ) -> dict[str, FaultSelector]:
     """Return a node selector for each failure domain of *fault*."""
@@ -44,14 +46,14 @@ def _by_domain(
     if fault.mode != "all":
         problem = f"a failure domain fails as a whole; remove mode {fault.mode}, or select nodes instead"
         raise ScenarioError(f"{path}.mode", problem)
-    _with_nodes(state, selector, domains, selector_path)  # validates first, so that an error has the right index
+    _resolve_domains(state, selector, domains, selector_path)  # validates first, so that an error has the right index
     return {
-        name: _with_nodes(state, replace(selector, failure_domains=(name,)), domains, selector_path)
+        name: _resolve_domains(state, replace(selector, failure_domains=(name,)), domains, selector_path)
         for name in selector.failure_domains
     }
 
 
-def _with_nodes(
+def _resolve_domains(
     state: ClusterState, selector: FaultSelector, domains: Sequence[FailureDomain], path: str
 ) -> FaultSelector:
     """Narrow *selector* to the names of its nodes that are in one of its failure domains."""
@@ -59,33 +61,33 @@ def _with_nodes(
         return selector
     rows = set[int]()
     for index, name in enumerate(selector.failure_domains):
-        rows.update(domain_rows(name, domains, state.nodes, f"{path}.failureDomains[{index}]"))
-    selected = nodes_of(state, replace(selector, field_selectors={}))
+        rows.update(failure_domain_nodes(name, domains, state.nodes, f"{path}.failureDomains[{index}]"))
+    selected = select_nodes(state, replace(selector, field_selectors={}))
     names = tuple(state.nodes[row].name for row in selected if row in rows)
     if not names:
         raise ScenarioError(path, f"matches no node in {' or '.join(selector.failure_domains)}")
     return replace(selector, nodes=names)
 
 
-def _by_place(state: ClusterState, fault: Fault) -> dict[str, FaultSelector]:
+def _selectors_by_zone(state: ClusterState, fault: Fault) -> dict[str, FaultSelector]:
     """Return a node selector for each zone or region that *fault* selects."""
     selector = fault.selector
     if not (selector.nodes or selector.node_selectors or selector.field_selectors):
         selector = replace(selector, nodes=tuple(state.node_index))
     return {
         name: replace(selector, nodes=tuple(state.nodes[row].name for row in rows))
-        for name, rows in places_of(state, fault, nodes_of(state, selector)).items()
+        for name, rows in group_nodes_by_zone(state, fault, select_nodes(state, selector)).items()
     } or {"": selector}
 
 
-def places_of(state: ClusterState, fault: Fault, rows: Sequence[int]) -> dict[str, list[int]]:
+def group_nodes_by_zone(state: ClusterState, fault: Fault, rows: Sequence[int]) -> dict[str, list[int]]:
     """Group the node *rows* by zone, or by region if *fault* is a region outage.
 
     A node without a zone is grouped by its region. Nodes with neither form one group.
     """
     groups = dict[str, list[int]]()
     for row in rows:
-        zone = "" if fault.action == REGION_OUTAGE else place_of(state.nodes[row], "Zone")
-        name = "/".join(filter(None, (place_of(state.nodes[row], "Region"), zone)))
+        zone = "" if fault.action == REGION_OUTAGE else node_location(state.nodes[row], "Zone")
+        name = "/".join(filter(None, (node_location(state.nodes[row], "Region"), zone)))
         groups.setdefault(name or "no zone", []).append(row)
     return groups

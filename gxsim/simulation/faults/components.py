@@ -4,9 +4,9 @@ from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from gxsim.model.base.fields import spec
-from gxsim.model.spec.fault import Effect
+from gxsim.model.spec.fault import FaultEffect
 from gxsim.simulation.engine.components import COMPONENTS, ETCD, QUOTA
-from gxsim.simulation.faults.kind import FaultContext, FaultKind
+from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -41,7 +41,7 @@ QUORUM_LOSS = FaultKind(
     kind="ComponentChaos",
     action="quorum-loss",
     targets="components",
-    effect=Effect.STOPS_ETCD,
+    effect=FaultEffect.STOPS_ETCD,
     begins="{t}: quorum lost",
     ends="{t}: quorum restored",
     parameters=EtcdStop,
@@ -53,7 +53,7 @@ KINDS = (
         kind="ComponentChaos",
         action="component-stop",
         targets="components",
-        effect=Effect.STOPS_COMPONENTS,
+        effect=FaultEffect.STOPS_COMPONENTS,
         begins="{t}: stopped",
         ends="{t}: running again",
         parameters=ComponentStop,

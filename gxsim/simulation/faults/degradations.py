@@ -18,12 +18,12 @@ from gxsim.kube.state.degradation import (
     LOSS,
     PARTITION,
     Degradation,
-    Ends,
+    FaultTargets,
 )
 from gxsim.model.base.fields import spec
-from gxsim.model.spec.fault import Effect, Fault, FaultSelector
-from gxsim.simulation.faults.kind import FaultContext, FaultKind
-from gxsim.simulation.faults.targets import nodes_of, pods_of, selects_pods
+from gxsim.model.spec.fault import Fault, FaultEffect, FaultSelector
+from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
+from gxsim.simulation.faults.targets import select_nodes, select_pods, selects_pods
 
 INDEPENDENT = "messages are simulated independently"
 UNLIMITED = "requests are not queued behind each other"
@@ -108,10 +108,10 @@ class ClockSkew:
 # ---- begin and end --------------------------------------------------------------------------------------------------
 
 
-def degrade(context: FaultContext, rows: Sequence[int]) -> None:
+def begin_degradation(context: FaultContext, rows: Sequence[int]) -> None:
     """Start the fault on all *rows* at once. If it blocks all traffic between nodes, also start a partition."""
     fault, (amount, spread) = context.fault, context.parameters.amounts()
-    near = _near(fault, rows)
+    near = _near_side(fault, rows)
     degradation = Degradation(
         fault=fault.name,
         action=fault.action,
@@ -121,38 +121,38 @@ def degrade(context: FaultContext, rows: Sequence[int]) -> None:
         direction=fault.direction,
         begin_s=context.now,
     )
-    far = None if fault.target is None else _far(context, fault.target, near, severs=degradation.severs)
+    far = None if fault.target is None else _far_side(context, fault.target, near, severs=degradation.severs)
     degradation = replace(degradation, far=far)
     context.state.degrade(degradation)
     if degradation.severs and near.nodes and (far is None or far.nodes):
-        context.components.cut(_cut(context, degradation))
+        context.components.cut(_partition_sides(context, degradation))
 
 
-def recover(context: FaultContext, rows: Sequence[int]) -> None:
+def end_degradation(context: FaultContext, rows: Sequence[int]) -> None:
     """End the fault that was started on *rows*."""
-    ended = context.state.recover(context.fault.name, _near(context.fault, rows), context.now)
+    ended = context.state.recover(context.fault.name, _near_side(context.fault, rows), context.now)
     if ended.severs and ended.near.nodes and (ended.far is None or ended.far.nodes):
-        context.components.heal(_cut(context, ended))
+        context.components.heal(_partition_sides(context, ended))
 
 
-def _near(fault: Fault, rows: Sequence[int]) -> Ends:
-    return Ends(pods=tuple(rows)) if selects_pods(fault.selector) else Ends(nodes=tuple(rows))
+def _near_side(fault: Fault, rows: Sequence[int]) -> FaultTargets:
+    return FaultTargets(pods=tuple(rows)) if selects_pods(fault.selector) else FaultTargets(nodes=tuple(rows))
 
 
-def _far(context: FaultContext, target: FaultSelector, near: Ends, *, severs: bool) -> Ends:
+def _far_side(context: FaultContext, target: FaultSelector, near: FaultTargets, *, severs: bool) -> FaultTargets:
     """Resolve *target* to the far side of a link fault. If it selects only *near*, the fault applies within *near*."""
     if selects_pods(target):
-        pods = tuple(pods_of(context.state, target))
-        return Ends(pods=tuple(pod for pod in pods if pod not in near.pods) or pods)
-    nodes = tuple(nodes_of(context.state, target))
+        pods = tuple(select_pods(context.state, target))
+        return FaultTargets(pods=tuple(pod for pod in pods if pod not in near.pods) or pods)
+    nodes = tuple(select_nodes(context.state, target))
     others = tuple(node for node in nodes if node not in near.nodes)
     if len(nodes) > 1 and not others and severs:
         problem = "a partition needs two sides; `target` must include nodes that `selector` does not"
         raise ScenarioError(f"fault {context.fault.name}", problem)
-    return Ends(nodes=others if others or severs else nodes)
+    return FaultTargets(nodes=others if others or severs else nodes)
 
 
-def _cut(context: FaultContext, severed: Degradation) -> tuple[frozenset[int], frozenset[int]]:
+def _partition_sides(context: FaultContext, severed: Degradation) -> tuple[frozenset[int], frozenset[int]]:
     """Return the two sets of node rows that the partition *severed* separates."""
     near = frozenset(severed.near.nodes)
     far = range(len(context.state.nodes)) if severed.far is None else severed.far.nodes
@@ -164,19 +164,19 @@ PARTITIONS = FaultKind(
     action=PARTITION,
     aliases=("pod-network-partition",),
     targets="nodes or pods",
-    effect=Effect.CUTS_OFF,
+    effect=FaultEffect.CUTS_OFF,
     begins="{t}: partitioned",
     ends="{t}: reachable again",
     parameters=Partition,
-    begin=degrade,
-    end=recover,
+    begin=begin_degradation,
+    end=end_degradation,
     together=True,
 )
 DELAYS = replace(
     PARTITIONS,
     action=DELAY,
     aliases=("pod-network-latency",),
-    effect=Effect.SLOWS_DOWN,
+    effect=FaultEffect.SLOWS_DOWN,
     begins="{t}: network delayed by {amount}",
     ends="{t}: network restored",
     parameters=Delay,

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from gxsim.kube.kubelet.disks import HOST
 from gxsim.kube.state import PENDING, ClusterState
 from gxsim.model.base.fields import spec
-from gxsim.model.spec.fault import Effect, Fault
+from gxsim.model.spec.fault import Fault, FaultEffect
 from gxsim.simulation.engine.components import DISK
-from gxsim.simulation.faults.kind import FaultContext, FaultKind
+from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,7 +62,7 @@ def _take_inodes(context: FaultContext, node: int, share: float) -> None:
     if share:
         disks = context.components.storage.disks
         disks.take_inodes(node, share)
-        context.components.raised["inodes_used", context.state.nodes[node].name] = float(disks.inodes_used[node])
+        context.components.extra_levels["inodes_used", context.state.nodes[node].name] = float(disks.inodes_used[node])
 
 
 def fill_by_pod(context: FaultContext, pod: int) -> None:
@@ -92,7 +92,7 @@ KINDS = (
         kind="IOChaos",
         action="disk-fill",
         targets="nodes",
-        effect=Effect.TAKES_SPACE,
+        effect=FaultEffect.TAKES_SPACE,
         begins="{t}: disk fills up",
         ends="{t}: disk space freed",
         parameters=DiskFill,
@@ -104,7 +104,7 @@ KINDS = (
         kind="PodChaos",
         action="pod-disk-fill",
         targets="pods",
-        effect=Effect.TAKES_SPACE,
+        effect=FaultEffect.TAKES_SPACE,
         begins="{t}: fills the disk of its node",
         ends="{t}: disk fill ended",
         parameters=PodDiskFill,

@@ -8,20 +8,32 @@ import numpy as np
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import NO_OWNER, ClusterState
-from gxsim.kube.state.fault_runs import Key
-from gxsim.loader.files.size_limits import MOST_PODS
-from gxsim.loader.scenario.targets import names_workload
-from gxsim.model.base.input_limits import at_most
+from gxsim.kube.state.fault_runs import FaultKey
+from gxsim.loader.files.size_limits import MAX_PODS
+from gxsim.loader.scenario.targets import matches_workload
+from gxsim.model.base.input_limits import format_limit
 from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.model import FailureDomain
 from gxsim.simulation.engine.components import COMPONENTS
-from gxsim.simulation.faults.common_causes import ZONE_CHAOS, by_cause, has_common_cause, places_of
-from gxsim.simulation.faults.kind import FaultKind
-from gxsim.simulation.faults.kinds import STEPS, WORKFLOW, kind_of
+from gxsim.simulation.faults.common_causes import (
+    ZONE_CHAOS,
+    group_nodes_by_zone,
+    has_common_cause,
+    split_by_common_cause,
+)
+from gxsim.simulation.faults.fault_kind import FaultKind
+from gxsim.simulation.faults.kinds import WORKFLOW, WORKFLOW_ACTIONS, find_fault_kind
 from gxsim.simulation.faults.operations import Scale
 from gxsim.simulation.faults.parameters import read_parameters
-from gxsim.simulation.faults.schedule import check_times, side_by_side, united
-from gxsim.simulation.faults.targets import check_selector, chosen, mode_number, nodes_of, pods_of, selects_pods
+from gxsim.simulation.faults.schedule import check_times, merge_overlaps, split_overlaps
+from gxsim.simulation.faults.targets import (
+    check_selector,
+    parse_mode_value,
+    pick_by_mode,
+    select_nodes,
+    select_pods,
+    selects_pods,
+)
 from gxsim.util.rng import Streams
 
 
@@ -36,7 +48,7 @@ class Injection:
     steps: list["Injection"] = field(default_factory=list)
     templates: list[bool] = field(default_factory=list)  # cache: whether the selector matches each pod template
 
-    def run_keys(self) -> list[Key]:
+    def run_keys(self) -> list[FaultKey]:
         """Return one key per independent schedule: one per target for random independent failures, else one."""
         if has_common_cause(self.fault):
             return [(self.fault.name,)]
@@ -44,7 +56,7 @@ class Injection:
             return [(self.fault.name,)]
         return [(self.fault.name, row) for row in self.rows]
 
-    def at(self, key: Key) -> "Injection":
+    def resolve(self, key: FaultKey) -> "Injection":
         """Return the injection that *key* refers to: this fault, one of its targets, or one of its steps."""
         injection = self
         for part in key[1:]:
@@ -52,17 +64,17 @@ class Injection:
             injection = injection.steps[part] if injection.kind is None else replace(injection, rows=[part])
         return injection
 
-    def targets(self, state: ClusterState, streams: Streams, count: int) -> list[int]:
+    def select_targets(self, state: ClusterState, streams: Streams, count: int) -> list[int]:
         """Return the rows that occurrence number *count* (from 0) hits. A ZoneChaos mode counts whole zones."""
         if self.fault.kind == ZONE_CHAOS and self.fault.mode != "all":
-            zones = list(places_of(state, self.fault, self.rows).values())
+            zones = list(group_nodes_by_zone(state, self.fault, self.rows).values())
             keys = np.array([state.node_draw_key[nodes].min() for nodes in zones], np.uint64)
-            hit = chosen(range(len(zones)), self.fault, streams, keys, count)
+            hit = pick_by_mode(range(len(zones)), self.fault, streams, keys, count)
             return sorted(row for zone in hit for row in zones[zone])
         targets_pods = self.kind is not None and self.kind.targets == "pods"
-        rows = pods_of(state, self.fault.selector, self.templates) if targets_pods else self.rows
+        rows = select_pods(state, self.fault.selector, self.templates) if targets_pods else self.rows
         keys = np.array([self.draw_key(state, row) for row in rows], np.uint64)
-        return chosen(rows, self.fault, streams, keys, count)
+        return pick_by_mode(rows, self.fault, streams, keys, count)
 
     def draw_key(self, state: ClusterState, row: int) -> int:
         """Return the stable key that identifies the target in *row* in random draws."""
@@ -76,7 +88,9 @@ class Injection:
         return row
 
 
-def injections(state: ClusterState, faults: Sequence[Fault], domains: Sequence[FailureDomain] = ()) -> list[Injection]:
+def build_injections(
+    state: ClusterState, faults: Sequence[Fault], domains: Sequence[FailureDomain] = ()
+) -> list[Injection]:
     """Validate *faults* and return their injections, one per common cause. Raise ScenarioError for an invalid fault."""
     result = []
     names: dict[str, int] = {}
@@ -87,9 +101,9 @@ def injections(state: ClusterState, faults: Sequence[Fault], domains: Sequence[F
         if name in names:
             raise ScenarioError(f"{path}.name", f"{name!r} is already the name of faults[{names[name]}]")
         names[name] = i
-        for injection in _of_causes(state, replace(fault, name=name), domains, path):
+        for injection in _validate_and_split(state, replace(fault, name=name), domains, path):
             _check_replicas(injection, replicas, path)
-            result += _as_traced(injection)
+            result += _normalize_occurrences(injection)
     return result
 
 
@@ -103,12 +117,12 @@ def _check_replicas(injection: Injection, replicas: dict[int, int], path: str) -
     if isinstance(injection.parameters, Scale):
         replicas |= {row: max(replicas[row], injection.parameters.replicas) for row in injection.rows}
         pods = sum(replicas.values())
-        if pods > MOST_PODS:
-            problem = f"this would bring the cluster to {pods:,} pods; gxsim simulates {at_most(MOST_PODS)}"
+        if pods > MAX_PODS:
+            problem = f"this would bring the cluster to {pods:,} pods; gxsim simulates {format_limit(MAX_PODS)}"
             raise ScenarioError(f"{path}.parameters.replicas", problem)
 
 
-def _as_traced(injection: Injection) -> list[Injection]:
+def _normalize_occurrences(injection: Injection) -> list[Injection]:
     """Sort the trace of *injection* and resolve overlaps, splitting it into several injections if necessary.
 
     For a fault type with an end, occurrences of 0 s are dropped. A schedule without pauses becomes one permanent fault.
@@ -118,7 +132,7 @@ def _as_traced(injection: Injection) -> list[Injection]:
     fault, traces = injection.fault, [tuple(sorted(injection.fault.trace))]
     if fault.trace and injection.kind is not None and injection.kind.end is not None:
         nonzero = tuple(moment for moment in traces[0] if moment[1])
-        traces = [united(nonzero)] if fault.mode == "all" else side_by_side(nonzero)
+        traces = [merge_overlaps(nonzero)] if fault.mode == "all" else split_overlaps(nonzero)
     names = [fault.name, *(f"{fault.name} ({number})" for number in range(2, len(traces) + 1))]
     return [
         replace(injection, fault=replace(fault, name=name, trace=trace))
@@ -133,19 +147,21 @@ def _has_no_pause(injection: Injection) -> bool:
     return is_same and fault.schedule_s is not None and (fault.duration_s or 0.0) >= fault.schedule_s
 
 
-def _of_causes(state: ClusterState, fault: Fault, domains: Sequence[FailureDomain], path: str) -> list[Injection]:
+def _validate_and_split(
+    state: ClusterState, fault: Fault, domains: Sequence[FailureDomain], path: str
+) -> list[Injection]:
     """Validate one fault or workflow and return an injection for each of its common causes."""
     check_times(fault, path)
-    if fault.kind == WORKFLOW and fault.action in STEPS:
+    if fault.kind == WORKFLOW and fault.action in WORKFLOW_ACTIONS:
         if fault.action != "suspend" and not fault.steps:
             raise ScenarioError(f"{path}.steps", f"required for a {fault.action} {WORKFLOW}")
         return [
             Injection(
-                fault, steps=[_step(state, fault, i, domains=domains, path=path) for i in range(len(fault.steps))]
+                fault, steps=[_build_step(state, fault, i, domains=domains, path=path) for i in range(len(fault.steps))]
             )
         ]
-    kind = kind_of(fault, path)
-    _check_length(fault, kind, path)
+    kind = find_fault_kind(fault, path)
+    _check_duration(fault, kind, path)
     if fault.steps:
         raise ScenarioError(f"{path}.steps", f"only a {WORKFLOW} has steps")
     check_selector(state, fault.selector, f"{path}.selector")
@@ -155,26 +171,28 @@ def _of_causes(state: ClusterState, fault: Fault, domains: Sequence[FailureDomai
     _check_link(fault, path)
     if fault.selector.failure_domains and kind.targets in ("components", "workloads", "the cluster"):
         raise ScenarioError(f"{path}.selector.failureDomains", f"{kind.action} targets {kind.targets}, not nodes")
-    return [_injection(state, part, kind, path) for part in by_cause(state, fault, domains, path)]
+    return [_build_injection(state, part, kind, path) for part in split_by_common_cause(state, fault, domains, path)]
 
 
-def _injection(state: ClusterState, fault: Fault, kind: FaultKind, path: str) -> Injection:
+def _build_injection(state: ClusterState, fault: Fault, kind: FaultKind, path: str) -> Injection:
     fault = replace(fault, action=kind.action)
     if kind.targets == "nodes or pods":
         kind = replace(kind, targets="pods" if selects_pods(fault.selector) else "nodes")
     parameters = read_parameters(kind, fault, path)
-    rows = _rows(state, fault, kind, parameters, path)
+    rows = _fixed_target_rows(state, fault, kind, parameters, path)
     problem = kind.check(state, fault, parameters, rows) if kind.check else None
     if problem is not None:
         raise ScenarioError(f"{path}.{problem[0]}", problem[1])
-    if kind.lasting and (fault.duration_s or fault.mttr_s or any(duration_s for _, duration_s in fault.trace)):
-        kind = kind.lasting(kind, state, parameters)
+    if kind.with_duration and (fault.duration_s or fault.mttr_s or any(duration_s for _, duration_s in fault.trace)):
+        kind = kind.with_duration(kind, state, parameters)
     if kind.remark:
         kind = replace(kind, begins=kind.begins + kind.remark(parameters))
     return Injection(fault, kind, parameters, rows)
 
 
-def _step(state: ClusterState, workflow: Fault, i: int, *, domains: Sequence[FailureDomain], path: str) -> Injection:
+def _build_step(
+    state: ClusterState, workflow: Fault, i: int, *, domains: Sequence[FailureDomain], path: str
+) -> Injection:
     """Build the injection for step *i* of *workflow*. A step cannot repeat."""
     step, step_path = workflow.steps[i], f"{path}.steps[{i}]"
     for name in ("mtbf_s", "schedule_s", "trace", "trace_file"):
@@ -183,14 +201,14 @@ def _step(state: ClusterState, workflow: Fault, i: int, *, domains: Sequence[Fai
                 f"{step_path}.{name.removesuffix('_s')}", "a step cannot repeat; make it a separate fault"
             )
     step = replace(step, name=step_name(workflow.name, step, i))
-    parts = _of_causes(state, step, domains, step_path)
+    parts = _validate_and_split(state, step, domains, step_path)
     if len(parts) == 1:
         return parts[0]
     parallel = Fault(name=step.name, kind=WORKFLOW, action="parallel", at_s=step.at_s)
     return Injection(parallel, steps=[replace(part, fault=replace(part.fault, at_s=0.0)) for part in parts])
 
 
-def _check_length(fault: Fault, kind: FaultKind, path: str) -> None:
+def _check_duration(fault: Fault, kind: FaultKind, path: str) -> None:
     """Raise ScenarioError if *fault* needs a duration but has none, or only durations of 0 s."""
     if kind.end is None:
         return
@@ -212,12 +230,12 @@ def _check_link(fault: Fault, path: str) -> None:
 def _check_mode(fault: Fault, path: str) -> None:
     if fault.mode not in ("one", "all"):
         try:
-            mode_number(fault)
+            parse_mode_value(fault)
         except ValueError as error:
             raise ScenarioError(f"{path}.value", str(error)) from None
 
 
-def _rows(state: ClusterState, fault: Fault, kind: FaultKind, parameters: Any, path: str) -> list[int]:
+def _fixed_target_rows(state: ClusterState, fault: Fault, kind: FaultKind, parameters: Any, path: str) -> list[int]:
     """Return the target rows that are known before the run; empty for faults that target pods."""
     match kind.targets:
         case "nodes":
@@ -237,7 +255,7 @@ def _node_rows(state: ClusterState, fault: Fault, path: str) -> list[int]:
         raise ScenarioError(
             f"{path}.selector", "must name a node; set nodes or nodeSelectors, or use a mode other than all"
         )
-    rows = nodes_of(state, selector)
+    rows = select_nodes(state, selector)
     if not rows:
         raise ScenarioError(f"{path}.selector", "matches no node")
     return rows
@@ -250,7 +268,7 @@ def _owner_rows(state: ClusterState, fault: Fault, path: str) -> list[int]:
     return [
         row
         for row, owner in enumerate(state.owners)
-        if owner.parent == NO_OWNER and any(names_workload(name, owner) for name in workloads)
+        if owner.parent == NO_OWNER and any(matches_workload(name, owner) for name in workloads)
     ]
 
 

@@ -4,24 +4,24 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
-from gxsim.kube.kubelet.emptied_disks import mount_without_directory
-from gxsim.kube.kubelet.empty_dirs import IN_CONTAINER, WITHOUT_OWN_DATA, data_directories, empty_dirs, host_paths
-from gxsim.kube.state import Event, kind_of
-from gxsim.kube.state.control_plane import GoneInstances
+from gxsim.kube.kubelet.node_local_data import IN_CONTAINER, WITHOUT_OWN_DATA, data_directories, empty_dirs, host_paths
+from gxsim.kube.kubelet.wiped_disks import mount_without_directory
+from gxsim.kube.state import Event, pod_workload_kind
+from gxsim.kube.state.control_plane import TerminatedInstances
 from gxsim.kube.state.lost_disks import DIRECTORY_LOST, DISK_LOST, LostDisks, LostVolume
 from gxsim.kube.state.volume_nodes import disk_nodes
 from gxsim.model.base.fields import spec
-from gxsim.model.spec.fault import Effect
-from gxsim.simulation.faults.kind import FaultContext, FaultKind
-from gxsim.simulation.faults.nodes import return_node, stop_node
-from gxsim.simulation.raft.lost_voters import EMPTIED, VOTER_LOST
+from gxsim.model.spec.fault import FaultEffect
+from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
+from gxsim.simulation.faults.nodes import repair_node, stop_node
+from gxsim.simulation.raft.lost_voters import DISK_ERASED, VOTER_LOST
 
 
-def lose_node(context: FaultContext, node: int) -> None:
+def terminate_node(context: FaultContext, node: int) -> None:
     """Stop *node* permanently and mark the volumes on its disks as lost."""
     stop_node(context, node)
-    if context.state.nodes[node].goes_with_instance:
-        context.state.records.take(GoneInstances).nodes.add(node)
+    if context.state.nodes[node].is_deleted_with_instance:
+        context.state.records.get_or_create(TerminatedInstances).nodes.add(node)
     _lose_volumes(context, node, comes_back=False)
 
 
@@ -34,7 +34,7 @@ def _lose_volumes(context: FaultContext, node: int, *, comes_back: bool) -> None
             if comes_back:
                 mount = mount_without_directory(state, volume)
                 lost = replace(lost, starts_empty=mount.starts_empty, is_assumed=mount.is_assumed)
-            state.records.take(LostDisks).volumes.setdefault(volume.name, lost)
+            state.records.get_or_create(LostDisks).volumes.setdefault(volume.name, lost)
             message = f"the volume of PVC {volume.claim} was on {name}"
             state.emit(Event(context.now, "PersistentVolume", volume.name, DISK_LOST, message))
 
@@ -46,14 +46,14 @@ class Reinstall:
     )
 
 
-def empty_node(context: FaultContext, node: int) -> None:
+def wipe_node(context: FaultContext, node: int) -> None:
     """Stop *node* and erase its volumes, directories, images and logs."""
     state, components = context.state, context.components
     stop_node(context, node)
-    state.records.take(LostDisks).reinstalls[node] += 1
+    state.records.get_or_create(LostDisks).reinstalls[node] += 1
     _lose_volumes(context, node, comes_back=True)
     for pod in np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist():
-        paths = [] if kind_of(state, pod) in WITHOUT_OWN_DATA else host_paths(state, pod)
+        paths = [] if pod_workload_kind(state, pod) in WITHOUT_OWN_DATA else host_paths(state, pod)
         paths += [path for path in data_directories(state, pod, empty_dirs(state, pod)) if path != IN_CONTAINER]
         if paths:
             state.emit(Event(context.now, "Pod", state.pod_key(pod), DIRECTORY_LOST, ", ".join(paths)))
@@ -62,7 +62,7 @@ def empty_node(context: FaultContext, node: int) -> None:
         components.storage.disks.erase(node, context.now)
 
 
-def join_again(context: FaultContext, node: int) -> None:
+def rejoin_node(context: FaultContext, node: int) -> None:
     """Bring *node* back under its old name. Its etcd member has no log, and votes only if it is re-added."""
     components, state = context.components, context.state
     if node in components.etcd:
@@ -72,8 +72,8 @@ def join_again(context: FaultContext, node: int) -> None:
             components.status.without_log.remove(node)
         else:
             related = group.name if group else "etcd"
-            state.emit(Event(context.now, "Node", state.nodes[node].name, VOTER_LOST, EMPTIED, related=related))
-    return_node(context, node)
+            state.emit(Event(context.now, "Node", state.nodes[node].name, VOTER_LOST, DISK_ERASED, related=related))
+    repair_node(context, node)
 
 
 KINDS = (
@@ -82,19 +82,19 @@ KINDS = (
         action="node-terminate",
         aliases=("node_termination_scenario",),
         targets="nodes",
-        effect=Effect.STOPS_NODES,
+        effect=FaultEffect.STOPS_NODES,
         begins="{t}: destroyed with all its disks",
-        begin=lose_node,
+        begin=terminate_node,
     ),
     FaultKind(
         kind="NodeChaos",
         action="node-reinstall",
         targets="nodes",
-        effect=Effect.STOPS_NODES,
+        effect=FaultEffect.STOPS_NODES,
         begins="{t}: stopped for reinstallation, disks erased",
         ends="{t}: back with empty disks",
         parameters=Reinstall,
-        begin=empty_node,
-        end=join_again,
+        begin=wipe_node,
+        end=rejoin_node,
     ),
 )

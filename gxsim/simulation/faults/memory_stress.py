@@ -3,12 +3,12 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from gxsim.kube.kubelet.memory import Stress
+from gxsim.kube.kubelet.memory import MemoryStress as Stress
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.timeline import LevelKey
 from gxsim.model.base.fields import spec
-from gxsim.model.spec.fault import Effect, Fault
-from gxsim.simulation.faults.kind import FaultContext, FaultKind
+from gxsim.model.spec.fault import Fault, FaultEffect
+from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
 from gxsim.simulation.faults.targets import selects_pods
 
 
@@ -36,7 +36,7 @@ def stress_memory(context: FaultContext, row: int) -> None:
         memory.stress(context.state, row, fault.name, stress)
     else:
         memory.hog(row, fault.name, stress)
-    context.components.raised[_level(fault)] = stress.size_bytes
+    context.components.extra_levels[_level_key(fault)] = stress.size_bytes
 
 
 def relieve_memory(context: FaultContext, row: int) -> None:
@@ -45,15 +45,17 @@ def relieve_memory(context: FaultContext, row: int) -> None:
         memory.relieve(context.state, row, fault.name, context.now)
     else:
         memory.release(row, fault.name, context.now)
-    context.components.raised[_level(fault)] = 0.0
+    context.components.extra_levels[_level_key(fault)] = 0.0
 
 
-def _level(fault: Fault) -> LevelKey:
+def _level_key(fault: Fault) -> LevelKey:
     """Return the key of the Timeline level with the stress size in bytes, such as ``("memory-stress", "leak")``."""
     return fault.action, fault.name
 
 
-def check_process(_: ClusterState, fault: Fault, parameters: MemoryStress, __: Sequence[int]) -> tuple[str, str] | None:
+def check_oom_score_adj(
+    _: ClusterState, fault: Fault, parameters: MemoryStress, __: Sequence[int]
+) -> tuple[str, str] | None:
     """Return the offending field and the problem if oomScoreAdj is set for pod targets; else None."""
     if parameters.oom_score_adj is not None and selects_pods(fault.selector):
         return "parameters.oomScoreAdj", "only valid for node targets; the kubelet sets it for pods"
@@ -66,11 +68,11 @@ KINDS = (
         action="memory-stress",
         aliases=("pod-memory-hog", "node-memory-hog"),
         targets="nodes or pods",
-        effect=Effect.TAKES_SPACE,
+        effect=FaultEffect.TAKES_SPACE,
         begins="{t}: memory fills up",
         ends="{t}: memory released",
         parameters=MemoryStress,
-        check=check_process,
+        check=check_oom_score_adj,
         begin=stress_memory,
         end=relieve_memory,
     ),

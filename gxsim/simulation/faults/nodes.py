@@ -8,8 +8,8 @@ from gxsim.kube.controllers.node.node_lifecycle import NO_EXECUTE, NO_SCHEDULE
 from gxsim.kube.state.columns import EXIT_UNKNOWN
 from gxsim.model.base.fields import spec
 from gxsim.model.k8s.node import Taint
-from gxsim.model.spec.fault import Effect
-from gxsim.simulation.faults.kind import FaultContext, FaultKind
+from gxsim.model.spec.fault import FaultEffect
+from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
 
 
 def stop_node(context: FaultContext, node: int) -> None:
@@ -26,7 +26,7 @@ def reboot_node(context: FaultContext, node: int) -> None:
     stop_node(context, node)
 
 
-def return_node(context: FaultContext, node: int) -> None:
+def repair_node(context: FaultContext, node: int) -> None:
     context.state.repair(node)
 
 
@@ -68,7 +68,7 @@ class TaintParameters:
     )
 
 
-def put_taint(context: FaultContext, node: int) -> None:
+def add_taint(context: FaultContext, node: int) -> None:
     taint = context.parameters
     context.state.taint(node, Taint(taint.key, taint.value, taint.effect), context.now)
 
@@ -90,11 +90,11 @@ NODE_STOP = FaultKind(
     action="node-stop",
     aliases=("node_stop_scenario", "node_stop_start_scenario", "node-poweroff"),
     targets="nodes",
-    effect=Effect.STOPS_NODES,
+    effect=FaultEffect.STOPS_NODES,
     begins="{t}: stopped",
     ends="{t}: recovered",
     begin=stop_node,
-    end=return_node,
+    end=repair_node,
 )
 KINDS = (
     NODE_STOP,
@@ -116,7 +116,7 @@ KINDS = (
             "kubelet-service-kill",
         ),
         targets="nodes",
-        effect=Effect.STOPS_COMPONENTS,
+        effect=FaultEffect.STOPS_COMPONENTS,
         begins="{t}: kubelet stopped, containers keep running",
         ends="{t}: kubelet restarted",
         begin=stop_kubelet,
@@ -127,7 +127,7 @@ KINDS = (
         action="node-cordon",
         aliases=("cordon",),
         targets="nodes",
-        effect=Effect.CHANGES_OBJECTS,
+        effect=FaultEffect.CHANGES_OBJECTS,
         by_operator=True,
         begins="{t}: cordoned",
         ends="{t}: uncordoned",
@@ -139,7 +139,7 @@ KINDS = (
         action="node-drain",
         aliases=("drain",),
         targets="nodes",
-        effect=Effect.DRAINS_NODES,
+        effect=FaultEffect.DRAINS_NODES,
         by_operator=True,
         begins="{t}: cordoned, drain started",
         ends="{t}: uncordoned",
@@ -151,19 +151,19 @@ KINDS = (
         action="node-taint",
         aliases=("taint",),
         targets="nodes",
-        effect=Effect.CHANGES_OBJECTS,
+        effect=FaultEffect.CHANGES_OBJECTS,
         by_operator=True,
         begins="{t}: tainted",
         ends="{t}: taint removed",
         parameters=TaintParameters,
-        begin=put_taint,
+        begin=add_taint,
         end=remove_taint,
     ),
     FaultKind(
         kind="NodeChaos",
         action="node-delete",
         targets="nodes",
-        effect=Effect.CHANGES_OBJECTS,
+        effect=FaultEffect.CHANGES_OBJECTS,
         by_operator=True,
         only_deletes=True,
         begins="{t}: Node object deleted",

@@ -8,25 +8,32 @@ import numpy as np
 
 from gxsim.kube.apiserver.admission_context import AdmissionContext
 from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
-from gxsim.kube.controllers.admission.admission import Refused
-from gxsim.kube.controllers.admission.new_defaults import is_written_alike
-from gxsim.kube.controllers.common.bad_revisions import CRASH, NEVER_READY, WORK, BadRevisions, present_revision
+from gxsim.kube.controllers.admission.admission import AdmissionError
+from gxsim.kube.controllers.admission.new_defaults import is_equal_ignoring_defaults
+from gxsim.kube.controllers.common.bad_revisions import CRASH, NEVER_READY, WORK, BadRevisions, current_revision
 from gxsim.kube.controllers.common.deletion import delete_pod
 from gxsim.kube.controllers.common.names import HASH_LABEL, template_hash
-from gxsim.kube.controllers.hpa.controller import out_of_bounds, rescale_event
+from gxsim.kube.controllers.hpa.controller import out_of_bounds_reason, rescale_event
 from gxsim.kube.controllers.workloads.deployment import last_revision
-from gxsim.kube.state import NO_OWNER, READY, ClusterState, Event, Owner, roots
-from gxsim.kube.state.applied_objects import LastingChanges, Replaced, replaced_by, restore, store_objects, take_back
-from gxsim.kube.state.lost_disks import LostDisks, lost_volumes_of
+from gxsim.kube.state import NO_OWNER, READY, ClusterState, Event, Owner, pod_top_owners
+from gxsim.kube.state.applied_objects import (
+    PolicyBackup,
+    PolicyBackups,
+    back_up_policies,
+    restore_policies,
+    revert_policy_changes,
+    store_objects,
+)
+from gxsim.kube.state.lost_disks import LostDisks, find_lost_volumes
 from gxsim.kube.state.workloads import EarlierTemplates, Resize, Resized
-from gxsim.loader.apply.service_lb import served_by
-from gxsim.loader.files.fields import unknown_name
+from gxsim.loader.apply.service_lb import service_of_lb_pod
+from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.fields import spec
 from gxsim.model.k8s.cluster import Cluster, PodDisruptionBudget, Workload
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.spec.fault import Effect, Fault
+from gxsim.model.spec.fault import Fault, FaultEffect
 from gxsim.simulation.engine.components import Components
-from gxsim.simulation.faults.kind import OTHERS, FaultContext, FaultKind
+from gxsim.simulation.faults.fault_kind import EXTRA_PARAMETERS, FaultContext, FaultKind
 
 RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"  # defaultObjectRestarter in kubectl pkg/polymorphichelpers
 
@@ -46,7 +53,7 @@ def scale_workload(context: FaultContext, owner: int) -> None:
     autoscaler = {autoscaler.target: autoscaler for autoscaler in state.cluster.autoscalers}.get(key)
     replicas = autoscaler.replicas(requested, 0) if autoscaler else requested
     if autoscaler and replicas != requested:
-        state.emit(rescale_event(autoscaler, replicas, out_of_bounds(autoscaler, requested), context.now))
+        state.emit(rescale_event(autoscaler, replicas, out_of_bounds_reason(autoscaler, requested), context.now))
     before = state.owners[owner].replicas
     state.scale(owner, replicas)
     _record_resize(context, owner, before)
@@ -54,7 +61,7 @@ def scale_workload(context: FaultContext, owner: int) -> None:
 
 def _record_resize(context: FaultContext, owner: int, before: int) -> None:
     if (after := context.state.owners[owner].replicas) != before:
-        context.state.records.take(Resized).resizes.append(Resize(context.now, owner, before, after))
+        context.state.records.get_or_create(Resized).resizes.append(Resize(context.now, owner, before, after))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -75,17 +82,20 @@ class Rollout:
 
 def restart_rollout(context: FaultContext, owner: int) -> None:
     """Roll out the same template with a new ``restartedAt`` annotation, like kubectl rollout restart."""
-    template, releases = context.state.owners[owner].template, context.state.records.take(BadRevisions).releases
-    new_pods = context.parameters.new_pods or releases.get(present_revision(context.state, owner))
+    template, releases = (
+        context.state.owners[owner].template,
+        context.state.records.get_or_create(BadRevisions).releases,
+    )
+    new_pods = context.parameters.new_pods or releases.get(current_revision(context.state, owner))
     stamp = {RESTARTED_AT: f"{context.now:g}"}
-    _roll(context.state, owner, replace(template, annotations={**template.annotations, **stamp}))
-    _release(context.state, owner, new_pods)
+    _roll_out(context.state, owner, replace(template, annotations={**template.annotations, **stamp}))
+    _record_release(context.state, owner, new_pods)
 
 
-def _release(state: ClusterState, owner: int, new_pods: str | None) -> None:
+def _record_release(state: ClusterState, owner: int, new_pods: str | None) -> None:
     """Record how pods of the current template of *owner* behave, if *new_pods* is configured."""
     if new_pods is not None:
-        state.records.take(BadRevisions).releases[present_revision(state, owner)] = new_pods
+        state.records.get_or_create(BadRevisions).releases[current_revision(state, owner)] = new_pods
 
 
 def undo_rollout(context: FaultContext, owner: int) -> None:
@@ -95,18 +105,18 @@ def undo_rollout(context: FaultContext, owner: int) -> None:
 
 def roll_back(state: ClusterState, owner: int, now: float) -> None:
     """Give *owner* its previous template, or emit an Event if there is none."""
-    controller, template = state.owners[owner], _earlier_template(state, owner)
+    controller, template = state.owners[owner], _previous_template(state, owner)
     if template is None:
         name, message = controller.key, "no previous revision exists"
         state.emit(Event(now, controller.kind, name, "DeploymentRollbackRevisionNotFound", message))
     else:
-        _roll(state, owner, template)
+        _roll_out(state, owner, template)
 
 
-def _earlier_template(state: ClusterState, owner: int) -> PodTemplate | None:
+def _previous_template(state: ClusterState, owner: int) -> PodTemplate | None:
     """Return the previous template of *owner*, or None. For a Deployment, it is the newest old ReplicaSet's."""
     if state.owners[owner].kind != "Deployment":
-        return state.records.take(EarlierTemplates).templates.get(owner)
+        return state.records.get_or_create(EarlierTemplates).templates.get(owner)
     current = template_hash(state.owners[owner].template)
     replica_sets = [row for row, child in enumerate(state.owners) if child.parent == owner and not child.deleted]
     earlier = [row for row in replica_sets if template_hash(state.owners[row].template) != current]
@@ -116,9 +126,9 @@ def _earlier_template(state: ClusterState, owner: int) -> PodTemplate | None:
     return replace(template, labels={name: value for name, value in template.labels.items() if name != HASH_LABEL})
 
 
-def _roll(state: ClusterState, owner: int, template: PodTemplate) -> None:
-    state.records.take(EarlierTemplates).templates[owner] = state.owners[owner].template
-    state.roll(owner, template)
+def _roll_out(state: ClusterState, owner: int, template: PodTemplate) -> None:
+    state.records.get_or_create(EarlierTemplates).templates[owner] = state.owners[owner].template
+    state.update_template(owner, template)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -137,15 +147,15 @@ def force_delete(context: FaultContext, owner: int) -> None:
     """Force-delete the pods of *owner* on NotReady nodes, including Terminating ones, and optionally their PVCs."""
     state = context.state
     is_stranded = state.pod_exists & np.isin(state.pod_node, np.flatnonzero(state.node_ready != READY))
-    for pod in np.flatnonzero(state.pod_exists & ~state.pod_running & (roots(state) == owner)).tolist():
-        is_stranded[pod] |= context.parameters.claims and bool(lost_volumes_of(state, pod))
-    for pod in np.flatnonzero(is_stranded & (roots(state) == owner)).tolist():
+    for pod in np.flatnonzero(state.pod_exists & ~state.pod_running & (pod_top_owners(state) == owner)).tolist():
+        is_stranded[pod] |= context.parameters.claims and bool(find_lost_volumes(state, pod))
+    for pod in np.flatnonzero(is_stranded & (pod_top_owners(state) == owner)).tolist():
         template = state.templates[state.pod_template[pod]]
         delete_pod(state, pod, context.now, 0.0)
-        keys = template.lasting_claim_keys if context.parameters.claims else []
+        keys = template.persistent_claim_keys if context.parameters.claims else []
         for pvc in (state.storage.claims[key] for key in keys if key in state.storage.claims):
             state.storage.release_claim(pvc.key)
-            state.records.take(LostDisks).replace_claim(pvc.key, context.now)
+            state.records.get_or_create(LostDisks).replace_claim(pvc.key, context.now)
             state.storage.put_claim(replace(pvc, volume="", bound=False, selected_node="", lost=False, uid=""))
 
 
@@ -154,7 +164,7 @@ class Quota:
     name: str = spec(doc="Name of the ResourceQuota to create or update")
     namespace: str = spec("default", doc="Namespace of the ResourceQuota")
     hard: Mapping[str, str | int | float] = spec(
-        doc="Hard limit for the named resource, such as pods or requests.cpu", factory=dict, name=OTHERS
+        doc="Hard limit for the named resource, such as pods or requests.cpu", factory=dict, name=EXTRA_PARAMETERS
     )
 
 
@@ -167,7 +177,7 @@ def set_quota(context: FaultContext, _: int) -> None:
 def _check_namespace(state: ClusterState, fault: Fault, quota: Quota, rows: Sequence[int]) -> tuple[str, str] | None:
     clusters = (state.cluster, *state.cluster.later_manifests.values())
     known = sorted({DEFAULT_NAMESPACE, *(name for cluster in clusters for name in cluster.namespaces)})
-    problem = f"namespace {quota.namespace!r} not found; {unknown_name(quota.namespace, known)}"
+    problem = f"namespace {quota.namespace!r} not found; {suggest_name(quota.namespace, known)}"
     return None if quota.namespace in known else ("parameters.namespace", problem)
 
 
@@ -183,19 +193,19 @@ def apply_manifests(context: FaultContext, _: int) -> None:
     apply_policies(context.components, objects)
     for pvc in objects.claims:
         if pvc.key not in state.storage.claims:
-            with _reported(context, "PersistentVolumeClaim", pvc.key):
+            with _rejection_as_event(context, "PersistentVolumeClaim", pvc.key):
                 admission.create_claim(state, pvc)
-    _delete_balancers(state, objects)
+    _delete_stale_service_lbs(state, objects)
     _apply_workloads(context, objects)
     present = {state.pod_key(pod) for pod in np.flatnonzero(state.pod_exists).tolist()} if objects.pods else ()
     for pod in objects.pods:
         if pod.key not in present:
-            with _reported(context, "Pod", pod.key):
+            with _rejection_as_event(context, "Pod", pod.key):
                 template = replace(pod.template, node_name=pod.node_name)
                 admission.create_pod(state, pod.name, template, now=context.now)
 
 
-def _for_a_while(kind: FaultKind, state: ClusterState, parameters: Apply) -> FaultKind:
+def _make_revertible(kind: FaultKind, state: ClusterState, parameters: Apply) -> FaultKind:
     """Return *kind* with an end if the file has revertible changes: NetworkPolicies or namespace labels."""
     objects = state.cluster.later_manifests[parameters.file]
     clusters = (state.cluster, *state.cluster.later_manifests.values())
@@ -207,19 +217,19 @@ def _for_a_while(kind: FaultKind, state: ClusterState, parameters: Apply) -> Fau
     if not (objects.network_policies or relabels):
         return kind
     ends = "the applied network policies and namespace labels are reverted"
-    return replace(kind, begin=_apply_for_a_while, end=_take_back, ends=ends)
+    return replace(kind, begin=_apply_temporarily, end=_revert, ends=ends)
 
 
-def _apply_for_a_while(context: FaultContext, row: int) -> None:
+def _apply_temporarily(context: FaultContext, row: int) -> None:
     cluster = context.state.cluster
-    replaced = replaced_by(cluster.later_manifests[context.parameters.file], cluster)
-    context.state.records.take(LastingChanges).by_fault[context.fault.name] = replaced
+    replaced = back_up_policies(cluster.later_manifests[context.parameters.file], cluster)
+    context.state.records.get_or_create(PolicyBackups).by_fault[context.fault.name] = replaced
     apply_manifests(context, row)
 
 
-def _take_back(context: FaultContext, _: int) -> None:
-    take_back(context.state, context.fault.name)
-    context.components.admission.follow_policies(context.state, Cluster())
+def _revert(context: FaultContext, _: int) -> None:
+    revert_policy_changes(context.state, context.fault.name)
+    context.components.admission.reload_policies(context.state, Cluster())
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -233,7 +243,7 @@ class DeletePolicy:
 def delete_policy(context: FaultContext, _: int) -> None:
     """Delete the named network policy, of any kind, if it exists."""
     named = (policy for policy in context.state.cluster.network_policies if policy.key == context.parameters.name)
-    restore(context.state, Replaced(dict.fromkeys(policy.title for policy in named), {}))
+    restore_policies(context.state, PolicyBackup(dict.fromkeys(policy.title for policy in named), {}))
 
 
 def _check_policy(
@@ -241,7 +251,7 @@ def _check_policy(
 ) -> tuple[str, str] | None:
     clusters = (state.cluster, *state.cluster.later_manifests.values())
     known = sorted({existing.key for cluster in clusters for existing in cluster.network_policies})
-    problem = f"network policy {policy.name!r} not found; {unknown_name(policy.name, known)}"
+    problem = f"network policy {policy.name!r} not found; {suggest_name(policy.name, known)}"
     return None if policy.name in known else ("parameters.name", problem)
 
 
@@ -249,22 +259,22 @@ def apply_policies(components: Components, objects: Cluster) -> None:
     """Create or update the policies, Services and PDBs in *objects*."""
     state = components.state
     for pdb in objects.disruption_budgets:
-        if _spec(pdb) not in map(_spec, state.cluster.disruption_budgets):
-            components.budgets.outdate(pdb)
+        if _pdb_spec(pdb) not in map(_pdb_spec, state.cluster.disruption_budgets):
+            components.pdbs.invalidate(pdb)
     store_objects(state, objects)
-    components.admission.follow_policies(state, objects)
+    components.admission.reload_policies(state, objects)
 
 
-def _spec(pdb: PodDisruptionBudget) -> PodDisruptionBudget:
+def _pdb_spec(pdb: PodDisruptionBudget) -> PodDisruptionBudget:
     return replace(pdb, disruptions_allowed=0, owner=None, source="")
 
 
-def _delete_balancers(state: ClusterState, objects: Cluster) -> None:
+def _delete_stale_service_lbs(state: ClusterState, objects: Cluster) -> None:
     """Delete the K3s ServiceLB DaemonSets of the Services in *objects* that are no longer LoadBalancers."""
     plain = {(service.namespace, service.name) for service in objects.services if service.type != "LoadBalancer"}
     for row, owner in enumerate(state.owners):
-        if owner.kind == "DaemonSet" and not owner.deleted and served_by(owner.template.labels) in plain:
-            state.disown(row)
+        if owner.kind == "DaemonSet" and not owner.deleted and service_of_lb_pod(owner.template.labels) in plain:
+            state.delete_owner(row)
 
 
 def _apply_workloads(context: FaultContext, objects: Cluster) -> None:
@@ -285,13 +295,16 @@ def _apply_workloads(context: FaultContext, objects: Cluster) -> None:
             )
         workload = replace(workload, replicas=replicas, live=None)
         if row is None:
-            row, before = state.own(Owner.of(replace(workload, added=False), created_s=context.now)), None
+            row, before = (
+                state.add_owner(Owner.from_workload(replace(workload, added=False), created_s=context.now)),
+                None,
+            )
         else:
             before, replicas_before = state.owners[row].template, state.owners[row].replicas
             update_workload(state, row, workload, context.components.admission.context)
             _record_resize(context, row, replicas_before)
         if state.owners[row].template is not before:
-            _release(state, row, context.parameters.new_pods)
+            _record_release(state, row, context.parameters.new_pods)
 
 
 def update_workload(state: ClusterState, owner: int, workload: Workload, defaults: AdmissionContext) -> None:
@@ -300,19 +313,21 @@ def update_workload(state: ClusterState, owner: int, workload: Workload, default
     annotations = {name: value for name, value in template.annotations.items() if name != RESTARTED_AT}
     stamp = {name: value for name, value in workload.template.annotations.items() if name == RESTARTED_AT}
     unstamped = replace(template, annotations=annotations | stamp)
-    if unstamped.is_written_like(workload.template) or is_written_alike(unstamped, workload.template, defaults):
+    if unstamped.is_same_revision(workload.template) or is_equal_ignoring_defaults(
+        unstamped, workload.template, defaults
+    ):
         workload = replace(workload, template=template)
     else:
-        state.records.take(EarlierTemplates).templates[owner] = template
+        state.records.get_or_create(EarlierTemplates).templates[owner] = template
     state.apply(owner, workload)
 
 
 @contextmanager
-def _reported(context: FaultContext, kind: str, name: str) -> Iterator[None]:
+def _rejection_as_event(context: FaultContext, kind: str, name: str) -> Iterator[None]:
     """Turn an admission rejection inside the block into a FailedCreate Event."""
     try:
         yield
-    except Refused as rejection:
+    except AdmissionError as rejection:
         context.state.emit(Event(context.now, kind, name, "FailedCreate", str(rejection), denial=rejection.denial))
 
 
@@ -326,20 +341,20 @@ KINDS = (
         kind="Operation",
         action="apply",
         targets="the cluster",
-        effect=Effect.CHANGES_OBJECTS,
+        effect=FaultEffect.CHANGES_OBJECTS,
         by_operator=True,
         begins="kubectl apply",
         parameters=Apply,
         remark=Rollout.remark,
         check=_check_file,
         begin=apply_manifests,
-        lasting=_for_a_while,
+        with_duration=_make_revertible,
     ),
     FaultKind(
         kind="Operation",
         action="delete-policy",
         targets="the cluster",
-        effect=Effect.CHANGES_OBJECTS,
+        effect=FaultEffect.CHANGES_OBJECTS,
         by_operator=True,
         only_deletes=True,
         begins="network policy",
@@ -352,7 +367,7 @@ KINDS = (
         kind="Operation",
         action="scale",
         targets="workloads",
-        effect=Effect.CHANGES_OBJECTS,
+        effect=FaultEffect.CHANGES_OBJECTS,
         by_operator=True,
         begins="{t}: scaled",
         parameters=Scale,
@@ -363,7 +378,7 @@ KINDS = (
         action="rollout-restart",
         aliases=("rolling-update",),
         targets="workloads",
-        effect=Effect.CHANGES_OBJECTS,
+        effect=FaultEffect.CHANGES_OBJECTS,
         by_operator=True,
         begins="{t}: rollout restarted",
         parameters=Rollout,
@@ -375,7 +390,7 @@ KINDS = (
         action="rollout-undo",
         aliases=("undo",),
         targets="workloads",
-        effect=Effect.CHANGES_OBJECTS,
+        effect=FaultEffect.CHANGES_OBJECTS,
         by_operator=True,
         begins="{t}: kubectl rollout undo",
         begin=undo_rollout,
@@ -384,7 +399,7 @@ KINDS = (
         kind="Operation",
         action="force-delete",
         targets="workloads",
-        effect=Effect.CHANGES_OBJECTS,
+        effect=FaultEffect.CHANGES_OBJECTS,
         by_operator=True,
         begins="{t}: pods on NotReady nodes force-deleted",
         parameters=ForceDelete,
@@ -395,7 +410,7 @@ KINDS = (
         kind="Operation",
         action="quota",
         targets="the cluster",
-        effect=Effect.CHANGES_OBJECTS,
+        effect=FaultEffect.CHANGES_OBJECTS,
         by_operator=True,
         begins="ResourceQuota applied",
         parameters=Quota,

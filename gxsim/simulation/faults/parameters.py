@@ -8,12 +8,12 @@ from typing import Any
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import Document, dotted_path
 from gxsim.loader.files.fields import read_fields
-from gxsim.loader.scenario.no_effect import notes_without_effect
-from gxsim.model.base.fields import file_name, unit_of
+from gxsim.loader.scenario.no_effect import notes_on_ignored_fields
+from gxsim.model.base.fields import unit_of, yaml_name
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.spec.fault import Fault
-from gxsim.simulation.faults.kind import OTHERS, FaultKind
-from gxsim.simulation.faults.kinds import kind_of
+from gxsim.simulation.faults.fault_kind import EXTRA_PARAMETERS, FaultKind
+from gxsim.simulation.faults.kinds import find_fault_kind
 
 
 class _Parameters(Document):
@@ -28,23 +28,23 @@ def read_parameters(kind: FaultKind, fault: Fault, path: str) -> Any:
 
     Raise ScenarioError at *path* for a missing, unknown or invalid parameter.
     """
-    fields = {file_name(field.name, field.metadata["name"]): field for field in dataclasses.fields(kind.parameters)}
+    fields = {yaml_name(field.name, field.metadata["name"]): field for field in dataclasses.fields(kind.parameters)}
     hints = typing.get_type_hints(kind.parameters)
-    values: dict[str, Any] = {OTHERS: {}} if OTHERS in fields else {}
+    values: dict[str, Any] = {EXTRA_PARAMETERS: {}} if EXTRA_PARAMETERS in fields else {}
     for name, value in fault.parameters.items():
         if not fields:
             raise ScenarioError(f"{path}.parameters.{name}", f"{kind.action} takes no parameters")
         if name in fields:
             python_name = fields[name].name
-            values[name] = value if unit_of(python_name) else _unquoted(value, hints[python_name])
-        elif OTHERS in fields:
-            values[OTHERS][name] = value
+            values[name] = value if unit_of(python_name) else _coerce(value, hints[python_name])
+        elif EXTRA_PARAMETERS in fields:
+            values[EXTRA_PARAMETERS][name] = value
         else:
             values[name] = value
     return read_fields(kind.parameters, _Parameters(values, f"{path}.parameters"))
 
 
-def parameters_without_effect(
+def ineffective_parameter_notes(
     faults: Sequence[Fault], document: Document, path: Sequence[str | int] = ("faults",)
 ) -> Iterator[Note]:
     """Yield a note for each parameter or duration in *faults* that has no effect.
@@ -52,22 +52,22 @@ def parameters_without_effect(
     *path* locates *faults* in the spec of *document*. Invalid faults are skipped.
     """
     for index, fault in enumerate(faults):
-        yield from parameters_without_effect(fault.steps, document, (*path, index, "steps"))
+        yield from ineffective_parameter_notes(fault.steps, document, (*path, index, "steps"))
         try:
-            kind = kind_of(fault, "")
+            kind = find_fault_kind(fault, "")
             parameters = read_parameters(kind, fault, "")
         except ScenarioError:
             continue
-        for name in ("duration_s", "mttr_s") if kind.end is None and kind.lasting is None else ():
+        for name in ("duration_s", "mttr_s") if kind.end is None and kind.with_duration is None else ():
             if getattr(fault, name) is not None:
-                field_path = (*path, index, file_name(name))
+                field_path = (*path, index, yaml_name(name))
                 source = document.at(("spec", *field_path))
                 reason = f"{kind.action} is instantaneous"
                 yield Note(category=NO_EFFECT, subject=dotted_path(field_path), reason=reason, source=source)
-        yield from notes_without_effect(document, parameters, (*path, index, "parameters"))
+        yield from notes_on_ignored_fields(document, parameters, (*path, index, "parameters"))
 
 
-def _unquoted(value: Any, hint: Any) -> Any:
+def _coerce(value: Any, hint: Any) -> Any:
     """Coerce *value* to the type *hint*: text, a boolean or a number. Return it unchanged if that fails."""
     hints = typing.get_args(hint) or (hint,)
     if str in hints:

@@ -3,14 +3,14 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from gxsim.kube.controllers.common.bad_revisions import BadRevisions, CrashingPods, present_revision, revision_of
+from gxsim.kube.controllers.common.bad_revisions import BadRevisions, CrashingPods, current_revision, pod_revision
 from gxsim.kube.controllers.common.deletion import delete_pod
-from gxsim.kube.controllers.common.inherited_failures import FailingPlaces
+from gxsim.kube.controllers.common.inherited_failures import FailingReplicas
 from gxsim.kube.state.columns import EXIT_KILLED
 from gxsim.model.base.fields import spec
-from gxsim.model.spec.fault import Effect, Fault
-from gxsim.simulation.faults.kind import FaultContext, FaultKind
-from gxsim.simulation.faults.targets import owners_of, selects_pods
+from gxsim.model.spec.fault import Fault, FaultEffect
+from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
+from gxsim.simulation.faults.targets import select_owners, selects_pods
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -40,23 +40,23 @@ class PodFailure:
     successors: bool = spec(False, doc="Whether replacement pods fail too")
 
 
-def break_pod(context: FaultContext, pod: int) -> None:
+def begin_pod_failure(context: FaultContext, pod: int) -> None:
     """Make *pod* stop serving until the fault ends. Restarts do not help.
 
     Chaos Mesh does this by replacing the container images (controllers/chaosimpl/podchaos/podfailure/impl.go).
     """
     context.state.stall(pod, broken=True)
     if context.parameters.successors:
-        context.state.records.take(FailingPlaces).pods[pod] = pod
+        context.state.records.get_or_create(FailingReplicas).pods[pod] = pod
 
 
-def mend_pod(context: FaultContext, pod: int) -> None:
+def end_pod_failure(context: FaultContext, pod: int) -> None:
     """Restore the image of *pod*, which then starts at once because the new container has no crash back-off.
 
     Source: getStableKey in kubernetes pkg/kubelet/kuberuntime/helpers.go.
     """
     state = context.state
-    pod = state.records.take(FailingPlaces).pods.pop(pod, pod)
+    pod = state.records.get_or_create(FailingReplicas).pods.pop(pod, pod)
     state.unstall(pod, broken=True)
     if state.pod_exists[pod] and state.details.pod_exits[pod] and not state.pod_running[pod]:
         state.count_exits(pod, 1, context.now)
@@ -71,21 +71,21 @@ class CrashLoop:
     )
 
 
-def loop_pods(context: FaultContext, pods: Sequence[int]) -> None:
+def begin_crash_loop(context: FaultContext, pods: Sequence[int]) -> None:
     """Make *pods* crash-loop. If the fault selects whole workloads, new pods of their templates do too."""
     state, loop = context.state, CrashingPods(after_s=context.parameters.after_seconds)
     if context.parameters.successors and _selects_templates(context.fault):
-        loop.revisions.update(present_revision(state, owner) for owner in owners_of(state, context.fault.selector))
-        loop.revisions.update(filter(None, (revision_of(state, pod) for pod in pods)))
-    loops = state.records.take(BadRevisions).loops
+        loop.revisions.update(current_revision(state, owner) for owner in select_owners(state, context.fault.selector))
+        loop.revisions.update(filter(None, (pod_revision(state, pod) for pod in pods)))
+    loops = state.records.get_or_create(BadRevisions).loops
     loops.setdefault(context.fault.name, []).append(loop)
     for pod in pods:
         loop.add(state, pod)
         crash_pod(context, pod)
 
 
-def unloop_pods(context: FaultContext, _: Sequence[int]) -> None:
-    context.state.records.take(BadRevisions).end_loop(context.state, context.fault.name)
+def end_crash_loop(context: FaultContext, _: Sequence[int]) -> None:
+    context.state.records.get_or_create(BadRevisions).end_loop(context.state, context.fault.name)
 
 
 def _selects_templates(fault: Fault) -> bool:
@@ -101,7 +101,7 @@ KINDS = (
         action="pod-kill",
         aliases=("pod-delete",),
         targets="pods",
-        effect=Effect.DELETES_PODS,
+        effect=FaultEffect.DELETES_PODS,
         by_operator=True,
         begins="{t}: deleted",
         parameters=PodKill,
@@ -111,19 +111,19 @@ KINDS = (
         kind="PodChaos",
         action="pod-failure",
         targets="pods",
-        effect=Effect.FAILS_PODS,
+        effect=FaultEffect.FAILS_PODS,
         begins="{t}: stopped responding",
         ends="{t}: fault ended",
         parameters=PodFailure,
-        begin=break_pod,
-        end=mend_pod,
+        begin=begin_pod_failure,
+        end=end_pod_failure,
     ),
     FaultKind(
         kind="PodChaos",
         action="pod-unresponsive",
         aliases=("unresponsive",),
         targets="pods",
-        effect=Effect.FAILS_PODS,
+        effect=FaultEffect.FAILS_PODS,
         begins="{t}: hung",
         ends="{t}: fault ended",
         begin=stall_pod,
@@ -133,7 +133,7 @@ KINDS = (
         kind="PodChaos",
         action="container-kill",
         targets="pods",
-        effect=Effect.FAILS_PODS,
+        effect=FaultEffect.FAILS_PODS,
         begins="{t}: containers killed",
         begin=crash_pod,
     ),
@@ -141,12 +141,12 @@ KINDS = (
         kind="PodChaos",
         action="crash-loop",
         targets="pods",
-        effect=Effect.FAILS_PODS,
+        effect=FaultEffect.FAILS_PODS,
         begins="{t}: crash loop started",
         ends="{t}: crash loop ended",
         parameters=CrashLoop,
-        begin=loop_pods,
-        end=unloop_pods,
+        begin=begin_crash_loop,
+        end=end_crash_loop,
         together=True,
         without_targets=True,
     ),

@@ -6,21 +6,21 @@ from collections.abc import Callable, Sequence
 import simpy
 
 from gxsim.errors import InvariantError
-from gxsim.kube.state.fault_runs import FaultRun, FaultRuns, Key
+from gxsim.kube.state.fault_runs import FaultKey, FaultRun, FaultRuns
 from gxsim.kube.state.timeline import FaultEvent, Timeline
 from gxsim.model.base.table import SOONEST_S
 from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.model import FailureDomain
 from gxsim.simulation.engine.components import COMPONENTS, Components
-from gxsim.simulation.faults.injections import Injection, injections
-from gxsim.simulation.faults.kind import FaultContext, FaultKind
-from gxsim.simulation.faults.schedule import occurrence
+from gxsim.simulation.faults.fault_kind import FaultContext, FaultKind
+from gxsim.simulation.faults.injections import Injection, build_injections
+from gxsim.simulation.faults.schedule import next_occurrence
 from gxsim.util.rng import NO_OBJECT, Streams
 
-ASK_AGAIN_S = 5.0  # how long an operator or chaos tool waits after a failed request
+RETRY_INTERVAL_S = 5.0  # how long an operator or chaos tool waits after a failed request
 
 
-class Faults:
+class FaultRunner:
     """Starts and ends the faults of a run. Active and pending faults are in the state, so a copy can resume them."""
 
     def __init__(
@@ -37,96 +37,98 @@ class Faults:
         """Validate *faults*. *settle* is called after each change, so that the controllers react."""
         self.env, self.components, self.state = env, components, components.state
         self.streams, self.timeline, self.settle = streams, timeline, settle
-        self.injections = {injection.fault.name: injection for injection in injections(self.state, faults, domains)}
-        self.runs = self.state.records.take(FaultRuns)
+        self.injections = {
+            injection.fault.name: injection for injection in build_injections(self.state, faults, domains)
+        }
+        self.runs = self.state.records.get_or_create(FaultRuns)
 
     def start(self) -> None:
         """Resume the state's active and pending faults in their original order, and schedule the new ones."""
         for key, run in sorted(self.runs.by_key.items(), key=lambda entry: entry[1].turn):
             if math.isfinite(run.due_s) and key[0] not in self.injections:
                 raise InvariantError(f"fault {key[0]!r} is active in the state but unknown to this run")
-            self._await(key, run)
+            self._set_timer(key, run)
         for name, injection in self.injections.items():
             if name not in self.runs.planned:
                 self.runs.planned.add(name)
                 for key in injection.run_keys():
-                    self._plan(key, 0, 0.0)
+                    self._schedule_occurrence(key, 0, 0.0)
 
-    def _plan(self, key: Key, count: int, over_s: float) -> None:
+    def _schedule_occurrence(self, key: FaultKey, count: int, over_s: float) -> None:
         """Schedule occurrence number *count* of the fault *key*, if any. The previous one ended at *over_s*."""
         self.runs.by_key.pop(key, None)
-        injection = self.injections[str(key[0])].at(key)
+        injection = self.injections[str(key[0])].resolve(key)
         draw_key = injection.draw_key(self.state, injection.rows[0]) if len(key) > 1 else NO_OBJECT
-        following = occurrence(injection.fault, count, over_s, self.streams, draw_key)
+        following = next_occurrence(injection.fault, count, over_s, self.streams, draw_key)
         if following is not None:
             begin_s = max(following.begin_s, SOONEST_S)
-            self._enter(key, FaultRun(due_s=begin_s, duration_s=following.duration_s, count=count))
+            self._register(key, FaultRun(due_s=begin_s, duration_s=following.duration_s, count=count))
 
-    def _enter(self, key: Key, run: FaultRun) -> None:
+    def _register(self, key: FaultKey, run: FaultRun) -> None:
         self.runs.by_key[key] = run
         self._set_due(key, run, run.due_s)
 
-    def _set_due(self, key: Key, run: FaultRun, due_s: float) -> None:
+    def _set_due(self, key: FaultKey, run: FaultRun, due_s: float) -> None:
         self.runs.turns += 1
         run.due_s, run.turn = due_s, self.runs.turns
-        self._await(key, run)
+        self._set_timer(key, run)
 
-    def _await(self, key: Key, run: FaultRun) -> None:
+    def _set_timer(self, key: FaultKey, run: FaultRun) -> None:
         if math.isfinite(run.due_s):
             timeout = self.env.timeout(max(0.0, run.due_s - self.env.now))
-            timeout.callbacks.append(lambda _: self._act(key, run))
+            timeout.callbacks.append(lambda _: self._on_due(key, run))
 
-    def _act(self, key: Key, run: FaultRun) -> None:
+    def _on_due(self, key: FaultKey, run: FaultRun) -> None:
         """Start the fault *key* if it is pending, or end it if it is active.
 
         An operator action is retried while the API server is down.
         """
-        injection, now = self.injections[str(key[0])].at(key), float(self.env.now)
+        injection, now = self.injections[str(key[0])].resolve(key), float(self.env.now)
         if injection.kind is None:
-            self._act_workflow(key, run, injection)
-        elif injection.kind.by_operator and not self._is_answered(injection.kind, run):
+            self._on_workflow_due(key, run, injection)
+        elif injection.kind.by_operator and not self._is_api_available(injection.kind, run):
             run.refused_s = min(run.refused_s, now)
-            self._set_due(key, run, now + ASK_AGAIN_S)
+            self._set_due(key, run, now + RETRY_INTERVAL_S)
         elif run.open:
             self._end(key, run, injection, injection.kind)
         else:
             self._begin(key, run, injection, injection.kind)
 
-    def _is_answered(self, kind: FaultKind, run: FaultRun) -> bool:
+    def _is_api_available(self, kind: FaultKind, run: FaultRun) -> bool:
         return self.components.api_reads if kind.only_deletes and not run.open else self.components.api_up
 
-    def _begin(self, key: Key, run: FaultRun, injection: Injection, kind: FaultKind) -> None:
+    def _begin(self, key: FaultKey, run: FaultRun, injection: Injection, kind: FaultKind) -> None:
         now, run.refused_s = float(self.env.now), math.inf
-        run.targets = tuple(injection.targets(self.state, self.streams, run.count))
+        run.targets = tuple(injection.select_targets(self.state, self.streams, run.count))
         context = FaultContext(injection.fault, injection.parameters, self.components, float(self.env.now))
         for target in kind.groups(run.targets):
             kind.begin(context, target)
         self._record(injection, kind, run.targets, begins=True)
         self.settle()
         if kind.end is None:
-            self._over(key, run)
+            self._on_finished(key, run)
             return
         run.open = True
         self._set_due(key, run, math.inf if run.duration_s is None else now + run.duration_s)
         if run.duration_s is None and self._is_step(key):
-            self._step_over(key[:-1])  # the workflow continues while this fault stays active
+            self._on_step_finished(key[:-1])  # the workflow continues while this fault stays active
 
-    def _end(self, key: Key, run: FaultRun, injection: Injection, kind: FaultKind) -> None:
+    def _end(self, key: FaultKey, run: FaultRun, injection: Injection, kind: FaultKind) -> None:
         assert kind.end is not None
         context = FaultContext(injection.fault, injection.parameters, self.components, float(self.env.now))
         for target in kind.groups(run.targets):
             kind.end(context, target)
         self._record(injection, kind, run.targets, begins=False)
         self.settle()
-        self._over(key, run)
+        self._on_finished(key, run)
 
-    def _over(self, key: Key, run: FaultRun) -> None:
+    def _on_finished(self, key: FaultKey, run: FaultRun) -> None:
         """Continue the workflow of a finished step, or schedule the next occurrence of a finished fault."""
         if self._is_step(key):
             del self.runs.by_key[key]
-            self._step_over(key[:-1])
+            self._on_step_finished(key[:-1])
         else:
-            self._plan(key, run.count + 1, float(self.env.now))
+            self._schedule_occurrence(key, run.count + 1, float(self.env.now))
 
     def _record(self, injection: Injection, kind: FaultKind, targets: Sequence[int], *, begins: bool) -> None:
         """Add the start or end of a fault on the rows *targets* to the Timeline."""
@@ -153,13 +155,13 @@ class Faults:
 
     # ---- workflows ----------------------------------------------------------------------------------------------
 
-    def _is_step(self, key: Key) -> bool:
+    def _is_step(self, key: FaultKey) -> bool:
         return len(key) > 1 and self.injections[str(key[0])].kind is None
 
-    def _act_workflow(self, key: Key, run: FaultRun, workflow: Injection) -> None:
+    def _on_workflow_due(self, key: FaultKey, run: FaultRun, workflow: Injection) -> None:
         """Start the first or all steps of *workflow*, or start or finish a ``suspend`` pause."""
         if run.open:
-            self._over(key, run)
+            self._on_finished(key, run)
             return
         run.open, now = True, float(self.env.now)
         if workflow.fault.action == "suspend":
@@ -169,16 +171,16 @@ class Faults:
         for i in range(1 if workflow.fault.action == "serial" else len(workflow.steps)):
             self._begin_step(key, run, workflow, i)
 
-    def _begin_step(self, key: Key, run: FaultRun, workflow: Injection, i: int) -> None:
+    def _begin_step(self, key: FaultKey, run: FaultRun, workflow: Injection, i: int) -> None:
         """Schedule step *i* of *workflow*. Its ``at`` is relative to now."""
         step = workflow.steps[i].fault
         due_s = float(self.env.now) + step.at_s
-        self._enter((*key, i), FaultRun(due_s=due_s, duration_s=step.duration_s, count=run.count))
+        self._register((*key, i), FaultRun(due_s=due_s, duration_s=step.duration_s, count=run.count))
 
-    def _step_over(self, key: Key) -> None:
-        run, workflow = self.runs.by_key[key], self.injections[str(key[0])].at(key)
+    def _on_step_finished(self, key: FaultKey) -> None:
+        run, workflow = self.runs.by_key[key], self.injections[str(key[0])].resolve(key)
         run.steps_over += 1
         if run.steps_over == len(workflow.steps):
-            self._over(key, run)
+            self._on_finished(key, run)
         elif workflow.fault.action == "serial":
             self._begin_step(key, run, workflow, run.steps_over)

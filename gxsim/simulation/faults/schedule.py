@@ -31,7 +31,7 @@ def check_times(fault: Fault, path: str) -> None:
             raise ScenarioError(f"{path}.trace[{i}]", problem)
 
 
-def occurrence(fault: Fault, count: int, over_s: float, streams: Streams, key: int) -> Occurrence | None:
+def next_occurrence(fault: Fault, count: int, over_s: float, streams: Streams, key: int) -> Occurrence | None:
     """Return occurrence number *count* (from 0) of *fault*, or None if there are no more.
 
     The previous occurrence ended at *over_s*. A trace must be sorted. Random times are drawn for *key*, which
@@ -43,14 +43,14 @@ def occurrence(fault: Fault, count: int, over_s: float, streams: Streams, key: i
         begin_s, duration_s = fault.trace[count]
         return Occurrence(max(over_s, begin_s), duration_s)
     if fault.mtbf_s is not None:
-        return _random(fault, fault.mtbf_s, count, over_s, streams, key)
+        return _draw_occurrence(fault, fault.mtbf_s, count, over_s, streams, key)
     if fault.schedule_s is not None:
         begin_s = fault.at_s + count * fault.schedule_s
         return Occurrence(max(over_s, begin_s), min(fault.duration_s or 0.0, fault.schedule_s))
     return Occurrence(fault.at_s, fault.duration_s) if count == 0 else None
 
 
-def united(trace: Trace) -> Trace:
+def merge_overlaps(trace: Trace) -> Trace:
     """Merge the overlapping occurrences of a sorted *trace*, for a fault that always hits the same targets."""
     result: list[tuple[float, float]] = []
     for begin_s, duration_s in trace:
@@ -62,7 +62,7 @@ def united(trace: Trace) -> Trace:
     return tuple(result)
 
 
-def side_by_side(trace: Trace) -> list[Trace]:
+def split_overlaps(trace: Trace) -> list[Trace]:
     """Split a sorted *trace* into traces without overlaps, for a fault that picks new targets each time."""
     result: list[list[tuple[float, float]]] = []
     for moment in trace:
@@ -73,7 +73,7 @@ def side_by_side(trace: Trace) -> list[Trace]:
     return [tuple(times) for times in result]
 
 
-def _random(fault: Fault, mtbf_s: float, count: int, over_s: float, streams: Streams, key: int) -> Occurrence:
+def _draw_occurrence(fault: Fault, mtbf_s: float, count: int, over_s: float, streams: Streams, key: int) -> Occurrence:
     """Draw exponential times to failure and to repair. Without ``mttr``, the fixed ``duration`` applies.
 
     The two use separate random streams, so variants that differ only in repair time get the same times to failure.

@@ -8,16 +8,16 @@ from numpy.typing import NDArray
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, PHASES, ClusterState
-from gxsim.loader.files.fields import unknown_name
-from gxsim.loader.files.problems import refuse_if_left_out
-from gxsim.loader.scenario.targets import check_node_labels, names_workload
+from gxsim.loader.files.fields import suggest_name
+from gxsim.loader.files.problems import raise_if_left_out
+from gxsim.loader.scenario.targets import check_node_labels, matches_workload
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import Requirement
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.util.rng import Streams
 
 
-def nodes_of(state: ClusterState, selector: FaultSelector) -> list[int]:
+def select_nodes(state: ClusterState, selector: FaultSelector) -> list[int]:
     """Return the rows of the nodes that match the selector's ``nodes``, ``nodeSelectors`` and ``fieldSelectors``."""
     names = set(selector.nodes)
     name = selector.field_selectors.get("metadata.name")
@@ -36,33 +36,33 @@ def selects_pods(selector: FaultSelector) -> bool:
     return any(pod_fields) or bool(selector.workloads or selector.field_selectors.keys() - {"metadata.name"})
 
 
-def pods_of(state: ClusterState, selector: FaultSelector, templates: list[bool] | None = None) -> list[int]:
+def select_pods(state: ClusterState, selector: FaultSelector, templates: list[bool] | None = None) -> list[int]:
     """Return the rows of the active pods that match *selector*.
 
     *templates* is an optional cache for this selector, extended in place with whether each template matches.
     """
     templates = [] if templates is None else templates
-    templates += [_selects(selector, template) for template in state.templates[len(templates) :]]
+    templates += [_matches_template(selector, template) for template in state.templates[len(templates) :]]
     candidates = np.flatnonzero(state.pod_active & np.array(templates, bool)[state.pod_template])
     if selector.nodes or selector.node_selectors:
-        candidates = candidates[np.isin(state.pod_node[candidates], nodes_of(state, selector))]
+        candidates = candidates[np.isin(state.pod_node[candidates], select_nodes(state, selector))]
     if not (selector.pods or selector.workloads or selector.field_selectors):
         return candidates.tolist()
-    return [pod for pod in candidates.tolist() if _is_selected(state, pod, selector)]
+    return [pod for pod in candidates.tolist() if _matches_pod(state, pod, selector)]
 
 
-def owners_of(state: ClusterState, selector: FaultSelector) -> list[int]:
+def select_owners(state: ClusterState, selector: FaultSelector) -> list[int]:
     """Return the rows of the top-level workloads whose new pods match *selector* by namespace, labels and name."""
     return [
         row
         for row, owner in enumerate(state.owners)
         if owner.parent == NO_OWNER
-        and _selects(selector, owner.template)
-        and (not selector.workloads or any(names_workload(name, owner) for name in selector.workloads))
+        and _matches_template(selector, owner.template)
+        and (not selector.workloads or any(matches_workload(name, owner) for name in selector.workloads))
     ]
 
 
-def _selects(selector: FaultSelector, template: PodTemplate) -> bool:
+def _matches_template(selector: FaultSelector, template: PodTemplate) -> bool:
     """Return True if *template* matches the namespaces and label selectors of *selector*."""
     if selector.namespaces and template.namespace not in selector.namespaces:
         return False
@@ -72,17 +72,17 @@ def _selects(selector: FaultSelector, template: PodTemplate) -> bool:
     )
 
 
-def _is_selected(state: ClusterState, pod: int, selector: FaultSelector) -> bool:
+def _matches_pod(state: ClusterState, pod: int, selector: FaultSelector) -> bool:
     """Return True if *pod* matches the pod names, workloads and field selectors of *selector*."""
     template = state.templates[state.pod_template[pod]]
     if selector.pods and state.pod_names[pod] not in selector.pods.get(template.namespace, ()):
         return False
     if selector.workloads and not any(_belongs_to(state, pod, name) for name in selector.workloads):
         return False
-    return all(_field(state, pod, key) == value for key, value in selector.field_selectors.items())
+    return all(_pod_field(state, pod, key) == value for key, value in selector.field_selectors.items())
 
 
-def _field(state: ClusterState, pod: int, key: str) -> str:
+def _pod_field(state: ClusterState, pod: int, key: str) -> str:
     node = int(state.pod_node[pod])
     fields = {
         "metadata.name": state.pod_names[pod],
@@ -96,12 +96,12 @@ def _field(state: ClusterState, pod: int, key: str) -> str:
 def _belongs_to(state: ClusterState, pod: int, workload: str) -> bool:
     """Return True if *workload* names the owner of *pod* or one of that owner's parents."""
     row = int(state.pod_owner[pod])
-    while row != NO_OWNER and not names_workload(workload, state.owners[row]):
+    while row != NO_OWNER and not matches_workload(workload, state.owners[row]):
         row = state.owners[row].parent
     return row != NO_OWNER
 
 
-def chosen(
+def pick_by_mode(
     targets: Sequence[int], fault: Fault, streams: Streams, keys: NDArray[np.uint64], count: int = 0
 ) -> list[int]:
     """Return the *targets* that the mode of *fault* picks in occurrence number *count*, in their original order.
@@ -114,11 +114,11 @@ def chosen(
         case "one":
             limit = min(1, limit)
         case "fixed":
-            limit = min(int(mode_number(fault)), limit)
+            limit = min(int(parse_mode_value(fault)), limit)
         case "fixed-percent":
-            limit = math.floor(limit * mode_number(fault) / 100)
+            limit = math.floor(limit * parse_mode_value(fault) / 100)
         case "random-max-percent":
-            share = streams.draw_one(f"faults/{fault.name}/share", count=count) * mode_number(fault)
+            share = streams.draw_one(f"faults/{fault.name}/share", count=count) * parse_mode_value(fault)
             limit = math.floor(limit * share / 100)
     if limit == len(targets):
         return list(targets)
@@ -126,7 +126,7 @@ def chosen(
     return [targets[i] for i in sorted(np.argsort(drawn, kind="stable")[:limit].tolist())]
 
 
-def mode_number(fault: Fault) -> float:
+def parse_mode_value(fault: Fault) -> float:
     """Parse the ``value`` of *fault* as a count or a percentage, depending on its mode. Raise ValueError if invalid."""
     is_count = fault.mode == "fixed"
     try:
@@ -155,12 +155,12 @@ def check_selector(state: ClusterState, selector: FaultSelector, path: str) -> N
 def _check_pods(state: ClusterState, selector: FaultSelector, path: str, namespaces: Sequence[str]) -> None:
     if selector.label_selectors or selector.expression_selectors:
         templates = (*state.templates, *(owner.template for owner in state.owners if owner.template is not None))
-        if not any(_selects(selector, template) for template in templates):
+        if not any(_matches_template(selector, template) for template in templates):
             field = "labelSelectors" if selector.label_selectors else "expressionSelectors"
             raise ScenarioError(f"{path}.{field}", "matches no pod of any workload in these namespaces")
     for i, name in enumerate(selector.workloads):
-        if not any(names_workload(name, owner) for owner in state.owners):
-            refuse_if_left_out(state.cluster.notes, name)
+        if not any(matches_workload(name, owner) for owner in state.owners):
+            raise_if_left_out(state.cluster.notes, name)
             owners = [
                 f"{candidate.namespace}/{spelling}"
                 for candidate in state.owners
@@ -180,4 +180,4 @@ def _check_pods(state: ClusterState, selector: FaultSelector, path: str, namespa
 
 def _require(name: str, names: Sequence[str], path: str, noun: str) -> None:
     if name not in names:
-        raise ScenarioError(path, f"{noun} {name!r} not found; {unknown_name(name, names)}")
+        raise ScenarioError(path, f"{noun} {name!r} not found; {suggest_name(name, names)}")

@@ -13,9 +13,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.errors import InvariantError
-from gxsim.simulation.raft.messages import Append, Heartbeat, Message
-from gxsim.simulation.raft.profiles import Profile
-from gxsim.simulation.raft.voter import NO_MEMBER, Role, Voter, campaign, follow, propose, step, tick
+from gxsim.simulation.raft.messages import Append, Heartbeat, RaftMessage
+from gxsim.simulation.raft.profiles import RaftProfile
+from gxsim.simulation.raft.voter import NO_MEMBER, Role, Voter, become_follower, campaign, propose, step, tick
 from gxsim.util.kernels.retransmission import MIN_RTO_S, TRIES, retransmission_s
 
 DRAWS = 256  # election timeouts drawn per batch
@@ -27,7 +27,7 @@ class Timeout(int):
 
 
 @dataclass(frozen=True, slots=True)
-class Moment:
+class VoterChange:
     """A change in a voter's role, term, leader or commit index."""
 
     time_s: float
@@ -35,7 +35,7 @@ class Moment:
     after: Voter
 
 
-class Group:
+class RaftCluster:
     """A Raft group of the voters 0 to n - 1. ``advance`` runs the clock and yields their changes.
 
     Each directed link has a one-way delay, uniform between ``delays_s`` and ``delays_s + jitter_s``, and keeps messages
@@ -50,7 +50,7 @@ class Group:
 
     def __init__(
         self,
-        profile: Profile,
+        profile: RaftProfile,
         delays_s: NDArray,  # (voters, voters)
         rng: np.random.Generator,
         *,
@@ -64,7 +64,7 @@ class Group:
         self.relink(delays_s, jitter_s=np.full((voters, voters), jitter_s))
         self.persist_s = [profile.persist_s] * voters
         self.phases_s = [*map(float, rng.uniform(0.0, profile.tick_s, voters) if phases_s is None else phases_s)]
-        self._timeouts = self._drawn()
+        self._timeouts = self._draw_timeouts()
         rules = profile.rules(voters)
         self.voters = [Voter(id=i, rules=rules, timeout=next(self._timeouts)) for i in range(voters)]
         self._offered = next(self._timeouts)  # for the next voter that needs one; heartbeats need none
@@ -73,10 +73,10 @@ class Group:
         self._ticked = [0] * voters  # the ticks that each voter has counted
         self._due_s = [math.inf] * voters  # each voter's earliest wake-up in the queue
         self._arrived_s = [[-math.inf] * voters for _ in range(voters)]
-        self._queue: list[tuple[float, int, int, Message | None]] = []
+        self._queue: list[tuple[float, int, int, RaftMessage | None]] = []
         self._sequence = itertools.count()
         for i in range(voters):
-            self._wake(i)
+            self._schedule_wake_up(i)
 
     # ---- actions of an operator or a fault ----------------------------------------------------------------------
 
@@ -111,20 +111,20 @@ class Group:
             others = (i for i in range(len(self.voters)) if i != member)
             self._stale.update(pair for i in others for pair in ((i, member), (member, i)))
 
-    def restart(self, member: int) -> Iterator[Moment]:
+    def restart(self, member: int) -> Iterator[VoterChange]:
         """Restart *member* from its persisted state. A sole voter (solo ordering) becomes leader at once."""
         self.alive[member] = True
         self.phases_s[member] = float(self.now_s % self.profile.tick_s)
         self._ticked[member] = self._ticks_until(member, self.now_s)
         before = self.voters[member]
-        yield from self._become(member, follow(before, before.term, NO_MEMBER, self._offered))
+        yield from self._apply(member, become_follower(before, before.term, NO_MEMBER, self._offered))
         if len(self.voters) == 1:
-            yield from self._become(member, *campaign(self.voters[member], self._offered))
+            yield from self._apply(member, *campaign(self.voters[member], self._offered))
 
-    def propose(self, member: int, count: int = 1) -> Iterator[Moment]:
+    def propose(self, member: int, count: int = 1) -> Iterator[VoterChange]:
         """Submit *count* entries to *member*. Only a leader accepts them."""
         if self.alive[member]:
-            yield from self._become(member, *propose(self.voters[member], count))
+            yield from self._apply(member, *propose(self.voters[member], count))
 
     # ---- the clock ----------------------------------------------------------------------------------------------
 
@@ -133,7 +133,7 @@ class Group:
         """The time of the next event; inf if all voters are down."""
         return self._queue[0][0] if self._queue else math.inf
 
-    def advance(self, until_s: float) -> Iterator[Moment]:
+    def advance(self, until_s: float) -> Iterator[VoterChange]:
         """Process all events up to *until_s*, yielding each voter change."""
         while self._queue and self._queue[0][0] <= until_s:
             self.now_s, _, member, message = heapq.heappop(self._queue)
@@ -141,10 +141,10 @@ class Group:
                 self._due_s[member] = math.inf
                 continue
             if message is None:
-                yield from self._ring(member)
+                yield from self._on_wake_up(member)
             else:
                 self._count_ticks(member)
-                yield from self._become(member, *step(self.voters[member], message, self._offered))
+                yield from self._apply(member, *step(self.voters[member], message, self._offered))
         self.now_s = max(self.now_s, until_s)
 
     def run(self, duration_s: float) -> None:
@@ -152,7 +152,7 @@ class Group:
         for _ in self.advance(self.now_s + duration_s):
             pass
 
-    def leap(self, duration_s: float) -> None:
+    def fast_forward(self, duration_s: float) -> None:
         """Skip *duration_s*, a whole number of ticks, in a steady group that would only exchange heartbeats."""
         ticks = round(duration_s / self.profile.tick_s)
         if not math.isclose(ticks * self.profile.tick_s, duration_s, rel_tol=1e-9, abs_tol=1e-9):
@@ -172,51 +172,51 @@ class Group:
         return max(leading, key=lambda v: v.term).id if leading else NO_MEMBER
 
     @property
-    def rivals(self) -> list[int]:
+    def stale_leaders(self) -> list[int]:
         """The other running voters that still consider themselves leader, in older terms."""
         leader = self.leader
         return [v.id for v in self.voters if v.role is Role.LEADER and self.alive[v.id] and v.id != leader]
 
     @property
-    def lossy(self) -> bool:
+    def is_lossy(self) -> bool:
         """True if message or packet loss can delay a heartbeat beyond an election timeout."""
         return self.loss > 0 or any(map(any, self.packet_loss))
 
     @property
-    def stalling(self) -> bool:
+    def is_stalling(self) -> bool:
         """True if the leader's disk writes can delay its heartbeats by about an election timeout."""
         return self.leader != NO_MEMBER and self.persist_s[self.leader] >= self.profile.election_timeout_s / 2
 
-    def writable(self) -> bool:
+    def is_writable(self) -> bool:
         """Return True if a write submitted to the leader now would commit, provided nothing changes."""
         if self.leader == NO_MEMBER:
             return False
         leader = self.voters[self.leader]
-        reached = [v for v in self.voters if v.term <= leader.term and self._connected(leader.id, v.id)]
+        reached = [v for v in self.voters if v.term <= leader.term and self._is_connected(leader.id, v.id)]
         return leader.log.term_at(leader.commit) == leader.term and len(reached) >= leader.rules.quorum
 
-    def steady(self) -> bool:
+    def is_steady(self) -> bool:
         """Return True if only heartbeats and futile campaigns remain, so that ``fast_forward`` is safe.
 
         Every voter connected to the leader must follow it. No other voter may be able to win an election, raise the
         term or disturb the followers.
         """
-        if not self.writable():
+        if not self.is_writable():
             return False
         leader = self.voters[self.leader]
-        following = [v for v in self.voters if self._connected(leader.id, v.id)]
-        separated = [v for v in self.voters if self.alive[v.id] and not self._connected(leader.id, v.id)]
+        following = [v for v in self.voters if self._is_connected(leader.id, v.id)]
+        separated = [v for v in self.voters if self.alive[v.id] and not self._is_connected(leader.id, v.id)]
         return all(
             v.leader == leader.id and v.log == leader.log and v.commit == leader.commit and v.term == leader.term
             for v in following
-        ) and all(self._at_rest(voter, following) for voter in separated)
+        ) and all(self._is_at_rest(voter, following) for voter in separated)
 
-    def _connected(self, voter: int, other: int) -> bool:
+    def _is_connected(self, voter: int, other: int) -> bool:
         """Return True if the two voters are the same, or both run and can exchange messages."""
         both = self.alive[voter] and self.alive[other]
         return voter == other or (both and self.linked[voter][other] and self.linked[other][voter])
 
-    def _at_rest(self, voter: Voter, following: Sequence[Voter]) -> bool:
+    def _is_at_rest(self, voter: Voter, following: Sequence[Voter]) -> bool:
         """Return True if *voter*, which is separated from the leader, will stay as it is.
 
         That holds if it hears its own leader, leads without CheckQuorum, or campaigns in vain. With PreVote it does not
@@ -231,16 +231,16 @@ class Group:
 
     # ---- internals ----------------------------------------------------------------------------------------------
 
-    def _ring(self, member: int) -> Iterator[Moment]:
+    def _on_wake_up(self, member: int) -> Iterator[VoterChange]:
         """Handle a wake-up of *member*: apply its ticks if it is really due, and otherwise reschedule it."""
         self._due_s[member] = math.inf
         voter = self.voters[member]
         ticks = self._ticks_until(member, self.now_s) - self._ticked[member]
         if ticks < voter.due_ticks:
-            self._wake(member)
+            self._schedule_wake_up(member)
             return
         self._ticked[member] += ticks
-        yield from self._become(member, *tick(voter, self._offered, ticks))
+        yield from self._apply(member, *tick(voter, self._offered, ticks))
 
     def _count_ticks(self, member: int) -> None:
         """Apply the idle ticks of *member* before a message. A tick due at this instant follows the message."""
@@ -249,7 +249,7 @@ class Group:
             self._ticked[member] += ticks
             self.voters[member], _ = tick(self.voters[member], 0, ticks)
 
-    def _become(self, member: int, voter: Voter, messages: Iterable[Message] = ()) -> Iterator[Moment]:
+    def _apply(self, member: int, voter: Voter, messages: Iterable[RaftMessage] = ()) -> Iterator[VoterChange]:
         """Store the new state *voter* of *member*, send its *messages* once persisted, and yield any change."""
         before = self.voters[member]
         self.voters[member] = voter
@@ -258,16 +258,16 @@ class Group:
         written_s = self.persist_s[member] if messages and before.durable != voter.durable else 0.0
         for message in messages:
             self._send(message, self.now_s + written_s)
-        self._wake(member)
+        self._schedule_wake_up(member)
         if (before.role, before.term, before.leader, before.commit) != (
             voter.role,
             voter.term,
             voter.leader,
             voter.commit,
         ):
-            yield Moment(self.now_s, before, voter)
+            yield VoterChange(self.now_s, before, voter)
 
-    def _send(self, message: Message, time_s: float) -> None:
+    def _send(self, message: RaftMessage, time_s: float) -> None:
         """Queue *message*, sent at *time_s*, unless it is blocked or lost."""
         sender, to = message.sender, message.to
         if not self.linked[sender][to] or (self.loss and self.rng.random() < self.loss):
@@ -280,15 +280,15 @@ class Group:
         if self.jitter_s[sender][to]:
             delay_s += self.jitter_s[sender][to] * self.rng.random()
         if self.packet_loss[sender][to]:
-            resent_s = self._resent_s(self.packet_loss[sender][to], delay_s)
+            resent_s = self._draw_retransmission_s(self.packet_loss[sender][to], delay_s)
             if resent_s > STALLED_S:
                 return
             delay_s += resent_s
-        arrives_s = max(self._leaves_s(sender, time_s) + delay_s, self._arrived_s[sender][to])
+        arrives_s = max(self._departure_s(sender, time_s) + delay_s, self._arrived_s[sender][to])
         self._arrived_s[sender][to] = arrives_s
         heapq.heappush(self._queue, (arrives_s, next(self._sequence), to, message))
 
-    def _leaves_s(self, sender: int, time_s: float) -> float:
+    def _departure_s(self, sender: int, time_s: float) -> float:
         """Return when a message sent at *time_s* departs. A sender with a slow disk sends only between writes.
 
         Such a member is assumed to write continuously. etcd and etcdraft write and send in one loop
@@ -299,12 +299,12 @@ class Group:
             return time_s
         return math.ceil(time_s / write_s - 1e-9) * write_s
 
-    def _resent_s(self, loss: float, delay_s: float) -> float:
+    def _draw_retransmission_s(self, loss: float, delay_s: float) -> float:
         """Draw the delay that packet loss adds to a message. TCP's retransmission timeout doubles each time."""
         lost = min(int(self.rng.geometric(1 - loss)) - 1, TRIES) if loss < 1 else TRIES
         return float(retransmission_s(np.array(lost), MIN_RTO_S + 2 * delay_s)) if lost else 0.0
 
-    def _wake(self, member: int) -> None:
+    def _schedule_wake_up(self, member: int) -> None:
         """Schedule a wake-up for when *member* is next due. An early wake-up is harmless."""
         tick_number = self._ticked[member] + self.voters[member].due_ticks
         due_s = self.phases_s[member] + tick_number * self.profile.tick_s
@@ -316,12 +316,12 @@ class Group:
         """Count the ticks of *member* up to *time_s*. The epsilon keeps a tick on its instant even after years."""
         return math.floor((time_s - self.phases_s[member]) / self.profile.tick_s + 1e-6)
 
-    def _drawn(self) -> Iterator[Timeout]:
+    def _draw_timeouts(self) -> Iterator[Timeout]:
         low = self.profile.election_ticks
         while True:
             yield from map(Timeout, self.rng.integers(low, 2 * low, DRAWS).tolist())
 
 
-def symmetric(delay_s: float, voters: int) -> NDArray:
+def uniform_delays(delay_s: float, voters: int) -> NDArray:
     """Return a (voters, voters) matrix with *delay_s* between all pairs of different voters."""
     return delay_s * (1.0 - np.eye(voters))

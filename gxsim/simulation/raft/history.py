@@ -5,10 +5,10 @@ from dataclasses import dataclass, field
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.simulation.raft.conditions import Conditions
-from gxsim.simulation.raft.group import Group
+from gxsim.simulation.raft.conditions import GroupConditions
+from gxsim.simulation.raft.group import RaftCluster
 from gxsim.simulation.raft.members import Members
-from gxsim.simulation.raft.profiles import Profile
+from gxsim.simulation.raft.profiles import RaftProfile
 from gxsim.simulation.raft.voter import NO_MEMBER
 from gxsim.util.kernels.commit import commit_latency
 from gxsim.util.kernels.retransmission import MIN_RTO_S, mean_retransmission_s
@@ -43,19 +43,19 @@ class LeaderHistory:
 
 
 @dataclass(slots=True)
-class Record:
+class HistoryRecorder:
     """Collects the change-points of a ``LeaderHistory`` while *group* is simulated."""
 
-    group: Group
+    group: RaftCluster
     rows: list[tuple[float, int, int, int, bool, bool, float]] = field(default_factory=list)
 
-    def note(self, time_s: float, current: Conditions) -> None:
+    def record(self, time_s: float, current: GroupConditions) -> None:
         """Record the group's state at *time_s* under the *current* conditions, if it has changed.
 
         The last call wins.
         """
         group = self.group
-        leader, writable = group.leader, group.writable()
+        leader, writable = group.leader, group.is_writable()
         alive = [v for v in group.voters if group.alive[v.id]]
         term = group.voters[leader].term if leader != NO_MEMBER else max((v.term for v in alive), default=0)
         believed = bool(alive) and all(v.leader != NO_MEMBER for v in alive)
@@ -64,7 +64,7 @@ class Record:
             max(0.0, round(time_s, 9)),
             leader,
             term,
-            max(group.rivals, default=NO_MEMBER),
+            max(group.stale_leaders, default=NO_MEMBER),
             writable,
             believed,
             commit_s,
@@ -89,7 +89,7 @@ class Record:
         )
 
 
-def _commit_s(profile: Profile, leader: int, current: Conditions) -> float:
+def _commit_s(profile: RaftProfile, leader: int, current: GroupConditions) -> float:
     """Return the mean commit latency at *leader*, using the members with links to it in both directions."""
     reached = current.running & current.passes[leader] & current.passes[:, leader]
     delays_s = current.delays_s + current.jitter_s / 2

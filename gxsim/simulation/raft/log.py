@@ -2,14 +2,14 @@
 
 from dataclasses import dataclass
 
-Run = tuple[int, int]  # a term, and the index of its last entry
+TermRun = tuple[int, int]  # a term, and the index of its last entry
 
 
 @dataclass(frozen=True, slots=True)
-class Log:
+class RaftLog:
     """The entries 1 to ``last_index``. Terms never decrease, so ``runs`` gives the term of every entry."""
 
-    runs: tuple[Run, ...] = ()
+    runs: tuple[TermRun, ...] = ()
 
     @property
     def last_index(self) -> int:
@@ -30,27 +30,27 @@ class Log:
             entry_term = term
         return entry_term
 
-    def append(self, term: int, count: int) -> "Log":
+    def append(self, term: int, count: int) -> "RaftLog":
         """Return a log with *count* more entries of *term*."""
         runs = self.runs[:-1] if self.last_term == term and self.runs else self.runs
-        return Log((*runs, (term, self.last_index + count)))
+        return RaftLog((*runs, (term, self.last_index + count)))
 
-    def after(self, index: int) -> tuple[Run, ...]:
+    def after(self, index: int) -> tuple[TermRun, ...]:
         """Return the runs that extend beyond *index*, for an append message."""
         return tuple([run for run in self.runs if run[1] > index])
 
-    def spliced(self, index: int, runs: tuple[Run, ...]) -> "Log":
+    def spliced(self, index: int, runs: tuple[TermRun, ...]) -> "RaftLog":
         """Return a log with *runs* placed after the existing entry *index*, dropping conflicting entries."""
         if not runs or self.term_at(runs[-1][1]) == runs[-1][0]:
             return self  # the same term at the same index means equal logs up to there
         if len(runs) == 1 and self.runs and self.runs[-1] == (runs[0][0], index):
-            return Log(self.runs[:-1] + runs)  # the last run continues, which is the usual case
+            return RaftLog(self.runs[:-1] + runs)  # the last run continues, which is the usual case
         prefix = [(term, min(end, index)) for term, end in self.runs]
         ends = {term: end for term, end in prefix if end > 0 and self.term_at(end) == term}
         ends.update(runs)
-        return Log(tuple(sorted(ends.items())))
+        return RaftLog(tuple(sorted(ends.items())))
 
-    def last_before(self, index: int, term: int) -> int:
+    def find_conflict_by_term(self, index: int, term: int) -> int:
         """Return the highest index up to *index* whose term is at most *term*, where two logs may still agree."""
         for position in range(len(self.runs) - 1, -1, -1):
             run_term, end = self.runs[position]
@@ -59,6 +59,6 @@ class Log:
                 return min(end, index)
         return 0
 
-    def at_least(self, term: int, index: int) -> bool:
+    def is_up_to_date(self, term: int, index: int) -> bool:
         """Return True if a log that ends at (*term*, *index*) is at least as up to date as this one."""
         return (term, index) >= (self.last_term, self.last_index)

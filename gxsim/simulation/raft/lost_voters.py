@@ -10,19 +10,19 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from gxsim.kube.kubelet.empty_dirs import has_lasting_data, host_paths, working_dirs
+from gxsim.kube.kubelet.node_local_data import has_persistent_data, host_paths, working_dirs
 from gxsim.kube.state import PHASE_RUNNING, ClusterState, Event
-from gxsim.kube.state.control_plane import Processes
-from gxsim.kube.state.lost_disks import LostDisks, lost_volumes_of
-from gxsim.kube.state.records import Log
+from gxsim.kube.state.control_plane import ControlPlaneStatus
+from gxsim.kube.state.lost_disks import LostDisks, find_lost_volumes
+from gxsim.kube.state.records import LogCursor
 from gxsim.model.spec.model import ConsensusGroup
-from gxsim.simulation.raft.voter_names import EndedMembers, voter_of
+from gxsim.simulation.raft.voter_names import EndedMembers, voter_name_for_pod
 
 VOTER_LOST = "VoterLost"  # an Event reason
-EMPTIED = "its log was on an erased disk"
+DISK_ERASED = "its log was on an erased disk"
 
 
-class LogPlace(NamedTuple):
+class LogLocation(NamedTuple):
     """Where a pod keeps its Raft log.
 
     Pods with the same ``key`` share the log, and ``loss`` says why others lack it.
@@ -36,8 +36,8 @@ class LogPlace(NamedTuple):
 class VoterLogs:
     """State record, one per group, of where each voter's log is and since when pods have run without it."""
 
-    pods: Log = field(default_factory=Log)
-    places: dict[str, LogPlace] = field(default_factory=dict)  # by voter name
+    pods: LogCursor = field(default_factory=LogCursor)
+    locations: dict[str, LogLocation] = field(default_factory=dict)  # by voter name
     erasures: dict[str, int] = field(default_factory=dict)  # how often that disk had been erased before
     lost_s: dict[int, float] = field(default_factory=dict)  # by pod row
     rebooted: set[int] = field(default_factory=set)  # pods whose host stopped while they were on it
@@ -45,7 +45,7 @@ class VoterLogs:
 
 def voter_logs(state: ClusterState, group: ConsensusGroup) -> VoterLogs:
     """Return the ``VoterLogs`` record of *group*."""
-    return state.records.take(VoterLogs, name=group.name)
+    return state.records.get_or_create(VoterLogs, name=group.name)
 
 
 class LostVoters:
@@ -56,59 +56,59 @@ class LostVoters:
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         for group in self.groups:
-            for pod in voter_logs(state, group).pods.news(state.touched):
+            for pod in voter_logs(state, group).pods.read_new(state.touched):
                 template = state.templates[state.pod_template[pod]]
                 if not group.selects_pod(template.namespace, template.labels):
                     continue
                 if state.pod_terminating[pod] or not state.pod_exists[pod] or state.pod_phase[pod] > PHASE_RUNNING:
-                    state.records.take(EndedMembers).since_s.setdefault(pod, now)
+                    state.records.get_or_create(EndedMembers).since_s.setdefault(pod, now)
                 if not group.rejoins_empty:
-                    _look(state, group, pod, now)
+                    _check_pod(state, group, pod, now)
         return False
 
     def due(self, state: ClusterState, now: float) -> float:
         return math.inf
 
 
-def _look(state: ClusterState, group: ConsensusGroup, pod: int, now: float) -> None:
+def _check_pod(state: ClusterState, group: ConsensusGroup, pod: int, now: float) -> None:
     """Mark *pod* as a lost voter, with an Event, if it runs without its voter's original log."""
     logs, node = voter_logs(state, group), int(state.pod_node[pod])
     if not state.pod_running[pod]:
-        if node >= 0 and state.node_down[node] > (node in state.records.read(Processes).cut_off):
+        if node >= 0 and state.node_down[node] > (node in state.records.read(ControlPlaneStatus).cut_off):
             logs.rebooted.add(pod)
         return
     if pod in logs.lost_s:
         return
-    location = _log_place(state, pod, rebooted=pod in logs.rebooted)
-    voter, erasures = voter_of(state, pod), _erasures(state, pod)
-    original = logs.places.setdefault(voter, location)
+    location = _log_location(state, pod, rebooted=pod in logs.rebooted)
+    voter, erasures = voter_name_for_pod(state, pod), _count_erasures(state, pod)
+    original = logs.locations.setdefault(voter, location)
     if erasures != logs.erasures.setdefault(voter, erasures) or location.key != original.key:
         logs.lost_s[pod] = now
-        why = EMPTIED if location.key == original.key else original.loss
+        why = DISK_ERASED if location.key == original.key else original.loss
         state.emit(Event(now, "Pod", state.pod_key(pod), VOTER_LOST, why, related=group.name))
 
 
-def _erasures(state: ClusterState, pod: int) -> int:
+def _count_erasures(state: ClusterState, pod: int) -> int:
     """Count how often the disk that holds the log of *pod* has been erased; 0 for a network volume."""
-    is_elsewhere = has_lasting_data(state, pod) and not (host_paths(state, pod) or lost_volumes_of(state, pod))
-    return 0 if is_elsewhere else state.records.take(LostDisks).reinstalls[int(state.pod_node[pod])]
+    is_elsewhere = has_persistent_data(state, pod) and not (host_paths(state, pod) or find_lost_volumes(state, pod))
+    return 0 if is_elsewhere else state.records.get_or_create(LostDisks).reinstalls[int(state.pod_node[pod])]
 
 
-def _log_place(state: ClusterState, pod: int, *, rebooted: bool) -> LogPlace:
+def _log_location(state: ClusterState, pod: int, *, rebooted: bool) -> LogLocation:
     """Return the most durable storage of *pod*, which is assumed to hold its log.
 
     Source: kubernetes.io/docs/concepts/storage/volumes.
     """
     template = state.templates[state.pod_template[pod]]
-    if has_lasting_data(state, pod):
-        deletions = tuple(state.storage.deletions[key] for key in template.lasting_claim_keys)
+    if has_persistent_data(state, pod):
+        deletions = tuple(state.storage.deletions[key] for key in template.persistent_claim_keys)
         if host_paths(state, pod):
             node = int(state.pod_node[pod])
-            return LogPlace(("host", node, sum(deletions)), "its log is in a hostPath on another node")
-        return LogPlace(("volume", sum(deletions)), "its log was on a deleted PVC")
+            return LogLocation(("host", node, sum(deletions)), "its log is in a hostPath on another node")
+        return LogLocation(("volume", sum(deletions)), "its log was on a deleted PVC")
     if template.ephemeral_claims or working_dirs(state, pod, in_memory=False):
-        return LogPlace(("pod", pod), "its log was in an emptyDir or ephemeral volume that was deleted with the pod")
+        return LogLocation(("pod", pod), "its log was in an emptyDir or ephemeral volume that was deleted with the pod")
     if working_dirs(state, pod, in_memory=True):
-        return LogPlace(("memory", pod, rebooted), "its log was in a memory-backed emptyDir")
+        return LogLocation(("memory", pod, rebooted), "its log was in a memory-backed emptyDir")
     restarts = int(state.pod_restarts[pod])
-    return LogPlace(("container", pod, restarts), "its log was in the container filesystem")
+    return LogLocation(("container", pod, restarts), "its log was in the container filesystem")

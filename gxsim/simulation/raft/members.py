@@ -9,15 +9,15 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.state import PENDING, ClusterState
-from gxsim.kube.state.control_plane import Processes
+from gxsim.kube.state.control_plane import ControlPlaneStatus
 from gxsim.kube.state.degradation import OUTSIDE
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.spec.model import ConsensusGroup
 from gxsim.simulation.raft.lost_voters import voter_logs
-from gxsim.simulation.raft.voter_names import voter_of
+from gxsim.simulation.raft.voter_names import voter_name_for_pod
 from gxsim.util.kernels.intervals import at, combine
 
-OF_PODS = ("pod_serving", "pod_running", "pod_stalled", "pod_node")
+POD_COLUMNS = ("pod_serving", "pod_running", "pod_stalled", "pod_node")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -51,19 +51,19 @@ class Members:
     passes: NDArray | None = None
 
 
-def members(timeline: Timeline, group: ConsensusGroup) -> Members:
+def member_history(timeline: Timeline, group: ConsensusGroup) -> Members:
     """Return the history of the pods or nodes that *group* selects. It may have no members."""
-    inside = _pods(timeline, group) if group.namespace else _nodes(timeline, group)
-    return _with_outside(inside, group.outside) if group.outside else inside
+    inside = _pod_member_history(timeline, group) if group.namespace else _node_member_history(timeline, group)
+    return _add_external_members(inside, group.outside) if group.outside else inside
 
 
-def members_up(state: ClusterState, group: ConsensusGroup) -> tuple[int, int]:
+def count_members_up(state: ClusterState, group: ConsensusGroup) -> tuple[int, int]:
     """Return how many members of *group* are up in *state*, and the total number of voters."""
-    nodes, voters = nodes_of_voters(state, group)
+    nodes, voters = live_voter_nodes(state, group)
     return len(nodes), voters
 
 
-def nodes_of_voters(
+def live_voter_nodes(
     state: ClusterState, group: ConsensusGroup, without: NDArray[np.bool_] | None = None
 ) -> tuple[list[int], int]:
     """Return the node row of each member of *group* that is up, and the total number of voters.
@@ -71,19 +71,19 @@ def nodes_of_voters(
     Members outside the cluster have the row PENDING. The pods in the mask *without* count as down.
     """
     if group.namespace:
-        up = [int(state.pod_node[pod]) for pod in pods_of_voters(state, group, without)]
+        up = [int(state.pod_node[pod]) for pod in live_voter_pods(state, group, without)]
         inside = len(voter_names(state, group, np.flatnonzero(member_pods(state, group))))
     else:
-        nodes, stopped = member_nodes(state, group), state.records.read(Processes).stopped
+        nodes, stopped = member_nodes(state, group), state.records.read(ControlPlaneStatus).stopped
         up, inside = [node for node in nodes if state.node_down[node] == 0 and node not in stopped], len(nodes)
     return [*up, *[PENDING] * group.outside], inside + group.outside
 
 
-def pods_of_voters(state: ClusterState, group: ConsensusGroup, without: NDArray[np.bool_] | None = None) -> list[int]:
+def live_voter_pods(state: ClusterState, group: ConsensusGroup, without: NDArray[np.bool_] | None = None) -> list[int]:
     """Return one serving pod row for each voter of *group* that is up, ignoring pods in the mask *without*."""
     is_up, lost_s = member_pods(state, group) & state.pod_serving, voter_logs(state, group).lost_s
     serving = np.flatnonzero(is_up if without is None else is_up & ~without).tolist()
-    return list({voter_of(state, pod): pod for pod in serving if pod not in lost_s}.values())
+    return list({voter_name_for_pod(state, pod): pod for pod in serving if pod not in lost_s}.values())
 
 
 def member_pods(state: ClusterState, group: ConsensusGroup) -> NDArray[np.bool_]:
@@ -106,17 +106,17 @@ def member_nodes(state: ClusterState, group: ConsensusGroup) -> list[int]:
 
 def voter_names(state: ClusterState, group: ConsensusGroup, rows: NDArray) -> set[str]:
     """Return the voter names of *group*: its StatefulSets' desired pods, and the voters of the pod *rows*."""
-    return {voter_of(state, int(row)) for row in rows} | _labels(state, group)
+    return {voter_name_for_pod(state, int(row)) for row in rows} | _desired_pod_names(state, group)
 
 
-def _pods(timeline: Timeline, group: ConsensusGroup) -> Members:
+def _pod_member_history(timeline: Timeline, group: ConsensusGroup) -> Members:
     """Build the history of a group whose members are pods."""
     state = timeline.state
     member_rows = np.flatnonzero(member_pods(state, group))
     names = sorted(voter_names(state, group, member_rows))
     is_member = np.zeros(len(state.pod_names), bool)
     is_member[member_rows] = True
-    changes = [timeline.changes(quantity) for quantity in OF_PODS]
+    changes = [timeline.changes(quantity) for quantity in POD_COLUMNS]
     picked = [(c.times_s[is_member[c.rows]], c.rows[is_member[c.rows]], c.values[is_member[c.rows]]) for c in changes]
     times_s, rows, values = combine(picked, [0, 0, 0, PENDING])
     lost_s = voter_logs(state, group).lost_s
@@ -124,7 +124,7 @@ def _pods(timeline: Timeline, group: ConsensusGroup) -> Members:
     up, running = np.zeros((2, len(grid), len(names)), bool)
     node, pod = np.full((len(grid), len(names)), PENDING), np.full((len(grid), len(names)), OUTSIDE)
     for row in member_rows:  # later pods with the same name have higher rows
-        points, member = rows == row, names.index(voter_of(state, int(row)))
+        points, member = rows == row, names.index(voter_name_for_pod(state, int(row)))
         if not points.any():
             continue  # never scheduled during the run
         last = np.searchsorted(times_s[points], grid, side="right") - 1
@@ -137,7 +137,7 @@ def _pods(timeline: Timeline, group: ConsensusGroup) -> Members:
     return Members(group=group, names=tuple(names), times_s=grid, up=up, running=running, node=node, pod=pod)
 
 
-def _labels(state: ClusterState, group: ConsensusGroup) -> set[str]:
+def _desired_pod_names(state: ClusterState, group: ConsensusGroup) -> set[str]:
     """Return the names of the pods that the StatefulSets of *group* should have."""
     return {
         owner.pod_name(ordinal)
@@ -147,7 +147,7 @@ def _labels(state: ClusterState, group: ConsensusGroup) -> set[str]:
     }
 
 
-def _nodes(timeline: Timeline, group: ConsensusGroup) -> Members:
+def _node_member_history(timeline: Timeline, group: ConsensusGroup) -> Members:
     """Build the history of a group whose members run directly on nodes."""
     state = timeline.state
     nodes = member_nodes(state, group)
@@ -159,14 +159,14 @@ def _nodes(timeline: Timeline, group: ConsensusGroup) -> Members:
     grid = np.unique(np.concatenate([[0.0], down.times_s[np.isin(down.rows, nodes)], *changes_s]))
     up, running = np.ones((2, len(grid), len(nodes)), bool)
     for member, node in enumerate(nodes):
-        faults, writes = at(*down.of(node), grid), at(*etcd_levels[member], grid, 1) > 0
+        faults, writes = at(*down.for_row(node), grid), at(*etcd_levels[member], grid, 1) > 0
         up[:, member] = (faults == 0) & writes
         running[:, member] = (faults == at(*cut_off[member], grid)) & writes  # being cut off counts as one fault
     on_nodes, no_pods = np.tile(np.array(nodes, np.int64), (len(grid), 1)), np.full(up.shape, OUTSIDE)
     return Members(group=group, names=names, times_s=grid, up=up, running=running, node=on_nodes, pod=no_pods)
 
 
-def _with_outside(inside: Members, count: int) -> Members:
+def _add_external_members(inside: Members, count: int) -> Members:
     """Append *count* external members, which are always up, to the history *inside*."""
 
     def widened(columns: NDArray, value: int) -> NDArray:

@@ -2,11 +2,11 @@
 
 from dataclasses import dataclass
 
-from gxsim.simulation.raft.log import Run
+from gxsim.simulation.raft.log import TermRun
 
 
 @dataclass(frozen=True, slots=True)
-class Message:
+class RaftMessage:
     """The base class of all messages. Each carries a term."""
 
     sender: int
@@ -15,7 +15,7 @@ class Message:
 
 
 @dataclass(frozen=True, slots=True)
-class PreVote(Message):
+class PreVote(RaftMessage):
     """Asks whether the receiver would vote for the sender in *term*, which the sender has not entered yet."""
 
     last_term: int
@@ -23,7 +23,7 @@ class PreVote(Message):
 
 
 @dataclass(frozen=True, slots=True)
-class Vote(Message):
+class Vote(RaftMessage):
     """Requests a vote in *term*."""
 
     last_term: int
@@ -31,31 +31,31 @@ class Vote(Message):
 
 
 @dataclass(frozen=True, slots=True)
-class PreVoteResponse(Message):
+class PreVoteResponse(RaftMessage):
     """The reply to a PreVote. A grant carries the requested term, and a rejection the voter's own."""
 
     granted: bool
 
 
 @dataclass(frozen=True, slots=True)
-class VoteResponse(Message):
+class VoteResponse(RaftMessage):
     """The reply to a Vote."""
 
     granted: bool
 
 
 @dataclass(frozen=True, slots=True)
-class Append(Message):
+class Append(RaftMessage):
     """AppendEntries: the entries after (*previous_index*, *previous_term*). *runs* may be empty."""
 
     previous_index: int
     previous_term: int
-    runs: tuple[Run, ...]
+    runs: tuple[TermRun, ...]
     commit: int
 
 
 @dataclass(frozen=True, slots=True)
-class AppendResponse(Message):
+class AppendResponse(RaftMessage):
     """Accepts entries up to *index*, or rejects them with the last index at which the logs may agree."""
 
     index: int
@@ -64,12 +64,12 @@ class AppendResponse(Message):
 
 
 @dataclass(frozen=True, slots=True)
-class Heartbeat(Message):
+class Heartbeat(RaftMessage):
     """A leader's heartbeat. *commit* never exceeds what the receiver has acknowledged."""
 
     commit: int
 
 
 @dataclass(frozen=True, slots=True)
-class HeartbeatResponse(Message):
+class HeartbeatResponse(RaftMessage):
     """A follower's reply to a heartbeat."""

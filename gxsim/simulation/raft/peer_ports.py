@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from gxsim.kube.datastores.catalog import Quorum, datastores_of
+from gxsim.kube.datastores.catalog import Quorum, find_datastores
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import ConsensusGroup
@@ -23,17 +23,17 @@ class Peering(NamedTuple):
     one_way_is_enough: bool = False
 
 
-def peering_of(template: PodTemplate, services: Iterable[Service], group: ConsensusGroup | None = None) -> Peering:
+def detect_peering(template: PodTemplate, services: Iterable[Service], group: ConsensusGroup | None = None) -> Peering:
     """Determine the peer ports of *template* from the Model's *group*, the software, or a headless Service.
 
     The software's default applies unless the pod and its headless Services declare only other ports.
     """
-    stores = datastores_of(template, has_volume=True)
+    stores = find_datastores(template, has_volume=True)
     quorum = next((store.quorum for store in stores if store.quorum), Quorum(effect="", source=""))
     if group and group.peer_port:
         return Peering((group.peer_port,), "", quorum.one_way_is_enough)
     headless = [service for service in services if service.headless and service.selects(template)]
-    offered = _offered(template, headless)
+    offered = _exposed_ports(template, headless)
     declared = {*offered, *declared_ports(template)}
     if group and group.protocol == "fabric":
         named = [port for port, name in (offered | declared_ports(template)).items() if _is_for_peers(name)]
@@ -60,7 +60,7 @@ def _is_tcp(port: dict[str, object]) -> bool:
     return port.get("protocol") in (None, "TCP")
 
 
-def _offered(template: PodTemplate, services: Sequence[Service]) -> dict[int, str]:
+def _exposed_ports(template: PodTemplate, services: Sequence[Service]) -> dict[int, str]:
     """Map each TCP port of *template* that *services* expose to its name in the Service."""
     numbers: dict[int | str, int] = {name: number for number, name in declared_ports(template).items()}
     ports = (port for service in services for port in service.ports if port.protocol == "TCP")

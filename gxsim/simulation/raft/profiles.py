@@ -2,12 +2,12 @@
 
 from dataclasses import dataclass, replace
 
-from gxsim.model.spec.model import HEARTBEATS_S, LEAST_ETCD_TICKS, ConsensusGroup
-from gxsim.simulation.raft.voter import Rules
+from gxsim.model.spec.model import HEARTBEATS_S, MIN_ETCD_TICKS, ConsensusGroup
+from gxsim.simulation.raft.voter import RaftConfig
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Profile:
+class RaftProfile:
     """The timers and costs of one Raft implementation.
 
     Attributes
@@ -33,8 +33,8 @@ class Profile:
     stale_streams: bool = False
     rpc_timeout_s: float | None = None
 
-    def rules(self, voters: int) -> Rules:
-        return Rules(
+    def rules(self, voters: int) -> RaftConfig:
+        return RaftConfig(
             voters=voters,
             election_ticks=self.election_ticks,
             heartbeat_ticks=self.heartbeat_ticks,
@@ -57,19 +57,21 @@ class Profile:
         return voters == 1 or not self.check_quorum or write_s <= self.election_timeout_s
 
     @property
-    def patience_s(self) -> float:
+    def request_timeout_s(self) -> float:
         """The time after which a request that was forwarded to a dead leader fails."""
         return 5.0 + 2 * self.election_timeout_s if self.rpc_timeout_s is None else self.rpc_timeout_s
 
 
 PROFILES = {
     # etcd 3.5 and later: --heartbeat-interval 100, --election-timeout 1000, PreVote on by default
-    "etcd": Profile(tick_s=HEARTBEATS_S["etcd"]),
+    "etcd": RaftProfile(tick_s=HEARTBEATS_S["etcd"]),
     # K3s sets both in pkg/etcd/etcd.go for new and joining members
-    "k3s": Profile(tick_s=HEARTBEATS_S["k3s"]),
+    "k3s": RaftProfile(tick_s=HEARTBEATS_S["k3s"]),
     # sampleconfig/configtx.yaml TickInterval, ElectionTick, HeartbeatTick; etcdraft/node.go writes the log before it
     # sends; orderer/common/localconfig/config.go RPCTimeout
-    "fabric": Profile(tick_s=HEARTBEATS_S["fabric"], leader_writes_first=True, stale_streams=True, rpc_timeout_s=7.0),
+    "fabric": RaftProfile(
+        tick_s=HEARTBEATS_S["fabric"], leader_writes_first=True, stale_streams=True, rpc_timeout_s=7.0
+    ),
 }
 
 # The settings that reports compare. The last one has the Fabric heartbeat of the bundled example cluster.
@@ -82,7 +84,7 @@ TIMERS = {
 }
 
 
-def profile_of(group: ConsensusGroup) -> Profile:
+def group_profile(group: ConsensusGroup) -> RaftProfile:
     """Return the profile of the protocol of *group*, with the Model's overrides applied."""
     profile = PROFILES[group.protocol]
     return replace(
@@ -94,7 +96,7 @@ def profile_of(group: ConsensusGroup) -> Profile:
     )
 
 
-def assumed_timeout(group: ConsensusGroup) -> str:
+def describe_assumed_timeout(group: ConsensusGroup) -> str:
     """Explain the election timeout assumed for a group that configures only its heartbeat; "" otherwise."""
     if group.heartbeat_s is None or group.election_timeout_s is not None:
         return ""
@@ -104,7 +106,7 @@ def assumed_timeout(group: ConsensusGroup) -> str:
         why = "it does not depend on the heartbeat"
     else:
         why = "ten heartbeats, because etcd requires at least five"
-    timeout_s = profile_of(group).election_timeout_s
+    timeout_s = group_profile(group).election_timeout_s
     return f"The election timeout of {group.name} is {timeout_s:g}s ({why}). Set electionTimeout to override it."
 
 
@@ -122,4 +124,4 @@ def _election_ticks(group: ConsensusGroup) -> int | None:
     if group.election_timeout_s is not None:
         return int(round(group.election_timeout_s / _tick_s(group), 6))
     ticks = int(round(PROFILES[group.protocol].election_timeout_s / _tick_s(group), 6))
-    return None if group.protocol == "fabric" or ticks < LEAST_ETCD_TICKS else ticks
+    return None if group.protocol == "fabric" or ticks < MIN_ETCD_TICKS else ticks

@@ -8,11 +8,11 @@ from numpy.typing import NDArray
 from gxsim.errors import ScenarioError
 from gxsim.util.kernels.quorum import has_quorum, tolerated_members, tolerated_nodes
 
-MOST = 16  # members or nodes; gives 65,536 subsets
+MAX_ENUMERATED = 16  # members or nodes; gives 65,536 subsets
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Subsets:
+class FailureSubsets:
     """The outcome of each failure combination. Every array has one row per combination.
 
     ``lost`` and ``nodes_lost`` are masks of the failed members and nodes. ``up`` counts the remaining members.
@@ -28,38 +28,40 @@ class Subsets:
     tolerates_nodes: NDArray
 
 
-def member_subsets(node: NDArray, up: NDArray) -> Subsets:
+def member_subsets(node: NDArray, up: NDArray) -> FailureSubsets:
     """Evaluate every combination of member failures. *node* and *up* give each member's node and initial status."""
-    return _judged(_all_subsets(len(node)), node, up)
+    return _evaluate(_all_subsets(len(node)), node, up)
 
 
-def node_subsets(node: NDArray, up: NDArray) -> Subsets:
+def node_subsets(node: NDArray, up: NDArray) -> FailureSubsets:
     """Evaluate every combination of failures of the members' nodes. A member without a node (-1) never fails."""
     nodes, node_index = np.unique(node[node >= 0], return_inverse=True)
     lost = np.zeros((2 ** len(nodes), len(node)), bool)
     lost[:, node >= 0] = _all_subsets(len(nodes))[:, node_index]
-    return _judged(lost, node, up)
+    return _evaluate(lost, node, up)
 
 
-def without_failure(node: NDArray, up: NDArray) -> Subsets:
+def without_failure(node: NDArray, up: NDArray) -> FailureSubsets:
     """Return only the empty subset, for a group of any size."""
-    return _judged(np.zeros((1, len(node)), bool), node, up)
+    return _evaluate(np.zeros((1, len(node)), bool), node, up)
 
 
 def _all_subsets(count: int) -> NDArray:
     """Return a (2 ** count, count) mask of all subsets, ordered by size and then by position."""
-    if count > MOST:
-        raise ScenarioError("consensusGroups", f"cannot enumerate the subsets of {count} members; the limit is {MOST}")
+    if count > MAX_ENUMERATED:
+        raise ScenarioError(
+            "consensusGroups", f"cannot enumerate the subsets of {count} members; the limit is {MAX_ENUMERATED}"
+        )
     every = (np.arange(2**count)[:, None] >> np.arange(count)) & 1 == 1
     return every[np.lexsort((*-every.T[::-1].astype(int), every.sum(axis=1)))]
 
 
-def _judged(lost: NDArray, node: NDArray, up: NDArray) -> Subsets:
+def _evaluate(lost: NDArray, node: NDArray, up: NDArray) -> FailureSubsets:
     """Evaluate the combinations in *lost*, a (subsets, members) mask of failed members."""
     alive = up & ~lost
     nodes = np.unique(node[node >= 0])
     by_node, lost_on = (mask @ (node[:, None] == nodes).astype(np.int64) for mask in (alive, lost))
-    return Subsets(
+    return FailureSubsets(
         lost=lost,
         nodes_lost=lost_on == [np.count_nonzero(node == i) for i in nodes],
         up=alive.sum(axis=1),

@@ -10,15 +10,15 @@ from enum import IntEnum
 from typing import NamedTuple
 
 from gxsim.errors import InvariantError
-from gxsim.simulation.raft.log import Log
+from gxsim.simulation.raft.log import RaftLog
 from gxsim.simulation.raft.messages import (
     Append,
     AppendResponse,
     Heartbeat,
     HeartbeatResponse,
-    Message,
     PreVote,
     PreVoteResponse,
+    RaftMessage,
     Vote,
     VoteResponse,
 )
@@ -36,7 +36,7 @@ class Role(IntEnum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Rules:
+class RaftConfig:
     """The configuration shared by all voters.
 
     Election timeouts range from E to 2E - 1 ticks, where E is ``election_ticks``.
@@ -74,7 +74,7 @@ class Voter(NamedTuple):
     """
 
     id: int
-    rules: Rules
+    rules: RaftConfig
     timeout: int
     term: int = 0
     vote: int = NO_MEMBER
@@ -83,8 +83,8 @@ class Voter(NamedTuple):
     elapsed: int = 0
     since_heartbeat: int = 0
     granted: frozenset[int] = frozenset()
-    refused: frozenset[int] = frozenset()
-    log: Log = Log()
+    rejected: frozenset[int] = frozenset()
+    log: RaftLog = RaftLog()
     commit: int = 0
     progress: tuple[Progress, ...] = ()  # one entry per voter while this one leads
 
@@ -102,7 +102,7 @@ class Voter(NamedTuple):
         return max(1, min(to_heartbeat, self.rules.election_ticks - self.elapsed))
 
     @property
-    def durable(self) -> tuple[int, int, Log]:
+    def durable(self) -> tuple[int, int, RaftLog]:
         """The state that must be on disk before messages are sent."""
         return self.term, self.vote, self.log
 
@@ -116,7 +116,7 @@ class Voter(NamedTuple):
             raise InvariantError(f"voter {self.id} is {self.role.name} but voted for {self.vote}")
 
 
-Outcome = tuple[Voter, tuple[Message, ...]]
+Outcome = tuple[Voter, tuple[RaftMessage, ...]]
 
 
 def tick(voter: Voter, timeout: int, ticks: int = 1) -> Outcome:
@@ -131,16 +131,16 @@ def tick(voter: Voter, timeout: int, ticks: int = 1) -> Outcome:
     return campaign(voter._replace(elapsed=0), timeout)
 
 
-def step(voter: Voter, message: Message, timeout: int) -> Outcome:
+def step(voter: Voter, message: RaftMessage, timeout: int) -> Outcome:
     """Process *message*, and return the voter's next state and the messages to send."""
     if message.term < voter.term:
-        return voter, _answer_to_the_past(voter, message)
+        return voter, _reply_to_stale_term(voter, message)
     if message.term > voter.term:
         if isinstance(message, PreVote | Vote) and voter.in_lease:
             return voter, ()
-        if not _speaks_of_the_future(message):
+        if not _has_future_term(message):
             leader = message.sender if isinstance(message, Append | Heartbeat) else NO_MEMBER
-            voter = follow(voter, message.term, leader, timeout)
+            voter = become_follower(voter, message.term, leader, timeout)
     return HANDLERS[type(message)](voter, message, timeout)
 
 
@@ -149,12 +149,12 @@ def campaign(voter: Voter, timeout: int) -> Outcome:
     if voter.role is Role.LEADER:
         return voter, ()
     if not voter.rules.pre_vote:
-        return _stand(voter, timeout)
+        return _become_candidate(voter, timeout)
     voter = voter._replace(
-        role=Role.PRE_CANDIDATE, leader=NO_MEMBER, granted=frozenset((voter.id,)), refused=frozenset()
+        role=Role.PRE_CANDIDATE, leader=NO_MEMBER, granted=frozenset((voter.id,)), rejected=frozenset()
     )
     if voter.rules.quorum == 1:
-        return _stand(voter, timeout)
+        return _become_candidate(voter, timeout)
     return voter, _to_others(voter, PreVote, voter.term + 1, voter.log.last_term, voter.log.last_index)
 
 
@@ -166,7 +166,7 @@ def propose(voter: Voter, count: int = 1) -> Outcome:
     return _replicate(_advance_commit(_acknowledge(voter, voter.id, voter.log.last_index)))
 
 
-def follow(voter: Voter, term: int, leader: int, timeout: int) -> Voter:
+def become_follower(voter: Voter, term: int, leader: int, timeout: int) -> Voter:
     """Return *voter* as a follower of *leader* in *term* with a fresh *timeout*. A new term clears its vote."""
     return voter._replace(
         term=term,
@@ -177,7 +177,7 @@ def follow(voter: Voter, term: int, leader: int, timeout: int) -> Voter:
         since_heartbeat=0,
         timeout=timeout,
         granted=frozenset(),
-        refused=frozenset(),
+        rejected=frozenset(),
         progress=(),
     )
 
@@ -185,35 +185,37 @@ def follow(voter: Voter, term: int, leader: int, timeout: int) -> Voter:
 # ---- campaigns ------------------------------------------------------------------------------------------------------
 
 
-def _stand(voter: Voter, timeout: int) -> Outcome:
+def _become_candidate(voter: Voter, timeout: int) -> Outcome:
     """Enter the next term as a candidate and request votes from all other voters."""
-    voter = follow(voter, voter.term + 1, NO_MEMBER, timeout)._replace(
+    voter = become_follower(voter, voter.term + 1, NO_MEMBER, timeout)._replace(
         vote=voter.id,
         role=Role.CANDIDATE,
         granted=frozenset((voter.id,)),
     )
     if voter.rules.quorum == 1:
-        return _lead(voter, timeout)
+        return _become_leader(voter, timeout)
     return voter, _to_others(voter, Vote, voter.term, voter.log.last_term, voter.log.last_index)
 
 
-def _lead(voter: Voter, timeout: int) -> Outcome:
+def _become_leader(voter: Voter, timeout: int) -> Outcome:
     """Become leader and append the empty entry of the new term."""
     last = voter.log.last_index
     progress = tuple(
         Progress(match=last if i == voter.id else 0, next=last + 1, heard=i == voter.id)
         for i in range(voter.rules.voters)
     )
-    voter = follow(voter, voter.term, voter.id, timeout)._replace(vote=voter.id, role=Role.LEADER, progress=progress)
+    voter = become_follower(voter, voter.term, voter.id, timeout)._replace(
+        vote=voter.id, role=Role.LEADER, progress=progress
+    )
     return propose(voter)
 
 
-def _on_request(voter: Voter, message: PreVote | Vote, timeout: int) -> Outcome:
+def _on_vote_request(voter: Voter, message: PreVote | Vote, timeout: int) -> Outcome:
     """Grant the vote to the first candidate whose log is up to date. A PreVote grant is not recorded."""
     is_real_vote = isinstance(message, Vote)
     is_uncommitted = voter.vote == message.sender or (voter.vote == NO_MEMBER and voter.leader == NO_MEMBER)
     can_vote = is_uncommitted or (not is_real_vote and message.term > voter.term)
-    granted = can_vote and voter.log.at_least(message.last_term, message.last_index)
+    granted = can_vote and voter.log.is_up_to_date(message.last_term, message.last_index)
     response = VoteResponse if is_real_vote else PreVoteResponse
     term = message.term if granted else voter.term
     if granted and is_real_vote:
@@ -221,29 +223,31 @@ def _on_request(voter: Voter, message: PreVote | Vote, timeout: int) -> Outcome:
     return voter, (response(voter.id, message.sender, term, granted),)
 
 
-def _on_response(voter: Voter, message: PreVoteResponse | VoteResponse, timeout: int) -> Outcome:
+def _on_vote_response(voter: Voter, message: PreVoteResponse | VoteResponse, timeout: int) -> Outcome:
     """Count a vote for the current campaign, which ends once a majority has granted or rejected it."""
     expected_role = Role.CANDIDATE if isinstance(message, VoteResponse) else Role.PRE_CANDIDATE
     if voter.role is not expected_role:
         return voter, ()
-    if message.sender not in voter.granted | voter.refused:
+    if message.sender not in voter.granted | voter.rejected:
         if message.granted:
             voter = voter._replace(granted=voter.granted | {message.sender})
         else:
-            voter = voter._replace(refused=voter.refused | {message.sender})
+            voter = voter._replace(rejected=voter.rejected | {message.sender})
     if len(voter.granted) >= voter.rules.quorum:
-        return _stand(voter, timeout) if expected_role is Role.PRE_CANDIDATE else _lead(voter, timeout)
-    if len(voter.refused) > voter.rules.voters - voter.rules.quorum:
-        return follow(voter, voter.term, NO_MEMBER, timeout), ()
+        return (
+            _become_candidate(voter, timeout) if expected_role is Role.PRE_CANDIDATE else _become_leader(voter, timeout)
+        )
+    if len(voter.rejected) > voter.rules.voters - voter.rules.quorum:
+        return become_follower(voter, voter.term, NO_MEMBER, timeout), ()
     return voter, ()
 
 
-def _speaks_of_the_future(message: Message) -> bool:
+def _has_future_term(message: RaftMessage) -> bool:
     """Return True for a PreVote or its grant, whose term nobody has entered and must not be adopted."""
     return isinstance(message, PreVote) or (isinstance(message, PreVoteResponse) and message.granted)
 
 
-def _answer_to_the_past(voter: Voter, message: Message) -> tuple[Message, ...]:
+def _reply_to_stale_term(voter: Voter, message: RaftMessage) -> tuple[RaftMessage, ...]:
     """Return the reply that tells a leader or pre-candidate from an older term that it is behind."""
     if isinstance(message, Append | Heartbeat) and (voter.rules.check_quorum or voter.rules.pre_vote):
         return (AppendResponse(voter.id, message.sender, voter.term, 0, True),)
@@ -257,10 +261,10 @@ def _answer_to_the_past(voter: Voter, message: Message) -> tuple[Message, ...]:
 
 def _on_append(voter: Voter, message: Append, timeout: int) -> Outcome:
     """Follow the sender, and append its entries if the logs agree at the preceding index."""
-    voter = _heed(voter, message, timeout)
+    voter = _follow_sender(voter, message, timeout)
     log = voter.log
     if log.term_at(message.previous_index) != message.previous_term:
-        hint = log.last_before(min(message.previous_index, log.last_index), message.previous_term)
+        hint = log.find_conflict_by_term(min(message.previous_index, log.last_index), message.previous_term)
         rejection = AppendResponse(voter.id, message.sender, voter.term, hint, False, log.term_at(hint))
         return voter, (rejection,)
     last = message.runs[-1][1] if message.runs else message.previous_index
@@ -270,7 +274,7 @@ def _on_append(voter: Voter, message: Append, timeout: int) -> Outcome:
 
 
 def _on_heartbeat(voter: Voter, message: Heartbeat, timeout: int) -> Outcome:
-    voter = _heed(voter, message, timeout)
+    voter = _follow_sender(voter, message, timeout)
     if message.commit > voter.commit:
         voter = voter._replace(commit=message.commit)
     return voter, (HeartbeatResponse(voter.id, message.sender, voter.term),)
@@ -281,7 +285,7 @@ def _on_append_response(voter: Voter, message: AppendResponse, timeout: int) -> 
     if voter.role is not Role.LEADER:
         return voter, ()
     if not message.accepted:
-        agreed = voter.log.last_before(message.index, message.hint_term)
+        agreed = voter.log.find_conflict_by_term(message.index, message.hint_term)
         progress = voter.progress[message.sender]
         probing = Progress(match=progress.match, next=max(progress.match, agreed) + 1, heard=True)
         return _replicate(_with_progress(voter, message.sender, probing), only=message.sender)
@@ -304,12 +308,12 @@ def _on_heartbeat_response(voter: Voter, message: HeartbeatResponse, timeout: in
     return voter, ()
 
 
-def _heed(voter: Voter, message: Message, timeout: int) -> Voter:
+def _follow_sender(voter: Voter, message: RaftMessage, timeout: int) -> Voter:
     """Return *voter* as a follower of the sender of *message*. Only a change of role takes a new *timeout*."""
     if voter.role is Role.FOLLOWER:
         has_changed = voter.elapsed or voter.leader != message.sender
         return voter._replace(elapsed=0, leader=message.sender) if has_changed else voter
-    return follow(voter, message.term, message.sender, timeout)
+    return become_follower(voter, message.term, message.sender, timeout)
 
 
 def _tick_leader(voter: Voter, elapsed: int, since_heartbeat: int, timeout: int) -> Outcome:
@@ -318,7 +322,7 @@ def _tick_leader(voter: Voter, elapsed: int, since_heartbeat: int, timeout: int)
         elapsed = 0
         if voter.rules.check_quorum:
             if sum(p.heard for p in voter.progress) < voter.rules.quorum:
-                return follow(voter, voter.term, NO_MEMBER, timeout), ()
+                return become_follower(voter, voter.term, NO_MEMBER, timeout), ()
             progress = tuple(p._replace(heard=i == voter.id) for i, p in enumerate(voter.progress))
             voter = voter._replace(progress=progress)
     if since_heartbeat < voter.rules.heartbeat_ticks:
@@ -376,15 +380,15 @@ def _others(voter: Voter) -> Sequence[tuple[int, Progress]]:
     return [(i, p) for i, p in enumerate(voter.progress) if i != voter.id]
 
 
-def _to_others(voter: Voter, kind: type[PreVote] | type[Vote], term: int, *rest: int) -> tuple[Message, ...]:
+def _to_others(voter: Voter, kind: type[PreVote] | type[Vote], term: int, *rest: int) -> tuple[RaftMessage, ...]:
     return tuple(kind(voter.id, to, term, *rest) for to in range(voter.rules.voters) if to != voter.id)
 
 
-HANDLERS: dict[type[Message], Callable[..., Outcome]] = {
-    PreVote: _on_request,
-    Vote: _on_request,
-    PreVoteResponse: _on_response,
-    VoteResponse: _on_response,
+HANDLERS: dict[type[RaftMessage], Callable[..., Outcome]] = {
+    PreVote: _on_vote_request,
+    Vote: _on_vote_request,
+    PreVoteResponse: _on_vote_response,
+    VoteResponse: _on_vote_response,
     Append: _on_append,
     AppendResponse: _on_append_response,
     Heartbeat: _on_heartbeat,

@@ -5,8 +5,8 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
-from gxsim.kube.state import NO_OWNER, ClusterState, root_of
-from gxsim.kube.state.names import roots
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
+from gxsim.kube.state.ownership import pod_top_owners
 
 
 @dataclass(slots=True)
@@ -16,17 +16,17 @@ class EndedMembers:
     since_s: dict[int, float] = field(default_factory=dict)
 
 
-def voter_of(state: ClusterState, pod: int) -> str:
+def voter_name_for_pod(state: ClusterState, pod: int) -> str:
     """Return the voter name of *pod*: its own name, or that of the original pod that it replaces."""
-    root = root_of(state, pod)
+    root = pod_top_owner(state, pod)
     if root == NO_OWNER or (owner := state.owners[root]).kind not in ("Deployment", "ReplicaSet", "DaemonSet"):
         return state.pod_names[pod]
-    pods = np.flatnonzero(roots(state)[: pod + 1] == root).tolist()
+    pods = np.flatnonzero(pod_top_owners(state)[: pod + 1] == root).tolist()
     replicas = 0 if owner.kind == "DaemonSet" else owner.workload.replicas
-    return state.pod_names[pods[0] if replicas == 1 else _first_in_place(state, pods, replicas)]
+    return state.pod_names[pods[0] if replicas == 1 else _find_original_pod(state, pods, replicas)]
 
 
-def _first_in_place(state: ClusterState, pods: list[int], replicas: int) -> int:
+def _find_original_pod(state: ClusterState, pods: list[int], replicas: int) -> int:
     """Return the original pod whose slot the last of *pods*, all from one workload, occupies.
 
     A new pod takes a free slot, preferably on its own node. A surge pod beyond *replicas* takes the slot of the old pod

@@ -110,7 +110,7 @@ ADD_MATCHING_NODE = "add a node that satisfies the affinity or spread constraint
 STILL_WRITES = "restore the node: the pod is still running there and can write to its volume"
 
 
-def text_of_cause(cause: str) -> str:
+def format_cause(cause: str) -> str:
     """Return the name of a cause in sentences, which may differ from its released value."""
     return "no node fits" if cause == Cause.UNSCHEDULABLE else str(cause)
 

@@ -5,16 +5,16 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from gxsim.kube.kubelet.image_pulls import Images
-from gxsim.kube.state import ClusterState, workload_of
+from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.timeline import Timeline
 
 
-def returns_by_image(timeline: Timeline, fates: Iterable[Mapping[str, Any]]) -> dict[str, str]:
+def find_cached_image_recoveries(timeline: Timeline, fates: Iterable[Mapping[str, Any]]) -> dict[str, str]:
     """Map each workload that recovered thanks to a cached image to a clause that says where.
 
     *fates* are rows of the table ``pods``.
     """
-    state, images = timeline.state, timeline.state.records.take(Images)
+    state, images = timeline.state, timeline.state.records.get_or_create(Images)
     moved = {
         (fate["workload"], fate["successor"]): fate
         for fate in fates
@@ -22,8 +22,8 @@ def returns_by_image(timeline: Timeline, fates: Iterable[Mapping[str, Any]]) -> 
     }
     names, clauses = {name for _, name in moved}, dict[str, str]()
     for pod in (pod for pod, name in enumerate(state.pod_names) if name in names):
-        fate = moved.get((workload_of(state, pod), state.pod_names[pod]))
-        if fate and fate["workload"] not in clauses and (needed := list(_unpulled(state, pod))):
+        fate = moved.get((pod_workload_key(state, pod), state.pod_names[pod]))
+        if fate and fate["workload"] not in clauses and (needed := list(_unpullable_images(state, pod))):
             is_up = timeline.at("node_down", fate["serving_s"]) == 0
             holders = [node for node, up in enumerate(is_up) if up and all(images.has(state, node, i) for i in needed)]
             if state.node_index[fate["successor_node"]] in holders:
@@ -32,9 +32,9 @@ def returns_by_image(timeline: Timeline, fates: Iterable[Mapping[str, Any]]) -> 
     return clauses
 
 
-def _unpulled(state: ClusterState, pod: int) -> Iterator[str]:
+def _unpullable_images(state: ClusterState, pod: int) -> Iterator[str]:
     """Yield the images of *pod* that cannot be pulled. That is all of them if the registry is down at the end."""
-    images, template = state.records.take(Images), state.templates[state.pod_template[pod]]
+    images, template = state.records.get_or_create(Images), state.templates[state.pod_template[pod]]
     is_down = images.registry_back_s == math.inf
     containers = (*template.init_containers, *template.containers) if is_down else images.never_pulled(template)
     return (container.image for container in containers)

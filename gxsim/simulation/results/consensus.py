@@ -7,10 +7,10 @@ import numpy as np
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.raft.history import LeaderHistory
 from gxsim.simulation.raft.members import Members
-from gxsim.simulation.raft.profiles import profile_of
+from gxsim.simulation.raft.profiles import group_profile
 from gxsim.util.kernels.intervals import durations, runs
 
-BY_FAULTS = 10  # a commit this many times slower than the assumed disk write is dominated by faults
+FAULT_DOMINANCE_FACTOR = 10  # a commit this many times slower than the assumed disk write is dominated by faults
 LEADERS = TableSchema(
     "leaders",
     "Leader of each consensus group over time, with its term and commit latency",
@@ -42,7 +42,7 @@ WRITE_GAPS = TableSchema(
 )
 
 
-def commit_is_known(members: Members, *, has_network: bool) -> bool:
+def is_commit_latency_known(members: Members, *, has_network: bool) -> bool:
     """Return True if commit latency rests on round trips in a known network, not just an assumed disk write."""
     return has_network and len(members.names) > 1
 
@@ -52,8 +52,8 @@ def leader_table(histories: Sequence[LeaderHistory], horizon_s: float, *, has_ne
     rows = []
     for history in histories:
         durations_s = durations(history.times_s, horizon_s)
-        is_known = commit_is_known(history.members, has_network=has_network)
-        min_reported_s = 0.0 if is_known else BY_FAULTS * profile_of(history.members.group).persist_s
+        is_known = is_commit_latency_known(history.members, has_network=has_network)
+        min_reported_s = 0.0 if is_known else FAULT_DOMINANCE_FACTOR * group_profile(history.members.group).persist_s
         changed = np.ones(len(history.times_s), bool)
         changed[1:] = (np.diff(history.leader) != 0) | ((np.diff(history.term) != 0) & (history.leader[1:] >= 0))
         starts = np.flatnonzero(changed)
@@ -67,27 +67,27 @@ def leader_table(histories: Sequence[LeaderHistory], horizon_s: float, *, has_ne
                     "group": history.members.group.name,
                     "from_s": float(history.times_s[start]),
                     "to_s": until_s,
-                    "leader": _name(history, int(history.leader[start])),
+                    "leader": _member_name(history, int(history.leader[start])),
                     "term": int(history.term[end - 1]),
-                    "commit_s": _from(commits_s.min(initial=np.inf), min_reported_s),
-                    "slowest_commit_s": _from(commits_s.max(initial=-np.inf), min_reported_s),
-                    "rival": _name(history, int(rivals.max())),
+                    "commit_s": _reportable_s(commits_s.min(initial=np.inf), min_reported_s),
+                    "slowest_commit_s": _reportable_s(commits_s.max(initial=-np.inf), min_reported_s),
+                    "rival": _member_name(history, int(rivals.max())),
                     "rival_s": float(durations_s[start:end][rivals >= 0].sum()),
                 }
             )
     return LEADERS.table(rows)
 
 
-def _from(commit_s: float, minimum_s: float) -> float | None:
+def _reportable_s(commit_s: float, minimum_s: float) -> float | None:
     """Return *commit_s* if it is finite and at least *minimum_s*; otherwise None."""
     return float(commit_s) if minimum_s <= commit_s < np.inf else None
 
 
-def _name(history: LeaderHistory, member: int) -> str:
+def _member_name(history: LeaderHistory, member: int) -> str:
     return history.members.names[member] if member >= 0 else ""
 
 
-def write_gaps(histories: Sequence[LeaderHistory], horizon_s: float) -> Table:
+def write_gap_table(histories: Sequence[LeaderHistory], horizon_s: float) -> Table:
     """Build the table ``write_gaps``, with one row per group and interval in which no write could commit."""
     rows = []
     for history in histories:
@@ -103,10 +103,10 @@ def write_gaps(histories: Sequence[LeaderHistory], horizon_s: float) -> Table:
                     "from_s": from_s,
                     "to_s": to_s,
                     "gap_s": to_s - from_s,
-                    "led": _name(history, int(before)),
-                    "leads": _name(history, int(history.leader[end])) if has_ended else "",
+                    "led": _member_name(history, int(before)),
+                    "leads": _member_name(history, int(history.leader[end])) if has_ended else "",
                     "terms": terms,
-                    "patience_s": profile_of(history.members.group).patience_s,
+                    "patience_s": group_profile(history.members.group).request_timeout_s,
                 }
             )
     return WRITE_GAPS.table(rows)

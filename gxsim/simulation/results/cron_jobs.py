@@ -19,7 +19,7 @@ from gxsim.simulation.results.jobs import ASSUMED_RUN, COMPLETE, JOBS, assumed_r
 from gxsim.util.kernels.intervals import at
 
 Row = dict[str, Any]
-FORBID, DEADLINE, AWAY, SUSPENDED, OTHER = SKIPS = (
+FORBID, DEADLINE, CONTROLLER_DOWN, SUSPENDED, OTHER = SKIPS = (
     "skipped_forbid",
     "skipped_deadline",
     "skipped_controller_away",
@@ -27,9 +27,9 @@ FORBID, DEADLINE, AWAY, SUSPENDED, OTHER = SKIPS = (
     "skipped_other",
 )
 # nothing went wrong; the Job just takes longer than the schedule allows
-STILL_RUNS = "the previous Job is still running"
+STILL_RUNNING = "the previous Job is still running"
 IS_SUSPENDED = "the CronJob is suspended"
-CONTROLLER_AWAY = "the control plane is down"
+CONTROL_PLANE_IS_DOWN = "the control plane is down"
 CRON_JOBS = TableSchema(
     "cron_jobs",
     "Scheduled, started, late and skipped runs of each CronJob, and the results of its Jobs",
@@ -45,7 +45,9 @@ CRON_JOBS = TableSchema(
         Column("skipped", int, "Runs for which no Job was created", "Skipped"),
         Column(FORBID, int, "Runs skipped by concurrencyPolicy: Forbid"),
         Column(DEADLINE, int, "Runs that missed startingDeadlineSeconds while the control plane was down"),
-        Column(AWAY, int, "Other runs missed while the control plane was down; only the latest is caught up"),
+        Column(
+            CONTROLLER_DOWN, int, "Other runs missed while the control plane was down; only the latest is caught up"
+        ),
         Column(SUSPENDED, int, "Runs skipped because the CronJob was suspended"),
         Column(OTHER, int, "Runs skipped for another reason, such as a quota"),
         Column("succeeded", int, "Jobs that completed during the run", "Succeeded"),
@@ -76,14 +78,14 @@ def job_tables(timeline: Timeline, model: Model, began_unix_s: float) -> list[Ta
         if event.kind == "CronJob":
             events_by_name[event.name].append(event)
     rows = [
-        _Runs(pods, row, jobs_by_parent[row], events_by_name[owner.key]).row(model, began_unix_s)
+        _CronJobRuns(pods, row, jobs_by_parent[row], events_by_name[owner.key]).row(model, began_unix_s)
         for row, owner in enumerate(owners)
         if owner.kind == "CronJob"
     ]
     return [JOBS.table(jobs.values()), CRON_JOBS.table(rows)]
 
 
-class _Runs:
+class _CronJobRuns:
     """The runs of the CronJob in owner *row*. *jobs* holds the ``jobs`` table rows of its Jobs, by owner row."""
 
     def __init__(self, pods: JobPods, row: int, jobs: Mapping[int, Row], events: Sequence[Event]):
@@ -92,7 +94,7 @@ class _Runs:
         assert self.owner.workload.cron is not None
         self.cron = self.owner.workload.cron
         self.starts_s = [event.time_s for event in events if event.reason == "SuccessfulCreate"]
-        self.refusal = next((e.message for e in events if e.reason in ("FailedCreate", "UnknownTimeZone")), "")
+        self.rejection = next((e.message for e in events if e.reason in ("FailedCreate", "UnknownTimeZone")), "")
         self.by_creation = sorted((job["created_s"], owner) for owner, job in jobs.items())
         self.levels = [self.timeline.levels(name) for name in ("control_plane", "etcd_quorum")]
 
@@ -102,7 +104,7 @@ class _Runs:
         skips = [self._obstacle(due_s) for due_s in skipped_s]
         counts = Counter(column for column, _ in skips)
         reason_counts = Counter(why for _, why in skips)
-        why_skipped = max(reason_counts, key=lambda why: (why != STILL_RUNS, reason_counts[why]), default="")
+        why_skipped = max(reason_counts, key=lambda why: (why != STILL_RUNNING, reason_counts[why]), default="")
         most_late_s, made_up_s = max(late, default=(None, None))
         successes_s = sorted(job["ended_s"] for job in self.jobs.values() if job["outcome"] == COMPLETE)
         return {
@@ -139,7 +141,7 @@ class _Runs:
             schedule = Schedule(self.cron.schedule)
         unix_s, until_s = began_unix_s + max(0.0, self.owner.created_s), self._until_s()
         if schedule.every_s:  # aligned with status.lastScheduleTime
-            last_unix_s = self.pods.state.records.take(Jobs).scheduled_unix_s.get(self.owner_row, unix_s)
+            last_unix_s = self.pods.state.records.get_or_create(Jobs).scheduled_unix_s.get(self.owner_row, unix_s)
             unix_s -= (unix_s - last_unix_s) % schedule.every_s
         due_s = []
         while (unix_s := schedule.after(unix_s)) - began_unix_s <= until_s:
@@ -163,31 +165,31 @@ class _Runs:
             return ""
         delay_s, start_s = max(late)
         column, why = self._obstacle(start_s - delay_s)
-        return CONTROLLER_AWAY if column == DEADLINE else why
+        return CONTROL_PLANE_IS_DOWN if column == DEADLINE else why
 
     def _obstacle(self, due_s: float) -> tuple[str, str]:
         """Explain why the run due at *due_s* did not start on time. Return the column that counts it, and a clause."""
         if self.cron.suspend:
             return SUSPENDED, IS_SUSPENDED
-        if self._is_away(due_s + 1.0):
+        if self._is_control_plane_down(due_s + 1.0):
             deadline_s = self.cron.starting_deadline_s
-            if deadline_s is not None and self._is_away(due_s + deadline_s):
-                return DEADLINE, f"startingDeadlineSeconds expires while {CONTROLLER_AWAY}"
-            return AWAY, CONTROLLER_AWAY
-        job = self._active(due_s) if self.cron.concurrency_policy == "Forbid" else None
+            if deadline_s is not None and self._is_control_plane_down(due_s + deadline_s):
+                return DEADLINE, f"startingDeadlineSeconds expires while {CONTROL_PLANE_IS_DOWN}"
+            return CONTROLLER_DOWN, CONTROL_PLANE_IS_DOWN
+        job = self._active_job(due_s) if self.cron.concurrency_policy == "Forbid" else None
         if job is None:
-            return OTHER, f"no Job is created ({self.refusal or 'reason unknown'})"
-        if self.pods.is_unplaced(job, due_s):
+            return OTHER, f"no Job is created ({self.rejection or 'reason unknown'})"
+        if self.pods.has_pending_pod(job, due_s):
             return FORBID, "the previous Job's pod is Pending"
-        if held := self.pods.on_lost_node(job, due_s):
+        if held := self.pods.describe_stuck_pod(job, due_s):
             return FORBID, f"its Job cannot finish while {held}"
-        setback = self.pods.setback(job)
-        return FORBID, f"the previous Job has not finished: {setback}" if setback else STILL_RUNS
+        setback = self.pods.describe_disruption(job)
+        return FORBID, f"the previous Job has not finished: {setback}" if setback else STILL_RUNNING
 
-    def _is_away(self, time_s: float) -> bool:
+    def _is_control_plane_down(self, time_s: float) -> bool:
         return any(at(times_s, values, time_s, 1.0) < 1 for times_s, values in self.levels)
 
-    def _active(self, time_s: float) -> int | None:
+    def _active_job(self, time_s: float) -> int | None:
         """Return the owner row of the latest Job created before *time_s* if it was still active then; else None."""
         position = bisect_right(self.by_creation, (time_s, -1))
         if not position:

@@ -15,18 +15,18 @@ from gxsim.kube.state.degradation import (
     LOSS,
     PARTITION,
     Degradation,
-    Ends,
+    FaultTargets,
 )
 from gxsim.kube.state.lost_disks import LostDisks
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.model.spec.fault import Effect
+from gxsim.model.spec.fault import FaultEffect
 from gxsim.model.spec.model import Model
-from gxsim.simulation.dependencies.stores import store_names
-from gxsim.simulation.raft.conditions import FELT
+from gxsim.simulation.dependencies.quorum_stores import unconfigured_store_names
+from gxsim.simulation.raft.conditions import RAFT_FAULT_ACTIONS
 from gxsim.simulation.raft.lost_voters import VOTER_LOST
-from gxsim.simulation.raft.profiles import assumed_timeout
-from gxsim.simulation.raft.slow_disks import LASTING_TIMEOUTS, LEADERLESS
+from gxsim.simulation.raft.profiles import describe_assumed_timeout
+from gxsim.simulation.raft.write_stalls import LEADERLESS, MIN_STALL_TIMEOUTS
 from gxsim.util.kernels.intervals import at
 from gxsim.util.units import human_duration, listed
 
@@ -65,8 +65,8 @@ def degradation_table(timeline: Timeline) -> Table:
         {
             "fault": fault.fault,
             "action": fault.action,
-            "at": ", ".join(names_of(state, fault.near)),
-            "towards": ", ".join(other_ends(state, fault)),
+            "at": ", ".join(end_names(state, fault.near)),
+            "towards": ", ".join(far_side_names(state, fault)),
             "direction": fault.direction if fault.action in LINK_ACTIONS else "",
             "amount": None if fault.action == PARTITION else float(fault.amount),
             "unit": UNITS.get(fault.action, ""),
@@ -77,19 +77,19 @@ def degradation_table(timeline: Timeline) -> Table:
     )
 
 
-def other_ends(state: ClusterState, fault: Degradation) -> list[str]:
+def far_side_names(state: ClusterState, fault: Degradation) -> list[str]:
     """Return the names on the far side of a network *fault*; empty for other faults."""
     if fault.action not in LINK_ACTIONS:
         return []
-    return ["everything else"] if fault.far is None else names_of(state, fault.far)
+    return ["everything else"] if fault.far is None else end_names(state, fault.far)
 
 
-def names_of(state: ClusterState, ends: Ends) -> list[str]:
+def end_names(state: ClusterState, ends: FaultTargets) -> list[str]:
     """Return the names of the nodes and pods in *ends*."""
     return [*(state.nodes[node].name for node in ends.nodes), *(state.pod_key(pod) for pod in ends.pods)]
 
 
-def caveats(timeline: Timeline, model: Model, data_plane: Sequence[str]) -> tuple[str, ...]:
+def fault_caveats(timeline: Timeline, model: Model, data_plane: Sequence[str]) -> tuple[str, ...]:
     """Return a caveat for each kind of fault in the run whose effects are only partly simulated."""
     by_action = {action: [d for d in timeline.degradations if d.action == action] for action in CAVEATS}
     caveats = [
@@ -97,20 +97,20 @@ def caveats(timeline: Timeline, model: Model, data_plane: Sequence[str]) -> tupl
         for action, describe in CAVEATS.items()
         if by_action[action]
     ]
-    actions = {event.action for event in timeline.fault_events if event.effect is Effect.STOPS_ETCD}
-    caveats += [OF_QUOTA if action == OVER_QUOTA else OF_QUORUM_LOSS for action in sorted(actions)]
+    actions = {event.action for event in timeline.fault_events if event.effect is FaultEffect.STOPS_ETCD}
+    caveats += [ETCD_QUOTA_CAVEAT if action == OVER_QUOTA else QUORUM_LOSS_CAVEAT for action in sorted(actions)]
     caveats += [
-        _of_slow_etcd(timeline, model),
-        _of_lost_voters(timeline),
-        _of_reinstalls(timeline),
-        *_of_elections(timeline, model),
+        _slow_etcd_caveat(timeline, model),
+        _lost_voter_caveat(timeline),
+        _reinstall_caveat(timeline),
+        *_election_caveats(timeline, model),
     ]
-    caveats += [empty_disks(timeline, model)]
-    caveats += [assumed_timeout(group) for group in model.consensus_groups]
+    caveats += [empty_disk_caveat(timeline, model)]
+    caveats += [describe_assumed_timeout(group) for group in model.consensus_groups]
     return tuple(filter(None, caveats))
 
 
-def too_slow(timeline: Timeline, time_s: float) -> str:
+def describe_slow_etcd(timeline: Timeline, time_s: float) -> str:
     """Describe how slow etcd disks halt the control plane at *time_s*; "" if they do not."""
     if not at(*timeline.levels("etcd_too_slow"), time_s, 0.0):
         return ""
@@ -122,16 +122,16 @@ def too_slow(timeline: Timeline, time_s: float) -> str:
     return f"etcd writes take {commit}, {consequence}; no pod is evicted or scheduled"
 
 
-OF_QUORUM_LOSS = (
+QUORUM_LOSS_CAVEAT = (
     "quorum-loss makes etcd unavailable without stopping its members, so the quorum table does not show it."
 )
-OF_QUOTA = (
+ETCD_QUOTA_CAVEAT = (
     "Over its quota, etcd keeps quorum and serves reads and deletes. Until the alarm is disarmed, no Lease is "
     "renewed and no pod is created, scheduled or deleted."
 )
 
 
-def _of_slow_etcd(timeline: Timeline, model: Model) -> str:
+def _slow_etcd_caveat(timeline: Timeline, model: Model) -> str:
     worst_s = float(timeline.levels("etcd_commit_s")[1].max(initial=0.0))
     if not worst_s:
         return ""
@@ -148,14 +148,18 @@ def _of_slow_etcd(timeline: Timeline, model: Model) -> str:
     )
 
 
-def _of_elections(timeline: Timeline, model: Model) -> Iterator[str]:
+def _election_caveats(timeline: Timeline, model: Model) -> Iterator[str]:
     """Yield caveats on how leader elections do and do not affect the rest of the run."""
     if any(key[0] == LEADERLESS for key in timeline.level_keys):
         yield (
-            f"A consensus group counts as down in write gaps of at least {LASTING_TIMEOUTS} election timeouts. "
+            f"A consensus group counts as down in write gaps of at least {MIN_STALL_TIMEOUTS} election timeouts. "
             "Probes and the control plane react to slow disks and lost quorum, but not to slow or lossy links."
         )
-    unsimulated = store_names(timeline.state, model) if any(d.action in FELT for d in timeline.degradations) else []
+    unsimulated = (
+        unconfigured_store_names(timeline.state, model)
+        if any(d.action in RAFT_FAULT_ACTIONS for d in timeline.degradations)
+        else []
+    )
     if unsimulated:
         yield (
             f"Leader elections of {listed(unsimulated)} are not simulated. Add the group to consensusGroups to see "
@@ -163,14 +167,14 @@ def _of_elections(timeline: Timeline, model: Model) -> Iterator[str]:
         )
 
 
-def empty_disks(timeline: Timeline, model: Model) -> str:
+def empty_disk_caveat(timeline: Timeline, model: Model) -> str:
     """Return the caveat that disks start empty; "" if disks did not matter or *model* gives their contents."""
     if model.growth or model.host_growth or not any(key[0] == "disk_used" for key in timeline.level_keys):
         return ""
     return "Disks are assumed to start empty. Set hostGrowth to model their usage."
 
 
-def _of_lost_voters(timeline: Timeline) -> str:
+def _lost_voter_caveat(timeline: Timeline) -> str:
     groups = sorted({event.related for event in timeline.events if event.reason == VOTER_LOST})
     if not groups:
         return ""
@@ -182,8 +186,8 @@ def _of_lost_voters(timeline: Timeline) -> str:
     )
 
 
-def _of_reinstalls(timeline: Timeline) -> str:
-    disks = timeline.state.records.take(LostDisks)
+def _reinstall_caveat(timeline: Timeline) -> str:
+    disks = timeline.state.records.get_or_create(LostDisks)
     if not disks.reinstalls:
         return ""
     pvcs = sorted({lost.claim for lost in disks.volumes.values() if lost.is_assumed and lost.claim})
@@ -197,37 +201,35 @@ def _of_reinstalls(timeline: Timeline) -> str:
     )
 
 
-UNPLAYED = " Add dataPlane: [traffic] to the scenario to simulate requests."
+ENABLE_TRAFFIC_HINT = " Add dataPlane: [traffic] to the scenario to simulate requests."
 
 
-def _of_links(faults: Sequence[Degradation], model: Model, has_traffic: bool) -> str:
+def _link_caveat(faults: Sequence[Degradation], model: Model, has_traffic: bool) -> str:
     subject = {DELAY: "Network delay", LOSS: "Packet loss", PARTITION: "A partition"}[faults[0].action]
     return (
         f"{subject} affects requests, node heartbeats, consensus and ledger traffic. It does not affect image pulls, "
-        f"kubectl or database replication.{'' if has_traffic else UNPLAYED}"
+        f"kubectl or database replication.{'' if has_traffic else ENABLE_TRAFFIC_HINT}"
     )
 
 
-def _of_bandwidth(_: Sequence[Degradation], model: Model, has_traffic: bool) -> str:
-    return (
-        f"A bandwidth limit affects only requests, each independently of the others.{'' if has_traffic else UNPLAYED}"
-    )
+def _bandwidth_caveat(_: Sequence[Degradation], model: Model, has_traffic: bool) -> str:
+    return f"A bandwidth limit affects only requests, each independently of the others.{'' if has_traffic else ENABLE_TRAFFIC_HINT}"
 
 
-def _of_disks(_: Sequence[Degradation], model: Model, has_traffic: bool) -> str:
+def _slow_disk_caveat(_: Sequence[Degradation], model: Model, has_traffic: bool) -> str:
     return (
         "A slow disk delays consensus writes, and affects the control plane only if every etcd quorum includes "
         "one. It does not affect database queries, image pulls or container starts."
     )
 
 
-def _of_stress(_: Sequence[Degradation], model: Model, has_traffic: bool) -> str:
+def _cpu_stress_caveat(_: Sequence[Degradation], model: Model, has_traffic: bool) -> str:
     has_cpu_bound = any(station.cpu_bound for station in model.stations)
     bound = "" if has_cpu_bound else " The Model has none, so no request is affected."
-    return f"CPU stress affects only cpuBound stations.{bound}{'' if has_traffic else UNPLAYED}"
+    return f"CPU stress affects only cpuBound stations.{bound}{'' if has_traffic else ENABLE_TRAFFIC_HINT}"
 
 
-def _of_clocks(faults: Sequence[Degradation], model: Model, has_traffic: bool) -> str:
+def _clock_skew_caveat(faults: Sequence[Degradation], model: Model, has_traffic: bool) -> str:
     """Return the caveat for clock skew. Elections use monotonic clocks, so only timestamps that others check matter."""
     worst_s = float(np.max([abs(degradation.amount) for degradation in faults]))
     bounds = (
@@ -245,11 +247,11 @@ def _of_clocks(faults: Sequence[Degradation], model: Model, has_traffic: bool) -
 
 
 CAVEATS: dict[str, Callable[[Sequence[Degradation], Model, bool], str]] = {
-    PARTITION: _of_links,
-    DELAY: _of_links,
-    LOSS: _of_links,
-    BANDWIDTH: _of_bandwidth,
-    DISK_SLOW: _of_disks,
-    CPU_STRESS: _of_stress,
-    CLOCK_SKEW: _of_clocks,
+    PARTITION: _link_caveat,
+    DELAY: _link_caveat,
+    LOSS: _link_caveat,
+    BANDWIDTH: _bandwidth_caveat,
+    DISK_SLOW: _slow_disk_caveat,
+    CPU_STRESS: _cpu_stress_caveat,
+    CLOCK_SKEW: _clock_skew_caveat,
 }

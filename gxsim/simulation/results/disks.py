@@ -35,7 +35,7 @@ TAINT = "node.kubernetes.io/disk-pressure", "NoSchedule"
 def disk_table(timeline: Timeline) -> Table:
     """Build the table ``disks``, with one row per node whose disk was simulated."""
     state = timeline.state
-    rows, evicted = [], _evicted(timeline)
+    rows, evicted = [], _count_evictions(timeline)
     removed = Counter(event.name for event in timeline.events if event.reason == "ImageGarbageCollected")
     for node, size in enumerate(disk_bytes(state).tolist()):
         name = state.nodes[node].name
@@ -50,7 +50,7 @@ def disk_table(timeline: Timeline) -> Table:
                 "size_bytes": size,
                 # 0 if simulated only from a later fault on
                 "used_start_bytes": float(levels.used_bytes[0]) if levels.times_s[0] == 0 else 0.0,
-                "used_most_bytes": levels.most_bytes,
+                "used_most_bytes": levels.peak_bytes,
                 "used_end_bytes": float(levels.used_bytes[-1]),
                 "alert_s": alert_s if np.isfinite(alert_s) else None,
                 "pressure_from_s": float(times_s[tainted > 0][0]) if (tainted > 0).any() else None,
@@ -62,7 +62,7 @@ def disk_table(timeline: Timeline) -> Table:
     return DISKS.table(rows)
 
 
-def _evicted(timeline: Timeline) -> Counter[int]:
+def _count_evictions(timeline: Timeline) -> Counter[int]:
     """Count, by node row, the running pods evicted under disk pressure. Pods rejected at admission do not count."""
     state, by_node = timeline.state, Counter[int]()
     by_pod = Counter(e.name for e in timeline.events if e.reason == "Evicted" and e.resource == "ephemeral-storage")

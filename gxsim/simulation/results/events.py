@@ -2,25 +2,25 @@
 
 from collections import defaultdict
 
-from gxsim.kube.state import Event, workload_of
+from gxsim.kube.state import Event, pod_workload_key
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.dependencies.graph import GROUP
 from gxsim.simulation.raft.lost_voters import VOTER_LOST
-from gxsim.simulation.results.ranges import LOST_VOTER, OUT_OF_MEMORY, STUCK_ROLLOUT, WORKLOAD, Figures, harm
+from gxsim.simulation.results.ranges import LOST_VOTER, OUT_OF_MEMORY, STUCK_ROLLOUT, WORKLOAD, RunMetrics, flag_metric
 from gxsim.simulation.results.rollouts import stalled_rollouts
 
 
-def event_harms(timeline: Timeline) -> Figures:
+def event_flags(timeline: Timeline) -> RunMetrics:
     """Return a flag metric for each lost voter, out-of-memory workload and stuck rollout in the run."""
-    flags = [harm(GROUP, event.related, LOST_VOTER) for event in timeline.events if event.reason == VOTER_LOST]
-    flags += [harm(WORKLOAD, workload, OUT_OF_MEMORY) for _, workload in memory_events(timeline, 0.0)]
+    flags = [flag_metric(GROUP, event.related, LOST_VOTER) for event in timeline.events if event.reason == VOTER_LOST]
+    flags += [flag_metric(WORKLOAD, workload, OUT_OF_MEMORY) for _, workload in memory_events(timeline, 0.0)]
     stuck = (stall.workload for stall in stalled_rollouts(timeline))
-    flags += [harm(WORKLOAD, owner.key, STUCK_ROLLOUT) for owner in stuck]
+    flags += [flag_metric(WORKLOAD, owner.key, STUCK_ROLLOUT) for owner in stuck]
     return dict.fromkeys(flags, 1.0)
 
 
-def is_for_memory(event: Event) -> bool:
+def is_out_of_memory(event: Event) -> bool:
     """Return True if *event* reports that a pod was OOM-killed or evicted under memory pressure."""
     return event.reason == "OOMKilling" or (event.reason, event.resource) == ("Evicted", "memory")
 
@@ -28,14 +28,14 @@ def is_for_memory(event: Event) -> bool:
 def memory_events(timeline: Timeline, from_s: float) -> dict[tuple[str, str], list[Event]]:
     """Group the out-of-memory Events from *from_s* on by (node name, workload)."""
     state, grouped = timeline.state, defaultdict[tuple[str, str], list[Event]](list)
-    events = [event for event in timeline.events if event.time_s >= from_s and is_for_memory(event)]
+    events = [event for event in timeline.events if event.time_s >= from_s and is_out_of_memory(event)]
     rows = defaultdict[str, list[int]](list)  # a StatefulSet reuses pod names
     for pod in range(len(state.pod_names) if events else 0):
         rows[state.pod_key(pod)].append(pod)
     for event in events:
         bound = [pod for pod in rows[event.name] if state.pod_node[pod] >= 0]
         pod = max((pod for pod in bound if state.pod_created_s[pod] < event.time_s), default=bound[0])
-        grouped[state.nodes[state.pod_node[pod]].name, workload_of(state, pod)].append(event)
+        grouped[state.nodes[state.pod_node[pod]].name, pod_workload_key(state, pod)].append(event)
     return grouped
 
 

@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from gxsim.kube.datastores.catalog import software_of
+from gxsim.kube.datastores.catalog import identify_datastore
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.dependencies.graph import DISK, Vertex
@@ -24,17 +24,17 @@ FULL_DISKS = TableSchema(
 )
 
 
-def full_disks(health: Health) -> Table:
+def full_disk_table(health: Health) -> Table:
     """Build the table ``full_disks``, with one row per full-disk interval and affected pod."""
     timeline, state, rows = health.timeline, health.timeline.state, []
     for node, name in enumerate(timeline.node_names):
-        windows = health.works(Vertex(DISK, "", name))
+        windows = health.up_windows(Vertex(DISK, "", name))
         for from_s, to_s in zip(windows[:, 1], np.append(windows[1:, 0], np.inf), strict=True):
             if not np.isfinite(from_s):
                 continue
             until = float(to_s) if np.isfinite(to_s) else None
             for pod in _pods_on(timeline, node, float(from_s)):
-                software = software_of(state.templates[state.pod_template[pod]])
+                software = identify_datastore(state.templates[state.pod_template[pod]])
                 if software.at_full != "runs":
                     rows.append(
                         {
@@ -45,7 +45,7 @@ def full_disks(health: Health) -> Table:
                             "software": software.name,
                             "at_full": software.at_full,
                             "what": software.what,
-                            "back_s": _back_s(timeline, pod, until),
+                            "back_s": _recovery_time_s(timeline, pod, until),
                         }
                     )
     return FULL_DISKS.table(rows)
@@ -58,7 +58,7 @@ def _pods_on(timeline: Timeline, node: int, time_s: float) -> list[int]:
     return np.flatnonzero(ran).tolist()
 
 
-def _back_s(timeline: Timeline, pod: int, until_s: float | None) -> float | None:
+def _recovery_time_s(timeline: Timeline, pod: int, until_s: float | None) -> float | None:
     """Return the first time from *until_s* on at which a pod named like *pod* serves; None if none does."""
     state = timeline.state
     if until_s is None:

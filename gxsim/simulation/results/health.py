@@ -6,16 +6,16 @@ from typing import Any
 
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
 from gxsim.simulation.dependencies.graph import CHANNEL, PATH, Vertex
-from gxsim.simulation.dependencies.health import Health, Interval
+from gxsim.simulation.dependencies.health import Health, HealthInterval
 from gxsim.simulation.dependencies.outages import CALLED_KINDS, Outage, called_or_dependent, find_outages
-from gxsim.simulation.dependencies.root_cause import FirstCauses, why
-from gxsim.simulation.dependencies.states import FAILS, MAY_FAIL, STATES, is_selector
+from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, STATES, is_selector
+from gxsim.simulation.dependencies.root_cause import RootCauseFinder, immediate_reason
 from gxsim.util.kernels.intervals import total_duration_s
 from gxsim.util.units import human_duration, listed
 
 RETRY, WAIT = "retry", "wait"  # what may rescue the requests of a failing path
-LEADS_TO = " > "
-CAUSE = (
+CHAIN_SEPARATOR = " > "
+CAUSE_COLUMNS = (
     Column("why", str, "Explanation of the cause", "Why"),
     Column("first_cause", str, "Root cause, as namespace/Kind/name", "Root cause"),
     Column("chain", str, "Dependency chain from this object to the root cause, separated by >"),
@@ -29,7 +29,7 @@ HEALTH = TableSchema(
         Column("from_s", float, "Start of the interval", "From"),
         Column("to_s", float, "End of the interval, or of the run", "To"),
         Column("state", str, "degraded, may fail (through an uncertain dependency) or fails", "State"),
-        *CAUSE,
+        *CAUSE_COLUMNS,
     ),
     given_by=("gxsim run", "gxsim explain", "gxsim paths", "gxsim ledger"),
 )
@@ -50,19 +50,19 @@ FAILING = TableSchema(
             "Whether the object itself had no ready endpoints or pods, as opposed to a failed dependency",
         ),
         Column("needs", str, "Failed dependency, if any, as namespace/Kind/name"),
-        *CAUSE,
+        *CAUSE_COLUMNS,
         Column("other_causes", str, "Other root causes, if any, and the time attributed to each"),
         Column("cut", str, "For a channel, the partition or network policy that blocks it, if any"),
     ),
     given_by=("gxsim run", "gxsim lose", "gxsim drain", "gxsim paths", "gxsim ledger"),
 )
-_NO_CAUSE = {column.name: "" for column in CAUSE}
+_NO_CAUSE = {column.name: "" for column in CAUSE_COLUMNS}
 _UNEXPLAINED = _NO_CAUSE | {"needs": "", "other_causes": "", "cut": ""}
 
 
 def health_table(health: Health, vertices: Iterable[Vertex] | None = None, *, explains: bool = True) -> Table:
     """Build the table ``health`` for *vertices* (default: all) in time order. *explains* adds root causes."""
-    finder = FirstCauses(health)
+    finder = RootCauseFinder(health)
     rows = [
         {
             "object": vertex.key,
@@ -70,7 +70,7 @@ def health_table(health: Health, vertices: Iterable[Vertex] | None = None, *, ex
             "from_s": interval.from_s,
             "to_s": interval.to_s,
             "state": STATES[interval.state],
-            **(_cause(finder, vertex, interval.from_s)[1] if explains else _NO_CAUSE),
+            **(_root_cause_columns(finder, vertex, interval.from_s)[1] if explains else _NO_CAUSE),
         }
         for vertex in (health.vertices if vertices is None else vertices)
         for interval in health.intervals(vertex)
@@ -87,7 +87,7 @@ def failing_table(health: Health, from_s: float, workloads: Iterable[Vertex] = (
 
 def outage_table(health: Health, outages: Iterable[Outage], from_s: float, *, explains: bool = True) -> Table:
     """Build the table ``failing`` from the *outages* of a failure at *from_s*; *explains* adds root causes."""
-    finder, rows = FirstCauses(health), list[dict[str, Any]]()
+    finder, rows = RootCauseFinder(health), list[dict[str, Any]]()
     for outage in outages:
         vertex = outage.vertex
         if health.status(vertex).since_s(outage.start_s) < from_s:  # the table lists only what worked before
@@ -102,25 +102,27 @@ def outage_table(health: Health, outages: Iterable[Outage], from_s: float, *, ex
                 "may_fail_s": total_duration_s(at_risk) if outage.is_certain else outage.observed_s,
                 "from_s": outage.start_s,
                 "to_s": outage.end_s,
-                "by_itself": bool(health.own(vertex).at(outage.start_s) == FAILS),
-                **(_explained(finder, vertex, outage.intervals) if explains else _UNEXPLAINED),
+                "by_itself": bool(health.intrinsic(vertex).at(outage.start_s) == FAILS),
+                **(_explanation_columns(finder, vertex, outage.intervals) if explains else _UNEXPLAINED),
             }
         )
-    return FAILING.table(sorted(rows, key=_order))
+    return FAILING.table(sorted(rows, key=_sort_key))
 
 
-def _explained(finder: FirstCauses, vertex: Vertex, intervals: Sequence[Interval]) -> dict[str, Any]:
+def _explanation_columns(
+    finder: RootCauseFinder, vertex: Vertex, intervals: Sequence[HealthInterval]
+) -> dict[str, Any]:
     """Return the columns of ``failing`` that explain why *vertex* is down in *intervals*."""
-    failed_dependency, cause = _cause(finder, vertex, intervals[0].from_s)
+    failed_dependency, cause = _root_cause_columns(finder, vertex, intervals[0].from_s)
     if vertex.kind == PATH:
-        failed_dependency, cause = _main_cause(
+        failed_dependency, cause = _main_root_cause(
             finder, vertex, max(intervals, key=lambda interval: interval.to_s - interval.from_s)
         )
-    cut = finder.cut_of(finder.chain(vertex, intervals[0].from_s)) if vertex.kind == CHANNEL else ""
+    cut = finder.describe_network_block(finder.chain(vertex, intervals[0].from_s)) if vertex.kind == CHANNEL else ""
     return {
         "needs": failed_dependency,
         **cause,
-        "other_causes": _other_causes(finder, vertex, intervals, cause),
+        "other_causes": _other_root_causes(finder, vertex, intervals, cause),
         "cut": cut,
     }
 
@@ -136,41 +138,43 @@ def is_policy(qualified_name: str) -> bool:
     return qualified_name.rpartition("/")[0].endswith("NetworkPolicy")
 
 
-def lasting_by_policies(health: Health, failing: Table) -> dict[Vertex, dict[str, Any]]:
+def find_permanent_policy_outages(health: Health, failing: Table) -> dict[Vertex, dict[str, Any]]:
     """Map the objects in *failing* that a network policy keeps down at the end to their cause columns."""
-    if not health.refusals:
+    if not health.denials:
         return {}
-    finder, permanent = FirstCauses(health), {(r["kind"], r["object"]) for r in failing.rows() if r["to_s"] is None}
+    finder, permanent = RootCauseFinder(health), {(r["kind"], r["object"]) for r in failing.rows() if r["to_s"] is None}
     vertices = (v for v in health.graph.vertices if (v.kind, v.key) in permanent and health.status(v).states[-1])
-    at_end = {vertex: _cause(finder, vertex, health.timeline.horizon_s) for vertex in vertices}
+    at_end = {vertex: _root_cause_columns(finder, vertex, health.timeline.horizon_s) for vertex in vertices}
     return {v: {"needs": needs, **cause} for v, (needs, cause) in at_end.items() if is_policy(cause["first_cause"])}
 
 
-def _cause(finder: FirstCauses, vertex: Vertex, time_s: float) -> tuple[str, dict[str, Any]]:
+def _root_cause_columns(finder: RootCauseFinder, vertex: Vertex, time_s: float) -> tuple[str, dict[str, Any]]:
     """Return the name of the dependency that *vertex* lacks at *time_s* ("" if none), and its root cause columns."""
     chain = finder.chain(vertex, time_s)
     first = next(step.dependency for step in chain if not (step.dependency and is_selector(step.dependency)))
-    names = tuple(step.vertex.written for step in chain)
-    return first.target.written if first else "", {
-        "why": why(chain),
+    names = tuple(step.vertex.qualified_name for step in chain)
+    return first.target.qualified_name if first else "", {
+        "why": immediate_reason(chain),
         "first_cause": names[-1],
-        "chain": Joined(names, LEADS_TO),
+        "chain": Joined(names, CHAIN_SEPARATOR),
     }
 
 
-def _main_cause(finder: FirstCauses, path: Vertex, interval: Interval) -> tuple[str, dict[str, Any]]:
+def _main_root_cause(finder: RootCauseFinder, path: Vertex, interval: HealthInterval) -> tuple[str, dict[str, Any]]:
     """Return the root cause of *path* at the start of *interval*, or at its middle if that dependency recovered."""
     middle_s = (interval.from_s + interval.to_s) / 2
     dependency = finder.chain(path, interval.from_s)[0].dependency
-    persists = dependency is None or finder.states.of_target(dependency).at(middle_s) >= interval.state
-    return _cause(finder, path, interval.from_s if persists else middle_s)
+    persists = dependency is None or finder.states.target_state(dependency).at(middle_s) >= interval.state
+    return _root_cause_columns(finder, path, interval.from_s if persists else middle_s)
 
 
-def _other_causes(finder: FirstCauses, vertex: Vertex, intervals: Sequence[Interval], main: Mapping[str, Any]) -> str:
+def _other_root_causes(
+    finder: RootCauseFinder, vertex: Vertex, intervals: Sequence[HealthInterval], main: Mapping[str, Any]
+) -> str:
     """Summarise the *intervals* whose root cause differs from the *main* one, as in ``10m due to Link/loss-1``."""
     downtime_s, explanations = defaultdict[str, float](float), dict[str, str]()
     for interval in intervals if len(intervals) > 1 else ():
-        cause = _cause(finder, vertex, interval.from_s)[1]
+        cause = _root_cause_columns(finder, vertex, interval.from_s)[1]
         downtime_s[cause["first_cause"]] += interval.to_s - interval.from_s
         explanations.setdefault(cause["first_cause"], "" if cause["why"] == main["why"] else f" ({cause['why']})")
     downtime_s.pop(main["first_cause"], None)
@@ -178,6 +182,6 @@ def _other_causes(finder: FirstCauses, vertex: Vertex, intervals: Sequence[Inter
     return listed(others, 3) if others else ""
 
 
-def _order(row: dict[str, Any]) -> tuple[int, bool, int, str]:
+def _sort_key(row: dict[str, Any]) -> tuple[int, bool, int, str]:
     kind = CALLED_KINDS.index(row["kind"]) if row["kind"] in CALLED_KINDS else len(CALLED_KINDS)
     return kind, row["state"] != STATES[FAILS], -round(row["failing_s"] / 60), row["object"]

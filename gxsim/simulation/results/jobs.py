@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from gxsim.kube.kubelet.pod_timing import RunTimes, Timings
+from gxsim.kube.kubelet.pod_timing import PodLifecycles, RunTimes
 from gxsim.kube.state import NO_OWNER, ClusterState, Event, top_owner
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.table import Column, TableSchema
@@ -49,8 +49,8 @@ JOBS = TableSchema(
 
 def job_rows(pods: JobPods, model: Model) -> dict[int, dict[str, Any]]:
     """Build the rows of the table ``jobs``, keyed by each Job's owner row."""
-    state, events = pods.state, _events_of_jobs(pods.timeline)
-    jobs = [job for job in pods.of_job if not state.owners[job].workload.finished]
+    state, events = pods.state, _events_by_job(pods.timeline)
+    jobs = [job for job in pods.pods_by_job if not state.owners[job].workload.finished]
     tops = {job: top_owner(state, job) for job in jobs}
     run_s = {top: assumed_run_s(state, top, model) for top in set(tops.values())}
     return {job: _row(pods, job, events[job]) | {"assumed_run_s": run_s[tops[job]]} for job in jobs}
@@ -59,7 +59,7 @@ def job_rows(pods: JobPods, model: Model) -> dict[int, dict[str, Any]]:
 def job_ends(timeline: Timeline) -> dict[int, tuple[float, bool]]:
     """Map each finished Job's owner row to its end time and whether it, or a later Job of its CronJob, completed."""
     owners = timeline.state.owners
-    ends = {job: end for job, events in _events_of_jobs(timeline).items() if (end := _end(events))}
+    ends = {job: end for job, events in _events_by_job(timeline).items() if (end := _final_event(events))}
     last_done = {owners[job].parent: job for job in sorted(ends) if ends[job].reason == COMPLETED}
     last_done.pop(NO_OWNER, None)
     return {
@@ -68,18 +68,18 @@ def job_ends(timeline: Timeline) -> dict[int, tuple[float, bool]]:
     }
 
 
-def _end(events: Sequence[Event]) -> Event | None:
+def _final_event(events: Sequence[Event]) -> Event | None:
     return next((event for event in events if event.reason in (COMPLETED, *FAILURES)), None)
 
 
 def assumed_run_s(state: ClusterState, owner: int, model: Model) -> float | None:
     """Return the assumed pod run time of the top-level Job or CronJob *owner*; None if *model* configures it."""
-    if Timings(model.kubelet, model.pod_timings).gives_run(state.owners[owner].template):
+    if PodLifecycles(model.kubelet, model.pod_timings).has_run_time(state.owners[owner].template):
         return None
-    return state.records.take(RunTimes).run_s.get(owner, model.kubelet.run_s)
+    return state.records.get_or_create(RunTimes).run_s.get(owner, model.kubelet.run_s)
 
 
-def run_time_assumption(run_s: Mapping[str, float | None]) -> str:
+def describe_assumed_run_times(run_s: Mapping[str, float | None]) -> str:
     """Describe the assumed run times in *run_s*, which is keyed by Job or CronJob name; "" if all are None."""
     names = defaultdict[float, list[str]](list)
     for name, time_s in run_s.items():
@@ -94,7 +94,7 @@ def has_failed(job: dict[str, Any]) -> bool:
     return bool(job["outcome"] == FAILED or job["reason"] == FAILURE_TARGET)
 
 
-def _events_of_jobs(timeline: Timeline) -> dict[int, list[Event]]:
+def _events_by_job(timeline: Timeline) -> dict[int, list[Event]]:
     """Group Job Events by owner row. If Jobs share a name, an Event belongs to the latest one created by then."""
     owners, named = timeline.state.owners, defaultdict[str, list[int]](list)
     for row, owner in enumerate(owners):
@@ -108,12 +108,12 @@ def _events_of_jobs(timeline: Timeline) -> dict[int, list[Event]]:
 
 
 def _row(pods: JobPods, job: int, events: Sequence[Event]) -> dict[str, Any]:
-    owners, pod_rows = pods.state.owners, pods.of_job[job]
+    owners, pod_rows = pods.state.owners, pods.pods_by_job[job]
     owner, created_s = owners[job], max(0.0, owners[job].created_s)
-    end = _end(events)
+    end = _final_event(events)
     interim = next((event.reason for event in events if event.reason in INTERIM), "")
     if end is None:
-        outcome, why = _unfinished(pods, job)
+        outcome, why = _unfinished_outcome(pods, job)
     else:
         outcome, why = COMPLETE if end.reason == COMPLETED else FAILED, ""
     until_s = pods.timeline.horizon_s if end is None else end.time_s
@@ -128,11 +128,11 @@ def _row(pods: JobPods, job: int, events: Sequence[Event]) -> dict[str, Any]:
         "pods": len(pod_rows),
         "failed_pods": int(pods.failed[pod_rows].sum()),
         "succeeded_pods": int(pods.succeeded[pod_rows].sum()),
-        "why": why or pods.setback(job),
+        "why": why or pods.describe_disruption(job),
     }
 
 
-def _unfinished(pods: JobPods, job: int) -> tuple[str, str]:
+def _unfinished_outcome(pods: JobPods, job: int) -> tuple[str, str]:
     """Return the outcome of a Job that is neither Complete nor Failed at the end, and what blocks it."""
     owner, horizon_s = pods.state.owners[job], pods.timeline.horizon_s
     if owner.deleted:
@@ -140,9 +140,9 @@ def _unfinished(pods: JobPods, job: int) -> tuple[str, str]:
         return REPLACED if cron is not None and cron.concurrency_policy == "Replace" else DELETED, ""
     if owner.workload.suspend:
         return SUSPENDED, ""
-    if pods.is_unplaced(job, horizon_s):
-        causes = (missing_pvc_reason(pods.timeline, pod) for pod in pods.of_job[job])
+    if pods.has_pending_pod(job, horizon_s):
+        causes = (missing_pvc_reason(pods.timeline, pod) for pod in pods.pods_by_job[job])
         return WAITING, "its pod is Pending" + next((f": {cause}" for cause in causes if cause), "")
-    if held := pods.on_lost_node(job, horizon_s):
+    if held := pods.describe_stuck_pod(job, horizon_s):
         return CANNOT_END, held
-    return RUNNING if pods.of_job[job] else WAITING, ""
+    return RUNNING if pods.pods_by_job[job] else WAITING, ""

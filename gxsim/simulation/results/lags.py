@@ -13,17 +13,17 @@ from gxsim.model.spec.ledger import Ledger
 from gxsim.simulation.dependencies.channels import projection_dependencies
 from gxsim.simulation.dependencies.graph import CHANNEL, PATH, Dependency, Vertex, service_vertex
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.dependencies.lags import EVERY_POD, Lag, Lags, Projection, stages_of
-from gxsim.simulation.dependencies.root_cause import CausalStep, FirstCauses
-from gxsim.simulation.dependencies.states import FAILS, on_one_grid
+from gxsim.simulation.dependencies.lags import EVERY_POD, Lag, Lags, ProjectionState, pipeline_stages
+from gxsim.simulation.dependencies.propagation import FAILS, align_series
+from gxsim.simulation.dependencies.root_cause import CausalStep, RootCauseFinder
 
 WRITES, COMMITS, PROJECTS = "writes", "commits", "projector"
-CAUSE = (
+CAUSE_COLUMNS = (
     Column("stage", str, "Stalled stage of a projection: writes, commits or its projector; empty for other targets"),
     Column("first_cause", str, "Root cause, if any, as namespace/Kind/name"),
     Column("cut", str, "Partition or network policy that blocks the data, if any"),
 )
-_NO_CAUSE = {column.name: "" for column in CAUSE}
+_NO_CAUSE = {column.name: "" for column in CAUSE_COLUMNS}
 PROJECTIONS = TableSchema(
     "projections",
     "Longest time in which each channel's projector stored no event, according to the dependency graph",
@@ -32,7 +32,7 @@ PROJECTIONS = TableSchema(
         Column("oldest_s", float, "Maximum age of the projection; 0 if events arrived throughout", "Oldest"),
         Column("from_s", float, "Time of the last event before the gap; negative if before the run", "From"),
         Column("to_s", float, "Time of the next event; empty if not during the run", "To"),
-        *CAUSE,
+        *CAUSE_COLUMNS,
     ),
 )
 LAGS = TableSchema(
@@ -49,7 +49,7 @@ LAGS = TableSchema(
         ),
         Column("pods", int, "Number of lagging pods", "Pods"),
         Column("replicas", int, "Replicas of the workload when the lag or the run ends"),
-        *CAUSE,
+        *CAUSE_COLUMNS,
     ),
     given_by=("gxsim run", "gxsim lose", "gxsim alerts"),
 )
@@ -57,7 +57,7 @@ LAGS = TableSchema(
 
 def projection_table(health: Health) -> Table:
     """Build the table ``projections``, with one row per channel in the input."""
-    finder, horizon_s, rows = FirstCauses(health), health.timeline.horizon_s, []
+    finder, horizon_s, rows = RootCauseFinder(health), health.timeline.horizon_s, []
     for ledger in (
         candidate for candidate in health.model.ledgers if Vertex(CHANNEL, "", candidate.name) in health.graph.vertices
     ):
@@ -69,7 +69,7 @@ def projection_table(health: Health) -> Table:
         if longest:
             from_s, to_s = longest
             row |= {"oldest_s": min(to_s, horizon_s) - from_s, **_span(from_s, to_s)}
-            row |= _of_projection(finder, dependencies, from_s)
+            row |= _projection_cause_columns(finder, dependencies, from_s)
         rows.append(row)
     return PROJECTIONS.table(rows)
 
@@ -79,20 +79,20 @@ def lag_table(health: Health) -> Table:
 
     A lag of all pods hides the lags of single pods that start at the same time.
     """
-    record, finder = health.timeline.state.records.take(Lags), FirstCauses(health)
-    lags, pods_by_lag = [*record.ended, *record.lasting.values()], defaultdict[Lag, list[int]](list)
-    workload_wide = {(lag.need, lag.since_s) for lag in lags if lag.pod == EVERY_POD}
-    for lag in (lag for lag in lags if lag.pod == EVERY_POD or (lag.need, lag.since_s) not in workload_wide):
+    record, finder = health.timeline.state.records.get_or_create(Lags), RootCauseFinder(health)
+    lags, pods_by_lag = [*record.ended, *record.ongoing.values()], defaultdict[Lag, list[int]](list)
+    workload_wide = {(lag.dependency, lag.since_s) for lag in lags if lag.pod == EVERY_POD}
+    for lag in (lag for lag in lags if lag.pod == EVERY_POD or (lag.dependency, lag.since_s) not in workload_wide):
         pods_by_lag[lag._replace(pod=EVERY_POD)].append(lag.pod)
     rows = [_row(lag, pods, finder) for lag, pods in pods_by_lag.items()]
-    shares = _shares_of_requests(health)
+    shares = _request_shares(health)
     distinct = dict[tuple[Any, ...], dict[str, Any]]()  # of several limits on one probe, the shortest decides
     for row in sorted(rows, key=lambda row: (row["limit_s"], -shares[row["workload"]], row["workload"], row["target"])):
         distinct.setdefault(tuple(value for column, value in row.items() if column != "limit_s"), row)
     return LAGS.table(distinct.values())
 
 
-def _shares_of_requests(health: Health) -> defaultdict[str, float]:
+def _request_shares(health: Health) -> defaultdict[str, float]:
     """Return the share of all requests that passes through each workload, by workload key."""
     shares = defaultdict[str, float](float)
     for path in health.model.paths:
@@ -103,19 +103,19 @@ def _shares_of_requests(health: Health) -> defaultdict[str, float]:
     return shares
 
 
-def _row(lag: Lag, pods: Sequence[int], finder: FirstCauses) -> dict[str, Any]:
-    health, dependency = finder.health, lag.need
+def _row(lag: Lag, pods: Sequence[int], finder: RootCauseFinder) -> dict[str, Any]:
+    health, dependency = finder.health, lag.dependency
     last_s = float(np.nextafter(min(lag.until_s, health.timeline.horizon_s), 0.0))
     is_live = (health.timeline.at("pod_exists", last_s) > 0) & (health.timeline.at("pod_terminating", last_s) == 0)
-    replicas = int(is_live[health.own.pods(dependency.source)].sum())
+    replicas = int(is_live[health.intrinsic.pods(dependency.source)].sum())
     if dependency.target.kind == PROJECTION:
-        cause = _of_projection(finder, health.graph.needs(dependency.target), lag.since_s)
+        cause = _projection_cause_columns(finder, health.graph.direct_dependencies(dependency.target), lag.since_s)
     else:
-        cause = _cause(finder, finder.of_need(dependency, max(lag.since_s, SOONEST_S)))
+        cause = _root_cause_columns(finder, finder.dependency_chain(dependency, max(lag.since_s, SOONEST_S)))
     return {
         "workload": dependency.source.key,
         "probe": dependency.kind,
-        "target": dependency.target.written,
+        "target": dependency.target.qualified_name,
         **_span(lag.since_s, lag.until_s),
         "limit_s": lag.limit_s,
         "pods": replicas if EVERY_POD in pods else len(pods),
@@ -130,28 +130,32 @@ def _span(from_s: float, to_s: float) -> dict[str, float | None]:
 
 def _pauses(ledger: Ledger, dependencies: Sequence[Dependency], health: Health) -> Iterator[tuple[float, float]]:
     """Yield the (start, end) of each period in which the projection of *ledger* saved no event. The end may be inf."""
-    states, projection = health.states, Projection(-ledger.projection_age_s)
-    times_s, _ = on_one_grid([states.of(dependency.target) for dependency in dependencies])
+    states, projection = health.states, ProjectionState(-ledger.projection_age_s)
+    times_s, _ = align_series([states.overall(dependency.target) for dependency in dependencies])
     for time_s in np.unique(np.maximum(times_s, SOONEST_S)).tolist():
-        before, projection = projection, projection.under(stages_of(dependencies, states, time_s), time_s)
+        before, projection = projection, projection.advance(pipeline_stages(dependencies, states, time_s), time_s)
         if before.saved_s is not None and before.saved_s != projection.saved_s and time_s > SOONEST_S:
             yield before.saved_s, time_s
     if projection.saved_s is not None:
         yield projection.saved_s, math.inf
 
 
-def _of_projection(finder: FirstCauses, dependencies: Sequence[Dependency], from_s: float) -> dict[str, str]:
+def _projection_cause_columns(
+    finder: RootCauseFinder, dependencies: Sequence[Dependency], from_s: float
+) -> dict[str, str]:
     """Return the cause columns for a projection with these *dependencies* that stalls at *from_s*."""
     time_s = max(from_s, SOONEST_S)
     failing = [
-        dependency.target for dependency in dependencies if finder.states.of(dependency.target).at(time_s) == FAILS
+        dependency.target for dependency in dependencies if finder.states.overall(dependency.target).at(time_s) == FAILS
     ]
     if not failing:
         return _NO_CAUSE | {"stage": WRITES}
     first = min(failing, key=lambda vertex: (vertex.kind != CHANNEL, vertex.kind == PATH))
     stage = {CHANNEL: COMMITS, PATH: WRITES}.get(first.kind, PROJECTS)
-    return _cause(finder, finder.chain(first, time_s)) | {"stage": stage}
+    return _root_cause_columns(finder, finder.chain(first, time_s)) | {"stage": stage}
 
 
-def _cause(finder: FirstCauses, chain: Sequence[CausalStep]) -> dict[str, str]:
-    return _NO_CAUSE | ({"first_cause": chain[-1].vertex.written, "cut": finder.cut_of(chain)} if chain else {})
+def _root_cause_columns(finder: RootCauseFinder, chain: Sequence[CausalStep]) -> dict[str, str]:
+    return _NO_CAUSE | (
+        {"first_cause": chain[-1].vertex.qualified_name, "cut": finder.describe_network_block(chain)} if chain else {}
+    )

@@ -74,7 +74,7 @@ class NodeLoad:
 
     times_s: NDArray
     loads: Mapping[str, NDArray]
-    most_requests: Callable[[], NDArray]  # (moments, nodes, 2) peak CPU and memory requests so far
+    peak_requests: Callable[[], NDArray]  # (moments, nodes, 2) peak CPU and memory requests so far
     pods: NDArray  # (moments, nodes) bound pods
     running: NDArray  # (moments, nodes) serving pods
     with_usage: NDArray  # (moments, nodes) serving pods with known usage
@@ -116,7 +116,7 @@ def node_load(timeline: Timeline, model: Model, times_s: NDArray) -> NodeLoad:
     return NodeLoad(
         times_s=np.asarray(times_s, float),
         loads=loads,
-        most_requests=partial(_most_requests, timeline, requests, times_s),
+        peak_requests=partial(_peak_requests, timeline, requests, times_s),
         pods=pods,
         running=running,
         with_usage=with_usage,
@@ -124,7 +124,7 @@ def node_load(timeline: Timeline, model: Model, times_s: NDArray) -> NodeLoad:
     )
 
 
-def _most_requests(timeline: Timeline, requests: NDArray, until_s: NDArray) -> NDArray:
+def _peak_requests(timeline: Timeline, requests: NDArray, until_s: NDArray) -> NDArray:
     """Return the (moments, nodes, 2) peak sums of the (pods, 2) *requests* up to each time in *until_s*."""
     changes = [timeline.changes(quantity) for quantity in ("pod_node", "pod_exists", "pod_phase")]
     times_s, pods, values = combine(
@@ -154,7 +154,7 @@ def _volume_bytes(state: ClusterState) -> NDArray:
     return total
 
 
-def capacity(state: ClusterState) -> NDArray:
+def allocatable_resources(state: ClusterState) -> NDArray:
     """Return the (nodes, 3) allocatable CPU, memory and ephemeral storage."""
     return state.allocatable[:, [CPU, MEMORY, STORAGE]]
 
@@ -166,7 +166,7 @@ def has_disk_size(state: ClusterState) -> NDArray[np.bool_]:
 
 def node_table(state: ClusterState, load: NodeLoad, moments: tuple[str, ...]) -> Table:
     """Build the table ``nodes``, with one row per node and time in *load*. *moments* labels those times."""
-    allocatable, has_size, peak_requests = capacity(state), has_disk_size(state), load.most_requests()
+    allocatable, has_size, peak_requests = allocatable_resources(state), has_disk_size(state), load.peak_requests()
     rows = []
     for node, node_object in enumerate(state.nodes):
         for moment, label in enumerate(moments):
@@ -185,16 +185,16 @@ def node_table(state: ClusterState, load: NodeLoad, moments: tuple[str, ...]) ->
     return NODES.table(rows)
 
 
-def coverage_at_start(nodes: Table) -> UsageCoverage:
+def initial_usage_coverage(nodes: Table) -> UsageCoverage:
     """Return how many running pods have known usage at the first moment in the table *nodes*."""
     rows = [row for row in nodes.rows() if row["moment"] == nodes.columns["moment"][0]]
     known, pods = (sum(row[name] for row in rows) for name in ("pods_with_usage", "pods_running"))
     return UsageCoverage(known, pods, any(used is not None for used in nodes.columns["usage_cpu_milli"]))
 
 
-def documented_table(state: ClusterState, load: NodeLoad, model: Model) -> Table:
+def documented_load_table(state: ClusterState, load: NodeLoad, model: Model) -> Table:
     """Build the table ``documented_load``, which compares the Model's ``nodeUsage`` with the initial load."""
-    allocatable = capacity(state)
+    allocatable = allocatable_resources(state)
     rows = []
     for entry in model.node_usage:
         node = state.node_index.get(entry.node)

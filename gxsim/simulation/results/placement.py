@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 
 import numpy as np
 
-from gxsim.kube.state import PENDING, ClusterState, kind_of, workload_of
+from gxsim.kube.state import PENDING, ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.node import HOSTNAME
 
@@ -35,7 +35,7 @@ def placement_table(given: ClusterState, scheduled: ClusterState) -> Table:
 
     The manifests do not enforce a placement that merely happens to match, so every row names the rule that would.
     """
-    before, after = _nodes_of(given), _nodes_of(scheduled)
+    before, after = _nodes_by_workload(given), _nodes_by_workload(scheduled)
     rows = []
     for key, nodes in before.items():
         kind = nodes.pop("kind")
@@ -53,20 +53,20 @@ def placement_table(given: ClusterState, scheduled: ClusterState) -> Table:
                 "given": _listed(nodes.values()),
                 "scheduled": _listed(chosen),
                 "same": same,
-                "would_guarantee": _rule(kind, list(nodes.values())),
+                "would_guarantee": _enforcing_rule(kind, list(nodes.values())),
             }
         )
     return PLACEMENT.table(rows)
 
 
-def _nodes_of(state: ClusterState) -> Mapping[str, dict[str, str]]:
+def _nodes_by_workload(state: ClusterState) -> Mapping[str, dict[str, str]]:
     """Map each workload to the node name of each of its pods ("" if Pending), plus its kind under ``kind``."""
     workloads: dict[str, dict[str, str]] = defaultdict(dict)
     for pod in np.flatnonzero(state.pod_active):
-        kind = kind_of(state, int(pod))
+        kind = pod_workload_kind(state, int(pod))
         if kind == "DaemonSet":
             continue
-        key = workload_of(state, int(pod))
+        key = pod_workload_key(state, int(pod))
         node = int(state.pod_node[pod])
         workloads[key]["kind"] = kind
         workloads[key][state.pod_names[pod]] = state.nodes[node].name if node != PENDING else ""
@@ -77,7 +77,7 @@ def _listed(nodes: Iterable[str]) -> str:
     return ", ".join(node or "Pending" for node in nodes)
 
 
-def _rule(kind: str, nodes: list[str]) -> str:
+def _enforcing_rule(kind: str, nodes: list[str]) -> str:
     """Describe the scheduling rule that forces pods onto exactly *nodes*, and the failover that it gives up."""
     distinct = sorted(set(nodes) - {""})
     if not distinct:

@@ -40,7 +40,7 @@ class PodEvents:
         return len(self.times_s)
 
 
-def pod_events(timeline: Timeline) -> dict[str, PodEvents]:
+def find_pod_events(timeline: Timeline) -> dict[str, PodEvents]:
     """Return all pod events after time 0, by type. The side effects of a deletion count only as the deletion."""
     changes = [timeline.changes(quantity) for quantity in QUANTITIES]
     blanks: list[float] = [BLANKS.get(quantity, 0) for quantity in QUANTITIES]
@@ -63,14 +63,14 @@ def pod_events(timeline: Timeline) -> dict[str, PodEvents]:
         "bound": (node != PENDING) & (was["pod_node"] == PENDING),
         "ready": lives & (ready > 0) & (was["pod_ready"] == 0),
     }
-    died_s = np.where(serving > 0, np.nan, _latest(times, first, dies))
+    died_s = np.where(serving > 0, np.nan, _latest_marked_s(times, first, dies))
     return {
-        event_type: _of(mask & (times > 0.0), times, rows, node.astype(np.int64), died_s)
+        event_type: _select_events(mask & (times > 0.0), times, rows, node.astype(np.int64), died_s)
         for event_type, mask in masks.items()
     }
 
 
-def _latest(times: NDArray, first: NDArray[np.bool_], marked: NDArray[np.bool_]) -> NDArray:
+def _latest_marked_s(times: NDArray, first: NDArray[np.bool_], marked: NDArray[np.bool_]) -> NDArray:
     """Return, for each point, the time of the latest *marked* point of the same pod; NaN before the first.
 
     *first* marks each pod's first point.
@@ -83,6 +83,8 @@ def _latest(times: NDArray, first: NDArray[np.bool_], marked: NDArray[np.bool_])
     return np.where(latest >= start, times[latest], np.nan)
 
 
-def _of(mask: NDArray[np.bool_], times: NDArray, rows: NDArray, nodes: NDArray, died_s: NDArray) -> PodEvents:
+def _select_events(
+    mask: NDArray[np.bool_], times: NDArray, rows: NDArray, nodes: NDArray, died_s: NDArray
+) -> PodEvents:
     order = np.argsort(times[mask], kind="stable")
     return PodEvents(times[mask][order], rows[mask][order], nodes[mask][order], died_s[mask][order])

@@ -7,27 +7,37 @@ from itertools import product
 import numpy as np
 
 from gxsim.kube.apiserver.pod_references import missing_configuration
-from gxsim.kube.controllers.common.bad_revisions import present_revision, revision_of
+from gxsim.kube.controllers.common.bad_revisions import current_revision, pod_revision
 from gxsim.kube.controllers.common.names import REVISION_LABEL
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.kube.controllers.workloads.stateful_set import revision_label
-from gxsim.kube.kubelet.emptied_disks import why_not_mounted
 from gxsim.kube.kubelet.image_pulls import NEVER_PULLED, Images
-from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, READY, ClusterState, Event, kind_of, root_of, workload_of
+from gxsim.kube.kubelet.wiped_disks import find_mount_error
+from gxsim.kube.state import (
+    NO_OWNER,
+    PENDING,
+    PHASE_RUNNING,
+    READY,
+    ClusterState,
+    Event,
+    pod_top_owner,
+    pod_workload_key,
+    pod_workload_kind,
+)
 from gxsim.kube.state.columns import NOT_CREATED
 from gxsim.kube.state.lost_disks import LostDisks
 from gxsim.kube.state.timeline import Timeline
-from gxsim.kube.state.volume_nodes import area_of, disk_nodes, volume_nodes
+from gxsim.kube.state.volume_nodes import describe_volume_topology, disk_nodes, volume_nodes
 from gxsim.kube.state.workloads import Jobs
 from gxsim.model.k8s.denial import WEBHOOK, Denial
 from gxsim.simulation.dependencies.declared import PROBES
 from gxsim.simulation.dependencies.graph import DNS, Dependency
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.probe_controller import LOOKUP
-from gxsim.simulation.dependencies.root_cause import RECENT_S
-from gxsim.simulation.dependencies.states import FAILS
+from gxsim.simulation.dependencies.propagation import FAILS
+from gxsim.simulation.dependencies.root_cause import EVENT_LOOKBACK_S
 from gxsim.simulation.reasons import Cause, Reason, ReasonCode
-from gxsim.simulation.results.degradations import OVER_QUOTA, too_slow
+from gxsim.simulation.results.degradations import OVER_QUOTA, describe_slow_etcd
 
 # Causes that a change of the pod template can introduce.
 TEMPLATE_CAUSES = (
@@ -49,7 +59,7 @@ def etcd_reason(timeline: Timeline, time_s: float = math.inf) -> Reason:
     alarms = [event for event in timeline.fault_events if event.action == OVER_QUOTA and event.time_s <= time_s]
     if sum(1 if event.begins else -1 for event in alarms) > 0:
         return Reason(ReasonCode.ETCD_OVER_QUOTA)
-    if message := too_slow(timeline, time_s):
+    if message := describe_slow_etcd(timeline, time_s):
         return Reason(ReasonCode.ETCD_TOO_SLOW, details={"message": message})
     return Reason(ReasonCode.ETCD_NO_QUORUM)
 
@@ -68,7 +78,7 @@ def missing_pvc_reason(timeline: Timeline, pod: int) -> Reason | None:
     """Return a reason if the pod mounts a PVC that does not exist at the end of the run."""
     state = timeline.state
     template = state.templates[state.pod_template[pod]]
-    for name in template.lasting_claims:
+    for name in template.persistent_claims:
         if (key := f"{template.namespace}/{name}") in state.storage.claims:
             continue
         for event in reversed(timeline.events):
@@ -93,7 +103,7 @@ def volume_blocker(state: ClusterState, pod: int, nodes: Collection[int] | None 
     Local volumes come first. A network volume that all nodes reach pins nothing, since a new node would reach it too.
     """
     template, zonal = state.templates[state.pod_template[pod]], None
-    for name in template.lasting_claims:
+    for name in template.persistent_claims:
         pvc = state.storage.claims.get(f"{template.namespace}/{name}")
         volume = state.storage.volumes.get(pvc.volume) if pvc else None
         if volume is None:
@@ -104,7 +114,7 @@ def volume_blocker(state: ClusterState, pod: int, nodes: Collection[int] | None 
         if disk_nodes(state, volume):
             return Reason(ReasonCode.LOCAL_VOLUME, name)
         if len(reaching) < len(state.nodes) and (nodes is not None or len(reaching) == 1):
-            zonal = zonal or Reason(ReasonCode.ZONAL_VOLUME, name, {"zone": area_of(volume)})
+            zonal = zonal or Reason(ReasonCode.ZONAL_VOLUME, name, {"zone": describe_volume_topology(volume)})
     return zonal
 
 
@@ -119,44 +129,44 @@ class PodReasons:
             key = event.kind, event.name, event.reason
             if key not in self.last_events or _last_s(event) >= _last_s(self.last_events[key]):
                 self.last_events[key] = event
-        self.lost_volumes = state.records.take(LostDisks).volumes
+        self.lost_volumes = state.records.get_or_create(LostDisks).volumes
 
-    def of_pod(self, pod: int) -> Reason | None:
+    def explain_pod(self, pod: int) -> Reason | None:
         """Explain why *pod* does not serve or, if it is gone, why it has no replacement. None if it serves."""
         state, node = self.state, int(self.state.pod_node[pod])
         if not state.pod_exists[pod] or state.pod_phase[pod] > PHASE_RUNNING:
-            return self.of_missing(int(state.pod_owner[pod]))
-        if volume := self._volume(pod):
+            return self.explain_missing_pod(int(state.pod_owner[pod]))
+        if volume := self._volume_reason(pod):
             return volume
-        if node != PENDING and self._away(node):
-            return self._on_lost_node(pod, node)
-        reason = self._unbound(pod) if node == PENDING else self._starting(pod)
+        if node != PENDING and self._is_node_down(node):
+            return self._failed_node_reason(pod, node)
+        reason = self._pending_reason(pod) if node == PENDING else self._kubelet_reason(pod)
         if reason and reason.cause in TEMPLATE_CAUSES and _has_withdrawn_revision(state, pod):
             return reason.wrap(ReasonCode.OLD_REVISION)
-        if reason and reason.cause in (*TEMPLATE_CAUSES, Cause.STARTING) and self._is_late(pod):
+        if reason and reason.cause in (*TEMPLATE_CAUSES, Cause.STARTING) and self._is_past_deadline(pod):
             return reason.with_details(is_past_deadline=True)
         return reason
 
-    def _is_late(self, pod: int) -> bool:
+    def _is_past_deadline(self, pod: int) -> bool:
         """Return True if *pod* belongs to a Deployment rollout that has exceeded its progress deadline."""
-        state, root = self.state, root_of(self.state, pod)
+        state, root = self.state, pod_top_owner(self.state, pod)
         if root == NO_OWNER:
             return False
-        event = self.last_events.get(("Deployment", workload_of(state, pod), "ProgressDeadlineExceeded"))
+        event = self.last_events.get(("Deployment", pod_workload_key(state, pod), "ProgressDeadlineExceeded"))
         if event is None or _last_s(event) < state.pod_created_s[pod]:
             return False
         has_earlier = sum(owner.parent == root for owner in state.owners) > 1
-        return has_earlier and revision_of(state, pod) == present_revision(state, root)
+        return has_earlier and pod_revision(state, pod) == current_revision(state, root)
 
-    def of_missing(self, owner: int) -> Reason:
+    def explain_missing_pod(self, owner: int) -> Reason:
         """Explain why the controller in row *owner* has not created a pod that it should have."""
         if owner == NO_OWNER:
             return Reason(ReasonCode.BARE_POD)
-        if self.state.owners[owner].kind == "Job" and self.state.records.take(Jobs).is_decided(owner):
+        if self.state.owners[owner].kind == "Job" and self.state.records.get_or_create(Jobs).is_decided(owner):
             return Reason(ReasonCode.JOB_FAILED)
-        if halted := self._halted():
+        if halted := self._control_plane_reason():
             return halted
-        if rejection := self.refused(owner):
+        if rejection := self.last_rejection(owner):
             return rejection
         controller = self.state.owners[owner]
         if controller.kind == "StatefulSet" and controller.workload.pod_management_policy != "Parallel":
@@ -168,19 +178,19 @@ class PodReasons:
 
     # ---- the control plane ----------------------------------------------------------------------------------------
 
-    def _halted(self) -> Reason | None:
+    def _control_plane_reason(self) -> Reason | None:
         """Return why the control plane cannot act at the end of the run, or None if it can."""
-        if not self._level("etcd_quorum", 1.0) or self._level("etcd_too_slow", 0.0):
+        if not self._final_level("etcd_quorum", 1.0) or self._final_level("etcd_too_slow", 0.0):
             return etcd_reason(self.timeline)
-        if not self._level("control_plane", 1.0):
+        if not self._final_level("control_plane", 1.0):
             return Reason(ReasonCode.CONTROL_PLANE_DOWN)
         return None
 
-    def _level(self, name: str, blank: float) -> float:
+    def _final_level(self, name: str, blank: float) -> float:
         values = self.timeline.levels(name)[1]
         return float(values[-1]) if len(values) else blank
 
-    def refused(self, owner: int) -> Reason | None:
+    def last_rejection(self, owner: int) -> Reason | None:
         """Return the last admission rejection for *owner* or one of its children, or None."""
         owners = self.state.owners
         rows = [row for row, other in enumerate(owners) if row == owner or other.parent == owner]
@@ -193,15 +203,15 @@ class PodReasons:
 
     def denial(self, owner: int) -> Denial | None:
         """Return the API server's last decision against a pod of the controller."""
-        return reason.denial if (reason := self.refused(owner)) else None
+        return reason.denial if (reason := self.last_rejection(owner)) else None
 
     # ---- one pod --------------------------------------------------------------------------------------------------
 
-    def _away(self, node: int) -> bool:
+    def _is_node_down(self, node: int) -> bool:
         state = self.state
         return bool(state.node_down[node] or state.node_kubelet_down[node] or not state.node_exists[node])
 
-    def _volume(self, pod: int) -> Reason | None:
+    def _volume_reason(self, pod: int) -> Reason | None:
         """Return a reason if a volume of *pod* is lost, or is on or being provisioned by a failed node."""
         state = self.state
         template = state.templates[state.pod_template[pod]]
@@ -215,8 +225,8 @@ class PodReasons:
             if volume is None:
                 continue
             lost = self.lost_volumes.get(volume.name)
-            if lost and (self._away(lost.node) or not lost.starts_empty):
-                is_tried = state.pod_node[pod] == lost.node and not self._away(lost.node)
+            if lost and (self._is_node_down(lost.node) or not lost.starts_empty):
+                is_tried = state.pod_node[pod] == lost.node and not self._is_node_down(lost.node)
                 reason = Reason(ReasonCode.VOLUME_LOST, name)
                 return reason.wrap(ReasonCode.LOST_VOLUME_NOT_MOUNTED, name) if is_tried else reason
             nodes = volume_nodes(state, volume)
@@ -225,15 +235,15 @@ class PodReasons:
             if disks := disk_nodes(state, volume):
                 names = tuple(state.nodes[node].name for node in disks)
                 return Reason(ReasonCode.VOLUME_NODE_DOWN, name, {"nodes": names})
-            if area := area_of(volume):
+            if area := describe_volume_topology(volume):
                 return Reason(ReasonCode.VOLUME_ZONE_DOWN, name, {"zone": area})
         return None
 
-    def _unbound(self, pod: int) -> Reason | None:
+    def _pending_reason(self, pod: int) -> Reason | None:
         """Explain why *pod* has not been scheduled."""
         if self.state.templates[self.state.pod_template[pod]].scheduling_gates:
             return Reason(ReasonCode.SCHEDULING_GATED)
-        if halted := self._halted():
+        if halted := self._control_plane_reason():
             return halted
         event = self.last_events.get(("Pod", self.state.pod_key(pod), "FailedScheduling"))
         if event is None:
@@ -247,12 +257,12 @@ class PodReasons:
             return Reason(ReasonCode.UNSCHEDULABLE_ON_VOLUME_NODE, volume.object, details)
         return Reason(ReasonCode.UNSCHEDULABLE_IN_VOLUME_ZONE, volume.object, details)
 
-    def _on_lost_node(self, pod: int, node: int) -> Reason | None:
+    def _failed_node_reason(self, pod: int, node: int) -> Reason | None:
         """Explain why *pod* has not been rescheduled from the failed *node*."""
         state, name = self.state, self.state.nodes[node].name
-        if kind_of(state, pod) == "DaemonSet":
+        if pod_workload_kind(state, pod) == "DaemonSet":
             return Reason(ReasonCode.DAEMON_SET_POD)
-        if halted := self._halted():
+        if halted := self._control_plane_reason():
             return halted
         if state.templates[state.pod_template[pod]].node_name:
             return Reason(ReasonCode.NODE_NAME, name)
@@ -266,37 +276,37 @@ class PodReasons:
         wait_s = toleration_s(state.templates[state.pod_template[pod]].tolerations, taints)
         return Reason(ReasonCode.TOLERATES_FAILURE, details={"toleration_s": wait_s})
 
-    def _lacking(self, pod: int) -> Reason | None:
+    def _dependency_reason(self, pod: int) -> Reason | None:
         """Return a reason if a failed dependency blocks the start-up or the probes of *pod*."""
         if self.health is None:
             return None
         runs, states = self.state.pod_running[pod], self.health.states
-        dependencies = self.health.graph.needs(self.health.own.pod_workloads[pod])
+        dependencies = self.health.graph.direct_dependencies(self.health.intrinsic.pod_workloads[pod])
         for dependency in sorted(dependencies, key=lambda edge: edge.older_than_s or 0.0):
             target = dependency.target.title
-            if PROBES.get(dependency.kind) == "readiness_probe" and runs and states.of(DNS).states[-1] == FAILS:
+            if PROBES.get(dependency.kind) == "readiness_probe" and runs and states.overall(DNS).states[-1] == FAILS:
                 return Reason(ReasonCode.PROBE_DNS_DOWN, target)
             probe = PROBES.get(dependency.kind, "").replace("_", " ") if runs or self.state.pod_restarts[pod] else ""
             if probe and (partitioned := _partition_reason(self.health, pod, dependency, probe)):
                 return partitioned
-            if states.of_target(dependency).states[-1] != FAILS:
+            if states.target_state(dependency).states[-1] != FAILS:
                 continue
-            denial = self.health.refused(dependency, self.health.timeline.horizon_s)
+            denial = self.health.find_denial(dependency, self.health.timeline.horizon_s)
             details = {"probe": probe, "policy": denial.why if denial else ""}
             if probe:
                 code = ReasonCode.PROBE_TARGET_DENIED if denial else ReasonCode.PROBE_TARGET_DOWN
                 return Reason(code, target, details)
-            if dependency.holds_start and not runs:
+            if dependency.blocks_startup and not runs:
                 code = ReasonCode.STARTUP_DEPENDENCY_DENIED if denial else ReasonCode.STARTUP_DEPENDENCY_DOWN
                 return Reason(code, target, details)
         return None
 
-    def _killing(self, pod: int) -> Reason | None:
+    def _kill_reason(self, pod: int) -> Reason | None:
         """Return a reason if a probe or the OOM killer last restarted the containers of *pod*."""
         key, restarts = self.state.pod_key(pod), int(self.state.pod_restarts[pod])
         events = [self.last_events.get(("Pod", key, reason)) for reason in ("Killing", "OOMKilling")]
         last = max(filter(None, events), key=_last_s, default=None)
-        if last is None or last.time_s < self.state.details.pod_exited_s[pod] - RECENT_S:
+        if last is None or last.time_s < self.state.details.pod_exited_s[pod] - EVENT_LOOKBACK_S:
             return None
         if last.reason == "OOMKilling":
             return Reason(ReasonCode.OOM_KILLED, details={"restarts": restarts})
@@ -304,14 +314,14 @@ class PodReasons:
             return None
         return Reason(ReasonCode.KILLED_BY_PROBE, details={"probe": last.probe, "restarts": restarts})
 
-    def _starting(self, pod: int) -> Reason | None:
+    def _kubelet_reason(self, pod: int) -> Reason | None:
         """Explain why *pod*, which is on a healthy node, does not serve. None if it does."""
         state = self.state
         if state.pod_terminating[pod]:
             return Reason(ReasonCode.TERMINATING)
-        if state.details.pod_lacks[pod] and (lacking := self._lacking(pod)):
+        if state.details.pod_lacks[pod] and (lacking := self._dependency_reason(pod)):
             return lacking
-        if state.pod_restarts[pod] and not state.pod_ready[pod] and (killing := self._killing(pod)):
+        if state.pod_restarts[pod] and not state.pod_ready[pod] and (killing := self._kill_reason(pod)):
             return killing
         if not state.pod_running[pod]:
             return self._not_running(pod)
@@ -329,9 +339,9 @@ class PodReasons:
         """Explain why the containers of a bound pod are not running."""
         state = self.state
         template = state.templates[state.pod_template[pod]]
-        if message := why_not_mounted(state, pod):
+        if message := find_mount_error(state, pod):
             return Reason(ReasonCode.HOST_PATH_NOT_MOUNTED, details={"message": message})
-        if image := state.records.take(Images).unpullable(state, template, int(state.pod_node[pod])):
+        if image := state.records.get_or_create(Images).unpullable(state, template, int(state.pod_node[pod])):
             code = ReasonCode.IMAGE_NEVER_PULLED if image.reason == NEVER_PULLED else ReasonCode.IMAGE_IN_NO_REGISTRY
             return Reason(code, details={"message": image.why})
         for event_reason, code in WAITING_EVENTS.items():
@@ -348,7 +358,7 @@ def _partition_reason(health: Health, pod: int, dependency: Dependency, probe: s
     """Return a reason if a partition separates the pod from its probe's target, or from DNS."""
     codes = ((dependency, ReasonCode.PROBE_TARGET_PARTITIONED), (LOOKUP, ReasonCode.PROBE_DNS_PARTITIONED))
     for partition, (needed, code) in product(health.partitions, codes):
-        if partition.severed([pod], needed, directly=True).at(health.timeline.horizon_s) == FAILS:
+        if partition.blocked_state([pod], needed, directly=True).at(health.timeline.horizon_s) == FAILS:
             return Reason(code, dependency.target.title, {"probe": probe, "fault": partition.cut.fault})
     return None
 
@@ -359,7 +369,7 @@ def _has_withdrawn_revision(state: ClusterState, pod: int) -> bool:
     A rollback does not replace it while it is not Ready. See "Forced rollback" in
     kubernetes.io/docs/concepts/workloads/controllers/statefulset, and kubernetes/kubernetes issue 67250.
     """
-    if kind_of(state, pod) != "StatefulSet":
+    if pod_workload_kind(state, pod) != "StatefulSet":
         return False
     owner = state.owners[state.pod_owner[pod]]
     label = state.templates[state.pod_template[pod]].labels.get(REVISION_LABEL)

@@ -8,8 +8,16 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.state import NO_OWNER, PENDING, PHASE_SUCCEEDED, ClusterState, kind_of, roots, workload_of
-from gxsim.kube.state.names import pods_by_root
+from gxsim.kube.state import (
+    NO_OWNER,
+    PENDING,
+    PHASE_SUCCEEDED,
+    ClusterState,
+    pod_top_owners,
+    pod_workload_key,
+    pod_workload_kind,
+)
+from gxsim.kube.state.ownership import pods_by_top_owner
 from gxsim.kube.state.timeline import Changes, Timeline
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.names import namespace_in
@@ -17,7 +25,7 @@ from gxsim.simulation.reasons import Cause, Reason
 from gxsim.simulation.results.job_pods import JobPods
 from gxsim.simulation.results.jobs import job_ends
 from gxsim.simulation.results.pod_reasons import PodReasons, owner_blocker, volume_blocker
-from gxsim.simulation.results.scalings import resized_pods, scaled_pods
+from gxsim.simulation.results.scalings import hpa_scaled_pods, resized_pods
 from gxsim.util.kernels.intervals import at, combine, count, steps
 
 FOLLOWS_WITHIN_S = 600.0  # after a pod's deletion; the default progressDeadlineSeconds of a Deployment
@@ -69,7 +77,7 @@ POD_COUNTS = TableSchema(
 )
 
 
-def pod_fates(timeline: Timeline, reasons: PodReasons) -> Table:
+def pod_table(timeline: Timeline, reasons: PodReasons) -> Table:
     """Build the table ``pods``, with one row for each time a pod stopped serving, and its replacement.
 
     Durations end at the horizon. A pod that an HPA removes is not listed. One that an operator scales away counts as
@@ -80,68 +88,72 @@ def pod_fates(timeline: Timeline, reasons: PodReasons) -> Table:
     # A pod is down when its deletion starts, not when its containers exit, because its replacement may start earlier.
     times, rows, step = steps(times, rows, (values[:, 0] > 0) & (values[:, 1] == 0))
     losses = list(zip(times[step < 0].tolist(), rows[step < 0].tolist(), strict=True))
-    undisturbed = JobPods(timeline).undisturbed()
-    losses = [(lost_s, pod) for lost_s, pod in losses if not undisturbed[pod] and not _has_ended(timeline, pod, lost_s)]
-    matcher, ends = Successors(timeline.state), job_ends(timeline)
-    added, removed = scaled_pods(timeline.state)
+    undisturbed = JobPods(timeline).undisturbed_mask()
+    losses = [
+        (lost_s, pod) for lost_s, pod in losses if not undisturbed[pod] and not _has_succeeded_at(timeline, pod, lost_s)
+    ]
+    matcher, ends = ReplacementMatcher(timeline.state), job_ends(timeline)
+    added, removed = hpa_scaled_pods(timeline.state)
     deleted_s = timeline.state.pod_deleted_s
     matcher.taken[list(added)] = True
     losses = [(lost_s, pod) for lost_s, pod in losses if pod not in removed or lost_s < deleted_s[pod]]
-    fates = [_fate(timeline, reasons, pod, lost_s, matcher, ends) for lost_s, pod in sorted(losses)]
-    return PODS.table(fate for fate in fates if not _was_relieved(fate))
+    fates = [_pod_row(timeline, reasons, pod, lost_s, matcher, ends) for lost_s, pod in sorted(losses)]
+    return PODS.table(fate for fate in fates if not _was_replaced_in_time(fate))
 
 
-def _was_relieved(fate: Mapping[str, Any]) -> bool:
+def _was_replaced_in_time(fate: Mapping[str, Any]) -> bool:
     """Return True if a rollout deleted the pod only after its replacement was serving, so nothing was lost."""
     return bool(fate["created_s"] is not None and fate["created_s"] < fate["lost_s"] == fate["serving_s"])
 
 
-def key_of_pod(row: Mapping[str, Any], column: str = "pod") -> str:
+def pod_key_in_row(row: Mapping[str, Any], column: str = "pod") -> str:
     """Return the ``namespace/name`` of the pod in *column* of a table *row* that has a ``workload`` column."""
     return f"{namespace_in(row['workload'])}/{row[column]}"
 
 
-def _has_ended(timeline: Timeline, pod: int, time_s: float) -> bool:
+def _has_succeeded_at(timeline: Timeline, pod: int, time_s: float) -> bool:
     """Return True if *pod* succeeded at *time_s*, as a Job's pod does, rather than being interrupted."""
-    finished_s = _first(timeline.changes("pod_phase"), pod, PHASE_SUCCEEDED, 0.0)
-    deleted_s = _first(timeline.changes("pod_terminating"), pod, 1, 0.0)
+    finished_s = _first_change_s(timeline.changes("pod_phase"), pod, PHASE_SUCCEEDED, 0.0)
+    deleted_s = _first_change_s(timeline.changes("pod_terminating"), pod, 1, 0.0)
     return finished_s == time_s and (deleted_s is None or deleted_s >= time_s)
 
 
-def _fate(
+def _pod_row(
     timeline: Timeline,
     reasons: PodReasons,
     pod: int,
     lost_s: float,
-    matcher: "Successors",
+    matcher: "ReplacementMatcher",
     ends: Mapping[int, tuple[float, bool]],
 ) -> dict[str, Any]:
     """Build the ``pods`` row for *pod*, which stopped serving at *lost_s*. *ends* comes from ``job_ends``."""
     state = timeline.state
-    noticed_s = _first(timeline.changes("pod_ready"), pod, 0, lost_s)
-    evicted_s = _first(timeline.changes("pod_terminating"), pod, 1, lost_s)
-    back_s = _answers(timeline, pod, lost_s)
-    node = int(timeline.changes("pod_node").of(pod)[1][0])
-    replacement = pod if back_s is not None else matcher.take(pod, lost_s)
+    noticed_s = _first_change_s(timeline.changes("pod_ready"), pod, 0, lost_s)
+    evicted_s = _first_change_s(timeline.changes("pod_terminating"), pod, 1, lost_s)
+    back_s = _next_ready_s(timeline, pod, lost_s)
+    node = int(timeline.changes("pod_node").for_row(pod)[1][0])
+    replacement = pod if back_s is not None else matcher.match_replacement(pod, lost_s)
     is_replaced = replacement not in (pod, PENDING)
-    serving_s = _serves(timeline, replacement, lost_s) if is_replaced else back_s
-    while is_replaced and serving_s is None and (following := matcher.take_next(replacement, lost_s)) != PENDING:
-        replacement, serving_s = following, _serves(timeline, following, lost_s)
+    serving_s = _ready_from_s(timeline, replacement, lost_s) if is_replaced else back_s
+    while is_replaced and serving_s is None and (following := matcher.match_next(replacement, lost_s)) != PENDING:
+        replacement, serving_s = following, _ready_from_s(timeline, following, lost_s)
     new_node = int(state.pod_node[replacement]) if replacement != PENDING else PENDING
     job_end_s, is_done = ends.get(int(state.pod_owner[pod]), (None, False))
     if serving_s is None and job_end_s is not None:
-        reason = None if is_done else reasons.of_missing(int(state.pod_owner[pod]))
+        reason = None if is_done else reasons.explain_missing_pod(int(state.pod_owner[pod]))
         outcome, until_s = "no longer wanted" if is_done else "stuck", max(lost_s, job_end_s)
     elif serving_s is None and not matcher.is_needed(pod if replacement == PENDING else replacement):
-        wanted_s = _first(timeline.changes("pod_terminating"), replacement, 1, lost_s) if is_replaced else evicted_s
+        wanted_s = (
+            _first_change_s(timeline.changes("pod_terminating"), replacement, 1, lost_s) if is_replaced else evicted_s
+        )
         outcome, reason, until_s = "no longer wanted", None, wanted_s or lost_s
     else:
         outcome, reason = _outcome(state, reasons, pod, replacement, serving_s, node, new_node)
         until_s = serving_s if serving_s is not None else timeline.horizon_s
     known_s = min(s for s in (noticed_s, evicted_s, back_s, timeline.horizon_s) if s is not None)
     return {
-        "workload": workload_of(state, pod),
-        "kind": kind_of(state, pod),
+        "workload": pod_workload_key(state, pod),
+        "kind": pod_workload_kind(state, pod),
         "pod": state.pod_names[pod],
         "node": _node_name(state, node),
         "lost_s": lost_s,
@@ -175,7 +187,7 @@ def _outcome(
             outcome = "stuck"
         else:
             outcome = "Pending" if new_node == PENDING else "not ready yet"
-        return outcome, reasons.of_pod(pod if replacement == PENDING else replacement)
+        return outcome, reasons.explain_pod(pod if replacement == PENDING else replacement)
     if new_node != node:
         return "moved", None
     reason = volume_blocker(state, pod)
@@ -184,38 +196,38 @@ def _outcome(
     return "recreated in place", reason
 
 
-class Successors:
+class ReplacementMatcher:
     """Matches each failed pod to its replacement pod. A pod replaces at most one other.
 
     A slot is what a replacement has in common with the pod that it replaces: a Deployment, or an owner and ordinal.
     """
 
     def __init__(self, state: ClusterState):
-        self.state, self.root = state, roots(state)
+        self.state, self.root = state, pod_top_owners(state)
         self.taken = np.zeros(len(self.root), bool)
         added, self._scaled_away = resized_pods(state)
         self.taken[list(added)] = True
         self._active = state.pod_active
         self._never_ran = ~self._active & np.isnan(state.pod_started_s)  # finished or deleted without ever starting
         self._active_of_root = Counter(self.root[self._active].tolist())
-        self._of_root = pods_by_root(state)
-        self._places: dict[tuple[int, int], NDArray[np.intp]] = {}
+        self._pods_by_root = pods_by_top_owner(state)
+        self._slots: dict[tuple[int, int], NDArray[np.intp]] = {}
 
-    def _rows(self, pod: int) -> NDArray[np.intp]:
+    def _slot_pods(self, pod: int) -> NDArray[np.intp]:
         """Return the rows of all pods in the slot of *pod*. A workload's pods are indexed on first use."""
         slots = defaultdict[tuple[int, int], list[int]](list)
-        for row in self._of_root.pop(int(self.root[pod]), ()):
-            slots[self._place(row)].append(row)
-        self._places |= {slot: np.array(rows, np.intp) for slot, rows in slots.items()}
-        return self._places[self._place(pod)]
+        for row in self._pods_by_root.pop(int(self.root[pod]), ()):
+            slots[self._slot(row)].append(row)
+        self._slots |= {slot: np.array(rows, np.intp) for slot, rows in slots.items()}
+        return self._slots[self._slot(pod)]
 
-    def _free_after(self, pod: int) -> NDArray[np.intp]:
+    def _unmatched_after(self, pod: int) -> NDArray[np.intp]:
         """Return the later pods in the slot of *pod* that are not matched yet."""
-        rows = self._rows(pod)
+        rows = self._slot_pods(pod)
         later = rows[rows.searchsorted(pod, "right") :]
         return later[~self.taken[later]]
 
-    def _claim(self, rows: NDArray[np.intp], preferred: NDArray[np.bool_]) -> int:
+    def _match(self, rows: NDArray[np.intp], preferred: NDArray[np.bool_]) -> int:
         """Match and return the first of *rows* that is *preferred*, or else the first. PENDING if *rows* is empty."""
         if not len(rows):
             return PENDING
@@ -223,35 +235,35 @@ class Successors:
         self.taken[row] = True
         return row
 
-    def _place(self, pod: int) -> tuple[int, int]:
+    def _slot(self, pod: int) -> tuple[int, int]:
         """Return the slot of *pod*: its Deployment across all ReplicaSets, or else its owner and ordinal."""
         root, owner = int(self.root[pod]), int(self.state.pod_owner[pod])
         if root != owner and self.state.owners[owner].kind == "ReplicaSet":
             return root, NO_OWNER
         return owner, int(self.state.pod_ordinal[pod])
 
-    def take(self, pod: int, lost_s: float) -> int:
+    def match_replacement(self, pod: int, lost_s: float) -> int:
         """Match and return the replacement of *pod*, which stopped serving at *lost_s*; PENDING if there is none.
 
         A rollout may have created it earlier. A pod that ended without ever running counts only if there is no other.
         """
         if self.root[pod] == NO_OWNER or pod in self._scaled_away:
             return PENDING
-        state, free = self.state, self._free_after(pod)
+        state, free = self.state, self._unmatched_after(pod)
         created_s = state.pod_created_s[free]
         # If its own controller replaced it at once, a rollout's surge pod is not its replacement.
         is_own = (state.pod_owner[free] == state.pod_owner[pod]) & ~self._never_ran[free]
         is_own &= (created_s >= lost_s) & (created_s <= lost_s + REPLACED_WITHIN_S)
         if is_own.any():
-            return self._claim(free, is_own)
+            return self._match(free, is_own)
         # Pods of another template that a rollout created before it deleted this pod.
         is_surge = (state.pod_template[free] != state.pod_template[pod]) & (state.pod_deleted_s[pod] == lost_s)
         is_ahead = is_surge & (created_s >= 0) & (created_s < lost_s) & (state.pod_owner[free] != state.pod_owner[pod])
         rows = np.concatenate([free[is_ahead], free[created_s >= lost_s]])
         rows = rows if len(rows) else free[is_surge]
-        return self._claim(rows, ~self._never_ran[rows])
+        return self._match(rows, ~self._never_ran[rows])
 
-    def take_next(self, replacement: int, lost_s: float) -> int:
+    def match_next(self, replacement: int, lost_s: float) -> int:
         """Match the pod that follows a *replacement* which ended without serving, as after a rollback.
 
         Return PENDING if there is none. A ReplicaSet pod that comes much later does not count, as the slot was scaled
@@ -260,13 +272,13 @@ class Successors:
         state = self.state
         if self._active[replacement] or replacement in self._scaled_away:
             return PENDING
-        free, latest_s = self._free_after(replacement), math.inf
-        if state.pod_ordinal[replacement] < 0 and kind_of(state, replacement) not in ("Job", "CronJob"):
+        free, latest_s = self._unmatched_after(replacement), math.inf
+        if state.pod_ordinal[replacement] < 0 and pod_workload_kind(state, replacement) not in ("Job", "CronJob"):
             latest_s = float(np.nan_to_num(state.pod_deleted_s[replacement], nan=math.inf)) + FOLLOWS_WITHIN_S
         created_s = state.pod_created_s[free]
         rows = free[(created_s >= lost_s) & (created_s <= latest_s)]
         # Prefer a pod of another template, as a surge pod of the same release fails too.
-        return self._claim(rows, state.pod_template[rows] != state.pod_template[replacement])
+        return self._match(rows, state.pod_template[rows] != state.pod_template[replacement])
 
     def is_needed(self, pod: int) -> bool:
         """Return True if the controller of *pod*, which has no replacement, still wants a pod in its slot.
@@ -292,38 +304,40 @@ class Successors:
 
 
 def _bound_s(timeline: Timeline, pod: int) -> float | None:
-    times, nodes = timeline.changes("pod_node").of(pod)
+    times, nodes = timeline.changes("pod_node").for_row(pod)
     bound = times[nodes != PENDING]
     return float(bound[0]) if len(bound) else None
 
 
-def _first(changes: Changes, row: int, value: int, after_s: float) -> float | None:
+def _first_change_s(changes: Changes, row: int, value: int, after_s: float) -> float | None:
     """Return the first time from *after_s* on at which *row* changes to *value* in *changes*; None if it never does."""
-    times, values = changes.of(row)
+    times, values = changes.for_row(row)
     matching_s = times[(times >= after_s) & (values == value)]
     return float(matching_s[0]) if len(matching_s) else None
 
 
-def _answers(timeline: Timeline, row: int, after_s: float) -> float | None:
+def _next_ready_s(timeline: Timeline, row: int, after_s: float) -> float | None:
     """Return the first time after *after_s* at which the pod in *row* is both serving and Ready, or None."""
-    series = [timeline.changes(quantity).of(row) for quantity in ("pod_serving", "pod_ready")]
+    series = [timeline.changes(quantity).for_row(row) for quantity in ("pod_serving", "pod_ready")]
     grid = np.unique(np.concatenate([times for times, _ in series]))
     both = np.logical_and(*(at(times, values, grid) > 0 for times, values in series))
     answering_s = grid[both & (grid > after_s)]
     return float(answering_s[0]) if len(answering_s) else None
 
 
-def _serves(timeline: Timeline, row: int, after_s: float) -> float | None:
+def _ready_from_s(timeline: Timeline, row: int, after_s: float) -> float | None:
     """Return the first time from *after_s* on, inclusive, at which the pod in *row* is serving and Ready, or None."""
-    already = all(at(*timeline.changes(q).of(row), np.array([after_s]), 0)[0] > 0 for q in ("pod_serving", "pod_ready"))
-    return after_s if already else _answers(timeline, row, after_s)
+    already = all(
+        at(*timeline.changes(q).for_row(row), np.array([after_s]), 0)[0] > 0 for q in ("pod_serving", "pod_ready")
+    )
+    return after_s if already else _next_ready_s(timeline, row, after_s)
 
 
 def _node_name(state: ClusterState, node: int) -> str:
     return state.nodes[node].name if node != PENDING else ""
 
 
-def pod_counts(timeline: Timeline) -> Table:
+def pod_count_table(timeline: Timeline) -> Table:
     """Build the table ``pod_counts``: how many pods exist, are Ready and really serve, over time."""
     changes = {
         "existing": timeline.changes("pod_exists"),

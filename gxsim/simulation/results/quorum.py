@@ -8,7 +8,7 @@ from numpy.typing import NDArray
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.model import ConsensusGroup
-from gxsim.simulation.dependencies.voter_links import linked_members
+from gxsim.simulation.dependencies.voter_links import members_under_policies
 from gxsim.simulation.raft.members import Members
 from gxsim.util.kernels.quorum import majority, tolerated_members, tolerated_nodes
 
@@ -66,7 +66,7 @@ class QuorumSeries:
 def quorum_series(timeline: Timeline, groups: tuple[ConsensusGroup, ...]) -> list[QuorumSeries]:
     """Return the series of each of *groups* over the run, skipping groups without members."""
     state = timeline.state
-    histories = (linked_members(timeline, group) for group in groups)
+    histories = (members_under_policies(timeline, group) for group in groups)
     return [_series(group_members, len(state.nodes)) for group_members in histories if group_members.names]
 
 
@@ -83,7 +83,7 @@ def _series(group_members: Members, nodes: int) -> QuorumSeries:
     )
 
 
-def quorum_intervals(series: list[QuorumSeries], horizon_s: float) -> Table:
+def quorum_table(series: list[QuorumSeries], horizon_s: float) -> Table:
     """Build the table ``quorum``, with one row per group and interval of constant fault tolerance."""
     rows = []
     for group in series:

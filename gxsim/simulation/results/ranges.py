@@ -20,11 +20,11 @@ STALL, OUTBOX, PROJECTOR_LAG, COMMIT_P99, LOST = "stall", "outbox", "projector_l
 POD, DRAIN, ALL = "Pod", "Drain", "all"
 MAY_FAIL_FOR, NO_MAJORITY, REFUSED_FOR, LAST_BACK = "may_fail", "no_majority", "refused_for", "last_back"
 # Flags: 1 if the problem occurred in a run.
-NOT_BACK, PODS_AWAY, LOST_VOTER, OUT_OF_MEMORY = "not_back", "pods_away", "lost_voter", "out_of_memory"
-FAILS_FOR_GOOD, REFUSED, HANGS, DEGRADED, DATA_LEFT = "fails_for_good", "refused", "hangs", "degraded", "data_left"
+NOT_BACK, PODS_DOWN, LOST_VOTER, OUT_OF_MEMORY = "not_back", "pods_away", "lost_voter", "out_of_memory"
+FAILS_PERMANENTLY, REFUSED, HANGS, DEGRADED, DATA_LEFT = "fails_for_good", "refused", "hangs", "degraded", "data_left"
 DOWN, BLOCKED, OBSTACLE, STUCK_ROLLOUT = "down", "blocked", "obstacle", "stuck_rollout"
-HARMS = (
-    *(NOT_BACK, PODS_AWAY, LOST_VOTER, OUT_OF_MEMORY, FAILS_FOR_GOOD, REFUSED, HANGS, DEGRADED, DATA_LEFT),
+FLAGS = (
+    *(NOT_BACK, PODS_DOWN, LOST_VOTER, OUT_OF_MEMORY, FAILS_PERMANENTLY, REFUSED, HANGS, DEGRADED, DATA_LEFT),
     *(DOWN, BLOCKED, OBSTACLE, STUCK_ROLLOUT),
 )
 NOT_RECOVERED = ("stuck", "Pending", "not ready yet")  # the outcomes of pods without a serving replacement at the end
@@ -40,7 +40,7 @@ ZERO_IF_ABSENT = (
     MAY_FAIL_FOR,
     NO_MAJORITY,
     REFUSED_FOR,
-    *HARMS,
+    *FLAGS,
 )
 RANGES = TableSchema(
     "ranges",
@@ -74,7 +74,7 @@ RANGES = TableSchema(
 )
 
 
-class Figure(NamedTuple):
+class MetricKey(NamedTuple):
     """Identifies a metric: the object, what is measured, and the unit."""
 
     kind: str
@@ -83,23 +83,23 @@ class Figure(NamedTuple):
     unit: str = "duration"
 
 
-Figures = dict[Figure, float]
+RunMetrics = dict[MetricKey, float]
 
 
-def harm(kind: str, name: str, measure: str) -> Figure:
+def flag_metric(kind: str, name: str, measure: str) -> MetricKey:
     """Return the key of the flag *measure*, one of ``FLAGS``, for the object *name* of this *kind*."""
-    return Figure(kind, name, measure, "count")
+    return MetricKey(kind, name, measure, "count")
 
 
-def figures_of(tables: Mapping[str, Table]) -> Figures:
+def extract_metrics(tables: Mapping[str, Table]) -> RunMetrics:
     """Extract the metrics of one run from its result *tables*, keeping the largest of several values."""
-    metrics: Figures = {}
+    metrics: RunMetrics = {}
     for metric, value in _values(tables):
         metrics[metric] = max(float(value), metrics.get(metric, float(value)))
     return metrics
 
 
-def _values(tables: Mapping[str, Table]) -> Iterator[tuple[Figure, float]]:
+def _values(tables: Mapping[str, Table]) -> Iterator[tuple[MetricKey, float]]:
     """Yield every (metric, value) pair in *tables*. A metric may occur more than once."""
 
     def rows(name: str) -> Iterable[dict[str, Any]]:
@@ -107,49 +107,53 @@ def _values(tables: Mapping[str, Table]) -> Iterator[tuple[Figure, float]]:
 
     for row in rows("node_losses"):
         if row["noticed_s"] is not None:
-            yield Figure(NODE, row["node"], DETECTED), row["noticed_s"] - row["lost_s"]
+            yield MetricKey(NODE, row["node"], DETECTED), row["noticed_s"] - row["lost_s"]
     for row in rows("uptime" if "uptime" in tables else "failing"):
         if row.get("state", "fails") == "fails":
-            yield Figure(row["kind"], row["object"], UNAVAILABLE), row["failing_s"]
+            yield MetricKey(row["kind"], row["object"], UNAVAILABLE), row["failing_s"]
     for row in rows("failing"):
         if row["may_fail_s"]:
-            yield Figure(row["kind"], row["object"], MAY_FAIL_FOR), row["may_fail_s"]
+            yield MetricKey(row["kind"], row["object"], MAY_FAIL_FOR), row["may_fail_s"]
         if row["state"] == "fails" and row["to_s"] is None:
-            yield harm(row["kind"], row["object"], NOT_BACK), 1
-    yield from ((Figure(GROUP, row["group"], NO_MAJORITY), row["none_s"]) for row in rows("lost_majorities"))
+            yield flag_metric(row["kind"], row["object"], NOT_BACK), 1
+    yield from ((MetricKey(GROUP, row["group"], NO_MAJORITY), row["none_s"]) for row in rows("lost_majorities"))
     for table, kind, name in (
         ("services", SERVICE, "service"),
         ("workloads_without_service", WORKLOAD, "workload"),
         ("lost_majorities", GROUP, "group"),
     ):
         permanent = (row for row in rows(table) if row["none_s"] and row["none_to_s"] is None)
-        yield from ((harm(kind, row[name], NOT_BACK), 1) for row in permanent)
+        yield from ((flag_metric(kind, row[name], NOT_BACK), 1) for row in permanent)
     yield from (
-        (harm(WORKLOAD, row["workload"], PODS_AWAY), 1) for row in rows("pods") if row["outcome"] in NOT_RECOVERED
+        (flag_metric(WORKLOAD, row["workload"], PODS_DOWN), 1)
+        for row in rows("pods")
+        if row["outcome"] in NOT_RECOVERED
     )
-    yield from ((harm(WORKLOAD, row["workload"], PODS_AWAY), 1) for row in rows("unrecovered"))
-    yield from ((Figure(SERVICE, row["service"], NO_ENDPOINT), row["none_s"]) for row in rows("services"))
-    yield from ((Figure(WORKLOAD, row["workload"], NO_POD), row["none_s"]) for row in rows("workloads_without_service"))
-    yield from ((Figure(WORKLOAD, row["workload"], WITHOUT), row["without_s"]) for row in rows("pods"))
-    yield from ((Figure(WORKLOAD, row["workload"], SKEW, "count"), row["skew"]) for row in rows("skews"))
-    yield from ((Figure(GROUP, row["group"], WRITE_GAP), row["gap_s"]) for row in rows("write_gaps"))
+    yield from ((flag_metric(WORKLOAD, row["workload"], PODS_DOWN), 1) for row in rows("unrecovered"))
+    yield from ((MetricKey(SERVICE, row["service"], NO_ENDPOINT), row["none_s"]) for row in rows("services"))
+    yield from (
+        (MetricKey(WORKLOAD, row["workload"], NO_POD), row["none_s"]) for row in rows("workloads_without_service")
+    )
+    yield from ((MetricKey(WORKLOAD, row["workload"], WITHOUT), row["without_s"]) for row in rows("pods"))
+    yield from ((MetricKey(WORKLOAD, row["workload"], SKEW, "count"), row["skew"]) for row in rows("skews"))
+    yield from ((MetricKey(GROUP, row["group"], WRITE_GAP), row["gap_s"]) for row in rows("write_gaps"))
     for row in rows("returns"):
         if row["after_s"] is not None:
-            yield Figure(row["kind"], row["object"], BACK), row["after_s"]
+            yield MetricKey(row["kind"], row["object"], BACK), row["after_s"]
         else:
-            yield harm(row["kind"], row["object"], NOT_BACK), 1
+            yield flag_metric(row["kind"], row["object"], NOT_BACK), 1
     for row in rows("cron_jobs"):
-        yield Figure(CRON_JOB, row["cron_job"], NO_SUCCESS), row["without_success_s"]
+        yield MetricKey(CRON_JOB, row["cron_job"], NO_SUCCESS), row["without_success_s"]
         for measure in (SUCCEEDED, FAILED, SKIPPED, LATE):
-            yield Figure(CRON_JOB, row["cron_job"], measure, "count"), row[measure]
+            yield MetricKey(CRON_JOB, row["cron_job"], measure, "count"), row[measure]
     for row in (row for row in rows("jobs") if not row["cron_job"]):
-        yield Figure(JOB, row["job"], SUCCEEDED, "count"), row["outcome"] == COMPLETE
-        yield Figure(JOB, row["job"], FAILED, "count"), has_failed(row)
+        yield MetricKey(JOB, row["job"], SUCCEEDED, "count"), row["outcome"] == COMPLETE
+        yield MetricKey(JOB, row["job"], FAILED, "count"), has_failed(row)
         if row["outcome"] == COMPLETE:
-            yield Figure(JOB, row["job"], TOOK), row["took_s"]
+            yield MetricKey(JOB, row["job"], TOOK), row["took_s"]
 
 
-def range_table(by_seed: Mapping[int, Figures]) -> Table:
+def range_table(by_seed: Mapping[int, RunMetrics]) -> Table:
     """Build the table ``ranges`` from the metrics of each seed, first run first. Omit outages that no run has."""
     rows, first = [], next(iter(by_seed.values()))
     for metric in sorted({metric for metrics in by_seed.values() for metric in metrics}):
@@ -177,14 +181,14 @@ def range_table(by_seed: Mapping[int, Figures]) -> Table:
     return RANGES.table(rows)
 
 
-def by_figure(ranges: Table | None) -> dict[Sequence[str], dict[str, Any]]:
+def index_ranges(ranges: Table | None) -> dict[Sequence[str], dict[str, Any]]:
     """Index the rows of *ranges* by (kind, object, measure); empty for a single run, which has no ranges."""
     return {(row["kind"], row["object"], row["measure"]): row for row in ranges.rows()} if ranges else {}
 
 
-def with_ranges(uptime: Table, ranges: Table, horizon_s: float) -> Table:
+def add_uptime_ranges(uptime: Table, ranges: Table, horizon_s: float) -> Table:
     """Return the first run's table *uptime* with the minimum, maximum and mean availability of all runs."""
-    known, rows = by_figure(ranges), []
+    known, rows = index_ranges(ranges), []
     for row in uptime.rows():
         failing_s = known.get((row["kind"], row["object"], UNAVAILABLE), {})
         for name, downtime_column in (("low", "high"), ("high", "low"), ("mean", "mean")):

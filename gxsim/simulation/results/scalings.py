@@ -5,8 +5,8 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from gxsim.kube.state import ClusterState, roots
-from gxsim.kube.state.autoscaling import Autoscaled, Scaling
+from gxsim.kube.state import ClusterState, pod_top_owners
+from gxsim.kube.state.autoscaling import HPAStatus, ScalingDecision
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Resize, Resized
 from gxsim.model.base.table import Column, Table, TableSchema
@@ -51,7 +51,7 @@ SCALINGS = TableSchema(
 def scaling_table(timeline: Timeline) -> Table:
     """Build the table ``scalings``, in time order."""
     state = timeline.state
-    scalings = state.records.take(Autoscaled).scalings
+    scalings = state.records.get_or_create(HPAStatus).scalings
     if not scalings:
         return SCALINGS.table(())
     unscheduled = {event.name: event for event in timeline.events if event.reason == "FailedScheduling"}
@@ -82,26 +82,26 @@ def scaling_table(timeline: Timeline) -> Table:
     return SCALINGS.table(rows)
 
 
-def scaled_pods(state: ClusterState) -> tuple[set[int], set[int]]:
+def hpa_scaled_pods(state: ClusterState) -> tuple[set[int], set[int]]:
     """Return the rows of the pods that HPAs added, and of those that they removed. Neither are replacements."""
-    return _added_and_removed(state, state.records.take(Autoscaled).scalings)
+    return _added_and_removed(state, state.records.get_or_create(HPAStatus).scalings)
 
 
 def resized_pods(state: ClusterState) -> tuple[set[int], set[int]]:
     """Return the rows of the pods that operators added by scaling up, and of those removed by scaling down."""
-    return _added_and_removed(state, state.records.take(Resized).resizes)
+    return _added_and_removed(state, state.records.get_or_create(Resized).resizes)
 
 
-def _added_and_removed(state: ClusterState, scalings: Sequence[Scaling | Resize]) -> tuple[set[int], set[int]]:
+def _added_and_removed(state: ClusterState, scalings: Sequence[ScalingDecision | Resize]) -> tuple[set[int], set[int]]:
     added, removed = set[int](), set[int]()
     for scaling, pods in zip(scalings, _pods_by_scaling(state, scalings), strict=True):
         (added if scaling.after > scaling.before else removed).update(pods)
     return added, removed
 
 
-def _pods_by_scaling(state: ClusterState, scalings: Sequence[Scaling | Resize]) -> list[list[int]]:
+def _pods_by_scaling(state: ClusterState, scalings: Sequence[ScalingDecision | Resize]) -> list[list[int]]:
     """Return the rows of the pods created or deleted for each scaling. A StatefulSet ordinal counts once."""
-    root = roots(state) if scalings else np.empty(0)
+    root = pod_top_owners(state) if scalings else np.empty(0)
     pods_by_owner = {owner: np.flatnonzero(root == owner) for owner in {scaling.owner for scaling in scalings}}
     by_scaling = []
     for scaling in scalings:
@@ -121,7 +121,7 @@ def _pods_by_scaling(state: ClusterState, scalings: Sequence[Scaling | Resize]) 
     return by_scaling
 
 
-def _metric_columns(scaling: Scaling) -> dict[str, object]:
+def _metric_columns(scaling: ScalingDecision) -> dict[str, object]:
     metric = scaling.metric
     if metric is None:
         return {"metric": "", "value": None, "target": None, "unit": ""}

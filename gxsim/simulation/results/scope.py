@@ -12,7 +12,7 @@ from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.graph import CHANNEL, GROUP, ORGANISATION, PATH
 from gxsim.util.units import listed
 
-MOST_NAMES = 4
+MAX_LISTED_NAMES = 4
 NOUNS = {GROUP: "consensus group has members", PATH: "request path has a step", CHANNEL: "channel has a part"}
 # The first of these columns in a table names the subject of its rows. Each maps to the kind of that subject.
 SUBJECTS = {"path": PATH, "channel": CHANNEL, "group": GROUP} | dict.fromkeys(
@@ -21,7 +21,7 @@ SUBJECTS = {"path": PATH, "channel": CHANNEL, "group": GROUP} | dict.fromkeys(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Scope:
+class NamespaceScope:
     """The objects in ``namespace`` and the cluster-scoped ones; all objects if ``namespace`` is empty.
 
     A consensus group, request path or channel belongs to each namespace in which it has a part. ``parts`` holds those
@@ -42,12 +42,12 @@ class Scope:
         return not (self.namespace and namespaces) or self.namespace in namespaces or is_visited
 
     @property
-    def others(self) -> set[str]:
+    def excluded_names(self) -> set[str]:
         """The names of the groups, paths and channels that are out of scope."""
         included = {name for kind, name in self.parts if self.has(name, kind)}
         return {name for _, name in self.parts} - included
 
-    def table(self, table: Table) -> Table:
+    def filter_table(self, table: Table) -> Table:
         """Return the rows of *table* that are in scope."""
         column = next((name for name in SUBJECTS if name in table.columns), None)
         if not self.namespace or column is None:
@@ -58,9 +58,9 @@ class Scope:
 
         return table.where(counts)
 
-    def tables(self, tables: Mapping[str, Table]) -> dict[str, Table]:
+    def filter_tables(self, tables: Mapping[str, Table]) -> dict[str, Table]:
         """Return *tables* with only the rows that are in scope."""
-        return {name: self.table(table) for name, table in tables.items()}
+        return {name: self.filter_table(table) for name, table in tables.items()}
 
     def check_has_any(self, kind: str, names: Collection[str]) -> None:
         """Raise ScenarioError if *names* (of groups, paths or channels) is not empty but none is in scope."""
@@ -68,22 +68,22 @@ class Scope:
             others = sorted(
                 {namespace for name in names for namespace in self.parts.get((kind, name), _namespaces([name]))}
             )
-            problem = f"no {NOUNS[kind]} in namespace {self.namespace!r}, only in {listed(others, MOST_NAMES)}"
+            problem = f"no {NOUNS[kind]} in namespace {self.namespace!r}, only in {listed(others, MAX_LISTED_NAMES)}"
             raise ScenarioError(Argument("namespace"), problem)
 
 
-def scope_of(case: Case, namespace: str) -> Scope:
+def resolve_scope(case: Case, namespace: str) -> NamespaceScope:
     """Return the scope of *namespace* in *case*. Raise ScenarioError if the input has no such namespace."""
     if not namespace:
-        return Scope()
+        return NamespaceScope()
     if problem := unknown_namespace(namespace, case.cluster.namespaces):
         raise ScenarioError(Argument("namespace"), problem)
-    return Scope(namespace=namespace, parts=_parts(case.model))
+    return NamespaceScope(namespace=namespace, parts=_parts(case.model))
 
 
-def concerns(namespace: str, kind: str, name: str, model: Model) -> bool:
+def is_in_scope(namespace: str, kind: str, name: str, model: Model) -> bool:
     """Return True if the object is in the scope of *namespace*. Cluster-scoped objects such as etcd always are."""
-    return not namespace or Scope(namespace=namespace, parts=_parts(model)).has(name, kind)
+    return not namespace or NamespaceScope(namespace=namespace, parts=_parts(model)).has(name, kind)
 
 
 def unknown_namespace(namespace: str, namespaces: Collection[str]) -> str:
@@ -91,7 +91,7 @@ def unknown_namespace(namespace: str, namespaces: Collection[str]) -> str:
     if namespace in namespaces:
         return ""
     near = nearest_name(namespace, namespaces)
-    hint = f"did you mean {near!r}?" if near else f"available: {listed(sorted(namespaces), MOST_NAMES)}"
+    hint = f"did you mean {near!r}?" if near else f"available: {listed(sorted(namespaces), MAX_LISTED_NAMES)}"
     return f"namespace {namespace!r} not found in the input; {hint}"
 
 

@@ -7,7 +7,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.simulation.dependencies.endpoints import DEGRADED, NONE, STATES, WHOLE, ServiceSeries, levels
+from gxsim.simulation.dependencies.endpoints import DEGRADED, NONE, STATES, WHOLE, ServiceSeries, classify_endpoints
 from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.util.kernels.intervals import durations, runs
@@ -66,13 +66,15 @@ def service_table(series: list[ServiceSeries], horizon_s: float, health: Health 
 
 
 def _service_row(service: ServiceSeries, horizon_s: float, health: Health | None) -> dict[str, Any]:
-    dependency_downtime_s = health.failing_s(service_vertex(service.name), float(service.times_s[0])) if health else 0.0
+    dependency_downtime_s = (
+        health.dependency_downtime_s(service_vertex(service.name), float(service.times_s[0])) if health else 0.0
+    )
     durations_s = durations(service.times_s, horizon_s)
-    actual = levels(service, service.answering)
+    actual = classify_endpoints(service, service.answering)
     is_down = actual == NONE
-    none_s, none_from_s, none_to_s = spent(service, is_down, horizon_s)
-    is_reported_down = levels(service, service.believed) == NONE
-    believed_none_s, believed_none_from_s, believed_none_to_s = spent(service, is_reported_down, horizon_s)
+    none_s, none_from_s, none_to_s = time_in_condition(service, is_down, horizon_s)
+    is_reported_down = classify_endpoints(service, service.believed) == NONE
+    believed_none_s, believed_none_from_s, believed_none_to_s = time_in_condition(service, is_reported_down, horizon_s)
     misdirected = np.divide(
         service.undetected, service.believed, out=np.zeros(len(durations_s)), where=service.believed > 0
     )
@@ -99,7 +101,7 @@ def _service_row(service: ServiceSeries, horizon_s: float, health: Health | None
     }
 
 
-def spent(
+def time_in_condition(
     service: ServiceSeries, holds: NDArray[np.bool_], horizon_s: float
 ) -> tuple[float, float | None, float | None]:
     """Return the total time, first start and last end of the condition *holds*, a mask over the changes of *service*.
@@ -116,14 +118,14 @@ def spent(
     return float(durations_s[holds].sum()), float(service.times_s[first[0]]), until_s if until_s < horizon_s else None
 
 
-def service_intervals(series: list[ServiceSeries], horizon_s: float) -> Table:
+def service_interval_table(series: list[ServiceSeries], horizon_s: float) -> Table:
     """Build the table ``service_intervals``: when each Service lacked endpoints, and whether that was known."""
     rows: list[dict[str, Any]] = []
     for service in series:
-        actual = levels(service, service.answering)
+        actual = classify_endpoints(service, service.answering)
         if (actual == WHOLE).all():
             continue
-        believed, is_undetected = levels(service, service.believed), service.undetected > 0
+        believed, is_undetected = classify_endpoints(service, service.believed), service.undetected > 0
         ends = np.append(service.times_s[1:], horizon_s)
         has_duration = ends > service.times_s
         code = np.where(has_duration & (actual != WHOLE), 1 + 2 * (3 * actual + believed) + is_undetected, 0)

@@ -12,12 +12,12 @@ from gxsim.kube.state import (
     PHASE_RUNNING,
     PHASE_SUCCEEDED,
     ClusterState,
-    kind_of,
-    root_of,
-    roots,
-    workload_of,
+    pod_top_owner,
+    pod_top_owners,
+    pod_workload_key,
+    pod_workload_kind,
 )
-from gxsim.kube.state.names import pods_by_root
+from gxsim.kube.state.ownership import pods_by_top_owner
 from gxsim.kube.state.selection import one_off_pods
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Resized
@@ -44,10 +44,10 @@ UNRECOVERED = TableSchema(
         Column("never_up", int, "Number of these replicas that never served during the run"),
     ),
 )
-TO_AN_END = ("Job", "CronJob")
+BATCH_KINDS = ("Job", "CronJob")
 
 
-class Place(NamedTuple):
+class DownReplica(NamedTuple):
     """A pod that does not serve or, if *pod* is empty, a number of *pods* that were never created."""
 
     workload: str
@@ -61,7 +61,7 @@ class Place(NamedTuple):
     has_answered: bool = False
 
 
-def unrecovered(timeline: Timeline, fates: Table, reasons: PodReasons) -> Table:
+def unrecovered_table(timeline: Timeline, fates: Table, reasons: PodReasons) -> Table:
     """Build the table ``unrecovered``: one row per pod that is down, and one per workload with missing pods.
 
     *fates* is the table ``pods``. ``since_s`` is when the replica went down or, if it never served, when its workload
@@ -75,7 +75,7 @@ def unrecovered(timeline: Timeline, fates: Table, reasons: PodReasons) -> Table:
     for row in sorted(fates.rows(), key=lambda row: row["lost_s"]):
         if row["serving_s"] is None and not row["successor"] and row["outcome"] != "no longer wanted":
             down_since_s.setdefault((row["workload"], ""), row["lost_s"])  # the key for pods that were never created
-    order, rows, replicas = list(REMEDIES), list[dict[str, Any]](), list(_places(timeline, reasons))
+    order, rows, replicas = list(REMEDIES), list[dict[str, Any]](), list(_find_down_replicas(timeline, reasons))
     named = {(replica.workload, replica.pod) for replica in replicas if replica.pod}
     unreplaced = Counter(
         row["workload"]
@@ -108,30 +108,30 @@ def unrecovered(timeline: Timeline, fates: Table, reasons: PodReasons) -> Table:
     return UNRECOVERED.table(rows)
 
 
-def _places(timeline: Timeline, reasons: PodReasons) -> Iterator[Place]:
+def _find_down_replicas(timeline: Timeline, reasons: PodReasons) -> Iterator[DownReplica]:
     """Yield every replica that should serve at the end of the run but does not. Job pods are excluded."""
     state = timeline.state
-    root, is_one_off = roots(state), one_off_pods(state)
+    root, is_one_off = pod_top_owners(state), one_off_pods(state)
     answering = state.pod_active & state.pod_ready & state.pod_serving
     for pod in np.flatnonzero(state.pod_active & ~answering & ~is_one_off).tolist():
-        if kind_of(state, pod) not in TO_AN_END:
-            yield _place(timeline, pod, reasons)
-    pods_by_owner, is_active = pods_by_root(state), state.pod_active.tolist()
+        if pod_workload_kind(state, pod) not in BATCH_KINDS:
+            yield _down_pod(timeline, pod, reasons)
+    pods_by_owner, is_active = pods_by_top_owner(state), state.pod_active.tolist()
     for index, owner in enumerate(state.owners):
-        if owner.parent != NO_OWNER or owner.deleted or owner.kind in (*TO_AN_END, "DaemonSet"):
+        if owner.parent != NO_OWNER or owner.deleted or owner.kind in (*BATCH_KINDS, "DaemonSet"):
             continue
         active = [pod for pod in pods_by_owner[index] if is_active[pod]]
         if owner.kind == "StatefulSet":
-            yield from _absent(timeline, index, set(state.pod_ordinal[active].tolist()), reasons)
+            yield from _missing_ordinals(timeline, index, set(state.pod_ordinal[active].tolist()), reasons)
         elif owner.replicas > len(active):
-            yield _unmade(state, index, owner.replicas - len(active), reasons)
+            yield _uncreated_replicas(state, index, owner.replicas - len(active), reasons)
     at_start = timeline.at("pod_serving", 0.0) > 0
     for pod in np.flatnonzero(at_start & (root == NO_OWNER) & ~is_one_off & ~state.pod_active).tolist():
         if state.pod_phase[pod] != PHASE_SUCCEEDED:
-            yield _place(timeline, pod, reasons)
+            yield _down_pod(timeline, pod, reasons)
 
 
-def _absent(timeline: Timeline, owner: int, present: set[int], reasons: PodReasons) -> Iterator[Place]:
+def _missing_ordinals(timeline: Timeline, owner: int, present: set[int], reasons: PodReasons) -> Iterator[DownReplica]:
     """Yield the StatefulSet ordinals that are not *present*: each Terminating pod, and one count for the rest."""
     state = timeline.state
     absent = [ordinal for ordinal in state.owners[owner].ordinals if ordinal not in present]
@@ -143,35 +143,35 @@ def _absent(timeline: Timeline, owner: int, present: set[int], reasons: PodReaso
     }
     for ordinal in absent:
         if ordinal in terminating:
-            yield _place(timeline, terminating[ordinal], reasons)
+            yield _down_pod(timeline, terminating[ordinal], reasons)
     uncreated = sum(ordinal not in terminating for ordinal in absent)
     if uncreated:
-        yield _unmade(state, owner, uncreated, reasons)
+        yield _uncreated_replicas(state, owner, uncreated, reasons)
 
 
-def _unmade(state: ClusterState, owner: int, pods: int, reasons: PodReasons) -> Place:
+def _uncreated_replicas(state: ClusterState, owner: int, pods: int, reasons: PodReasons) -> DownReplica:
     """Describe the number of *pods* that the controller in row *owner* has not created."""
     controller = state.owners[owner]
     name, since_s = controller.key, max(0.0, controller.created_s)
-    for resize in state.records.take(Resized).resizes:
+    for resize in state.records.get_or_create(Resized).resizes:
         if resize.owner == owner and resize.before <= controller.replicas - pods < resize.after:
             since_s = resize.time_s
-    reason = reasons.of_missing(owner)
-    return Place(name, controller.kind, "", pods, "", since_s, reason, _remedy(state, owner, reason))
+    reason = reasons.explain_missing_pod(owner)
+    return DownReplica(name, controller.kind, "", pods, "", since_s, reason, _remedy(state, owner, reason))
 
 
-def _place(timeline: Timeline, pod: int, reasons: PodReasons) -> Place:
+def _down_pod(timeline: Timeline, pod: int, reasons: PodReasons) -> DownReplica:
     state = timeline.state
     node = int(state.pod_node[pod])
     node_name = state.nodes[node].name if node != PENDING else ""
-    answered_s = _last_answer_s(timeline, pod)
+    answered_s = _last_served_s(timeline, pod)
     since_s = max(0.0, float(state.pod_created_s[pod])) if answered_s is None else answered_s
-    workload, kind, name = workload_of(state, pod), kind_of(state, pod), state.pod_names[pod]
-    reason = reasons.of_pod(pod)
+    workload, kind, name = pod_workload_key(state, pod), pod_workload_kind(state, pod), state.pod_names[pod]
+    reason = reasons.explain_pod(pod)
     is_running = node != PENDING and state.pod_running[pod] and not state.node_down[node]
-    is_writing = bool(is_running and state.templates[state.pod_template[pod]].lasting_claims)
-    remedy = _remedy(state, root_of(state, pod), reason, is_writing=is_writing)
-    return Place(workload, kind, name, 1, node_name, since_s, reason, remedy, answered_s is not None)
+    is_writing = bool(is_running and state.templates[state.pod_template[pod]].persistent_claims)
+    remedy = _remedy(state, pod_top_owner(state, pod), reason, is_writing=is_writing)
+    return DownReplica(workload, kind, name, 1, node_name, since_s, reason, remedy, answered_s is not None)
 
 
 def _remedy(state: ClusterState, root: int, reason: Reason | None, *, is_writing: bool = False) -> str:
@@ -183,9 +183,9 @@ def _remedy(state: ClusterState, root: int, reason: Reason | None, *, is_writing
     return reason.with_details(managed_by=owner and f"{owner.kind} {owner.name}", is_writing=is_writing).remedy
 
 
-def _last_answer_s(timeline: Timeline, pod: int) -> float | None:
+def _last_served_s(timeline: Timeline, pod: int) -> float | None:
     """Return when *pod* last stopped being serving and Ready; None if it never was, or still is."""
-    series = [timeline.changes(quantity).of(pod) for quantity in ("pod_serving", "pod_ready")]
+    series = [timeline.changes(quantity).for_row(pod) for quantity in ("pod_serving", "pod_ready")]
     grid = np.unique(np.concatenate([times for times, _ in series]))
     answers = np.logical_and(*(at(times, values, grid) > 0 for times, values in series))
     _, past = runs(answers)

@@ -7,7 +7,7 @@ import numpy as np
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.dependencies.graph import CHANNEL, CONTROL_PLANE, GROUP, PATH, SERVICE
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.dependencies.states import FAILS, MAY_FAIL
+from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL
 from gxsim.util.kernels.intervals import durations, runs
 
 KINDS = (PATH, CHANNEL, CONTROL_PLANE.kind, GROUP, SERVICE)  # in row order
@@ -32,7 +32,7 @@ UPTIME = TableSchema(
 def uptime_table(health: Health) -> Table:
     """Build the table ``uptime`` for one run."""
     horizon_s, rows = health.timeline.horizon_s, []
-    for vertex in (vertex for kind in KINDS for vertex in health.graph.of_kind(kind)):
+    for vertex in (vertex for kind in KINDS for vertex in health.graph.vertices_by_kind(kind)):
         times_s, states = health.status(vertex)
         durations_s = durations(times_s, horizon_s)
         outages_s = [float(durations_s[first:past].sum()) for first, past in zip(*runs(states == FAILS), strict=True)]
@@ -51,7 +51,7 @@ def uptime_table(health: Health) -> Table:
     return UPTIME.table(rows)
 
 
-def without_pods(tables: Mapping[str, Table]) -> list[str]:
+def services_without_pods(tables: Mapping[str, Table]) -> list[str]:
     """Return the Services that are down for the whole run because they select no pod. ``services`` omits them."""
     with_pods = set(tables["services"].columns["service"])
     down = (row for row in tables["uptime"].rows() if row["kind"] == SERVICE and not row["available_percent"])

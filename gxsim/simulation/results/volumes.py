@@ -8,9 +8,9 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import Store
-from gxsim.simulation.storage.drivers import Ends
-from gxsim.simulation.storage.rpo_rto import exposures, in_force, knows_backups
-from gxsim.simulation.storage.volume_locations import Place, places
+from gxsim.simulation.storage.growth_drivers import RangeEnds
+from gxsim.simulation.storage.rpo_rto import are_backups_known, compute_exposures, index_current_exposures
+from gxsim.simulation.storage.volume_locations import VolumeLocation, find_volume_locations
 from gxsim.util.kernels.intervals import durations
 
 VOLUMES = TableSchema(
@@ -49,10 +49,10 @@ def volume_table(timeline: Timeline, model: Model) -> Table:
     """
     state = timeline.state
     unreachable = _unreachable_s(timeline)
-    lost = {volume.claim: volume for volume in state.records.take(LostDisks).volumes.values()}
-    current = in_force(exposures(state, model, Ends()))
+    lost = {volume.claim: volume for volume in state.records.get_or_create(LostDisks).volumes.values()}
+    current = index_current_exposures(compute_exposures(state, model, RangeEnds()))
     rows = []
-    for location in places(state):
+    for location in find_volume_locations(state):
         backup = next(iter(location.backups(model.backups)), None)
         crash = current.get((location.namespace, location.workload, "pod crash"))
         node = current.get((location.namespace, location.workload, "node lost, disk kept"))
@@ -72,7 +72,7 @@ def volume_table(timeline: Timeline, model: Model) -> Table:
                 "unreachable_s": float(unreachable[row]),
                 "lost": location.claim in lost,
                 "replicated": replicated if store or backup else None,
-                "backup": backup.name if backup else "" if knows_backups(model, store) else None,
+                "backup": backup.name if backup else "" if are_backups_known(model, store) else None,
                 "backup_off_node": backup.off_node if backup else None,
                 "stop_loss_s": _stop_loss_s(location, store),
                 "backup_age_s": backup.every_s + max(backup.copy_s) if backup else None,
@@ -95,12 +95,12 @@ def _unreachable_s(timeline: Timeline) -> NDArray:
     down = timeline.changes("node_down")
     spent = np.zeros(len(state.nodes))
     for node in range(len(state.nodes)):
-        times, values = down.of(node)
+        times, values = down.for_row(node)
         spent[node] = durations(times, timeline.horizon_s)[values > 0].sum()
     return spent
 
 
-def _stop_loss_s(location: Place, store: Store | None) -> float | None:
+def _stop_loss_s(location: VolumeLocation, store: Store | None) -> float | None:
     """Return 0 if a graceful shutdown loses no data, as a log is flushed or a snapshot written; else None."""
     return 0.0 if store is not None and (store.persistence == "log" or location.saves_on_sigterm) else None
 

@@ -8,13 +8,13 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.state import NO_OWNER, PENDING, UNKNOWN, ClusterState, roots, workload_of
+from gxsim.kube.state import NO_OWNER, PENDING, UNKNOWN, ClusterState, pod_top_owners, pod_workload_key
 from gxsim.kube.state.timeline import Timeline
 from gxsim.kube.state.workloads import Resize, Resized
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, ready_series
 from gxsim.simulation.results.rollouts import stuck_rollouts
-from gxsim.simulation.results.services import spent
+from gxsim.simulation.results.services import time_in_condition
 from gxsim.util.kernels.intervals import at
 
 
@@ -30,26 +30,28 @@ class ReadyPods(NamedTuple):
     fewest: int
     first_s: float | None  # None if no pod ever served
     none_s: float
-    lasts: bool
+    is_permanent: bool
 
 
-def ready_pods(timeline: Timeline, members: Mapping[str, list[int]]) -> list[ReadyPods]:
+def summarize_ready_pods(timeline: Timeline, members: Mapping[str, list[int]]) -> list[ReadyPods]:
     """Summarise the serving pods of each workload in *members*, which maps workload keys to pod rows."""
     summaries, state = [], timeline.state
     resizes = defaultdict[str, list[Resize]](list)
-    for resize in state.records.take(Resized).resizes:
+    for resize in state.records.get_or_create(Resized).resizes:
         resizes[state.owners[resize.owner].key].append(resize)
     for series in ready_series(timeline, members) if members else ():
-        series, is_wanted = _while_wanted(series, resizes[series.name])
+        series, is_wanted = _apply_resizes(series, resizes[series.name])
         has_served = np.maximum.accumulate(series.answering) > 0
-        none_s, _, until_s = spent(series, has_served & is_wanted & (series.answering == 0), timeline.horizon_s)
+        none_s, _, until_s = time_in_condition(
+            series, has_served & is_wanted & (series.answering == 0), timeline.horizon_s
+        )
         first_s = float(series.times_s[has_served][0]) if has_served.any() else None
         fewest, is_permanent = int(series.answering.min()), bool(none_s) and until_s is None
         summaries.append(ReadyPods(series.name, series.answering_at_start, fewest, first_s, none_s, is_permanent))
     return summaries
 
 
-def _while_wanted(series: ServiceSeries, resizes: Sequence[Resize]) -> tuple[ServiceSeries, NDArray[np.bool_]]:
+def _apply_resizes(series: ServiceSeries, resizes: Sequence[Resize]) -> tuple[ServiceSeries, NDArray[np.bool_]]:
     """Add the times of *resizes* to *series*. Also return a mask of when the workload wants any replicas."""
     if not resizes:
         return series, np.ones(len(series.times_s), bool)
@@ -63,7 +65,11 @@ def _while_wanted(series: ServiceSeries, resizes: Sequence[Resize]) -> tuple[Ser
     return series, at(resized_s, replicas, times_s, blank=resizes[0].before) > 0
 
 
-COUNTED = ("DaemonSet", "Job", "CronJob")  # these have no replica count, so their active pods count as desired
+KINDS_WITHOUT_REPLICAS = (
+    "DaemonSet",
+    "Job",
+    "CronJob",
+)  # these have no replica count, so their active pods count as desired
 
 WORKLOADS = TableSchema(
     "workloads",
@@ -111,17 +117,17 @@ def workload_table(timeline: Timeline, unrecovered: Table) -> Table:
         key = row["workload"], row["kind"]
         causes[key] += [(row["cause"], row["why"])] * row["pods"]
         uncreated[key] += 0 if row["pod"] else row["pods"]
-    at_start, at_end = answering_by_owner(timeline)
-    active, pending = _by_owner(state, state.pod_active, state.pod_active & (state.pod_node == PENDING))
-    restarts, stuck = _most_restarts(timeline), stuck_rollouts(timeline)
+    at_start, at_end = count_serving_by_owner(timeline)
+    active, pending = _count_by_owner(state, state.pod_active, state.pod_active & (state.pod_node == PENDING))
+    restarts, stuck = _max_restarts(timeline), stuck_rollouts(timeline)
     rows = []
     for index, owner in enumerate(state.owners):
         if owner.parent != NO_OWNER or owner.deleted:
             continue
         key = owner.key, owner.kind
         workload, kind = key
-        cause, why = _most(causes[key])
-        desired = active[index] if kind in COUNTED else owner.replicas
+        cause, why = _most_common_cause(causes[key])
+        desired = active[index] if kind in KINDS_WITHOUT_REPLICAS else owner.replicas
         rows.append(
             {
                 "workload": workload,
@@ -139,48 +145,50 @@ def workload_table(timeline: Timeline, unrecovered: Table) -> Table:
             }
         )
     for pod in np.flatnonzero(state.pod_active & (state.pod_node == PENDING) & (state.pod_owner == NO_OWNER)).tolist():
-        workload = workload_of(state, pod)
-        cause, why = _most(causes[workload, "Pod"])
+        workload = pod_workload_key(state, pod)
+        cause, why = _most_common_cause(causes[workload, "Pod"])
         counts = {"desired": 1, "wanted": 1, "answering_start": 0, "answering_end": 0, "pending": 1, "missing": 0}
         reasons = {"cause": cause, "why": why, "stuck_rollout": ""}
         rows.append({"workload": workload, "kind": "Pod", **counts, **reasons, "restarts": 0})
     return WORKLOADS.table(rows)
 
 
-def answering_by_owner(timeline: Timeline) -> list[list[int]]:
+def count_serving_by_owner(timeline: Timeline) -> list[list[int]]:
     """Count the serving, Ready pods by top-level owner row. Return one list for the start and one for the end."""
     moments_s = (0.0, timeline.horizon_s)
-    return _by_owner(timeline.state, *(timeline.at("pod_serving", t) & timeline.at("pod_ready", t) for t in moments_s))
+    return _count_by_owner(
+        timeline.state, *(timeline.at("pod_serving", t) & timeline.at("pod_ready", t) for t in moments_s)
+    )
 
 
-def _most_restarts(timeline: Timeline) -> list[int]:
+def _max_restarts(timeline: Timeline) -> list[int]:
     """Return, by top-level owner row, the highest number of restarts of one pod during the run."""
-    state, root = timeline.state, roots(timeline.state)
+    state, root = timeline.state, pod_top_owners(timeline.state)
     restarts = timeline.at("pod_restarts", timeline.horizon_s) - timeline.at("pod_restarts", 0.0)
     most = np.zeros(len(state.owners), np.int64)
     np.maximum.at(most, root[root != NO_OWNER], restarts[root != NO_OWNER])
     return most.tolist()
 
 
-def _by_owner(state: ClusterState, *masks: NDArray[np.bool_]) -> list[list[int]]:
+def _count_by_owner(state: ClusterState, *masks: NDArray[np.bool_]) -> list[list[int]]:
     """Count the pods in each of *masks* by top-level owner row."""
-    root = roots(state)
+    root = pod_top_owners(state)
     return [np.bincount(root[mask & (root != NO_OWNER)], minlength=len(state.owners)).tolist() for mask in masks]
 
 
-def _most(causes: list[tuple[str, str]]) -> tuple[str, str]:
+def _most_common_cause(causes: list[tuple[str, str]]) -> tuple[str, str]:
     """Return the first (cause, explanation) pair with the most common cause; empty strings if there are none."""
     counts = Counter(category for category, _ in causes)
     return max(causes, key=lambda cause: counts[cause[0]], default=("", ""))
 
 
-def node_losses(timeline: Timeline) -> Table:
+def node_failure_table(timeline: Timeline) -> Table:
     """Build the table ``node_losses``, with the actual and detected failure and recovery times of each node failure."""
     state = timeline.state
     rows = []
     for index in sorted(set(timeline.changes("node_down").rows.tolist())):
-        times, values = timeline.changes("node_down").of(index)
-        believed_s, believed = timeline.changes("node_ready").of(index)
+        times, values = timeline.changes("node_down").for_row(index)
+        believed_s, believed = timeline.changes("node_ready").for_row(index)
         down = values > 0
         before = np.append(False, down[:-1])
         for lost_s in times[down & ~before]:

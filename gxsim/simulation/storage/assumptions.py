@@ -2,38 +2,40 @@
 
 from gxsim.kube.state import ClusterState
 from gxsim.model.spec.model import Model
-from gxsim.simulation.storage.amounts import span
+from gxsim.simulation.storage.byte_format import format_byte_range
 from gxsim.simulation.storage.databases import DEAD_ROW_SHARE
-from gxsim.simulation.storage.drivers import DAY_S, coupled, writes_per_day
-from gxsim.simulation.storage.plan import Row
-from gxsim.simulation.storage.volume_locations import places
+from gxsim.simulation.storage.growth_drivers import DAY_S, with_traffic_growth, writes_per_day
+from gxsim.simulation.storage.plan import StorageRow
+from gxsim.simulation.storage.volume_locations import find_volume_locations
 
-MOST_NAMED = 2  # growth entries listed next to a date
+MAX_LISTED_ENTRIES = 2  # growth entries listed next to a date
 
 
-def deciding_inputs(row: Row, state: ClusterState, model: Model, *, from_traffic: bool) -> list[str]:
+def deciding_inputs(row: StorageRow, state: ClusterState, model: Model, *, from_traffic: bool) -> list[str]:
     """Describe the inputs that decide when *row* is full: the write rate, fastest growth and retained backups."""
-    locations = [p for p in places(state, network=True) if p.node_name(state) == row.node]
+    locations = [p for p in find_volume_locations(state, network=True) if p.node_name(state) == row.node]
     locations = [p for p in locations if row.kind == "node" or row.name.partition(" ")[0] == p.claim]
-    pairs = zip(model.growth, coupled(model, every=from_traffic).growth, strict=True)
+    pairs = zip(model.growth, with_traffic_growth(model, every=from_traffic).growth, strict=True)
     growth = [
         (configured, effective)
         for configured, effective in pairs
-        if any(location.grows(effective) for location in locations)
+        if any(location.matches_growth(effective) for location in locations)
     ]
     rates = {effective.name: effective.per_day_bytes for _, effective in growth}
     rates |= _host_rates(row, state, model)
-    fastest = sorted((name for name in rates if rates[name][1]), key=lambda name: -sum(rates[name]))[:MOST_NAMED]
+    fastest = sorted((name for name in rates if rates[name][1]), key=lambda name: -sum(rates[name]))[
+        :MAX_LISTED_ENTRIES
+    ]
     by_traffic = any(configured.per_day_bytes != effective.per_day_bytes for configured, effective in growth)
     backups = {b.name: b for location in locations for b in location.backups(model.backups) if b.name in row.holds}
     return [
         *([f"{writes_per_day(model) / DAY_S:.3g} writes/s"] if by_traffic else []),
-        *(f"{span(*rates[name])} of {name} per day" for name in fastest),
+        *(f"{format_byte_range(*rates[name])} of {name} per day" for name in fastest),
         *(f"{backup.keep} copies of {backup.name}" for backup in backups.values()),
     ]
 
 
-def _host_rates(row: Row, state: ClusterState, model: Model) -> dict[str, tuple[int, int]]:
+def _host_rates(row: StorageRow, state: ClusterState, model: Model) -> dict[str, tuple[int, int]]:
     """Map the name of each hostGrowth entry on the node of *row* to its lowest and highest bytes per day."""
     rates = dict[str, tuple[int, int]]()
     if row.kind != "node":
@@ -46,11 +48,11 @@ def _host_rates(row: Row, state: ClusterState, model: Model) -> dict[str, tuple[
     return rates
 
 
-def left_out(state: ClusterState, model: Model) -> list[str]:
+def uncounted_data_caveats(state: ClusterState, model: Model) -> list[str]:
     """Return a caveat for each kind of data that takes space in the volumes but is not counted."""
     purged = [growth for growth in model.growth if growth.retention_s and growth.saved and not growth.is_wal]
-    locations = places(state, network=True)
-    names = (g.name for p in locations if p.software.name == "PostgreSQL" for g in purged if p.grows(g))
+    locations = find_volume_locations(state, network=True)
+    names = (g.name for p in locations if p.software.name == "PostgreSQL" for g in purged if p.matches_growth(g))
     if not any(names):
         return []
     return [
@@ -58,9 +60,9 @@ def left_out(state: ClusterState, model: Model) -> list[str]:
     ]
 
 
-def without_store(state: ClusterState, model: Model) -> list[str]:
+def workloads_without_store(state: ClusterState, model: Model) -> list[str]:
     """Return the ``namespace/name`` of each workload with a node-local volume but no Store entry in *model*."""
     workloads = dict.fromkeys(
-        (location.namespace, location.workload) for location in places(state) if location.workload
+        (location.namespace, location.workload) for location in find_volume_locations(state) if location.workload
     )
-    return ["/".join(key) for key in workloads if not any(store.is_about(*key) for store in model.stores)]
+    return ["/".join(key) for key in workloads if not any(store.matches_workload(*key) for store in model.stores)]

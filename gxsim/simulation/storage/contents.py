@@ -10,18 +10,18 @@ from dataclasses import replace
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.kubelet.disks import Contents, NetworkVolume, disk_bytes, sized
+from gxsim.kube.kubelet.disks import DiskContents, NetworkVolume, disk_bytes, unknown_size_to_inf
 from gxsim.kube.state import ClusterState
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import HostGrowth
-from gxsim.simulation.storage.drivers import DAY_S, Middles, Source, levels
-from gxsim.simulation.storage.plan import Plan, Row, plan
-from gxsim.simulation.storage.standbys import slotted_stores
-from gxsim.simulation.storage.unused_images import image_bytes
+from gxsim.simulation.storage.growth_drivers import DAY_S, DataSource, RangeMedians, driver_levels
+from gxsim.simulation.storage.plan import StoragePlan, StorageRow, build_storage_plan
+from gxsim.simulation.storage.standbys import stores_with_slots
+from gxsim.simulation.storage.unused_images import unused_image_bytes
 from gxsim.simulation.storage.volume_locations import container_counts, empty_dir_counts
 
 
-def contents(state: ClusterState, model: Model) -> Contents | None:
+def initial_disk_contents(state: ClusterState, model: Model) -> DiskContents | None:
     """Return the initial contents and growth rates of the disks; None if *model* configures no growth.
 
     Rates are those of the first day. Data retained for at most a day, such as WAL, is in its steady state. Container
@@ -30,24 +30,29 @@ def contents(state: ClusterState, model: Model) -> Contents | None:
     """
     if not (model.growth or model.host_growth):
         return None
-    planned = plan(state, model, Middles())
+    planned = build_storage_plan(state, model, RangeMedians())
     amounts, rates = _first_day(planned)
     pvc_rates = {row.name: float(rates[i]) for i, row in enumerate(planned.rows) if row.kind == "volume" and row.node}
-    container, container_rate = _of_each(model.host_growth, "container")
-    empty_dir, empty_dir_rate = _of_each(model.host_growth, "emptyDir")
+    container, container_rate = _level_and_rate_per_unit(model.host_growth, "container")
+    empty_dir, empty_dir_rate = _level_and_rate_per_unit(model.host_growth, "emptyDir")
     counts = np.column_stack([container_counts(state), empty_dir_counts(state)])
     on_nodes = [i for i, row in enumerate(planned.rows) if row.kind == "node"]
-    pod_rates = _claims_of_nodes(state, planned.rows, rates) + counts @ np.array([container_rate, empty_dir_rate])
-    replications = tuple(slotted.replication() for slotted in slotted_stores(state, model) if slotted.wal)
+    pod_rates = _pvc_rates_by_node(state, planned.rows, rates) + counts @ np.array([container_rate, empty_dir_rate])
+    replications = tuple(slotted.replication() for slotted in stores_with_slots(state, model) if slotted.wal)
     members = {member.claim for replication in replications for member in replication.members}
     network_volumes = tuple(
-        NetworkVolume(row.name, float(sized(np.array(row.size_bytes))), float(amounts[i, 0]), max(float(rates[i]), 0.0))
+        NetworkVolume(
+            row.name,
+            float(unknown_size_to_inf(np.array(row.size_bytes))),
+            float(amounts[i, 0]),
+            max(float(rates[i]), 0.0),
+        )
         for i, row in enumerate(planned.rows)
         if row.kind == "volume" and not row.node and (row.holds or row.name in members)
     )
-    images = image_bytes(state, model.host_growth)
-    return Contents(
-        disk_bytes=sized(disk_bytes(state)),
+    images = unused_image_bytes(state, model.host_growth)
+    return DiskContents(
+        disk_bytes=unknown_size_to_inf(disk_bytes(state)),
         used_bytes=amounts[on_nodes, 0],
         host_rate_bytes=np.maximum(rates[on_nodes] - pod_rates, 0.0),
         unused_image_bytes=images.unused,
@@ -62,36 +67,36 @@ def contents(state: ClusterState, model: Model) -> Contents | None:
     )
 
 
-def saved_data(state: ClusterState, model: Model) -> dict[str, tuple[float, float]]:
+def pvc_data_growth(state: ClusterState, model: Model) -> dict[str, tuple[float, float]]:
     """Map each PVC key to its initial bytes and its growth in bytes per second, excluding WAL and backups."""
     growth = tuple(entry for entry in model.growth if entry.saved and not entry.is_wal)
     if not growth:
         return {}
-    planned = plan(state, replace(model, growth=growth, backups=()), Middles())
+    planned = build_storage_plan(state, replace(model, growth=growth, backups=()), RangeMedians())
     amounts, rates = _first_day(planned)
     volumes = ((i, row) for i, row in enumerate(planned.rows) if row.kind == "volume" and row.holds)
     return {row.name: (float(amounts[i, 0]), max(float(rates[i]), 0.0)) for i, row in volumes}
 
 
-def _first_day(planned: Plan) -> tuple[NDArray, NDArray]:
+def _first_day(planned: StoragePlan) -> tuple[NDArray, NDArray]:
     """Return the (rows, 2) bytes on day 0 and day 1, and each row's growth in bytes per second."""
     lead = planned.lead_days
-    drivers = levels(planned.drivers, np.arange(-lead, 2.0), slice(0, 1))[:, 0, lead:]
+    drivers = driver_levels(planned.drivers, np.arange(-lead, 2.0), slice(0, 1))[:, 0, lead:]
     for number, driver in enumerate(planned.drivers):
-        if isinstance(driver, Source) and driver.retention_days is not None and driver.retention_days <= 1.0:
+        if isinstance(driver, DataSource) and driver.retention_days is not None and driver.retention_days <= 1.0:
             drivers[number, 0] = drivers[number, 1]
     amounts = planned.weights @ drivers
     return amounts, (amounts[:, 1] - amounts[:, 0]) / DAY_S
 
 
-def _of_each(entries: Sequence[HostGrowth], each: str) -> tuple[float, float]:
+def _level_and_rate_per_unit(entries: Sequence[HostGrowth], each: str) -> tuple[float, float]:
     """Return the mid-range bytes and bytes per second for *each* container or emptyDir."""
     matching = [entry for entry in entries if entry.each == each]
     amount = sum(sum(entry.level_bytes) / 2 for entry in matching)
     return amount, sum(sum(entry.per_day_bytes) / 2 for entry in matching) / DAY_S
 
 
-def _claims_of_nodes(state: ClusterState, rows: Sequence[Row], rates: NDArray) -> NDArray[np.float64]:
+def _pvc_rates_by_node(state: ClusterState, rows: Sequence[StorageRow], rates: NDArray) -> NDArray[np.float64]:
     """Sum, for each node, the *rates* of the PVCs among *rows* that are on its disk."""
     total = np.zeros(len(state.nodes))
     for row, rate in zip(rows, rates, strict=True):

@@ -21,7 +21,7 @@ class DiskLevels:
     disk_bytes: float
 
     @property
-    def until_bytes(self) -> NDArray:
+    def segment_end_bytes(self) -> NDArray:
         """The usage at the end of each linear segment. The last value is the usage at the horizon."""
         grown = self.used_bytes + self.rate_bytes * np.diff(self.times_s, append=self.times_s[-1])
         return np.minimum(grown, self.disk_bytes)
@@ -29,7 +29,7 @@ class DiskLevels:
     def reaches_s(self, threshold_bytes: float) -> float:
         """Return the first time at which usage reaches *threshold_bytes*; inf if it never does."""
         for time_s, used, rate, until in zip(
-            self.times_s, self.used_bytes, self.rate_bytes, self.until_bytes, strict=True
+            self.times_s, self.used_bytes, self.rate_bytes, self.segment_end_bytes, strict=True
         ):
             if used >= threshold_bytes:
                 return float(time_s)
@@ -38,9 +38,9 @@ class DiskLevels:
         return np.inf
 
     @property
-    def most_bytes(self) -> float:
+    def peak_bytes(self) -> float:
         """The peak usage."""
-        return float(max(self.used_bytes.max(), self.until_bytes.max()))
+        return float(max(self.used_bytes.max(), self.segment_end_bytes.max()))
 
 
 def disk_levels(timeline: Timeline, node: str, disk_bytes: float) -> DiskLevels | None:

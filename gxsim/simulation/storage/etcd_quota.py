@@ -5,10 +5,10 @@ import math
 from gxsim.model.spec.fault import Fault
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import HostGrowth
-from gxsim.simulation.storage.drivers import DAY_S
+from gxsim.simulation.storage.growth_drivers import DAY_S
 
 
-def etcd_alarm(model: Model, horizon_s: float) -> tuple[Fault, ...]:
+def etcd_quota_faults(model: Model, horizon_s: float) -> tuple[Fault, ...]:
     """Return the NOSPACE fault if mid-range growth reaches etcd's quota before *horizon_s*; else an empty tuple."""
     quota_bytes = model.control_plane.etcd_quota_bytes
     if quota_bytes is None:

@@ -7,24 +7,24 @@ from dataclasses import dataclass
 import numpy as np
 
 from gxsim.kube.kubelet.disks import NETWORK
-from gxsim.kube.state import ClusterState, roots
-from gxsim.kube.state.selection import selected
+from gxsim.kube.state import ClusterState, pod_top_owners
+from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.spec.model import Model
-from gxsim.simulation.dependencies.build import graph_of
+from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import NODE, SERVICE, Vertex, group_vertex, service_vertex
-from gxsim.simulation.dependencies.states import FAILS, MAY_FAIL, failing_without
-from gxsim.simulation.dependencies.stores import member_count, stores, voting_groups
-from gxsim.simulation.dependencies.workloads import workloads_of_pods
-from gxsim.simulation.raft.members import member_pods, nodes_of_voters
+from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, propagate_failure
+from gxsim.simulation.dependencies.quorum_stores import find_quorum_stores, member_count, voting_groups
+from gxsim.simulation.dependencies.workloads import pod_workload_vertices
+from gxsim.simulation.raft.members import live_voter_nodes, member_pods
 from gxsim.simulation.storage.forecast import Forecast
-from gxsim.simulation.storage.volume_locations import Place, places
+from gxsim.simulation.storage.volume_locations import VolumeLocation, find_volume_locations
 from gxsim.util.kernels.quorum import majority
 
 EVICTED = "the kubelet evicts its pods, and those with local volumes cannot be rescheduled"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Outage:
+class FullDiskOutage:
     """The impact when the forecast *rows* are full: one disk, or PVCs that grow identically.
 
     *fails* and *may_fail* hold Service keys. *what* describes how the applications react.
@@ -36,7 +36,7 @@ class Outage:
     may_fail: tuple[str, ...]
 
 
-def outages(state: ClusterState, model: Model, forecast: Forecast) -> list[Outage]:
+def find_full_disk_outages(state: ClusterState, model: Model, forecast: Forecast) -> list[FullDiskOutage]:
     """Return the impact of each disk and PVC group that fills within the horizon at P10, soonest first.
 
     Each is evaluated alone. Services go down with a full disk or network volume. They are only at risk with a full
@@ -54,7 +54,7 @@ def outages(state: ClusterState, model: Model, forecast: Forecast) -> list[Outag
     return [_outage(model, forecast, rows, consumers) for rows in groups.values()]
 
 
-def _outage(model: Model, forecast: Forecast, rows: list[int], consumers: "_Consumers") -> Outage:
+def _outage(model: Model, forecast: Forecast, rows: list[int], consumers: "_Consumers") -> FullDiskOutage:
     """Evaluate the impact of the forecast *rows* being full."""
     first = forecast.rows[rows[0]]
     is_disk = first.kind == "node"
@@ -69,11 +69,11 @@ def _outage(model: Model, forecast: Forecast, rows: list[int], consumers: "_Cons
     ]
     hit = [location for location in locations if evicts or location.software.at_full != "runs"]
     hosts = [Vertex(NODE, "", first.name)] if is_disk else []
-    certain = failing_without(consumers.graph, list(consumers.lost_with(ended)))
-    possible = failing_without(consumers.graph, [*hosts, *consumers.lost_with(hit)])
+    certain = propagate_failure(consumers.graph, list(consumers.down_without(ended)))
+    possible = propagate_failure(consumers.graph, [*hosts, *consumers.down_without(hit)])
     fails = _services(certain, FAILS)
     programs = dict.fromkeys(f"{location.software.name}: {location.software.what}" for location in hit)
-    return Outage(
+    return FullDiskOutage(
         rows=tuple(rows),
         what=EVICTED if evicts else "; ".join(programs),
         fails=fails,
@@ -92,9 +92,9 @@ class _Consumers:
     """The pods of each PVC, and the workloads, Services and consensus groups that each pod belongs to."""
 
     def __init__(self, state: ClusterState, model: Model):
-        self._state, self.graph = state, graph_of(state, model)
-        self.places = {location.claim: location for location in places(state, network=True)}
-        self.on_node = defaultdict[str, list[Place]](list)
+        self._state, self.graph = state, get_graph(state, model)
+        self.places = {location.claim: location for location in find_volume_locations(state, network=True)}
+        self.on_node = defaultdict[str, list[VolumeLocation]](list)
         for location in self.places.values():
             self.on_node[location.node_name(state)].append(location)
         self._pods = defaultdict[str, list[int]](list)
@@ -103,38 +103,38 @@ class _Consumers:
                 self._pods[key].append(pod)
         self._ready = state.pod_active & state.pod_ready
         self._groups = {group.name: group for group in voting_groups(state, model)}
-        self._groups_of = defaultdict[int, list[str]](list)
+        self._groups_by_pod = defaultdict[int, list[str]](list)
         for name, group in self._groups.items():
             for pod in np.flatnonzero(member_pods(state, group)).tolist():
-                self._groups_of[pod].append(name)
+                self._groups_by_pod[pod].append(name)
         self._spare: dict[Vertex, int] = {}  # how many Ready pods each can lose
-        self._members_of = defaultdict[int, list[Vertex]](list)
+        self._vertices_by_pod = defaultdict[int, list[Vertex]](list)
         for vertex, pods, needed in self._members(state):
             ready = [pod for pod in pods if self._ready[pod]]
             self._spare[vertex] = len(ready) - needed
             for pod in ready:
-                self._members_of[pod].append(vertex)
+                self._vertices_by_pod[pod].append(vertex)
 
     def _members(self, state: ClusterState) -> Iterator[tuple[Vertex, list[int], int]]:
         """Yield (vertex, pod rows, pods needed) for each workload, Service and datastore without a group."""
         by_workload = defaultdict[Vertex, list[int]](list)
-        for pod, workload in enumerate(workloads_of_pods(state, self.graph)):
+        for pod, workload in enumerate(pod_workload_vertices(state, self.graph)):
             by_workload[workload].append(pod)
         yield from ((workload, pods, 1) for workload, pods in by_workload.items())
         for service in state.cluster.services:
-            yield service_vertex(service.key), np.flatnonzero(selected(state, service)).tolist(), 1
-        root = roots(state)
-        for store in (store for store in stores(state) if store.name not in self._groups):
+            yield service_vertex(service.key), np.flatnonzero(service_pod_mask(state, service)).tolist(), 1
+        root = pod_top_owners(state)
+        for store in (store for store in find_quorum_stores(state) if store.name not in self._groups):
             pods = np.flatnonzero(np.isin(root, store.voters)).tolist()
             yield group_vertex(store.name), pods, int(majority(member_count(state, store)))
 
-    def lost_with(self, pvcs: Collection[Place]) -> Iterator[Vertex]:
+    def down_without(self, pvcs: Collection[VolumeLocation]) -> Iterator[Vertex]:
         """Yield the workloads and Services left without a Ready pod if *pvcs* fail, and groups without quorum."""
         pods = {pod for location in pvcs for pod in self._pods[location.claim]}
-        hits = Counter(vertex for pod in pods for vertex in self._members_of[pod])
+        hits = Counter(vertex for pod in pods for vertex in self._vertices_by_pod[pod])
         yield from (vertex for vertex, count in hits.items() if count > self._spare[vertex])
-        for name in {name for pod in pods for name in self._groups_of[pod]}:
+        for name in {name for pod in pods for name in self._groups_by_pod[pod]}:
             without = np.isin(np.arange(len(self._ready)), list(pods))
-            nodes, voters = nodes_of_voters(self._state, self._groups[name], without)
+            nodes, voters = live_voter_nodes(self._state, self._groups[name], without)
             if len(nodes) < majority(voters):
                 yield group_vertex(name)

@@ -9,14 +9,14 @@ from dataclasses import dataclass, replace
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.kubelet.pod_timing import Timings
+from gxsim.kube.kubelet.pod_timing import PodLifecycles
 from gxsim.kube.state import ClusterState
 from gxsim.model.spec.model import Model
-from gxsim.simulation.storage.drivers import MONTH_DAYS, Copies, Draws, Source, levels
-from gxsim.simulation.storage.plan import Disks, Plan, Row, plan
-from gxsim.simulation.storage.standbys import slotted_stores
+from gxsim.simulation.storage.growth_drivers import MONTH_DAYS, BackupCopies, DataSource, RandomDraws, driver_levels
+from gxsim.simulation.storage.plan import PlanScope, StoragePlan, StorageRow, build_storage_plan
+from gxsim.simulation.storage.standbys import stores_with_slots
 from gxsim.simulation.storage.unused_images import UnusedImages
-from gxsim.util.kernels.growth import first_days, weighted_sum
+from gxsim.util.kernels.growth import first_days_at_limit, weighted_sum
 from gxsim.util.progress import SIMULATE, step
 from gxsim.util.rng import Streams
 
@@ -24,7 +24,7 @@ COPY_RATE_BYTES = (100e6, 500e6)  # per second, within an SSD or over a 1-10 Gbi
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Move:
+class VolumeMove:
     """The downtime to move a PVC that cannot be expanded to a larger volume.
 
     Copying *level_bytes* takes *copy_s* (shortest, longest). Stopping and starting the pod takes *restart_s*.
@@ -36,26 +36,26 @@ class Move:
     restart_s: float
 
     @property
-    def away_s(self) -> tuple[float, float]:
+    def downtime_s(self) -> tuple[float, float]:
         """The shortest and longest downtime of the pod."""
         return self.copy_s[0] + self.restart_s, self.copy_s[1] + self.restart_s
 
 
-def move(claim: str, level_bytes: float, restart_s: float) -> Move:
+def estimate_move(claim: str, level_bytes: float, restart_s: float) -> VolumeMove:
     """Estimate the move of the PVC *claim*, which holds *level_bytes*."""
     slow, fast = COPY_RATE_BYTES
-    return Move(
+    return VolumeMove(
         claim=claim, level_bytes=level_bytes, copy_s=(level_bytes / fast, level_bytes / slow), restart_s=restart_s
     )
 
 
-def restarts_s(state: ClusterState, model: Model) -> dict[str, float]:
+def restart_times_by_pvc(state: ClusterState, model: Model) -> dict[str, float]:
     """Map each PVC key to the seconds from deleting its pod until the replacement serves, excluding any copy."""
-    by_pvc, timings = {}, Timings(model.kubelet, model.pod_timings)
+    by_pvc, timings = {}, PodLifecycles(model.kubelet, model.pod_timings)
     for pod in np.flatnonzero(state.pod_exists).tolist():
-        template, timing = state.templates[state.pod_template[pod]], timings.of(state, pod)
-        for key in template.lasting_claim_keys:
-            restart_s = timing.stop_s + timing.start_s + max(timing.ready_s, timing.least_ready_s)
+        template, timing = state.templates[state.pod_template[pod]], timings.for_pod(state, pod)
+        for key in template.persistent_claim_keys:
+            restart_s = timing.stop_s + timing.start_s + max(timing.ready_s, timing.min_ready_s)
             by_pvc[key] = restart_s
     return by_pvc
 
@@ -64,7 +64,7 @@ QUANTILES = (0.1, 0.5, 0.9)
 ALERT_SHARE, FULL_SHARE = 0.85, 1.0  # fractions of the size: the usual alert threshold, and full
 PATHS_AT_ONCE = 128  # fits the second-level cache; benchmarks/test_growth.py
 BLOCK_BYTES = 64 << 20  # limit for the daily driver levels in memory; a block of rows may keep twice this
-MOST_DRIVERS = 100  # per block of many rows; with more, only a few paths fit in one batch
+MAX_DRIVERS = 100  # per block of many rows; with more, only a few paths fit in one batch
 SPARE_LEVELS = 8  # temporary arrays, each as large as one driver's levels
 
 
@@ -84,7 +84,7 @@ class Forecast:
         (2, rows) the share of paths that reach each of those limits within the horizon.
     """
 
-    rows: tuple[Row, ...]
+    rows: tuple[StorageRow, ...]
     horizon_days: int
     paths: int
     shown_days: NDArray
@@ -92,7 +92,7 @@ class Forecast:
     dates: NDArray
     reached: NDArray
 
-    def of_rows(self, rows: list[int]) -> "Forecast":
+    def select_rows(self, rows: list[int]) -> "Forecast":
         """Return the forecast restricted to the given row indices."""
         return replace(
             self,
@@ -111,7 +111,7 @@ class Forecast:
         """Return the level of *row* after *days*, capped at the horizon. *quantile* 0, 1, 2 is P10, P50, P90."""
         return float(np.interp(days, self.shown_days, self.levels_bytes[row, :, quantile]))
 
-    def claim_levels_bytes(self, days: float = 365.0) -> dict[str, float]:
+    def pvc_levels_bytes(self, days: float = 365.0) -> dict[str, float]:
         """Map each PVC with known growth to its P50 level after *days*, capped at the horizon."""
         known = ((i, row) for i, row in enumerate(self.rows) if row.kind == "volume" and not row.is_growth_unknown)
         return {row.name: self.level_bytes(i, days, 1) for i, row in known}
@@ -137,10 +137,10 @@ class Purchase:
     *move* is the cost of doing so on that day if the volume cannot be expanded.
     """
 
-    row: Row
+    row: StorageRow
     by_days: float
     needed_bytes: float
-    move: Move | None
+    move: VolumeMove | None
     why: str
 
 
@@ -170,12 +170,12 @@ class ImageLimit:
     per_day_bytes: float
 
 
-def has_hard_limit(row: Row) -> bool:
+def has_hard_limit(row: StorageRow) -> bool:
     """Return True if writes fail when *row* is full: a disk, network volume or etcd's quota, not a local PVC."""
     return row.kind in ("node", "etcd") or (row.kind in ("volume", "copies") and not row.node)
 
 
-def forecast(
+def forecast_storage(
     state: ClusterState,
     model: Model,
     streams: Streams,
@@ -185,10 +185,12 @@ def forecast(
     from_traffic: bool = False,
 ) -> Forecast:
     """Forecast every volume, every node disk and the cluster total, using *paths* draws of the Model's ranges."""
-    return forecast_of(plan(state, model, Draws(streams, paths), from_traffic=from_traffic), horizon_days, paths)
+    return forecast_plan(
+        build_storage_plan(state, model, RandomDraws(streams, paths), from_traffic=from_traffic), horizon_days, paths
+    )
 
 
-def image_limit(
+def forecast_image_gc(
     state: ClusterState, model: Model, streams: Streams, baseline: Forecast, *, from_traffic: bool = False
 ) -> ImageLimit | None:
     """Predict image garbage collection on the first disk with unused images to reach 85% in *baseline*, or None."""
@@ -196,12 +198,12 @@ def image_limit(
     first = min(disks, key=lambda i: (*baseline.dates[:, i, 1], baseline.rows[i].name), default=None)
     if first is None or not (unused := (disk := baseline.rows[first]).unused_images):
         return None
-    planned = plan(state, model, Draws(streams, baseline.paths), from_traffic=from_traffic)
-    planned = planned.of_rows(
+    planned = build_storage_plan(state, model, RandomDraws(streams, baseline.paths), from_traffic=from_traffic)
+    planned = planned.select_rows(
         [next(i for i, row in enumerate(planned.rows) if (row.kind, row.name) == ("node", disk.name))]
     )
     up_to_limit = replace(disk, size_bytes=unused.limit * disk.size_bytes, unused_images=None)
-    limited = forecast_of(replace(planned, rows=(up_to_limit,)), baseline.horizon_days, baseline.paths)
+    limited = forecast_plan(replace(planned, rows=(up_to_limit,)), baseline.horizon_days, baseline.paths)
     if not np.isfinite(days := float(limited.dates[1, 0, 1])):
         return None
     until = max(days, 1.0)
@@ -209,17 +211,17 @@ def image_limit(
     return ImageLimit(node=disk.name, unused=unused, days=days, per_day_bytes=per_day_bytes)
 
 
-def forecast_of(planned: Plan, horizon_days: int, paths: int) -> Forecast:
+def forecast_plan(planned: StoragePlan, horizon_days: int, paths: int) -> Forecast:
     """Forecast the rows of *planned* in blocks. Rows that fill identically are computed once."""
     months = np.arange(0, horizon_days / MONTH_DAYS + 1e-9)
     shown = np.unique(np.append(np.round(months * MONTH_DAYS), horizon_days)).astype(int)
     count = len(planned.rows)
     shown_levels = np.full((count, len(shown), len(QUANTILES)), np.nan)
     dates, reached = np.full((2, count, len(QUANTILES)), np.nan), np.full((2, count), np.nan)
-    groups, done = _alike(planned), 0
+    groups, done = _group_equivalent_rows(planned), 0
     with step(SIMULATE, "disks and volumes") as walking:
         for block in _blocks(planned, groups, len(shown), paths):
-            walked = walk(planned.of_rows([rows[0] for rows in block]), horizon_days, paths, shown)
+            walked = walk(planned.select_rows([rows[0] for rows in block]), horizon_days, paths, shown)
             for rows, (first, level) in zip(block, walked, strict=True):
                 shown_levels[rows] = np.quantile(level, QUANTILES, axis=1).T
                 if not np.isnan(planned.rows[rows[0]].size_bytes):
@@ -240,7 +242,7 @@ def forecast_of(planned: Plan, horizon_days: int, paths: int) -> Forecast:
     )
 
 
-def _alike(planned: Plan) -> list[list[int]]:
+def _group_equivalent_rows(planned: StoragePlan) -> list[list[int]]:
     """Group the indices of the rows with known growth by equal size and drivers.
 
     Groups that share their last drivers are adjacent, because those are backups, which cost the most to compute.
@@ -254,15 +256,15 @@ def _alike(planned: Plan) -> list[list[int]]:
     return [groups[key] for key in sorted(groups)]
 
 
-def _blocks(planned: Plan, groups: list[list[int]], shown: int, paths: int) -> Iterator[list[list[int]]]:
+def _blocks(planned: StoragePlan, groups: list[list[int]], shown: int, paths: int) -> Iterator[list[list[int]]]:
     """Split the row *groups* into the largest blocks that ``walk`` can hold. Each block recomputes its drivers."""
     budget = 2 * BLOCK_BYTES // (8 * paths)  # values per path; a row's two dates take as much memory as one level
-    is_copies = np.array([isinstance(driver, Copies) for driver in planned.drivers], bool)
+    is_copies = np.array([isinstance(driver, BackupCopies) for driver in planned.drivers], bool)
     block, used = list[list[int]](), np.zeros(len(is_copies), bool)
     for rows in groups:
         row_drivers, count = planned.weights[rows[0]] != 0, len(block) + 1
         used |= row_drivers
-        kept = min(count, (used & is_copies).sum()) if used.sum() <= MOST_DRIVERS else count
+        kept = min(count, (used & is_copies).sum()) if used.sum() <= MAX_DRIVERS else count
         if block and kept * shown + count > budget:
             yield block
             block, used = [], row_drivers
@@ -271,24 +273,29 @@ def _blocks(planned: Plan, groups: list[list[int]], shown: int, paths: int) -> I
         yield block
 
 
-def lost_standbys(
+def forecast_lost_standbys(
     state: ClusterState, model: Model, seed: int, *, horizon_days: int, paths: int, from_traffic: bool = False
 ) -> list[LostStandby]:
     """Forecast the primary of each store with replication slots, assuming that a standby fails on day 0."""
-    stores, result = slotted_stores(state, model, from_traffic=from_traffic), list[LostStandby]()
+    stores, result = stores_with_slots(state, model, from_traffic=from_traffic), list[LostStandby]()
     if not stores:
         return result
-    all_disks, draws = Disks.of(state), Draws(Streams(seed), paths)
+    all_disks, draws = PlanScope.from_state(state), RandomDraws(Streams(seed), paths)
     for slotted in stores:
         pvc, node = slotted.members[0].claim, slotted.members[0].node_name(state)
         days = {"volume": np.full(len(QUANTILES), np.nan), "node": np.full(len(QUANTILES), np.nan if node else np.inf)}
         if slotted.wal:
-            disks = all_disks.around(slotted.members[0])
-            namespaces = {location.namespace for location in disks.places}
-            growth = (*(entry for entry in model.growth if entry.namespace in namespaces), slotted.kept_wal())
-            planned = plan(state, replace(model, growth=growth), draws, from_traffic=from_traffic, disks=disks)
+            disks = all_disks.narrow_to(slotted.members[0])
+            namespaces = {location.namespace for location in disks.locations}
+            growth = (
+                *(entry for entry in model.growth if entry.namespace in namespaces),
+                slotted.retained_wal_growth(),
+            )
+            planned = build_storage_plan(
+                state, replace(model, growth=growth), draws, from_traffic=from_traffic, disks=disks
+            )
             rows = [i for i, row in enumerate(planned.rows) if row.name in (pvc, node)]
-            projected = forecast_of(planned.of_rows(rows), horizon_days, paths)
+            projected = forecast_plan(planned.select_rows(rows), horizon_days, paths)
             days |= {row.kind: projected.dates[1, i] for i, row in enumerate(projected.rows)}
         result.append(
             LostStandby(
@@ -303,7 +310,7 @@ def lost_standbys(
     return result
 
 
-def walk(planned: Plan, horizon_days: int, paths: int, shown: NDArray) -> Iterator[tuple[NDArray, NDArray]]:
+def walk(planned: StoragePlan, horizon_days: int, paths: int, shown: NDArray) -> Iterator[tuple[NDArray, NDArray]]:
     """Yield, for each row, the (2, paths) first days at 85% and full, and the (shown, paths) levels on the days
     *shown*.
 
@@ -314,12 +321,12 @@ def walk(planned: Plan, horizon_days: int, paths: int, shown: NDArray) -> Iterat
     sizes = np.nan_to_num([row.size_bytes for row in planned.rows], nan=np.inf, posinf=np.inf)
     limits = np.stack([ALERT_SHARE * sizes, FULL_SHARE * sizes])
     used = [np.flatnonzero(weights).tolist() for weights in planned.weights]
-    copies = sorted({number for row in used for number in row if isinstance(planned.drivers[number], Copies)})
+    copies = sorted({number for row in used for number in row if isinstance(planned.drivers[number], BackupCopies)})
     keeps_rows = len(sizes) <= len(copies)
     first = np.empty((len(limits), len(sizes), paths), np.int32)
     kept = np.empty((min(len(sizes), len(copies)), paths, len(shown)))
     for batch, drivers in _daily_levels(planned, horizon_days, paths):
-        first[:, :, batch] = first_days(drivers, planned.weights, limits)
+        first[:, :, batch] = first_days_at_limit(drivers, planned.weights, limits)
         if keeps_rows:
             seen = drivers[:, :, shown]
             for row, numbers in enumerate(used):
@@ -332,7 +339,7 @@ def walk(planned: Plan, horizon_days: int, paths: int, shown: NDArray) -> Iterat
 
     def driver_level(number: int) -> NDArray:
         driver = planned.drivers[number]
-        if isinstance(driver, Source):
+        if isinstance(driver, DataSource):
             return driver.levels(shown.astype(float), slice(None))
         return kept[copies.index(number)]
 
@@ -343,15 +350,17 @@ def walk(planned: Plan, horizon_days: int, paths: int, shown: NDArray) -> Iterat
     for row, unused in enumerate(storage_row.unused_images for storage_row in rows):
         days, level = first[:, row], row_level(row)
         if unused:
-            level = unused.left(level, row_level(needed[row]), sizes[row])
+            level = unused.usage_after_gc(level, row_level(needed[row]), sizes[row])
             days = np.where(np.array([[ALERT_SHARE], [FULL_SHARE]]) > unused.limit, first[:, needed[row]], days)
         yield days, np.ascontiguousarray(level.T)
 
 
-def _with_needed_rows(planned: Plan) -> tuple[Plan, dict[int, int]]:
+def _with_needed_rows(planned: StoragePlan) -> tuple[StoragePlan, dict[int, int]]:
     """Add a row without unused images for each disk that has some. Return the plan and the new row indices."""
     disks = [row for row, storage_row in enumerate(planned.rows) if storage_row.unused_images]
-    in_use = np.array([1 - driver.unused_share if isinstance(driver, Source) else 1.0 for driver in planned.drivers])
+    in_use = np.array(
+        [1 - driver.unused_share if isinstance(driver, DataSource) else 1.0 for driver in planned.drivers]
+    )
     rows = (*planned.rows, *(planned.rows[disk] for disk in disks))
     weights = np.vstack([planned.weights, planned.weights[disks] * in_use])
     return replace(planned, rows=rows, weights=weights), {
@@ -359,7 +368,7 @@ def _with_needed_rows(planned: Plan) -> tuple[Plan, dict[int, int]]:
     }
 
 
-def _daily_levels(planned: Plan, horizon_days: int, paths: int) -> Iterator[tuple[slice, NDArray]]:
+def _daily_levels(planned: StoragePlan, horizon_days: int, paths: int) -> Iterator[tuple[slice, NDArray]]:
     """Yield slices of paths with their (drivers, paths, days) levels from day 0. The buffer is reused."""
     days = np.arange(-planned.lead_days, horizon_days + 1, dtype=float)
     batch_size = min(PATHS_AT_ONCE, max(1, BLOCK_BYTES // (8 * len(days) * (len(planned.drivers) + SPARE_LEVELS))))
@@ -367,20 +376,25 @@ def _daily_levels(planned: Plan, horizon_days: int, paths: int) -> Iterator[tupl
     buffer = np.empty((len(planned.drivers), min(batch_size, paths), len(days)))
     for start in range(0, paths, batch_size):
         batch = slice(start, min(start + batch_size, paths))
-        yield batch, levels(planned.drivers, days, batch, buffer[:, : batch.stop - start])[:, :, planned.lead_days :]
+        yield (
+            batch,
+            driver_levels(planned.drivers, days, batch, buffer[:, : batch.stop - start])[:, :, planned.lead_days :],
+        )
 
 
-def moves(forecast: Forecast, restarts_s: Mapping[str, float], days: float = 365.0) -> list[Move]:
+def estimate_moves(forecast: Forecast, restarts_s: Mapping[str, float], days: float = 365.0) -> list[VolumeMove]:
     """Estimate the move of each volume that cannot be expanded, at its P50 level after *days*, longest first.
 
     *restarts_s* maps each PVC key to the time that its pod takes to stop and start.
     """
     fixed = [(i, row) for i, row in enumerate(forecast.rows) if row.kind == "volume" and not row.expandable]
-    result = [move(row.name, forecast.level_bytes(i, days, 1), restarts_s.get(row.name, 0.0)) for i, row in fixed]
-    return sorted(result, key=lambda entry: (-np.nan_to_num(entry.away_s[1]), entry.claim))
+    result = [
+        estimate_move(row.name, forecast.level_bytes(i, days, 1), restarts_s.get(row.name, 0.0)) for i, row in fixed
+    ]
+    return sorted(result, key=lambda entry: (-np.nan_to_num(entry.downtime_s[1]), entry.claim))
 
 
-def purchases(forecast: Forecast, restarts_s: Mapping[str, float]) -> list[Purchase]:
+def find_needed_resizes(forecast: Forecast, restarts_s: Mapping[str, float]) -> list[Purchase]:
     """Return the rows that reach 85% within the horizon at P10: hard limits first, then by date.
 
     The needed size keeps the P90 level below 85% until the horizon. A volume that cannot be expanded must be moved. Its
@@ -394,7 +408,7 @@ def purchases(forecast: Forecast, restarts_s: Mapping[str, float]) -> list[Purch
         needed = float(forecast.levels_bytes[i, :, 2].max()) / ALERT_SHARE
         moved = None
         if row.kind == "volume" and not row.expandable:
-            moved = move(row.name, forecast.level_bytes(i, by_days, 2), restarts_s.get(row.name, 0.0))
+            moved = estimate_move(row.name, forecast.level_bytes(i, by_days, 2), restarts_s.get(row.name, 0.0))
         why = {"node": "disk", "copies": "space for copies", "volume": "claim", "etcd": "quota"}[row.kind]
         result.append(Purchase(row=row, by_days=by_days, needed_bytes=needed, move=moved, why=why))
     return sorted(result, key=lambda purchase: (not has_hard_limit(purchase.row), purchase.by_days, purchase.row.name))

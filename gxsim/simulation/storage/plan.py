@@ -15,27 +15,32 @@ from gxsim.loader.scenario.kinds import API_VERSION
 from gxsim.model.spec.model import Model, Monitoring
 from gxsim.model.spec.storage import Backup, Growth, HostGrowth, SampleStore
 from gxsim.simulation.storage.databases import prometheus_block_s
-from gxsim.simulation.storage.drivers import (
+from gxsim.simulation.storage.growth_drivers import (
     DAY_S,
     MONTH_DAYS,
-    Copies,
-    Draws,
-    Middles,
-    Source,
-    coupled,
-    interval_s,
-    series_of,
+    BackupCopies,
+    DataSource,
+    RandomDraws,
+    RangeMedians,
+    count_series_targets,
+    scrape_interval_s,
+    with_traffic_growth,
 )
-from gxsim.simulation.storage.unused_images import UnusedImages, image_bytes
-from gxsim.simulation.storage.volume_locations import Place, container_counts, empty_dir_counts, places
+from gxsim.simulation.storage.unused_images import UnusedImages, unused_image_bytes
+from gxsim.simulation.storage.volume_locations import (
+    VolumeLocation,
+    container_counts,
+    empty_dir_counts,
+    find_volume_locations,
+)
 
-Filled = tuple[str, int]  # the kind and index of a fill target: a PVC ("place"), backup space, a node, AWAY or ETCD
-AWAY: Filled = ("away", 0)
-ETCD: Filled = ("etcd", 0)
+FillTarget = tuple[str, int]  # the kind and index of a fill target: a PVC ("place"), backup space, a node, AWAY or ETCD
+OFF_NODE: FillTarget = ("away", 0)
+ETCD: FillTarget = ("etcd", 0)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Row:
+class StorageRow:
     """Something that data fills: a volume, backup space, a node's disk, all disks, etcd's quota or off-node backups.
 
     *size_bytes* is inf for something without a size limit, and NaN if the input does not give it. *promised_bytes* is
@@ -61,27 +66,27 @@ class Row:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Plan:
+class StoragePlan:
     """Rows, drivers, and the (rows, drivers) ``weights`` with which each driver fills each row.
 
     ``lead_days`` is how far before day 0 the on-node backups reach. Off-node backups start on that day too.
     """
 
-    rows: tuple[Row, ...]
-    drivers: tuple[Source | Copies, ...]
+    rows: tuple[StorageRow, ...]
+    drivers: tuple[DataSource | BackupCopies, ...]
     weights: NDArray
     lead_days: int = 0
 
-    def of_rows(self, rows: Sequence[int]) -> "Plan":
+    def select_rows(self, rows: Sequence[int]) -> "StoragePlan":
         """Return the plan restricted to the given row indices and the drivers that they need."""
         weights = self.weights[list(rows)]
         needed = set(np.flatnonzero(weights.any(axis=0)).tolist())
-        copies = [driver for number in needed if isinstance(driver := self.drivers[number], Copies)]
+        copies = [driver for number in needed if isinstance(driver := self.drivers[number], BackupCopies)]
         numbers = sorted(needed.union(source for driver in copies for source, _ in driver.of))
         new_indices = {number: index for index, number in enumerate(numbers)}
         drivers = tuple(
             dataclasses.replace(driver, of=tuple((new_indices[source], times) for source, times in driver.of))
-            if isinstance(driver := self.drivers[number], Copies)
+            if isinstance(driver := self.drivers[number], BackupCopies)
             else driver
             for number in numbers
         )
@@ -91,35 +96,35 @@ class Plan:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Disks:
+class PlanScope:
     """The PVC ``locations`` and node rows to plan. ``size_bytes`` and ``counts`` are indexed by node row."""
 
-    places: Sequence[Place]
+    locations: Sequence[VolumeLocation]
     nodes: Sequence[int]
     size_bytes: NDArray[np.float64]  # NaN if unknown
     counts: Mapping[str, NDArray[np.int64]]  # containers and emptyDirs, keyed by the ``each`` of a hostGrowth
 
     @classmethod
-    def of(cls, state: ClusterState) -> "Disks":
+    def from_state(cls, state: ClusterState) -> "PlanScope":
         """Return the scope that covers all nodes and volumes of *state*."""
         return cls(
-            places=places(state, network=True),
+            locations=find_volume_locations(state, network=True),
             nodes=range(len(state.nodes)),
             size_bytes=np.array([size_bytes or np.nan for size_bytes in disk_bytes(state).tolist()]),
             counts={"container": container_counts(state), "emptyDir": empty_dir_counts(state)},
         )
 
-    def around(self, location: Place) -> "Disks":
+    def narrow_to(self, location: VolumeLocation) -> "PlanScope":
         """Narrow the scope to the node of *location* and all its volumes, or to just a network volume."""
         if location.node == NETWORK:
-            return dataclasses.replace(self, places=[location], nodes=[])
-        colocated = [other for other in self.places if other.node == location.node]
-        return dataclasses.replace(self, places=colocated, nodes=[location.node])
+            return dataclasses.replace(self, locations=[location], nodes=[])
+        colocated = [other for other in self.locations if other.node == location.node]
+        return dataclasses.replace(self, locations=colocated, nodes=[location.node])
 
 
-def _how_to_state_growth(state: ClusterState) -> str:
+def _growth_hint(state: ClusterState) -> str:
     """Return a hint with a command that writes a minimal Model with growth for the largest PVC or the nodes."""
-    used = [location for location in places(state, network=True) if location.workload]
+    used = [location for location in find_volume_locations(state, network=True) if location.workload]
     field, entry = "hostGrowth", "name: logs"
     if used:
         largest = max(used, key=lambda location: location.size_bytes)
@@ -130,34 +135,39 @@ def _how_to_state_growth(state: ClusterState) -> str:
     return f"{how}: echo '{model}' > growth.yaml"
 
 
-def plan(
-    state: ClusterState, model: Model, draws: Draws | Middles, *, from_traffic: bool = False, disks: Disks | None = None
-) -> Plan:
+def build_storage_plan(
+    state: ClusterState,
+    model: Model,
+    draws: RandomDraws | RangeMedians,
+    *,
+    from_traffic: bool = False,
+    disks: PlanScope | None = None,
+) -> StoragePlan:
     """Build the storage plan of *state*, or of the part in *disks*. Raise ScenarioError if *model* has no growth.
 
     Growth that is given only per write always follows the traffic. With *from_traffic*, all growth with a per-write
     rate does.
     """
     if not (model.growth or model.host_growth):
-        raise ScenarioError("model", f"no growth is configured. {_how_to_state_growth(state)}")
-    builder = _Builder(state, disks or Disks.of(state), draws, model.control_plane.etcd_quota_bytes)
-    for growth in coupled(model, every=from_traffic).growth:
-        builder.grow(growth)
+        raise ScenarioError("model", f"no growth is configured. {_growth_hint(state)}")
+    builder = _PlanBuilder(state, disks or PlanScope.from_state(state), draws, model.control_plane.etcd_quota_bytes)
+    for growth in with_traffic_growth(model, every=from_traffic).growth:
+        builder.add_growth(growth)
     if model.monitoring is not None and model.monitoring.store is not None:
-        builder.store_samples(model.monitoring, model.monitoring.store)
+        builder.add_samples(model.monitoring, model.monitoring.store)
     for host in model.host_growth:
-        builder.grow_hosts(host)
-    for number, location in enumerate(builder.places):
+        builder.add_host_growth(host)
+    for number, location in enumerate(builder.locations):
         for backup in location.backups(model.backups):
-            builder.copy(number, backup)
-    return _with_unused_images(builder.plan(), state, model)
+            builder.add_backup(number, backup)
+    return _with_unused_images(builder.build(), state, model)
 
 
-def _with_unused_images(planned: Plan, state: ClusterState, model: Model) -> Plan:
+def _with_unused_images(planned: StoragePlan, state: ClusterState, model: Model) -> StoragePlan:
     """Attach image garbage collection to each node row of *planned* that has unused images."""
-    (unused, _, share), limit = image_bytes(state, model.host_growth), model.kubelet.image_gc_high
+    (unused, _, share), limit = unused_image_bytes(state, model.host_growth), model.kubelet.image_gc_high
 
-    def with_images(row: Row) -> Row:
+    def with_images(row: StorageRow) -> StorageRow:
         if row.kind != "node" or limit >= 1 or np.isnan(row.size_bytes) or not share[at := state.node_index[row.name]]:
             return row
         images = UnusedImages(bytes=float(unused[at]), share=float(share[at]), limit=limit)
@@ -166,32 +176,34 @@ def _with_unused_images(planned: Plan, state: ClusterState, model: Model) -> Pla
     return dataclasses.replace(planned, rows=tuple(map(with_images, planned.rows)))
 
 
-class _Builder:
+class _PlanBuilder:
     """Collects the drivers and what they fill. Add backups after all sources. Volumes come first among the rows."""
 
-    def __init__(self, state: ClusterState, disks: Disks, draws: Draws | Middles, etcd_quota_bytes: int | None):
+    def __init__(
+        self, state: ClusterState, disks: PlanScope, draws: RandomDraws | RangeMedians, etcd_quota_bytes: int | None
+    ):
         self.state, self.draws, self.etcd_quota_bytes = state, draws, etcd_quota_bytes
-        self.disks, self.places, self.counts = disks, disks.places, disks.counts
+        self.disks, self.locations, self.counts = disks, disks.locations, disks.counts
         self._in_namespace = defaultdict[str, list[int]](list)
-        for number, location in enumerate(self.places):
+        for number, location in enumerate(self.locations):
             self._in_namespace[location.namespace].append(number)
-        self._drivers: list[Source | Copies] = []
+        self._drivers: list[DataSource | BackupCopies] = []
         # the source drivers and their indices, by name
-        self._sources = defaultdict[str, list[tuple[int, Source]]](list)
-        self._reserved: list[Row] = []
-        self._away: dict[str, tuple[Backup, dict[int, float]]] = {}  # the data in off-node backups, by backup name
-        self._filled: dict[Filled, dict[int, float]] = {}  # the weight of each driver, by fill target
+        self._sources = defaultdict[str, list[tuple[int, DataSource]]](list)
+        self._reserved: list[StorageRow] = []
+        self._off_node: dict[str, tuple[Backup, dict[int, float]]] = {}  # the data in off-node backups, by backup name
+        self._filled: dict[FillTarget, dict[int, float]] = {}  # the weight of each driver, by fill target
 
-    def fill(self, target: Filled, driver: int, times: float = 1.0) -> None:
+    def fill(self, target: FillTarget, driver: int, times: float = 1.0) -> None:
         """Add *times* to the weight with which the driver of index *driver* fills *target*."""
         drivers = self._filled.setdefault(target, {})
         drivers[driver] = drivers.get(driver, 0.0) + times
 
-    def grow(self, growth: Growth) -> None:
+    def add_growth(self, growth: Growth) -> None:
         """Add a ``growth`` entry, filling each volume that it covers."""
         between, name = self.draws.between, growth.name
         driver = self._source(
-            Source(
+            DataSource(
                 name=name,
                 per_day=between(f"growth/{name}", growth.per_day_bytes, growth.distribution),
                 trend=np.expm1(np.log1p(between(f"trend/{name}", growth.per_month)) / MONTH_DAYS),
@@ -204,13 +216,13 @@ class _Builder:
         )
         times = float(self.counts["container"].sum()) if growth.each == "container" else 1.0
         for number in self._in_namespace[growth.namespace]:
-            if self.places[number].grows(growth):
+            if self.locations[number].matches_growth(growth):
                 self.fill(("place", number), driver, times)
 
-    def grow_hosts(self, host: HostGrowth) -> None:
+    def add_host_growth(self, host: HostGrowth) -> None:
         """Add a ``hostGrowth`` entry, filling each node that it selects."""
         driver = self._source(
-            Source(
+            DataSource(
                 name=host.name,
                 per_day=self.draws.between(f"growth/{host.name}", host.per_day_bytes),
                 trend=np.zeros(self.draws.paths),
@@ -226,15 +238,17 @@ class _Builder:
                 times = float(self.counts[host.each][node]) if host.each in self.counts else 1.0
                 self.fill(("node", node), driver, times)
 
-    def store_samples(self, monitoring: Monitoring, store: SampleStore) -> None:
+    def add_samples(self, monitoring: Monitoring, store: SampleStore) -> None:
         """Add the samples of Prometheus, whose volume follows from its series and scrape intervals."""
         samples = np.zeros(self.draws.paths)
         for series in store.series:
             count = self.draws.between(f"series/{series.job}/{series.each}", series.count)
-            samples += count * series_of(self.state, series) * DAY_S / interval_s(monitoring, series.job)
+            samples += (
+                count * count_series_targets(self.state, series) * DAY_S / scrape_interval_s(monitoring, series.job)
+            )
         zeros = np.zeros(self.draws.paths)
         driver = self._source(
-            Source(
+            DataSource(
                 name="samples",
                 per_day=samples * self.draws.between("sample size", store.sample_size_bytes),
                 trend=zeros,
@@ -243,19 +257,19 @@ class _Builder:
                 purge_days=prometheus_block_s(store.retention_s) / DAY_S,
             )
         )
-        for number, location in enumerate(self.places):
+        for number, location in enumerate(self.locations):
             if (location.namespace, location.workload) == (store.namespace, store.workload):
                 self.fill(("place", number), driver)
 
-    def copy(self, number: int, backup: Backup) -> None:
+    def add_backup(self, number: int, backup: Backup) -> None:
         """Add *backup* of the volume with index *number*: off-node, in reserved space on its node, or in the volume."""
-        location = self.places[number]
+        location = self.locations[number]
         drivers = self._filled.get(("place", number), {}).items()
         data = {driver: times for driver, times in drivers if getattr(self._drivers[driver], "saved", False)}
         if not data:
             return
         if backup.off_node:
-            total = self._away.setdefault(backup.name, (backup, {}))[1]
+            total = self._off_node.setdefault(backup.name, (backup, {}))[1]
             for driver, times in data.items():
                 total[driver] = total.get(driver, 0.0) + times
             return
@@ -266,10 +280,10 @@ class _Builder:
         self.fill(("copies", len(self._reserved)), driver)
         self._reserved.append(self._row(location, "copies", f"{location.claim} ({backup.name})", backup.reserved_bytes))
 
-    def _source(self, source: Source) -> int:
+    def _source(self, source: DataSource) -> int:
         """Return the driver index of *source*, adding it unless an equivalent one exists."""
         for number, known in self._sources[source.name]:
-            if known.is_like(source):
+            if known.is_equivalent(source):
                 return number
         self._sources[source.name].append((len(self._drivers), source))
         self._drivers.append(source)
@@ -279,10 +293,10 @@ class _Builder:
         """Return the driver index for *backup* of *data* (weights by driver index), adding it if it is new."""
         sources = tuple(data.items())
         for number, known in enumerate(self._drivers):
-            if isinstance(known, Copies) and (known.name, known.of) == (backup.name, sources):
+            if isinstance(known, BackupCopies) and (known.name, known.of) == (backup.name, sources):
                 return number
         self._drivers.append(
-            Copies(
+            BackupCopies(
                 name=backup.name,
                 of=sources,
                 every_days=backup.every_s / DAY_S,
@@ -293,14 +307,16 @@ class _Builder:
         )
         return len(self._drivers) - 1
 
-    def plan(self) -> Plan:
+    def build(self) -> StoragePlan:
         """Build the plan, adding rows for each node, the cluster total, off-node backups and etcd."""
-        for backup, data in self._away.values():
-            self.fill(AWAY, self._copies(backup, data))
+        for backup, data in self._off_node.values():
+            self.fill(OFF_NODE, self._copies(backup, data))
         rows = [
-            self._row(location, "volume", location.claim, location.size_bytes) for location in self.places
+            self._row(location, "volume", location.claim, location.size_bytes) for location in self.locations
         ] + self._reserved
-        filled = [("place", i) for i in range(len(self.places))] + [("copies", i) for i in range(len(self._reserved))]
+        filled = [("place", i) for i in range(len(self.locations))] + [
+            ("copies", i) for i in range(len(self._reserved))
+        ]
         weights = [self._weights(target) for target in filled]
         positions = {self.state.nodes[node].name: position for position, node in enumerate(self.disks.nodes)}
         on_nodes, promised = np.zeros((len(positions), len(self._drivers))), np.zeros(len(positions))
@@ -320,29 +336,31 @@ class _Builder:
         cluster = _sum_row("cluster", "cluster", float(disks.sum()), float(promised.sum()), unknown=bool(unknown))
         rows.append(dataclasses.replace(cluster, has_unknown_host=any(row.has_unknown_host for row in rows)))
         table = [*weights, *on_nodes, on_nodes.sum(axis=0)]
-        if AWAY in self._filled:
+        if OFF_NODE in self._filled:
             rows.append(_sum_row("copies away from the nodes", "away", np.inf))
-            table.append(self._weights(AWAY))
+            table.append(self._weights(OFF_NODE))
         if ETCD in self._filled and self.etcd_quota_bytes is not None:
             rows.append(_sum_row("etcd's database", "etcd", float(self.etcd_quota_bytes)))
             table.append(self._weights(ETCD))
         names = [driver.name for driver in self._drivers]
-        local = [copies for copies in self._drivers if isinstance(copies, Copies) and not copies.away]
-        return Plan(
-            rows=tuple(_holding(row, names, row_weights) for row, row_weights in zip(rows, table, strict=True)),
+        local = [copies for copies in self._drivers if isinstance(copies, BackupCopies) and not copies.away]
+        return StoragePlan(
+            rows=tuple(
+                _with_driver_names(row, names, row_weights) for row, row_weights in zip(rows, table, strict=True)
+            ),
             drivers=tuple(self._drivers),
             weights=np.array(table),
             lead_days=int(np.ceil(max((copies.every_days * (copies.keep + 1) for copies in local), default=0.0))),
         )
 
-    def _weights(self, target: Filled) -> NDArray:
+    def _weights(self, target: FillTarget) -> NDArray:
         drivers = self._filled.get(target, {})
         weights = np.zeros(len(self._drivers))
         weights[list(drivers)] = list(drivers.values())
         return weights
 
-    def _row(self, location: Place, kind: str, name: str, size_bytes: int) -> Row:
-        return Row(
+    def _row(self, location: VolumeLocation, kind: str, name: str, size_bytes: int) -> StorageRow:
+        return StorageRow(
             name=name,
             kind=kind,
             node=location.node_name(self.state),
@@ -356,8 +374,10 @@ def _days(seconds: float | None) -> float | None:
     return None if seconds is None else seconds / DAY_S
 
 
-def _sum_row(name: str, kind: str, size_bytes: float, promised_bytes: float = 0.0, *, unknown: bool = False) -> Row:
-    return Row(
+def _sum_row(
+    name: str, kind: str, size_bytes: float, promised_bytes: float = 0.0, *, unknown: bool = False
+) -> StorageRow:
+    return StorageRow(
         name=name,
         kind=kind,
         node=name if kind == "node" else "",
@@ -368,7 +388,7 @@ def _sum_row(name: str, kind: str, size_bytes: float, promised_bytes: float = 0.
     )
 
 
-def _holding(row: Row, names: Sequence[str], filled: NDArray) -> Row:
+def _with_driver_names(row: StorageRow, names: Sequence[str], filled: NDArray) -> StorageRow:
     """Return *row* with ``holds`` set to the *names* of the drivers that have a non-zero weight in *filled*."""
     drivers = dict.fromkeys(names[driver] for driver in np.flatnonzero(filled).tolist())
     return dataclasses.replace(row, holds=tuple(drivers))

@@ -3,11 +3,11 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from gxsim.kube.kubelet.pod_timing import Timings
+from gxsim.kube.kubelet.pod_timing import PodLifecycles
 from gxsim.kube.state import NO_OWNER, ClusterState
 from gxsim.model.base.notes import ABOUT_START_UPS, NO_EFFECT, Note
 from gxsim.model.spec.model import Model
-from gxsim.model.spec.storage import Store, store_in_force
+from gxsim.model.spec.storage import Store, find_deployed_store
 from gxsim.simulation.storage import databases
 from gxsim.util.units import human_duration
 
@@ -27,18 +27,20 @@ class StartTimes:
 
 def start_times(state: ClusterState, model: Model) -> dict[WorkloadKey, StartTimes]:
     """Return the start times of each workload that has a Store entry, by (namespace, name)."""
-    timings, by_workload = Timings(model.kubelet, model.pod_timings), {}
+    timings, by_workload = PodLifecycles(model.kubelet, model.pod_timings), {}
     for owner in state.owners:
-        if owner.parent == NO_OWNER and any(store.is_about(owner.namespace, owner.name) for store in model.stores):
+        if owner.parent == NO_OWNER and any(
+            store.matches_workload(owner.namespace, owner.name) for store in model.stores
+        ):
             probes = (probe for c in owner.template.containers for probe in (c.startup_probe, c.readiness_probe))
             by_workload[owner.namespace, owner.name] = StartTimes(
-                ready_s=timings.given_ready_s(owner.template),
+                ready_s=timings.configured_ready_s(owner.template),
                 probed_s=max((probe.initial_delay_s for probe in probes if probe), default=0.0),
             )
     return by_workload
 
 
-def own_recovery_s(store: Store) -> tuple[float, float]:
+def store_recovery_range_s(store: Store) -> tuple[float, float]:
     """Return the shortest and longest recovery time that the ``recovery`` and ``wal`` of *store* imply."""
     low_s, high_s = store.recovery_s
     if store.wal_bytes is None:
@@ -51,21 +53,23 @@ def recovery_within_s(store: Store, ready_s: float) -> float:
 
     That time includes recovery, and is extended only if even the shortest recovery takes longer.
     """
-    return max(ready_s, own_recovery_s(store)[0])
+    return max(ready_s, store_recovery_range_s(store)[0])
 
 
-def played_recoveries_s(state: ClusterState, model: Model) -> dict[WorkloadKey, float]:
+def simulated_recoveries_s(state: ClusterState, model: Model) -> dict[WorkloadKey, float]:
     """Return the recovery time that a run uses for each workload: mid-range without ``podTimings``."""
     return {
-        key: sum(own_recovery_s(store)) / 2 if times.ready_s is None else recovery_within_s(store, times.ready_s)
-        for key, store, times in _in_force(state, model)
+        key: sum(store_recovery_range_s(store)) / 2
+        if times.ready_s is None
+        else recovery_within_s(store, times.ready_s)
+        for key, store, times in _active_stores(state, model)
     }
 
 
 def recovery_notes(state: ClusterState, model: Model) -> Iterator[Note]:
     """Yield a note for each store whose recovery can take longer than its ``podTimings`` allow."""
-    for (namespace, name), store, times in _in_force(state, model):
-        longest_s = own_recovery_s(store)[1]
+    for (namespace, name), store, times in _active_stores(state, model):
+        longest_s = store_recovery_range_s(store)[1]
         if times.ready_s is not None and longest_s > (taken_s := recovery_within_s(store, times.ready_s)):
             reason = (
                 f"recovery takes up to {human_duration(longest_s)} and is also included in podTimings.ready, so a "
@@ -75,8 +79,8 @@ def recovery_notes(state: ClusterState, model: Model) -> Iterator[Note]:
             yield Note(category=NO_EFFECT, subject=subject, reason=reason, about=ABOUT_START_UPS)
 
 
-def _in_force(state: ClusterState, model: Model) -> Iterator[tuple[WorkloadKey, Store, StartTimes]]:
+def _active_stores(state: ClusterState, model: Model) -> Iterator[tuple[WorkloadKey, Store, StartTimes]]:
     for key, times in start_times(state, model).items():
-        store = store_in_force(model.stores, *key)
+        store = find_deployed_store(model.stores, *key)
         if store is not None:
             yield key, store, times

@@ -18,23 +18,29 @@ from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import Backup, Store
 from gxsim.simulation.raft.members import member_nodes
 from gxsim.simulation.storage import databases
-from gxsim.simulation.storage.drivers import Draws, Ends
+from gxsim.simulation.storage.growth_drivers import RandomDraws, RangeEnds
 from gxsim.simulation.storage.recovery import StartTimes, recovery_within_s, start_times
-from gxsim.simulation.storage.volume_locations import Place, places
+from gxsim.simulation.storage.volume_locations import VolumeLocation, find_volume_locations
 from gxsim.util.kernels.quorum import majority
 from gxsim.util.units import human_duration
 
-Namespaced = TypeVar("Namespaced", Store, Place)
-Loss = Literal["pod crash", "node lost, disk kept", "claim deleted", "disk lost", "every disk lost"]
-LOSSES: tuple[Loss, ...] = ("pod crash", "node lost, disk kept", "claim deleted", "disk lost", "every disk lost")
+Namespaced = TypeVar("Namespaced", Store, VolumeLocation)
+StorageFailure = Literal["pod crash", "node lost, disk kept", "claim deleted", "disk lost", "every disk lost"]
+STORAGE_FAILURES: tuple[StorageFailure, ...] = (
+    "pod crash",
+    "node lost, disk kept",
+    "claim deleted",
+    "disk lost",
+    "every disk lost",
+)
 NO_BACKUPS = "unknown; set backups or noBackup in the Model"
 POD_RESTART_S = (1.0, 10.0)  # from a container's exit until its process starts; the first restart has no back-off
-UNSTATED_REPAIR_S = (4 * 3600.0, 8 * 3600.0)  # the default if the Model has no repair time for nodes or disks
-MOST_NODES = 200  # the most storage nodes for which all pairs are listed: 19,900 rows
-MOST_HOLDERS = 10  # above that, the most nodes per data set whose pairs are listed
+DEFAULT_REPAIR_S = (4 * 3600.0, 8 * 3600.0)  # the default if the Model has no repair time for nodes or disks
+MAX_NODES = 200  # the most storage nodes for which all pairs are listed: 19,900 rows
+MAX_HOLDERS = 10  # above that, the most nodes per data set whose pairs are listed
 WHICH_PAIRS = (
-    f"with more than {MOST_NODES} storage nodes, only the worst pairs that share data or a consensus group are "
-    f"listed; with more than {MOST_HOLDERS} such nodes, only the slowest to restore"
+    f"with more than {MAX_NODES} storage nodes, only the worst pairs that share data or a consensus group are "
+    f"listed; with more than {MAX_HOLDERS} such nodes, only the slowest to restore"
 )
 
 
@@ -58,14 +64,14 @@ class Exposure:
     workload: str
     store: Store
     backup: str
-    loss: Loss
+    loss: StorageFailure
     lost_s: NDArray
     outage_s: NDArray
     exposed_s: NDArray
     how: str
 
     @property
-    def everything(self) -> bool:
+    def is_total_loss(self) -> bool:
         """True if all data is lost."""
         return bool(np.isinf(self.lost_s).all())
 
@@ -85,7 +91,7 @@ def age_of_last_copy(moment_s: NDArray, every_s: float, copy_s: NDArray | float 
     return np.where(last >= 0, moment_s - last, np.inf)
 
 
-def youngest(ages_s: NDArray) -> NDArray:
+def newest_backup_age_s(ages_s: NDArray) -> NDArray:
     """Return the RPO if each member of a group is restored from its own backup: the smallest of their *ages_s*.
 
     *ages_s* has one row per member. Members that are behind catch up from the newest. With independent backup times and
@@ -94,26 +100,28 @@ def youngest(ages_s: NDArray) -> NDArray:
     return np.min(ages_s, axis=0)
 
 
-def exposures(
-    state: ClusterState, model: Model, draws: Draws | Ends, sizes_bytes: dict[str, float] | None = None
+def compute_exposures(
+    state: ClusterState, model: Model, draws: RandomDraws | RangeEnds, sizes_bytes: dict[str, float] | None = None
 ) -> list[Exposure]:
     """Compute an ``Exposure`` for each workload with a Store entry, each of its variants and each kind of failure.
 
     *sizes_bytes* maps PVC keys to their data size, which sets the restore time. Without it, the documented time
     applies.
     """
-    result, locations, starts = [], places(state), start_times(state, model)
+    result, locations, starts = [], find_volume_locations(state), start_times(state, model)
     stores, in_namespace = _by_namespace(model.stores), _by_namespace(locations)
     cached: dict[tuple[object, ...], list[Exposure]] = {}  # equivalent workloads share their arrays
-    for (namespace, workload), members in _workloads(locations).items():
+    for (namespace, workload), members in _group_by_workload(locations).items():
         for store in stores[namespace]:
-            if store.is_about(namespace, workload):
+            if store.matches_workload(namespace, workload):
                 size = max((sizes_bytes or {}).get(location.claim, 0.0) for location in members)
                 start = starts.get((namespace, workload), StartTimes())
-                elsewhere = _elsewhere(in_namespace[namespace], store)
-                case = _Case(model, draws, store, members[0], size, start=start, elsewhere=elsewhere)
+                elsewhere = _has_remote_replicas(in_namespace[namespace], store)
+                case = _ExposureCalculator(model, draws, store, members[0], size, start=start, elsewhere=elsewhere)
                 if case.inputs not in cached:
-                    losses = LOSSES if store.replicas else LOSSES[:-1]  # the last one needs replicas
+                    losses = (
+                        STORAGE_FAILURES if store.replicas else STORAGE_FAILURES[:-1]
+                    )  # the last one needs replicas
                     cached[case.inputs] = [case.exposure(namespace, workload, loss) for loss in losses]
                 result += [
                     replace(shared, namespace=namespace, workload=workload, store=store)
@@ -129,9 +137,9 @@ def _by_namespace(objects: Iterable[Namespaced]) -> dict[str, list[Namespaced]]:
     return grouped
 
 
-def in_force(exposures: Iterable[Exposure]) -> dict[tuple[str, str, Loss], Exposure]:
+def index_current_exposures(exposures: Iterable[Exposure]) -> dict[tuple[str, str, StorageFailure], Exposure]:
     """Index the *exposures* of the current storage variants by (namespace, workload, failure)."""
-    current: dict[tuple[str, str, Loss], Exposure] = {}
+    current: dict[tuple[str, str, StorageFailure], Exposure] = {}
     for exposure in (exposure for exposure in exposures if exposure.store.in_force):
         current.setdefault((exposure.namespace, exposure.workload, exposure.loss), exposure)
     return current
@@ -139,7 +147,7 @@ def in_force(exposures: Iterable[Exposure]) -> dict[tuple[str, str, Loss], Expos
 
 def repair_notes(model: Model) -> list[Note]:
     """Return a note for each node or disk repair time that the exposures assume because *model* lacks it."""
-    value = "–".join(map(human_duration, UNSTATED_REPAIR_S))
+    value = "–".join(map(human_duration, DEFAULT_REPAIR_S))
     defaulted = [target for target in ("node", "disk") if all(rate.target != target for rate in model.failure_rates)]
     return [
         Note(category=ASSUMED, subject=f"{target} repair time", value=value, reason="set failureRates to override")
@@ -147,20 +155,20 @@ def repair_notes(model: Model) -> list[Note]:
     ]
 
 
-def knows_backups(model: Model, store: Store | None) -> bool:
+def are_backups_known(model: Model, store: Store | None) -> bool:
     """Return True if the absence of a backup entry for *store* means that it has none, rather than unknown."""
     return bool(model.backups) or (store is not None and store.no_backup)
 
 
-def _elsewhere(locations: Sequence[Place], store: Store) -> bool:
+def _has_remote_replicas(locations: Sequence[VolumeLocation], store: Store) -> bool:
     """Return True if *store* has replicas on more than one node. A hypothetical variant with replicas always does."""
     if not store.replicas or not store.in_force:
         return bool(store.replicas)
-    nodes = {p.node for p in locations if store.is_about(p.namespace, p.workload)}
+    nodes = {p.node for p in locations if store.matches_workload(p.namespace, p.workload)}
     return len(nodes) > 1
 
 
-class _Case:
+class _ExposureCalculator:
     """Computes the exposures of one storage variant of one workload. *elsewhere* means a replica on another node.
 
     Each failure method returns the RPO, the RTO, the time with reduced redundancy, and an explanation.
@@ -169,9 +177,9 @@ class _Case:
     def __init__(
         self,
         model: Model,
-        draws: Draws | Ends,
+        draws: RandomDraws | RangeEnds,
         store: Store,
-        location: Place,
+        location: VolumeLocation,
         size_bytes: float,
         *,
         start: StartTimes,
@@ -188,11 +196,11 @@ class _Case:
             (self.reclaim_policy, elsewhere, start, self.saves_on_sigterm),
         )
 
-    def exposure(self, namespace: str, workload: str, loss: Loss) -> Exposure:
+    def exposure(self, namespace: str, workload: str, loss: StorageFailure) -> Exposure:
         lost, outage, exposed, how = {
             "pod crash": self.pod_crash,
             "node lost, disk kept": self.node_lost,
-            "claim deleted": self.claim_deleted,
+            "claim deleted": self.pvc_deleted,
             "disk lost": self.disk_lost,
             "every disk lost": self.every_disk_lost,
         }[loss]()
@@ -210,8 +218,8 @@ class _Case:
 
     def pod_crash(self) -> tuple[NDArray, NDArray, NDArray, str]:
         """Evaluate a process crash, after which the kubelet restarts the container with its data."""
-        back = self.between("restart", POD_RESTART_S) + self.recovery()
-        lost, how = self.kept_through("process", self.store.process_loss_s)
+        back = self.between("restart", POD_RESTART_S) + self.recovery_s()
+        lost, how = self.crash_rpo("process", self.store.process_loss_s)
         if self.store.failover_s is not None and self.store.replica_lag_s[1] == 0 and self.store.replicas:
             served = np.minimum(back, self.between("failover", self.store.failover_s))
             return np.zeros(self.draws.paths), served, back, "another member keeps serving"
@@ -221,40 +229,43 @@ class _Case:
 
     def node_lost(self) -> tuple[NDArray, NDArray, NDArray, str]:
         """Evaluate a node failure that lasts until repair and leaves the disk intact."""
-        back = self.repair("node") + self.recovery()
+        back = self.repair_s("node") + self.recovery_s()
         if self.store.failover_s is not None and self.elsewhere:
             served = self.between("failover", self.store.failover_s)
             return self.between("replica lag", self.store.replica_lag_s), served, back, "a replica takes over"
-        lost, how = self.kept_through("power", self.store.power_loss_s)
+        lost, how = self.crash_rpo("power", self.store.power_loss_s)
         return lost, back, back, f"{how}; the volume waits for its node"
 
-    def claim_deleted(self) -> tuple[NDArray, NDArray, NDArray, str]:
+    def pvc_deleted(self) -> tuple[NDArray, NDArray, NDArray, str]:
         """Evaluate the deletion of one member's PVC. With the reclaim policy Delete, its data is lost at once."""
-        back = self.between("restart", POD_RESTART_S) + self.recovery()
+        back = self.between("restart", POD_RESTART_S) + self.recovery_s()
         if self.reclaim_policy != "Delete":
             return np.zeros(self.draws.paths), back, back, "the PV is retained and rebound manually"
-        restored = back + self.restore()
+        restored = back + self.restore_s()
         if self.store.replicas:
             return self.from_replicas(restored)
         # the backups are on a separate volume
         has_local_backup = self.backup is not None and self.backup.reserved_bytes is not None
-        return self.from_copies(restored, empty_s=back, beside=has_local_backup)
+        return self.from_backups(restored, empty_s=back, beside=has_local_backup)
 
     def disk_lost(self) -> tuple[NDArray, NDArray, NDArray, str]:
         """Evaluate the permanent loss of one member's disk."""
-        restored = self.repair("disk") + self.restore()
+        restored = self.repair_s("disk") + self.restore_s()
         if self.elsewhere:
             return self.from_replicas(restored)
-        lost, outage, exposed, how = self.from_copies(restored)
+        lost, outage, exposed, how = self.from_backups(restored)
         return lost, outage, exposed, f"{how}; all members were on it" if self.store.replicas else how
 
     def every_disk_lost(self) -> tuple[NDArray, NDArray, NDArray, str]:
         """Evaluate the loss of all members' disks, after which each is restored from its own backup."""
-        restored = self.repair("disk") + self.restore()
-        lost, outage, exposed, how = self.from_copies(restored)
+        restored = self.repair_s("disk") + self.restore_s()
+        lost, outage, exposed, how = self.from_backups(restored)
         if self.store.archive_lag_s is None and np.isfinite(lost).all():
-            ages = [self.age(f"moment of member {member}") for member in range(self.store.replicas + 1)]
-            lost, how = youngest(np.array(ages)), f"{how}; restored from the newest copy among {len(ages)} members"
+            ages = [self.backup_age_s(f"moment of member {member}") for member in range(self.store.replicas + 1)]
+            lost, how = (
+                newest_backup_age_s(np.array(ages)),
+                f"{how}; restored from the newest copy among {len(ages)} members",
+            )
         return lost, outage, exposed, how
 
     def from_replicas(self, restored: NDArray) -> tuple[NDArray, NDArray, NDArray, str]:
@@ -264,7 +275,7 @@ class _Case:
             return lag, restored, restored, "rebuilt from a replica without automatic failover"
         return lag, self.between("failover", self.store.failover_s), restored, "a replica takes over"
 
-    def from_copies(
+    def from_backups(
         self, restored: NDArray, *, empty_s: NDArray | None = None, beside: bool = False
     ) -> tuple[NDArray, NDArray, NDArray, str]:
         """Evaluate recovery from backups, which takes *restored*.
@@ -277,52 +288,52 @@ class _Case:
             return lag, restored, restored, "restored from an off-node base backup and archived log"
         if self.backup is not None and (self.backup.off_node or beside):
             return (
-                self.age(),
+                self.backup_age_s(),
                 restored,
                 restored,
                 f"restored from the latest {self.backup.name}{'' if beside else ' (off-node)'}",
             )
-        if not knows_backups(self.model, self.store):
+        if not are_backups_known(self.model, self.store):
             return self.unknown(), self.unknown(), self.unknown(), NO_BACKUPS
         why = f"{self.backup.name} copies are on the same disk" if self.backup else "no backup exists"
-        never_s, empty_s = np.full(self.draws.paths, np.inf), self.repair("disk") if empty_s is None else empty_s
+        never_s, empty_s = np.full(self.draws.paths, np.inf), self.repair_s("disk") if empty_s is None else empty_s
         return never_s, never_s, np.fmax(restored, empty_s), f"all data is lost: {why}"
 
-    def kept_through(self, kind: str, loss_s: tuple[float, float]) -> tuple[NDArray, str]:
+    def crash_rpo(self, kind: str, loss_s: tuple[float, float]) -> tuple[NDArray, str]:
         """Return the RPO, and an explanation, for a ``process`` or ``power`` failure that leaves the disk intact."""
-        if self.store.persistence == "snapshot" and not knows_backups(self.model, self.store):
+        if self.store.persistence == "snapshot" and not are_backups_known(self.model, self.store):
             return self.unknown(), NO_BACKUPS
         if self.store.persistence == "snapshot":
             return (
-                self.age(),
+                self.backup_age_s(),
                 f"rolled back to the latest completed {self.backup.name}" if self.backup else "nothing is persisted",
             )
         how = "the latest writes are lost" if loss_s[1] else "the log is replayed"
         return self.between(f"{kind} loss", loss_s), how
 
-    def age(self, moment: str = "moment") -> NDArray:
+    def backup_age_s(self, moment: str = "moment") -> NDArray:
         """Draw the age of the latest finished backup at a random time. *moment* names the random stream."""
         if self.backup is None:
             return np.full(self.draws.paths, np.inf)
         copy_s = self.between("copy", self.backup.copy_s)
         return copy_s + self.between(moment, (0.0, self.backup.every_s))
 
-    def restore(self) -> NDArray:
+    def restore_s(self) -> NDArray:
         """Draw the time to restore the data once a disk is available; NaN without a restore rate or time."""
         rate = self.store.restore_rate_bytes
         if rate is not None and self.size_bytes:
             return self.size_bytes * self.between("restore", (1 / rate[1], 1 / rate[0]))
         return self.between("restore", self.backup.restore_s) if self.backup else self.unknown()
 
-    def recovery(self) -> NDArray:
+    def recovery_s(self) -> NDArray:
         """Draw the time from process start until it serves and a probe has run."""
         if self.start.ready_s is not None:
             return np.full(
                 self.draws.paths, max(recovery_within_s(self.store, self.start.ready_s), self.start.probed_s)
             )
-        return np.maximum(self.own_recovery(), self.start.probed_s)
+        return np.maximum(self.store_recovery_s(), self.start.probed_s)
 
-    def own_recovery(self) -> NDArray:
+    def store_recovery_s(self) -> NDArray:
         """Draw the recovery time from the Store's own ``recovery`` and ``wal`` settings."""
         taken = self.between("recovery", self.store.recovery_s)
         if self.store.wal_bytes is None:
@@ -330,10 +341,10 @@ class _Case:
         wal = self.between("wal", self.store.wal_bytes)
         return taken + self.between("start", databases.START_S) + wal * self.between("replay", databases.REPLAY_S)
 
-    def repair(self, target: str) -> NDArray:
+    def repair_s(self, target: str) -> NDArray:
         """Draw the repair time of a ``node`` or a ``disk``."""
         configured = (rate.mttr_s for rate in self.model.failure_rates if rate.target == target)
-        return self.between(f"{target} repair", next(configured, UNSTATED_REPAIR_S))
+        return self.between(f"{target} repair", next(configured, DEFAULT_REPAIR_S))
 
     def unknown(self) -> NDArray:
         """Return NaN for every draw."""
@@ -345,7 +356,7 @@ class _Case:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class SecondLoss:
+class DoubleDiskFailure:
     """The failure of one node's disk while another node's disk is still being restored.
 
     Attributes
@@ -371,10 +382,10 @@ class SecondLoss:
     perhaps_gone: tuple[str, ...] = ()
 
 
-class SecondLosses(NamedTuple):
+class DoubleDiskFailures(NamedTuple):
     """The ``listed`` pairs of storage nodes, and the number of pairs that are ``left_out``."""
 
-    listed: list[SecondLoss]
+    listed: list[DoubleDiskFailure]
     left_out: int = 0
 
     def notes(self) -> list[Note]:
@@ -383,15 +394,15 @@ class SecondLosses(NamedTuple):
         return [Note(category=NOT_MODELLED, subject=subject, reason=WHICH_PAIRS)] if self.left_out else []
 
 
-def second_losses(state: ClusterState, model: Model, exposures: Sequence[Exposure]) -> SecondLosses:
+def find_double_disk_failures(state: ClusterState, model: Model, exposures: Sequence[Exposure]) -> DoubleDiskFailures:
     """Evaluate double disk failures for pairs of storage nodes; none if *model* has no disk failure rate.
 
     Above ``MAX_NODES`` storage nodes, only the worst pairs are listed.
     """
     mtbf_s = next((rate.mtbf_s for rate in model.failure_rates if rate.target == "disk"), None)
     if mtbf_s is None:
-        return SecondLosses([])
-    sets = _data_sets(places(state), exposures)
+        return DoubleDiskFailures([])
+    sets = _data_sets(find_volume_locations(state), exposures)
     voters = list(_voters(state, model).items())
     on_node = defaultdict[int, dict[str, DataSet]](dict)
     for name, data_set in sets.items():
@@ -405,16 +416,16 @@ def second_losses(state: ClusterState, model: Model, exposures: Sequence[Exposur
     for group, (_, voter_nodes) in enumerate(voters):
         for node in voter_nodes:
             voting[node].add(group)
-    is_small = len(on_node) <= MOST_NODES
+    is_small = len(on_node) <= MAX_NODES
     holders = [*(data_set.nodes for data_set in sets.values()), *(voter_nodes for _, voter_nodes in voters)]
     losses = []
-    for first, second in combinations(sorted(on_node), 2) if is_small else _sharing(holders, restored_s):
+    for first, second in combinations(sorted(on_node), 2) if is_small else _pairs_sharing_data(holders, restored_s):
         groups = (voters[group] for group in sorted(voting[first] | voting[second]))
         pair, affected = {first, second}, on_node[first] | on_node[second]
         exposed = float(np.maximum(restored_s[first], restored_s[second]))
         perhaps = [name for name, data_set in affected.items() if data_set.nodes <= pair and data_set.elsewhere is None]
         losses.append(
-            SecondLoss(
+            DoubleDiskFailure(
                 first=state.nodes[first].name,
                 second=state.nodes[second].name,
                 probability=float(-np.expm1(-exposed / mtbf_s)),
@@ -422,26 +433,26 @@ def second_losses(state: ClusterState, model: Model, exposures: Sequence[Exposur
                 gone_together=_lost_data(on_node[first], pair),
                 gone_with_first=_lost_data(on_node[first], {first}),
                 gone_with_second=_lost_data(on_node[second], {second}),
-                quorums=tuple(name for name, voter_nodes in groups if not _goes_on(voter_nodes, pair)),
+                quorums=tuple(name for name, voter_nodes in groups if not _keeps_quorum(voter_nodes, pair)),
                 perhaps_gone=tuple(sorted(perhaps, key=order.__getitem__)),
             )
         )
     if is_small:
-        return SecondLosses(losses)
-    return SecondLosses(sorted(losses, key=_harm, reverse=True), math.comb(len(on_node), 2) - len(losses))
+        return DoubleDiskFailures(losses)
+    return DoubleDiskFailures(sorted(losses, key=_severity, reverse=True), math.comb(len(on_node), 2) - len(losses))
 
 
-def _sharing(holders: Iterable[Iterable[int]], restored_s: Mapping[int, float]) -> list[tuple[int, int]]:
+def _pairs_sharing_data(holders: Iterable[Iterable[int]], restored_s: Mapping[int, float]) -> list[tuple[int, int]]:
     """Return the node pairs within each set of *holders*, limited to the nodes that are slowest to restore."""
     pairs = set[tuple[int, int]]()
     for nodes in holders:
         storage_nodes = sorted({node for node in nodes if node in restored_s})
-        slowest = heapq.nlargest(MOST_HOLDERS, storage_nodes, key=lambda node: _longest_if_unknown(restored_s[node]))
+        slowest = heapq.nlargest(MAX_HOLDERS, storage_nodes, key=lambda node: _longest_if_unknown(restored_s[node]))
         pairs.update(combinations(sorted(slowest), 2))
     return sorted(pairs)
 
 
-def _harm(loss: SecondLoss) -> tuple[float, ...]:
+def _severity(loss: DoubleDiskFailure) -> tuple[float, ...]:
     alone = len(loss.gone_with_first) + len(loss.gone_with_second)
     return (
         len(loss.gone_together),
@@ -477,7 +488,7 @@ def _selects(selector: Mapping[str, str], labels: Mapping[str, str]) -> bool:
     return all(labels.get(key) == value for key, value in selector.items())
 
 
-def _goes_on(voters: Sequence[int], lost: set[int]) -> bool:
+def _keeps_quorum(voters: Sequence[int], lost: set[int]) -> bool:
     """Return True if a majority of *voters* (node rows) is outside the *lost* nodes, or if there are no voters."""
     return not voters or bool(sum(node not in lost for node in voters) >= majority(len(voters)))
 
@@ -491,9 +502,9 @@ class DataSet:
     elsewhere: bool | None  # None if unknown
 
 
-def _data_sets(locations: Sequence[Place], exposures: Sequence[Exposure]) -> dict[str, DataSet]:
+def _data_sets(locations: Sequence[VolumeLocation], exposures: Sequence[Exposure]) -> dict[str, DataSet]:
     """Return the data sets by name. A replicated store's members share one, and any other volume is its own."""
-    current, members = in_force(exposures), defaultdict[str, list[tuple[Place, Exposure]]](list)
+    current, members = index_current_exposures(exposures), defaultdict[str, list[tuple[VolumeLocation, Exposure]]](list)
     for location in locations:
         if exposure := current.get((location.namespace, location.workload, "disk lost")):
             name = (
@@ -508,13 +519,13 @@ def _data_sets(locations: Sequence[Place], exposures: Sequence[Exposure]) -> dic
         sets[name] = DataSet(
             nodes=frozenset(location.node for location, _ in volumes),
             exposed_s=float(np.quantile(exposed_s, 0.9)),
-            elsewhere=None if last.is_unknown else not last.everything,
+            elsewhere=None if last.is_unknown else not last.is_total_loss,
         )
     return sets
 
 
-def _workloads(locations: Sequence[Place]) -> dict[tuple[str, str], list[Place]]:
-    by_workload: dict[tuple[str, str], list[Place]] = {}
+def _group_by_workload(locations: Sequence[VolumeLocation]) -> dict[tuple[str, str], list[VolumeLocation]]:
+    by_workload: dict[tuple[str, str], list[VolumeLocation]] = {}
     for location in locations:
         by_workload.setdefault((location.namespace, location.workload), []).append(location)
     return by_workload

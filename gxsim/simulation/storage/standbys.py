@@ -11,14 +11,14 @@ from dataclasses import dataclass, replace
 from functools import cache
 
 from gxsim.kube.datastores.catalog import command_line
-from gxsim.kube.kubelet.disks import Member, Replication
+from gxsim.kube.kubelet.disks import Replication, ReplicaVolume
 from gxsim.kube.state import ClusterState
 from gxsim.model.base.notes import ASSUMED, UNKNOWN, Note
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import Growth, Store
-from gxsim.simulation.storage.drivers import DAY_S, coupled
-from gxsim.simulation.storage.volume_locations import Place, places
+from gxsim.simulation.storage.growth_drivers import DAY_S, with_traffic_growth
+from gxsim.simulation.storage.volume_locations import VolumeLocation, find_volume_locations
 
 PRIMARY_LABELS = ("primary", "master")  # label values that PostgreSQL operators give the pod that accepts writes
 # PostgreSQL manual, 'Setting Parameters': units are multiples of 1024, and this setting defaults to megabytes.
@@ -34,10 +34,10 @@ class ReplicatedStore:
     """
 
     store: Store
-    members: tuple[Place, ...]
+    members: tuple[VolumeLocation, ...]
     wal: tuple[Growth, ...]
     has_slots: bool
-    most_bytes: float
+    max_wal_bytes: float
 
     @property
     def name(self) -> str:
@@ -52,20 +52,20 @@ class ReplicatedStore:
     def replication(self) -> Replication:
         """Return the replication parameters for a run, using the middle of each range."""
         return Replication(
-            members=tuple(Member(location.claim, location.node) for location in self.members),
+            members=tuple(ReplicaVolume(location.claim, location.node) for location in self.members),
             wal_rate_bytes=sum(self.wal_per_day_bytes) / 2 / DAY_S,
-            most_bytes=self.most_bytes,
+            max_wal_bytes=self.max_wal_bytes,
             timeout_s=self.store.slot_timeout_s or math.inf,
             failover_s=math.inf if self.store.failover_s is None else sum(self.store.failover_s) / 2,
         )
 
-    def kept_wal(self) -> Growth:
+    def retained_wal_growth(self) -> Growth:
         """Return a growth entry for the WAL retained after a standby fails.
 
         As the worst case, WAL that has reached the slot's limit stays on the disk.
         """
         replication, primary = self.replication(), self.members[0]
-        kept_s = min(replication.timeout_s, max(self.most_bytes, 1.0) / replication.wal_rate_bytes)
+        kept_s = min(replication.timeout_s, max(self.max_wal_bytes, 1.0) / replication.wal_rate_bytes)
         return replace(
             self.wal[0],
             workload=primary.workload,
@@ -79,7 +79,7 @@ class ReplicatedStore:
         )
 
 
-def slotted_stores(state: ClusterState, model: Model, *, from_traffic: bool = False) -> list[ReplicatedStore]:
+def stores_with_slots(state: ClusterState, model: Model, *, from_traffic: bool = False) -> list[ReplicatedStore]:
     """Return the replicated stores that use replication slots, as configured or by PostgreSQL's default."""
     return [store for store in replicated_stores(state, model, from_traffic=from_traffic) if store.has_slots]
 
@@ -89,15 +89,17 @@ def replicated_stores(state: ClusterState, model: Model, *, from_traffic: bool =
     stores = [store for store in model.stores if store.in_force]
     if not any(store.replicas for store in stores):
         return []
-    by_store: dict[int, dict[tuple[str, int], Place]] = {}
-    for location in places(state, network=True):
+    by_store: dict[int, dict[tuple[str, int], VolumeLocation]] = {}
+    for location in find_volume_locations(state, network=True):
         number = next(
-            (i for i, store in enumerate(stores) if store.is_about(location.namespace, location.workload)), None
+            (i for i, store in enumerate(stores) if store.matches_workload(location.namespace, location.workload)), None
         )
         if number is not None and stores[number].replicas:
             by_store.setdefault(number, {}).setdefault((location.workload, location.ordinal), location)
     result = []
-    all_logs = cache(lambda: [growth for growth in coupled(model, every=from_traffic).growth if growth.is_wal])
+    all_logs = cache(
+        lambda: [growth for growth in with_traffic_growth(model, every=from_traffic).growth if growth.is_wal]
+    )
     for number, by_pod in by_store.items():
         store, members = stores[number], [location for location in by_pod.values() if location.template]
         if len(members) < 2:
@@ -108,9 +110,9 @@ def replicated_stores(state: ClusterState, model: Model, *, from_traffic: bool =
             ReplicatedStore(
                 store=store,
                 members=tuple(members[: store.replicas + 1]),
-                wal=tuple(growth for growth in logs if members[0].grows(growth)),
+                wal=tuple(growth for growth in logs if members[0].matches_growth(growth)),
                 has_slots=_has_slots(store, members[0]),
-                most_bytes=_most_bytes(store, members[0].template),
+                max_wal_bytes=_max_slot_wal_bytes(store, members[0].template),
             )
         )
     return result
@@ -118,30 +120,35 @@ def replicated_stores(state: ClusterState, model: Model, *, from_traffic: bool =
 
 def slot_notes(state: ClusterState, model: Model) -> Iterator[Note]:
     """Yield a note for each store whose slots are assumed, or whose WAL growth is unknown."""
-    for slotted in slotted_stores(state, model):
+    for slotted in stores_with_slots(state, model):
         subject = f"replication slots of {slotted.name}"
         if not slotted.wal:
             reason = "WAL retained for a failed standby; add a growth entry named WAL with its retention"
             yield Note(category=UNKNOWN, subject=subject, reason=reason)
-        elif slotted.store.slots is None and math.isinf(slotted.most_bytes) and not slotted.store.slot_timeout_s:
+        elif slotted.store.slots is None and math.isinf(slotted.max_wal_bytes) and not slotted.store.slot_timeout_s:
             reason = "PostgreSQL default; set slots, maxSlotWalKeep or slotTimeout on the store to override"
             yield Note(category=ASSUMED, subject=subject, value="retain all WAL", reason=reason)
 
 
-def _has_slots(store: Store, location: Place) -> bool:
+def _has_slots(store: Store, location: VolumeLocation) -> bool:
     if store.slots is not None:
         return store.slots
     limited = store.max_slot_wal_keep_bytes is not None or store.slot_timeout_s is not None
     return limited or store.wal_bytes is not None or location.software.name == "PostgreSQL"
 
 
-def _rank(location: Place, logs: Sequence[Growth]) -> tuple[bool, bool, str, int]:
+def _rank(location: VolumeLocation, logs: Sequence[Growth]) -> tuple[bool, bool, str, int]:
     """Return a sort key that puts the primary first: the pod labelled so, or else the first one with WAL growth."""
     labelled = location.template and any(value in PRIMARY_LABELS for value in location.template.labels.values())
-    return not labelled, not any(location.grows(growth) for growth in logs), location.workload, location.ordinal
+    return (
+        not labelled,
+        not any(location.matches_growth(growth) for growth in logs),
+        location.workload,
+        location.ordinal,
+    )
 
 
-def _most_bytes(store: Store, template: PodTemplate | None) -> float:
+def _max_slot_wal_bytes(store: Store, template: PodTemplate | None) -> float:
     """Return max_slot_wal_keep_size from the Model, or else from the server's arguments; inf if unset."""
     if store.max_slot_wal_keep_bytes is not None:
         return store.max_slot_wal_keep_bytes

@@ -22,7 +22,7 @@ class UnusedImages:
     share: float
     limit: float
 
-    def left(self, levels_bytes: NDArray, needed_bytes: NDArray, size_bytes: float) -> NDArray:
+    def usage_after_gc(self, levels_bytes: NDArray, needed_bytes: NDArray, size_bytes: float) -> NDArray:
         """Return disk usage after garbage collection, given the usage without it and the unremovable bytes."""
         return np.asarray(np.maximum(np.minimum(levels_bytes, self.limit * size_bytes), needed_bytes))
 
@@ -35,7 +35,7 @@ class ImageBytes(NamedTuple):
     share: NDArray[np.float64]
 
 
-def image_bytes(state: ClusterState, entries: Sequence[HostGrowth]) -> ImageBytes:
+def unused_image_bytes(state: ClusterState, entries: Sequence[HostGrowth]) -> ImageBytes:
     """Compute each node's unused images from the middle of the ranges in *entries*. The share is for the first day."""
     unused, per_day, held = np.zeros((3, len(state.nodes)))
     for entry in (entry for entry in entries if entry.unused_share[1]):

@@ -7,8 +7,8 @@ from fnmatch import fnmatchcase
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.datastores.catalog import UNKNOWN, Datastore, saves_on_sigterm, software_of
-from gxsim.kube.kubelet.disks import NETWORK, empty_dirs
+from gxsim.kube.datastores.catalog import UNKNOWN, Datastore, identify_datastore, saves_on_sigterm
+from gxsim.kube.kubelet.disks import NETWORK, count_disk_empty_dirs
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, Owner, owner_name
 from gxsim.kube.state.volume_nodes import LOCAL_SOURCES, disk_nodes
 from gxsim.model.k8s.pod import PodTemplate
@@ -18,7 +18,7 @@ SHARED_SOURCES = frozenset({"nfs"})  # PersistentVolume sources that are directo
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Place:
+class VolumeLocation:
     """A PVC and the row of the node that holds its volume, or NETWORK.
 
     *template* is that of the pod that uses it, or None. *ordinal* is that pod's StatefulSet ordinal, or -1.
@@ -38,7 +38,7 @@ class Place:
     @property
     def software(self) -> Datastore:
         """The application that writes to the volume."""
-        return software_of(self.template) if self.template else UNKNOWN
+        return identify_datastore(self.template) if self.template else UNKNOWN
 
     @property
     def saves_on_sigterm(self) -> bool:
@@ -49,17 +49,17 @@ class Place:
         """Return the name of the node that holds the volume; "" for a network volume."""
         return "" if self.node == NETWORK else state.nodes[self.node].name
 
-    def grows(self, growth: Growth) -> bool:
+    def matches_growth(self, growth: Growth) -> bool:
         """Return True if the *growth* entry applies to this volume."""
         named = growth.namespace == self.namespace and fnmatchcase(self.workload, growth.workload)
         return named and growth.ordinal in (None, self.ordinal)
 
     def backups(self, backups: Sequence[Backup]) -> list[Backup]:
         """Return those of *backups* that cover this volume. The first is the one used for a restore."""
-        return [backup for backup in backups if backup.is_about(self.namespace, self.workload)]
+        return [backup for backup in backups if backup.matches_workload(self.namespace, self.workload)]
 
 
-def places(state: ClusterState, *, network: bool = False) -> list[Place]:
+def find_volume_locations(state: ClusterState, *, network: bool = False) -> list[VolumeLocation]:
     """Return the location of every PVC whose volume is on a single node's disk, sorted by key.
 
     With *network*, include network disks. Shared file systems are excluded, because a PVC need not limit their size.
@@ -79,7 +79,7 @@ def places(state: ClusterState, *, network: bool = False) -> list[Place]:
             continue
         workload, ordinal, template = users.get(key, ("", -1, None))
         result.append(
-            Place(
+            VolumeLocation(
                 claim=key,
                 namespace=pvc.namespace,
                 workload=workload,
@@ -96,7 +96,7 @@ def places(state: ClusterState, *, network: bool = False) -> list[Place]:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class AskedClaim:
+class RequestedPvc:
     """A PVC that the manifests request, whether or not it is admitted and bound."""
 
     namespace: str
@@ -104,9 +104,9 @@ class AskedClaim:
     size_bytes: int
 
 
-def asked_claims(state: ClusterState) -> dict[str, AskedClaim]:
+def requested_pvcs(state: ClusterState) -> dict[str, RequestedPvc]:
     """Return all PVCs by key: those that exist, those in the input, and those that StatefulSets would create."""
-    owners = {workload.full_key: Owner.of(workload) for workload in state.cluster.workloads}
+    owners = {workload.full_key: Owner.from_workload(workload) for workload in state.cluster.workloads}
     owners |= {owner.full_key: owner for owner in state.owners}
     top_owners = [owner for owner in owners.values() if owner.parent == NO_OWNER and not owner.deleted]
     users = {f"{owner.namespace}/{pvc}": owner.name for owner in top_owners for pvc in owner.template.claims}
@@ -116,14 +116,14 @@ def asked_claims(state: ClusterState) -> dict[str, AskedClaim]:
         for template in owner.workload.claim_templates:
             for ordinal in owner.ordinals:
                 key = f"{owner.namespace}/{template.name}-{owner.pod_name(ordinal)}"
-                requested[key] = AskedClaim(
+                requested[key] = RequestedPvc(
                     namespace=owner.namespace, workload=owner.name, size_bytes=template.size_bytes
                 )
                 users.setdefault(key, owner.name)
     for pvc in (*state.cluster.claims, *state.storage.claims.values()):
         if pvc.size_bytes or pvc.key not in requested:
             workload = users.get(pvc.key, "")
-            requested[pvc.key] = AskedClaim(namespace=pvc.namespace, workload=workload, size_bytes=pvc.size_bytes)
+            requested[pvc.key] = RequestedPvc(namespace=pvc.namespace, workload=workload, size_bytes=pvc.size_bytes)
     return requested
 
 
@@ -139,7 +139,7 @@ def empty_dir_counts(state: ClusterState) -> NDArray[np.int64]:
     """Count the emptyDirs of the active pods on each node."""
     counts = np.zeros(len(state.nodes), np.int64)
     for pod in np.flatnonzero(state.pod_active & (state.pod_node != PENDING)):
-        counts[state.pod_node[pod]] += empty_dirs(state.templates[state.pod_template[pod]])
+        counts[state.pod_node[pod]] += count_disk_empty_dirs(state.templates[state.pod_template[pod]])
     return counts
 
 

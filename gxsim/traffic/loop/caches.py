@@ -1,28 +1,28 @@
 """Decide cache hits and misses. A cache that starts cold gains a page once a request that missed it succeeds."""
 
-from gxsim.traffic.loop.draws import chance_of
-from gxsim.traffic.loop.structs import Call, Replica
+from gxsim.traffic.loop.draws import draw_key
+from gxsim.traffic.loop.structs import LoopCall, LoopReplica
 from gxsim.util.kernels.arrays import count_up_to
 from gxsim.util.kernels.keyed import uniform
 
 WARM = 0.99  # assumed: a cache is warm once it has regained this share of its hits
 
 
-def is_hit(call: Call) -> bool:
+def is_hit(call: LoopCall) -> bool:
     """Return True if *call* hits the cache. If it misses only because the cache is cold, record the page in *call*."""
     stop, replica = call.step.stop, call.replica
-    if uniform(stop.hit_salt, chance_of(call), 0) >= stop.hit_ratio:
+    if uniform(stop.hit_salt, draw_key(call), 0) >= stop.hit_ratio:
         return False
     if len(replica.pages) == 0:
         return True
-    page = min(count_up_to(stop.page_shares, uniform(stop.hit_salt, chance_of(call), 1)), len(replica.pages) - 1)
+    page = min(count_up_to(stop.page_shares, uniform(stop.hit_salt, draw_key(call), 1)), len(replica.pages) - 1)
     if replica.pages[page]:
         return True
     call.cache, call.page = replica, page
     return False
 
 
-def fill(cache: Replica, page: int, now_s: float) -> None:
+def store_page(cache: LoopReplica, page: int, now_s: float) -> None:
     """Add *page* to *cache*, and record the time if that makes it warm."""
     stop = cache.stop
     if cache.pages[page] or now_s > cache.end_s:

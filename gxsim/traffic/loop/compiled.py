@@ -37,7 +37,7 @@ from gxsim.util.kernels.arrays import Floats, Ints
 OPTIONS = {"_nrt": False, "error_model": "numpy", "no_cfunc_wrapper": True}
 WORD, ADDRESS = ir.IntType(64), ir.IntType(8).as_pointer()
 NUMBERS = {int: types.int64, float: types.float64, bool: types.boolean}
-Run = Callable[[int, NDArray, NDArray, float], int]
+LoopEntry = Callable[[int, NDArray, NDArray, float], int]
 
 
 class StructType(types.Type):
@@ -56,26 +56,26 @@ def layout(struct: Any) -> tuple[dict[str, tuple[int, types.Type]], int]:
     """Return the word offset and numba type of each field of the dataclass *struct*, and its size in words."""
     offsets, words = {}, 0
     for name, hint in typing.get_type_hints(struct, include_extras=True).items():
-        offsets[name] = words, (kind := _type_of(hint))
+        offsets[name] = words, (kind := _numba_type(hint))
         words += 1 + kind.ndim if isinstance(kind, types.Array) else 1
     return offsets, words
 
 
-def _type_of(hint: Any) -> types.Type:
+def _numba_type(hint: Any) -> types.Type:
     origin, arguments = typing.get_origin(hint), typing.get_args(hint)
     if origin is typing.Annotated:
         return types.Array(numba.from_dtype(np.dtype(arguments[1])), arguments[2], "C")
     if origin is list:
         return types.Array(StructType(arguments[0]), 1, "C")
     if origin in (python_types.UnionType, typing.Union):
-        return _type_of(arguments[0])
+        return _numba_type(arguments[0])
     return NUMBERS.get(hint) or StructType(hint)
 
 
 # ---- structs in memory -----------------------------------------------------------------------------------------------
 
 
-class Memory:
+class StructMemory:
     """A copy of *root* and everything that it references as C structs, valid while this object lives.
 
     The root is at ``address``.
@@ -139,7 +139,7 @@ class _Fields(AttributeTemplate):
         return layout(kind.struct)[0][name][1]
 
 
-def _place(builder: Any, struct: Any, word: int, kind: Any) -> Any:
+def _field_pointer(builder: Any, struct: Any, word: int, kind: Any) -> Any:
     """Emit a pointer of LLVM type *kind* to the word with offset *word* in *struct*."""
     return builder.bitcast(builder.gep(struct, [WORD(word)], inbounds=True), kind.as_pointer())
 
@@ -149,15 +149,15 @@ def _get(context: Any, builder: Any, struct_type: StructType, struct: Any, name:
     """Emit the code that reads the field *name* of a struct. An array field becomes a view of its memory."""
     first, kind = layout(struct_type.struct)[0][name]
     if not isinstance(kind, types.Array):
-        return context.unpack_value(builder, kind, _place(builder, struct, first, context.get_data_type(kind)))
+        return context.unpack_value(builder, kind, _field_pointer(builder, struct, first, context.get_data_type(kind)))
     element_type = context.get_data_type(kind.dtype)
-    shape = [builder.load(_place(builder, struct, first + 1 + axis, WORD)) for axis in range(kind.ndim)]
+    shape = [builder.load(_field_pointer(builder, struct, first + 1 + axis, WORD)) for axis in range(kind.ndim)]
     strides = [WORD(context.get_abi_sizeof(element_type))]
     for length in reversed(shape[1:]):
         strides.insert(0, builder.mul(strides[0], length))
     array, data = (
         context.make_array(kind)(context, builder),
-        builder.load(_place(builder, struct, first, element_type.as_pointer())),
+        builder.load(_field_pointer(builder, struct, first, element_type.as_pointer())),
     )
     context.populate_array(array, data=data, shape=shape, strides=strides, itemsize=strides[-1], meminfo=None)
     return array._getvalue()
@@ -168,7 +168,7 @@ def _set(context: Any, builder: Any, signature: Any, arguments: Any, name: str) 
     """Emit the code that assigns to the field *name* of a struct."""
     (struct_type, given), (struct, value) = signature.args, arguments
     first, kind = layout(struct_type.struct)[0][name]
-    pointer = _place(builder, struct, first, context.get_data_type(kind))
+    pointer = _field_pointer(builder, struct, first, context.get_data_type(kind))
     context.pack_value(builder, kind, context.cast(builder, value, given, kind), pointer)
 
 
@@ -252,8 +252,8 @@ def _uniform(salt, ident, draw):  # type: ignore[no-untyped-def]  # numba requir
 
 
 REPLACED: dict[Callable, Callable] = {
-    structs.new_call: _allocation(structs.Call),
-    structs.new_event: _allocation(structs.Event),
+    structs.new_call: _allocation(structs.LoopCall),
+    structs.new_event: _allocation(structs.LoopEvent),
     structs.dispose: lambda made: lambda made: _free(made),
     keyed.uniform: lambda salt, ident, draw: _uniform,
 }
@@ -264,12 +264,19 @@ REPLACED: dict[Callable, Callable] = {
 # Inlining the loop into one function saves a third of its time. These functions are large, and either rare or called
 # from many places, so inlining them would only slow down compilation.
 NOT_INLINED = (
-    *(agenda.move, agenda.remove, links.is_severed, upstream.choose, upstream.meet, upstream.done),
-    *(calls.time_out, queues.change, queues.wake, queues.lose, events.run),
+    *(
+        agenda.reschedule_event,
+        agenda.cancel,
+        links.is_severed,
+        upstream.choose_peer,
+        upstream.set_peers,
+        upstream.release_peer,
+    ),
+    *(calls.on_timeout, queues.on_change, queues.on_wake, queues.drop_calls, events.run),
 )
 
 
-def _functions_of(root: Callable) -> list[Callable]:
+def _reachable_functions(root: Callable) -> list[Callable]:
     """List *root* and all Python functions that it calls, directly or indirectly."""
     functions = [root]
     for function in functions:
@@ -287,24 +294,24 @@ def _sources(functions: list[Callable]) -> Iterator[bytes]:
         yield repr([value for value in used if isinstance(value, int | float | tuple)]).encode()
 
 
-class _Notice(event.Listener):
+class _CompileNotice(event.Listener):
     """Logs one warning when numba starts to compile."""
 
-    is_said = False
+    is_logged = False
 
     def on_start(self, _: object) -> None:
-        if not self.is_said:
+        if not self.is_logged:
             logging.getLogger("gxsim").warning("compiling the request simulator (about 30s, first run only)")
-        self.is_said = True
+        self.is_logged = True
 
     def on_end(self, _: object) -> None:
         """Do nothing; numba's listener interface requires this method."""
 
 
 @cache
-def entry() -> Any:
+def compile_entry_point() -> Any:
     """Compile ``events.run`` to take the address of a ``World``, or load it from numba's cache."""
-    functions = _functions_of(events.run)
+    functions = _reachable_functions(events.run)
     for function in functions:
         if function in REPLACED:
             overload(function, jit_options=OPTIONS)(REPLACED[function])
@@ -319,12 +326,12 @@ def entry() -> Any:
     compiled = numba.njit(error_model="numpy", no_cfunc_wrapper=True)(run_at)
     with suppress(RuntimeError):  # no writable cache folder: each process compiles for itself
         compiled.enable_caching()
-    with event.install_listener("numba:compile", _Notice()):
-        compiled.compile((types.int64, types.int64, _type_of(Floats), _type_of(Ints), types.float64))
+    with event.install_listener("numba:compile", _CompileNotice()):
+        compiled.compile((types.int64, types.int64, _numba_type(Floats), _numba_type(Ints), types.float64))
     return compiled
 
 
-def compiled_run(world: structs.World) -> Run:
+def compiled_run(world: structs.World) -> LoopEntry:
     """Return the compiled ``events.run``, bound to a C copy of *world* that shares its arrays."""
-    memory, run_at = Memory(world), entry()
+    memory, run_at = StructMemory(world), compile_entry_point()
     return lambda job, times_s, idents, until_s: run_at(memory.address, job, times_s, idents, until_s)

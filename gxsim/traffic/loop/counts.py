@@ -1,12 +1,12 @@
 """Record visits, work and responses in the arrays that the loop shares with ``RequestCounts``."""
 
-from gxsim.traffic.loop.structs import WRITTEN, Call, Replica, World
+from gxsim.traffic.loop.structs import WRITTEN, LoopCall, LoopReplica, World
 from gxsim.traffic.vectorized.tally import SERVICE, TRAVEL, VISITS, WAIT
 from gxsim.util.kernels.arrays import count_up_to
-from gxsim.util.kernels.histogram import bin_of
+from gxsim.util.kernels.histogram import bin_index
 
 
-def count_visit(call: Call, service_s: float, now_s: float) -> None:
+def count_visit(call: LoopCall, service_s: float, now_s: float) -> None:
     """Count a visit that received *service_s* of service. The rest of its time in the pod until *now_s* is waiting."""
     stop_sums, step_sums, replica, key = call.step.stop.sums, call.step.sums, call.replica.number, call.key
     travel_s, wait_s = call.arrived_s - call.left_s, max(now_s - service_s - call.arrived_s, 0.0)
@@ -20,7 +20,7 @@ def count_visit(call: Call, service_s: float, now_s: float) -> None:
     step_sums[SERVICE, key] += service_s
 
 
-def count_work(world: World, replica: Replica, from_s: float, to_s: float, servers: float) -> None:
+def count_work(world: World, replica: LoopReplica, from_s: float, to_s: float, servers: float) -> None:
     """Record that *servers* of *replica* were busy from *from_s* to *to_s*, split over the slots in between."""
     stop, edges_s, number = replica.stop, world.edges_s, replica.number
     stop.busy_s[number] += servers * (to_s - from_s)
@@ -44,16 +44,16 @@ def slot_at(world: World, at_s: float) -> int:
     return world.slot
 
 
-def count_write(world: World, call: Call, now_s: float) -> None:
+def count_write(world: World, call: LoopCall, now_s: float) -> None:
     """Record the time and route of a completed write, for the ledger."""
     count = world.counts[WRITTEN]
     world.written_s[count], world.written_by[count] = now_s, call.step.route.number
     world.counts[WRITTEN] = count + 1
 
 
-def count_answer(world: World, request: Call, now_s: float) -> None:
+def count_response(world: World, request: LoopCall, now_s: float) -> None:
     """Record the latency of a successful *request* and the travel time of its response."""
     route, latency_s = request.step.route.number, now_s - request.born_s
-    world.histograms[route, request.key, bin_of(latency_s)] += 1
+    world.histograms[route, request.key, bin_index(latency_s)] += 1
     world.latency_s[route, request.key] += latency_s
     world.answers[route, request.key] += now_s - request.left_s

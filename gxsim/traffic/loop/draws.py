@@ -2,7 +2,7 @@
 
 import math
 
-from gxsim.traffic.loop.structs import Call, Service
+from gxsim.traffic.loop.structs import LoopCall, ServiceTime
 from gxsim.util.kernels.keyed import uniform
 from gxsim.util.kernels.service_times import DISTRIBUTIONS
 
@@ -13,12 +13,12 @@ VISIT_SHIFT = 48  # request IDs stay below this bit
 TRY_FACTOR, IDENT_MASK = 0x2545F4914F6CDD1D, 2**62 - 1  # any odd number; the mask makes overflow well defined
 
 
-def chance_of(call: Call) -> int:
+def draw_key(call: LoopCall) -> int:
     """Return the key that seeds the random draws of *call* at its stop. It differs between repeated visits."""
     return call.ident + (call.step.visit << VISIT_SHIFT)
 
 
-def ident_of_next_try(call: Call) -> int:
+def retry_ident(call: LoopCall) -> int:
     """Return the ID for a retry of *call*, so that the retry and all its downstream calls get new random draws."""
     return ((call.ident + call.step.number + 1) * TRY_FACTOR) & IDENT_MASK
 
@@ -28,7 +28,7 @@ def exponential(salt: int, ident: int, draw: int) -> float:
     return -math.log(1.0 - uniform(salt, ident, draw))
 
 
-def service_time_s(service: Service, ident: int) -> float:
+def service_time_s(service: ServiceTime, ident: int) -> float:
     """Draw the service time of the visit with the key *ident*."""
     salt, mean_s = service.salt, service.mean_s
     if service.kind == DETERMINISTIC:

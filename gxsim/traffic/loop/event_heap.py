@@ -1,22 +1,22 @@
 """Order events by time in a pairing heap (Fredman, Sedgewick, Sleator and Tarjan, 1986), which needs no array."""
 
-from gxsim.traffic.loop.structs import Agenda, Event
+from gxsim.traffic.loop.structs import EventQueue, LoopEvent
 
 
-def add(agenda: Agenda, event: Event) -> None:
+def schedule(agenda: EventQueue, event: LoopEvent) -> None:
     """Schedule *event* at its ``at_s``, after any events with the same time."""
     agenda.count += 1
-    event.number, event.is_listed = agenda.count, True
+    event.number, event.is_scheduled = agenda.count, True
     event.child = event.sibling = event.before = None
     first = agenda.first
     agenda.first = event if first is None else _meld(first, event)
 
 
-def remove(agenda: Agenda, event: Event) -> None:
+def cancel(agenda: EventQueue, event: LoopEvent) -> None:
     """Remove *event* from the queue if it is scheduled."""
-    if not event.is_listed:
+    if not event.is_scheduled:
         return
-    event.is_listed = False
+    event.is_scheduled = False
     rest, before, sibling, first = _pair_up(event.child), event.before, event.sibling, agenda.first
     if before is None or first is None:
         agenda.first = rest
@@ -31,14 +31,14 @@ def remove(agenda: Agenda, event: Event) -> None:
         agenda.first = _meld(first, rest)
 
 
-def move(agenda: Agenda, event: Event, at_s: float) -> None:
+def reschedule_event(agenda: EventQueue, event: LoopEvent, at_s: float) -> None:
     """Schedule *event* at *at_s*, cancelling it first if necessary."""
-    remove(agenda, event)
+    cancel(agenda, event)
     event.at_s = at_s
-    add(agenda, event)
+    schedule(agenda, event)
 
 
-def _meld(root: Event, other: Event) -> Event:
+def _meld(root: LoopEvent, other: LoopEvent) -> LoopEvent:
     """Merge two heaps and return the earlier root, which gets the later one as its first child."""
     is_later = (other.at_s < root.at_s) | ((other.at_s == root.at_s) & (other.number < root.number))  # branch-free
     root, other = (other, root) if is_later else (root, other)
@@ -49,9 +49,9 @@ def _meld(root: Event, other: Event) -> Event:
     return root
 
 
-def _pair_up(first: Event | None) -> Event | None:
+def _pair_up(first: LoopEvent | None) -> LoopEvent | None:
     """Merge *first* and its siblings into one heap: in pairs from the left, then those pairs from the right."""
-    pairs: Event | None = None
+    pairs: LoopEvent | None = None
     while first is not None:
         pair, second = first, first.sibling
         first = None if second is None else second.sibling

@@ -1,9 +1,9 @@
 """Reuse call objects, so that memory grows with the calls in flight and not with the length of the run."""
 
 from gxsim.traffic.loop.structs import (
+    IN_FLIGHT,
     TIMEOUT,
-    UNDER_WAY,
-    Call,
+    LoopCall,
     World,
     dispose,
     new_call,
@@ -12,7 +12,7 @@ from gxsim.traffic.loop.structs import (
 from gxsim.util.kernels.upstream import NO_PEER
 
 
-def take(world: World) -> Call:
+def acquire_call(world: World) -> LoopCall:
     """Take a call from the free list, or allocate one, and reset its retry and cache state."""
     call = world.spare
     if call is None:
@@ -20,19 +20,19 @@ def take(world: World) -> Call:
         call.event, call.timer = new_event(), new_event()
         call.event.call = call.timer.call = call
         call.timer.kind = TIMEOUT
-        call.made_before, world.made = world.made, call
+        call.previous_allocated, world.made = world.made, call
     else:
         world.spare = call.later
-    world.counts[UNDER_WAY] += 1
+    world.counts[IN_FLIGHT] += 1
     call.tries, call.peer = 0, NO_PEER
     call.tried = None
     call.cache = None
     return call
 
 
-def take_like(world: World, call: Call) -> Call:
+def acquire_related_call(world: World, call: LoopCall) -> LoopCall:
     """Acquire a call that belongs to the same user request as *call*."""
-    related = take(world)
+    related = acquire_call(world)
     related.population, related.client, related.key, related.born_s = (
         call.population,
         call.client,
@@ -43,22 +43,22 @@ def take_like(world: World, call: Call) -> Call:
     return related
 
 
-def give_back(world: World, call: Call) -> None:
+def recycle_call(world: World, call: LoopCall) -> None:
     """Return *call* and the records of its earlier tries to the free list. Late responses to it are then ignored."""
-    finished: Call | None = call
+    finished: LoopCall | None = call
     while finished is not None:
-        world.counts[UNDER_WAY] -= 1
+        world.counts[IN_FLIGHT] -= 1
         finished.turn += 1
         finished.later, world.spare = world.spare, finished
         finished = finished.tried
 
 
-def dispose_of_all(world: World) -> None:
+def free_all_calls(world: World) -> None:
     """Free the memory of all calls. The *world* cannot be used afterwards."""
     call = world.made
     world.made = None
     while call is not None:
-        last, call = call, call.made_before
+        last, call = call, call.previous_allocated
         dispose(last.event)
         dispose(last.timer)
         dispose(last)

@@ -5,7 +5,7 @@ import sys
 
 from gxsim.kube.state.degradation import BANDWIDTH, DELAY, LINK_ACTIONS, LOSS, OUTSIDE
 from gxsim.traffic.loop.draws import exponential
-from gxsim.traffic.loop.structs import Call, Filter, Link, Replica, World
+from gxsim.traffic.loop.structs import LinkFault, LoopCall, LoopReplica, PolicyFilter, World
 from gxsim.util.kernels.arrays import count_up_to
 from gxsim.util.kernels.keyed import uniform
 from gxsim.util.kernels.retransmission import MAX_RTO_S, MIN_RTO_S, TRIES
@@ -14,47 +14,48 @@ DELAYS, LOSES, LIMITS = (LINK_ACTIONS.index(action) for action in (DELAY, LOSS, 
 TINY = sys.float_info.min
 
 
-def there_s(world: World, call: Call, at_s: float, base_s: float) -> float:
+def request_arrival_s(world: World, call: LoopCall, at_s: float, base_s: float) -> float:
     """Return when *call*, sent at *at_s*, reaches its replica, or inf. *base_s* is the delay without faults."""
     return _arrival_s(world, call, at_s, base_s, False) if len(world.links) else at_s + base_s
 
 
-def back_s(world: World, call: Call, at_s: float, base_s: float) -> float:
+def response_arrival_s(world: World, call: LoopCall, at_s: float, base_s: float) -> float:
     """Return when the response to *call*, sent at *at_s*, reaches the caller, or inf. *base_s* is the normal delay."""
     return _arrival_s(world, call, at_s, base_s, True) if len(world.links) else at_s + base_s
 
 
-def is_severed(world: World, caller: Replica, callee: Replica, at_s: float) -> bool:
+def is_severed(world: World, caller: LoopReplica, callee: LoopReplica, at_s: float) -> bool:
     """Return True if a network fault blocks either direction between *caller* and *callee* at *at_s*."""
     for number in range(len(world.links)):
         link = world.links[number]
-        if link.severs and (_meets(link, caller, callee, at_s) or _meets(link, callee, caller, at_s)):
+        if link.severs and (_affects(link, caller, callee, at_s) or _affects(link, callee, caller, at_s)):
             return True
     return False
 
 
-def is_call_denied(call: Call, replica: int, at_s: float) -> bool:
+def is_call_denied(call: LoopCall, replica: int, at_s: float) -> bool:
     """Return True if a NetworkPolicy denies *call* to the replica with this index at *at_s*."""
     denials = call.step.filter
     return (
         denials is not None
-        and denials.calls[count_up_to(denials.times_s, at_s) - 1, _row_of(denials, call.origin), replica]
+        and denials.calls[count_up_to(denials.times_s, at_s) - 1, _caller_row(denials, call.origin), replica]
     )
 
 
-def is_lookup_denied(call: Call, at_s: float) -> bool:
+def is_lookup_denied(call: LoopCall, at_s: float) -> bool:
     """Return True if a NetworkPolicy denies the DNS lookup that *call* needs at *at_s*."""
     denials = call.step.filter
     return (
-        denials is not None and denials.lookups[count_up_to(denials.times_s, at_s) - 1, _row_of(denials, call.origin)]
+        denials is not None
+        and denials.lookups[count_up_to(denials.times_s, at_s) - 1, _caller_row(denials, call.origin)]
     )
 
 
-def _row_of(denials: Filter, caller: Replica) -> int:
+def _caller_row(denials: PolicyFilter, caller: LoopReplica) -> int:
     return denials.rows[caller.node if caller.pod == OUTSIDE else denials.nodes + caller.pod]
 
 
-def _arrival_s(world: World, call: Call, at_s: float, base_s: float, is_answer: bool) -> float:
+def _arrival_s(world: World, call: LoopCall, at_s: float, base_s: float, is_answer: bool) -> float:
     """Apply network faults to the request or response of *call*, and return its arrival time, or inf."""
     sender, receiver = (call.replica, call.origin) if is_answer else (call.origin, call.replica)
     size_bytes = call.step.stop.answer_bytes if is_answer else call.step.stop.request_bytes
@@ -62,7 +63,7 @@ def _arrival_s(world: World, call: Call, at_s: float, base_s: float, is_answer: 
     arrives_s, pass_probability = at_s + base_s, 1.0
     for number in range(len(world.links)):
         link = world.links[number]
-        if not _meets(link, sender, receiver, at_s):
+        if not _affects(link, sender, receiver, at_s):
             continue
         if link.severs:
             return math.inf
@@ -85,14 +86,16 @@ def _arrival_s(world: World, call: Call, at_s: float, base_s: float, is_answer: 
     return arrives_s
 
 
-def _meets(link: Link, sender: Replica, receiver: Replica, at_s: float) -> bool:
+def _affects(link: LinkFault, sender: LoopReplica, receiver: LoopReplica, at_s: float) -> bool:
     """Return True if the fault *link* affects a message from *sender* to *receiver* at *at_s*."""
     if not link.begin_s <= at_s < link.end_s or (sender.node == receiver.node and not link.in_pods):
         return False
-    return (link.acts_out and _leads(link, sender, receiver)) or (link.acts_back and _leads(link, receiver, sender))
+    return (link.acts_out and _spans_fault(link, sender, receiver)) or (
+        link.acts_back and _spans_fault(link, receiver, sender)
+    )
 
 
-def _leads(link: Link, near: Replica, far: Replica) -> bool:
+def _spans_fault(link: LinkFault, near: LoopReplica, far: LoopReplica) -> bool:
     """Return True if *near* is among the targets of the fault *link* and *far* is on its other side."""
     if not (link.near_nodes[near.node] or link.near_pods[near.pod]):
         return False

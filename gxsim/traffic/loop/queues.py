@@ -3,12 +3,12 @@
 import math
 
 from gxsim.traffic.loop.counts import count_visit, count_work
-from gxsim.traffic.loop.event_heap import add, move, remove
-from gxsim.traffic.loop.structs import FINISHED, LOSES, RESUMED, SERVED, Call, Replica, World
+from gxsim.traffic.loop.event_heap import cancel, reschedule_event, schedule
+from gxsim.traffic.loop.structs import FINISHED, LOSES, RESUMED, SERVED, LoopCall, LoopReplica, World
 from gxsim.traffic.vectorized.tally import FULL, LOST
 
 
-def enter(world: World, call: Call, now_s: float) -> float:
+def enqueue(world: World, call: LoopCall, now_s: float) -> float:
     """Admit *call* to its replica. Return when it is served or fails, or inf if an event will decide that later."""
     replica, stop = call.replica, call.step.stop
     call.arrived_s, call.begun_s, call.work_s = now_s, math.inf, call.service_s
@@ -17,12 +17,12 @@ def enter(world: World, call: Call, now_s: float) -> float:
         call.cause = LOST if now_s > replica.end_s else FULL
         return now_s
     if stop.is_plain:
-        call.begun_s = _take_earliest(replica, now_s, call.service_s)
+        call.begun_s = _reserve_earliest_server(replica, now_s, call.service_s)
         if call.begun_s + call.service_s > replica.end_s:
             call.cause = LOST
         return min(call.begun_s + call.service_s, replica.end_s)
     if stop.shares_cpu:
-        _catch_up(world, replica, now_s)
+        _advance_virtual_time(world, replica, now_s)
     _append(replica, call)
     if stop.is_pool and replica.waiting is None and replica.busy < replica.servers:
         replica.busy, call.begun_s = replica.busy + 1, now_s
@@ -30,18 +30,18 @@ def enter(world: World, call: Call, now_s: float) -> float:
     call.event.kind = SERVED
     if stop.shares_cpu:
         call.begun_s, call.event.at_s = now_s, replica.virtual_s + call.service_s
-        add(replica.sharing, call.event)
-        _plan_next_served(world, replica)
+        schedule(replica.sharing, call.event)
+        _schedule_next_completion(world, replica)
         return math.inf
     if replica.waiting is None:
         replica.waiting = call
     if stop.wait_timeout_s < math.inf:
-        move(world.agenda, call.timer, now_s + stop.wait_timeout_s)
-    _begin_waiting(world, replica, now_s)
+        reschedule_event(world.agenda, call.timer, now_s + stop.wait_timeout_s)
+    _start_waiting_calls(world, replica, now_s)
     return math.inf
 
 
-def leave(world: World, call: Call, now_s: float) -> None:
+def finish_service(world: World, call: LoopCall, now_s: float) -> None:
     """Count the visit of a *call* that was served or has failed, and free its server unless the station holds it."""
     replica, stop = call.replica, call.step.stop
     service_s = call.service_s if call.cause != LOST and call.cause != FULL else max(now_s - call.begun_s, 0.0)
@@ -55,20 +55,20 @@ def leave(world: World, call: Call, now_s: float) -> None:
             call.is_holding = True
         else:
             replica.busy -= 1
-            _begin_waiting(world, replica, now_s)
+            _start_waiting_calls(world, replica, now_s)
 
 
-def release(world: World, call: Call, now_s: float) -> None:
+def release_server(world: World, call: LoopCall, now_s: float) -> None:
     """Free the server that *call* held while it waited for its downstream calls."""
     replica, until_s = call.replica, min(now_s, call.replica.end_s)
     call.is_holding = False
     replica.stop.held_s[replica.number, call.key] += until_s - call.begun_s
     count_work(world, replica, call.begun_s, until_s, 1.0)
     replica.busy -= 1
-    _begin_waiting(world, replica, now_s)
+    _start_waiting_calls(world, replica, now_s)
 
 
-def stop_waiting(call: Call) -> None:
+def abandon_queue(call: LoopCall) -> None:
     """Remove *call* from its queue because its wait has timed out, and fail it as ``FULL``."""
     if call.replica.waiting is call:
         call.replica.waiting = call.later
@@ -76,41 +76,41 @@ def stop_waiting(call: Call) -> None:
     call.cause = FULL
 
 
-def wake(world: World, replica: Replica, now_s: float) -> None:
+def on_wake(world: World, replica: LoopReplica, now_s: float) -> None:
     """Resume *replica* after a pause, or complete the next call if it shares its CPU."""
     served = replica.sharing.first
     if served is None:
-        _begin_waiting(world, replica, now_s)
+        _start_waiting_calls(world, replica, now_s)
         return
-    _catch_up(world, replica, now_s)
+    _advance_virtual_time(world, replica, now_s)
     replica.virtual_s = served.at_s
-    remove(replica.sharing, served)
+    cancel(replica.sharing, served)
     _unlink(replica, served.call)
-    move(world.agenda, served, now_s)
-    _plan_next_served(world, replica)
+    reschedule_event(world.agenda, served, now_s)
+    _schedule_next_completion(world, replica)
 
 
-def change(world: World, replica: Replica, now_s: float) -> None:
+def on_change(world: World, replica: LoopReplica, now_s: float) -> None:
     """Apply the next scheduled change of *replica*, with the semantics of ``kernels.disruption``."""
     due = replica.changes[replica.changed]
     replica.changed += 1
     if replica.changed < len(replica.changes):
-        move(world.agenda, replica.change, replica.changes[replica.changed].time_s)
+        reschedule_event(world.agenda, replica.change, replica.changes[replica.changed].time_s)
     if replica.stop.shares_cpu:
-        _catch_up(world, replica, now_s)
+        _advance_virtual_time(world, replica, now_s)
     replica.servers = due.servers
     replica.paused_until_s = max(replica.paused_until_s, due.until_s) if due.work == FINISHED else due.until_s
     if due.work == LOSES:
-        lose(world, replica, now_s, due.keeps_queue)
+        drop_calls(world, replica, now_s, due.keeps_queue)
     elif due.work != FINISHED:
-        _put_back(world, replica, now_s, due.work == RESUMED)
+        _requeue_in_service(world, replica, now_s, due.work == RESUMED)
     if replica.stop.shares_cpu:
-        _plan_next_served(world, replica)
+        _schedule_next_completion(world, replica)
     else:
-        move(world.agenda, replica.wake, replica.paused_until_s)
+        reschedule_event(world.agenda, replica.wake, replica.paused_until_s)
 
 
-def lose(world: World, replica: Replica, now_s: float, keeps_queue: bool) -> None:
+def drop_calls(world: World, replica: LoopReplica, now_s: float, keeps_queue: bool) -> None:
     """Fail the calls that *replica* is serving, and also the waiting ones unless *keeps_queue* is set."""
     call, is_served = replica.first, not replica.stop.shares_cpu
     while call is not None:
@@ -119,40 +119,40 @@ def lose(world: World, replica: Replica, now_s: float, keeps_queue: bool) -> Non
             return
         lost, call = call, call.later
         replica.busy -= is_served
-        remove(replica.sharing if replica.stop.shares_cpu else world.agenda, lost.event)
+        cancel(replica.sharing if replica.stop.shares_cpu else world.agenda, lost.event)
         if replica.stop.wait_timeout_s < math.inf:
-            remove(world.agenda, lost.timer)
+            cancel(world.agenda, lost.timer)
         _unlink(replica, lost)
         lost.cause = LOST
-        move(world.agenda, lost.event, now_s)
+        reschedule_event(world.agenda, lost.event, now_s)
     replica.waiting = None
 
 
-def _put_back(world: World, replica: Replica, now_s: float, resumes: bool) -> None:
+def _requeue_in_service(world: World, replica: LoopReplica, now_s: float, resumes: bool) -> None:
     """Move the calls in service back to the head of the queue. They keep their progress only if *resumes* is set."""
     call = replica.first
     while call is not None and call is not replica.waiting:
         call.work_s = call.event.at_s - now_s if resumes else call.service_s
-        remove(world.agenda, call.event)
+        cancel(world.agenda, call.event)
         replica.busy -= 1
         call = call.later
     replica.waiting = replica.first
 
 
-def _begin_waiting(world: World, replica: Replica, now_s: float) -> None:
+def _start_waiting_calls(world: World, replica: LoopReplica, now_s: float) -> None:
     """Start serving waiting calls while *replica* has free servers and is not paused."""
     call = replica.waiting
     while call is not None and replica.busy < replica.servers and now_s >= replica.paused_until_s:
         replica.busy += 1
         call.begun_s, call.event.at_s = min(call.begun_s, now_s), now_s + call.work_s
-        add(world.agenda, call.event)
+        schedule(world.agenda, call.event)
         if replica.stop.wait_timeout_s < math.inf:
-            remove(world.agenda, call.timer)
+            cancel(world.agenda, call.timer)
         call = call.later
     replica.waiting = call
 
 
-def _take_earliest(replica: Replica, now_s: float, service_s: float) -> float:
+def _reserve_earliest_server(replica: LoopReplica, now_s: float, service_s: float) -> float:
     """Reserve the server that is free first for *service_s*, and return when service starts.
 
     The heap of end times holds only as many servers as were ever busy at once.
@@ -176,7 +176,7 @@ def _take_earliest(replica: Replica, now_s: float, service_s: float) -> float:
     return begin_s
 
 
-def _append(replica: Replica, call: Call) -> None:
+def _append(replica: LoopReplica, call: LoopCall) -> None:
     """Add *call* to the end of the linked list of calls in *replica*."""
     last = replica.last
     call.earlier, call.is_inside, replica.last = last, True, call
@@ -188,7 +188,7 @@ def _append(replica: Replica, call: Call) -> None:
     replica.inside += 1
 
 
-def _unlink(replica: Replica, call: Call) -> None:
+def _unlink(replica: LoopReplica, call: LoopCall) -> None:
     """Remove *call* from the linked list of calls in *replica*."""
     earlier, later = call.earlier, call.later
     if earlier is None:
@@ -206,7 +206,7 @@ def _unlink(replica: Replica, call: Call) -> None:
 # ---- processor sharing, as in kernels.sharing -----------------------------------------------------------------------
 
 
-def _catch_up(world: World, replica: Replica, now_s: float) -> None:
+def _advance_virtual_time(world: World, replica: LoopReplica, now_s: float) -> None:
     """Advance the virtual time of *replica* to *now_s*, and count the work done meanwhile."""
     if replica.inside:
         replica.virtual_s += (now_s - replica.moved_s) * _speed(replica)
@@ -214,15 +214,17 @@ def _catch_up(world: World, replica: Replica, now_s: float) -> None:
     replica.moved_s = now_s
 
 
-def _plan_next_served(world: World, replica: Replica) -> None:
+def _schedule_next_completion(world: World, replica: LoopReplica) -> None:
     """Schedule *replica* to wake when its next call completes at the current speed."""
     first = replica.sharing.first
     if first is None or replica.servers == 0:
-        remove(world.agenda, replica.wake)
+        cancel(world.agenda, replica.wake)
     else:
-        move(world.agenda, replica.wake, replica.moved_s + max(first.at_s - replica.virtual_s, 0.0) / _speed(replica))
+        reschedule_event(
+            world.agenda, replica.wake, replica.moved_s + max(first.at_s - replica.virtual_s, 0.0) / _speed(replica)
+        )
 
 
-def _speed(replica: Replica) -> float:
+def _speed(replica: LoopReplica) -> float:
     """Return the share of a core that each call in *replica* gets."""
     return min(1.0, replica.servers / replica.inside)

@@ -8,17 +8,17 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.errors import ScenarioError
-from gxsim.model.base.input_limits import RAISE
+from gxsim.model.base.input_limits import RAISE_LIMIT_HINT
 from gxsim.traffic.loop import events
-from gxsim.traffic.loop.build import NO_FLOATS, NO_INTS, world_of
-from gxsim.traffic.loop.structs import UNDER_WAY, WRITTEN
-from gxsim.traffic.topology.routes import Plan
-from gxsim.traffic.vectorized.arrivals import Source
-from gxsim.traffic.vectorized.tally import SERVICE, VISITS, WAIT, Tally
+from gxsim.traffic.loop.build import NO_FLOATS, NO_INTS, build_world
+from gxsim.traffic.loop.structs import IN_FLIGHT, WRITTEN
+from gxsim.traffic.topology.routes import TrafficPlan
+from gxsim.traffic.vectorized.arrivals import RequestSource
+from gxsim.traffic.vectorized.tally import SERVICE, VISITS, WAIT, RequestCounts
 from gxsim.util.rng import Streams
 
 
-class Loop:
+class EventLoopEngine:
     """Simulates a plan with feedback, with the interface of ``VectorizedEngine``. Use ``with`` to free its memory.
 
     If *compiled* is False, Python runs the same functions with the same result, about a hundred times more slowly.
@@ -26,8 +26,8 @@ class Loop:
 
     def __init__(
         self,
-        plan: Plan,
-        sources: Sequence[Source],
+        plan: TrafficPlan,
+        sources: Sequence[RequestSource],
         streams: Streams,
         slot_edges_s: NDArray,
         *,
@@ -35,16 +35,16 @@ class Loop:
         compiled: bool = True,
     ):
         self.plan, self.sources = plan, sources
-        self.tally = Tally(plan, len(sources), slot_edges_s)
+        self.tally = RequestCounts(plan, len(sources), slot_edges_s)
         self.written_s: dict[str, list[NDArray]] | None = {} if keep_writes else None
-        self.world = world_of(plan, sources, streams, self.tally, keep_writes=keep_writes)
+        self.world = build_world(plan, sources, streams, self.tally, keep_writes=keep_writes)
         self._run: Callable[[int, NDArray, NDArray, float], int] = partial(events.run, self.world)
         if compiled:
             from gxsim.traffic.loop.compiled import compiled_run  # numba takes half a second to import
 
             self._run = compiled_run(self.world)
 
-    def __enter__(self) -> "Loop":
+    def __enter__(self) -> "EventLoopEngine":
         self._run(events.BEGIN, NO_FLOATS, NO_INTS, 0.0)
         return self
 
@@ -56,7 +56,7 @@ class Loop:
 
         Raise ScenarioError if a queue outgrows the memory limit.
         """
-        sent = [source.send(min(until_s, float(self.tally.edges_s[-1]))) for source in self.sources]
+        sent = [source.requests_before(min(until_s, float(self.tally.edges_s[-1]))) for source in self.sources]
         times_s, idents = (
             np.concatenate([requests.times_s for requests in sent]),
             np.concatenate([requests.ident for requests in sent]),
@@ -64,15 +64,15 @@ class Loop:
         order = np.argsort(times_s, kind="stable")
         times_s, idents = times_s[order], idents[order]
         for source in self.sources:
-            source.forget(until_s)
+            source.discard_before(until_s)
         while (count := self._run(events.ADVANCE, times_s, idents, until_s)) != events.REACHED:
             times_s, idents = times_s[count:], idents[count:]
-            self._take_writes()
-            if self.world.counts[UNDER_WAY] > self.world.most_calls:
-                raise ScenarioError("model", self._overflow())
-        self._take_writes()
+            self._drain_writes()
+            if self.world.counts[IN_FLIGHT] > self.world.most_calls:
+                raise ScenarioError("model", self._overflow_message())
+        self._drain_writes()
 
-    def finish(self) -> Tally:
+    def finish(self) -> RequestCounts:
         """Serve the remaining requests, check the invariants and return the counts."""
         self.advance(math.inf)
         tally, slots = self.tally, len(self.tally.edges_s) - 1
@@ -86,7 +86,7 @@ class Loop:
         tally.check(self.plan)
         return tally
 
-    def _take_writes(self) -> None:
+    def _drain_writes(self) -> None:
         """Move the completed writes from the loop's buffer to ``written_s``."""
         world, count = self.world, int(self.world.counts[WRITTEN])
         if self.written_s is not None:
@@ -95,11 +95,11 @@ class Loop:
                 self.written_s.setdefault(self.plan.routes[route].path.steps[-1], []).append(written_s)
         world.counts[WRITTEN] = 0
 
-    def _overflow(self) -> str:
+    def _overflow_message(self) -> str:
         """Describe the step with the longest mean wait as the one whose queue grows without bound."""
         waits_s = [sums[WAIT].sum() / max(sums[VISITS].sum(), 1) for sums in self.tally.replicas]
         return (
             f"the queue at {self.plan.stops[int(np.argmax(waits_s))].name} grows without bound, and more than "
             f"{self.world.most_calls:,} calls are in flight; limit it with places or poolTimeout, or shorten the "
-            f"horizon{RAISE}"
+            f"horizon{RAISE_LIMIT_HINT}"
         )

@@ -9,7 +9,7 @@ from dataclasses import dataclass, fields
 from typing import TypeVar
 
 from gxsim.util.kernels.arrays import Counts3, Flags, Flags2, Flags3, Floats, Floats2, Floats3, Ints, Ints2, Ints3
-from gxsim.util.kernels.upstream import Balancer, Peers
+from gxsim.util.kernels.upstream import Balancer, UpstreamPeers
 
 # The events of a call, in order: it leaves its caller, reaches a pod, passes the pod's rate limit, is served, has all
 # downstream responses, and is back at its caller. TIMEOUT means that the caller stops waiting.
@@ -21,52 +21,52 @@ Struct = TypeVar("Struct")
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class Event:
+class LoopEvent:
     """An event due at ``at_s`` for a ``call`` or a ``replica``. While scheduled, it is a node of a pairing heap."""
 
     kind: int
     at_s: float
-    call: Call
-    replica: Replica
-    is_listed: bool
+    call: LoopCall
+    replica: LoopReplica
+    is_scheduled: bool
     number: int  # insertion order, which breaks ties
-    child: Event | None
-    sibling: Event | None
-    before: Event | None  # its parent if it is the first child, else its previous sibling
+    child: LoopEvent | None
+    sibling: LoopEvent | None
+    before: LoopEvent | None  # its parent if it is the first child, else its previous sibling
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class Agenda:
+class EventQueue:
     """A heap of events by time. ``count`` is the number of events ever added."""
 
-    first: Event | None = None
+    first: LoopEvent | None = None
     count: int = 0
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class Call:
+class LoopCall:
     """One try of a call to a step, from sending to response.
 
     A user's request is a call to the route's ``user`` step.
     """
 
-    event: Event
-    timer: Event
-    step: Step
-    parent: Call | None
+    event: LoopEvent
+    timer: LoopEvent
+    step: LoopStep
+    parent: LoopCall | None
     turn: int  # incremented whenever this object stops waiting, so that late responses are ignored
     parent_turn: int  # the parent's `turn` when this call was sent, or NOT_AWAITED
-    origin: Replica  # the replica of the caller
-    replica: Replica
+    origin: LoopReplica  # the replica of the caller
+    replica: LoopReplica
     is_inside: bool  # in the linked list of its replica
     is_holding: bool  # holds a server while it waits for downstream calls
     cause: int  # ANSWERED, or the cause of failure
     fails_itself: bool  # the failure is at this step, not downstream
     next_step: int  # the next step of the route to call
-    answers_wanted: int  # parallel calls: responses still required
-    failures_borne: int  # parallel calls: failures still tolerated
+    responses_required: int  # parallel calls: responses still required
+    failures_tolerated: int  # parallel calls: failures still tolerated
     # The user request that it belongs to.
-    population: Population
+    population: LoopPopulation
     client: int
     key: int
     ident: int  # seeds its random draws
@@ -83,18 +83,18 @@ class Call:
     worker: int  # the caller's worker process
     balancer: Balancer
     peer: int  # chosen by the balancer, or NO_PEER
-    tried: Call | None  # a record of the previous try, with its own ``peer`` and ``tried``
+    tried: LoopCall | None  # a record of the previous try, with its own ``peer`` and ``tried``
     # The cold cache that missed, and the page that it gains once the request succeeds.
-    cache: Replica | None
+    cache: LoopReplica | None
     page: int
     # Links in the list of a replica or in the free list, and in the list of all allocated calls.
-    earlier: Call | None
-    later: Call | None
-    made_before: Call | None
+    earlier: LoopCall | None
+    later: LoopCall | None
+    previous_allocated: LoopCall | None
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class Change:
+class ServerChange:
     """From ``time_s`` on, a replica has this many ``servers``. It starts no work until ``until_s``."""
 
     time_s: float
@@ -105,7 +105,7 @@ class Change:
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class Limit:
+class RateLimitState:
     """The state of nginx's limit_req. ``excess`` and ``last_ms`` are (zones, addresses), and 0 for a new address."""
 
     rate_milli: int
@@ -116,37 +116,37 @@ class Limit:
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class Spans:
+class TimeWindows:
     """Alternating start and end times of the windows in which a condition holds. If empty, it always holds."""
 
     edges_s: Floats
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class Replica:
+class LoopReplica:
     """One lifetime of a pod, with index ``number`` in its stop. It also represents an entry node or the users."""
 
     number: int
     node: int
     pod: int
     end_s: float
-    stop: Stop
-    room: Spans
-    needs_met: Spans
+    stop: LoopStop
+    writable: TimeWindows
+    dependencies_up: TimeWindows
     servers: float
-    changes: list[Change]
+    changes: list[ServerChange]
     changed: int = 0
-    change: Event
-    wake: Event
+    change: LoopEvent
+    wake: LoopEvent
     paused_until_s: float = 0.0
     busy: int = 0
     ends_s: Floats  # at a plain stop, a heap of the times at which its ``busy`` servers become free
     inside: int = 0  # at other stops, the length of the list from ``first`` to ``last``, in arrival order
-    first: Call | None = None
-    last: Call | None = None
-    waiting: Call | None = None  # the first call in that list without a server
+    first: LoopCall | None = None
+    last: LoopCall | None = None
+    waiting: LoopCall | None = None  # the first call in that list without a server
     # Processor sharing: calls by virtual completion time. ``virtual_s`` is the virtual time at ``moved_s``.
-    sharing: Agenda
+    sharing: EventQueue
     virtual_s: float = 0.0
     moved_s: float = 0.0
     # A cold cache: the pages that it holds, and their share of all hits.
@@ -156,7 +156,7 @@ class Replica:
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class Service:
+class ServiceTime:
     """A distribution of service times, with the same draws as the vectorized engine."""
 
     salt: int
@@ -168,10 +168,10 @@ class Service:
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class Tries:
+class RetryPolicy:
     """How callers retry a step. ``repeated`` (causes,) marks the failures of the called pod itself that are retried."""
 
-    most: int  # including the first; 0 means unlimited
+    max_tries: int  # including the first; 0 means unlimited
     for_s: float
     timeout_s: float
     backoff_s: float
@@ -183,11 +183,11 @@ class Tries:
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class Stop:
+class LoopStop:
     """The replicas of a stop, their queueing parameters and their counters."""
 
-    replicas: list[Replica]
-    service: Service
+    replicas: list[LoopReplica]
+    service: ServiceTime
     is_plain: bool  # unbounded FIFO, so the end of a visit is known on arrival
     is_pool: bool
     is_edge: bool
@@ -204,7 +204,7 @@ class Stop:
     turns: Ints  # round-robin counters by node; empty for random balancing
     balancers: list[Balancer]  # for an nginx upstream, ``workers`` per node
     workers: int
-    tries: Tries | None
+    tries: RetryPolicy | None
     pick_salt: int
     connection_salt: int
     # Caches.
@@ -223,18 +223,18 @@ class Stop:
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class View:
+class EndpointView:
     """The endpoints of a step in each epoch as a group of nodes sees them, as in ``EndpointHistory``."""
 
     count: Ints
     target: Ints2
     pinned: Ints3  # as in ``PinnedConnections``; empty without persistent connections
     pinned_s: Floats
-    peers: list[Peers]  # by epoch, for an nginx upstream
+    peers: list[UpstreamPeers]  # by epoch, for an nginx upstream
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class Filter:
+class PolicyFilter:
     """The calls and DNS lookups of a step that NetworkPolicies deny, as in ``HopDenials``."""
 
     times_s: Floats
@@ -245,33 +245,33 @@ class Filter:
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class Step:
+class LoopStep:
     """One step of a route. ``number`` is its index, and ``caller`` is the index of the calling step or ``USER``."""
 
     number: int
-    route: Route
-    stop: Stop
+    route: LoopRoute
+    stop: LoopStop
     caller: int
     visit: int  # earlier visits of the route to the same stop
-    is_joined: bool  # called in parallel with the steps before ``past``, of which ``required`` must succeed
+    is_parallel: bool  # called in parallel with the steps before ``past``, of which ``required`` must succeed
     past: int
-    enough: int
+    required: int
     workers: int  # calling processes per node, each with its own balancer
-    limits: list[Limit]  # the rate limits of its stop and its path
+    limits: list[RateLimitState]  # the rate limits of its stop and its path
     sees_client: bool  # the rate limits see the user's own IP address
-    views: list[View]  # by the caller's node
-    resolves: list[Spans]  # by calling replica, when it can resolve the name; empty means always
-    filter: Filter | None
+    views: list[EndpointView]  # by the caller's node
+    resolves: list[TimeWindows]  # by calling replica, when it can resolve the name; empty means always
+    filter: PolicyFilter | None
     in_order: int  # a bit for each event kind that affects other calls, and so cannot run ahead of time
     sums: Floats2
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class Route:
+class LoopRoute:
     """A request path with its steps and timeouts. ``number`` is its index in the counters."""
 
-    user: Step
-    steps: list[Step]
+    user: LoopStep
+    steps: list[LoopStep]
     retries: int
     connect_timeout_s: float
     answer_timeout_s: float
@@ -282,7 +282,7 @@ class Route:
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class Spread:
+class LoopSpread:
     """The nodes that a load balancer uses, as in ``NodeSpread``."""
 
     times_s: Floats
@@ -291,7 +291,7 @@ class Spread:
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class Population:
+class LoopPopulation:
     """The users of one population, as in ``RequestSource``. Closed-loop ``users`` pause for a mean of ``think_s``."""
 
     number: int
@@ -305,9 +305,9 @@ class Population:
     answers: Ints
     phases: Floats
     ttl_s: Floats
-    spreads: list[Spread]  # by route; empty if users have an edge
-    limits: list[Limit]  # by route; the rate is 0 if there is no limit
-    tries: Tries
+    spreads: list[LoopSpread]  # by route; empty if users have an edge
+    limits: list[RateLimitState]  # by route; the rate is 0 if there is no limit
+    tries: RetryPolicy
     connect_timeout_s: float  # 0 means the route's timeout
     users: int  # closed-loop users, who wait for each response
     think_s: float
@@ -315,7 +315,7 @@ class Population:
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class Link:
+class LinkFault:
     """A network fault, as in ``Degradation``. The last element of each mask stands for ``OUTSIDE``."""
 
     action: int  # an index of ``LINK_ACTIONS``
@@ -338,18 +338,18 @@ class Link:
 class World:
     """The complete state of the event loop, including its counters."""
 
-    agenda: Agenda
+    agenda: EventQueue
     now_s: float = 0.0
-    routes: list[Route]
+    routes: list[LoopRoute]
     route_shares: Floats  # cumulative
-    stops: list[Stop]
-    populations: list[Population]
-    entries: list[Replica]  # by node
-    outside: Replica  # the origin of user requests
+    stops: list[LoopStop]
+    populations: list[LoopPopulation]
+    entries: list[LoopReplica]  # by node
+    outside: LoopReplica  # the origin of user requests
     node_s: Floats2
     down_s: Floats
     down: Flags2
-    links: list[Link]
+    links: list[LinkFault]
     link_salt: int
     route_salt: int
     retry_salt: int
@@ -369,11 +369,11 @@ class World:
     written_by: Ints
     counts: Ints
     most_calls: int
-    spare: Call | None = None
-    made: Call | None = None
+    spare: LoopCall | None = None
+    made: LoopCall | None = None
 
 
-WRITTEN, UNDER_WAY = range(2)  # indices of ``World.counts``
+WRITTEN, IN_FLIGHT = range(2)  # indices of ``World.counts``
 WORK = ("finished", "resumed", "restarted", "lost")
 FINISHED, RESUMED, RESTARTED, LOSES = range(4)
 ZEROS = {"int": 0, "float": 0.0, "bool": False}
@@ -384,15 +384,15 @@ def blank(struct: type[Struct]) -> Struct:
     return struct(**{field.name: ZEROS.get(str(field.type)) for field in fields(struct)})  # type: ignore[arg-type]
 
 
-def new_call() -> Call:
+def new_call() -> LoopCall:
     """Allocate a blank call. Compiled code replaces this with calloc."""
-    return blank(Call)
+    return blank(LoopCall)
 
 
-def new_event() -> Event:
+def new_event() -> LoopEvent:
     """Allocate a blank event. Compiled code replaces this with calloc."""
-    return blank(Event)
+    return blank(LoopEvent)
 
 
-def dispose(struct: Call | Event) -> None:
+def dispose(struct: LoopCall | LoopEvent) -> None:
     """Free a call or event. This does nothing in Python; compiled code replaces it with free."""

@@ -6,12 +6,12 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.datastores.connections import Accepted
+from gxsim.kube.datastores.connections import ConnectionLimit
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, running_series
-from gxsim.traffic.topology.pool_sizes import accepted_by, callers_by_step
+from gxsim.traffic.topology.pool_sizes import callers_by_step, connection_limit
 from gxsim.util.kernels.intervals import at
 
 CONNECTIONS = TableSchema(
@@ -35,12 +35,12 @@ CONNECTIONS = TableSchema(
 )
 
 
-class Pools(NamedTuple):
+class PoolDemand(NamedTuple):
     """The connections ``wanted`` by the ``callers`` of ``step``, and its pods (``servers``), at each of ``times_s``."""
 
     step: str
     callers: tuple[str, ...]
-    accepted: Accepted
+    accepted: ConnectionLimit
     times_s: NDArray
     wanted: NDArray
     servers: NDArray
@@ -55,20 +55,22 @@ def connection_table(timeline: Timeline, model: Model) -> Table | None:
         {
             "step": pools.step,
             "callers": ", ".join(pools.callers),
-            "by_default": not pools.accepted.stated,
-            **_compared(pools.times_s, pools.wanted, pools.accepted.most * pools.servers, timeline.horizon_s),
+            "by_default": not pools.accepted.is_configured,
+            **_compare_with_limit(
+                pools.times_s, pools.wanted, pools.accepted.max_connections * pools.servers, timeline.horizon_s
+            ),
         }
         for pools in connection_pools(timeline, model)
     ]
     return CONNECTIONS.table(rows) if rows else None
 
 
-def connection_pools(timeline: Timeline, model: Model) -> Iterator[Pools]:
+def connection_pools(timeline: Timeline, model: Model) -> Iterator[PoolDemand]:
     """Yield the demand for connections to each step that has a pool size and a known connection limit."""
     state = timeline.state
     for step, callers in callers_by_step(model).items():
-        station = model.station_of(step)
-        accepted = accepted_by(state, station, step) if station is not None and station.pool else None
+        station = model.find_station(step)
+        accepted = connection_limit(state, station, step) if station is not None and station.pool else None
         if station is None or accepted is None:
             continue
         services = [service for service in state.cluster.services if service.key in (step, *callers)]
@@ -78,11 +80,11 @@ def connection_pools(timeline: Timeline, model: Model) -> Iterator[Pools]:
         times_s = np.unique(
             np.concatenate([[0.0], *(series[name].times_s for name in (step, *callers) if name in series)])
         )
-        wanted = station.pool * np.sum([_pods(model, series, caller, times_s) for caller in callers], axis=0)
-        yield Pools(step, tuple(callers), accepted, times_s, wanted, _pods(model, series, step, times_s))
+        wanted = station.pool * np.sum([_count_pods(model, series, caller, times_s) for caller in callers], axis=0)
+        yield PoolDemand(step, tuple(callers), accepted, times_s, wanted, _count_pods(model, series, step, times_s))
 
 
-def _compared(times_s: NDArray, wanted: NDArray, limit: NDArray, horizon_s: float) -> dict[str, Any]:
+def _compare_with_limit(times_s: NDArray, wanted: NDArray, limit: NDArray, horizon_s: float) -> dict[str, Any]:
     """Return the table cells that compare *wanted* connections with the *limit*, both (times,).
 
     A limit of 0 means that the database has no pod, which does not count as refusing connections.
@@ -99,7 +101,7 @@ def _compared(times_s: NDArray, wanted: NDArray, limit: NDArray, horizon_s: floa
     }
 
 
-def _pods(model: Model, series: Mapping[str, ServiceSeries], name: str, times_s: NDArray) -> NDArray:
+def _count_pods(model: Model, series: Mapping[str, ServiceSeries], name: str, times_s: NDArray) -> NDArray:
     """Return the number of running pods of the Service *name*, or of hosts if it is an edge, at each of *times_s*."""
     if name in series:
         return at(series[name].times_s, series[name].believed, times_s).astype(np.int64)

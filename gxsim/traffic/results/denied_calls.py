@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 from gxsim.model.base.table import Column, Joined, Table, TableSchema
-from gxsim.traffic.topology.denials import Denial, is_certain
+from gxsim.traffic.topology.denials import CallDenial, is_denial_certain
 
 if TYPE_CHECKING:
     from gxsim.traffic.run import Traffic
-    from gxsim.traffic.topology.routes import Plan, Route
+    from gxsim.traffic.topology.routes import RequestRoute, TrafficPlan
 
 DENIED_CALLS = TableSchema(
     "denied_calls",
@@ -39,20 +39,22 @@ def denied_call_tables(traffic: Traffic) -> list[Table]:
     rows = [
         _row(traffic, route, step, denial)
         for route in traffic.plan.routes
-        for step, denial in dict.fromkeys(denials_on(traffic.plan, route))
+        for step, denial in dict.fromkeys(route_denials(traffic.plan, route))
         if denial.from_s < traffic.horizon_s
     ]
     return [DENIED_CALLS.table(rows)] if rows else []
 
 
-def denials_on(plan: Plan, route: Route) -> Iterator[tuple[str, Denial]]:
+def route_denials(plan: TrafficPlan, route: RequestRoute) -> Iterator[tuple[str, CallDenial]]:
     """Yield (step name, denial) for the calls of *route* and for the dependencies of its pods."""
     for step, stop_index in enumerate(route.stops):
         call_denials = route.denials[step].listed if step in route.denials else ()
-        yield from ((route.steps[step], denial) for denial in (*call_denials, *plan.stops[stop_index].denied_needs))
+        yield from (
+            (route.steps[step], denial) for denial in (*call_denials, *plan.stops[stop_index].denied_dependencies)
+        )
 
 
-def _row(traffic: Traffic, route: Route, step: str, denial: Denial) -> dict[str, Any]:
+def _row(traffic: Traffic, route: RequestRoute, step: str, denial: CallDenial) -> dict[str, Any]:
     (port, protocol), verdict = denial.port, denial.verdict
     return {
         "path": route.path.name,
@@ -64,7 +66,7 @@ def _row(traffic: Traffic, route: Route, step: str, denial: Denial) -> dict[str,
         "from_s": denial.from_s,
         "to_s": min(denial.to_s, traffic.horizon_s),
         "played": not verdict.allowed,
-        "certain": is_certain(traffic.plan.model, route.path, step, denial),
+        "certain": is_denial_certain(traffic.plan.model, route.path, step, denial),
         "why": verdict.why,
         "source": Joined(tuple(dict.fromkeys(policy.source for policy in verdict.policies if policy.source))),
     }

@@ -14,11 +14,11 @@ from numpy.typing import NDArray
 
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.request_paths import USER
-from gxsim.traffic.capacity import LIMITS, is_sticky, limit_of
+from gxsim.traffic.capacity import LIMITS, is_sticky, limiting_resource
 from gxsim.traffic.results.overloads import BRIEF_S, FULL_LOAD, Overloads
-from gxsim.traffic.results.replica_sums import replica_sums, work_asked_s, work_done_s
+from gxsim.traffic.results.replica_sums import replica_sums, work_done_s, work_offered_s
 from gxsim.traffic.topology.phases import PHASES
-from gxsim.traffic.topology.routes import Plan, Route
+from gxsim.traffic.topology.routes import RequestRoute, TrafficPlan
 from gxsim.traffic.vectorized.tally import VISITS, WAIT
 
 if TYPE_CHECKING:
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 SIGMAS = 3.0  # standard deviations by which growth must exceed the random walk of a queue at exactly 100% load
 # Assumed: if requests wait at a pod for less than this share of its apparent backlog, the real queue is upstream.
-OWN_WAIT = 0.25
+MIN_LOCAL_WAIT_SHARE = 0.25
 
 GROWING_QUEUES = TableSchema(
     "growing_queues",
@@ -64,7 +64,7 @@ class GrowingQueue:
     endless: bool
 
 
-def growing_queues(overloads: Overloads) -> list[GrowingQueue]:
+def find_growing_queues(overloads: Overloads) -> list[GrowingQueue]:
     """Find the queues that are still growing at the end of a stretch, fastest growth first.
 
     A queue grows if its configured load is at or above capacity. Where the configured load is not conclusive, observed
@@ -73,7 +73,7 @@ def growing_queues(overloads: Overloads) -> list[GrowingQueue]:
     traffic = overloads.traffic
     stretch, queues = traffic.slots.stretch, list[GrowingQueue]()
     for index in np.unique(stretch).tolist():
-        queues += _in_stretch(overloads, _lasting(traffic, np.flatnonzero(stretch == index)))
+        queues += _find_in_stretch(overloads, _steady_load_slots(traffic, np.flatnonzero(stretch == index)))
     at_end = {queue.stop for queue in queues if queue.endless}
     last = np.flatnonzero(stretch == stretch[-1])
     for position, queue in enumerate(queues):
@@ -82,7 +82,7 @@ def growing_queues(overloads: Overloads) -> list[GrowingQueue]:
     return sorted(queues, key=lambda queue: queue.served_rate - queue.offered_rate)
 
 
-def _lasting(traffic: Traffic, stretch: NDArray) -> NDArray:
+def _steady_load_slots(traffic: Traffic, stretch: NDArray) -> NDArray:
     """Return the slot indices of *stretch* since the last steep load change, ignoring changes just before its end."""
     edges_s, steep_s = traffic.slots.edges_s, traffic.load.steep_s
     since_s = steep_s[steep_s <= edges_s[stretch[-1] + 1] - BRIEF_S].max(initial=0.0)
@@ -96,15 +96,17 @@ def _last_part(traffic: Traffic, slots: NDArray, share: float) -> NDArray:
     return slots[-max(1, int((to_end_s <= (share + 1e-9) * lengths_s.sum()).sum())) :]
 
 
-def _in_stretch(overloads: Overloads, slots: NDArray) -> Iterator[GrowingQueue]:
+def _find_in_stretch(overloads: Overloads, slots: NDArray) -> Iterator[GrowingQueue]:
     """Yield the queues that grow during *slots*, the slot indices of one stretch with steady load."""
     traffic, plan = overloads.traffic, overloads.traffic.plan
     half, growing = _last_part(traffic, slots, 1 / 2), set[int]()
-    is_analytic = not plan.feeds_back and not plan.degradations and not any(stop.station.changes for stop in plan.stops)
+    is_analytic = (
+        not plan.has_feedback and not plan.degradations and not any(stop.station.changes for stop in plan.stops)
+    )
     for stop_index in plan.order or range(len(plan.stops)):
-        offered, served = _growth(traffic, stop_index, slots)
-        utilisation, visits = overloads.means(stop_index, half)
-        is_overloaded = _is_over(overloads, stop_index, slots) & (not _is_bounded(plan, stop_index, growing))
+        offered, served = _observed_rates(traffic, stop_index, slots)
+        utilisation, visits = overloads.mean_load(stop_index, half)
+        is_overloaded = _is_overloaded(overloads, stop_index, slots) & (not _is_bounded(plan, stop_index, growing))
         grows = is_overloaded | ((offered > served) & (not is_analytic or is_sticky(plan.stops[stop_index])))
         by_load = is_overloaded & (is_analytic | (offered <= served))
         offered[by_load], served[by_load] = visits[by_load], visits[by_load] / np.maximum(utilisation[by_load], 1.0)
@@ -121,24 +123,24 @@ def _in_stretch(overloads: Overloads, slots: NDArray) -> Iterator[GrowingQueue]:
             )
 
 
-def _is_over(overloads: Overloads, stop_index: int, slots: NDArray) -> NDArray:
+def _is_overloaded(overloads: Overloads, stop_index: int, slots: NDArray) -> NDArray:
     """Return a mask of the replicas whose configured load saturates them to the end of *slots* and really arrives."""
     traffic = overloads.traffic
     half, quarter = _last_part(traffic, slots, 1 / 2), _last_part(traffic, slots, 1 / 4)
-    (utilisation, visits), (at_end, _) = overloads.means(stop_index, half), overloads.means(stop_index, quarter)
+    (utilisation, visits), (at_end, _) = overloads.mean_load(stop_index, half), overloads.mean_load(stop_index, quarter)
     expected = visits * traffic.slots.lengths_s[half].sum()
     arrives = replica_sums(traffic, stop_index, half)[0][VISITS] >= expected - (SIGMAS + 1) * np.sqrt(expected)
     return (utilisation >= FULL_LOAD) & (at_end >= FULL_LOAD) & arrives
 
 
-def _is_bounded(plan: Plan, stop_index: int, growing: set[int]) -> bool:
+def _is_bounded(plan: TrafficPlan, stop_index: int, growing: set[int]) -> bool:
     """Return True if the queue of a stop cannot grow, because it rejects visits or all its callers are throttled.
 
     A call is throttled if it holds a thread or pooled connection of a stop that is bounded or among the *growing* ones.
     """
 
-    def is_throttled(route: Route, step: int) -> bool:
-        callers = (route.stops[caller] for caller in route.back_to(step, USER)[1:])
+    def is_throttled(route: RequestRoute, step: int) -> bool:
+        callers = (route.stops[caller] for caller in route.return_path(step, USER)[1:])
         return any(
             plan.stops[index].station.holds and (plan.stops[index].is_bounded or index in growing) for index in callers
         )
@@ -147,7 +149,7 @@ def _is_bounded(plan: Plan, stop_index: int, growing: set[int]) -> bool:
     return plan.stops[stop_index].is_bounded or all(is_throttled(*call) for call in calls)
 
 
-def _growth(traffic: Traffic, stop_index: int, stretch: NDArray) -> tuple[NDArray, NDArray]:
+def _observed_rates(traffic: Traffic, stop_index: int, stretch: NDArray) -> tuple[NDArray, NDArray]:
     """Return the visits per second offered to and served by each replica in the second half of *stretch*.
 
     The two are equal unless the queue grows significantly.
@@ -155,15 +157,15 @@ def _growth(traffic: Traffic, stop_index: int, stretch: NDArray) -> tuple[NDArra
     scv, slots = traffic.plan.stops[stop_index].station.scv, _last_part(traffic, stretch, 1 / 2)
     sums, alive_s = replica_sums(traffic, stop_index, slots)
     visits, lasts_s = sums[VISITS], float(traffic.slots.lengths_s[slots].sum())
-    excess = _excess(traffic, stop_index, slots, stretch=stretch)
+    excess = _unserved_visits(traffic, stop_index, slots, stretch=stretch)
     grows = excess > SIGMAS * np.sqrt(visits * (1 + max(scv, 1.0)))
     if grows.any():
-        grows &= _excess(traffic, stop_index, _last_part(traffic, slots, 1 / 4), stretch=stretch) > 0
-        grows &= (sums[WAIT] > OWN_WAIT * excess * lasts_s) & (alive_s > lasts_s / 2)
+        grows &= _unserved_visits(traffic, stop_index, _last_part(traffic, slots, 1 / 4), stretch=stretch) > 0
+        grows &= (sums[WAIT] > MIN_LOCAL_WAIT_SHARE * excess * lasts_s) & (alive_s > lasts_s / 2)
     return visits / lasts_s, (visits - excess * grows) / lasts_s
 
 
-def _excess(traffic: Traffic, stop_index: int, slots: NDArray, *, stretch: NDArray) -> NDArray:
+def _unserved_visits(traffic: Traffic, stop_index: int, slots: NDArray, *, stretch: NDArray) -> NDArray:
     """Return, for each replica, the visits of requests sent in *slots* minus the visits served in them.
 
     Requests that wait beyond *stretch* hold servers for as long as is typical of the next one. The holding time is
@@ -173,7 +175,7 @@ def _excess(traffic: Traffic, stop_index: int, slots: NDArray, *, stretch: NDArr
     typical = stretch[: max(1, len(stretch) // 8)] if holds and stretch[-1] + 1 < len(traffic.slots.phase) else slots
     visits, typical_visits = (replica_sums(traffic, stop_index, part)[0][VISITS] for part in (slots, typical))
     offered_s, done_s = (
-        work_asked_s(traffic, stop_index, typical, holds),
+        work_offered_s(traffic, stop_index, typical, holds),
         work_done_s(traffic, stop_index, slots, holds),
     )
     return visits - np.divide(typical_visits * done_s, offered_s, out=visits.copy(), where=offered_s > 0)
@@ -187,8 +189,8 @@ def growing_queue_table(traffic: Traffic, queues: Sequence[GrowingQueue]) -> Tab
         rows.append(
             {
                 "step": stop.name,
-                "pod": stop.name_of(queue.replica),
-                "limit": limit_of(stop, queue.replica, float(edges_s[queue.slots[-1]])),
+                "pod": stop.replica_name(queue.replica),
+                "limit": limiting_resource(stop, queue.replica, float(edges_s[queue.slots[-1]])),
                 "phase": PHASES[traffic.slots.phase[queue.slots[0]]],
                 "from_s": float(edges_s[queue.slots[0]]),
                 "to_s": float(edges_s[queue.slots[-1] + 1]),
@@ -201,7 +203,7 @@ def growing_queue_table(traffic: Traffic, queues: Sequence[GrowingQueue]) -> Tab
     return GROWING_QUEUES.table(rows)
 
 
-def in_endless_queues(traffic: Traffic, queues: Sequence[GrowingQueue]) -> NDArray:
+def count_in_endless_queues(traffic: Traffic, queues: Sequence[GrowingQueue]) -> NDArray:
     """Estimate the (routes, populations, slots) number of requests that wait in one of the endless *queues*.
 
     If a stop's queue grows both before any fault and at the end of the run, the time between counts too. Paths with a

@@ -9,10 +9,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.traffic.capacity import LIMITS, is_sticky, limit_of
+from gxsim.traffic.capacity import LIMITS, is_sticky, limiting_resource
 from gxsim.traffic.offered_load import OfferedLoad, offered_loads
 from gxsim.traffic.results.replica_sums import replica_sums, work_done_by_slot_s
-from gxsim.traffic.topology.stated_load import BURST, PROFILE, TRACE
+from gxsim.traffic.topology.configured_load import BURST, PROFILE, TRACE
 from gxsim.traffic.vectorized.tally import RATE_LIMITED, VISITS
 from gxsim.util.kernels.intervals import runs
 
@@ -22,9 +22,9 @@ if TYPE_CHECKING:
 START, LESS_CAPACITY, RETRIES = "start", "less capacity", "retries"
 LOAD_FALLS, MORE_CAPACITY = "less load", "more capacity"
 FULL_LOAD = 1 - 1e-9  # utilisation
-ALWAYS_BUSY = 0.97  # assumed: above this utilisation, waiting times reflect the load rather than the pod
+SATURATED = 0.97  # assumed: above this utilisation, waiting times reflect the load rather than the pod
 BUSY = 0.5  # assumed: a slot in which no pod reaches this utilisation has no overload
-MULTIPLIED, SIGMAS = 1.2, 4.0  # assumed: retries must multiply calls by this factor, and beyond random variation
+MIN_RETRY_FACTOR, SIGMAS = 1.2, 4.0  # assumed: retries must multiply calls by this factor, and beyond random variation
 BRIEF_S = 10.0  # assumed: shorter overloads, and shorter gaps between them, are insignificant
 
 OVERLOADS = TableSchema(
@@ -71,15 +71,15 @@ class Overloads:
         self.lengths_s = np.diff(self.edges_s)
         self.slot = np.searchsorted(slots.edges_s, self.edges_s[:-1], side="right") - 1
         self.rates = traffic.load.at(self.edges_s[:-1])
-        self.busy = [_busy(traffic, stop_index) for stop_index in range(len(stops))]
-        self.loads = self._loads()
+        self.busy = [_utilisation_by_slot(traffic, stop_index) for stop_index in range(len(stops))]
+        self.loads = self._compute_loads()
 
     def table(self) -> Table:
         """Build the ``overloads`` table, in order of time."""
         rows = [row for stop_index in self.loads for row in self._rows(stop_index)]
         return OVERLOADS.table(sorted(rows, key=lambda row: row["from_s"]))
 
-    def means(self, stop_index: int, slots: NDArray) -> tuple[NDArray, NDArray]:
+    def mean_load(self, stop_index: int, slots: NDArray) -> tuple[NDArray, NDArray]:
         """Return the mean utilisation and visits per second of a stop's replicas, by the configured load in *slots*."""
         if stop_index not in self.loads:
             return np.zeros(len(self.busy[stop_index])), np.zeros(len(self.busy[stop_index]))
@@ -87,7 +87,7 @@ class Overloads:
         weights = load.reaching * lengths_s / lengths_s.sum()
         return weights @ load.utilisation, weights @ load.visits
 
-    def _loads(self) -> dict[int, OfferedLoad]:
+    def _compute_loads(self) -> dict[int, OfferedLoad]:
         """Compute the offered load of each stop that is ever busy, keyed by stop index."""
         traffic, stretch = self.traffic, self.traffic.slots.stretch
         is_busy = np.array([(utilisation >= BUSY).any(axis=0) for utilisation in self.busy])
@@ -95,7 +95,7 @@ class Overloads:
         for stop_index in np.flatnonzero(is_busy.any(axis=1)).tolist():
             visits, work, servers = np.zeros((3, len(self.slot), len(self.busy[stop_index])))
             loads[stop_index] = OfferedLoad(visits=visits, work=work, servers=servers, reaching=np.ones(len(self.slot)))
-        rates = self._admitted()[:, :, None] * self.rates[:, None]
+        rates = self._admitted_shares()[:, :, None] * self.rates[:, None]
         epoch = np.searchsorted(self.changes_s, self.edges_s[:-1], side="right")
         for index in np.unique(stretch[is_busy.any(axis=0)]).tolist():
             inside, sticky = stretch[self.slot] == index, _sticky_visits(traffic, np.flatnonzero(stretch == index))
@@ -106,7 +106,7 @@ class Overloads:
                     load.servers[pieces], load.reaching[pieces] = parts[stop_index].servers, parts[stop_index].reaching
         return loads
 
-    def _admitted(self) -> NDArray:
+    def _admitted_shares(self) -> NDArray:
         """Return the (pieces, routes) share of all requests that takes each route and passes its rate limits."""
         plan, tally = self.traffic.plan, self.traffic.tally
         shape = (len(plan.routes), len(plan.entry), -1)
@@ -119,14 +119,14 @@ class Overloads:
         load, busy = self.loads[stop_index], self.busy[stop_index].max(axis=0)
         worst = load.utilisation.max(axis=1) * load.reaching
         is_overloaded = (worst >= FULL_LOAD) & (busy[self.slot] >= BUSY)
-        is_overloaded = self._without_pauses(is_overloaded)
+        is_overloaded = self._fill_short_gaps(is_overloaded)
         factors = self._retry_factors(stop_index)
         is_retried = (
-            ((busy >= ALWAYS_BUSY) & (factors > 1))[self.slot] & (worst * factors[self.slot] >= 1) & ~is_overloaded
+            ((busy >= SATURATED) & (factors > 1))[self.slot] & (worst * factors[self.slot] >= 1) & ~is_overloaded
         )
         for first, past in zip(*runs(is_overloaded), strict=True):
             yield self._row(stop_index, first, past, first + int(np.argmax(worst[first:past].round(9))))
-        for begin, end in zip(*runs(self._without_pauses(is_retried | is_overloaded)), strict=True):
+        for begin, end in zip(*runs(self._fill_short_gaps(is_retried | is_overloaded)), strict=True):
             if not len(pieces := begin + np.flatnonzero(is_retried[begin:end])):
                 continue
             first, past = int(pieces[0]), int(pieces[-1]) + 1
@@ -135,7 +135,7 @@ class Overloads:
             factor = np.average(factors[self.slot[pieces]], weights=lengths_s)
             yield row | {"cause": RETRIES, "retried_rate": float(factor * row["offered_rate"])}
 
-    def _without_pauses(self, mask: NDArray) -> NDArray:
+    def _fill_short_gaps(self, mask: NDArray) -> NDArray:
         """Return a copy of *mask* (pieces,) in which gaps shorter than ``BRIEF_S`` between True runs are filled."""
         mask, (firsts, pasts) = mask.copy(), runs(mask)
         for past, first in zip(pasts[:-1], firsts[1:], strict=True):
@@ -151,12 +151,12 @@ class Overloads:
         )
         has_retries = any(stop.station.retries or stop.station.upstream for stop in plan.stops)
         has_retries = has_retries or any(users.retries for users in plan.model.populations)
-        if has_retries and not any(stop.starts_empty.any() for stop in plan.stops):  # cold caches also add visits
+        if has_retries and not any(stop.starts_cold.any() for stop in plan.stops):  # cold caches also add visits
             first_tries = np.bincount(self.slot, self.loads[stop_index].visits.sum(axis=1) * self.lengths_s, slots)
             is_open_loop = [not users.users for users in plan.model.populations]
             all_tries = tally.replicas[stop_index][VISITS].sum(axis=0).reshape(-1, slots)[is_open_loop].sum(axis=0)
         is_significant = (first_tries > 0) & (
-            all_tries > np.maximum(MULTIPLIED * first_tries, first_tries + SIGMAS * np.sqrt(first_tries))
+            all_tries > np.maximum(MIN_RETRY_FACTOR * first_tries, first_tries + SIGMAS * np.sqrt(first_tries))
         )
         return np.divide(all_tries, first_tries, out=np.ones(slots), where=is_significant)
 
@@ -186,9 +186,9 @@ class Overloads:
             "saturation_rate": float(sent[worst] / load.utilisation[worst, replica]),
             "pods": int(np.count_nonzero(load.visits[worst])),
             "pods_at_start": int((stop.endpoints.target[0] >= 0).sum()),
-            "pod": stop.name_of(replica),
+            "pod": stop.replica_name(replica),
             "node": self.traffic.plan.node_names[stop.endpoints.replicas.node[replica]],
-            "limit": limit_of(stop, replica, time_s),
+            "limit": limiting_resource(stop, replica, time_s),
             "pod_servers": float(load.servers[worst, replica]),
             "taken_s": float(load.work[worst, replica] / load.visits[worst, replica]),
             "bounded": stop.is_bounded,
@@ -197,16 +197,19 @@ class Overloads:
 
     def _busy_until_s(self, stop_index: int, past: int) -> float:
         """Return the end of the first slot from piece *past* on without a saturated pod, or else the horizon."""
-        is_free = self.busy[stop_index].max(axis=0)[self.slot[past:]] < ALWAYS_BUSY
+        is_free = self.busy[stop_index].max(axis=0)[self.slot[past:]] < SATURATED
         if not is_free.any():
             return self.traffic.horizon_s
         return float(self.traffic.slots.edges_s[self.slot[past + int(np.argmax(is_free))] + 1])
 
 
-def _busy(traffic: Traffic, stop_index: int) -> NDArray:
+def _utilisation_by_slot(traffic: Traffic, stop_index: int) -> NDArray:
     """Return the (replicas, slots) share of each slot for which the servers of a stop were occupied."""
     stop, edges_s = traffic.plan.stops[stop_index], traffic.slots.edges_s
-    done_s, capacity_s = work_done_by_slot_s(traffic, stop_index), stop.could_by_time_s(edges_s[:-1], edges_s[1:])
+    done_s, capacity_s = (
+        work_done_by_slot_s(traffic, stop_index),
+        stop.capacity_per_interval_s(edges_s[:-1], edges_s[1:]),
+    )
     return np.divide(done_s, capacity_s, out=np.zeros(done_s.shape), where=capacity_s > 0)
 
 

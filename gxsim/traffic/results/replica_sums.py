@@ -27,7 +27,7 @@ def replica_sums(traffic: Traffic, stop_index: int, slots: NDArray) -> tuple[NDA
     return by_slot[..., slots].sum(axis=(2, 3)), overlap_s.clip(min=0.0).sum(axis=1)
 
 
-def work_asked_s(traffic: Traffic, stop_index: int, slots: NDArray, held: bool = False) -> NDArray:
+def work_offered_s(traffic: Traffic, stop_index: int, slots: NDArray, held: bool = False) -> NDArray:
     """Return the service time at each replica of the requests sent in *slots*, or their holding time if *held*."""
     if not held:
         return replica_sums(traffic, stop_index, slots)[0][SERVICE]
@@ -42,7 +42,7 @@ def work_done_s(traffic: Traffic, stop_index: int, slots: NDArray, taken: bool =
     If *taken* is set, return the time for which its servers were held instead.
     """
     moved_s = traffic.tally.moved_s[stop_index][:, slots].sum(axis=1)
-    return (work_asked_s(traffic, stop_index, slots, taken) + moved_s).clip(min=0.0)
+    return (work_offered_s(traffic, stop_index, slots, taken) + moved_s).clip(min=0.0)
 
 
 def work_done_by_slot_s(traffic: Traffic, stop_index: int) -> NDArray:

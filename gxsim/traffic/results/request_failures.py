@@ -10,14 +10,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.simulation.dependencies.paths import is_known_to_look_up
-from gxsim.traffic.capacity import call_trees
-from gxsim.traffic.refused_paths import CALL, LOOKUP, refused_by_step
-from gxsim.traffic.topology.denials import is_certain as is_denial_certain
+from gxsim.simulation.dependencies.paths import is_lookup_certain
+from gxsim.traffic.capacity import call_tree_factory
+from gxsim.traffic.denied_paths import CALL, LOOKUP, denied_shares_by_step
+from gxsim.traffic.topology.denials import is_denial_certain
 from gxsim.traffic.topology.endpoints import HANGING, REFUSED, SILENT
 from gxsim.traffic.topology.keepalive import stale_windows
 from gxsim.traffic.topology.phases import AFTER, BEFORE
-from gxsim.traffic.topology.routes import Route, Stop, is_external
+from gxsim.traffic.topology.routes import RequestRoute, RouteStop, is_external
 from gxsim.traffic.vectorized import tally
 from gxsim.util.kernels.uptime import within
 
@@ -42,9 +42,9 @@ REQUEST_FAILURES = TableSchema(
     ),
     given_by=("gxsim paths",),
 )
-OF_LOAD = (tally.FULL, tally.TOO_LATE, tally.TIMED_OUT, tally.RATE_LIMITED)  # causes that can occur without a fault
-MANY = 10  # assumed: with this many failures per slot, several slots without any are not random
-MORE_FACTOR, MORE_SHARE = 2.0, 0.05  # assumed: how far a failure share must exceed the baseline to be a surge
+LOAD_CAUSES = (tally.FULL, tally.TOO_LATE, tally.TIMED_OUT, tally.RATE_LIMITED)  # causes that can occur without a fault
+MIN_SIGNIFICANT_FAILURES = 10  # assumed: with this many failures per slot, several slots without any are not random
+SURGE_FACTOR, SURGE_SHARE = 2.0, 0.05  # assumed: how far a failure share must exceed the baseline to be a surge
 SAMPLES = 16  # times per slot at which the state of the steps is sampled
 UNKNOWN_STEP = -1
 # The target codes that explain each cause of failure.
@@ -56,7 +56,7 @@ TARGETS = {
 }
 
 
-class Key(NamedTuple):
+class FailureKey(NamedTuple):
     """A class of failed requests: ``route``, ``step`` and ``cause`` indices, and whether they fail from the start."""
 
     route: int
@@ -65,7 +65,7 @@ class Key(NamedTuple):
     from_start: bool
 
 
-class Failures:
+class RequestFailures:
     """The failed requests of *traffic*. ``counts`` maps each ``FailureKey`` to its number of failures in each slot."""
 
     def __init__(self, traffic: Traffic):
@@ -73,18 +73,20 @@ class Failures:
         shape = traffic.tally.outcomes.shape[:2]
         outcomes = traffic.tally.outcomes.reshape(*shape, -1, len(self.slots.phase)).sum(axis=2)
         self.times_s = self.slots.edges_s[:-1, None] + np.outer(self.slots.lengths_s, np.arange(SAMPLES) / SAMPLES)
-        self.counts = dict[Key, NDArray]()
+        self.counts = dict[FailureKey, NDArray]()
         for route, cause in np.argwhere(outcomes.any(axis=2)).tolist():
             if cause != tally.ANSWERED:
                 counts = outcomes[route, cause]
-                counts = self._when_lost(traffic.plan.routes[route], counts) if cause == tally.LOST else counts
-                for step, step_counts in self._by_step(route, cause, counts):
-                    baseline = self._from_start(
-                        step_counts, outcomes[route].sum(axis=0), is_load_related=cause in OF_LOAD
+                counts = (
+                    self._shift_lost_requests(traffic.plan.routes[route], counts) if cause == tally.LOST else counts
+                )
+                for step, step_counts in self._split_by_step(route, cause, counts):
+                    baseline = self._baseline_failures(
+                        step_counts, outcomes[route].sum(axis=0), is_load_related=cause in LOAD_CAUSES
                     )
                     parts = {
-                        Key(route, step, cause, True): baseline,
-                        Key(route, step, cause, False): step_counts - baseline,
+                        FailureKey(route, step, cause, True): baseline,
+                        FailureKey(route, step, cause, False): step_counts - baseline,
                     }
                     self.counts |= {key: part for key, part in parts.items() if part.any()}
 
@@ -92,7 +94,7 @@ class Failures:
         """Build the ``request_failures`` table, largest count first."""
         return REQUEST_FAILURES.table(sorted(map(self._row, self.counts), key=lambda row: -row["failed"]))
 
-    def _from_start(self, counts: NDArray, sent: NDArray, *, is_load_related: bool) -> NDArray:
+    def _baseline_failures(self, counts: NDArray, sent: NDArray, *, is_load_related: bool) -> NDArray:
         """Return the part of *counts* (slots,) that continues failures seen in the first half of the initial stretch.
 
         For load-related causes, a queue that overflows only after a while and later surges are not part of the
@@ -108,13 +110,17 @@ class Failures:
         if not is_load_related:
             return counts
         begins = int(np.argmax(counts[first] > 0))
-        if begins > 1 and (counts[first[begins + 1 :]] > 0).all() and counts[first[begins:]].mean() >= MANY:
+        if (
+            begins > 1
+            and (counts[first[begins + 1 :]] > 0).all()
+            and counts[first[begins:]].mean() >= MIN_SIGNIFICANT_FAILURES
+        ):
             return np.zeros_like(counts)
         shares = counts / sent.clip(min=1)
-        is_surge = (shares > MORE_FACTOR * shares[first].max() + MORE_SHARE) & (counts >= MANY)
+        is_surge = (shares > SURGE_FACTOR * shares[first].max() + SURGE_SHARE) & (counts >= MIN_SIGNIFICANT_FAILURES)
         return counts * ~is_surge
 
-    def failing(self, counts: NDArray) -> NDArray:
+    def failing_slots(self, counts: NDArray) -> NDArray:
         """Return a mask of the slots in which *counts* has failures.
 
         A baseline slot just before a fault or load increase is left out: its requests were in flight when that began.
@@ -128,20 +134,20 @@ class Failures:
 
     def span_s(self, counts: NDArray) -> tuple[float, float]:
         """Return the start and end of the time in which the requests in *counts* (slots,) fail."""
-        edges_s, failing = self.slots.edges_s, np.flatnonzero(self.failing(counts))
+        edges_s, failing = self.slots.edges_s, np.flatnonzero(self.failing_slots(counts))
         if not len(failing):
             ends_s = edges_s[np.flatnonzero(counts) + 1]
             return float(ends_s[0]), float(ends_s[-1])
         return float(edges_s[failing[0]]), float(edges_s[failing[-1] + 1])
 
-    def _row(self, key: Key) -> dict[str, Any]:
+    def _row(self, key: FailureKey) -> dict[str, Any]:
         (route_index, step, cause, from_start), plan = key, self.traffic.plan
         route = plan.routes[route_index]
         name = "" if step == UNKNOWN_STEP else route.steps[step]
         is_certain = name not in route.path.inferred
         if cause == tally.NO_LOOKUP:
             steps = [route.steps[index] for index in route.lookups] or route.path.steps
-            is_certain = any(is_known_to_look_up(plan.model, route.path, looked_up) for looked_up in steps)
+            is_certain = any(is_lookup_certain(plan.model, route.path, looked_up) for looked_up in steps)
         from_s, to_s = self.span_s(self.counts[key])
         if cause == tally.DENIED and step in route.denials:
             is_certain = any(
@@ -158,7 +164,7 @@ class Failures:
             "to_s": to_s,
         }
 
-    def _when_lost(self, route: Route, counts: NDArray) -> NDArray:
+    def _shift_lost_requests(self, route: RequestRoute, counts: NDArray) -> NDArray:
         """Move requests lost in a baseline stretch to the next one, in which their pods ended. *counts* is by slot."""
         stops = [self.traffic.plan.stops[index] for index in route.stops]
         stretch, counts = self.slots.stretch, counts.copy()
@@ -171,7 +177,7 @@ class Failures:
                 counts[first], counts[before] = counts[first] + counts[before].sum(), 0
         return counts
 
-    def _by_step(self, route_index: int, cause: int, counts: NDArray) -> Iterator[tuple[int, NDArray]]:
+    def _split_by_step(self, route_index: int, cause: int, counts: NDArray) -> Iterator[tuple[int, NDArray]]:
         """Split the *counts* (slots,) of a route and *cause* among the steps.
 
         Yield (step or ``UNKNOWN_STEP``, counts).
@@ -180,7 +186,7 @@ class Failures:
         weights = (
             self._denied_shares(route_index)
             if is_denied
-            else self._weights(self.traffic.plan.routes[route_index], cause)
+            else self._step_weights(self.traffic.plan.routes[route_index], cause)
         )
         for shift in (-1, 1):  # requests are counted when sent, but fail slightly later
             weights = np.where(weights.any(axis=0), weights, np.roll(weights, shift, axis=1))
@@ -198,21 +204,23 @@ class Failures:
         epochs, slot_epoch = np.unique(
             np.searchsorted(changes_s, self.times_s[:, 0], side="right"), return_inverse=True
         )
-        trees = (call_trees(plan, time_s)(route_index) for time_s in changes_s[epochs - 1].tolist())
-        shares = np.array([refused_by_step(tree)[:, [CALL, LOOKUP]].sum(axis=1) for tree in trees]).T[:, slot_epoch]
+        trees = (call_tree_factory(plan, time_s)(route_index) for time_s in changes_s[epochs - 1].tolist())
+        shares = np.array([denied_shares_by_step(tree)[:, [CALL, LOOKUP]].sum(axis=1) for tree in trees]).T[
+            :, slot_epoch
+        ]
         return shares if shares.any() else np.outer(np.isin(np.arange(steps), list(denials)), np.ones(len(slot_epoch)))
 
-    def _weights(self, route: Route, cause: int) -> NDArray:
+    def _step_weights(self, route: RequestRoute, cause: int) -> NDArray:
         """Return (steps, slots) weights in proportion to the requests expected to fail at each step with *cause*."""
         plan, weights, reaching = self.traffic.plan, [], np.ones(self.times_s.shape)
         for step, stop in enumerate(plan.stops[index] for index in route.stops):
             callers = None if is_external(plan, route, step) else plan.stops[route.stops[route.callers[step]]]
-            shares = self._shares(stop, callers)
+            shares = self._failure_shares(stop, callers)
             for window in stale_windows(plan, route.stops[step]):
                 for stale_cause in (tally.DEAD_NODE, tally.HANGING_POD, tally.TIMED_OUT):
                     shares[stale_cause] += within(self.times_s, window) / stop.endpoints.count.max(initial=1)
             weights.append((reaching * shares.get(cause, 0.0)).mean(axis=1))
-            if cause == tally.LOST and not stop.within:
+            if cause == tally.LOST and not stop.is_pool:
                 weights[-1] = np.histogram(stop.endpoints.replicas.end_s - 1e-6, self.slots.edges_s)[0].astype(float)
             failing = sum(
                 share for other_cause, share in shares.items() if other_cause not in (tally.TIMED_OUT, tally.FULL)
@@ -220,11 +228,11 @@ class Failures:
             reaching = reaching * np.clip(1 - failing, 1e-6, 1)
         return np.array(weights)
 
-    def _shares(self, stop: Stop, callers: Stop | None) -> dict[int, NDArray]:
+    def _failure_shares(self, stop: RouteStop, callers: RouteStop | None) -> dict[int, NDArray]:
         """Return, by cause, the (slots, samples) share of calls to *stop* that fails. *callers* is None if external."""
         shares = defaultdict[int, NDArray](lambda: np.zeros(self.times_s.shape))
         shares[tally.FULL] += stop.is_bounded
-        if stop.within or stop.edge is not None:
+        if stop.is_pool or stop.edge is not None:
             return shares
         endpoints = stop.endpoints.for_callers(external=callers is None)
         epoch = np.searchsorted(endpoints.times_s, self.times_s, side="right") - 1
@@ -235,15 +243,15 @@ class Failures:
             shares[tally.NO_ENDPOINT] += (view.count == 0)[epoch] / len(views)
             for cause, codes in TARGETS.items():
                 dead = np.isin(view.target, codes).sum(axis=1) / view.count.clip(min=1)
-                shares[cause] += (dead ** _tries(stop))[epoch] / len(views)
-        for cause, by_replica in ((tally.NEEDS_UNMET, stop.needs_met), (tally.READ_ONLY, stop.room)):
+                shares[cause] += (dead ** _max_tries(stop))[epoch] / len(views)
+        for cause, by_replica in ((tally.NEEDS_UNMET, stop.dependencies_up), (tally.READ_ONLY, stop.writable)):
             for replica, windows in by_replica.items():
                 share = (endpoints.target == replica).sum(axis=1) / endpoints.count.clip(min=1)
                 shares[cause] += share[epoch] * ~within(self.times_s, windows)
         return shares
 
 
-def _tries(stop: Stop) -> int:
+def _max_tries(stop: RouteStop) -> int:
     """Return how many endpoints a call to *stop* may try: 1, unless an nginx upstream moves on to others."""
     upstream = stop.station.upstream
     return 1 if upstream is None else upstream.tries or max(1, int(stop.endpoints.count.max()))

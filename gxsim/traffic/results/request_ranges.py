@@ -16,43 +16,45 @@ from gxsim.simulation.results.ranges import (
     PROJECTOR_LAG,
     STALL,
     USERS,
-    Figure,
-    Figures,
-    figures_of,
+    MetricKey,
+    RunMetrics,
+    extract_metrics,
 )
 from gxsim.traffic.results.tables import ALL, is_endless
 
 
-def failing_figures(tables: Mapping[str, Table], kind: str) -> Figures:
+def downtime_metrics(tables: Mapping[str, Table], kind: str) -> RunMetrics:
     """Return the downtime metrics of the objects of one *kind*, from the ``failing`` table."""
     return {
-        metric: value for metric, value in figures_of({"failing": tables["failing"]}).items() if metric.kind == kind
+        metric: value
+        for metric, value in extract_metrics({"failing": tables["failing"]}).items()
+        if metric.kind == kind
     }
 
 
-def path_figures(tables: Mapping[str, Table]) -> Figures:
+def path_metrics(tables: Mapping[str, Table]) -> RunMetrics:
     """Return the downtime of each path, the failed requests of each population, and the metrics of each phase."""
-    metrics = failing_figures(tables, PATH)
+    metrics = downtime_metrics(tables, PATH)
     for row in (row for row in tables["paths"].rows() if row["path"] == ALL):
-        failed = Figure(USERS, row["population"], FAILED_REQUESTS, "count")
+        failed = MetricKey(USERS, row["population"], FAILED_REQUESTS, "count")
         metrics[failed] = metrics.get(failed, 0.0) + row["sent"] - row["answered"]
         if row["population"] == ALL:
-            metrics[Figure(PHASE, row["phase"], LASTS)] = row["lasts_s"]
+            metrics[MetricKey(PHASE, row["phase"], LASTS)] = row["lasts_s"]
             if row["sent"]:
                 failed_share = 1 - row["answered"] / row["sent"]
-                metrics[Figure(PHASE, row["phase"], NOT_ANSWERED, "percent")] = 100 * failed_share
+                metrics[MetricKey(PHASE, row["phase"], NOT_ANSWERED, "percent")] = 100 * failed_share
             if row["p99_s"] is not None and not is_endless(row, "p99"):
-                metrics[Figure(PHASE, row["phase"], P99)] = row["p99_s"]
+                metrics[MetricKey(PHASE, row["phase"], P99)] = row["p99_s"]
     return metrics
 
 
-def channel_figures(tables: Mapping[str, Table]) -> Figures:
+def channel_metrics(tables: Mapping[str, Table]) -> RunMetrics:
     """Return the downtime, longest stall, peak backlog and lag, commit latency and lost commands of each channel."""
-    metrics = failing_figures(tables, CHANNEL)
+    metrics = downtime_metrics(tables, CHANNEL)
 
     def keep_max(row: Mapping, name: str, value: float | None, unit: str = "duration") -> None:
         if value is not None:
-            metric = Figure(CHANNEL, row["channel"], name, unit)
+            metric = MetricKey(CHANNEL, row["channel"], name, unit)
             metrics[metric] = max(float(value), metrics.get(metric, 0.0))
 
     for row in tables["ledger_pauses"].rows():

@@ -9,9 +9,9 @@ import numpy as np
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.simulation.dependencies.graph import PATH
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.dependencies.states import FAILS
+from gxsim.simulation.dependencies.propagation import FAILS
 from gxsim.simulation.results.health import RETRY, WAIT
-from gxsim.traffic.topology.routes import Plan, Route
+from gxsim.traffic.topology.routes import RequestRoute, TrafficPlan
 from gxsim.traffic.vectorized.tally import ANSWERED
 from gxsim.util.kernels.uptime import UpTime
 
@@ -44,16 +44,16 @@ def bridged_tables(traffic: Traffic, health: Health) -> list[Table]:
         intervals = health.intervals(paths[route.path.name]) if route.path.name in paths else ()
         if not (outages := [(interval.from_s, interval.to_s) for interval in intervals if interval.state == FAILS]):
             continue
-        outage_share = np.diff(UpTime(np.array(outages)).worked(slots.edges_s)) / slots.lengths_s
+        outage_share = np.diff(UpTime(np.array(outages)).to_uptime(slots.edges_s)) / slots.lengths_s
         during = sent.reshape(-1, len(outage_share)) * outage_share
         failed = round(np.minimum((sent - answered).reshape(during.shape), during).sum())
         if not failed or failed < NEARLY_ALL * round(during.sum()):
-            by = " ".join(_bridges(plan, route))
+            by = " ".join(_bridging_mechanisms(plan, route))
             rows.append({"path": route.path.name, "sent": round(during.sum()), "failed": failed, "by": by})
     return [BRIDGED.table(rows)] if rows else []
 
 
-def _bridges(plan: Plan, route: Route) -> list[str]:
+def _bridging_mechanisms(plan: TrafficPlan, route: RequestRoute) -> list[str]:
     """List what can let requests of *route* succeed during an outage: retries, waiting, both or neither.
 
     Caches are not listed, because the graph does not treat what is behind a cache as a dependency.

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.traffic.capacity import LIMITS, Capacity, Measured, capacity, is_sticky, limit_of
-from gxsim.traffic.results.overloads import ALWAYS_BUSY
+from gxsim.traffic.capacity import LIMITS, MeasuredLoad, TrafficCapacity, compute_capacity, is_sticky, limiting_resource
+from gxsim.traffic.results.overloads import SATURATED
 from gxsim.traffic.results.replica_sums import replica_sums, work_done_s
 from gxsim.traffic.vectorized.tally import RATE_LIMITED, VISITS, WAIT
 
@@ -64,13 +64,13 @@ def saturation_table(traffic: Traffic, overloads: Table) -> Table:
     A step that has work only when a cache misses has an infinite rate.
     """
     baseline_s = min(overloads.columns["from_s"], default=0.0) or math.inf
-    capacities = capacity_of(traffic, at_peak=True, baseline_s=baseline_s)
+    capacities = measure_capacity(traffic, at_peak=True, baseline_s=baseline_s)
     used = np.flatnonzero(np.isfinite(np.minimum(capacities.saturation_rate, capacities.without_caches)))
     in_order = used[np.argsort(capacities.saturation_rate[used], kind="stable")]
     return SATURATION.table(_row(traffic, capacities, stop_index) for stop_index in in_order.tolist())
 
 
-def _row(traffic: Traffic, capacities: Capacity, stop_index: int) -> dict[str, Any]:
+def _row(traffic: Traffic, capacities: TrafficCapacity, stop_index: int) -> dict[str, Any]:
     stop, node_names = traffic.plan.stops[stop_index], traffic.plan.node_names
     replicas, replica = stop.endpoints.replicas, int(capacities.replica[stop_index])
     rate, worst = float(capacities.saturation_rate[stop_index]), int(capacities.worst_node[stop_index])
@@ -86,29 +86,29 @@ def _row(traffic: Traffic, capacities: Capacity, stop_index: int) -> dict[str, A
         "saturation_rate": rate,
         "now_percent": float(100 * average / rate) if rate else math.inf,
         "worst_node": node_names[worst],
-        "rate_without_it": float(capacities.without_it[stop_index]),
+        "rate_without_it": float(capacities.n_minus_1_rate[stop_index]),
         "bottleneck": stop_index == capacities.bottleneck,
         "offered_rate": capacities.rate,
         "peak_percent": 100 * capacities.rate / rate if rate else math.inf,
         "peak_from_s": peak_from_s,
         "peak_to_s": peak_to_s,
-        "pod": stop.name_of(replica),
+        "pod": stop.replica_name(replica),
         "node": node_names[replicas.node[replica]],
-        "limit": limit_of(stop, replica),
+        "limit": limiting_resource(stop, replica),
         "pod_servers": float(capacities.replica_servers[stop_index]),
         "taken_s": float(capacities.taken_s[stop_index]),
         "rate_without_cache": without_cache if without_cache < rate * (1 - 1e-9) else None,
         "later_pods": later_pods,
         "later_rate": later_rate,
-        "short_pod": shortage and stop.name_of(shortage.replica),
+        "short_pod": shortage and stop.replica_name(shortage.replica),
         "short_from_s": shortage and shortage.time_s,
         "short_connections": shortage and shortage.connections,
         "short_rate": shortage and shortage.rate,
-        "short_by_default": shortage and stop.pool_sizes and not stop.pool_sizes.accepted.stated,
+        "short_by_default": shortage and stop.pool_sizes and not stop.pool_sizes.accepted.is_configured,
     }
 
 
-def capacity_of(traffic: Traffic, *, at_peak: bool = False, baseline_s: float = math.inf) -> Capacity:
+def measure_capacity(traffic: Traffic, *, at_peak: bool = False, baseline_s: float = math.inf) -> TrafficCapacity:
     """Compute the capacity of each stop from the waits and connections measured before any fault and *baseline_s*.
 
     Users send their average rates, or those at the peak of the run if *at_peak* is set.
@@ -122,7 +122,9 @@ def capacity_of(traffic: Traffic, *, at_peak: bool = False, baseline_s: float = 
         station, (sums, _) = stop.station, replica_sums(traffic, stop_index, first)
         if not sums[VISITS].any():
             continue
-        if (work_done_s(traffic, stop_index, first, station.holds) <= ALWAYS_BUSY * stop.could_s(begin_s, end_s)).all():
+        if (
+            work_done_s(traffic, stop_index, first, station.holds) <= SATURATED * stop.total_capacity_s(begin_s, end_s)
+        ).all():
             wait_s[stop_index] = float(sums[WAIT].sum() / sums[VISITS].sum())
         if is_sticky(stop):
             visits[stop_index] = sums[VISITS]
@@ -141,4 +143,4 @@ def capacity_of(traffic: Traffic, *, at_peak: bool = False, baseline_s: float = 
         rates = np.where(configured > 0, traffic.load.rates[0], rates)
     sent, limited = (counts[..., first].sum(axis=(1, 2)) for counts in (sent, limited))
     admitted = dict(enumerate((1 - limited / sent.clip(min=1)).tolist()))
-    return capacity(traffic.plan, Measured(rates=rates, wait_s=wait_s, visits=visits, admitted=admitted))
+    return compute_capacity(traffic.plan, MeasuredLoad(rates=rates, wait_s=wait_s, visits=visits, admitted=admitted))

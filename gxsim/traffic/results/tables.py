@@ -13,13 +13,18 @@ from gxsim.kube.state import CPU, ClusterState
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.request_paths import Station
 from gxsim.traffic.results.caches import cache_table
+from gxsim.traffic.results.callers import caller_tables
 from gxsim.traffic.results.denied_calls import denied_call_tables
-from gxsim.traffic.results.growing_queues import GrowingQueue, growing_queue_table, growing_queues, in_endless_queues
+from gxsim.traffic.results.growing_queues import (
+    GrowingQueue,
+    count_in_endless_queues,
+    find_growing_queues,
+    growing_queue_table,
+)
 from gxsim.traffic.results.overloads import Overloads
 from gxsim.traffic.results.replica_sums import replica_sums, work_done_s
 from gxsim.traffic.results.saturation import saturation_table
-from gxsim.traffic.results.stopping_pods import caller_tables
-from gxsim.traffic.topology.phases import IN_ORDER, PHASES, PHASES_OF_USERS, with_stops
+from gxsim.traffic.topology.phases import DISPLAY_ORDER, PHASES, USER_PHASES, user_phases
 from gxsim.traffic.vectorized.tally import ANSWERED, CAUSES, VISITS, WAIT
 from gxsim.util.kernels.histogram import quantile
 from gxsim.util.kernels.waiting import mean_wait
@@ -31,7 +36,7 @@ ALL = "all"
 QUANTILES = {"p50": 0.5, "p90": 0.9, "p95": 0.95, "p99": 0.99, "p99_9": 0.999}
 BATCHES = 8  # per phase: consecutive requests are correlated, but batch means are nearly independent
 T_975 = 2.365  # Student's t for BATCHES - 1 degrees of freedom
-FEWEST_BEYOND = 100  # observations above a quantile; with fewer, the estimate is noise
+MIN_TAIL_OBSERVATIONS = 100  # observations above a quantile; with fewer, the estimate is noise
 
 FAILURES = {  # description of each cause, keyed by its column
     "edge_down": "entry node unreachable",
@@ -52,7 +57,7 @@ FAILURES = {  # description of each cause, keyed by its column
 PATH = Column("path", str, "Name of the request path; all: every path together", "Path")
 POPULATION = Column("population", str, "Name of the population in the Model; all: all users together", "Users")
 PHASE = Column("phase", str, f"Phase of the run: {', '.join(PHASES)}", "Phase")
-PHASE_OF_USERS = Column(
+USER_PHASE = Column(
     "phase",
     str,
     f"Phase of the run: {', '.join(PHASES)}; or stopped: the part of a phase without responses",
@@ -68,7 +73,7 @@ PATHS = TableSchema(
     (
         PATH,
         POPULATION,
-        PHASE_OF_USERS,
+        USER_PHASE,
         Column("lasts_s", float, "How long the phase lasts"),
         Column("sent", int, "Requests sent, excluding retries"),
         Column("rate", float, "Requests sent per second", "Rate"),
@@ -158,7 +163,7 @@ TRAFFIC_OVER_TIME = TableSchema(
     "Rate, success and latency of all paths together over time; each value covers a whole interval and is not a peak",
     (
         POPULATION,
-        PHASE_OF_USERS,
+        USER_PHASE,
         Column("from_s", float, "When the interval begins"),
         Column("to_s", float, "When it ends"),
         Column("rate", float, "Requests sent per second, excluding retries"),
@@ -199,17 +204,17 @@ LOAD_LATENCY = TableSchema(
 )
 
 
-def tables_of(traffic: Traffic, state: ClusterState, *, shown: Traffic | None = None) -> list[Table]:
+def traffic_tables(traffic: Traffic, state: ClusterState, *, shown: Traffic | None = None) -> list[Table]:
     """Build all tables of a simulated *traffic*. If *shown* is given, the tables by path cover only its routes."""
     overloads = Overloads(traffic)
-    queues, overloaded = growing_queues(overloads), overloads.table()
+    queues, overloaded = find_growing_queues(overloads), overloads.table()
     return [
         path_table(shown or traffic, queues),
         waterfall_table(traffic),
         station_table(traffic),
         node_traffic_table(traffic, state),
         saturation_table(traffic, overloaded),
-        curve_table(shown or traffic),
+        time_series_table(shown or traffic),
         cache_table(traffic),
         *([growing_queue_table(traffic, queues)] if queues else []),
         *([overloaded] if len(overloaded) else []),
@@ -223,18 +228,18 @@ def tables_of(traffic: Traffic, state: ClusterState, *, shown: Traffic | None = 
 
 def path_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table:
     """Build the ``paths`` table: rate, failures by cause and latency quantiles by path, population and phase."""
-    rows, queued = [], in_endless_queues(traffic, queues)
+    rows, queued = [], count_in_endless_queues(traffic, queues)
     for path, population, outcomes, histogram, latency_s in _groups(traffic):
-        attempts, waiting = _attempts(traffic, population), _of_group(traffic, queued, path, population)
-        for phase, slots in _slots_by_phase(_phases_of_users(traffic, outcomes)):
+        attempts, waiting = _attempts(traffic, population), _sum_group(traffic, queued, path, population)
+        for phase, slots in _slots_by_phase(_user_phases(traffic, outcomes)):
             lasts_s = float(traffic.slots.lengths_s[slots].sum())
             counts, pooled = outcomes[:, slots].sum(axis=1), histogram[slots].sum(axis=0)
-            sent, splits = int(counts.sum()), _splits(traffic, slots)
-            share, low, high = _share(outcomes[:, slots], splits)
+            sent, splits = int(counts.sum()), _batch_splits(traffic, slots)
+            share, low, high = _success_interval(outcomes[:, slots], splits)
             row = {
                 "path": path,
                 "population": population,
-                "phase": PHASES_OF_USERS[phase],
+                "phase": USER_PHASES[phase],
                 "lasts_s": lasts_s,
                 "sent": sent,
                 "rate": sent / lasts_s,
@@ -248,7 +253,7 @@ def path_table(traffic: Traffic, queues: Sequence[GrowingQueue] = ()) -> Table:
                 "observed_p99_s": float(quantile(pooled, QUANTILES["p99"])) if pooled.any() else None,
             }
             for name, probability in QUANTILES.items():
-                interval = _interval(histogram[slots], probability, splits)
+                interval = _quantile_interval(histogram[slots], probability, splits)
                 row[f"{name}_s"], row[f"{name}_low_s"], row[f"{name}_high_s"] = interval
             rows.append(row)
     return PATHS.table(rows)
@@ -262,7 +267,7 @@ def is_endless(row: Mapping[str, Any], name: str) -> bool:
     return bool(row["endless_queue_percent"] > 100 * (1 - max(QUANTILES[name], QUANTILES["p99"])))
 
 
-def _of_group(traffic: Traffic, counts: NDArray, path: str, population: str) -> NDArray:
+def _sum_group(traffic: Traffic, counts: NDArray, path: str, population: str) -> NDArray:
     """Sum *counts* (routes, populations, slots) by slot for one path and one population. Either may be ``ALL``."""
     routes = [path in (ALL, route.path.name) for route in traffic.plan.routes]
     users = [population in (ALL, candidate.name) for candidate in traffic.plan.model.populations]
@@ -310,20 +315,20 @@ def _phases(traffic: Traffic) -> Iterator[tuple[int, NDArray]]:
     return _slots_by_phase(traffic.slots.phase)
 
 
-def _phases_of_users(traffic: Traffic, outcomes: NDArray) -> NDArray:
+def _user_phases(traffic: Traffic, outcomes: NDArray) -> NDArray:
     """Return the phase of each slot, including ``stopped``, for requests with these *outcomes* (causes, slots)."""
-    return with_stops(traffic.slots, sent=outcomes.sum(axis=0), answered=outcomes[ANSWERED])
+    return user_phases(traffic.slots, sent=outcomes.sum(axis=0), answered=outcomes[ANSWERED])
 
 
 def _slots_by_phase(phases: NDArray) -> Iterator[tuple[int, NDArray]]:
     """Yield each phase that occurs in *phases* (slots,) with its slot indices, in display order."""
-    for phase in IN_ORDER:
+    for phase in DISPLAY_ORDER:
         slots = np.flatnonzero(phases == phase)
         if len(slots):
             yield phase, slots
 
 
-def _splits(traffic: Traffic, slots: NDArray) -> int | list[int]:
+def _batch_splits(traffic: Traffic, slots: NDArray) -> int | list[int]:
     """Return the ``np.array_split`` argument that divides *slots* into batches.
 
     This is a count, or indices that give equal durations if load changes make the slots uneven.
@@ -335,7 +340,7 @@ def _splits(traffic: Traffic, slots: NDArray) -> int | list[int]:
     return np.searchsorted(lengths_s.cumsum() - lengths_s / 2, ends_s).tolist()
 
 
-def _share(outcomes: NDArray, splits: int | list[int]) -> list[float | None]:
+def _success_interval(outcomes: NDArray, splits: int | list[int]) -> list[float | None]:
     """Return the success percentage of *outcomes* (causes, slots) and its 95% confidence bounds; None where unknown."""
     sent = outcomes.sum()
     if sent == 0:
@@ -349,14 +354,14 @@ def _share(outcomes: NDArray, splits: int | list[int]) -> list[float | None]:
     return [percent, max(0.0, percent - half_width), min(100.0, percent + half_width)]
 
 
-def _interval(histogram: NDArray, probability: float, splits: int | list[int] = BATCHES) -> list[float | None]:
+def _quantile_interval(histogram: NDArray, probability: float, splits: int | list[int] = BATCHES) -> list[float | None]:
     """Return a quantile of *histogram* (slots, bins) and its 95% confidence bounds; None where samples are too few."""
     pooled = histogram.sum(axis=0)
-    if pooled.sum() * (1 - probability) < FEWEST_BEYOND:
+    if pooled.sum() * (1 - probability) < MIN_TAIL_OBSERVATIONS:
         return [None, None, None]
     value = float(quantile(pooled, probability))
     batches = np.array([part.sum(axis=0) for part in np.array_split(histogram, splits)])
-    if (batches.sum(axis=1) * (1 - probability)).min() < FEWEST_BEYOND / (2 * BATCHES):
+    if (batches.sum(axis=1) * (1 - probability)).min() < MIN_TAIL_OBSERVATIONS / (2 * BATCHES):
         return [value, None, None]
     half_width = T_975 * quantile(batches, probability).std(ddof=1) / math.sqrt(BATCHES)
     return [value, max(0.0, value - half_width), value + half_width]
@@ -371,7 +376,7 @@ def waterfall_table(traffic: Traffic) -> Table:
         answered = traffic.tally.outcomes[route_index, ANSWERED].reshape(shape)
         answers = traffic.tally.answers[route_index].reshape(shape)
         for phase, slots in _phases(traffic):
-            for name, index in _each(populations):
+            for name, index in _population_slices(populations):
                 for step, sums in zip(route.steps, traffic.tally.steps[route_index], strict=True):
                     visits, *times = sums.reshape(4, *shape)[:, index][:, :, slots].sum(axis=(1, 2))
                     if visits:
@@ -404,7 +409,7 @@ def waterfall_table(traffic: Traffic) -> Table:
     return WATERFALL.table(rows)
 
 
-def _each(populations: list[str]) -> list[tuple[str, slice]]:
+def _population_slices(populations: list[str]) -> list[tuple[str, slice]]:
     """Return the name and slice of each population, followed by ``ALL`` if there are several."""
     slices = [(name, slice(index, index + 1)) for index, name in enumerate(populations)]
     return slices if len(slices) == 1 else [*slices, (ALL, slice(None))]
@@ -420,7 +425,7 @@ def station_table(traffic: Traffic) -> Table:
         station = stop.station
         for phase, slots in _phases(traffic):
             sums, alive_s = replica_sums(traffic, stop_index, slots)
-            capacity_s = stop.could_s(traffic.slots.edges_s[:-1][slots], traffic.slots.edges_s[1:][slots])
+            capacity_s = stop.total_capacity_s(traffic.slots.edges_s[:-1][slots], traffic.slots.edges_s[1:][slots])
             visits, lasts_s = sums[VISITS], float(traffic.slots.lengths_s[slots].sum())
             busy_s = work_done_s(traffic, stop_index, slots, taken=station.holds)
             live = alive_s > 0
@@ -444,7 +449,7 @@ def station_table(traffic: Traffic) -> Table:
                 float(np.average(theory, weights=visits[live]))
                 if station.distribution == "auto"
                 and stop.cores is None
-                and _queues_simply(station)
+                and _is_textbook_queue(station)
                 and not is_closed_loop
                 else None
             )
@@ -465,7 +470,7 @@ def station_table(traffic: Traffic) -> Table:
     return STATIONS.table(rows)
 
 
-def _queues_simply(station: Station) -> bool:
+def _is_textbook_queue(station: Station) -> bool:
     """Return True if queueing formulas apply to *station*: Poisson arrivals, an unbounded FIFO queue and no changes."""
     return not (station.holds or station.changes or station.upstream or station.places)
 
@@ -504,7 +509,7 @@ def node_traffic_table(traffic: Traffic, state: ClusterState) -> Table:
 # ---- over time ------------------------------------------------------------------------------------------------------
 
 
-def curve_table(traffic: Traffic) -> Table:
+def time_series_table(traffic: Traffic) -> Table:
     """Build the ``traffic_over_time`` table: rate, success and latency by population and slot."""
     edges_s, lengths_s = traffic.slots.edges_s, traffic.slots.lengths_s
     rows = []
@@ -513,11 +518,11 @@ def curve_table(traffic: Traffic) -> Table:
             continue
         values = {name: quantile(histogram, probability) for name, probability in QUANTILES.items()}
         counts, attempts = histogram.sum(axis=1), _attempts(traffic, population)
-        for slot, phase in enumerate(_phases_of_users(traffic, outcomes)):
+        for slot, phase in enumerate(_user_phases(traffic, outcomes)):
             sent = int(outcomes[:, slot].sum())
             row = {
                 "population": population,
-                "phase": PHASES_OF_USERS[phase],
+                "phase": USER_PHASES[phase],
                 "from_s": float(edges_s[slot]),
                 "to_s": float(edges_s[slot + 1]),
                 "rate": sent / lengths_s[slot],
@@ -534,7 +539,7 @@ def curve_table(traffic: Traffic) -> Table:
 # ---- comparisons ----------------------------------------------------------------------------------------------------
 
 
-def compared_table(runs: Mapping[str, Traffic]) -> Table:
+def delay_comparison_table(runs: Mapping[str, Traffic]) -> Table:
     """Build the ``delays`` table: p50 and p99 of the first phase of the named *runs*, by path and population."""
     latencies: dict[tuple[str, str], dict[str, float | None]] = {}
     for name, traffic in runs.items():
@@ -542,7 +547,7 @@ def compared_table(runs: Mapping[str, Traffic]) -> Table:
         for path, population, _, histogram, _ in _groups(traffic):
             row = latencies.setdefault((path, population), {})
             for level in ("p50", "p99"):
-                row[f"{name}_{level}_s"] = _interval(histogram[slots], QUANTILES[level])[0]
+                row[f"{name}_{level}_s"] = _quantile_interval(histogram[slots], QUANTILES[level])[0]
     return DELAYS.for_each("HYPOTHESIS", runs).table(
         {"path": path, "population": population, **row}
         for (path, population), row in latencies.items()
@@ -550,7 +555,7 @@ def compared_table(runs: Mapping[str, Traffic]) -> Table:
     )
 
 
-def sweep_table(curve: Sequence[tuple[float, Traffic]], saturation_rate: float) -> Table:
+def load_latency_table(curve: Sequence[tuple[float, Traffic]], saturation_rate: float) -> Table:
     """Build the ``load_latency`` table from the (rate, traffic) pairs of a load *curve*."""
     rows = []
     for rate, traffic in curve:
@@ -562,8 +567,8 @@ def sweep_table(curve: Sequence[tuple[float, Traffic]], saturation_rate: float) 
                 "saturation_percent": 100 * rate / saturation_rate,
                 "answered": answered,
                 "mean_s": float(latency_s.sum() / answered) if answered else None,
-                "p50_s": _interval(histogram, QUANTILES["p50"])[0],
-                "p99_s": _interval(histogram, QUANTILES["p99"])[0],
+                "p50_s": _quantile_interval(histogram, QUANTILES["p50"])[0],
+                "p99_s": _quantile_interval(histogram, QUANTILES["p99"])[0],
             }
         )
     return LOAD_LATENCY.table(rows)

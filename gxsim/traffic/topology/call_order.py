@@ -4,29 +4,29 @@ from collections.abc import Mapping
 
 from gxsim.errors import ScenarioError
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.spec.request_paths import MOST_VISITS, USER, Call, Path
+from gxsim.model.spec.request_paths import MAX_VISITS, USER, Path, PathCall
 from gxsim.simulation.dependencies.build import DNS_SERVICES
 from gxsim.simulation.dependencies.graph import service_vertex
 from gxsim.simulation.dependencies.health import Health
 
 # The resolv.conf of a pod that uses cluster DNS (generateSearchesForDNSClusterFirst and defaultDNSOptions in
 # pkg/kubelet/network/dns/dns.go). The node's search domains would follow these, but no API object reveals them.
-NDOTS, SEARCHED = 5, ("{}.svc.cluster.local", "svc.cluster.local", "cluster.local")
-OWN_NDOTS = 1  # the default of resolv.conf(5), which applies with dnsPolicy None
+NDOTS, SEARCH_DOMAINS = 5, ("{}.svc.cluster.local", "svc.cluster.local", "cluster.local")
+RESOLVER_NDOTS = 1  # the default of resolv.conf(5), which applies with dnsPolicy None
 
 
-def calls_of(path: Path, health: Health) -> list[Call]:
+def expand_calls(path: Path, health: Health) -> list[PathCall]:
     """List the calls of one request on *path*, depth first.
 
     Raise ScenarioError if there are too many, or if the path has a ``lookup`` but no DNS step.
     """
-    listed, calls = path.calls(), list[Call]()
+    listed, calls = path.calls(), list[PathCall]()
 
     def make(position: int, caller: int) -> None:
         call = listed[position]
-        for _ in range(path.repeats.get(call.step, 1) * _queries(path, call, listed, health)):
-            if len(calls) == MOST_VISITS:
-                raise ScenarioError("paths", f"{path.name}: a request makes more than {MOST_VISITS:,} calls")
+        for _ in range(path.repeats.get(call.step, 1) * _count_queries(path, call, listed, health)):
+            if len(calls) == MAX_VISITS:
+                raise ScenarioError("paths", f"{path.name}: a request makes more than {MAX_VISITS:,} calls")
             calls.append(call._replace(caller=caller))
             here = len(calls) - 1
             for later in (later for later, other in enumerate(listed) if other.caller == position):
@@ -40,17 +40,17 @@ def calls_of(path: Path, health: Health) -> list[Call]:
     return calls
 
 
-def _queries(path: Path, call: Call, listed: list[Call], health: Health) -> int:
+def _count_queries(path: Path, call: PathCall, listed: list[PathCall], health: Health) -> int:
     """Return the number of DNS queries that *call* stands for, or 1 if it is not a lookup."""
     if not path.lookup or call.step not in DNS_SERVICES or call.caller == USER:
         return 1
-    state, pods = health.timeline.state, health.own.pods(service_vertex(listed[call.caller].step))
+    state, pods = health.timeline.state, health.intrinsic.pods(service_vertex(listed[call.caller].step))
     if not pods:
         return 1
-    return names_asked(path.lookup, state.templates[state.pod_template[pods[0]]], health.own.services)
+    return count_dns_queries(path.lookup, state.templates[state.pod_template[pods[0]]], health.intrinsic.services)
 
 
-def names_asked(name: str, template: PodTemplate, services: Mapping[str, object]) -> int:
+def count_dns_queries(name: str, template: PodTemplate, services: Mapping[str, object]) -> int:
     """Count the DNS queries that a pod of *template* sends until *name* resolves, following resolv.conf(5).
 
     A name with fewer dots than ``ndots`` is tried in each search domain first. A name that matches none of *services*
@@ -59,9 +59,9 @@ def names_asked(name: str, template: PodTemplate, services: Mapping[str, object]
     spec = template.manifest.get("spec") or {}
     config, is_custom = spec.get("dnsConfig") or {}, spec.get("dnsPolicy") == "None"
     configured = [str(option.get("value")) for option in config.get("options") or () if option.get("name") == "ndots"]
-    default_ndots = OWN_NDOTS if is_custom else NDOTS
+    default_ndots = RESOLVER_NDOTS if is_custom else NDOTS
     ndots = int(configured[-1]) if configured and configured[-1].isdecimal() else default_ndots
-    domains = [] if is_custom else [domain.format(template.namespace) for domain in SEARCHED]
+    domains = [] if is_custom else [domain.format(template.namespace) for domain in SEARCH_DOMAINS]
     searched = [f"{name}.{domain}" for domain in dict.fromkeys([*domains, *(config.get("searches") or ())])]
     if name.endswith("."):
         return 1

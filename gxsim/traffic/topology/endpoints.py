@@ -19,18 +19,25 @@ from numpy.typing import NDArray
 from gxsim.kube.kubelet.pod_timing import StopSignals
 from gxsim.kube.state import ENDPOINT_READY, ENDPOINT_SERVING, NO_ENDPOINT, ClusterState
 from gxsim.kube.state.degradation import OUTSIDE
-from gxsim.kube.state.selection import members_of
+from gxsim.kube.state.selection import service_membership
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.k8s.cluster import Service
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.users import Edge
-from gxsim.simulation.dependencies.entry_nodes import away, cut_off, node_changes_s, partitions_of
-from gxsim.traffic.topology.kube_proxy import ANYWHERE, Slices, alike, policy_of, usable, zones_of
+from gxsim.simulation.dependencies.entry_nodes import cut_off_nodes, node_changes_s, node_partitions, unreachable_nodes
+from gxsim.traffic.topology.kube_proxy import (
+    ANYWHERE,
+    EndpointSlices,
+    routing_groups,
+    routing_policy,
+    usable_endpoints,
+    zone_ids,
+)
 from gxsim.util.kernels.intervals import runs
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Side:
+class PartitionSide:
     """A group of ``nodes`` that all partitions of a run affect in the same way.
 
     ``cut_off`` (times,) is True while they get no updates from the control plane. ``unreachable`` (times, nodes) marks
@@ -39,30 +46,30 @@ class Side:
 
     nodes: NDArray
     cut_off: NDArray
-    apart: NDArray
+    unreachable: NDArray
 
 
-def sides(timeline: Timeline, times_s: NDArray, groups: NDArray | None = None) -> list[Side]:
+def partition_sides(timeline: Timeline, times_s: NDArray, groups: NDArray | None = None) -> list[PartitionSide]:
     """Split all nodes into the sides of the run's partitions. Return no sides if there is no node partition.
 
     If *groups* (nodes,) is given, nodes with different group numbers are also split, even without a partition.
     """
-    partitions = partitions_of(timeline)
+    partitions = node_partitions(timeline)
     if not partitions and groups is None:
         return []
-    nodes, is_cut_off = np.arange(len(timeline.node_names)), cut_off(timeline, times_s)
+    nodes, is_cut_off = np.arange(len(timeline.node_names)), cut_off_nodes(timeline, times_s)
     near, far = np.zeros((2, len(partitions), len(nodes)), bool)
     lasts = np.zeros((len(times_s), len(partitions)), bool)
     for index, partition in enumerate(partitions):
-        near[index], lasts[:, index] = np.isin(nodes, partition.near.nodes), partition.lasts(times_s)
+        near[index], lasts[:, index] = np.isin(nodes, partition.near.nodes), partition.is_active_at(times_s)
         far[index] = ~near[index] if partition.far is None else np.isin(nodes, partition.far.nodes)
     traits = np.vstack([near, far, is_cut_off, *([] if groups is None else [groups])])
     _, first_nodes, node_side = np.unique(traits, axis=1, return_index=True, return_inverse=True)
     return [
-        Side(
+        PartitionSide(
             nodes=np.flatnonzero(node_side.ravel() == side),
             cut_off=is_cut_off[:, node],
-            apart=lasts @ ((near[:, [node]] & far) | (far[:, [node]] & near)),
+            unreachable=lasts @ ((near[:, [node]] & far) | (far[:, [node]] & near)),
         )
         for side, node in enumerate(first_nodes.tolist())
     ]
@@ -76,7 +83,7 @@ FILTERED = -6  # a NetworkPolicy drops this caller's packets
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Replicas:
+class ReplicaLifetimes:
     """The lifetimes of the pods or hosts of a stop. All arrays are (replicas,).
 
     ``node`` and ``pod`` are row indices; ``pod`` is ``OUTSIDE`` for a process on the host. ``owner`` indexes ``names``,
@@ -92,7 +99,7 @@ class Replicas:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Endpoints:
+class EndpointHistory:
     """The endpoints of a stop as callers see them in each epoch. Epochs start at ``times_s``.
 
     An owner is a pod or host of the stop. The arrays describe callers that can reach the control plane.
@@ -123,25 +130,25 @@ class Endpoints:
         What callers outside the cluster see, if that differs.
     """
 
-    replicas: Replicas
+    replicas: ReplicaLifetimes
     times_s: NDArray
     count: NDArray
     target: NDArray
     owner: NDArray
-    home: NDArray
-    behind: NDArray
+    owner_node: NDArray
+    owner_target: NDArray
     stopping: NDArray
     has_ready: NDArray
     dropped: NDArray
     policy: str = ANYWHERE
-    views: tuple[tuple[Side, "Endpoints"], ...] = ()
-    outside: "Endpoints | None" = None
+    views: tuple[tuple[PartitionSide, "EndpointHistory"], ...] = ()
+    outside: "EndpointHistory | None" = None
 
-    def for_callers(self, *, external: bool) -> "Endpoints":
+    def for_callers(self, *, external: bool) -> "EndpointHistory":
         """Return the endpoints that apply to callers outside the cluster if *external*, and otherwise to pods."""
         return self.outside if external and self.outside is not None else self
 
-    def seen_from(self, node: int) -> "Endpoints":
+    def seen_from(self, node: int) -> "EndpointHistory":
         """Return the endpoints as callers on the node with this row index see them."""
         return next((view for side, view in self.views if node in side.nodes), self)
 
@@ -153,14 +160,14 @@ def service_endpoints(
     delay_s: float = 0.0,
     accepts_while_stopping: bool = True,
     by_kube_proxy: bool = True,
-) -> Endpoints:
+) -> EndpointHistory:
     """Return the endpoints of *service* as callers know them, *delay_s* later than the control plane.
 
     A node that is cut off from the control plane keeps the last endpoints it knew. A pod refuses connections from
     SIGTERM on, unless *accepts_while_stopping* is set. Traffic policies apply only if calls are routed *by_kube_proxy*.
     """
-    pods, changes_s, published, replicas, owner_target = _history(timeline, service)
-    signal_s = np.array([_signal_s(timeline.state, service, pod) for pod in pods.tolist()])
+    pods, changes_s, published, replicas, owner_target = _read_service_history(timeline, service)
+    signal_s = np.array([_stops_listening_s(timeline.state, service, pod) for pod in pods.tolist()])
     closes_s = np.full(len(pods), np.inf) if accepts_while_stopping else signal_s
     listing = np.hstack([published.ready, published.terminating])
     updates = np.flatnonzero(np.append(True, (listing[1:] != listing[:-1]).any(axis=1)))
@@ -173,18 +180,22 @@ def service_endpoints(
         (owner_target[actual_epoch] >= 0) & (epochs[:, None] >= closes_s), REFUSED, owner_target[actual_epoch]
     )
     withdrawn = (epochs[:, None] >= signal_s) & ~actual.ready
-    zones, is_cut_off = zones_of(timeline.state.nodes), cut_off(timeline, epochs)
+    zones, is_cut_off = zone_ids(timeline.state.nodes), cut_off_nodes(timeline, epochs)
 
-    def view(slices: Slices, unreachable: NDArray, policy: str = ANYWHERE, node: int = 0) -> Endpoints:
-        listed = usable(slices, policy, node=node, zones=zones)
-        endpoints = _endpoints(
-            epochs, replicas, listed, np.where(_on(unreachable, known.node), SILENT, owner_target), known.node
+    def view(slices: EndpointSlices, unreachable: NDArray, policy: str = ANYWHERE, node: int = 0) -> EndpointHistory:
+        listed = usable_endpoints(slices, policy, node=node, zones=zones)
+        endpoints = _build_endpoints(
+            epochs,
+            replicas,
+            listed,
+            np.where(_node_values_by_pod(unreachable, known.node), SILENT, owner_target),
+            known.node,
         )
         # A node without a local endpoint drops packets. It rejects them only if the Service has no endpoint at all
         # (syncProxyRules in kubernetes pkg/proxy/iptables/proxier.go).
-        dropped = np.logical_and(usable(slices).any(axis=1), endpoints.count == 0)
+        dropped = np.logical_and(usable_endpoints(slices).any(axis=1), endpoints.count == 0)
         endpoints.target[dropped, 0] = SILENT
-        has_other = (usable(actual, policy, node=node, zones=zones) & actual.ready).any(axis=1, keepdims=True)
+        has_other = (usable_endpoints(actual, policy, node=node, zones=zones) & actual.ready).any(axis=1, keepdims=True)
         return replace(
             endpoints,
             count=endpoints.count + dropped,
@@ -193,46 +204,55 @@ def service_endpoints(
             dropped=dropped,
         )
 
-    def routed(policy: str) -> Endpoints:
-        groups = sides(timeline, epochs, None if policy == ANYWHERE else alike(policy, zones, known.node))
-        views = [(side, view(known.at(_last_heard(side)), side.apart, policy, int(side.nodes[0]))) for side in groups]
+    def routed(policy: str) -> EndpointHistory:
+        groups = partition_sides(
+            timeline, epochs, None if policy == ANYWHERE else routing_groups(policy, zones, known.node)
+        )
+        views = [
+            (side, view(known.at(_last_synced_epoch(side)), side.unreachable, policy, int(side.nodes[0])))
+            for side in groups
+        ]
         return replace(view(known, is_cut_off), policy=policy, views=tuple(views))
 
-    inner, outer = (policy_of(service, external=external) if by_kube_proxy else ANYWHERE for external in (False, True))
+    inner, outer = (
+        routing_policy(service, external=external) if by_kube_proxy else ANYWHERE for external in (False, True)
+    )
     return replace(routed(inner), outside=None if outer == inner else routed(outer))
 
 
-def lives_of_pods(timeline: Timeline, pods: Sequence[int]) -> Replicas:
+def pod_lifetimes(timeline: Timeline, pods: Sequence[int]) -> ReplicaLifetimes:
     """Return the intervals in which the *pods* (row indices) run, whether or not a Service selects them."""
     rows = np.array(pods, np.int64)
-    epochs = _epochs(timeline, rows)
+    epochs = _change_times_s(timeline, rows)
     running, node = (
         np.array([timeline.at(name, t)[rows] for t in epochs.tolist()]) for name in ("pod_running", "pod_node")
     )
     names = tuple(timeline.pod_names[pod] for pod in pods)
-    return _replicas(epochs, (running > 0) & (node >= 0), node, rows, np.full(node.shape, REFUSED), names)[0]
+    return _split_into_replicas(epochs, (running > 0) & (node >= 0), node, rows, np.full(node.shape, REFUSED), names)[0]
 
 
-def stopped_templates(state: ClusterState, replicas: Replicas) -> tuple[PodTemplate, ...]:
+def terminated_templates(state: ClusterState, replicas: ReplicaLifetimes) -> tuple[PodTemplate, ...]:
     """Return the distinct pod templates of the *replicas* that receive SIGTERM during the run."""
-    signals_s = state.records.take(StopSignals).signal_s
+    signals_s = state.records.get_or_create(StopSignals).signal_s
     pods = (pod for pod in replicas.pod.tolist() if pod in signals_s)
     return tuple(dict.fromkeys(state.templates[state.pod_template[pod]] for pod in pods))
 
 
-def _history(timeline: Timeline, service: Service) -> tuple[NDArray, NDArray, Slices, Replicas, NDArray]:
+def _read_service_history(
+    timeline: Timeline, service: Service
+) -> tuple[NDArray, NDArray, EndpointSlices, ReplicaLifetimes, NDArray]:
     """Read the history of *service* from the timeline.
 
     Return its pod rows, the epoch start times, its EndpointSlices in each epoch, its replicas, and the (epochs, pods)
     replica index or target code of each pod.
     """
     state = timeline.state
-    membership = members_of(state, service)
+    membership = service_membership(state, service)
     members = membership.ever
     pods, endpoints = np.flatnonzero(members), timeline.changes("pod_endpoint")
     if service.selector is None:
-        endpoints = timeline.written_endpoints(members)
-    epochs = np.union1d(_epochs(timeline, pods), endpoints.times_s[members[endpoints.rows]])
+        endpoints = timeline.selectorless_endpoints(members)
+    epochs = np.union1d(_change_times_s(timeline, pods), endpoints.times_s[members[endpoints.rows]])
     epochs = np.union1d(epochs, membership.from_s[np.isfinite(membership.from_s)])
     shape = (len(epochs), len(pods))
     endpoint_state, serving, node = np.empty(shape, np.int64), np.empty(shape, bool), np.empty(shape, np.int64)
@@ -248,62 +268,66 @@ def _history(timeline: Timeline, service: Service) -> tuple[NDArray, NDArray, Sl
     # The name of a headless Service resolves to ready endpoints only.
     terminating = (endpoint_state == ENDPOINT_SERVING) & ~ready & (not service.headless)
     names = tuple(timeline.pod_names[pod] for pod in pods)
-    silent = _on(away(timeline, epochs), node) | _severed(timeline, epochs, pods)
+    silent = _node_values_by_pod(unreachable_nodes(timeline, epochs), node) | _isolated_pods(timeline, epochs, pods)
     failure_code = np.select([silent, hanging], [SILENT, HANGING], REFUSED)
-    replicas, owner_target = _replicas(epochs, serving & ~silent & (node >= 0), node, pods, failure_code, names)
-    return pods, epochs, Slices(ready=ready, terminating=terminating, node=node), replicas, owner_target
+    replicas, owner_target = _split_into_replicas(
+        epochs, serving & ~silent & (node >= 0), node, pods, failure_code, names
+    )
+    return pods, epochs, EndpointSlices(ready=ready, terminating=terminating, node=node), replicas, owner_target
 
 
-def _signal_s(state: ClusterState, service: Service, pod: int) -> float:
+def _stops_listening_s(state: ClusterState, service: Service, pod: int) -> float:
     """Return when the container of *pod* that serves *service* stops listening, or inf if it gets no SIGTERM.
 
     The state records only the pod's last SIGTERM, but each container is stopped after its own preStop hook
     (killContainersWithSyncResult in pkg/kubelet/kuberuntime/kuberuntime_container.go).
     """
-    last_s = state.records.take(StopSignals).signal_s.get(pod, np.inf)
+    last_s = state.records.get_or_create(StopSignals).signal_s.get(pod, np.inf)
     if last_s == np.inf:
         return last_s
     template, grace_s = state.templates[state.pod_template[pod]], float(state.pod_grace_s[pod])
-    serving_s = service.container_in(template).listens_for_s
+    serving_s = service.serving_container(template).listens_for_s
     longest_s = max((container.pre_stop_s for container in template.containers), default=0.0)
     return last_s - (min(longest_s, grace_s) - min(serving_s, grace_s))
 
 
-def _on(node_values: NDArray, node: NDArray) -> NDArray:
+def _node_values_by_pod(node_values: NDArray, node: NDArray) -> NDArray:
     """Look up *node_values* (epochs, nodes) at the *node* (epochs, pods) of each pod."""
     return np.take_along_axis(node_values, node.clip(min=0), axis=1)
 
 
-def _last_heard(side: Side) -> NDArray:
+def _last_synced_epoch(side: PartitionSide) -> NDArray:
     """Return, for each epoch, the latest epoch so far in which the nodes of *side* could reach the control plane."""
     return np.maximum.accumulate(np.where(side.cut_off, 0, np.arange(len(side.cut_off))))
 
 
-def _severed(timeline: Timeline, epochs: NDArray, pods: NDArray) -> NDArray[np.bool_]:
+def _isolated_pods(timeline: Timeline, epochs: NDArray, pods: NDArray) -> NDArray[np.bool_]:
     """Return an (epochs, pods) mask of the pods that a network fault cuts off from all callers, running or not."""
     severed = np.zeros((len(epochs), len(pods)), bool)
     for fault in timeline.degradations:
         if fault.severs and fault.far is None:
-            severed |= fault.lasts(epochs)[:, None] & np.isin(pods, fault.near.pods)
+            severed |= fault.is_active_at(epochs)[:, None] & np.isin(pods, fault.near.pods)
     return severed
 
 
-def edge_endpoints(timeline: Timeline, edge: Edge) -> Endpoints:
+def edge_endpoints(timeline: Timeline, edge: Edge) -> EndpointHistory:
     """Return the hosts of *edge* as endpoints.
 
     Callers address one host, so ``target`` keeps them in the edge's order.
     """
     state = timeline.state
     nodes = np.array([state.node_index[name] for name in edge.nodes])
-    epochs = _epochs(timeline, nodes[:0])
-    up = ~away(timeline, epochs)[:, nodes]
+    epochs = _change_times_s(timeline, nodes[:0])
+    up = ~unreachable_nodes(timeline, epochs)[:, nodes]
     host_nodes = np.broadcast_to(nodes, up.shape)
     in_no_pod = np.full(len(nodes), OUTSIDE)
-    replicas, owner_target = _replicas(epochs, up, host_nodes, in_no_pod, np.full(up.shape, SILENT), edge.nodes)
-    return _endpoints(epochs, replicas, np.ones_like(up), owner_target, host_nodes)
+    replicas, owner_target = _split_into_replicas(
+        epochs, up, host_nodes, in_no_pod, np.full(up.shape, SILENT), edge.nodes
+    )
+    return _build_endpoints(epochs, replicas, np.ones_like(up), owner_target, host_nodes)
 
 
-def _epochs(timeline: Timeline, pods: NDArray) -> NDArray:
+def _change_times_s(timeline: Timeline, pods: NDArray) -> NDArray:
     """Return the sorted times, from 0 on, at which one of *pods* changes state or a node fails or recovers."""
     times = [node_changes_s(timeline)]
     for quantity in ("pod_serving", "pod_node", "pod_running", "pod_answering", "pod_stalled"):
@@ -312,14 +336,14 @@ def _epochs(timeline: Timeline, pods: NDArray) -> NDArray:
     return np.unique(np.concatenate(times))
 
 
-def _replicas(
+def _split_into_replicas(
     epochs: NDArray,
     serving: NDArray,
     node: NDArray,
     pods: NDArray,
     failure_code: NDArray,
     names: tuple[str, ...],
-) -> tuple[Replicas, NDArray]:
+) -> tuple[ReplicaLifetimes, NDArray]:
     """Create a replica for each uninterrupted run of epochs in which one of *pods* is *serving*.
 
     Also return the (epochs, owners) replica index of each pod, or its *failure_code* where it is not serving.
@@ -331,7 +355,7 @@ def _replicas(
         for first, past in zip(*runs(serving[:, owner]), strict=True):
             replica[first:past, owner] = len(lifetimes)
             lifetimes.append((int(node[first, owner]), owner, float(epochs[first]), float(ends[past - 1])))
-    replicas = Replicas(
+    replicas = ReplicaLifetimes(
         node=np.array([lifetime[0] for lifetime in lifetimes], np.int64),
         pod=pods[np.array([lifetime[1] for lifetime in lifetimes], np.int64)],
         owner=np.array([lifetime[1] for lifetime in lifetimes], np.int64),
@@ -342,7 +366,9 @@ def _replicas(
     return replicas, replica
 
 
-def _endpoints(epochs: NDArray, replicas: Replicas, listed: NDArray, replica: NDArray, node: NDArray) -> Endpoints:
+def _build_endpoints(
+    epochs: NDArray, replicas: ReplicaLifetimes, listed: NDArray, replica: NDArray, node: NDArray
+) -> EndpointHistory:
     """Build the endpoint history from the (epochs, owners) arrays *listed* (is an endpoint), *replica* and *node*."""
     count = listed.sum(axis=1)
     front = np.argsort(~listed, axis=1, kind="stable")  # endpoints first, in their original order
@@ -350,14 +376,14 @@ def _endpoints(epochs: NDArray, replicas: Replicas, listed: NDArray, replica: ND
     target[:, :-1] = np.where(
         np.take_along_axis(listed, front, axis=1), np.take_along_axis(replica, front, axis=1), EMPTY
     )
-    return Endpoints(
+    return EndpointHistory(
         replicas=replicas,
         times_s=epochs,
         count=count,
         target=target,
         owner=front,
-        home=node,
-        behind=replica,
+        owner_node=node,
+        owner_target=replica,
         stopping=np.zeros_like(listed),
         has_ready=count > 0,
         dropped=np.zeros(len(epochs), bool),

@@ -20,7 +20,7 @@ NO_ZONE = -1
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Slices:
+class EndpointSlices:
     """The EndpointSlices of a Service as a caller knows them. All arrays are (epochs, pods).
 
     ``terminating`` marks the pods that are terminating but still serving.
@@ -30,12 +30,12 @@ class Slices:
     terminating: NDArray
     node: NDArray
 
-    def at(self, epochs: NDArray) -> "Slices":
+    def at(self, epochs: NDArray) -> "EndpointSlices":
         """Return the rows with the indices *epochs*."""
-        return Slices(ready=self.ready[epochs], terminating=self.terminating[epochs], node=self.node[epochs])
+        return EndpointSlices(ready=self.ready[epochs], terminating=self.terminating[epochs], node=self.node[epochs])
 
 
-def policy_of(service: Service, *, external: bool) -> str:
+def routing_policy(service: Service, *, external: bool) -> str:
     """Return the traffic policy or distribution of *service*, for *external* callers or for pods."""
     if service.headless:
         return ANYWHERE
@@ -44,13 +44,13 @@ def policy_of(service: Service, *, external: bool) -> str:
     return DISTRIBUTIONS.get(service.traffic_distribution, ANYWHERE)
 
 
-def zones_of(nodes: Sequence[Node]) -> NDArray:
+def zone_ids(nodes: Sequence[Node]) -> NDArray:
     """Return an integer for the zone of each node, or ``NO_ZONE`` if it has no zone label."""
     numbers = {"": NO_ZONE}
     return np.array([numbers.setdefault(node.labels.get(ZONE, ""), len(numbers)) for node in nodes], np.int64)
 
 
-def alike(policy: str, zones: NDArray, hosts: NDArray) -> NDArray:
+def routing_groups(policy: str, zones: NDArray, hosts: NDArray) -> NDArray:
     """Return a group number per node. Nodes in one group use the same endpoints under *policy*.
 
     *hosts* are the row indices of the nodes that ever have an endpoint.
@@ -60,20 +60,22 @@ def alike(policy: str, zones: NDArray, hosts: NDArray) -> NDArray:
     return np.where(np.isin(nodes, hosts), NO_ZONE - 1 - nodes, by_zone) if policy in (LOCAL, SAME_NODE) else by_zone
 
 
-def usable(slices: Slices, policy: str = ANYWHERE, *, node: int = 0, zones: NDArray | None = None) -> NDArray:
+def usable_endpoints(
+    slices: EndpointSlices, policy: str = ANYWHERE, *, node: int = 0, zones: NDArray | None = None
+) -> NDArray:
     """Return an (epochs, pods) mask of the endpoints that *node* uses: ready ones, or else serving terminating ones."""
     here = slices.node == node
     if policy == LOCAL:
-        return _first_with_any(slices.ready & here, slices.terminating & here)
+        return _first_nonempty(slices.ready & here, slices.terminating & here)
     preferred = [slices.ready & here] if policy == SAME_NODE else []
     if policy != ANYWHERE and zones is not None:
         zone = zones[slices.node]
         all_hinted = ~(slices.ready & (zone == NO_ZONE)).any(axis=1, keepdims=True)
         preferred.append(slices.ready & (zone == zones[node]) & all_hinted)
-    return _first_with_any(*preferred, slices.ready, slices.terminating)
+    return _first_nonempty(*preferred, slices.ready, slices.terminating)
 
 
-def _first_with_any(*choices: NDArray) -> NDArray:
+def _first_nonempty(*choices: NDArray) -> NDArray:
     """Pick, for each epoch, the first of the (epochs, pods) masks *choices* that selects any pod."""
     chosen = choices[0]
     for choice in choices[1:]:

@@ -9,10 +9,10 @@ from gxsim.kube.state.degradation import BANDWIDTH, DELAY, LINK_ACTIONS, LOSS, O
 from gxsim.util.kernels.keyed import exponentials, uniforms
 from gxsim.util.kernels.retransmission import MIN_RTO_S, TRIES, retransmission_s
 
-Ends = tuple[NDArray, NDArray]  # (messages,) node rows and pod rows of the senders or the receivers
+ProcessLocations = tuple[NDArray, NDArray]  # (messages,) node rows and pod rows of the senders or the receivers
 
 
-class Hops:
+class LinkFaults:
     """The network faults of a run. A message counts as one packet for packet loss, and by its size for bandwidth.
 
     A lost packet is retransmitted after the round trip plus 200 ms, and that timeout doubles each time. The round trip
@@ -28,12 +28,12 @@ class Hops:
         """Return True if the run has any network fault."""
         return bool(self._links)
 
-    def arrive(
+    def arrival_s(
         self,
         at_s: NDArray,
         base_s: NDArray,
-        sender: Ends,
-        receiver: Ends,
+        sender: ProcessLocations,
+        receiver: ProcessLocations,
         size_bytes: NDArray,
         random_key: tuple[NDArray, int],
     ) -> NDArray:
@@ -45,7 +45,7 @@ class Hops:
         draw = hop * (len(self._links) + 1)
         arrives_s, pass_probability = at_s + base_s, np.ones(len(at_s))
         for index, link in enumerate(self._links, 1):
-            affected = _met(link, at_s, sender, receiver)
+            affected = _affected_messages(link, at_s, sender, receiver)
             if len(affected) == 0:
                 continue
             if link.severs:
@@ -67,23 +67,25 @@ class Hops:
             arrives_s[lossy] += retransmission_s(lost, MIN_RTO_S + 2 * (arrives_s[lossy] - at_s[lossy]))
         return arrives_s
 
-    def severed(self, at_s: NDArray, caller: Ends, callee: Ends) -> NDArray[np.bool_]:
+    def is_severed(self, at_s: NDArray, caller: ProcessLocations, callee: ProcessLocations) -> NDArray[np.bool_]:
         """Return a (messages,) mask of the connections that a fault blocks in either direction at *at_s*."""
         is_blocked = np.zeros(len(at_s), bool)
         for link in self._links:
             if link.severs:
-                is_blocked[_met(link, at_s, caller, callee)] = True
-                is_blocked[_met(link, at_s, callee, caller)] = True
+                is_blocked[_affected_messages(link, at_s, caller, callee)] = True
+                is_blocked[_affected_messages(link, at_s, callee, caller)] = True
         return is_blocked
 
 
-def outside(like: NDArray) -> NDArray:
+def outside_rows(like: NDArray) -> NDArray:
     """Return an array of ``OUTSIDE`` as long as *like*, for senders or receivers that have no pod or no node."""
     return np.full(len(like), OUTSIDE)
 
 
-def _met(link: Degradation, at_s: NDArray, sender: Ends, receiver: Ends) -> NDArray[np.intp]:
+def _affected_messages(
+    link: Degradation, at_s: NDArray, sender: ProcessLocations, receiver: ProcessLocations
+) -> NDArray[np.intp]:
     """Return the indices of the messages that the fault *link* affects."""
     if len(at_s) == 0 or at_s.max() < link.begin_s or at_s.min() >= link.end_s:
         return np.empty(0, np.intp)
-    return np.flatnonzero(link.lasts(at_s) & link.meets(*sender, *receiver))
+    return np.flatnonzero(link.is_active_at(at_s) & link.affects_link(*sender, *receiver))

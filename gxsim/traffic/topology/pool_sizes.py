@@ -6,13 +6,14 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.datastores.connections import Accepted, accepted_connections
+from gxsim.kube.datastores.connections import ConnectionLimit
+from gxsim.kube.datastores.connections import connection_limit as accepted_connections
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.selection import members_of
+from gxsim.kube.state.selection import service_membership
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.request_paths import Station
-from gxsim.traffic.topology.endpoints import Replicas, edge_endpoints, service_endpoints
+from gxsim.traffic.topology.endpoints import ReplicaLifetimes, edge_endpoints, service_endpoints
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -26,7 +27,7 @@ class PoolSizes:
     times_s: NDArray
     connections: NDArray
     wanted: int
-    accepted: Accepted
+    accepted: ConnectionLimit
 
     def at(self, time_s: float) -> NDArray:
         """Return the number of connections of each replica at *time_s*."""
@@ -35,12 +36,12 @@ class PoolSizes:
 
 def pool_sizes(model: Model, timeline: Timeline, step: str) -> dict[str, PoolSizes]:
     """Return the pooled connections to *step* by caller name. Empty if its limit is unknown or never reached."""
-    station = model.station_of(step)
-    accepted = accepted_by(timeline.state, station, step) if station is not None and station.pool else None
-    database = _replicas(model, timeline, step) if accepted is not None else None
+    station = model.find_station(step)
+    accepted = connection_limit(timeline.state, station, step) if station is not None and station.pool else None
+    database = _step_replicas(model, timeline, step) if accepted is not None else None
     if station is None or accepted is None or database is None:
         return {}
-    candidates = {name: _replicas(model, timeline, name) for name in callers_by_step(model).get(step, ())}
+    candidates = {name: _step_replicas(model, timeline, name) for name in callers_by_step(model).get(step, ())}
     callers = {name: replicas for name, replicas in candidates.items() if replicas is not None}
     if not callers:
         return {}
@@ -49,8 +50,8 @@ def pool_sizes(model: Model, timeline: Timeline, step: str) -> dict[str, PoolSiz
         np.concatenate([[0.0], *(ends for lifetimes in participants for ends in (lifetimes.begin_s, lifetimes.end_s))])
     )
     times_s = times_s[np.isfinite(times_s)]
-    wanted = station.pool * np.hstack([_alive(replicas, times_s) for replicas in callers.values()])
-    granted = granted_connections(wanted, accepted.most * _alive(database, times_s).sum(axis=1))
+    wanted = station.pool * np.hstack([_alive_mask(replicas, times_s) for replicas in callers.values()])
+    granted = granted_connections(wanted, accepted.max_connections * _alive_mask(database, times_s).sum(axis=1))
     if (granted == wanted).all():
         return {}
     ends = np.cumsum([len(replicas.node) for replicas in callers.values()])
@@ -70,15 +71,15 @@ def granted_connections(wanted: NDArray, accepted: Sequence[int] | NDArray) -> N
     for moment, limit in enumerate(accepted):
         kept = np.minimum(kept, wanted[moment])
         if kept.sum() > limit:
-            kept = _in_turn(kept, limit)
+            kept = _share_round_robin(kept, limit)
         else:
-            kept = kept + _in_turn(wanted[moment] - kept, limit - kept.sum())
+            kept = kept + _share_round_robin(wanted[moment] - kept, limit - kept.sum())
         if limit:
             granted[moment] = kept
     return granted
 
 
-def _in_turn(wanted: NDArray, free: int) -> NDArray:
+def _share_round_robin(wanted: NDArray, free: int) -> NDArray:
     """Hand out *free* connections one at a time in turn, up to what each replica *wanted*. Return the counts."""
     taken = np.zeros_like(wanted)
     while free and len(short := np.flatnonzero(taken < wanted)[:free]):
@@ -88,12 +89,12 @@ def _in_turn(wanted: NDArray, free: int) -> NDArray:
     return taken
 
 
-def _alive(replicas: Replicas, times_s: NDArray) -> NDArray[np.bool_]:
+def _alive_mask(replicas: ReplicaLifetimes, times_s: NDArray) -> NDArray[np.bool_]:
     """Return a (times, replicas) mask of the replicas that are serving, whether or not they are endpoints."""
     return (replicas.begin_s <= times_s[:, None]) & (times_s[:, None] < replicas.end_s)
 
 
-def _replicas(model: Model, timeline: Timeline, step: str) -> Replicas | None:
+def _step_replicas(model: Model, timeline: Timeline, step: str) -> ReplicaLifetimes | None:
     """Return the replicas of the edge or Service named *step*, or None if there is neither."""
     for edge in model.edges:
         if edge.name == step:
@@ -114,18 +115,18 @@ def callers_by_step(model: Model) -> Mapping[str, list[str]]:
     return callers
 
 
-def accepted_by(state: ClusterState, station: Station, step: str) -> Accepted | None:
+def connection_limit(state: ClusterState, station: Station, step: str) -> ConnectionLimit | None:
     """Return the connection limit per pod of *step*: the Model's, else the lowest of its pod templates, else None."""
     if station.max_connections is not None:
-        return Accepted(station.max_connections, stated=True)
-    return min(_of_pods(state, step), default=None)
+        return ConnectionLimit(station.max_connections, is_configured=True)
+    return min(_template_limits(state, step), default=None)
 
 
-def _of_pods(state: ClusterState, step: str) -> Iterator[Accepted]:
+def _template_limits(state: ClusterState, step: str) -> Iterator[ConnectionLimit]:
     """Yield the connection limit of each pod template behind the Service *step* that runs a known database."""
     for service in state.cluster.services:
         if service.key == step:
-            for index in np.unique(state.pod_template[members_of(state, service).ever]).tolist():
+            for index in np.unique(state.pod_template[service_membership(state, service).ever]).tolist():
                 accepted = accepted_connections(state.templates[index])
                 if accepted is not None:
                     yield accepted

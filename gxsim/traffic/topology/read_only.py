@@ -5,15 +5,15 @@ from collections.abc import Mapping
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.datastores.catalog import software_of
-from gxsim.kube.kubelet.writable import writable
+from gxsim.kube.datastores.catalog import identify_datastore
+from gxsim.kube.kubelet.writable import writable_windows as writable
 from gxsim.kube.state.degradation import OUTSIDE
 from gxsim.kube.state.timeline import Timeline
-from gxsim.traffic.topology.endpoints import Replicas
+from gxsim.traffic.topology.endpoints import ReplicaLifetimes
 from gxsim.util.kernels.uptime import Windows
 
 
-def room_of(timeline: Timeline, replicas: Replicas) -> Mapping[int, Windows]:
+def writable_windows(timeline: Timeline, replicas: ReplicaLifetimes) -> Mapping[int, Windows]:
     """Return when each replica accepts writes, by replica index. Replicas that always accept them are omitted.
 
     A datastore that exits on its first failed write has no replica at such times (``kubelet.full_disk``).
@@ -21,7 +21,7 @@ def room_of(timeline: Timeline, replicas: Replicas) -> Mapping[int, Windows]:
     state = timeline.state
     by_replica: dict[int, Windows] = {}
     for replica, (pod, node) in enumerate(zip(replicas.pod.tolist(), replicas.node.tolist(), strict=True)):
-        if pod == OUTSIDE or software_of(state.templates[state.pod_template[pod]]).at_full != "refuses":
+        if pod == OUTSIDE or identify_datastore(state.templates[state.pod_template[pod]]).at_full != "refuses":
             continue
         windows = writable(timeline, timeline.node_names[node])
         if not bool(np.isinf(windows).all()):
@@ -29,7 +29,7 @@ def room_of(timeline: Timeline, replicas: Replicas) -> Mapping[int, Windows]:
     return by_replica
 
 
-def refused(windows_by_key: Mapping[int, Windows], key: NDArray, at_s: NDArray) -> NDArray[np.bool_]:
+def is_outside_windows(windows_by_key: Mapping[int, Windows], key: NDArray, at_s: NDArray) -> NDArray[np.bool_]:
     """Return a (visits,) mask that is True where *at_s* is outside the windows of the visit's *key*.
 
     A key, such as a replica or node index, that is not in *windows_by_key* is never outside.
@@ -42,7 +42,7 @@ def refused(windows_by_key: Mapping[int, Windows], key: NDArray, at_s: NDArray) 
     return is_outside
 
 
-def changes_s(windows_by_key: Mapping[int, Windows]) -> NDArray:
+def window_edges_s(windows_by_key: Mapping[int, Windows]) -> NDArray:
     """Return the sorted, finite start and end times of all windows in *windows_by_key*."""
     edges = np.concatenate([np.empty(0), *(windows.ravel() for windows in windows_by_key.values())])
     return np.unique(edges[np.isfinite(edges)])

@@ -19,32 +19,38 @@ from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.dependencies import TELEMETRY
 from gxsim.model.spec.model import Model
-from gxsim.model.spec.request_paths import USER, Call, Path, Station
+from gxsim.model.spec.request_paths import USER, Path, PathCall, Station
 from gxsim.model.spec.users import Edge
 from gxsim.simulation.dependencies.delays import node_delays, user_delays
-from gxsim.simulation.dependencies.entry_nodes import away, node_changes_s
+from gxsim.simulation.dependencies.entry_nodes import node_changes_s, unreachable_nodes
 from gxsim.simulation.dependencies.graph import Graph, service_vertex
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.keepalive import keeps_connections
-from gxsim.simulation.dependencies.paths import looks_up
-from gxsim.traffic.topology.call_order import calls_of
-from gxsim.traffic.topology.denials import EACH_CALL, EACH_CONNECTION, Denial, Denials, Hop, denials_of
-from gxsim.traffic.topology.endpoints import Endpoints, edge_endpoints, service_endpoints, stopped_templates
-from gxsim.traffic.topology.needs import connected_of, dns_reached_of, lookups_of, needs_met_of, without_data
+from gxsim.simulation.dependencies.paths import needs_lookup_per_call
+from gxsim.traffic.topology.call_order import expand_calls
+from gxsim.traffic.topology.cpu_shares import CoreSchedule, replica_cores
+from gxsim.traffic.topology.denials import EACH_CALL, EACH_CONNECTION, CallDenial, HopDenials, ServiceHop, evaluate_hop
+from gxsim.traffic.topology.dependencies import (
+    connection_windows,
+    dependency_windows,
+    dns_reachability_by_pod,
+    dns_windows_by_node,
+    replicas_without_data,
+)
+from gxsim.traffic.topology.endpoints import EndpointHistory, edge_endpoints, service_endpoints, terminated_templates
 from gxsim.traffic.topology.pool_sizes import PoolSizes, pool_sizes
-from gxsim.traffic.topology.processors import Cores, replica_cores
-from gxsim.traffic.topology.read_only import room_of
+from gxsim.traffic.topology.read_only import writable_windows
 from gxsim.util.kernels.uptime import Windows
 
-MOST_PINNED = 256  # assumed: connections tracked per node; more would spread the load slightly more evenly
+MAX_TRACKED_CONNECTIONS = 256  # assumed: connections tracked per node; more would spread the load slightly more evenly
 RESOLVER_TIMEOUT_S = 10.0  # two attempts of 5 s: resolv.conf(5)
-NOWHERE = -1  # the `host_column` of a node that does not host the edge
+NOT_A_HOST = -1  # the `host_column` of a node that does not host the edge
 # LabelNodeExcludeBalancers in k8s.io/api core/v1; kubeadm sets it on control-plane nodes.
-NOT_BALANCED = "node.kubernetes.io/exclude-from-external-load-balancers"
+EXCLUDE_FROM_LOAD_BALANCERS = "node.kubernetes.io/exclude-from-external-load-balancers"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Stop:
+class RouteStop:
     """The pods of a Service, the hosts of an edge proxy, or the connection pools of a caller, with their station.
 
     Attributes
@@ -73,47 +79,47 @@ class Stop:
 
     name: str
     station: Station
-    endpoints: Endpoints
+    endpoints: EndpointHistory
     edge: Edge | None
-    column: NDArray
-    cores: tuple[Cores, ...] | None
-    room: Mapping[int, Windows]
-    needs_met: Mapping[int, Windows] = field(default_factory=dict)
-    denied_needs: tuple[Denial, ...] = ()
-    within: bool = False
+    host_column: NDArray
+    cores: tuple[CoreSchedule, ...] | None
+    writable: Mapping[int, Windows]
+    dependencies_up: Mapping[int, Windows] = field(default_factory=dict)
+    denied_dependencies: tuple[CallDenial, ...] = ()
+    is_pool: bool = False
     service: Service | None = None
     delay_s: float = 0.0
-    stopped: tuple[PodTemplate, ...] = ()
+    terminated_templates: tuple[PodTemplate, ...] = ()
     pool_sizes: PoolSizes | None = None
 
-    def name_of(self, replica: int) -> str:
+    def replica_name(self, replica: int) -> str:
         """Return ``namespace/pod`` for the replica with this index, or the host name if the stop is an edge."""
         replicas = self.endpoints.replicas
         name = replicas.names[replicas.owner[replica]]
         return name if self.edge is not None else f"{self.name.partition('/')[0]}/{name}"
 
     @property
-    def starts_empty(self) -> NDArray[np.bool_]:
+    def starts_cold(self) -> NDArray[np.bool_]:
         """A (replicas,) mask of the cache pods that start during the run without their configured pages."""
         return (self.endpoints.replicas.begin_s > 0) & (self.station.pages > 0)
 
     @property
     def is_bounded(self) -> bool:
         """Whether a queue limit or a pool timeout rejects visits, so that the queue cannot grow without bound."""
-        return self.station.places is not None or (self.within and self.station.pool_timeout_s is not None)
+        return self.station.places is not None or (self.is_pool and self.station.pool_timeout_s is not None)
 
     @property
-    def capacities(self) -> NDArray:
+    def initial_servers(self) -> NDArray:
         """The servers or cores of each replica when it starts, as a (replicas,) array."""
         if self.cores is None:
             return np.full(len(self.endpoints.replicas.node), float(self.station.servers))
         return np.array([schedule[0][1] for schedule in self.cores], float)
 
     @property
-    def over_time(self) -> Sequence[Cores] | None:
+    def server_schedules(self) -> Sequence[CoreSchedule] | None:
         """The (time, cores or pooled connections) pairs of each replica. None if its servers are constant."""
         sizes, replicas = self.pool_sizes, self.endpoints.replicas
-        if sizes is None or not sizes.accepted.stated:
+        if sizes is None or not sizes.accepted.is_configured:
             return self.cores
         lifetimes = (
             (sizes.times_s >= begin_s) & (sizes.times_s < end_s)
@@ -124,15 +130,15 @@ class Stop:
             for replica, is_alive in enumerate(lifetimes)
         ]
 
-    def could_s(self, begin_s: NDArray, end_s: NDArray) -> NDArray:
+    def total_capacity_s(self, begin_s: NDArray, end_s: NDArray) -> NDArray:
         """Return the (replicas,) server-seconds available in all intervals from *begin_s* to *end_s* together."""
-        return self.could_by_time_s(begin_s, end_s).sum(axis=1)
+        return self.capacity_per_interval_s(begin_s, end_s).sum(axis=1)
 
-    def could_by_time_s(self, begin_s: NDArray, end_s: NDArray) -> NDArray:
+    def capacity_per_interval_s(self, begin_s: NDArray, end_s: NDArray) -> NDArray:
         """Return the (replicas, intervals) server-seconds available in each interval from *begin_s* to *end_s*."""
         replicas = self.endpoints.replicas
-        fixed = [[(begin, servers)] for begin, servers in zip(replicas.begin_s, self.capacities, strict=True)]
-        schedules = self.over_time or fixed
+        fixed = [[(begin, servers)] for begin, servers in zip(replicas.begin_s, self.initial_servers, strict=True)]
+        schedules = self.server_schedules or fixed
         capacity_s = np.zeros((len(replicas.node), len(begin_s)))
         for replica, schedule in enumerate(schedules):
             times_s = [time_s for time_s, _ in schedule[1:]]
@@ -143,24 +149,24 @@ class Stop:
         return capacity_s
 
     @property
-    def most(self) -> NDArray:
+    def peak_servers(self) -> NDArray:
         """The most servers or cores that each replica ever has, as a (replicas,) array."""
         if self.cores is None:
-            return self.capacities
+            return self.initial_servers
         return np.array([max(cores for _, cores in schedule) for schedule in self.cores], float)
 
 
 @dataclass(frozen=True, slots=True)
-class Group:
+class ParallelCalls:
     """The steps ``range(first, past)``, which are called in parallel. The caller waits for ``required`` responses."""
 
     first: int
     past: int
-    enough: int
+    required: int
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Route:
+class RequestRoute:
     """A request path resolved to indices. Its steps are numbered in call order and include connection pools.
 
     Attributes
@@ -185,17 +191,17 @@ class Route:
     steps: tuple[str, ...]
     stops: tuple[int, ...]
     callers: tuple[int, ...]
-    groups: Mapping[int, Group]
+    groups: Mapping[int, ParallelCalls]
     lookups: frozenset[int]
-    seeing_clients: frozenset[int] = frozenset()
-    denials: Mapping[int, Denials] = field(default_factory=dict)
+    client_ip_steps: frozenset[int] = frozenset()
+    denials: Mapping[int, HopDenials] = field(default_factory=dict)
 
     @property
     def lookup_timeout_s(self) -> float:
         """The time that a caller waits for a DNS server that does not respond."""
         return min(RESOLVER_TIMEOUT_S, self.path.connect_timeout_s)
 
-    def back_to(self, step: int, caller: int) -> list[int]:
+    def return_path(self, step: int, caller: int) -> list[int]:
         """List the steps that a response passes from *step* (included) back to *caller* (excluded)."""
         answering = []
         while step != caller:
@@ -205,7 +211,7 @@ class Route:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Plan:
+class TrafficPlan:
     """The routes, stops, network delays and failures of a run: everything that no request can change.
 
     ``order`` lists the stop indices so that every route visits them in that order. It is None if there is no such
@@ -214,8 +220,8 @@ class Plan:
     """
 
     model: Model
-    routes: tuple[Route, ...]
-    stops: tuple[Stop, ...]
+    routes: tuple[RequestRoute, ...]
+    stops: tuple[RouteStop, ...]
     order: tuple[int, ...] | None
     node_names: tuple[str, ...]
     node_s: NDArray
@@ -231,7 +237,7 @@ class Plan:
     connected: Mapping[tuple[int, int], Mapping[int, Windows]]
 
     @property
-    def visited_stops(self) -> list[Stop]:
+    def visited_stops(self) -> list[RouteStop]:
         """The stops that at least one route visits."""
         return [self.stops[index] for index in sorted({index for route in self.routes for index in route.stops})]
 
@@ -243,43 +249,43 @@ class Plan:
         return np.unique(np.concatenate(times_s))
 
     @property
-    def feeds_back(self) -> bool:
+    def has_feedback(self) -> bool:
         """Whether the outcome at a step can affect earlier steps or what users send, which requires the event loop."""
         stations = (stop.station for stop in self.stops)
         return (
             self.order is None
             or any(station.holds or station.upstream or station.retries or station.rate_limit for station in stations)
             or any(route.path.rate_limits for route in self.routes)
-            or any(_stands_in(route, step, self.stops) for route in self.routes for step in route.denials)
+            or any(_can_bypass_caller(route, step, self.stops) for route in self.routes for step in route.denials)
             or any(population.retries or population.users for population in self.model.populations)
-            or any(stop.starts_empty.any() for stop in self.stops)
+            or any(stop.starts_cold.any() for stop in self.stops)
         )
 
-    def node_down(self, node: NDArray, at_s: NDArray) -> NDArray:
+    def is_node_down(self, node: NDArray, at_s: NDArray) -> NDArray:
         """Return a (requests,) mask that is True where the node with row index *node* is down at *at_s*."""
         if not self.down.any():
             return np.zeros(len(node), bool)
         return self.down[np.searchsorted(self.down_s, at_s, side="right") - 1, node]
 
 
-def _stands_in(route: Route, step: int, stops: Sequence[Stop]) -> bool:
+def _can_bypass_caller(route: RequestRoute, step: int, stops: Sequence[RouteStop]) -> bool:
     """Return True if the caller of *step* is bypassed when it fails, so that its own caller makes the call."""
     return step > 0 and stops[route.stops[route.callers[step]]].station.passed_over
 
 
-def is_external(plan: Plan, route: Route, step: int) -> bool:
+def is_external(plan: TrafficPlan, route: RequestRoute, step: int) -> bool:
     """Return True if *step* of *route* is called from outside the cluster, by users or by an edge proxy."""
     caller = route.callers[step]
     return caller == USER or plan.stops[route.stops[caller]].edge is not None
 
 
-def found_from(plan: Plan, route: Route, step: int, node: int) -> Endpoints:
+def endpoints_seen_from(plan: TrafficPlan, route: RequestRoute, step: int, node: int) -> EndpointHistory:
     """Return the endpoints of *step* as a caller on *node* sees them, with the same epochs and replicas as its stop."""
     endpoints = plan.stops[route.stops[step]].endpoints
     return endpoints.for_callers(external=is_external(plan, route, step)).seen_from(node)
 
 
-def plan_traffic(model: Model, timeline: Timeline, health: Health | None = None) -> Plan:
+def plan_traffic(model: Model, timeline: Timeline, health: Health | None = None) -> TrafficPlan:
     """Build the plan for the paths of *model* that have a share of the requests, on the cluster in *timeline*.
 
     Pass the *health* of the run if it is already computed. Raise ScenarioError if a path cannot be simulated.
@@ -289,13 +295,13 @@ def plan_traffic(model: Model, timeline: Timeline, health: Health | None = None)
     paths = [path for path in model.paths if path.share > 0]
     names = list(dict.fromkeys(step for path in paths for step in path.steps))
     written = {path.steps[-1] for path in paths if path.writes}
-    stops_by_name = {name: _stop(model, health, name, written=name in written) for name in names}
-    path_calls = [_with_pools(path, calls_of(path, health), stops_by_name) for path in paths]
-    stops_by_name |= _bounded_pools(model, timeline, stops_by_name)
+    stops_by_name = {name: _build_stop(model, health, name, written=name in written) for name in names}
+    path_calls = [_insert_pools(path, expand_calls(path, health), stops_by_name) for path in paths]
+    stops_by_name |= _limited_pools(model, timeline, stops_by_name)
     index = {name: number for number, name in enumerate(stops_by_name)}
     stops = tuple(stops_by_name.values())
-    routes = tuple(_route(health, path, calls, index) for path, calls in zip(paths, path_calls, strict=True))
-    routes = _with_denials(health, routes, stops) if health.refusals else routes
+    routes = tuple(_build_route(health, path, calls, index) for path, calls in zip(paths, path_calls, strict=True))
+    routes = _add_denials(health, routes, stops) if health.denials else routes
     down_s = node_changes_s(timeline)
     persistent_calls = {
         (number, step): (stops[route.stops[route.callers[step]]].endpoints.replicas, name)
@@ -306,50 +312,52 @@ def plan_traffic(model: Model, timeline: Timeline, health: Health | None = None)
     dns_clients = [
         stops[route.stops[route.callers[step]]].endpoints.replicas for route in routes for step in route.lookups
     ]
-    dns_works = lookups_of(health) if dns_clients or persistent_calls else {}
-    return Plan(
+    dns_works = dns_windows_by_node(health) if dns_clients or persistent_calls else {}
+    return TrafficPlan(
         model=model,
         routes=routes,
         stops=stops,
-        order=_order(routes, len(stops_by_name)),
+        order=_sort_stops(routes, len(stops_by_name)),
         node_names=tuple(node.name for node in state.nodes),
         node_s=node_delays(model.network, state.nodes),
         user_s=user_delays(model.network, model.populations, state.nodes),
         entry=np.array(
             [state.node_index[population.edge] if population.edge else 0 for population in model.populations], np.int64
         ),
-        balanced_nodes=_balanced_nodes(state.nodes),
+        balanced_nodes=_load_balanced_nodes(state.nodes),
         down_s=down_s,
-        down=away(timeline, down_s),
+        down=unreachable_nodes(timeline, down_s),
         degradations=timeline.degradations,
         dns_works=dns_works if dns_clients else {},
-        dns_reached=dns_reached_of(health, dns_clients),
+        dns_reached=dns_reachability_by_pod(health, dns_clients),
         connected={
             call: windows
             for call, ends in persistent_calls.items()
-            if (windows := connected_of(health, dns_works, *ends))
+            if (windows := connection_windows(health, dns_works, *ends))
         },
     )
 
 
-def _balanced_nodes(nodes: Sequence[Node]) -> NDArray:
+def _load_balanced_nodes(nodes: Sequence[Node]) -> NDArray:
     """Return the row indices of the nodes behind external load balancers, or of all nodes if all are excluded."""
-    included = [row for row, node in enumerate(nodes) if NOT_BALANCED not in node.labels]
+    included = [row for row, node in enumerate(nodes) if EXCLUDE_FROM_LOAD_BALANCERS not in node.labels]
     return np.array(included or range(len(nodes)), np.int64)
 
 
-def _stop(model: Model, health: Health, name: str, *, written: bool) -> Stop:
+def _build_stop(model: Model, health: Health, name: str, *, written: bool) -> RouteStop:
     """Build the stop for the edge or Service called *name*. *written* says whether some path writes to it."""
     timeline, state = health.timeline, health.timeline.state
-    station = model.station_of(name)
+    station = model.find_station(name)
     assert station is not None, name
     edge = next((edge for edge in model.edges if edge.name == name), None)
-    column = np.full(len(state.nodes), NOWHERE)
+    column = np.full(len(state.nodes), NOT_A_HOST)
     if edge is not None:
         column[[state.node_index[host] for host in edge.nodes]] = np.arange(len(edge.nodes))
         endpoints = edge_endpoints(timeline, edge)
-        return Stop(name=name, station=station, endpoints=endpoints, edge=edge, column=column, cores=None, room={})
-    service = _with_called_ports(health.own.services[name], health.graph)
+        return RouteStop(
+            name=name, station=station, endpoints=endpoints, edge=edge, host_column=column, cores=None, writable={}
+        )
+    service = _with_called_ports(health.intrinsic.services[name], health.graph)
     delay_s = model.callers.delay_s(station, headless=service.headless)
     endpoints = service_endpoints(
         timeline,
@@ -360,28 +368,28 @@ def _stop(model: Model, health: Health, name: str, *, written: bool) -> Stop:
     )
     if service.session_affinity == "ClientIP" and station.upstream is None:
         station = dataclasses.replace(station, connections=1)  # one client address always reaches one pod
-    station = _with_connections(station, endpoints)
-    writable = room_of(timeline, endpoints.replicas) if written else {}
-    dependencies_up, denied_dependencies = needs_met_of(health, endpoints.replicas)
-    dependencies_up = {**dependencies_up, **without_data(health, endpoints.replicas)}
+    station = _apply_connection_limits(station, endpoints)
+    writable = writable_windows(timeline, endpoints.replicas) if written else {}
+    dependencies_up, denied_dependencies = dependency_windows(health, endpoints.replicas)
+    dependencies_up = {**dependencies_up, **replicas_without_data(health, endpoints.replicas)}
     cores = None
     if station.cpu_bound:
         cores = replica_cores(
-            model, timeline, service.container_in, replicas=endpoints.replicas, threads=station.servers
+            model, timeline, service.serving_container, replicas=endpoints.replicas, threads=station.servers
         )
-    return Stop(
+    return RouteStop(
         name=name,
         station=station,
         endpoints=endpoints,
         edge=None,
-        column=column,
+        host_column=column,
         cores=cores,
-        room=writable,
-        needs_met=dependencies_up,
-        denied_needs=denied_dependencies,
+        writable=writable,
+        dependencies_up=dependencies_up,
+        denied_dependencies=denied_dependencies,
         service=service,
         delay_s=delay_s,
-        stopped=stopped_templates(state, endpoints.replicas),
+        terminated_templates=terminated_templates(state, endpoints.replicas),
     )
 
 
@@ -390,15 +398,15 @@ def _with_called_ports(service: Service, graph: Graph) -> Service:
     vertex = service_vertex(service.key)
     dependencies = (
         dependency
-        for caller in graph.needed_by(vertex)
-        for dependency in graph.needs(caller)
+        for caller in graph.direct_dependents(vertex)
+        for dependency in graph.direct_dependencies(caller)
         if dependency.target == vertex
     )
     ports = [dependency.port for dependency in dependencies if dependency.port and dependency.kind != TELEMETRY]
     return dataclasses.replace(service, called_ports=(*service.called_ports, *ports)) if ports else service
 
 
-def _with_connections(station: Station, endpoints: Endpoints) -> Station:
+def _apply_connection_limits(station: Station, endpoints: EndpointHistory) -> Station:
     """Return *station* with the connections, servers and queue limit that its pool or ``max_connections`` implies.
 
     Pooled connections stay with the pods that they were opened to. Without a pool, each call opens a connection, which
@@ -407,7 +415,11 @@ def _with_connections(station: Station, endpoints: Endpoints) -> Station:
     limit = station.max_connections
     if station.pool:
         is_pinned = not station.connections and station.upstream is None and endpoints.count.max() > 1
-        return dataclasses.replace(station, connections=min(station.pool, MOST_PINNED)) if is_pinned else station
+        return (
+            dataclasses.replace(station, connections=min(station.pool, MAX_TRACKED_CONNECTIONS))
+            if is_pinned
+            else station
+        )
     if limit is None:
         return station
     calls_wait = station.connections or station.holds or station.changes or station.cpu_bound
@@ -415,12 +427,12 @@ def _with_connections(station: Station, endpoints: Endpoints) -> Station:
     return dataclasses.replace(station, servers=min(station.servers, limit), places=places)
 
 
-def _with_pools(path: Path, calls: Sequence[Call], stops_by_name: dict[str, Stop]) -> list[Call]:
+def _insert_pools(path: Path, calls: Sequence[PathCall], stops_by_name: dict[str, RouteStop]) -> list[PathCall]:
     """Return the *calls* of *path* with a pool step before each pooled call, and add the pools to *stops_by_name*.
 
     A pool is a stop inside the calling pod. Its servers are the connections, each held until the response arrives.
     """
-    expanded, new_position = list[Call](), {USER: USER}
+    expanded, new_position = list[PathCall](), {USER: USER}
     for position, call in enumerate(calls):
         called, caller = stops_by_name[call.step].station, new_position[call.caller]
         if called.pool and caller != USER:
@@ -428,15 +440,15 @@ def _with_pools(path: Path, calls: Sequence[Call], stops_by_name: dict[str, Stop
                 problem = f"{call.step} is called in parallel with other steps; remove its pool"
                 raise ScenarioError("paths", f"{path.name}: {problem}")
             name = f"{expanded[caller].step} > {call.step}"
-            stops_by_name.setdefault(name, _pool(name, stops_by_name[expanded[caller].step], called))
-            expanded.append(Call(name, caller))
+            stops_by_name.setdefault(name, _build_pool_stop(name, stops_by_name[expanded[caller].step], called))
+            expanded.append(PathCall(name, caller))
             caller = len(expanded) - 1
         new_position[position] = len(expanded)
         expanded.append(call._replace(caller=caller))
     return expanded
 
 
-def _pool(name: str, caller: Stop, called: Station) -> Stop:
+def _build_pool_stop(name: str, caller: RouteStop, called: Station) -> RouteStop:
     """Build the stop for the connection pool that each pod of *caller* keeps to the *called* station."""
     connections = Station(
         step=name,
@@ -449,66 +461,72 @@ def _pool(name: str, caller: Stop, called: Station) -> Stop:
         source="pool",
     )
     return dataclasses.replace(
-        caller, name=name, station=connections, cores=None, needs_met={}, denied_needs=(), within=True
+        caller, name=name, station=connections, cores=None, dependencies_up={}, denied_dependencies=(), is_pool=True
     )
 
 
-def _bounded_pools(model: Model, timeline: Timeline, stops_by_name: Mapping[str, Stop]) -> dict[str, Stop]:
+def _limited_pools(model: Model, timeline: Timeline, stops_by_name: Mapping[str, RouteStop]) -> dict[str, RouteStop]:
     """Return the pool stops that get fewer connections than configured, with the peak of any pod as their servers."""
     limited = {}
-    for step in (name for name, stop in stops_by_name.items() if stop.station.pool and not stop.within):
+    for step in (name for name, stop in stops_by_name.items() if stop.station.pool and not stop.is_pool):
         for caller, sizes in pool_sizes(model, timeline, step).items():
             if pool := stops_by_name.get(f"{caller} > {step}"):
-                peak = int(sizes.connections.max(initial=1)) if sizes.accepted.stated else sizes.wanted
+                peak = int(sizes.connections.max(initial=1)) if sizes.accepted.is_configured else sizes.wanted
                 station = dataclasses.replace(pool.station, servers=peak)
                 limited[pool.name] = dataclasses.replace(pool, station=station, pool_sizes=sizes)
     return limited
 
 
-def _route(health: Health, path: Path, calls: Sequence[Call], stop_index: Mapping[str, int]) -> Route:
+def _build_route(health: Health, path: Path, calls: Sequence[PathCall], stop_index: Mapping[str, int]) -> RequestRoute:
     """Build the route of *path* from its *calls*. *stop_index* maps step names to the indices of their stops."""
     model, steps = health.model, tuple(call.step for call in calls)
     parallel = {position: call.together for position, call in enumerate(calls) if call.together and call.is_first}
-    return Route(
+    return RequestRoute(
         path=path,
         steps=steps,
         stops=tuple(stop_index[step] for step in steps),
         callers=tuple(call.caller for call in calls),
         groups={
-            first: Group(first, first + len(group.steps), group.wait_for or len(group.steps))
+            first: ParallelCalls(first, first + len(group.steps), group.wait_for or len(group.steps))
             for first, group in parallel.items()
         },
         lookups=frozenset(
-            position for position, step in enumerate(steps) if step in path.steps and looks_up(model, path, step)
+            position
+            for position, step in enumerate(steps)
+            if step in path.steps and needs_lookup_per_call(model, path, step)
         ),
-        seeing_clients=frozenset(position for position, call in enumerate(calls) if _sees_clients(health, path, call)),
+        client_ip_steps=frozenset(
+            position for position, call in enumerate(calls) if _sees_client_ip(health, path, call)
+        ),
     )
 
 
-def _with_denials(health: Health, routes: Sequence[Route], stops: Sequence[Stop]) -> tuple[Route, ...]:
+def _add_denials(
+    health: Health, routes: Sequence[RequestRoute], stops: Sequence[RouteStop]
+) -> tuple[RequestRoute, ...]:
     """Return *routes* with the calls that NetworkPolicies deny. A hop that routes share is evaluated once."""
 
     @cache
-    def hop_denials(stop_index: int, caller_indices: tuple[int, ...], lookups: str) -> Denials | None:
+    def hop_denials(stop_index: int, caller_indices: tuple[int, ...], lookups: str) -> HopDenials | None:
         stop, callers = stops[stop_index], [stops[index] for index in caller_indices]
-        if stop.within or stop.service is None:
+        if stop.is_pool or stop.service is None:
             return None
-        hop = Hop(
+        hop = ServiceHop(
             caller=callers[0].name.partition(" > ")[0] if callers else "",
             callers=tuple(caller.endpoints.replicas for caller in callers),
             service=stop.service,
             replicas=stop.endpoints.replicas,
             lookups=lookups,
-            calling=tuple(caller.service for caller in callers if caller.service),
+            caller_services=tuple(caller.service for caller in callers if caller.service),
         )
-        return denials_of(health, hop)
+        return evaluate_hop(health, hop)
 
-    def step_denials(route: Route, step: int) -> Denials | None:
+    def step_denials(route: RequestRoute, step: int) -> HopDenials | None:
         name = route.steps[step]
         if name in route.path.indirect:
             return None
         chain = [step]  # the step, its caller, and the steps that make the call when that caller is bypassed
-        while chain[-1] > 0 and (len(chain) == 1 or _stands_in(route, chain[-2], stops)):
+        while chain[-1] > 0 and (len(chain) == 1 or _can_bypass_caller(route, chain[-2], stops)):
             chain.append(route.callers[chain[-1]])
         is_persistent = name in route.path.steps and keeps_connections(health.model, route.path, name)
         if step in route.lookups:
@@ -519,25 +537,25 @@ def _with_denials(health: Health, routes: Sequence[Route], stops: Sequence[Stop]
             lookups = ""
         return hop_denials(route.stops[step], tuple(route.stops[caller] for caller in chain[1:]), lookups)
 
-    def route_denials(route: Route) -> dict[int, Denials]:
+    def route_denials(route: RequestRoute) -> dict[int, HopDenials]:
         return {step: denials for step in range(len(route.stops)) if (denials := step_denials(route, step))}
 
     return tuple(dataclasses.replace(route, denials=route_denials(route)) for route in routes)
 
 
-def _sees_clients(health: Health, path: Path, call: Call) -> bool:
+def _sees_client_ip(health: Health, path: Path, call: PathCall) -> bool:
     """Return True if a rate limit of the called step sees the users' own IP addresses.
 
     kube-proxy replaces an external source address with the node's, unless externalTrafficPolicy is Local ("Using Source
     IP").
     """
-    station, service = health.model.station_of(call.step), health.own.services.get(call.step)
+    station, service = health.model.find_station(call.step), health.intrinsic.services.get(call.step)
     limits = [*(path.rate_limits if call.caller == USER else ()), station.rate_limit if station else None]
     preserves_ip = call.caller == USER and (service is None or service.external_traffic_policy == "Local")
     return any(preserves_ip if limit.client_address is None else limit.client_address for limit in limits if limit)
 
 
-def _order(routes: Sequence[Route], stop_count: int) -> tuple[int, ...] | None:
+def _sort_stops(routes: Sequence[RequestRoute], stop_count: int) -> tuple[int, ...] | None:
     """Sort the stop indices topologically by the order in which *routes* visit them.
 
     Return None if there is a cycle.

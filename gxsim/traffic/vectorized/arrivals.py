@@ -6,92 +6,96 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.state.timeline import Timeline
-from gxsim.model.spec.rates import changes_s, profile_changes_s, rates, recorded_s
+from gxsim.model.spec.rates import profile_changes_s, rate_change_times_s, request_rates, trace_request_times_s
 from gxsim.model.spec.users import Edge, Population
-from gxsim.traffic.topology.dns import answers, cached_name, resolved
-from gxsim.traffic.topology.load_balancers import SPREAD_DRAW, spread_nodes, spreads_of
-from gxsim.traffic.topology.routes import Plan
-from gxsim.util.kernels.keyed import salt_of, uniforms
-from gxsim.util.kernels.ratelimit import RateLimit, Zone, limit_requests
+from gxsim.traffic.topology.dns import cached_dns_record, entry_node_changes, resolve_cached
+from gxsim.traffic.topology.load_balancers import SPREAD_DRAW, pick_entry_nodes, route_spreads
+from gxsim.traffic.topology.routes import TrafficPlan
+from gxsim.util.kernels.keyed import draw_salt, uniforms
+from gxsim.util.kernels.ratelimit import LimitZone, RateLimit, limit_requests
 from gxsim.util.rng import Streams
 
-BLOCK = 16_384  # approximate number of requests drawn together; blocks do not depend on how time is chunked
+REQUESTS_PER_BLOCK = (
+    16_384  # approximate number of requests drawn together; blocks do not depend on how time is chunked
+)
 ATTEMPT_BITS = 4  # low bits of a request ID that count the user's earlier attempts
 
 
 @dataclass(frozen=True, slots=True)
-class Sent:
+class SentRequests:
     """The sorted send times of some requests, and their IDs (``ident``), which seed all their random draws."""
 
     times_s: NDArray
     ident: NDArray
 
 
-class Source:
+class RequestSource:
     """The requests of one population: a Poisson process that follows its profile, or the times of a trace.
 
     Client addresses can have skewed rates. Drawn requests are kept until ``discard_before``, so an interval can be read
     again.
     """
 
-    def __init__(self, plan: Plan, timeline: Timeline, population: int, clock_s: float, streams: Streams):
-        self.noun: Population = plan.model.populations[population]
+    def __init__(self, plan: TrafficPlan, timeline: Timeline, population: int, clock_s: float, streams: Streams):
+        self.population: Population = plan.model.populations[population]
         self.number, self.populations = population, len(plan.model.populations)
-        self.answers = answers(plan, population)
-        self.spreads = () if self.noun.edge else spreads_of(plan)
+        self.answers = entry_node_changes(plan, population)
+        self.spreads = () if self.population.edge else route_spreads(plan)
         self.clock_s = clock_s
-        name = f"traffic/users/{self.noun.name}"
+        name = f"traffic/users/{self.population.name}"
         self.rng = streams.take(name)
-        self.salt = salt_of(streams.take(f"{name}/clients"))
+        self.salt = draw_salt(streams.take(f"{name}/clients"))
         caches = streams.take(f"{name}/caches")
-        self.phases = caches.random(self.noun.clients)
-        dns = cached_name(plan, population)
-        self.ttl_s = np.full(self.noun.clients, dns.ttl_s if dns else 0.0)
+        self.phases = caches.random(self.population.clients)
+        dns = cached_dns_record(plan, population)
+        self.ttl_s = np.full(self.population.clients, dns.ttl_s if dns else 0.0)
         if dns is not None and dns.overstaying:
-            self.ttl_s[caches.random(self.noun.clients) < dns.overstaying] = max(dns.ttl_s, dns.overstay_s)
-        weights = np.arange(1, self.noun.clients + 1) ** -self.noun.skew
-        self.shares = np.cumsum(weights / weights.sum())
-        self.zones: dict[str, Zone] = {}
-        self.drawn = Sent(np.empty(0), np.empty(0, np.int64))
+            self.ttl_s[caches.random(self.population.clients) < dns.overstaying] = max(dns.ttl_s, dns.overstay_s)
+        weights = np.arange(1, self.population.clients + 1) ** -self.population.skew
+        self.client_shares = np.cumsum(weights / weights.sum())
+        self.zones: dict[str, LimitZone] = {}
+        self.drawn = SentRequests(np.empty(0), np.empty(0, np.int64))
         self.count = 0  # requests drawn so far
-        self.edges = changes_s(self.noun)
+        self.edges = rate_change_times_s(self.population)
         self.block = 0
 
-    def send(self, until_s: float) -> Sent:
+    def requests_before(self, until_s: float) -> SentRequests:
         """Return the requests that are sent before *until_s* and have not been discarded."""
-        if self.noun.trace is not None and not self.noun.trace.rates:
+        if self.population.trace is not None and not self.population.trace.rates:
             if self.block == 0:
-                self._keep(recorded_s(self.noun))
+                self._append(trace_request_times_s(self.population))
                 self.block = 1
         else:
-            while self._block_s(self.block) < until_s:
-                self._keep(self._draw(self._block_s(self.block), self._block_s(self.block + 1)))
+            while self._block_start_s(self.block) < until_s:
+                self._append(self._draw(self._block_start_s(self.block), self._block_start_s(self.block + 1)))
                 self.block += 1
         upto = int(np.searchsorted(self.drawn.times_s, until_s))
-        return Sent(self.drawn.times_s[:upto], self.drawn.ident[:upto])
+        return SentRequests(self.drawn.times_s[:upto], self.drawn.ident[:upto])
 
-    def forget(self, until_s: float) -> None:
+    def discard_before(self, until_s: float) -> None:
         """Discard the requests that are sent before *until_s*."""
         upto = int(np.searchsorted(self.drawn.times_s, until_s))
-        self.drawn = Sent(self.drawn.times_s[upto:], self.drawn.ident[upto:])
+        self.drawn = SentRequests(self.drawn.times_s[upto:], self.drawn.ident[upto:])
 
-    def client(self, ident: NDArray) -> NDArray:
+    def pick_clients(self, ident: NDArray) -> NDArray:
         """Return the client index of each request ID. All attempts of a request come from the same client."""
         drawn = uniforms(self.salt, (ident >> ATTEMPT_BITS) << ATTEMPT_BITS)
-        if self.noun.skew == 0:
-            return (drawn * self.noun.clients).astype(np.int64)
-        return np.searchsorted(self.shares, drawn, side="right").clip(max=self.noun.clients - 1)
+        if self.population.skew == 0:
+            return (drawn * self.population.clients).astype(np.int64)
+        return np.searchsorted(self.client_shares, drawn, side="right").clip(max=self.population.clients - 1)
 
-    def node(self, sent: Sent, client: NDArray, route: NDArray) -> NDArray:
+    def entry_nodes(self, sent: SentRequests, client: NDArray, route: NDArray) -> NDArray:
         """Return the entry node of each request, as chosen by its client's DNS cache or its route's load balancer."""
         times_s = sent.times_s
         if self.spreads:
-            return spread_nodes(self.spreads, route, times_s, uniforms(self.salt, sent.ident, SPREAD_DRAW))
+            return pick_entry_nodes(self.spreads, route, times_s, uniforms(self.salt, sent.ident, SPREAD_DRAW))
         if len(self.answers[0]) == 1:
             return np.full(len(times_s), self.answers[1][0])
-        return resolved(*self.answers, times_s, self.phases[client], self.ttl_s[client])
+        return resolve_cached(*self.answers, times_s, self.phases[client], self.ttl_s[client])
 
-    def limited(self, edge: Edge, client: NDArray, node: NDArray, reached_s: NDArray) -> tuple[NDArray, NDArray]:
+    def apply_rate_limit(
+        self, edge: Edge, client: NDArray, node: NDArray, reached_s: NDArray
+    ) -> tuple[NDArray, NDArray]:
         """Return whether the rate limit of *edge* admits each request, and the seconds by which it delays each.
 
         Each host of the edge keeps its own zone. Requests from one client to one host must be in order of time.
@@ -99,33 +103,33 @@ class Source:
         if edge.rate_limit is None:
             return np.ones(len(reached_s), bool), np.zeros(len(reached_s))
         if edge.name not in self.zones:
-            self.zones[edge.name] = Zone.empty((int(max(self.answers[1])) + 1) * self.noun.clients)
+            self.zones[edge.name] = LimitZone.empty((int(max(self.answers[1])) + 1) * self.population.clients)
         limit = RateLimit(rate_milli=max(1, round(1000 * edge.rate_limit)), burst=edge.burst, delay=edge.delay)
-        keys = node * self.noun.clients + client
+        keys = node * self.population.clients + client
         limited = limit_requests(limit, (reached_s * 1000).astype(np.int64), keys, self.zones[edge.name])
         return limited.accepted, limited.delay_ms / 1000
 
-    def _block_s(self, block: int) -> float:
-        return block * BLOCK / max(self.noun.rate, 1.0)
+    def _block_start_s(self, block: int) -> float:
+        return block * REQUESTS_PER_BLOCK / max(self.population.rate, 1.0)
 
-    def _keep(self, times_s: NDArray) -> None:
+    def _append(self, times_s: NDArray) -> None:
         """Append requests sent at *times_s*, with IDs that are unique across populations."""
         number = (np.arange(len(times_s)) + self.count) * self.populations + self.number
         self.count += len(times_s)
-        self.drawn = Sent(
+        self.drawn = SentRequests(
             np.concatenate([self.drawn.times_s, times_s]), np.concatenate([self.drawn.ident, number << ATTEMPT_BITS])
         )
 
     def _draw(self, begin_s: float, end_s: float) -> NDArray:
         """Draw the sorted send times in one block, by thinning a Poisson process at the block's peak rate."""
         inside = self.edges[(self.edges > begin_s) & (self.edges < end_s)]
-        profile_steps = profile_changes_s(self.noun, self.clock_s, begin_s, end_s)
+        profile_steps = profile_changes_s(self.population, self.clock_s, begin_s, end_s)
         peak = float(self._rate(np.concatenate([[begin_s], inside, profile_steps])).max())
         count = int(self.rng.poisson(peak * (end_s - begin_s)))
         times_s = np.sort(self.rng.random(count)) * (end_s - begin_s) + begin_s
-        if len(self.edges) or self.noun.profile:
+        if len(self.edges) or self.population.profile:
             times_s = times_s[self.rng.random(count) * peak < self._rate(times_s)]
         return times_s
 
     def _rate(self, times_s: NDArray) -> NDArray:
-        return rates(self.noun, times_s, self.clock_s)
+        return request_rates(self.population, times_s, self.clock_s)

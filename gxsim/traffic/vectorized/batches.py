@@ -7,14 +7,14 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.traffic.topology.routes import Group
+from gxsim.traffic.topology.routes import ParallelCalls
 
 COLUMNS = ("born_s", "left_s", "at_s", "key", "entry", "replica", "ident")
 UNKNOWN = -1  # the cause of a request that has not failed
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Batch:
+class RequestBatch:
     """Requests of one route that are about to arrive at ``step``. All arrays are (requests,).
 
     Attributes
@@ -46,10 +46,10 @@ class Batch:
     replica: NDArray
     ident: NDArray
     trail: tuple[NDArray, ...]
-    join: "Join | None" = None
+    join: "ParallelJoin | None" = None
     row: NDArray | None = None
 
-    def where(self, selection: NDArray) -> "Batch":
+    def where(self, selection: NDArray) -> "RequestBatch":
         """Return the requests that *selection*, a mask or an index array, selects."""
         columns: dict[str, Any] = {name: getattr(self, name)[selection] for name in COLUMNS}
         columns["trail"] = tuple(replica[selection] for replica in self.trail)
@@ -57,31 +57,31 @@ class Batch:
         return dataclasses.replace(self, **columns)
 
 
-class Join:
+class ParallelJoin:
     """The requests of *batch* while they wait at the caller for enough responses from the parallel calls *group*.
 
     ``back_s`` (requests, calls) is when each response arrives: NaN while unknown, and inf if the call fails.
     ``failed_s`` is when the caller learns of such a failure.
     """
 
-    def __init__(self, batch: Batch, group: Group):
+    def __init__(self, batch: RequestBatch, group: ParallelCalls):
         self.batch, self.group = batch, group
         shape = (len(batch.at_s), group.past - group.first)
         self.back_s, self.failed_s = np.full(shape, np.nan), np.full(shape, np.inf)
         self.cause = np.full(len(batch.at_s), UNKNOWN, np.int8)
-        self.over = np.zeros(len(batch.at_s), bool)
+        self.is_settled = np.zeros(len(batch.at_s), bool)
 
-    def answer(self, step: int, row: NDArray, at_s: NDArray) -> None:
+    def record_response(self, step: int, row: NDArray, at_s: NDArray) -> None:
         """Record that the responses of *step* to the requests in *row* reach the caller at *at_s*."""
         self.back_s[row, step - self.group.first] = at_s
 
-    def fail(self, step: int, row: NDArray, cause: int, at_s: NDArray) -> None:
+    def record_failure(self, step: int, row: NDArray, cause: int, at_s: NDArray) -> None:
         """Record that the calls of *step* fail for the requests in *row*, and that the caller notices at *at_s*."""
         self.back_s[row, step - self.group.first] = np.inf
         self.failed_s[row, step - self.group.first] = at_s
         self.cause[row] = cause
 
-    def settled(self, until_s: float) -> tuple[NDArray, NDArray]:
+    def take_settled(self, until_s: float) -> tuple[NDArray, NDArray]:
         """Return the rows that need not wait any longer and when each continues, or inf if it fails.
 
         Each is returned once.
@@ -89,17 +89,17 @@ class Join:
         All events before *until_s* must be recorded. A later response could still be overtaken by one that is not.
         """
         known = ~np.isnan(self.back_s)
-        continues_s = np.sort(np.where(known, self.back_s, np.inf), axis=1)[:, self.group.enough - 1]
-        rows = np.flatnonzero(~self.over & (known.all(axis=1) | (continues_s < until_s)))
-        self.over[rows] = True
+        continues_s = np.sort(np.where(known, self.back_s, np.inf), axis=1)[:, self.group.required - 1]
+        rows = np.flatnonzero(~self.is_settled & (known.all(axis=1) | (continues_s < until_s)))
+        self.is_settled[rows] = True
         return rows, continues_s[rows]
 
-    def hopeless_s(self, rows: NDArray) -> NDArray:
+    def failure_time_s(self, rows: NDArray) -> NDArray:
         """Return, for the failed requests in *rows*, when too many calls had failed for them to succeed."""
-        spare = self.back_s.shape[1] - self.group.enough
+        spare = self.back_s.shape[1] - self.group.required
         return np.sort(self.failed_s[rows], axis=1)[:, spare]
 
     @property
-    def done(self) -> bool:
+    def is_done(self) -> bool:
         """Whether all requests are settled and no response is in flight."""
-        return bool(self.over.all() and not np.isnan(self.back_s).any())
+        return bool(self.is_settled.all() and not np.isnan(self.back_s).any())

@@ -5,18 +5,20 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.traffic.topology.routes import USER, Plan
-from gxsim.traffic.vectorized.arrivals import Sent, Source
-from gxsim.traffic.vectorized.batches import Batch
-from gxsim.traffic.vectorized.network_delays import Ways
-from gxsim.traffic.vectorized.tally import Tally
+from gxsim.traffic.topology.routes import USER, TrafficPlan
+from gxsim.traffic.vectorized.arrivals import RequestSource, SentRequests
+from gxsim.traffic.vectorized.batches import RequestBatch
+from gxsim.traffic.vectorized.network_delays import NetworkDelays
+from gxsim.traffic.vectorized.tally import RequestCounts
 from gxsim.util.kernels.keyed import uniforms
 
 
-class Entry:
+class RequestIntake:
     """Turns the requests of all populations into batches by route."""
 
-    def __init__(self, plan: Plan, sources: Sequence[Source], ways: Ways, salt: int, slot_edges_s: NDArray):
+    def __init__(
+        self, plan: TrafficPlan, sources: Sequence[RequestSource], ways: NetworkDelays, salt: int, slot_edges_s: NDArray
+    ):
         self.plan, self.sources, self.ways, self.salt = plan, sources, ways, salt
         self.slot_edges_s = slot_edges_s
         self.slots = len(slot_edges_s) - 1
@@ -25,28 +27,32 @@ class Entry:
         self.limits = {edge.name: edge for edge in edges if edge is not None and edge.rate_limit}
         self.limited = {name: np.array([edge is limit for edge in edges]) for name, limit in self.limits.items()}
 
-    def requests(self, until_s: float, tally: Tally) -> Iterator[tuple[Batch, NDArray]]:
+    def batches_before(self, until_s: float, tally: RequestCounts) -> Iterator[tuple[RequestBatch, NDArray]]:
         """Yield a batch per population and route of what is sent before *until_s*, with its rate-limit pass mask."""
         for population, source in enumerate(self.sources):
-            yield from self._sent(population, source, source.send(min(until_s, float(self.slot_edges_s[-1]))), tally)
+            yield from self._batches_by_route(
+                population, source, source.requests_before(min(until_s, float(self.slot_edges_s[-1]))), tally
+            )
 
-    def _sent(self, population: int, source: Source, sent: Sent, tally: Tally) -> Iterator[tuple[Batch, NDArray]]:
+    def _batches_by_route(
+        self, population: int, source: RequestSource, sent: SentRequests, tally: RequestCounts
+    ) -> Iterator[tuple[RequestBatch, NDArray]]:
         """Count the *sent* requests of one population, and yield a batch and its admitted mask for each route."""
-        key = self._keys(sent.times_s, population)
-        route_index = self._choice(sent.ident)
-        tally.begin(route_index * tally.keys + key)
+        key = self._count_keys(sent.times_s, population)
+        route_index = self._pick_routes(sent.ident)
+        tally.count_sent(route_index * tally.keys + key)
         needs_client = bool(self.limits) or len(source.answers[0]) > 1
-        client = source.client(sent.ident) if needs_client else np.zeros(len(key), np.int64)
-        node = source.node(sent, client, route_index)
+        client = source.pick_clients(sent.ident) if needs_client else np.zeros(len(key), np.int64)
+        node = source.entry_nodes(sent, client, route_index)
         reached_s = self.ways.from_users(population, node, sent.times_s, route_index, sent.ident)
-        passes, held_s = self._through_limits(
-            source, route_index, client, node, reached_s, may_overtake=bool(self.ways.hops)
+        passes, held_s = self._apply_rate_limits(
+            source, route_index, client, node, reached_s, may_overtake=bool(self.ways.link_faults)
         )
-        tally.attempt(key)
+        tally.count_attempts(key)
         order = np.argsort(route_index.astype(np.int16), kind="stable")  # numpy uses radix sort for 16-bit integers
         ends = np.cumsum(np.bincount(route_index, minlength=len(self.shares)))
         for route, rows in enumerate(np.split(order, ends[:-1])):
-            batch = Batch(
+            batch = RequestBatch(
                 route=route,
                 step=USER,
                 here=USER,
@@ -61,21 +67,21 @@ class Entry:
             )
             yield batch, passes[rows]
 
-    def _keys(self, times_s: NDArray, population: int) -> NDArray:
+    def _count_keys(self, times_s: NDArray, population: int) -> NDArray:
         """Return the counter key of each request, from its population and the slot of its sorted send time."""
         cuts = self.slot_edges_s[1:-1]
         ends = np.searchsorted(times_s, cuts)
         slot = np.repeat(np.arange(self.slots), np.diff([0, *ends, len(times_s)]))
         return slot + population * self.slots
 
-    def _choice(self, ident: NDArray) -> NDArray:
+    def _pick_routes(self, ident: NDArray) -> NDArray:
         """Draw the route index of each request ID according to the shares of the paths."""
         drawn = uniforms(self.salt, ident) * self.shares[-1]
         return np.searchsorted(self.shares[:-1], drawn, side="right")
 
-    def _through_limits(
+    def _apply_rate_limits(
         self,
-        source: Source,
+        source: RequestSource,
         route_index: NDArray,
         client: NDArray,
         node: NDArray,
@@ -89,9 +95,9 @@ class Entry:
         """
         passes, held_s = np.ones(len(route_index), bool), np.zeros(len(route_index))
         for name, edge in self.limits.items():
-            arrives = ~self.plan.node_down(node, reached_s) & (reached_s < np.inf)
+            arrives = ~self.plan.is_node_down(node, reached_s) & (reached_s < np.inf)
             rows = np.flatnonzero(self.limited[name][route_index] & arrives)
             if may_overtake:
                 rows = rows[np.argsort(reached_s[rows], kind="stable")]
-            passes[rows], held_s[rows] = source.limited(edge, client[rows], node[rows], reached_s[rows])
+            passes[rows], held_s[rows] = source.apply_rate_limit(edge, client[rows], node[rows], reached_s[rows])
         return passes, held_s

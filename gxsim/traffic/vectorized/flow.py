@@ -14,14 +14,14 @@ from numpy.typing import NDArray
 
 from gxsim.errors import InvariantError
 from gxsim.traffic.topology.endpoints import EMPTY, FILTERED, HANGING, REFUSED, SILENT, STALE
-from gxsim.traffic.topology.link_faults import Ends, Hops, outside
-from gxsim.traffic.topology.read_only import refused
-from gxsim.traffic.topology.routes import USER, Plan, Route, is_external
-from gxsim.traffic.vectorized.arrivals import Source
-from gxsim.traffic.vectorized.batches import Batch, Join
-from gxsim.traffic.vectorized.entry import Entry
-from gxsim.traffic.vectorized.network_delays import Ways
-from gxsim.traffic.vectorized.stages import Stage, found_by, stage_of
+from gxsim.traffic.topology.link_faults import LinkFaults, ProcessLocations, outside_rows
+from gxsim.traffic.topology.read_only import is_outside_windows
+from gxsim.traffic.topology.routes import USER, RequestRoute, TrafficPlan, is_external
+from gxsim.traffic.vectorized.arrivals import RequestSource
+from gxsim.traffic.vectorized.batches import ParallelJoin, RequestBatch
+from gxsim.traffic.vectorized.entry import RequestIntake
+from gxsim.traffic.vectorized.network_delays import NetworkDelays
+from gxsim.traffic.vectorized.stages import StopState, build_stop_state, pick_targets
 from gxsim.traffic.vectorized.tally import (
     ANSWERED,
     DEAD_NODE,
@@ -38,13 +38,13 @@ from gxsim.traffic.vectorized.tally import (
     SERVICE,
     TOO_LATE,
     WAIT,
-    Tally,
+    RequestCounts,
 )
 from gxsim.traffic.vectorized.visits import serve
-from gxsim.util.kernels.keyed import salt_of, uniforms
+from gxsim.util.kernels.keyed import draw_salt, uniforms
 from gxsim.util.rng import Streams
 
-OUTCOMES = {
+TARGET_CAUSES = {
     REFUSED: DEAD_POD,
     SILENT: DEAD_NODE,
     STALE: DEAD_NODE,
@@ -54,13 +54,13 @@ OUTCOMES = {
 }
 
 
-class Flow:
+class VectorizedEngine:
     """Simulates a plan without feedback. Call ``advance`` with increasing times, then ``finish``."""
 
     def __init__(
         self,
-        plan: Plan,
-        sources: Sequence[Source],
+        plan: TrafficPlan,
+        sources: Sequence[RequestSource],
         streams: Streams,
         slot_edges_s: NDArray,
         *,
@@ -70,49 +70,51 @@ class Flow:
         self.plan = plan
         self.sources = sources
         self.slots = len(slot_edges_s) - 1
-        self.tally = Tally(plan, len(sources), slot_edges_s)
-        self.stages = [stage_of(plan, index, streams, slot_edges_s) for index in range(len(plan.stops))]
+        self.tally = RequestCounts(plan, len(sources), slot_edges_s)
+        self.stages = [build_stop_state(plan, index, streams, slot_edges_s) for index in range(len(plan.stops))]
         if compiled:
             # Imported late: numba takes half a second to load.
             from gxsim.traffic.vectorized.compiled_queue import compiled_loop
 
             for stage in self.stages:
                 stage.compiled = compiled_loop
-        self.joins: list[Join] = []
+        self.joins: list[ParallelJoin] = []
         self.written_s: dict[str, list[NDArray]] | None = {} if keep_writes else None
-        self.ways = Ways(plan, Hops(plan.degradations, salt_of(streams.take("traffic/links"))), self.slots)
-        salt = salt_of(streams.take("traffic/routes"))
-        self.entry = Entry(plan, sources, self.ways, salt, slot_edges_s)
+        self.network = NetworkDelays(
+            plan, LinkFaults(plan.degradations, draw_salt(streams.take("traffic/links"))), self.slots
+        )
+        salt = draw_salt(streams.take("traffic/routes"))
+        self.intake = RequestIntake(plan, sources, self.network, salt, slot_edges_s)
         assert plan.order is not None
         self.order = plan.order
 
     def advance(self, until_s: float) -> None:
         """Send the requests that start before *until_s*, and serve all visits that arrive before then."""
-        for batch, passes in self.entry.requests(until_s, self.tally):
-            self._end(batch, RATE_LIMITED, ~passes)
-            self.forward(batch if passes.all() else batch.where(passes))
+        for batch, passes in self.intake.batches_before(until_s, self.tally):
+            self._count_failures(batch, RATE_LIMITED, ~passes)
+            self.send_to_next_step(batch if passes.all() else batch.where(passes))
         for position, stop_index in enumerate(self.order):
             for visits in serve(self.stages[stop_index], until_s, self.tally):
-                self.leave(visits.batch, visits.at_s, visits.failed)
-            self._rejoin(position, until_s)
+                self.depart(visits.batch, visits.at_s, visits.failed)
+            self._complete_joins(position, until_s)
         for source in self.sources:
-            source.forget(until_s)
+            source.discard_before(until_s)
 
-    def finish(self) -> Tally:
+    def finish(self) -> RequestCounts:
         """Serve the remaining requests as if nothing changed any more, check the invariants and return the counts."""
         self.advance(np.inf)
         for stop_index, stage in enumerate(self.stages):
-            counted_s, present_s = float(self.tally.replicas[stop_index][[WAIT, SERVICE]].sum()), stage.now.present_s
-            if abs(present_s - counted_s) > 1e-6 * max(1.0, counted_s) + stage.now.rounding_s:
+            counted_s, present_s = float(self.tally.replicas[stop_index][[WAIT, SERVICE]].sum()), stage.queues.present_s
+            if abs(present_s - counted_s) > 1e-6 * max(1.0, counted_s) + stage.queues.rounding_s:
                 raise InvariantError(f"Little's law fails at {stage.stop.name}: {present_s} s are not {counted_s} s")
-            for replica, station in enumerate(stage.now.sharing or ()):
-                self.tally.note(stop_index, replica, station.noted_s, station.done_s)
+            for replica, station in enumerate(stage.queues.sharing or ()):
+                self.tally.shift_shared_work(stop_index, replica, station.noted_s, station.done_s)
         self.tally.check(self.plan)
         return self.tally
 
     # ---- from step to step -------------------------------------------------------------------------------------------
 
-    def forward(self, batch: Batch) -> None:
+    def send_to_next_step(self, batch: RequestBatch) -> None:
         """Send requests that are at their caller at ``at_s`` to the next step, or to the next parallel steps."""
         route, step = self.plan.routes[batch.route], batch.step + 1
         trail = () if step == 0 else (*batch.trail, batch.replica)
@@ -120,76 +122,80 @@ class Flow:
         if group is None:
             self._call(replace(batch, step=step, here=step, trail=trail))
             return
-        join = Join(batch, group)
+        join = ParallelJoin(batch, group)
         self.joins.append(join)
         rows = np.arange(len(batch.at_s))
         for member in range(group.first, group.past):
             siblings = (batch.replica,) * (member - step)  # placeholders, never read
             self._call(replace(batch, step=member, here=member, trail=(*trail, *siblings), join=join, row=rows))
 
-    def _call(self, batch: Batch) -> None:
+    def _call(self, batch: RequestBatch) -> None:
         """Connect requests to ``batch.step``, queue those that reach a pod, and fail the others."""
         route, step = self.plan.routes[batch.route], batch.step
         stage = self.stages[route.stops[step]]
         if step == 0:
-            down = self.plan.node_down(batch.entry, batch.at_s) | (batch.at_s == np.inf)
+            down = self.plan.is_node_down(batch.entry, batch.at_s) | (batch.at_s == np.inf)
             if down.any():
                 self.fail(batch, EDGE_DOWN, down, batch.at_s)
                 batch = batch.where(~down)
-        batch = self._resolved(batch)
+        batch = self._resolve_names(batch)
         caller = self._caller(batch)
         replica, at_s = self._connect(stage, route, caller, batch)
         connected = replica >= 0
         if not connected.all():
-            for code, cause in OUTCOMES.items():
+            for code, cause in TARGET_CAUSES.items():
                 self.fail(batch, cause, replica == code, at_s)
             batch, replica, at_s = batch.where(connected), replica[connected], at_s[connected]
             caller = caller[0][connected], caller[1][connected]
         if stage.stop.edge is None:
-            sent_s, at_s = at_s, self.ways.down(batch, stage, caller, replica, at_s)
+            sent_s, at_s = at_s, self.network.to_replica(batch, stage, caller, replica, at_s)
             timed_out = at_s - sent_s > route.path.answer_timeout_s
             if timed_out.any():
                 self.fail(batch, DEAD_NODE, timed_out, sent_s + route.path.answer_timeout_s)
                 batch, replica, at_s = batch.where(~timed_out), replica[~timed_out], at_s[~timed_out]
         if len(replica):
-            stage.now.inbox.append(replace(batch, at_s=at_s, replica=replica))
+            stage.queues.inbox.append(replace(batch, at_s=at_s, replica=replica))
 
-    def _caller(self, batch: Batch) -> Ends:
+    def _caller(self, batch: RequestBatch) -> ProcessLocations:
         """Return the node and pod rows from which each request calls ``batch.step``."""
         route = self.plan.routes[batch.route]
         if batch.step == 0:
-            return batch.entry, outside(batch.entry)
-        return self.ways.ends(route, route.callers[batch.step], batch.trail)
+            return batch.entry, outside_rows(batch.entry)
+        return self.network.locate(route, route.callers[batch.step], batch.trail)
 
-    def _resolved(self, batch: Batch) -> Batch:
+    def _resolve_names(self, batch: RequestBatch) -> RequestBatch:
         """Fail the requests whose DNS lookup of ``batch.step`` is denied or fails, and return the others."""
         route = self.plan.routes[batch.route]
         if (denials := route.denials.get(batch.step)) and denials.lookups.any():
-            dropped = denials.of_lookups(self._caller(batch), batch.at_s)
+            dropped = denials.is_lookup_denied(self._caller(batch), batch.at_s)
             self.fail(batch, DENIED, dropped, batch.at_s + route.lookup_timeout_s)
             batch = batch.where(~dropped)
-        unresolved = self._unresolved(batch)
+        unresolved = self._lookup_failures(batch)
         if unresolved is None or not unresolved.any():
             return batch
         self.fail(batch, NO_LOOKUP, unresolved, batch.at_s)
         return batch.where(~unresolved)
 
-    def _unresolved(self, batch: Batch) -> NDArray | None:
+    def _lookup_failures(self, batch: RequestBatch) -> NDArray | None:
         """Return a mask of the requests whose caller needs a DNS lookup that fails, or None if none ever does."""
         route, step = self.plan.routes[batch.route], batch.step
         if step in route.lookups and (self.plan.dns_works or self.plan.dns_reached):
-            node, pod = self.ways.ends(route, route.callers[step], batch.trail)
-            return refused(self.plan.dns_works, node, batch.at_s) | refused(self.plan.dns_reached, pod, batch.at_s)
+            node, pod = self.network.locate(route, route.callers[step], batch.trail)
+            return is_outside_windows(self.plan.dns_works, node, batch.at_s) | is_outside_windows(
+                self.plan.dns_reached, pod, batch.at_s
+            )
         connected = self.plan.connected.get((batch.route, step))
-        return refused(connected, batch.trail[route.callers[step]], batch.at_s) if connected else None
+        return is_outside_windows(connected, batch.trail[route.callers[step]], batch.at_s) if connected else None
 
-    def _connect(self, stage: Stage, route: Route, caller: Ends, batch: Batch) -> tuple[NDArray, NDArray]:
+    def _connect(
+        self, stage: StopState, route: RequestRoute, caller: ProcessLocations, batch: RequestBatch
+    ) -> tuple[NDArray, NDArray]:
         """Return the replica index or target code that each request ends up with, and the time of that outcome.
 
         A caller that hits a dead endpoint is refused at once or waits for its timeout. It then retries if the path
         allows.
         """
-        reached = partial(self._reached, route, batch.step)
+        reached = partial(self._try_connect, route, batch.step)
         at_s, replica = batch.at_s, reached(caller, batch.at_s, batch.ident, 0)
         waits_s = dict.fromkeys((SILENT, FILTERED), route.path.connect_timeout_s)
         waits_s |= dict.fromkeys((HANGING, STALE), route.path.answer_timeout_s)
@@ -198,7 +204,7 @@ class Flow:
             failed = np.flatnonzero(replica < 0)
             if len(failed) == 0:
                 break
-            self.tally.miss(stage.number, batch.key[failed], replica[failed] != EMPTY)
+            self.tally.count_misses(stage.number, batch.key[failed], replica[failed] != EMPTY)
             at_s = at_s.copy()
             for code, wait_s in waits_s.items():
                 at_s[failed] += np.where(replica[failed] == code, wait_s, 0.0)
@@ -207,17 +213,19 @@ class Flow:
                 replica[failed] = reached(ends, at_s[failed], batch.ident[failed], attempt + 1)
         return replica, at_s
 
-    def _reached(self, route: Route, step: int, caller: Ends, at_s: NDArray, ident: NDArray, attempt: int) -> NDArray:
+    def _try_connect(
+        self, route: RequestRoute, step: int, caller: ProcessLocations, at_s: NDArray, ident: NDArray, attempt: int
+    ) -> NDArray:
         """Return the replica index or target code of one connection *attempt*, after partitions and NetworkPolicies."""
         stage, external = self.stages[route.stops[step]], is_external(self.plan, route, step)
-        replica = found_by(stage, caller[0], at_s, ident, attempt, external=external)
-        if self.ways.hops and stage.stop.edge is None:
-            replica[self.ways.severed(stage, caller, replica, at_s)] = SILENT
+        replica = pick_targets(stage, caller[0], at_s, ident, attempt, external=external)
+        if self.network.link_faults and stage.stop.edge is None:
+            replica[self.network.severed_indices(stage, caller, replica, at_s)] = SILENT
         if denials := route.denials.get(step):
-            replica[denials.of_calls(caller, replica, at_s)] = FILTERED
+            replica[denials.is_call_denied(caller, replica, at_s)] = FILTERED
         return replica
 
-    def leave(self, batch: Batch, departures: NDArray, failed: dict[int, NDArray]) -> None:
+    def depart(self, batch: RequestBatch, departures: NDArray, failed: dict[int, NDArray]) -> None:
         """Send served requests on to the next step or back to their users.
 
         *failed* maps causes to masks of failed visits.
@@ -226,92 +234,94 @@ class Flow:
         last = batch.step + 1 == len(route.stops)
         served = np.ones(len(departures), bool)
         stop = self.plan.stops[route.stops[batch.step]]
-        errors = {READ_ONLY: stop.room if last and route.path.writes else {}, NEEDS_UNMET: stop.needs_met}
+        errors = {READ_ONLY: stop.writable if last and route.path.writes else {}, NEEDS_UNMET: stop.dependencies_up}
         for cause, windows in errors.items():
             if windows:
                 already_failed = np.logical_or.reduce([*failed.values()])
-                failed = {**failed, cause: refused(windows, batch.replica, departures) & ~already_failed}
+                failed = {**failed, cause: is_outside_windows(windows, batch.replica, departures) & ~already_failed}
         for cause, mask in failed.items():
             if mask.any():
-                self.fail(batch, cause, mask, self.ways.up(batch, batch.step, departures))
+                self.fail(batch, cause, mask, self.network.to_caller(batch, batch.step, departures))
             served &= ~mask
         if not served.all():
             batch, departures = batch.where(served), departures[served]
         if batch.join is not None and batch.row is not None:
-            at_s, alive = self._back(batch, departures, route.callers[batch.step])
+            at_s, alive = self._return_to(batch, departures, route.callers[batch.step])
             self.fail(batch, LOST, ~alive, at_s)
-            batch.join.answer(batch.step, batch.row[alive], at_s[alive])
+            batch.join.record_response(batch.step, batch.row[alive], at_s[alive])
             return
         if last and route.path.writes and self.written_s is not None:
             self.written_s.setdefault(route.path.steps[-1], []).append(departures)
         stage = self.stages[route.stops[batch.step]]
         if last:
-            self._answer(batch, departures)
+            self._respond(batch, departures)
             return
         if stage.stop.station.hit_ratio == 0:
             self.proceed(batch, departures)
             return
         hit = uniforms(stage.salts.hit, batch.ident) < stage.stop.station.hit_ratio
-        self._answer(batch.where(hit), departures[hit])
+        self._respond(batch.where(hit), departures[hit])
         self.proceed(batch.where(~hit), departures[~hit])
 
-    def proceed(self, batch: Batch, departures: NDArray) -> None:
+    def proceed(self, batch: RequestBatch, departures: NDArray) -> None:
         """Return responses that leave at *departures* to the caller of the next step, and make that call."""
         route = self.plan.routes[batch.route]
         caller = route.callers[batch.step + 1]
-        at_s, alive = self._back(batch, departures, caller)
-        self._end(batch, LOST, ~alive)
+        at_s, alive = self._return_to(batch, departures, caller)
+        self._count_failures(batch, LOST, ~alive)
         moved = replace(batch, left_s=departures, at_s=at_s)
-        self.forward(moved if alive.all() else moved.where(alive))
+        self.send_to_next_step(moved if alive.all() else moved.where(alive))
 
-    def _rejoin(self, position: int, until_s: float) -> None:
+    def _complete_joins(self, position: int, until_s: float) -> None:
         """Continue or fail the requests whose parallel calls are settled, for stops up to *position* in ``order``."""
         for join in self.joins:
             stops = self.plan.routes[join.batch.route].stops[join.group.first : join.group.past]
             if max(map(self.order.index, stops)) > position:
                 continue
-            rows, at_s = join.settled(until_s)
+            rows, at_s = join.take_settled(until_s)
             route, group = self.plan.routes[join.batch.route], join.group
             failed = rows[np.isinf(at_s)]
             calling = replace(join.batch, step=group.first)
             for cause in np.unique(join.cause[failed]).tolist():
                 with_cause = failed[join.cause[failed] == cause]
-                self.fail(calling.where(with_cause), cause, np.ones(len(with_cause), bool), join.hopeless_s(with_cause))
+                self.fail(
+                    calling.where(with_cause), cause, np.ones(len(with_cause), bool), join.failure_time_s(with_cause)
+                )
             batch, at_s = join.batch.where(rows[np.isfinite(at_s)]), at_s[np.isfinite(at_s)]
             siblings = (batch.replica,) * (group.past - group.first)
             trail = (*batch.trail, *siblings)
             batch = replace(batch, step=group.past - 1, here=route.callers[group.first], trail=trail)
             if group.past == len(route.stops):
-                self._answer(batch, at_s)
+                self._respond(batch, at_s)
             else:
                 self.proceed(batch, at_s)
-        self.joins = [join for join in self.joins if not join.done]
+        self.joins = [join for join in self.joins if not join.is_done]
 
     # ---- back to the user --------------------------------------------------------------------------------------------
 
-    def _answer(self, batch: Batch, departures: NDArray) -> None:
+    def _respond(self, batch: RequestBatch, departures: NDArray) -> None:
         """Pass responses back through all waiting callers to the users, and count each outcome and latency."""
-        at_s, alive = self._back(batch, departures, USER)
-        at_s = self.ways.home(batch, at_s)
+        at_s, alive = self._return_to(batch, departures, USER)
+        at_s = self.network.to_users(batch, at_s)
         alive &= at_s < np.inf
-        self._end(batch, LOST, ~alive)
+        self._count_failures(batch, LOST, ~alive)
         if not alive.all():
             batch, departures, at_s = batch.where(alive), departures[alive], at_s[alive]
         latency_s = at_s - batch.born_s
         patience_s = self.plan.routes[batch.route].path.patience_s
         if patience_s is not None:
             in_time = latency_s <= patience_s
-            self._end(batch, TOO_LATE, ~in_time)
+            self._count_failures(batch, TOO_LATE, ~in_time)
             batch, departures, at_s, latency_s = (
                 batch.where(in_time),
                 departures[in_time],
                 at_s[in_time],
                 latency_s[in_time],
             )
-        self.tally.count(batch.route, ANSWERED, batch.key)
-        self.tally.answer(batch.route, batch.key, latency_s, at_s - departures)
+        self.tally.count_outcomes(batch.route, ANSWERED, batch.key)
+        self.tally.count_responses(batch.route, batch.key, latency_s, at_s - departures)
 
-    def fail(self, batch: Batch, cause: int, mask: NDArray, at_s: NDArray) -> None:
+    def fail(self, batch: RequestBatch, cause: int, mask: NDArray, at_s: NDArray) -> None:
         """Fail the call to ``batch.step`` for the requests in *mask*. Their callers notice at *at_s*.
 
         A failed parallel call is reported to its join. A failed call to a bypassed cache counts as a miss, so the
@@ -323,18 +333,18 @@ class Flow:
         route = self.plan.routes[batch.route]
         at_caller = replace(batch, here=route.callers[batch.step])
         if batch.join is not None and batch.row is not None:
-            batch.join.fail(batch.step, batch.row, cause, at_s)
+            batch.join.record_failure(batch.step, batch.row, cause, at_s)
         elif self.plan.stops[route.stops[batch.step]].station.passed_over and batch.step + 1 < len(route.stops):
             self.proceed(at_caller, at_s)
         else:
-            self.tally.count(batch.route, cause, batch.key)
+            self.tally.count_outcomes(batch.route, cause, batch.key)
 
-    def _end(self, batch: Batch, cause: int, mask: NDArray) -> None:
+    def _count_failures(self, batch: RequestBatch, cause: int, mask: NDArray) -> None:
         """Count the requests in *mask* as ended by *cause*."""
         if mask.any():
-            self.tally.count(batch.route, cause, batch.key[mask])
+            self.tally.count_outcomes(batch.route, cause, batch.key[mask])
 
-    def _back(self, batch: Batch, departures: NDArray, caller: int) -> tuple[NDArray, NDArray]:
+    def _return_to(self, batch: RequestBatch, departures: NDArray, caller: int) -> tuple[NDArray, NDArray]:
         """Return when responses reach the step *caller* (the first step for ``USER``), and a mask of those that do.
 
         A response is lost if it arrives after a timeout or after a pod on its way has ended.
@@ -342,11 +352,11 @@ class Flow:
         route = self.plan.routes[batch.route]
         trail = (*batch.trail, batch.replica)
         at_s, alive = departures, np.ones(len(departures), bool)
-        for step in route.back_to(batch.here, caller):
+        for step in route.return_path(batch.here, caller):
             receiver = route.callers[step]
             if receiver == USER:
                 break
-            sent_s, at_s = at_s, self.ways.up(batch, step, at_s)
+            sent_s, at_s = at_s, self.network.to_caller(batch, step, at_s)
             deadline_s = sent_s + route.path.answer_timeout_s
             alive &= (at_s <= deadline_s) & (
                 at_s <= self.plan.stops[route.stops[receiver]].endpoints.replicas.end_s[trail[receiver]]

@@ -5,19 +5,19 @@ from collections.abc import Sequence
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.traffic.topology.link_faults import Ends, Hops, outside
-from gxsim.traffic.topology.routes import USER, Plan, Route
-from gxsim.traffic.vectorized.batches import Batch
-from gxsim.traffic.vectorized.stages import Stage
+from gxsim.traffic.topology.link_faults import LinkFaults, ProcessLocations, outside_rows
+from gxsim.traffic.topology.routes import USER, RequestRoute, TrafficPlan
+from gxsim.traffic.vectorized.batches import RequestBatch
+from gxsim.traffic.vectorized.stages import StopState
 
 FROM_USERS, TO_USERS = 0, 1  # hop numbers for random draws; each step has two more
 
 
-class Ways:
+class NetworkDelays:
     """Arrival times of the requests and responses on the routes of a plan. A message that never arrives gets inf."""
 
-    def __init__(self, plan: Plan, hops: Hops, slots: int):
-        self.plan, self.hops, self.slots = plan, hops, slots
+    def __init__(self, plan: TrafficPlan, hops: LinkFaults, slots: int):
+        self.plan, self.link_faults, self.slots = plan, hops, slots
         self.first_bytes = np.array([plan.stops[route.stops[0]].station.request_bytes for route in plan.routes])
 
     def from_users(
@@ -25,63 +25,78 @@ class Ways:
     ) -> NDArray:
         """Return when requests that a population sends at *sent_s* reach their entry *node*."""
         base_s = self.plan.user_s[population, node]
-        if not self.hops:
+        if not self.link_faults:
             return sent_s + base_s
-        external = outside(node)
+        external = outside_rows(node)
         sizes = self.first_bytes[route_index]
-        return self.hops.arrive(sent_s, base_s, (external, external), (node, external), sizes, (ident, FROM_USERS))
+        return self.link_faults.arrival_s(
+            sent_s, base_s, (external, external), (node, external), sizes, (ident, FROM_USERS)
+        )
 
-    def home(self, batch: Batch, at_s: NDArray) -> NDArray:
+    def to_users(self, batch: RequestBatch, at_s: NDArray) -> NDArray:
         """Return when responses that leave the first step at *at_s* reach their users."""
         route = self.plan.routes[batch.route]
         first, trail = self.plan.stops[route.stops[0]], (*batch.trail, batch.replica)
         base_s = self.plan.user_s[batch.key // self.slots, batch.entry]
-        external, size_bytes = outside(batch.entry), first.station.answer_bytes
+        external, size_bytes = outside_rows(batch.entry), first.station.answer_bytes
         if first.edge is None:
-            at_s = self.hop(at_s, self.ends(route, 0, trail), (batch.entry, external), size_bytes, (batch.ident, 3))
-        if not self.hops:
+            at_s = self.arrival_s(
+                at_s, self.locate(route, 0, trail), (batch.entry, external), size_bytes, (batch.ident, 3)
+            )
+        if not self.link_faults:
             return at_s + base_s
         sizes = np.full(len(at_s), size_bytes)
-        return self.hops.arrive(
+        return self.link_faults.arrival_s(
             at_s, base_s, (batch.entry, external), (external, external), sizes, (batch.ident, TO_USERS)
         )
 
-    def up(self, batch: Batch, step: int, at_s: NDArray) -> NDArray:
+    def to_caller(self, batch: RequestBatch, step: int, at_s: NDArray) -> NDArray:
         """Return when responses that leave *step* at *at_s* reach its caller."""
         route = self.plan.routes[batch.route]
         caller, stop = route.callers[step], self.plan.stops[route.stops[step]]
         if caller == USER:
             return at_s
         trail = (*batch.trail, batch.replica)
-        sender, receiver = self.ends(route, step, trail), self.ends(route, caller, trail)
-        return self.hop(at_s, sender, receiver, stop.station.answer_bytes, (batch.ident, 2 * step + 3))
+        sender, receiver = self.locate(route, step, trail), self.locate(route, caller, trail)
+        return self.arrival_s(at_s, sender, receiver, stop.station.answer_bytes, (batch.ident, 2 * step + 3))
 
-    def down(self, batch: Batch, stage: Stage, caller: Ends, replica: NDArray, at_s: NDArray) -> NDArray:
+    def to_replica(
+        self, batch: RequestBatch, stage: StopState, caller: ProcessLocations, replica: NDArray, at_s: NDArray
+    ) -> NDArray:
         """Return when requests that leave their *caller* at *at_s* reach their *replica* of ``batch.step``."""
         replicas = stage.stop.endpoints.replicas
         receiver = (replicas.node[replica], replicas.pod[replica])
-        return self.hop(at_s, caller, receiver, stage.stop.station.request_bytes, (batch.ident, 2 * batch.step + 2))
+        return self.arrival_s(
+            at_s, caller, receiver, stage.stop.station.request_bytes, (batch.ident, 2 * batch.step + 2)
+        )
 
-    def hop(
-        self, at_s: NDArray, sender: Ends, receiver: Ends, size_bytes: int, random_key: tuple[NDArray, int]
+    def arrival_s(
+        self,
+        at_s: NDArray,
+        sender: ProcessLocations,
+        receiver: ProcessLocations,
+        size_bytes: int,
+        random_key: tuple[NDArray, int],
     ) -> NDArray:
         """Return when messages that leave at *at_s* arrive.
 
         *random_key* is the ID of each request and the hop number.
         """
         base_s = self.plan.node_s[sender[0], receiver[0]]
-        if not self.hops:
+        if not self.link_faults:
             return at_s + base_s
-        return self.hops.arrive(at_s, base_s, sender, receiver, np.full(len(at_s), size_bytes), random_key)
+        return self.link_faults.arrival_s(at_s, base_s, sender, receiver, np.full(len(at_s), size_bytes), random_key)
 
-    def severed(self, stage: Stage, caller: Ends, replica: NDArray, at_s: NDArray) -> NDArray:
+    def severed_indices(self, stage: StopState, caller: ProcessLocations, replica: NDArray, at_s: NDArray) -> NDArray:
         """Return the indices of the connections that found a replica but that a network fault blocks."""
         connected = np.flatnonzero(replica >= 0)
         replicas = stage.stop.endpoints.replicas
         ends = (replicas.node[replica[connected]], replicas.pod[replica[connected]])
-        return connected[self.hops.severed(at_s[connected], (caller[0][connected], caller[1][connected]), ends)]
+        return connected[
+            self.link_faults.is_severed(at_s[connected], (caller[0][connected], caller[1][connected]), ends)
+        ]
 
-    def ends(self, route: Route, step: int, trail: Sequence[NDArray]) -> Ends:
+    def locate(self, route: RequestRoute, step: int, trail: Sequence[NDArray]) -> ProcessLocations:
         """Return the node and pod rows of each request at *step*, given its replica at each step in *trail*."""
         replicas = self.plan.stops[route.stops[step]].endpoints.replicas
         return replicas.node[trail[step]], replicas.pod[trail[step]]

@@ -6,36 +6,38 @@ import math
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.util.kernels.uptime import UpTime, Windows, in_turn
+from gxsim.util.kernels.uptime import UpTime, Windows, round_robin_departures
 
-FEW = 12  # up to this many arrivals, plain floats are faster than some twenty numpy calls
+MAX_SCALAR_ARRIVALS = 12  # up to this many arrivals, plain floats are faster than some twenty numpy calls
 
 
-class Servers:
+class IntermittentServers:
     """Servers that take work round-robin during *windows*. ``free_s`` is when each is next free, counted in uptime."""
 
     def __init__(self, windows: Windows, servers: int = 1):
         self.windows, self.up_time, self.free_s = windows, UpTime(windows), np.full(servers, -np.inf)
 
-    def __deepcopy__(self, _: object) -> "Servers":
+    def __deepcopy__(self, _: object) -> "IntermittentServers":
         twin = copy.copy(self)
         twin.free_s = self.free_s.copy()
         return twin
 
-    def pass_through(self, arrival_s: NDArray, service_s: NDArray | float) -> NDArray:
+    def serve(self, arrival_s: NDArray, service_s: NDArray | float) -> NDArray:
         """Serve work that arrives at the sorted times *arrival_s*. Return the departure times; inf if never served."""
         up_time = self.up_time
         if (
-            0 < len(arrival_s) <= FEW
+            0 < len(arrival_s) <= MAX_SCALAR_ARRIVALS
             and len(self.free_s) == 1
-            and (done_s := self._few(arrival_s, service_s)) is not None
+            and (done_s := self._serve_scalar(arrival_s, service_s)) is not None
         ):
             return done_s
-        done = in_turn(up_time.worked(arrival_s), service_s, servers=len(self.free_s), free_s=self.free_s)
-        done_s = up_time.clock(np.maximum.accumulate(done))
+        done = round_robin_departures(
+            up_time.to_uptime(arrival_s), service_s, servers=len(self.free_s), free_s=self.free_s
+        )
+        done_s = up_time.to_clock(np.maximum.accumulate(done))
         return np.maximum(done_s, up_time.next_up(arrival_s))  # even work that takes no time needs a running server
 
-    def _few(self, arrival_s: NDArray, service_s: NDArray | float) -> NDArray | None:
+    def _serve_scalar(self, arrival_s: NDArray, service_s: NDArray | float) -> NDArray | None:
         """Serve a few arrivals on one server with plain floats, giving the same bits as the numpy path.
 
         Return None if the server does not stay up until all are done.

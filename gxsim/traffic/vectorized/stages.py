@@ -5,16 +5,16 @@ from dataclasses import dataclass, field
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.traffic.topology.changes import disrupted_pod
 from gxsim.traffic.topology.endpoints import EMPTY
-from gxsim.traffic.topology.keepalive import Pinned, pinned_at
-from gxsim.traffic.topology.routes import Plan, Stop
-from gxsim.traffic.vectorized.batches import Batch
-from gxsim.util.kernels.balancing import chain_pick, turn_pick
-from gxsim.util.kernels.disruption import Disrupted, customers
-from gxsim.util.kernels.keyed import salt_of, service_times_of, uniforms
+from gxsim.traffic.topology.keepalive import PinnedConnections, stop_connections
+from gxsim.traffic.topology.routes import RouteStop, TrafficPlan
+from gxsim.traffic.topology.station_changes import build_disrupted_queue
+from gxsim.traffic.vectorized.batches import RequestBatch
+from gxsim.util.kernels.balancing import pick_random, pick_round_robin
+from gxsim.util.kernels.disruption import DisruptedStation, make_customers
+from gxsim.util.kernels.keyed import draw_salt, keyed_service_times, uniforms
 from gxsim.util.kernels.queueing import Loop, bounded_any_order, by_replica, fifo_lanes, idle_servers
-from gxsim.util.kernels.sharing import Sharing
+from gxsim.util.kernels.sharing import ProcessorSharingStation
 from gxsim.util.rng import Streams
 
 
@@ -29,7 +29,7 @@ class Salts:
 
 
 @dataclass(slots=True)
-class Queues:
+class ReplicaQueues:
     """The queue state of all replicas of a stop. The station's kind decides which list is used.
 
     ``free`` holds the times at which FIFO servers become free, or the latest departures if the queue is bounded.
@@ -39,30 +39,30 @@ class Queues:
     """
 
     free: list[NDArray]
-    sharing: list[Sharing] | None = None
-    disrupted: list[Disrupted] | None = None
+    sharing: list[ProcessorSharingStation] | None = None
+    disrupted: list[DisruptedStation] | None = None
     turns: NDArray | None = None
-    inbox: list[Batch] = field(default_factory=list)
-    under_way: list[Batch] = field(default_factory=list)
+    inbox: list[RequestBatch] = field(default_factory=list)
+    in_flight: list[RequestBatch] = field(default_factory=list)
     present_s: float = 0.0  # total time that visits have spent here: departures minus arrivals
     rounding_s: float = 0.0  # bound on the floating-point error of `present_s`
 
 
 @dataclass(slots=True)
-class Stage:
+class StopState:
     """A stop during the simulation. ``number`` is its index in the plan, and only ``queues`` changes."""
 
     number: int
-    stop: Stop
+    stop: RouteStop
     salts: Salts
-    pinned: dict[bool, Pinned]  # keyed by whether callers are external
-    now: Queues
+    pinned: dict[bool, PinnedConnections]  # keyed by whether callers are external
+    queues: ReplicaQueues
     compiled: Loop | None = None  # the compiled FIFO queue, in large runs
 
-    def services(self, ident: NDArray) -> NDArray:
+    def service_times_s(self, ident: NDArray) -> NDArray:
         """Draw the service time of each request ID."""
         station = self.stop.station
-        return service_times_of(
+        return keyed_service_times(
             self.salts.service,
             ident,
             station.service_time_s,
@@ -73,46 +73,48 @@ class Stage:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Served:
+class ServedVisits:
     """The finished visits of ``batches``, as (visits,) arrays in batch order.
 
     ``starts`` is NaN for visits that a full queue rejected. ``lost`` marks those that a station change dropped.
     """
 
-    batches: list[Batch]
+    batches: list[RequestBatch]
     services: NDArray
     starts: NDArray
     departures: NDArray
     lost: NDArray
 
 
-def stage_of(plan: Plan, stop_index: int, streams: Streams, slot_edges_s: NDArray) -> Stage:
+def build_stop_state(plan: TrafficPlan, stop_index: int, streams: Streams, slot_edges_s: NDArray) -> StopState:
     """Create the initial state of a stop, with its station changes scheduled up to the last of *slot_edges_s*."""
     stop = plan.stops[stop_index]
     endpoints, station, nodes = stop.endpoints, stop.station, len(plan.node_s)
-    pinned = pinned_at(plan, stop_index, streams)
+    pinned = stop_connections(plan, stop_index, streams)
     names = ("service", "picks", "keptopen", "hits")
-    salts = Salts(*(salt_of(streams.take(f"traffic/{name}/{stop.name}")) for name in names))
+    salts = Salts(*(draw_salt(streams.take(f"traffic/{name}/{stop.name}")) for name in names))
     replicas = len(endpoints.replicas.node)
-    queues = Queues(free=[idle_servers(station.places or station.servers) for _ in range(replicas)])
+    queues = ReplicaQueues(free=[idle_servers(station.places or station.servers) for _ in range(replicas)])
     if stop.cores is not None:
         queues.sharing = [
-            Sharing(schedule[0][1], list(schedule[1:]), marks=np.minimum(slot_edges_s, end_s).tolist())
+            ProcessorSharingStation(schedule[0][1], list(schedule[1:]), marks=np.minimum(slot_edges_s, end_s).tolist())
             for schedule, end_s in zip(stop.cores, endpoints.replicas.end_s, strict=True)
         ]
     if station.changes:
         rng = streams.take(f"traffic/changes/{stop.name}")
-        queues.disrupted = [disrupted_pod(stop, replica, rng, float(slot_edges_s[-1])) for replica in range(replicas)]
+        queues.disrupted = [
+            build_disrupted_queue(stop, replica, rng, float(slot_edges_s[-1])) for replica in range(replicas)
+        ]
     if station.balancing == "roundRobin":
         queues.turns = np.zeros(nodes, np.int64)
-    return Stage(number=stop_index, stop=stop, salts=salts, pinned=pinned, now=queues)
+    return StopState(number=stop_index, stop=stop, salts=salts, pinned=pinned, queues=queues)
 
 
 # ---- picking endpoints ----------------------------------------------------------------------------------------------
 
 
-def found_by(
-    stage: Stage, node: NDArray, at_s: NDArray, ident: NDArray, attempt: int = 0, *, external: bool = False
+def pick_targets(
+    stage: StopState, node: NDArray, at_s: NDArray, ident: NDArray, attempt: int = 0, *, external: bool = False
 ) -> NDArray:
     """Pick the replica index or target code for each connection that a caller on *node* makes at *at_s*.
 
@@ -127,15 +129,15 @@ def found_by(
     else:
         epoch = np.searchsorted(endpoints.times_s, at_s, side="right") - 1
     if stage.stop.edge is not None:
-        return endpoints.target[epoch, stage.stop.column[node]]
+        return endpoints.target[epoch, stage.stop.host_column[node]]
     views = [(np.isin(node, side.nodes), view) for side, view in endpoints.views]
     count = endpoints.count[epoch]
     for callers, view in views:
         count[callers] = view.count[epoch[callers]]
-    if stage.now.turns is not None:
-        pick = turn_pick(at_s, node, count, stage.now.turns)
+    if stage.queues.turns is not None:
+        pick = pick_round_robin(at_s, node, count, stage.queues.turns)
     else:
-        pick = chain_pick(uniforms(stage.salts.pick, ident, attempt), count)
+        pick = pick_random(uniforms(stage.salts.pick, ident, attempt), count)
     picked = endpoints.target[epoch, pick]  # a pick of -1 selects the last column, which is EMPTY
     for callers, view in views:
         picked[callers] = view.target[epoch[callers], pick[callers]]
@@ -143,28 +145,28 @@ def found_by(
         return picked
     drawn = uniforms(stage.salts.connection, ident, attempt)
     pinned, connection = stage.pinned[external], (drawn * stage.stop.station.connections).astype(np.int64)
-    persistent = pinned.found[np.searchsorted(pinned.times_s, at_s, side="right") - 1, node, connection]
+    persistent = pinned.target[np.searchsorted(pinned.times_s, at_s, side="right") - 1, node, connection]
     return np.where(persistent != EMPTY, persistent, picked)
 
 
 # ---- serving visits -------------------------------------------------------------------------------------------------
 
 
-def served(stage: Stage, batches: list[Batch], until_s: float) -> Served:
+def serve_batches(stage: StopState, batches: list[RequestBatch], until_s: float) -> ServedVisits:
     """Serve *batches*, which hold all arrivals before *until_s*, and return the visits whose outcome is final."""
-    if stage.now.sharing is not None:
-        return _shared(stage, batches, until_s)
-    if stage.now.disrupted is not None:
-        return _through_changes(stage, batches, until_s)
-    at_s, replica, ident = (joined(batches, name) for name in ("at_s", "replica", "ident"))
-    services = stage.services(ident)
-    starts, departures = _queued(stage, at_s, services, replica)
-    return Served(
+    if stage.queues.sharing is not None:
+        return _serve_processor_sharing(stage, batches, until_s)
+    if stage.queues.disrupted is not None:
+        return _serve_with_changes(stage, batches, until_s)
+    at_s, replica, ident = (concat_column(batches, name) for name in ("at_s", "replica", "ident"))
+    services = stage.service_times_s(ident)
+    starts, departures = _serve_fifo(stage, at_s, services, replica)
+    return ServedVisits(
         batches=batches, services=services, starts=starts, departures=departures, lost=np.zeros(len(at_s), bool)
     )
 
 
-def joined(batches: list[Batch], name: str) -> NDArray:
+def concat_column(batches: list[RequestBatch], name: str) -> NDArray:
     """Concatenate the column *name* of all *batches*.
 
     Do not modify the result: a single batch's column is not copied.
@@ -175,27 +177,27 @@ def joined(batches: list[Batch], name: str) -> NDArray:
     return np.concatenate([np.empty(0, kind), *(getattr(batch, name) for batch in batches)])
 
 
-def _shared(stage: Stage, batches: list[Batch], until_s: float) -> Served:
+def _serve_processor_sharing(stage: StopState, batches: list[RequestBatch], until_s: float) -> ServedVisits:
     """Serve a CPU-bound stop, and return the visits that leave before *until_s*. Slowdown counts as waiting.
 
     The other visits stay in flight, because later arrivals can still slow them down.
     """
-    assert stage.now.sharing is not None
-    at_s, replica, ident = (joined(batches, name) for name in ("at_s", "replica", "ident"))
-    services = stage.services(ident)
+    assert stage.queues.sharing is not None
+    at_s, replica, ident = (concat_column(batches, name) for name in ("at_s", "replica", "ident"))
+    services = stage.service_times_s(ident)
     idents, departures_s = [np.empty(0, np.int64)], [np.empty(0)]
-    for index, sharing in enumerate(stage.now.sharing):
+    for index, sharing in enumerate(stage.queues.sharing):
         rows = np.flatnonzero(replica == index)
         rows = rows[np.argsort(at_s[rows], kind="stable")]
-        last_s = _last_s(stage, index, until_s)
+        last_s = _serve_until_s(stage, index, until_s)
         left = sharing.advance(at_s[rows], services[rows], ident[rows], last_s)
         idents.append(left[0])
         departures_s.append(left[1])
-    stage.now.under_way += batches
-    finished, position = leaving(stage, np.concatenate(idents))
+    stage.queues.in_flight += batches
+    finished, position = take_finished(stage, np.concatenate(idents))
     departures = np.concatenate(departures_s)[position]
-    needed = stage.services(joined(finished, "ident"))
-    return Served(
+    needed = stage.service_times_s(concat_column(finished, "ident"))
+    return ServedVisits(
         batches=finished,
         services=needed,
         starts=departures - needed,
@@ -204,24 +206,24 @@ def _shared(stage: Stage, batches: list[Batch], until_s: float) -> Served:
     )
 
 
-def _through_changes(stage: Stage, batches: list[Batch], until_s: float) -> Served:
+def _serve_with_changes(stage: StopState, batches: list[RequestBatch], until_s: float) -> ServedVisits:
     """Serve a stop whose servers pause, crash or change in number. Return the visits that leave before *until_s*."""
-    assert stage.now.disrupted is not None
-    at_s, replica, ident = (joined(batches, name) for name in ("at_s", "replica", "ident"))
-    services = stage.services(ident)
+    assert stage.queues.disrupted is not None
+    at_s, replica, ident = (concat_column(batches, name) for name in ("at_s", "replica", "ident"))
+    services = stage.service_times_s(ident)
     left = []
-    for index, disrupted in enumerate(stage.now.disrupted):
+    for index, disrupted in enumerate(stage.queues.disrupted):
         rows = np.flatnonzero(replica == index)
         rows = rows[np.lexsort((ident[rows], at_s[rows]))]
-        arriving = customers(ident[rows], at_s[rows], services[rows])
-        left.append(disrupted.advance(arriving, _last_s(stage, index, until_s)))
-    stage.now.under_way += batches
+        arriving = make_customers(ident[rows], at_s[rows], services[rows])
+        left.append(disrupted.advance(arriving, _serve_until_s(stage, index, until_s)))
+    stage.queues.in_flight += batches
     records = np.concatenate(left)
-    finished, position = leaving(stage, records["ident"])
+    finished, position = take_finished(stage, records["ident"])
     records = records[position]
     begun = np.where(np.isnan(records["begun"]), records["departure"], records["begun"])
     services = np.where(records["lost"], records["departure"] - begun, records["service"])
-    return Served(
+    return ServedVisits(
         batches=finished,
         services=services,
         starts=records["departure"] - services,  # pauses and restarted work count as waiting
@@ -230,12 +232,12 @@ def _through_changes(stage: Stage, batches: list[Batch], until_s: float) -> Serv
     )
 
 
-def _last_s(stage: Stage, replica: int, until_s: float) -> float:
+def _serve_until_s(stage: StopState, replica: int, until_s: float) -> float:
     """Return how far to advance *replica*: *until_s*, or inf if it ends by then, since no more visits can arrive."""
     return np.inf if stage.stop.endpoints.replicas.end_s[replica] <= until_s else until_s
 
 
-def leaving(stage: Stage, idents: NDArray) -> tuple[list[Batch], NDArray]:
+def take_finished(stage: StopState, idents: NDArray) -> tuple[list[RequestBatch], NDArray]:
     """Remove the visits with the IDs *idents* from those in flight.
 
     Return their batches and each one's index in *idents*.
@@ -243,7 +245,7 @@ def leaving(stage: Stage, idents: NDArray) -> tuple[list[Batch], NDArray]:
     order = np.argsort(idents)
     sorted_idents = idents[order]
     finished, staying, positions = [], [], [np.empty(0, np.int64)]
-    for batch in stage.now.under_way:
+    for batch in stage.queues.in_flight:
         index = np.searchsorted(sorted_idents, batch.ident).clip(max=max(len(sorted_idents) - 1, 0))
         is_finished = sorted_idents[index] == batch.ident if len(sorted_idents) else np.zeros(len(index), bool)
         if is_finished.any():
@@ -251,13 +253,13 @@ def leaving(stage: Stage, idents: NDArray) -> tuple[list[Batch], NDArray]:
             positions.append(order[index[is_finished]])
         if not is_finished.all():
             staying.append(batch.where(~is_finished) if is_finished.any() else batch)
-    stage.now.under_way = staying
+    stage.queues.in_flight = staying
     return finished, np.concatenate(positions)
 
 
-def _queued(stage: Stage, at_s: NDArray, services: NDArray, replica: NDArray) -> tuple[NDArray, NDArray]:
+def _serve_fifo(stage: StopState, at_s: NDArray, services: NDArray, replica: NDArray) -> tuple[NDArray, NDArray]:
     """Return the start and departure times of visits in the FIFO queue of their *replica*; NaN if the queue is full."""
-    station, free = stage.stop.station, stage.now.free
+    station, free = stage.stop.station, stage.queues.free
     if station.places is None:
         starts = fifo_lanes(at_s, services, replica, free, stage.compiled)
         return starts, starts + services

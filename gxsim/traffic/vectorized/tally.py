@@ -4,8 +4,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.errors import InvariantError
-from gxsim.traffic.topology.routes import Plan
-from gxsim.util.kernels.histogram import BINS, bins_of
+from gxsim.traffic.topology.routes import TrafficPlan
+from gxsim.util.kernels.histogram import BINS, bin_indices
 
 CAUSES = (
     "answered",
@@ -29,7 +29,7 @@ HANGING_POD, FULL, READ_ONLY, LOST, TIMED_OUT, TOO_LATE, NEEDS_UNMET, NO_LOOKUP,
 VISITS, TRAVEL, WAIT, SERVICE = range(4)
 
 
-class Tally:
+class RequestCounts:
     """The counters that both engines fill.
 
     A *key* is ``population * slots + slot``, for the slot in which a request was sent. ``edges_s`` bounds the slots.
@@ -58,7 +58,7 @@ class Tally:
         By stop, (replicas,) when a cache that started cold was warm.
     """
 
-    def __init__(self, plan: Plan, populations: int, edges_s: NDArray):
+    def __init__(self, plan: TrafficPlan, populations: int, edges_s: NDArray):
         routes, keys = len(plan.routes), populations * (len(edges_s) - 1)
         self.keys, self.edges_s = keys, edges_s
         self.key_ends_s = np.tile(edges_s[1:], populations)
@@ -72,38 +72,40 @@ class Tally:
         self.replicas = [np.zeros((4, len(stop.endpoints.replicas.node), keys)) for stop in plan.stops]
         self.busy_s = [np.zeros(len(stop.endpoints.replicas.node)) for stop in plan.stops]
         self.held_s = [np.zeros((len(stop.endpoints.replicas.node), keys)) for stop in plan.stops if stop.station.holds]
-        self.held = {stop_index: position for position, stop_index in enumerate(_holding(plan))}
+        self.held = {stop_index: position for position, stop_index in enumerate(_holding_stops(plan))}
         self.moved_s = [np.zeros((len(stop.endpoints.replicas.node), len(edges_s))) for stop in plan.stops]
         self.unserved = [np.zeros(keys, np.int64) for _ in plan.stops]
         self.unlisted = [np.zeros(keys, np.int64) for _ in plan.stops]
         self.warm_s = [np.full(len(stop.endpoints.replicas.node), np.inf) for stop in plan.stops]
         self.last_s = [np.zeros(len(stop.endpoints.replicas.node)) for stop in plan.stops]
 
-    def begin(self, cell: NDArray) -> None:
+    def count_sent(self, cell: NDArray) -> None:
         """Count requests that are sent for the first time. *cell* is ``route * keys + key`` for each."""
         self.sent += np.bincount(cell, minlength=self.sent.size).reshape(self.sent.shape)
 
-    def attempt(self, key: NDArray) -> None:
+    def count_attempts(self, key: NDArray) -> None:
         """Count one attempt for each *key*, whether it is the first or a retry."""
         self.attempts += np.bincount(key, minlength=self.keys)
 
-    def miss(self, stop: int, key: NDArray, is_listed: NDArray) -> None:
+    def count_misses(self, stop: int, key: NDArray, is_listed: NDArray) -> None:
         """Count calls that no pod of *stop* serves. *is_listed* marks those that found an endpoint."""
         self.unserved[stop] += np.bincount(key[is_listed], minlength=self.keys)
         self.unlisted[stop] += np.bincount(key[~is_listed], minlength=self.keys)
 
-    def count(self, route: int, cause: int, key: NDArray) -> None:
+    def count_outcomes(self, route: int, cause: int, key: NDArray) -> None:
         """Count requests of *route* that end with *cause*, one for each *key*."""
         self.outcomes[route, cause] += np.bincount(key, minlength=self.keys)
 
-    def answer(self, route: int, key: NDArray, latency_s: NDArray, travel_s: NDArray) -> None:
+    def count_responses(self, route: int, key: NDArray, latency_s: NDArray, travel_s: NDArray) -> None:
         """Record the latency of successful requests, and the travel time of their responses."""
-        cells = np.bincount(key * BINS + bins_of(latency_s), minlength=self.keys * BINS)
+        cells = np.bincount(key * BINS + bin_indices(latency_s), minlength=self.keys * BINS)
         self.histograms[route] += cells.reshape(self.keys, BINS).astype(np.int32)
         self.latency_s[route] += np.bincount(key, latency_s, self.keys)
         self.answers[route] += np.bincount(key, travel_s, self.keys)
 
-    def visit(self, route: int, step: int, stop: int, cell: NDArray, sums: tuple[NDArray, NDArray, NDArray]) -> None:
+    def count_visits(
+        self, route: int, step: int, stop: int, cell: NDArray, sums: tuple[NDArray, NDArray, NDArray]
+    ) -> None:
         """Count visits to a step.
 
         *cell* is ``replica * keys + key``, and *sums* are their travel, wait and service times.
@@ -118,13 +120,13 @@ class Tally:
         replicas += by_replica
         self.steps[route][step] += by_replica.sum(axis=1)
 
-    def work(self, stop: int, replica: NDArray, done_s: NDArray, departures_s: NDArray) -> None:
+    def count_work(self, stop: int, replica: NDArray, done_s: NDArray, departures_s: NDArray) -> None:
         """Add the service time *done_s* of each visit to its *replica*, and track each replica's latest departure."""
         busy = self.busy_s[stop]
         busy += np.bincount(replica, done_s, len(busy))
         np.maximum.at(self.last_s[stop], replica, departures_s)
 
-    def move(
+    def shift_work(
         self, stop: int, replica: NDArray, key: NDArray, begin_s: NDArray, end_s: NDArray, work_s: NDArray
     ) -> None:
         """Move work that ends after its request's slot to the slots in which it is done.
@@ -149,7 +151,7 @@ class Tally:
         for slot, part_s in ((key % slots, -work_s), (first, head_s), (last, tail_s)):
             moved_s += np.bincount(replica * shape[1] + slot, part_s, moved_s.size).reshape(shape)
 
-    def note(self, stop: int, replica: int, noted_s: list[float], done_s: float) -> None:
+    def shift_shared_work(self, stop: int, replica: int, noted_s: list[float], done_s: float) -> None:
         """Move the work of a CPU-bound replica to the slots in which it was done.
 
         *noted_s* is its cumulative work at each slot edge passed so far, and *done_s* its total.
@@ -159,18 +161,18 @@ class Tally:
         by_request_s = self.replicas[stop][SERVICE, replica].reshape(-1, len(self.edges_s) - 1).sum(axis=0)
         self.moved_s[stop][replica, :-1] = np.diff(upto_s) - by_request_s
 
-    def check(self, plan: Plan) -> None:
+    def check(self, plan: TrafficPlan) -> None:
         """Raise InvariantError unless every request has ended exactly once and no replica has exceeded its capacity."""
         ended = self.outcomes.sum(axis=1)
         if not np.array_equal(ended, self.sent):
             raise InvariantError(f"{int(self.sent.sum())} requests were sent and {int(ended.sum())} ended")
         for stop, busy_s, last_s in zip(plan.stops, self.busy_s, self.last_s, strict=True):
             replicas = stop.endpoints.replicas
-            capacity_s = stop.most * (np.minimum(last_s, replicas.end_s) - replicas.begin_s).clip(min=0.0)
+            capacity_s = stop.peak_servers * (np.minimum(last_s, replicas.end_s) - replicas.begin_s).clip(min=0.0)
             if (busy_s > capacity_s * (1 + 1e-9) + 1e-9).any():
                 raise InvariantError(f"{stop.name} works more than its servers can")
 
 
-def _holding(plan: Plan) -> list[int]:
+def _holding_stops(plan: TrafficPlan) -> list[int]:
     """List the indices of the stops whose servers stay busy during downstream calls."""
     return [index for index, stop in enumerate(plan.stops) if stop.station.holds]

@@ -4,7 +4,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 
-def chain_pick(uniforms: NDArray, counts: NDArray | int) -> NDArray:
+def pick_random(uniforms: NDArray, counts: NDArray | int) -> NDArray:
     """Return the endpoint index that an iptables chain of *counts* rules picks for each of *uniforms*.
 
     Rule i of n matches with probability 1/(n − i), so all endpoints get equal shares. The result is −1 if there is no
@@ -13,7 +13,7 @@ def chain_pick(uniforms: NDArray, counts: NDArray | int) -> NDArray:
     return np.where(counts > 0, (uniforms * counts).astype(np.int64), -1)
 
 
-def turn_pick(times_s: NDArray, callers: NDArray, counts: NDArray, turns: NDArray) -> NDArray:
+def pick_round_robin(times_s: NDArray, callers: NDArray, counts: NDArray, turns: NDArray) -> NDArray:
     """Return the endpoint index of each connection when every caller goes round robin in time order (IPVS rr).
 
     *counts* has the number of endpoints at the time of each connection; the result is −1 where it is 0. *turns* counts

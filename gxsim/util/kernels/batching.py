@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 
-def polled(created_s: NDArray, polls_s: NDArray, batch: NDArray | int) -> NDArray:
+def poll_times(created_s: NDArray, polls_s: NDArray, batch: NDArray | int) -> NDArray:
     """Return the time at which each row is taken, when every poll takes at most *batch* of the oldest rows.
 
     The times must be sorted. Rows that no poll takes are missing from the end of the result. *batch* may differ per
@@ -23,7 +23,7 @@ def polled(created_s: NDArray, polls_s: NDArray, batch: NDArray | int) -> NDArra
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Cutting:
+class BlockCutterRules:
     """The parameters of Fabric's block cutter and Raft chain, and the time that a block costs the leader.
 
     Writing a block takes ``write_s`` plus ``write_s_per_byte``. It is committed ``commit_s[i]`` later, where i is the
@@ -56,7 +56,7 @@ class Blocks:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Cutter:
+class BlockCutterState:
     """The state of the block cutter, carried from one call of ``cut_blocks`` to the next."""
 
     timer_s: float = np.inf  # when the running batch timer expires
@@ -67,8 +67,12 @@ class Cutter:
 
 
 def cut_blocks(
-    arrival_s: NDArray, sizes_bytes: NDArray, rules: Cutting, until_s: float, cutter: Cutter | None = None
-) -> tuple[Blocks, Cutter]:
+    arrival_s: NDArray,
+    sizes_bytes: NDArray,
+    rules: BlockCutterRules,
+    until_s: float,
+    cutter: BlockCutterState | None = None,
+) -> tuple[Blocks, BlockCutterState]:
     """Cut messages with sorted arrival times into blocks up to *until_s*. Return the blocks and the cutter's state.
 
     The rules are those of orderer/common/blockcutter and etcdraft/chain.go. The timer starts with the first pending
@@ -76,7 +80,7 @@ def cut_blocks(
     the batch cuts it, and starts the next batch under the old timer. No message is accepted while the maximum number of
     blocks is in flight.
     """
-    state = cutter or Cutter()
+    state = cutter or BlockCutterState()
     # Memoryviews index as fast as lists, and cost nothing for the many elements that are never read.
     arrivals: Any = arrival_s.astype(float).data
     sums: Any = np.concatenate([[0], np.cumsum(sizes_bytes)]).data
@@ -108,7 +112,7 @@ def cut_blocks(
         written_s=columns[3],
         committed_s=columns[4],
     )
-    return blocks, Cutter(
+    return blocks, BlockCutterState(
         timer_s=timer, pending=pending, taking_from_s=floor, log_free_s=free, inflight_s=tuple(inflight)
     )
 
@@ -117,7 +121,7 @@ def _next_cut(
     arrivals: Sequence[float],
     sums: Sequence[float],
     first: int,
-    rules: Cutting,
+    rules: BlockCutterRules,
     timer: float,
     pending: bool,
     floor: float,

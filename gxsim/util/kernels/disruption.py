@@ -16,13 +16,13 @@ from typing import Literal
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.util.kernels.queueing import after, fifo, idle_servers
+from gxsim.util.kernels.queueing import fifo, idle_servers, state_after
 
 FINISHED, RESUMED, RESTARTED, LOST = "finished", "resumed", "restarted", "lost"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Disruption:
+class StationDisruption:
     """From *time_s* on the station has *servers*. No service starts before *until_s*, if that is given."""
 
     time_s: float
@@ -46,7 +46,7 @@ CUSTOMER = np.dtype([("ident", np.int64), ("lost", bool), *((name, float) for na
 ))])  # fmt: skip
 
 
-def customers(idents: NDArray, arrivals: NDArray, services: NDArray) -> NDArray:
+def make_customers(idents: NDArray, arrivals: NDArray, services: NDArray) -> NDArray:
     """Build CUSTOMER records that have not started yet. Their field ``left`` is the remaining service time."""
     records = np.zeros(len(idents), CUSTOMER)
     records["ident"], records["arrival"], records["service"], records["left"] = idents, arrivals, services, services
@@ -56,7 +56,7 @@ def customers(idents: NDArray, arrivals: NDArray, services: NDArray) -> NDArray:
 
 
 @dataclass(slots=True)
-class Disrupted:
+class DisruptedStation:
     """The state of a station, with its future *changes* in time order. Results do not depend on how time is split.
 
     ``free`` has the sorted times at which the servers become free. ``waiting`` (in queue order) and ``serving`` are
@@ -64,7 +64,7 @@ class Disrupted:
     """
 
     free: NDArray
-    changes: list[Disruption]
+    changes: list[StationDisruption]
     waiting: NDArray = field(default_factory=lambda: np.zeros(0, CUSTOMER))
     serving: NDArray = field(default_factory=lambda: np.zeros(0, CUSTOMER))
 
@@ -101,10 +101,10 @@ class Disrupted:
             served["start"] = starts[:begun]
             served["begun"] = np.fmin(served["begun"], starts[:begun])
             served["departure"] = starts[:begun] + served["left"]
-            self.free = after(self.free, served["departure"])
+            self.free = state_after(self.free, served["departure"])
         self.waiting, self.serving = queue[begun:], np.concatenate([self.serving, served])
 
-    def _change(self, change: Disruption) -> NDArray:
+    def _change(self, change: StationDisruption) -> NDArray:
         """Apply *change*, and return the customers that it drops."""
         until_s = change.time_s if change.until_s is None else change.until_s
         if change.work == FINISHED:
@@ -121,7 +121,7 @@ class Disrupted:
         self.waiting = np.concatenate([stopped[first], self.waiting])
         return self.serving[:0]
 
-    def _lose(self, stopped: NDArray, change: Disruption) -> NDArray:
+    def _lose(self, stopped: NDArray, change: StationDisruption) -> NDArray:
         lost = stopped if change.keeps_queue else np.concatenate([stopped, self.waiting])
         if not change.keeps_queue:
             self.waiting = self.waiting[:0]
@@ -130,11 +130,11 @@ class Disrupted:
 
 
 def fifo_disrupted(
-    arrivals: NDArray, services: NDArray, servers: int, disruptions: Sequence[Disruption] = ()
+    arrivals: NDArray, services: NDArray, servers: int, disruptions: Sequence[StationDisruption] = ()
 ) -> Visits:
     """Simulate a FIFO station with *servers* through *disruptions*, which are in time order."""
-    station = Disrupted(idle_servers(servers), list(disruptions))
-    records = station.advance(customers(np.arange(len(arrivals)), arrivals, services))
+    station = DisruptedStation(idle_servers(servers), list(disruptions))
+    records = station.advance(make_customers(np.arange(len(arrivals)), arrivals, services))
     visits = Visits(*(np.full(len(arrivals), np.nan) for _ in range(3)))
     served = records[~records["lost"]]
     for column, name in ((visits.starts, "start"), (visits.departures, "departure"), (visits.begun, "begun")):

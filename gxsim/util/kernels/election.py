@@ -16,11 +16,11 @@ NEVER = np.iinfo(np.int64).max // 4
 NO_MEMBER = -1
 KINDS = 4  # PreVote, Vote, and their responses
 GROUPS_AT_ONCE = 8192  # batch size: small enough for the cache, large enough to amortise numpy calls
-Each = NDArray | int  # a value for each group, or one for all
+PerGroup = NDArray | int  # a value for each group, or one for all
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Contest:
+class ElectionConfig:
     """The parameters of an election among the survivors of a leader failure.
 
     ``delays_us`` has the one-way delays from row to column: (survivors, survivors), or (trials, survivors, survivors)
@@ -52,7 +52,9 @@ class Elections:
     terms: NDArray
 
 
-def elections(config: Contest, heard_us: NDArray, phases_us: NDArray, rng: np.random.Generator) -> Elections:
+def simulate_elections(
+    config: ElectionConfig, heard_us: NDArray, phases_us: NDArray, rng: np.random.Generator
+) -> Elections:
     """Simulate one election per row of *heard_us* (trials, survivors): when each survivor last heard the leader.
 
     *phases_us* are the offsets within a tick at which each survivor's clock ticks.
@@ -68,8 +70,8 @@ def elections(config: Contest, heard_us: NDArray, phases_us: NDArray, rng: np.ra
     return Elections(first_campaign_us=times[0], new_leader_us=times[1], leader=leader, terms=terms)
 
 
-def last_heard(
-    config: Contest,
+def draw_last_heard(
+    config: ElectionConfig,
     delays_us: NDArray,
     rng: np.random.Generator,
     *,
@@ -112,8 +114,8 @@ def _positions(chosen: NDArray) -> NDArray:
 class _Groups:
     """The state of one batch of groups. Arrays are (groups, survivors) or (groups, links), flattened for indexing."""
 
-    def __init__(self, config: Contest, heard_us: NDArray, phases_us: NDArray, rng: np.random.Generator):
-        self.contest, self.rng = config, rng
+    def __init__(self, config: ElectionConfig, heard_us: NDArray, phases_us: NDArray, rng: np.random.Generator):
+        self.config, self.rng = config, rng
         groups, self.size = heard_us.shape
         shape = groups * self.size
         self.links = self.size**2
@@ -128,8 +130,8 @@ class _Groups:
         self.vote = np.full(shape, self.size, np.int64)  # all voted for the failed leader
         self.role = np.zeros(shape, np.int8)
         self.leaderless = np.zeros(shape, bool)
-        self.timeout = self._drawn(shape)
-        self.granted, self.refused = np.zeros(shape, np.int64), np.zeros(shape, np.int64)
+        self.timeout = self._draw_timeouts(shape)
+        self.granted, self.rejected = np.zeros(shape, np.int64), np.zeros(shape, np.int64)
         self.message_terms = np.zeros(groups * KINDS * self.links, np.int64)  # of messages in flight
         self.yes = np.zeros(groups * KINDS * self.links, bool)
         self.arrived = np.full(groups * self.links, -NEVER)
@@ -147,7 +149,7 @@ class _Groups:
 
         Fills *times* (first campaign, new leader's time, new leader) and *terms* in place.
         """
-        give_up = self.contest.give_up_ticks * self.contest.tick_us
+        give_up = self.config.give_up_ticks * self.config.tick_us
         when = self.when.reshape(-1, self.columns)
         times[0] = when.min(axis=1)
         groups = np.arange(len(when))
@@ -180,34 +182,34 @@ class _Groups:
 
     def _campaign(self, groups: NDArray, node: NDArray, now: NDArray) -> None:
         """Start a pre-vote or a vote at each *node* whose election timeout has expired."""
-        if not self.contest.pre_vote:
-            self._stand(groups, node, now)
+        if not self.config.pre_vote:
+            self._become_candidate(groups, node, now)
             return
         at = groups * self.size + node
         self.reset_tick[at] = self._tick(at, now)
         self.role[at] = PRE_CANDIDATE
         self.leaderless[at] = True
-        self.granted[at], self.refused[at] = 1 << node, 0
+        self.granted[at], self.rejected[at] = 1 << node, 0
         self._set_due(groups, node)
         self._ask(groups, node, 0, self.term[at] + 1, now)
 
-    def _stand(self, groups: NDArray, node: NDArray, now: NDArray) -> None:
+    def _become_candidate(self, groups: NDArray, node: NDArray, now: NDArray) -> None:
         """Make each *node* a candidate in the next term, and request votes."""
         at = groups * self.size + node
         self.term[at] += 1
         self._reset(groups, node, now)
         self.role[at], self.vote[at] = CANDIDATE, node
         self.granted[at] = 1 << node
-        self._ask(groups, node, 1, self.term[at], now + self.contest.persist_us)
+        self._ask(groups, node, 1, self.term[at], now + self.config.persist_us)
 
     def _request(self, groups: NDArray, sender: NDArray, to: NDArray, real: NDArray, now: NDArray) -> None:
         """Handle Vote requests, or PreVote where *real* is False. A voter within its leader lease ignores them."""
         at = groups * self.size + to
         message_term = self.message_terms[(groups * KINDS + real) * self.links + sender * self.size + to]
         ahead = message_term > self.term[at]
-        if self.contest.check_quorum:
+        if self.config.check_quorum:
             elapsed = self._tick(at, now) - self.reset_tick[at]
-            leased = ~self.leaderless[at] & (elapsed < self.contest.election_ticks)
+            leased = ~self.leaderless[at] & (elapsed < self.config.election_ticks)
             heard = _positions(~(ahead & leased) & ((message_term >= self.term[at]) | ~real))
         else:
             heard = _positions((message_term >= self.term[at]) | ~real)
@@ -225,7 +227,7 @@ class _Groups:
         self.vote[at[cast]] = sender[cast]
         self.reset_tick[at[cast]] = self._tick(at[cast], now[cast])
         self._set_due(groups[cast], to[cast])
-        leaves = now + np.where(granted & real, self.contest.persist_us, 0)
+        leaves = now + np.where(granted & real, self.config.persist_us, 0)
         self._send(groups, to, sender, 2 + real, np.where(granted, message_term, term), granted, leaves)
 
     def _response(self, groups: NDArray, sender: NDArray, to: NDArray, real: NDArray, now: NDArray) -> NDArray:
@@ -237,13 +239,13 @@ class _Groups:
         self.term[at[newer]], self.vote[at[newer]] = message_term[newer], NO_MEMBER
         self._reset(groups[newer], to[newer], now[newer])
         counts = (message_term >= self.term[at]) & (self.role[at] == np.where(real, CANDIDATE, PRE_CANDIDATE))
-        bit = np.where(counts & ((self.granted[at] | self.refused[at]) >> sender & 1 == 0), 1 << sender, 0)
+        bit = np.where(counts & ((self.granted[at] | self.rejected[at]) >> sender & 1 == 0), 1 << sender, 0)
         self.granted[at] |= np.where(yes, bit, 0)
-        self.refused[at] |= np.where(yes, 0, bit)
+        self.rejected[at] |= np.where(yes, 0, bit)
         majority = counts & (np.bitwise_count(self.granted[at]) >= self.quorum)
         if len(stand := _positions(majority & ~real)):
-            self._stand(groups[stand], to[stand], now[stand])
-        beaten = _positions(counts & (np.bitwise_count(self.refused[at]) > self.lost_votes))
+            self._become_candidate(groups[stand], to[stand], now[stand])
+        beaten = _positions(counts & (np.bitwise_count(self.rejected[at]) > self.lost_votes))
         self._reset(groups[beaten], to[beaten], now[beaten])
         return _positions(majority & real)
 
@@ -256,28 +258,28 @@ class _Groups:
         at = groups * self.size + node
         self.role[at] = FOLLOWER
         self.leaderless[at] = True
-        self.granted[at] = self.refused[at] = 0
+        self.granted[at] = self.rejected[at] = 0
         self.reset_tick[at] = self._tick(at, now)
-        self.timeout[at] = self._drawn(len(at))
+        self.timeout[at] = self._draw_timeouts(len(at))
         self._set_due(groups, node)
 
     def _set_due(self, groups: NDArray, node: NDArray) -> None:
         """Schedule the election timeout of each *node*."""
         at = groups * self.size + node
-        due = self.phase[at] + (self.reset_tick[at] + self.timeout[at]) * self.contest.tick_us
+        due = self.phase[at] + (self.reset_tick[at] + self.timeout[at]) * self.config.tick_us
         self.when[groups * self.columns + KINDS * self.links + node] = due
 
     def _tick(self, at: NDArray, now: NDArray) -> NDArray:
         """Return the number of the latest tick of the voters at the flat indices *at*."""
-        return (now - self.phase[at]) // self.contest.tick_us
+        return (now - self.phase[at]) // self.config.tick_us
 
-    def _drawn(self, count: int) -> NDArray:
-        return self.rng.integers(self.contest.election_ticks, 2 * self.contest.election_ticks, count)
+    def _draw_timeouts(self, count: int) -> NDArray:
+        return self.rng.integers(self.config.election_ticks, 2 * self.config.election_ticks, count)
 
     def _ask(self, groups: NDArray, node: NDArray, kind: int, term: NDArray, leaves: NDArray) -> None:
         """Send a vote request to every other survivor."""
         # with both, their random draws must alternate per receiver
-        if not (self.contest.jitter_us and self.contest.loss):
+        if not (self.config.jitter_us and self.config.loss):
             tos, others = np.nonzero(node != np.arange(self.size)[:, None])
             self._send(groups[others], node[others], tos, kind, term[others], False, leaves[others])
             return
@@ -286,20 +288,27 @@ class _Groups:
             self._send(groups[others], node[others], to, kind, term[others], False, leaves[others])
 
     def _send(
-        self, groups: NDArray, sender: NDArray, to: Each, kind: Each, term: NDArray, yes: Each, leaves: NDArray
+        self,
+        groups: NDArray,
+        sender: NDArray,
+        to: PerGroup,
+        kind: PerGroup,
+        term: NDArray,
+        yes: PerGroup,
+        leaves: NDArray,
     ) -> None:
         """Send messages with delay, jitter and loss. Each link preserves the order of its messages."""
         link = sender * self.size + to
         at = groups * self.links + link
         arrives = leaves + self.delays[at if self.has_own_links else link]
-        if self.contest.jitter_us:
-            arrives += self.rng.integers(0, self.contest.jitter_us + 1, len(arrives))
-        if self.contest.jitter_us or self.contest.persist_us:
+        if self.config.jitter_us:
+            arrives += self.rng.integers(0, self.config.jitter_us + 1, len(arrives))
+        if self.config.jitter_us or self.config.persist_us:
             arrives = np.maximum(arrives, self.arrived[at])
             self.arrived[at] = arrives
-        if self.contest.loss:
-            arrives = np.where(self.rng.random(len(arrives)) < self.contest.loss, NEVER, arrives)
-        if self.contest.stale is not None:
+        if self.config.loss:
+            arrives = np.where(self.rng.random(len(arrives)) < self.config.loss, NEVER, arrives)
+        if self.config.stale is not None:
             arrives = np.where(self.stale[at], NEVER, arrives)
             self.stale[at] = False
         slot = (groups * KINDS + kind) * self.links + link

@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 WINDOW_DAYS = 32  # about the square root of a typical horizon, which balances windows against days per window
 
 
-def spread(uniform: NDArray, ends: tuple[float, float], distribution: str = "uniform") -> NDArray:
+def range_quantiles(uniform: NDArray, ends: tuple[float, float], distribution: str = "uniform") -> NDArray:
     """Map *uniform* numbers in [0, 1] to quantiles of a *distribution* over the range *ends*.
 
     ``uniform`` and ``triangular`` (peaking in the middle) stay within the range. For ``lognormal`` the ends are P10 and
@@ -33,7 +33,7 @@ def spread(uniform: NDArray, ends: tuple[float, float], distribution: str = "uni
     return low + (high - low) * share
 
 
-def accumulated(
+def accumulate_growth(
     per_day: NDArray, trend: NDArray, days: NDArray, age: float = 0.0, *, out: NDArray | None = None
 ) -> NDArray:
     """Return the total growth from *age* days before day 0 until each of *days*, as (paths, days), in *out* if given.
@@ -62,7 +62,7 @@ def oldest_kept(days: NDArray, retention: float | None, purge_every: float = 1.0
     return np.floor(days / purge_every) * purge_every - retention
 
 
-def copied(levels: NDArray, days: NDArray, *, every: float, keep: int) -> NDArray:
+def backup_sizes(levels: NDArray, days: NDArray, *, every: float, keep: int) -> NDArray:
     """Return the total size of the backups of *levels* that exist on each day, as (paths, days).
 
     *days* are consecutive integers. A backup is taken at each multiple of *every* days from the first day on, and the
@@ -90,7 +90,7 @@ def _columns(table: NDArray, columns: NDArray) -> NDArray:
     return table[:, columns[0] : columns[-1] + 1] if is_run else table.take(columns, axis=1)
 
 
-def first_days(drivers: NDArray, weights: NDArray, limits: NDArray) -> NDArray[np.int32]:
+def first_days_at_limit(drivers: NDArray, weights: NDArray, limits: NDArray) -> NDArray[np.int32]:
     """Return the first day on which each row reaches each limit, as (limits, rows, paths); the number of days if never.
 
     *drivers* is (drivers, paths, days), *weights* is (rows, drivers) and non-negative, and *limits* is (limits, rows).

@@ -5,24 +5,22 @@ import math
 import numpy as np
 from numpy.typing import NDArray
 
-LEAST_EXPONENT, MOST_EXPONENT = -17, 17  # 8 µs to 36 h; values outside go to the nearest bin
+MIN_EXPONENT, MAX_EXPONENT = -17, 17  # 8 µs to 36 h; values outside go to the nearest bin
 MANTISSA_BITS = 6
-BINS = (MOST_EXPONENT - LEAST_EXPONENT) << MANTISSA_BITS
+BINS = (MAX_EXPONENT - MIN_EXPONENT) << MANTISSA_BITS
 _SHIFT = 52 - MANTISSA_BITS
-_FIRST = int(np.float64(2.0**LEAST_EXPONENT).view(np.int64)) >> _SHIFT
+_FIRST = int(np.float64(2.0**MIN_EXPONENT).view(np.int64)) >> _SHIFT
 
 
-def bins_of(durations_s: NDArray) -> NDArray:
+def bin_indices(durations_s: NDArray) -> NDArray:
     """Return the bin of each duration, made of its exponent and the leading bits of its mantissa."""
     return ((np.ascontiguousarray(durations_s).view(np.int64) >> _SHIFT) - _FIRST).clip(0, BINS - 1)
 
 
-def bin_of(duration_s: float) -> int:
+def bin_index(duration_s: float) -> int:
     """Return the bin of a single duration, like ``bin_indices``."""
-    mantissa, exponent = math.frexp(min(max(duration_s, 2.0**LEAST_EXPONENT), 2.0**MOST_EXPONENT))
-    return min(
-        ((exponent - 1 - LEAST_EXPONENT) << MANTISSA_BITS) + int((2 * mantissa - 1) * 2**MANTISSA_BITS), BINS - 1
-    )
+    mantissa, exponent = math.frexp(min(max(duration_s, 2.0**MIN_EXPONENT), 2.0**MAX_EXPONENT))
+    return min(((exponent - 1 - MIN_EXPONENT) << MANTISSA_BITS) + int((2 * mantissa - 1) * 2**MANTISSA_BITS), BINS - 1)
 
 
 def edges_s() -> NDArray:

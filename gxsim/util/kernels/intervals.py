@@ -6,7 +6,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 Changes = tuple[NDArray, NDArray, NDArray]  # times_s, rows, values; each sorted by time
-MANY = 1000  # array size from which checking for a shortcut costs little compared with the work it may save
+MIN_SHORTCUT_SIZE = (
+    1000  # array size from which checking for a shortcut costs little compared with the work it may save
+)
 
 
 def combine(changes: list[Changes], blanks: list[float]) -> tuple[NDArray, NDArray, NDArray]:
@@ -55,15 +57,19 @@ def count(times_s: NDArray, step: NDArray) -> tuple[NDArray, NDArray]:
 
 def at(times_s: NDArray, levels: NDArray, when_s: NDArray | float, blank: float = 0) -> NDArray:
     """Return the level that holds at each of *when_s*, or *blank* before the first change."""
-    return looked_up(times_s, np.concatenate(([blank], levels)), when_s)
+    return look_up(times_s, np.concatenate(([blank], levels)), when_s)
 
 
-def looked_up(times_s: NDArray, levels: NDArray, when_s: NDArray | float) -> NDArray:
+def look_up(times_s: NDArray, levels: NDArray, when_s: NDArray | float) -> NDArray:
     """Return for each of *when_s* the entry of *levels* that holds then.
 
     *levels* has one more entry than the sorted *times_s*; the first holds before any change.
     """
-    if isinstance(when_s, np.ndarray) and when_s.size >= MANY and (low_s := when_s.min()) <= (high_s := when_s.max()):
+    if (
+        isinstance(when_s, np.ndarray)
+        and when_s.size >= MIN_SHORTCUT_SIZE
+        and (low_s := when_s.min()) <= (high_s := when_s.max())
+    ):
         first, last = np.searchsorted(times_s, (low_s, high_s), side="right")
         if first == last:
             return np.full(when_s.shape, levels[first])
@@ -72,7 +78,7 @@ def looked_up(times_s: NDArray, levels: NDArray, when_s: NDArray | float) -> NDA
 
 def running_max(values: NDArray) -> NDArray:
     """Return the running maximum along the first axis. This may be *values* itself, if it never decreases."""
-    if values.size >= MANY and (values[1:] >= values[:-1]).all():
+    if values.size >= MIN_SHORTCUT_SIZE and (values[1:] >= values[:-1]).all():
         return values
     return np.maximum.accumulate(values)
 

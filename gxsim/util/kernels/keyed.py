@@ -8,9 +8,9 @@ evaluated again. The hash is the finaliser of SplitMix64 (Steele, Lea and Flood 
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.util.kernels.service_times import balanced_share, erlang_phases, lognormal_sigma, usual
+from gxsim.util.kernels.service_times import auto_distribution, balanced_share, erlang_phases, lognormal_sigma
 
-MOST_PHASES = 1000  # Erlang phases that are drawn one by one
+MAX_PHASES = 1000  # Erlang phases that are drawn one by one
 GOLDEN = np.uint64(0x9E3779B97F4A7C15)
 MIX = ((np.uint64(30), np.uint64(0xBF58476D1CE4E5B9)), (np.uint64(27), np.uint64(0x94D049BB133111EB)))
 DRAW = 0xD1B54A32D192ED03  # separates the draws of one request
@@ -18,7 +18,7 @@ LAST_SHIFT, TO_53_BITS = np.uint64(31), np.uint64(11)
 CHUNK = 16_384  # fits in the cache between hash steps, which is three times as fast as one pass
 
 
-def salt_of(rng: np.random.Generator) -> int:
+def draw_salt(rng: np.random.Generator) -> int:
     """Draw the salt for a purpose from its stream."""
     return int(rng.integers(2**63))
 
@@ -61,7 +61,7 @@ def exponentials(salt: int, idents: NDArray, draw: int = 0) -> NDArray[np.float6
     return np.negative(drawn, out=drawn)
 
 
-def service_times_of(
+def keyed_service_times(
     salt: int,
     idents: NDArray,
     mean_s: float,
@@ -71,8 +71,8 @@ def service_times_of(
     samples: NDArray | None = None,
 ) -> NDArray[np.float64]:
     """Return one service time in seconds per ID, from the same distributions as ``service_times``."""
-    kind = usual(scv) if distribution == "auto" else distribution
-    if kind == "erlang" and erlang_phases(scv) > MOST_PHASES:
+    kind = auto_distribution(scv) if distribution == "auto" else distribution
+    if kind == "erlang" and erlang_phases(scv) > MAX_PHASES:
         kind = "lognormal"  # same mean and variance; both are nearly normal by then
     if kind == "deterministic":
         return np.full(len(idents), mean_s)

@@ -26,7 +26,7 @@ class Levels:
     clock_s: NDArray[np.float64]  # the level's own clock at that time
 
     @classmethod
-    def of(cls, amount: NDArray, rate: NDArray, highest: NDArray) -> "Levels":
+    def create(cls, amount: NDArray, rate: NDArray, highest: NDArray) -> "Levels":
         """Create levels at time 0."""
         since_s, clock_s = np.zeros((2, len(amount)))
         return cls(
@@ -41,11 +41,11 @@ class Levels:
         """Return the amount of the level *row* at time *now*."""
         return float(self.amount[row] + self.rate[row] * self._grown_s(row, now))
 
-    def most(self, rows: int | slice, until_s: float) -> NDArray[np.float64]:
+    def upper_bound(self, rows: int | slice, until_s: float) -> NDArray[np.float64]:
         """Return an upper bound on each of *rows* up to *until_s*, provided that it is not changed."""
         return self.amount[rows] + abs(self.rate[rows]) * (until_s - self.since_s[rows])
 
-    def frees_only_s(self, free: NDArray | float, now: float) -> NDArray[np.float64]:
+    def crossing_time_s(self, free: NDArray | float, now: float) -> NDArray[np.float64]:
         """Return when each level has at most *free* left: *now* if it already has, and inf if it never will."""
         over = self.free(now) - free
         left_s = np.divide(over, self.rate, out=np.full(len(over), np.inf), where=self.rate > 0)

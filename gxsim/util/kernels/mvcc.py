@@ -4,7 +4,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 
-def unconflicted(key: NDArray, endorsed_s: NDArray, committed_s: NDArray, written_s: NDArray) -> NDArray[np.bool_]:
+def validate_transactions(
+    key: NDArray, endorsed_s: NDArray, committed_s: NDArray, written_s: NDArray
+) -> NDArray[np.bool_]:
     """Return a mask of the valid transactions. They are in ledger order, and each reads and writes one *key*.
 
     *written_s* has the time of the last valid write to each key, and is updated in place. Invalid transactions write

@@ -6,7 +6,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 
-class ByGroups(NamedTuple):
+class GroupedMatrix(NamedTuple):
     """The ``group`` index of each object, the values ``between`` groups, and the value of an object with ``itself``."""
 
     group: NDArray
@@ -14,12 +14,12 @@ class ByGroups(NamedTuple):
     itself: float
 
 
-Pairs = NDArray | ByGroups  # (objects, objects)
+PairMatrix = NDArray | GroupedMatrix  # (objects, objects)
 
 
-def among(pairs: Pairs, indices: NDArray) -> NDArray:
+def submatrix(pairs: PairMatrix, indices: NDArray) -> NDArray:
     """Return the square matrix of values between the objects at *indices*."""
-    if not isinstance(pairs, ByGroups):
+    if not isinstance(pairs, GroupedMatrix):
         return pairs[np.ix_(indices, indices)]
     group, position = pairs.group[indices], indices % len(pairs.group)
     return np.where(position[:, None] == position, pairs.itself, pairs.between[np.ix_(group, group)])

@@ -9,7 +9,7 @@ from numpy.typing import NDArray
 CRITICAL_PRIORITY = 2_000_000_000  # system-cluster-critical and above; such pods are never evicted
 
 
-def starved(available: NDArray, minimum: NDArray, reclaim: NDArray, met: NDArray) -> NDArray:
+def is_threshold_met(available: NDArray, minimum: NDArray, reclaim: NDArray, met: NDArray) -> NDArray:
     """Return a mask of the nodes whose hard eviction threshold is met. *met* is the previous result.
 
     The threshold is met below *minimum*, and stays met until the minimum *reclaim* is available too. For example, K3s
@@ -23,7 +23,7 @@ def threshold(share: float, capacity: NDArray | float) -> NDArray:
     return np.floor(share * np.asarray(capacity, float))
 
 
-def condition(starved_now: bool, last_starved_s: float, now: float, transition_s: float) -> bool:
+def has_pressure_condition(starved_now: bool, last_starved_s: float, now: float, transition_s: float) -> bool:
     """Return True if the node reports pressure: while the threshold is met, and for *transition_s* afterwards."""
     return starved_now or now - last_starved_s < transition_s
 

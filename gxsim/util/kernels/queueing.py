@@ -14,10 +14,10 @@ from numpy.typing import NDArray
 
 IDLE = -np.inf
 SEGMENTS = 8  # checkpoints per chunk at which a repeated pass tests whether it has converged with the previous one
-MOST_PASSES = 24  # near saturation chunks do not converge, and the plain loop is faster
-FEWEST_LANES, SHORTEST = 16, 64  # below these sizes numpy's call overhead dominates
+MAX_PASSES = 24  # near saturation chunks do not converge, and the plain loop is faster
+MIN_LANES, MIN_CHUNK = 16, 64  # below these sizes numpy's call overhead dominates
 FEW_SERVERS = 32  # up to this many, the compiled loop is faster than testing whether anyone waits
-MOST_EXCHANGED = 8  # up to this many servers, two numpy calls each are faster than copying all
+MAX_EXCHANGE_SERVERS = 8  # up to this many servers, two numpy calls each are faster than copying all
 FIRST_CUSTOMERS = 1024  # most stations that queue at all do so within this many customers
 
 Loop = Callable[[NDArray, NDArray, NDArray, int, bool], tuple[NDArray, NDArray]]  # the signature of plain_loop
@@ -46,7 +46,7 @@ def fifo_rows(arrivals: NDArray, services: NDArray, free: NDArray) -> NDArray:
 
 def _replace_earliest(free: NDArray, departure: NDArray) -> None:
     """Drop the first row of *free* and insert *departure* in sorted order. *departure* is overwritten."""
-    if len(free) > MOST_EXCHANGED:
+    if len(free) > MAX_EXCHANGE_SERVERS:
         later = np.maximum(free[1:], departure)  # rows are sorted, so this is what compare-exchange would carry on
         np.minimum(free[1], departure, out=free[0])
         np.minimum(free[2:], later[:-1], out=later[:-1])
@@ -69,13 +69,13 @@ def fifo(arrivals: NDArray, services: NDArray, free: NDArray, compiled: Loop | N
     if compiled is None or len(free) > FEW_SERVERS:
         departures = arrivals + services
         if _none_waits(arrivals, departures, free):
-            return arrivals.copy(), after(free, departures)
+            return arrivals.copy(), state_after(free, departures)
     if compiled is None and (starts := _time_parallel(arrivals, services, free)) is not None:
-        return starts, after(free, starts + services)
+        return starts, state_after(free, starts + services)
     return (compiled or plain_loop)(arrivals, services, free, len(free), False)
 
 
-def after(free: NDArray, departures: NDArray) -> NDArray:
+def state_after(free: NDArray, departures: NDArray) -> NDArray:
     """Return the station's state after these *departures*.
 
     The earliest server is always taken, so the latest remain.
@@ -107,7 +107,7 @@ def bounded_any_order(
             starts, _ = fifo(arrivals, services, last[len(last) - servers :], compiled)
             departures = starts + services
             if _none_waits(arrivals, departures, last):  # the station is never full
-                return starts, after(last, departures)
+                return starts, state_after(last, departures)
         return (compiled or plain_loop)(arrivals, services, last, servers, True)
 
     starts, latest = _by_arrival(bounded, arrivals, services)
@@ -169,9 +169,9 @@ def _none_waits(arrivals: NDArray, departures: NDArray, free: NDArray) -> bool:
 def _time_parallel(arrivals: NDArray, services: NDArray, free: NDArray) -> NDArray | None:
     """Compute start times by simulating chunks in parallel; None if they are too few or do not converge."""
     count, servers = len(arrivals), len(free)
-    steps = max(SHORTEST, 4 * servers, round(np.sqrt(count / 8)))
+    steps = max(MIN_CHUNK, 4 * servers, round(np.sqrt(count / 8)))
     lanes = -(-count // steps)
-    if lanes < FEWEST_LANES:
+    if lanes < MIN_LANES:
         return None
     steps = -(-steps // SEGMENTS) * SEGMENTS
     lanes = -(-count // steps)
@@ -194,7 +194,7 @@ def _settle(arrivals: NDArray, services: NDArray, free: NDArray) -> NDArray | No
     starts = np.empty_like(arrivals)
     states = np.empty((SEGMENTS, servers, lanes))  # after each segment, from the last pass
     redo = np.arange(lanes)
-    for number in range(MOST_PASSES):
+    for number in range(MAX_PASSES):
         _pass(arrivals, services, begin[:, redo], starts, states, redo, repeated=number > 0)
         true_begin = np.concatenate([free[:, None], states[-1][:, :-1]], axis=1)
         redo = np.flatnonzero((true_begin != begin).any(axis=0))

@@ -7,7 +7,7 @@ from numpy.typing import NDArray
 
 CLOCK_JUMP_MS = -60_000  # a larger backward jump of the clock counts as one millisecond
 NO_ENTRY = -1  # the ``excess`` of a key that is not in the zone
-FEW = 16  # with fewer active stretches, a plain loop is faster than numpy
+MIN_VECTOR_STRETCHES = 16  # with fewer active stretches, a plain loop is faster than numpy
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -23,19 +23,19 @@ class RateLimit:
 
 
 @dataclass(frozen=True, slots=True)
-class Zone:
+class LimitZone:
     """The state of nginx's limit_req zone: the excess of each key, and when it was stored."""
 
     excess: NDArray
     last_ms: NDArray
 
     @classmethod
-    def empty(cls, keys: int) -> "Zone":
+    def empty(cls, keys: int) -> "LimitZone":
         return cls(np.full(keys, NO_ENTRY, np.int64), np.zeros(keys, np.int64))
 
 
 @dataclass(frozen=True, slots=True)
-class Limited:
+class LimitDecisions:
     """For each request, whether it is accepted, its excess in thousandths of a request, and its delay."""
 
     accepted: NDArray
@@ -43,7 +43,7 @@ class Limited:
     delay_ms: NDArray
 
 
-def limit_requests(limit: RateLimit, clock_ms: NDArray, keys: NDArray, zone: Zone) -> Limited:
+def limit_requests(limit: RateLimit, clock_ms: NDArray, keys: NDArray, zone: LimitZone) -> LimitDecisions:
     """Apply *limit* to requests in the order in which nginx handles them, updating *zone* in place.
 
     A rejected request leaves the bucket unchanged. A pause long enough to drain any bucket starts an independent
@@ -55,13 +55,13 @@ def limit_requests(limit: RateLimit, clock_ms: NDArray, keys: NDArray, zone: Zon
     first = np.flatnonzero(begins)
     lengths = np.diff(np.append(first, len(key)))
     known = opens[first] & (zone.excess[key[first]] != NO_ENTRY)
-    stored = Zone(
+    stored = LimitZone(
         np.where(known, zone.excess[key[first]], NO_ENTRY), np.where(known, zone.last_ms[key[first]], now[first])
     )
     excess, accepted = _run(limit, now, first, lengths, stored)
     ends = np.append(opens[first][1:], True) if len(first) else np.empty(0, bool)
     zone.excess[key[first[ends]]], zone.last_ms[key[first[ends]]] = stored.excess[ends], stored.last_ms[ends]
-    result = Limited(*(np.empty(len(key), kind) for kind in (bool, np.int64, np.int64)))
+    result = LimitDecisions(*(np.empty(len(key), kind) for kind in (bool, np.int64, np.int64)))
     result.accepted[order], result.excess[order] = accepted, excess
     delay_ms = np.maximum(result.excess - limit.delay * 1000, 0) * 1000 // limit.rate_milli
     result.delay_ms[:] = np.where(result.accepted, delay_ms, 0)
@@ -77,7 +77,7 @@ def _by_key(keys: NDArray, count: int) -> NDArray:
     return packed & ((1 << bits) - 1)
 
 
-def _stretches(limit: RateLimit, key: NDArray, now: NDArray, zone: Zone) -> tuple[NDArray, NDArray]:
+def _stretches(limit: RateLimit, key: NDArray, now: NDArray, zone: LimitZone) -> tuple[NDArray, NDArray]:
     """Return masks of the first request of each key, and of the first request of each independent stretch."""
     opens = np.ones(len(key), bool)
     opens[1:] = key[1:] != key[:-1]
@@ -93,7 +93,9 @@ def _stretches(limit: RateLimit, key: NDArray, now: NDArray, zone: Zone) -> tupl
     return opens, begins
 
 
-def _run(limit: RateLimit, now: NDArray, first: NDArray, lengths: NDArray, stored: Zone) -> tuple[NDArray, NDArray]:
+def _run(
+    limit: RateLimit, now: NDArray, first: NDArray, lengths: NDArray, stored: LimitZone
+) -> tuple[NDArray, NDArray]:
     """Return the excess and acceptance of every request.
 
     *stored* has one bucket per stretch, and is updated in place.
@@ -104,7 +106,7 @@ def _run(limit: RateLimit, now: NDArray, first: NDArray, lengths: NDArray, store
     rank = np.sort(lengths)
     for step in range(int(rank[-1]) if len(rank) else 0):
         count = len(rank) - int(np.searchsorted(rank, step, side="right"))
-        if count < FEW:
+        if count < MIN_VECTOR_STRETCHES:
             for stretch in longest_first[:count].tolist():
                 rest = range(int(first[stretch]) + step, int(first[stretch] + lengths[stretch]))
                 _plain(limit, now, rest, stretch, stored, request_excess, accepted)
@@ -127,7 +129,7 @@ def _plain(
     now: NDArray,
     rest: range,
     stretch: int,
-    stored: Zone,
+    stored: LimitZone,
     request_excess: NDArray,
     accepted: NDArray,
 ) -> None:

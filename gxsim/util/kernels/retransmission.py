@@ -32,7 +32,7 @@ def mean_retransmission_s(loss: NDArray, rto_s: NDArray) -> NDArray:
     return np.where(loss < 1, mean_s, np.inf)
 
 
-def exchange_failure(there: float, back: float, round_trip_s: float, timeout_s: float) -> float:
+def timeout_probability(there: float, back: float, round_trip_s: float, timeout_s: float) -> float:
     """Return the probability that a one-packet request and response exceed *timeout_s* on an open connection.
 
     *there* and *back* are the packet loss rates in each direction.

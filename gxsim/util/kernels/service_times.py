@@ -22,7 +22,7 @@ def service_times(
     ``auto`` picks the distribution by *scv*: deterministic at 0, Erlang with about 1/scv phases below 1, exponential at
     1, and hyperexponential with balanced means above. ``empirical`` draws from *samples*, ignoring *mean_s* and *scv*.
     """
-    kind = usual(scv) if distribution == "auto" else distribution
+    kind = auto_distribution(scv) if distribution == "auto" else distribution
     if kind == "deterministic":
         return np.full(count, mean_s)
     if kind == "exponential":
@@ -41,7 +41,7 @@ def service_times(
     return rng.choice(samples, count)
 
 
-def usual(scv: float) -> str:
+def auto_distribution(scv: float) -> str:
     """Return the distribution that ``auto`` stands for at this *scv*."""
     if scv == 0:
         return "deterministic"

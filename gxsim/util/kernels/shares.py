@@ -20,7 +20,7 @@ def fair_shares(capacity: float, demands: NDArray, weights: NDArray) -> NDArray:
     return np.minimum(demands, level[first] * weights)
 
 
-def beside_threads(capacity: float, demand: float, threads: float, stress: float, stressing: float) -> float:
+def share_under_stress(capacity: float, demand: float, threads: float, stress: float, stressing: float) -> float:
     """Return the CPU that *threads* with a total *demand* get of a cgroup's *capacity* under stress.
 
     *stressing* other threads demand *stress*. All threads of a cgroup have equal weight.

@@ -8,7 +8,7 @@ from numpy.typing import NDArray
 
 
 @dataclass(slots=True)
-class Sharing:
+class ProcessorSharingStation:
     """The state of a processor-sharing station. Each customer is served at the rate ``min(1, servers / present)``.
 
     ``servers`` may be fractional, like a CPU limit. ``changes`` lists future (time, servers) pairs in order, and is

@@ -14,7 +14,7 @@ def global_minimum(matching: NDArray[np.int64], eligible: NDArray[np.bool_], min
     return int(matching.min() if domains == len(matching) else matching[eligible].min())
 
 
-def crowding(matching: NDArray[np.int64], domains: int, max_skew: int) -> NDArray[np.float64]:
+def constraint_score(matching: NDArray[np.int64], domains: int, max_skew: int) -> NDArray[np.float64]:
     """Return one constraint's part of each node's raw score: ``count · ln(domains + 2) + maxSkew − 1``."""
     part: NDArray[np.float64] = matching.astype(np.float64)
     part *= math.log(domains + 2)

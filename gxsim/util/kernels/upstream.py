@@ -19,12 +19,12 @@ ERROR, TIMEOUT, HTTP_500, HTTP_503 = "error", "timeout", "http500", "http503"
 NON_IDEMPOTENT = "nonIdempotent"  # not a failure type: it allows retrying writes that were already sent
 NEXT = (ERROR, TIMEOUT, HTTP_500, HTTP_503, NON_IDEMPOTENT)
 NO_PEER = -1
-MOST_DRAWS = 20  # after this many attempts, hash and random fall back to round robin
+MAX_DRAWS = 20  # after this many attempts, hash and random fall back to round robin
 HASH_START, HASH_FACTOR, HASH_MODULUS = 89, 113, 6271
 
 
 @dataclass(slots=True, eq=False)
-class Peers:
+class UpstreamPeers:
     """The current servers of an upstream: their IDs, weights and cumulative weights."""
 
     names: Ints
@@ -43,7 +43,7 @@ class Balancer:
     policy: int
     max_fails: int
     fail_timeout_s: float
-    peers: Peers
+    peers: UpstreamPeers
     tried: Flags
     weight: Ints
     effective: Ints
@@ -54,9 +54,9 @@ class Balancer:
     checked_s: Ints
 
 
-def peers_of(names: Sequence[int], weights: Sequence[int]) -> Peers:
+def make_peers(names: Sequence[int], weights: Sequence[int]) -> UpstreamPeers:
     """Build the peer list from IDs and weights."""
-    return Peers(np.array(names, np.int64), np.array(weights, np.int64), np.cumsum(weights, dtype=np.int64))
+    return UpstreamPeers(np.array(names, np.int64), np.array(weights, np.int64), np.cumsum(weights, dtype=np.int64))
 
 
 def new_balancer(most: int, *, policy: str = POLICIES[0], max_fails: int = 1, fail_timeout_s: float = 10) -> Balancer:
@@ -66,13 +66,13 @@ def new_balancer(most: int, *, policy: str = POLICIES[0], max_fails: int = 1, fa
         policy=POLICIES.index(policy),
         max_fails=max_fails,
         fail_timeout_s=fail_timeout_s,
-        peers=peers_of((), ()),
+        peers=make_peers((), ()),
         tried=np.zeros(most, bool),
         **{name: np.zeros(most, np.int64) for name in columns},
     )
 
 
-def meet(balancer: Balancer, peers: Peers) -> None:
+def set_peers(balancer: Balancer, peers: UpstreamPeers) -> None:
     """Replace the balancer's peers with *peers*. Those that remain keep their state, and new ones start fresh."""
     if balancer.peers is peers:
         return
@@ -89,18 +89,18 @@ def meet(balancer: Balancer, peers: Peers) -> None:
     balancer.peers = peers
 
 
-def choose(balancer: Balancer, now_s: float, address: int, salt: int, ident: int) -> int:
+def choose_peer(balancer: Balancer, now_s: float, address: int, salt: int, ident: int) -> int:
     """Pick the peer for request *ident* and count its connection; NO_PEER if all are tried or marked as failed.
 
     *address* is the client's /24 network, for ipHash. *salt* keys the random policies.
     """
     now, name = int(now_s), NO_PEER
     if len(balancer.peers.names) > 1 and balancer.policy == IP_HASH:
-        name = _hashed(balancer, now, address)
+        name = _choose_by_hash(balancer, now, address)
     elif len(balancer.peers.names) > 1 and balancer.policy >= RANDOM:
-        name = _drawn(balancer, now, salt, ident)
+        name = _choose_at_random(balancer, now, salt, ident)
     if name == NO_PEER:
-        name = _smooth(balancer, now)
+        name = _choose_round_robin(balancer, now)
     if name != NO_PEER:
         if now - balancer.checked_s[name] > balancer.fail_timeout_s:
             balancer.checked_s[name] = now
@@ -108,7 +108,7 @@ def choose(balancer: Balancer, now_s: float, address: int, salt: int, ident: int
     return name
 
 
-def done(balancer: Balancer, name: int, now_s: float, failed: bool) -> None:
+def release_peer(balancer: Balancer, name: int, now_s: float, failed: bool) -> None:
     """Record the end of a connection to peer *name*. Failures of a sole peer do not count (``peers->single``)."""
     if balancer.weight[name] == 0:
         return
@@ -124,56 +124,56 @@ def done(balancer: Balancer, name: int, now_s: float, failed: bool) -> None:
         balancer.fails[name] = 0
 
 
-def tried_in_turn(balancer: Balancer, now_s: float, failing: Collection[int] = ()) -> list[int]:
+def try_peers(balancer: Balancer, now_s: float, failing: Collection[int] = ()) -> list[int]:
     """List the peers that one request tries in turn. The last one answers, unless it is *failing* too."""
     tried: list[int] = []
-    while (name := choose(balancer, now_s, 0, 0, 0)) != NO_PEER:
+    while (name := choose_peer(balancer, now_s, 0, 0, 0)) != NO_PEER:
         tried.append(int(name))
         balancer.tried[name] = True
-        done(balancer, name, now_s, name in failing)
+        release_peer(balancer, name, now_s, name in failing)
         if name not in failing:
             break
     balancer.tried[:] = False
     return tried
 
 
-def _is_free(balancer: Balancer, name: int, now: int) -> bool:
+def _is_available(balancer: Balancer, name: int, now: int) -> bool:
     """Return True if the request has not tried the peer, and it is not within its fail_timeout."""
     has_failed = len(balancer.peers.names) > 1 and 0 < balancer.max_fails <= balancer.fails[name]
     return not (balancer.tried[name] or (has_failed and now - balancer.checked_s[name] <= balancer.fail_timeout_s))
 
 
-def _hashed(balancer: Balancer, now: int, address: int) -> int:
+def _choose_by_hash(balancer: Balancer, now: int, address: int) -> int:
     hashed, peers = HASH_START, balancer.peers
-    for _ in range(MOST_DRAWS):
+    for _ in range(MAX_DRAWS):
         for shift in range(16, -1, -8):
             hashed = (hashed * HASH_FACTOR + (address >> shift & 255)) % HASH_MODULUS
         name = peers.names[count_up_to(peers.ends, hashed % peers.ends[-1])]
-        if _is_free(balancer, name, now):
+        if _is_available(balancer, name, now):
             return name
     return NO_PEER
 
 
-def _drawn(balancer: Balancer, now: int, salt: int, ident: int) -> int:
+def _choose_at_random(balancer: Balancer, now: int, salt: int, ident: int) -> int:
     first, peers = NO_PEER, balancer.peers
-    for number in range(MOST_DRAWS):
+    for number in range(MAX_DRAWS):
         name = peers.names[count_up_to(peers.ends, int(uniform(salt, ident, number) * peers.ends[-1]))]
-        if name == first or not _is_free(balancer, name, now):
+        if name == first or not _is_available(balancer, name, now):
             continue
         if balancer.policy == RANDOM:
             return name
         if first != NO_PEER:
-            return first if _has_more(balancer, name, first) else name
+            return first if _is_busier(balancer, name, first) else name
         first = name
     return NO_PEER
 
 
-def _has_more(balancer: Balancer, peer: int, other: int) -> bool:
+def _is_busier(balancer: Balancer, peer: int, other: int) -> bool:
     """Return True if *peer* has more connections per weight than *other*."""
     return balancer.connections[peer] * balancer.weight[other] > balancer.connections[other] * balancer.weight[peer]
 
 
-def _smooth(balancer: Balancer, now: int) -> int:
+def _choose_round_robin(balancer: Balancer, now: int) -> int:
     """Choose by smooth weighted round robin; with leastConn, among the least busy peers.
 
     A peer that lost effective weight by failing regains one unit per call.
@@ -181,11 +181,11 @@ def _smooth(balancer: Balancer, now: int) -> int:
     least = best = NO_PEER
     if balancer.policy == LEAST_CONN:
         for name in balancer.peers.names:
-            if _is_free(balancer, name, now) and (least == NO_PEER or _has_more(balancer, least, name)):
+            if _is_available(balancer, name, now) and (least == NO_PEER or _is_busier(balancer, least, name)):
                 least = name
     total = 0
     for name in balancer.peers.names:
-        if not _is_free(balancer, name, now) or (least != NO_PEER and _has_more(balancer, name, least)):
+        if not _is_available(balancer, name, now) or (least != NO_PEER and _is_busier(balancer, name, least)):
             continue
         balancer.current[name] += balancer.effective[name]
         total += balancer.effective[name]

@@ -5,7 +5,7 @@ from bisect import bisect_right
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.util.kernels.intervals import looked_up, running_max, runs
+from gxsim.util.kernels.intervals import look_up, running_max, runs
 
 Windows = NDArray  # (windows, 2) start and end times, sorted and disjoint; no rows means never up
 
@@ -13,19 +13,19 @@ ALWAYS = np.array([[-np.inf, np.inf]])
 _FIRST, _LAST = ALWAYS.T
 
 
-def windows_of(times_s: NDArray, up: NDArray) -> Windows:
+def windows_from_steps(times_s: NDArray, up: NDArray) -> Windows:
     """Return the windows in which a step function is *up*. Its first value also holds before the first time."""
     starts, ends = runs(up)
     from_s, to_s = np.append(-np.inf, times_s[1:]), np.append(times_s, np.inf)
     return np.column_stack([from_s[starts], to_s[ends]])
 
 
-def both(first: Windows, second: Windows) -> Windows:
+def intersect_windows(first: Windows, second: Windows) -> Windows:
     """Return the windows in which both are up."""
     return _combined([first, second], 2)
 
 
-def either(several: list[Windows]) -> Windows:
+def union_windows(several: list[Windows]) -> Windows:
     """Return the windows in which at least one of *several* is up."""
     return _combined(several, 1)
 
@@ -36,7 +36,7 @@ def _combined(several: list[Windows], min_up: int) -> Windows:
     times_s = np.unique(np.concatenate([[-np.inf], edges.ravel()]))
     level = np.searchsorted(np.sort(edges[:, 0]), times_s, side="right")
     level = level - np.searchsorted(np.sort(edges[:, 1]), times_s, side="right")
-    return windows_of(times_s, level >= min_up)
+    return windows_from_steps(times_s, level >= min_up)
 
 
 class UpTime:
@@ -58,7 +58,7 @@ class UpTime:
         before_s = self.before_s
         return self.starts_s.item(window), self._ends_s[window], before_s.item(window), before_s.item(window + 1)
 
-    def worked(self, times_s: NDArray) -> NDArray:
+    def to_uptime(self, times_s: NDArray) -> NDArray:
         """Return the uptime accumulated from 0 until each of *times_s*."""
         if self.always or len(self.windows) == 0:
             return times_s
@@ -66,7 +66,7 @@ class UpTime:
         start_s = self.starts_s[window]
         return self.before_s[window] + np.minimum(np.maximum(times_s, start_s), self.ends_s[window]) - start_s
 
-    def clock(self, worked_s: NDArray) -> NDArray:
+    def to_clock(self, worked_s: NDArray) -> NDArray:
         """Return the latest clock time at which each amount of uptime has accumulated; inf if it never does."""
         if self.always:
             return worked_s
@@ -90,7 +90,7 @@ def _passed(edges: list[float], values: NDArray) -> NDArray | int:
     return np.searchsorted(edges, values, side="right")
 
 
-def in_turn(
+def round_robin_departures(
     arrival_s: NDArray, service_s: NDArray | float, *, servers: int = 1, free_s: NDArray | None = None
 ) -> NDArray:
     """Return the departure times at a station whose servers take sorted arrivals round robin.
@@ -121,7 +121,7 @@ def next_up(times_s: NDArray, windows: Windows) -> NDArray:
     """Return the first moment in a window at or after each time; inf if no window follows."""
     if _always(windows):
         return np.maximum(times_s, -np.inf)
-    return np.maximum(times_s, looked_up(windows[:, 1], np.concatenate((windows[:, 0], _LAST)), times_s))
+    return np.maximum(times_s, look_up(windows[:, 1], np.concatenate((windows[:, 0], _LAST)), times_s))
 
 
 def window_end(times_s: NDArray, windows: Windows) -> NDArray:
@@ -138,7 +138,7 @@ def _latest_end(times_s: NDArray, windows: Windows) -> NDArray | float:
     """Return the end of the last window that has begun by each time; -inf if none has."""
     if _always(windows):
         return np.inf
-    return looked_up(windows[:, 0], np.concatenate((_FIRST, windows[:, 1])), times_s)
+    return look_up(windows[:, 0], np.concatenate((_FIRST, windows[:, 1])), times_s)
 
 
 def _always(windows: Windows) -> bool:

@@ -8,12 +8,12 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.snapshot.anonymise import anonymised
+from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
 from gxsim.analysis.snapshot.snapshot_file import write_file
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.model.k8s.rbac import RBAC_KINDS
-from gxsim.model.k8s.snapshot_header import Origin
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from tests.support.api_server import OBJECTS, listed, refused
 from tests.support.cases.security import BOOTSTRAP, policy_rule, role, role_binding
 
@@ -214,8 +214,8 @@ def test_a_snapshot_of_one_namespace_answers_for_that_one(serve):
 
 @pytest.mark.slow
 def test_an_anonymised_snapshot_gives_the_same_answers_under_the_new_names():
-    origin = Origin(kinds=("Pod", *RBAC_KINDS))
-    shared = anonymised(WITH_ROLES, origin)
+    origin = SnapshotHeader(kinds=("Pod", *RBAC_KINDS))
+    shared = anonymise_snapshot(WITH_ROLES, origin)
     before, after = (
         gxsim.load(saved(WITH_ROLES, origin)),
         gxsim.load(saved(shared.objects, shared.origin, "shared.json")),

@@ -10,7 +10,7 @@ import gxsim
 from gxsim.analysis.access import reach as planned
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
-from gxsim.loader.scenario.kinds import bundled
+from gxsim.loader.scenario.kinds import bundled_folder
 from tests.support import builders
 from tests.support.builders import Object
 from tests.support.cases.network_policies import (
@@ -44,7 +44,7 @@ def test_the_answers_are_worded_as_in_the_transcript(shop, request):
 
 @pytest.mark.slow
 def test_the_rules_of_the_documented_cluster_get_the_verdicts_of_the_transcript(request):
-    answer = gxsim.reach("gx/testnet-devnet", expect=bundled() / "gx-connections.txt")
+    answer = gxsim.reach("gx/testnet-devnet", expect=bundled_folder() / "gx-connections.txt")
     rows = answer.tables["expected_connections"].rows()
     lines = (
         f"{row['verdict']:8}{row['expectation']}  # {row['comment']}\n        {row['why']}".strip() for row in rows
@@ -119,7 +119,7 @@ def test_a_snapshot_without_network_policies_leaves_the_answer_unknown(shop, opt
 
 
 def test_more_pairs_than_the_limit_are_refused_as_rows_and_not_as_an_overview(shop, monkeypatch):
-    monkeypatch.setattr(planned, "MOST_CONNECTIONS", 3)
+    monkeypatch.setattr(planned, "MAX_CONNECTIONS", 3)
     results = [
         CliRunner().invoke(app, ["reach", "-f", "shop.yaml", *options.split()])
         for options in ("", "-o csv --table isolation", "-o csv")

@@ -7,7 +7,7 @@ import shlex
 import pytest
 
 import gxsim
-from gxsim.analysis.advise.price_gains import neighbours
+from gxsim.analysis.advise.cost_changes import find_similar_machine_types
 from gxsim.errors import ScenarioError
 from tests.support.cases.remediation import ZONE, deployment, printed, prose, resilience, served, write
 
@@ -96,7 +96,7 @@ def test_a_cheaper_shape_on_which_a_service_goes_down_is_no_advice():
     [("1", ""), ("3", "pods of shop/web stay Pending if node-0 fails"), ("5", "pods of shop/web are Pending")],
 )
 def test_pods_without_a_node_are_harm_now_and_after_a_loss(cpu, harm):
-    found = resilience(served("web", 2), TWO).harm(resilience(served("web", 2, cpu=cpu), TWO))
+    found = resilience(served("web", 2), TWO).find_regression(resilience(served("web", 2, cpu=cpu), TWO))
     assert found.partition(" (")[0] == harm
 
 
@@ -127,7 +127,7 @@ def test_a_namespace_gets_the_changes_to_its_own_workloads():
 )
 def test_neighbours_are_of_the_same_series(own, near):
     state = gxsim.place(write("apps.json", served("web")), own).state
-    assert near <= set(found := neighbours(state, state.nodes))
+    assert near <= set(found := find_similar_machine_types(state, state.nodes))
     assert bool(found) == bool(near)
 
 

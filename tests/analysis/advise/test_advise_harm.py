@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.advise import price_gains
-from gxsim.analysis.advise.price_gains import FEWER
+from gxsim.analysis.advise import cost_changes
+from gxsim.analysis.advise.cost_changes import FEWER_NODES
 from gxsim.analysis.size.size import size
-from gxsim.analysis.size.worker_pool import pool_of
+from gxsim.analysis.size.worker_pool import describe_worker_pool
 from tests.support import builders
 from tests.support.cases.remediation import (
     SCALER,
@@ -94,7 +94,7 @@ def test_a_shape_that_a_daemon_set_does_not_select_is_no_advice():
 def test_only_what_matters_to_pods_tells_pools_apart(other, apart):
     items = [*nodes(1, {"pool": "apps"}), other, *served("web", nodeSelector={"pool": "apps"})]
     cluster = gxsim.load(write("case.json", items)).cluster
-    assert pool_of(cluster.nodes, cluster).apart == apart
+    assert describe_worker_pool(cluster.nodes, cluster).differing_keys == apart
 
 
 @pytest.mark.slow
@@ -269,7 +269,7 @@ def test_less_room_for_an_autoscaler_that_lacks_some_already_is_a_caveat():
 
 @pytest.mark.slow
 def test_the_gap_of_size_is_a_caveat(monkeypatch):
-    monkeypatch.setattr(price_gains, "size", lambda *words, **options: replace(size(*words, **options), bound=0.1))
+    monkeypatch.setattr(cost_changes, "size", lambda *words, **options: replace(size(*words, **options), bound=0.1))
     gains, _ = advised([*nodes(2), *served("web", 2)], SMALL)
     assert "50.0%" in gains["replace 2 workers with 2 of cpu=2"]["caveat"]
 
@@ -297,7 +297,7 @@ def in_zones(zones):
 def test_the_only_zone_that_a_change_leaves_is_lost_too():
     before = resilience([*in_zones("ac"), *served("web", 2)], ())
     after = before.after_change(resilience([*in_zones("cc"), *served("web", 2)], ()).start)
-    assert before.harm(after) == "worse for shop/web if zone c fails: 0 → until repair"
+    assert before.find_regression(after) == "worse for shop/web if zone c fails: 0 → until repair"
 
 
 @pytest.mark.slow
@@ -324,7 +324,7 @@ def test_a_pod_with_a_disk_for_one_node_gets_a_standby_and_no_second_replica():
 )
 def test_nodes_that_have_less_cpu_than_their_pods_use_are_no_advice(cpu, harm):
     gains, why = advised([*nodes(3), *served("web", 3)], csv=f"namespace,workload,cpu,memory\nshop,web,{cpu},1Mi\n")
-    assert why[FEWER].endswith(harm) if harm else "remove 1 node (n2)" in gains
+    assert why[FEWER_NODES].endswith(harm) if harm else "remove 1 node (n2)" in gains
 
 
 @pytest.mark.slow

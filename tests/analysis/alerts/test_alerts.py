@@ -9,15 +9,15 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.core.case import case_of
-from gxsim.analysis.core.runner import Start
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.scenario.alert_runs import AlertRuns
 from gxsim.cli import app
-from gxsim.monitoring.alertmanager.missed_routes import missed_receivers
-from gxsim.monitoring.config.alertmanager_configuration import routing_of
-from gxsim.monitoring.diagnosis.watch import Watch
-from gxsim.report.common.document import plain
+from gxsim.monitoring.alertmanager.missed_routes import find_missed_receivers
+from gxsim.monitoring.config.alertmanager_configuration import routing_from_mapping
+from gxsim.monitoring.diagnosis.observation import MonitoringObservation
+from gxsim.report.common.document import to_json_types
 from gxsim.report.render import render
 from tests.support.answers import grid_rows
 from tests.support.cases.monitoring import (
@@ -80,8 +80,8 @@ def test_a_parent_route_is_named_that_loses_the_alert_to_its_child(scenario):
 def test_a_route_is_named_that_misses_an_alert_by_mistake(matcher, receiver, words):
     route = {"receiver": "pager", "routes": [{"receiver": receiver, "matchers": [matcher]}]}
     receivers = [{"name": name, "webhook_configs": [{"url": "https://example.com"}]} for name in ("pager", receiver)]
-    routing = routing_of({"route": route, "receivers": receivers}, "alertmanager.yml")
-    missed = missed_receivers(routing, {"severity": "warn", "team": "shop"})
+    routing = routing_from_mapping({"route": route, "receivers": receivers}, "alertmanager.yml")
+    missed = find_missed_receivers(routing, {"severity": "warn", "team": "shop"})
     assert words in missed[receiver] if words else not missed
 
 
@@ -171,7 +171,7 @@ def test_a_time_until_a_notification_is_unknown_if_it_depends_on_a_guess(scenari
 
 @pytest.mark.parametrize(("replays", "others"), [(1, ()), (0, ("scaling of shop/db",))])
 def test_a_cause_is_a_guess_beyond_the_last_replay(scenario, monkeypatch, replays, others):
-    monkeypatch.setattr("gxsim.analysis.scenario.alert_runs.MOST_REPLAYS", replays)
+    monkeypatch.setattr("gxsim.analysis.scenario.alert_runs.MAX_REPLAYS", replays)
     assert only(gxsim.alerts(scenario([rule(SLOW)], scale("db"), BRIEF)).alerts)["other_causes"] == others
 
 
@@ -189,12 +189,14 @@ def test_a_failure_that_is_long_over_is_assumed_not_to_be_the_cause(scenario, fi
 @pytest.mark.slow
 def test_no_replay_is_kept_with_its_series(scenario):
     gc.collect()
-    before = sum(isinstance(one, Watch) for one in gc.get_objects())
-    case = case_of(scenario([rule(SLOW)], scale("db"), BRIEF), (), None)
-    runs = AlertRuns(Start(case), case.scenario.horizon_s)
+    before = sum(isinstance(one, MonitoringObservation) for one in gc.get_objects())
+    case = resolve_case(scenario([rule(SLOW)], scale("db"), BRIEF), (), None)
+    runs = AlertRuns(SimulationStart(case), case.scenario.horizon_s)
     runs.outcomes(runs.run(case.scenario.faults))
     gc.collect()
-    assert sum(isinstance(one, Watch) for one in gc.get_objects()) == before + 1  # the run without faults
+    assert (
+        sum(isinstance(one, MonitoringObservation) for one in gc.get_objects()) == before + 1
+    )  # the run without faults
 
 
 def test_the_verdict_is_unknown_without_the_routes_of_alertmanager(scenario):
@@ -263,7 +265,7 @@ def test_a_watchdog_is_named_that_falls_silent_with_its_prometheus(scenario):
 
 
 def test_a_miss_counts_for_an_expectation_after_the_failures_that_are_explained(scenario, monkeypatch):
-    monkeypatch.setattr("gxsim.monitoring.diagnosis.outcomes.MOST_EXPLAINED", 1)
+    monkeypatch.setattr("gxsim.monitoring.diagnosis.outcomes.MAX_EXPLAINED_FAILURES", 1)
     faults = fail("cart", duration="10m"), fail("search", at="40m", duration="2m")
     assert not gxsim.alerts(scenario([rule(NO_REPLICA, "5m")], *faults, expect=["fires(Own) <= 10m"])).passed
 
@@ -441,7 +443,7 @@ def test_the_command_prints_the_tables_of_the_function(scenario):
     printed = json.loads(invoke("alerts", file, "-o", "json").stdout)["tables"]
     tables = gxsim.alerts(file).tables
     assert {name: one["columns"] for name, one in printed.items()} == {
-        name: plain(dict(one.columns)) for name, one in tables.items()
+        name: to_json_types(dict(one.columns)) for name, one in tables.items()
     }
 
 
@@ -469,7 +471,7 @@ def test_without_a_scenario_the_standard_failures_of_a_namespace_are_played(scen
 
 
 def test_a_matrix_beyond_the_limit_is_refused_at_once(scenario, monkeypatch):
-    monkeypatch.setattr("gxsim.analysis.alerts.alerts.MOST_PODS_IN_MATRIX", 100)
+    monkeypatch.setattr("gxsim.analysis.alerts.alerts.MAX_MATRIX_SIZE", 100)
     with pytest.raises(gxsim.ScenarioError, match="21 failures of 7 pods are too many"):
         gxsim.alerts(scenario([rule(NOT_READY)]), matrix=True)
 

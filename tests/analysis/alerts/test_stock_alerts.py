@@ -5,13 +5,13 @@ from fnmatch import fnmatchcase
 
 import pytest
 
-from gxsim.analysis.core.case import case_of
-from gxsim.analysis.scenario.monitored import monitored_run
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.scenario.monitored import simulate_for_monitoring
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
 from gxsim.monitoring.exporters.registry import EXPORTERS
-from gxsim.monitoring.promql.syntax import parse, selectors
+from gxsim.monitoring.promql.syntax import find_selectors, parse
 from gxsim.monitoring.rules.manager import evaluate_run
-from gxsim.monitoring.scraper import scraped
+from gxsim.monitoring.scraper import scrape_run
 from tests.support.paths import ROOT, SHARED
 from tests.support.stock_cluster import EPISODES, begins_s, write
 
@@ -38,9 +38,9 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(not RULES, reason="the rules 
 
 def first_firings_s(folder, episodes):
     """For each alerting rule when it first fires in the run of *episodes*; None if never."""
-    case = case_of([write(folder, episodes), *RULES])
-    [prometheus], run = monitoring_setup(case).prometheuses, monitored_run(case)
-    evaluated = evaluate_run(run, scraped(run, prometheus)[0])
+    case = resolve_case([write(folder, episodes), *RULES])
+    [prometheus], run = monitoring_setup(case).prometheuses, simulate_for_monitoring(case)
+    evaluated = evaluate_run(run, scrape_run(run, prometheus)[0])
     assert (evaluated.errors, evaluated.unsupported) == ({}, {})
     first_s = dict.fromkeys(rule for group in prometheus.groups for rule in group.rules if rule.is_alert)
     fired = [activation for activation in evaluated.activations if activation.firing_ms is not None]
@@ -59,7 +59,7 @@ def counted(first_s):
 
 
 def why_silent(rule):
-    matchers = [matcher for selector in selectors(parse(rule.expr)) for matcher in selector.matchers]
+    matchers = [matcher for selector in find_selectors(parse(rule.expr)) for matcher in selector.matchers]
     names = [matcher.value for matcher in matchers if matcher.name == "__name__"]
     patterns = [item for exporter in EXPORTERS for item in exporter.not_simulated.items()]
     causes = [cause for name in names for pattern, cause in patterns if fnmatchcase(name, pattern)]

@@ -10,34 +10,36 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.audit import registry
-from gxsim.analysis.audit.measure import Measure, Measured, not_measured
+from gxsim.analysis.audit.measure import Measurement, MeasureSpec, not_measured
 from gxsim.analysis.audit.quantities import BYTES, CORES, DURATION, NAMES, NUMBER, SHARE, TEXT, TRUTH
-from gxsim.analysis.audit.subject import Subject
+from gxsim.analysis.audit.subject import AuditSubject
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.cli import app
 from tests.support.paths import ROOT
 
 EXAMPLE = ROOT / "docs" / "example"
 GIVEN = {
-    "a_count": (NUMBER, Measured(value=100, evidence="Counted.")),
-    "some_cores": (CORES, Measured(value=0.5, evidence="Summed.")),
-    "a_size": (BYTES, Measured(value=50 * 2**30, evidence="Summed.")),
-    "a_share": (SHARE, Measured(value=0.9989, evidence="Played.")),
-    "some_time": (DURATION, Measured(value=(40.0, 55.0), evidence="Played.")),
-    "each_time": (DURATION, Measured(value=(40.0, 55.0), evidence="Read.", of_each=True)),
-    "chosen_time": (DURATION, Measured(value=0.3, evidence="Played.", depends_on="the rate", bounds=(0.1, 1e9))),
+    "a_count": (NUMBER, Measurement(value=100, evidence="Counted.")),
+    "some_cores": (CORES, Measurement(value=0.5, evidence="Summed.")),
+    "a_size": (BYTES, Measurement(value=50 * 2**30, evidence="Summed.")),
+    "a_share": (SHARE, Measurement(value=0.9989, evidence="Played.")),
+    "some_time": (DURATION, Measurement(value=(40.0, 55.0), evidence="Played.")),
+    "each_time": (DURATION, Measurement(value=(40.0, 55.0), evidence="Read.", of_each=True)),
+    "chosen_time": (DURATION, Measurement(value=0.3, evidence="Played.", depends_on="the rate", bounds=(0.1, 1e9))),
     "no_time": (DURATION, not_measured("No network.", lacking="the network")),
-    "a_text": (TEXT, Measured(value="AlmaLinux 10", evidence="<b>Read</b>.")),
-    "some_names": (NAMES, Measured(value=frozenset("ab"), evidence="Listed.")),
+    "a_text": (TEXT, Measurement(value="AlmaLinux 10", evidence="<b>Read</b>.")),
+    "some_names": (NAMES, Measurement(value=frozenset("ab"), evidence="Listed.")),
 }
 
 
 @pytest.fixture(autouse=True)
 def _with_given_measures(monkeypatch, tmp_path):
     for name, (kind, measured) in GIVEN.items():
-        monkeypatch.setitem(registry.MEASURES, name, Measure(kind, (), "", lambda _, measured=measured: measured))
-    is_open = Measure(TRUTH, ("PORT",), "", lambda _, port: Measured(value=port in ("80", "443"), evidence="Asked."))
-    twice = Measure(NUMBER, ("N",), "", lambda _, number: Measured(value=2 * int(number), evidence="Doubled."))
+        monkeypatch.setitem(registry.MEASURES, name, MeasureSpec(kind, (), "", lambda _, measured=measured: measured))
+    is_open = MeasureSpec(
+        TRUTH, ("PORT",), "", lambda _, port: Measurement(value=port in ("80", "443"), evidence="Asked.")
+    )
+    twice = MeasureSpec(NUMBER, ("N",), "", lambda _, number: Measurement(value=2 * int(number), evidence="Doubled."))
     monkeypatch.setitem(registry.MEASURES, "is_open", is_open)
     monkeypatch.setitem(registry.MEASURES, "twice", twice)
     monkeypatch.chdir(tmp_path)
@@ -358,7 +360,7 @@ def test_more_pods_than_nodes_are_not_one_on_each():
 )
 def test_the_end_of_a_run_fulfils_no_expectation_of_its_scenario(horizon, expected, holds):
     write_web_and_loss(horizon=horizon, expect=[expected])
-    (verdict,) = simulate(Subject(["web.json", "loss.json"], ["count=2,cpu=2,memory=4Gi"]).case).verdicts
+    (verdict,) = simulate(AuditSubject(["web.json", "loss.json"], ["count=2,cpu=2,memory=4Gi"]).case).verdicts
     assert (verdict.holds, bool(verdict.why_unknown)) == (holds, not holds)
 
 

@@ -12,13 +12,13 @@ import yaml
 import gxsim
 from gxsim.analysis.audit import audit
 from gxsim.analysis.audit.claims_file import read_claims
-from gxsim.analysis.audit.judging import judge
-from gxsim.analysis.audit.subject import Subject
-from gxsim.loader.scenario.kinds import bundled
-from gxsim.monitoring.config.parts import Part
+from gxsim.analysis.audit.judging import judge_claim
+from gxsim.analysis.audit.subject import AuditSubject
+from gxsim.loader.scenario.kinds import bundled_folder
+from gxsim.monitoring.config.config_node import ConfigNode
 from tests.support.paths import SHARED, TESTS
 
-LIST = bundled() / "gx" / "claims.yaml"
+LIST = bundled_folder() / "gx" / "claims.yaml"
 TRANSCRIPT = TESTS / "testdata" / "audit_gx.txt"
 ORIGINAL = SHARED / "claims.yaml"
 TWO_LINES = 2 * 76
@@ -39,14 +39,16 @@ def others(value):
 
 
 def verdict_of(claim, value, cluster):
-    return judge(replace(claim, value=Part.placed(value, "changed")), cluster).verdict
+    return judge_claim(replace(claim, value=ConfigNode.from_value(value, "changed")), cluster).verdict
 
 
 @pytest.mark.slow
 def test_the_verdicts_are_those_of_the_transcript_and_turn_with_the_stated_values(monkeypatch, request):
     """One test, as both halves need the same runs."""
     subjects = []
-    monkeypatch.setattr(audit, "judge", lambda claim, cluster: subjects.append(cluster) or judge(claim, cluster))
+    monkeypatch.setattr(
+        audit, "judge_claim", lambda claim, cluster: subjects.append(cluster) or judge_claim(claim, cluster)
+    )
     answer = gxsim.audit("gx")
     rows = list(answer.claims.rows())
     lines = [f"{row['id']}: {row['verdict']}\n  {row['evidence']}\n  {row['command']}" for row in rows]
@@ -68,7 +70,7 @@ def test_the_verdicts_are_those_of_the_transcript_and_turn_with_the_stated_value
     assert without_line == {"is_scraped"}  # a series of a run, and no field
 
     holding = [claim for claim, row in zip(read_claims(LIST).claims, rows, strict=True) if row["verdict"] == "holds"]
-    cluster: Subject = subjects[0]
+    cluster: AuditSubject = subjects[0]
     unturned = [
         (claim.id, some)
         for claim in holding

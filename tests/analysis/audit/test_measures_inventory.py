@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.audit.measure import Measured
-from gxsim.analysis.audit.quantities import CORES, shown_range
+from gxsim.analysis.audit.measure import Measurement
+from gxsim.analysis.audit.quantities import CORES, format_range
 from gxsim.analysis.audit.registry import MEASURES
-from gxsim.analysis.audit.subject import Subject
+from gxsim.analysis.audit.subject import AuditSubject
 
 GI = 2**30
 NODE = """
@@ -109,9 +109,9 @@ containers: [{name: cache, usage: {cpu: 400m, memory: 1Gi}}]
 """
 
 
-def _subject(folder: Path, objects: str) -> Subject:
+def _subject(folder: Path, objects: str) -> AuditSubject:
     (folder / "cluster.yaml").write_text("---".join([*NODES, objects]))
-    return Subject([folder / "cluster.yaml"])
+    return AuditSubject([folder / "cluster.yaml"])
 
 
 @pytest.fixture(scope="module")
@@ -124,7 +124,7 @@ def snapshot(tmp_path_factory):
     return _subject(tmp_path_factory.mktemp("snapshot"), RUNNING)
 
 
-def measured(subject: Subject, call: str) -> Measured:
+def measured(subject: AuditSubject, call: str) -> Measurement:
     name, _, arguments = call.removesuffix(")").partition("(")
     return MEASURES[name].measure(subject, *(arguments.split(", ") if arguments else ()))
 
@@ -221,4 +221,4 @@ def test_a_wrong_argument_is_refused_with_a_right_one(shop, call, hint):
 
 
 def test_an_amount_without_a_limit_is_shown_as_unlimited():
-    assert shown_range(CORES, 1, math.inf) == "1–unlimited"
+    assert format_range(CORES, 1, math.inf) == "1–unlimited"

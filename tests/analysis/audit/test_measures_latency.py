@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 import yaml
 
-from gxsim.analysis.audit.measure import Measured
+from gxsim.analysis.audit.measure import Measurement
 from gxsim.analysis.audit.registry import MEASURES
-from gxsim.analysis.audit.subject import Subject
+from gxsim.analysis.audit.subject import AuditSubject
 from gxsim.errors import ScenarioError
 from tests.support import builders
 
@@ -74,19 +74,19 @@ def manifests(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="module")
-def shop(manifests: Path) -> Subject:
+def shop(manifests: Path) -> AuditSubject:
     model = {"apiVersion": "gxsim/v1alpha1", "kind": "Model", "metadata": {"name": "shop"}}
     file = manifests.with_name("model.yaml")
     file.write_text(yaml.safe_dump(model | {"spec": yaml.safe_load(MODEL)}))
-    return Subject([manifests, file])
+    return AuditSubject([manifests, file])
 
 
 @pytest.fixture(scope="module")
-def without_model(manifests: Path) -> Subject:
-    return Subject([manifests])
+def without_model(manifests: Path) -> AuditSubject:
+    return AuditSubject([manifests])
 
 
-def measured(subject: Subject, call: str) -> Measured:
+def measured(subject: AuditSubject, call: str) -> Measurement:
     name, *arguments = call.split()
     return MEASURES[name].measure(subject, *arguments)
 
@@ -104,12 +104,12 @@ def measured(subject: Subject, call: str) -> Measured:
         ("delay_within_node", 0),
     ],
 )
-def test_a_setting_is_read_and_depends_on_nothing(shop: Subject, call: str, value: object) -> None:
+def test_a_setting_is_read_and_depends_on_nothing(shop: AuditSubject, call: str, value: object) -> None:
     found = measured(shop, call)
     assert (found.value, found.depends_on) == (value, "")
 
 
-def test_a_route_without_a_pod_depends_on_its_workload(shop: Subject) -> None:
+def test_a_route_without_a_pod_depends_on_its_workload(shop: AuditSubject) -> None:
     found = measured(shop, "route_port old")
     assert (found.value, found.depends_on) == (30081, "a workload behind gone")
 
@@ -125,7 +125,7 @@ def test_a_route_without_a_pod_depends_on_its_workload(shop: Subject) -> None:
     ],
 )
 def test_a_message_takes_the_cable_and_at_least_what_light_needs(
-    shop: Subject, call: str, crossings: int, service_s: float
+    shop: AuditSubject, call: str, crossings: int, service_s: float
 ) -> None:
     found = measured(shop, call)
     assert found.value == pytest.approx(crossings * CABLE_S + service_s)
@@ -133,24 +133,24 @@ def test_a_message_takes_the_cable_and_at_least_what_light_needs(
     assert "cables" in found.depends_on
 
 
-def test_half_of_the_requests_cross_four_times(shop: Subject) -> None:
+def test_half_of_the_requests_cross_four_times(shop: AuditSubject) -> None:
     found = measured(shop, "request_latency locals")
     assert found.value == pytest.approx(2 * CABLE_S + 3 * 0.002, rel=0.05)
     assert found.bounds == (pytest.approx(0.9 * 2 * LIGHT_S, rel=0.02), math.inf)
     assert found.depends_on == "the service times and the length of the cables"
 
 
-def test_a_block_is_cut_a_timeout_after_its_first_write(shop: Subject) -> None:
+def test_a_block_is_cut_a_timeout_after_its_first_write(shop: AuditSubject) -> None:
     found = measured(shop, "block_interval orders")
     assert (found.value, found.depends_on) == (pytest.approx(2 + 1 / 20, abs=0.06), "")
 
 
-def test_a_command_waits_at_least_half_the_poll(shop: Subject) -> None:
+def test_a_command_waits_at_least_half_the_poll(shop: AuditSubject) -> None:
     found = measured(shop, "write_latency orders created_to_acknowledged")
     assert found.bounds == (pytest.approx(0.9 * 0.1, rel=0.06), math.inf)
 
 
-def test_an_event_crosses_once_to_the_projector(shop: Subject) -> None:
+def test_an_event_crosses_once_to_the_projector(shop: AuditSubject) -> None:
     found = measured(shop, "write_latency orders committed_to_projected p99")
     assert found.value == pytest.approx(CABLE_S, rel=0.01)
     assert found.bounds == (pytest.approx(0.9 * LIGHT_S, rel=0.01), math.inf)
@@ -170,7 +170,7 @@ def test_an_event_crosses_once_to_the_projector(shop: Subject) -> None:
         "block_interval orders",
     ],
 )
-def test_without_a_model_nothing_is_decided(without_model: Subject, call: str) -> None:
+def test_without_a_model_nothing_is_decided(without_model: AuditSubject, call: str) -> None:
     found = measured(without_model, call)
     assert "Model" in found.depends_on
     assert found.bounds is None
@@ -184,7 +184,7 @@ def test_without_a_model_nothing_is_decided(without_model: Subject, call: str) -
         ("outbox_poll order", "orders"),
     ],
 )
-def test_a_wrong_name_gets_the_nearest(shop: Subject, call: str, nearest: str) -> None:
+def test_a_wrong_name_gets_the_nearest(shop: AuditSubject, call: str, nearest: str) -> None:
     with pytest.raises(ValueError, match=f"did you mean '{nearest}'"):
         measured(shop, call)
 
@@ -192,8 +192,8 @@ def test_a_wrong_name_gets_the_nearest(shop: Subject, call: str, nearest: str) -
 @pytest.mark.parametrize(
     ("name", "call"), [("step: shop/near", "request_latency"), ("projector: shop/web-east", "block_interval orders")]
 )
-def test_a_wrong_name_in_the_model_is_refused(shop: Subject, tmp_path: Path, name: str, call: str) -> None:
+def test_a_wrong_name_in_the_model_is_refused(shop: AuditSubject, tmp_path: Path, name: str, call: str) -> None:
     manifests, model = shop.paths
     (tmp_path / "model.yaml").write_text(Path(model).read_text().replace(name, f"{name}x"))
     with pytest.raises(ScenarioError, match="did you mean"):
-        measured(Subject([manifests, tmp_path / "model.yaml"]), call)
+        measured(AuditSubject([manifests, tmp_path / "model.yaml"]), call)

@@ -5,8 +5,8 @@ import math
 import pytest
 
 from gxsim.analysis.audit.registry import MEASURES
-from gxsim.analysis.audit.subject import Subject
-from gxsim.analysis.audit.verdicts import same_words
+from gxsim.analysis.audit.subject import AuditSubject
+from gxsim.analysis.audit.verdicts import is_same_text
 
 WORKLOAD = """
 apiVersion: apps/v1
@@ -68,7 +68,7 @@ def _subject(folders, names):
     folder = folders.mktemp("measures")
     for name in names:
         (folder / name).write_text(FILES[name])
-    return Subject([folder / name for name in names], NODES)
+    return AuditSubject([folder / name for name in names], NODES)
 
 
 @pytest.fixture(scope="module")
@@ -148,4 +148,4 @@ def test_a_prometheus_without_its_configuration_leaves_all_unknown(tmp_path_fact
 
 
 def test_a_rule_may_be_stated_with_other_quotation_marks():
-    assert same_words("up{job='web'} == 0", 'up{job="web"}==0')
+    assert is_same_text("up{job='web'} == 0", 'up{job="web"}==0')

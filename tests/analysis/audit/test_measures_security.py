@@ -3,7 +3,7 @@
 import pytest
 
 from gxsim.analysis.audit.registry import MEASURES
-from gxsim.analysis.audit.subject import Subject
+from gxsim.analysis.audit.subject import AuditSubject
 
 CLUSTER = """
 apiVersion: apps/v1
@@ -77,7 +77,7 @@ status: {phase: Pending}
 def _subject(folders, text):
     file = folders.mktemp("measures") / "cluster.yaml"
     file.write_text(text)
-    return Subject([file], ["count=1,cpu=4,memory=8Gi"])
+    return AuditSubject([file], ["count=1,cpu=4,memory=8Gi"])
 
 
 @pytest.fixture(scope="module")

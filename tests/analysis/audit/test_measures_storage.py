@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.audit.measure import Measured
+from gxsim.analysis.audit.measure import Measurement
 from gxsim.analysis.audit.registry import MEASURES
-from gxsim.analysis.audit.subject import Subject
+from gxsim.analysis.audit.subject import AuditSubject
 
 GI, HOUR_S, DAY_S, MONTH_DAYS = 2**30, 3600, 86400, 365.25 / 12
 NODE = """
@@ -100,24 +100,24 @@ HANG = (
 )
 
 
-def subject_with(folder: Path, fault: str = "", model: str = MODEL) -> Subject:
+def subject_with(folder: Path, fault: str = "", model: str = MODEL) -> AuditSubject:
     (folder / "cluster.yaml").write_text("".join(NODE.replace("NAME", name) for name in "abc") + MANIFESTS)
     (folder / "model.yaml").write_text(model)
     (folder / "scenario.yaml").write_text(SCENARIO.replace("FAULT", fault))
-    return Subject([folder / "scenario.yaml"])
+    return AuditSubject([folder / "scenario.yaml"])
 
 
-def measured(subject: Subject, call: str) -> Measured:
+def measured(subject: AuditSubject, call: str) -> Measurement:
     name, arguments = call.rstrip(")").split("(")
     return MEASURES[name].measure(subject, *arguments.split(", "))
 
 
 @pytest.fixture(scope="module")
-def calm(tmp_path_factory: pytest.TempPathFactory) -> Subject:
+def calm(tmp_path_factory: pytest.TempPathFactory) -> AuditSubject:
     return subject_with(tmp_path_factory.mktemp("calm"))
 
 
-def losing_db_0(calm: Subject, folder: Path, lasts: str) -> Subject:
+def losing_db_0(calm: AuditSubject, folder: Path, lasts: str) -> AuditSubject:
     node = next(row["node"] for row in calm.placed.pods().rows() if row["pod"].endswith("db-0"))
     return subject_with(folder, LOSS.replace("NODE", node).replace("LASTS", lasts))
 

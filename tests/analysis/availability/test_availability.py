@@ -7,18 +7,18 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.audit.measures.long_run import recovery_time
-from gxsim.analysis.audit.subject import Subject
+from gxsim.analysis.audit.measures.long_run import measure_recovery_time
+from gxsim.analysis.audit.subject import AuditSubject
 from gxsim.analysis.availability.fault_tree.exact import solve_each
 from gxsim.analysis.availability.fault_tree.sampled import estimate
-from gxsim.analysis.availability.fault_tree.system import Effect, Formula, Part, System
-from gxsim.analysis.availability.rates import DEFAULTS, TARGETS, rates_of
-from gxsim.analysis.availability.replay import named_scenario
-from gxsim.analysis.availability.words import minutes_text, percent_text
+from gxsim.analysis.availability.fault_tree.system import FailureEffect, FaultTree, Formula, RepairablePart
+from gxsim.analysis.availability.formatting import format_availability, format_downtime
+from gxsim.analysis.availability.rates import DEFAULT_RATES, TARGETS, resolve_rates
+from gxsim.analysis.availability.replay import scenario_for_cut_set
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
-from gxsim.loader.case import case_of
+from gxsim.loader.case import load_case
 from gxsim.report.files.availability_page import write_availability
 from gxsim.report.render import render
 from tests.support.answers import grid_rows
@@ -84,7 +84,7 @@ def test_replicas_that_could_move_are_down_while_no_node_would_take_them(tmp_pat
 
 def test_a_range_of_repair_times_may_have_the_longer_one_first(tmp_path):
     file = written(tmp_path, {"target": "node", "mtbf": "100d", "mttr": ["8h", "4h"], "source": "test"})
-    assert rates_of(case_of(file))["node"].repair_s == (4 * 3600, 8 * 3600)
+    assert resolve_rates(load_case(file))["node"].repair_s == (4 * 3600, 8 * 3600)
 
 
 def test_manifests_without_nodes_are_refused_with_the_remedy(tmp_path):
@@ -133,16 +133,16 @@ def test_a_cluster_in_a_notebook_gives_the_same_figures(answer, file):
 
 
 def test_a_rate_without_an_mtbf_keeps_its_repair_and_counts_as_default(tmp_path):
-    rates = rates_of(gxsim.load(written(tmp_path, {"target": "region", "mttr": ["1m", "2m"], "source": "log"})))
+    rates = resolve_rates(gxsim.load(written(tmp_path, {"target": "region", "mttr": ["1m", "2m"], "source": "log"})))
     link = rates["link"]
-    assert (link.mtbf_s, link.repair_s, link.is_default) == (DEFAULTS["link"].mtbf_s, (60, 120), True)
-    assert rates["zone"] == DEFAULTS["zone"]
+    assert (link.mtbf_s, link.repair_s, link.is_default) == (DEFAULT_RATES["link"].mtbf_s, (60, 120), True)
+    assert rates["zone"] == DEFAULT_RATES["zone"]
 
 
 def test_values_have_two_digits_and_are_never_rounded_to_perfect():
     percentages = {100: ">99.999%", 99.99999965: ">99.999%", 99.9989: "99.999%", 99.523: "99.52%", 98.61: "98.6%"}
-    assert {value: percent_text(value) for value in percentages} == percentages
-    assert [*map(minutes_text, (0, 1e-6, 0.5, 13.4, 7380))] == ["none", "<1s", "~30s", "~13m", "~120h"]
+    assert {value: format_availability(value) for value in percentages} == percentages
+    assert [*map(format_downtime, (0, 1e-6, 0.5, 13.4, 7380))] == ["none", "<1s", "~30s", "~13m", "~120h"]
 
 
 @pytest.mark.slow
@@ -160,7 +160,7 @@ def test_a_product_that_is_too_large_to_solve_still_has_its_first_fix(file, answ
 
 
 def test_a_product_that_is_too_large_lies_within_its_bounds(file, answer, monkeypatch):
-    monkeypatch.setattr("gxsim.analysis.availability.availability.exact_results", lambda _: {})
+    monkeypatch.setattr("gxsim.analysis.availability.availability.solve_tractable_subjects", lambda _: {})
     bounded, exact = next(gxsim.availability(file).availability.rows()), next(answer.availability.rows())
     assert bounded["method"] == "bounds"
     assert [bounded["least_minutes"], bounded["most_minutes"]] == pytest.approx([exact["down_minutes"]] * 2)
@@ -168,7 +168,7 @@ def test_a_product_that_is_too_large_lies_within_its_bounds(file, answer, monkey
 
 @pytest.mark.slow
 def test_all_cut_sets_are_listed_on_request(file, answer, monkeypatch):
-    monkeypatch.setattr("gxsim.analysis.availability.availability.MOST_CUT_SETS", 1)
+    monkeypatch.setattr("gxsim.analysis.availability.availability.MAX_CUT_SETS", 1)
     assert gxsim.availability(file).cut_sets.columns["parts"] == ["node a"] * 2
     assert gxsim.availability(file, all_cut_sets=True).cut_sets.columns == answer.cut_sets.columns
 
@@ -181,7 +181,7 @@ def test_the_scenario_of_any_cut_set_is_printed(file, tmp_path):
 
 def test_a_part_that_does_not_exist_has_no_scenario(file):
     with pytest.raises(ScenarioError, match=r"--scenario-of: .*'node c'"):
-        named_scenario(gxsim.load(file), "node a + node c")
+        scenario_for_cut_set(gxsim.load(file), "node a + node c")
 
 
 def test_a_replica_that_waits_for_its_node_recovers_with_the_repair(answer):
@@ -191,7 +191,7 @@ def test_a_replica_that_waits_for_its_node_recovers_with_the_repair(answer):
 
 
 def test_an_audit_leaves_a_recovery_open_that_waits_for_the_repair(file):
-    measured = recovery_time(Subject([file]), "node", "shop/web")
+    measured = measure_recovery_time(AuditSubject([file]), "node", "shop/web")
     assert measured.value == pytest.approx((4 * 3600, 8 * 3600), abs=30)
     assert "repair" in measured.depends_on
 
@@ -221,7 +221,7 @@ def test_a_product_of_which_a_part_never_works_is_not_called_available(tmp_path)
 
 def test_a_second_rate_of_one_target_is_said_to_have_no_effect(tmp_path):
     rates = [{"target": "node", "mtbf": mtbf, "mttr": ["1h", "1h"], "source": "log"} for mtbf in ("900d", "7d")]
-    notes = {note.subject: note.reason for note in case_of([written(tmp_path, *rates)]).notes if note.first}
+    notes = {note.subject: note.reason for note in load_case([written(tmp_path, *rates)]).notes if note.first}
     assert notes.keys() == {"failureRates[1]"}
     assert "failureRates[0]" in notes["failureRates[1]"]
 
@@ -229,7 +229,9 @@ def test_a_second_rate_of_one_target_is_said_to_have_no_effect(tmp_path):
 def test_parts_with_one_name_fail_independently():
     formula = Formula()
     both = {"both": formula.all_of([formula.event(0), formula.event(1)])}
-    system = System([Part("a", "zone", 9000.0, (1000.0, 1000.0))] * 2, [Effect(0), Effect(1)], formula, both)
+    system = FaultTree(
+        [RepairablePart("a", "zone", 9000.0, (1000.0, 1000.0))] * 2, [FailureEffect(0), FailureEffect(1)], formula, both
+    )
     assert estimate(system, seed=0, years=10)["both"].unavailability == pytest.approx(0.01, rel=0.1)
 
 

@@ -11,21 +11,21 @@ import pytest
 
 from gxsim.analysis.availability.fault_tree import cut_sets
 from gxsim.analysis.availability.fault_tree.binary_diagrams import new_manager
-from gxsim.analysis.availability.fault_tree.bounds import AnyOf
-from gxsim.analysis.availability.fault_tree.exact import TooLarge, solve, solve_each
+from gxsim.analysis.availability.fault_tree.bounds import UnionEstimator
+from gxsim.analysis.availability.fault_tree.exact import DiagramTooLarge, solve, solve_each
 from gxsim.analysis.availability.fault_tree.rare_events import approximate
-from gxsim.analysis.availability.fault_tree.system import FALSE, TRUE, Effect, Formula, Part, System
+from gxsim.analysis.availability.fault_tree.system import FALSE, TRUE, FailureEffect, FaultTree, Formula, RepairablePart
 
 SEEDS = range(40)
 
 
-def random_system(seed: int) -> System:
+def random_system(seed: int) -> FaultTree:
     """All times are multiples of 4 s, so that whole seconds, and repairs of odd seconds, stand for all others."""
     rng = np.random.default_rng(seed)
     repairs = [(8, 8), (8, 24), (0, 16), (16, 32)]
-    parts = [Part(f"p{i}", "node", float(rng.integers(20, 200)), repairs[rng.integers(4)]) for i in range(4)]
+    parts = [RepairablePart(f"p{i}", "node", float(rng.integers(20, 200)), repairs[rng.integers(4)]) for i in range(4)]
     effects = [
-        Effect(i % 4, rng.choice([0, 0, 4, 12]), rng.choice([4, 12, math.inf, math.inf]), rng.choice([0, 4, 8]))
+        FailureEffect(i % 4, rng.choice([0, 0, 4, 12]), rng.choice([4, 12, math.inf, math.inf]), rng.choice([0, 4, 8]))
         for i in range(8)
     ]
     formula = Formula()
@@ -34,11 +34,11 @@ def random_system(seed: int) -> System:
         inputs = rng.choice(gates, rng.integers(2, 5)).tolist()
         gates.append(formula.at_least(rng.integers(1, len(inputs) + 1), inputs))
         if seed % 3 == 0:
-            gates += [formula.xor(gates[-1], inputs[0]), formula.negated(inputs[1])]
-    return System(parts, effects, formula, {f"s{i}": gate for i, gate in enumerate(gates[-4:])})
+            gates += [formula.xor(gates[-1], inputs[0]), formula.negate(inputs[1])]
+    return FaultTree(parts, effects, formula, {f"s{i}": gate for i, gate in enumerate(gates[-4:])})
 
 
-def holding(system: System, part: int, time_s: float, repair_s: float) -> frozenset[int]:
+def holding(system: FaultTree, part: int, time_s: float, repair_s: float) -> frozenset[int]:
     return frozenset(
         index
         for index, one in enumerate(system.effects)
@@ -46,7 +46,7 @@ def holding(system: System, part: int, time_s: float, repair_s: float) -> frozen
     )
 
 
-def second_by_second(system: System, part: int) -> tuple[dict, dict]:
+def second_by_second(system: FaultTree, part: int) -> tuple[dict, dict]:
     """The share of each state of a part, and its changes per second."""
     low, high = system.parts[part].repair_s
     repairs = range(int(low) + 1, int(high), 2) or [low]
@@ -60,13 +60,13 @@ def second_by_second(system: System, part: int) -> tuple[dict, dict]:
     return tuple({key: n / seconds.total() for key, n in counts.items()} for counts in (seconds, changes))
 
 
-def is_down(system: System, gate: int, cases: list) -> np.ndarray:
+def is_down(system: FaultTree, gate: int, cases: list) -> np.ndarray:
     held = [frozenset().union(*states) for states in cases]
     events = np.array([[event in case for case in held] for event in range(len(system.effects))])
     return system.formula.evaluate([gate], events)[0]
 
 
-def share_down(system: System, gate: int, shares: list[dict]) -> float:
+def share_down(system: FaultTree, gate: int, shares: list[dict]) -> float:
     weights = [math.prod(case) for case in itertools.product(*(one.values() for one in shares))]
     return float(is_down(system, gate, list(itertools.product(*shares))) @ weights)
 
@@ -111,11 +111,13 @@ def test_cut_sets_equal_those_of_trying_every_set(seed):
         assert {one.parts: one.unavailability for one in result.cut_sets} == expected
 
 
-def replicas(count: int, down: int, mtbf_s: float = 999.0) -> System:
+def replicas(count: int, down: int, mtbf_s: float = 999.0) -> FaultTree:
     formula = Formula()
     gate = formula.at_least(down, map(formula.event, range(count)))
-    parts = [Part(f"n{i}", "node", mtbf_s, (1.0, 1.0)) for i in range(count)]
-    return System(parts, [Effect(i) for i in range(count)], formula, {"group": gate, "first": formula.event(0)})
+    parts = [RepairablePart(f"n{i}", "node", mtbf_s, (1.0, 1.0)) for i in range(count)]
+    return FaultTree(
+        parts, [FailureEffect(i) for i in range(count)], formula, {"group": gate, "first": formula.event(0)}
+    )
 
 
 def test_two_of_three_has_its_closed_form_to_the_last_digits():
@@ -129,8 +131,8 @@ def test_two_of_three_has_its_closed_form_to_the_last_digits():
 def test_an_exponential_repair_cuts_an_effect_short_as_its_closed_form_says():
     formula = Formula()
     subjects = {"moved": formula.event(0), "waits": formula.event(1), "never": FALSE, "always": TRUE}
-    effects = [Effect(0, from_s=50, until_s=360), Effect(0, after_repair_s=40)]
-    results = solve(System([Part("n", "node", 9360, (600, 600), True)], effects, formula, subjects))
+    effects = [FailureEffect(0, from_s=50, until_s=360), FailureEffect(0, after_repair_s=40)]
+    results = solve(FaultTree([RepairablePart("n", "node", 9360, (600, 600), True)], effects, formula, subjects))
     moved = 600 * (math.exp(-50 / 600) - math.exp(-360 / 600)) / 10_000
     assert [one.unavailability for one in results.values()] == [close(moved), close(0.064), 0, 1]
     assert results["moved"].outages_per_s == close(math.exp(-50 / 600) / 10_000)
@@ -143,35 +145,37 @@ def test_a_part_that_never_fails_is_in_no_cut_set():
 
 
 def test_only_the_subject_that_is_too_large_has_no_result():
-    results = solve_each(replicas(20, 10), most_nodes=50)
-    assert isinstance(results["group"], TooLarge)
+    results = solve_each(replicas(20, 10), max_nodes=50)
+    assert isinstance(results["group"], DiagramTooLarge)
     assert results["first"].unavailability == close(0.001)
-    with pytest.raises(TooLarge, match="group has more than 50 nodes"):
-        solve(replicas(20, 10), most_nodes=50)
+    with pytest.raises(DiagramTooLarge, match="group has more than 50 nodes"):
+        solve(replicas(20, 10), max_nodes=50)
 
 
 def test_cut_sets_say_up_to_which_order_they_are_complete(monkeypatch):
     found = solve(replicas(20, 3))["group"].cut_sets
     assert (len(found), found.order) == (math.comb(20, 3), 3)
-    monkeypatch.setattr(cut_sets, "MOST_TRIED", 1000)
+    monkeypatch.setattr(cut_sets, "MAX_CANDIDATES", 1000)
     found = solve(replicas(20, 3))["group"].cut_sets
     assert (len(found), found.order) == (0, 2)
 
 
 def test_pods_stand_beside_their_node_so_that_daemon_sets_stay_small():
     formula, nodes = Formula(), 30
-    parts = [Part(f"p{i}", "pod", 999, (1, 1)) for i in range(4 * nodes)]
+    parts = [RepairablePart(f"p{i}", "pod", 999, (1, 1)) for i in range(4 * nodes)]
     pods = [formula.any_of([formula.event(i), formula.event(i % nodes)]) for i in range(nodes, 4 * nodes)]
     subjects = {f"set{i}": formula.all_of(pods[i * nodes : (i + 1) * nodes]) for i in range(3)}
-    results = solve(System(parts, [Effect(i) for i in range(4 * nodes)], formula, subjects), most_nodes=3 * nodes)
+    results = solve(
+        FaultTree(parts, [FailureEffect(i) for i in range(4 * nodes)], formula, subjects), max_nodes=3 * nodes
+    )
     assert results["set2"].unavailability == pytest.approx((1 - 0.999**2) ** nodes, rel=1e-9, abs=0)
 
 
 def test_results_and_limits_are_the_same_without_cudd(monkeypatch):
     def results() -> str:
         systems = [*map(random_system, range(8)), replicas(20, 10)]
-        found = [one for system in systems for one in solve_each(system, most_nodes=14).values()]
-        return repr([one if isinstance(one, TooLarge) else (one, list(one.cut_sets)) for one in found])
+        found = [one for system in systems for one in solve_each(system, max_nodes=14).values()]
+        return repr([one if isinstance(one, DiagramTooLarge) else (one, list(one.cut_sets)) for one in found])
 
     pytest.importorskip("dd.cudd", reason="dd comes without CUDD on this system")
     with_cudd = results()
@@ -194,7 +198,7 @@ def test_the_approximation_has_the_exact_cut_sets_and_overrates_none(seed):
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_bounds_hold_the_exact_unavailability(seed):
     system = random_system(seed)
-    least, most = AnyOf([result.diagram for result in solve(system).values()]).bounds
+    least, most = UnionEstimator([result.diagram for result in solve(system).values()]).bounds
     exact = solve(replace(system, subjects={"any": system.formula.any_of(system.subjects.values())}))["any"]
     assert least - 1e-12 <= exact.unavailability <= most + 1e-12
 
@@ -205,7 +209,7 @@ def test_about_95_of_100_intervals_between_the_bounds_hold_the_exact_figure():
     formula, events = system.formula, [system.formula.event(index) for index in range(len(system.effects))]
     gates = {str(first): formula.at_least(2, events[first : first + 4]) for first in range(3)}
     exact = solve(replace(system, subjects={"any": formula.any_of(gates.values())}))["any"].unavailability
-    any_of = AnyOf([result.diagram for result in solve(replace(system, subjects=gates)).values()])
+    any_of = UnionEstimator([result.diagram for result in solve(replace(system, subjects=gates)).values()])
     samples = [any_of.sample(np.random.default_rng(seed), 2000) for seed in range(200)]
     assert 184 <= sum(one.low <= exact <= one.high for one in samples) < 200
     assert max(one.high / one.low for one in samples) < 1.05 < 2 < any_of.bounds[1] / any_of.bounds[0]

@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 from gxsim.analysis.availability import capacity_conflicts as crowding
-from gxsim.analysis.availability.caveats import DoubtCode
+from gxsim.analysis.availability.caveats import CaveatCode
 from gxsim.analysis.availability.fault_tree.exact import solve
-from gxsim.analysis.availability.structure import Structure
+from gxsim.analysis.availability.structure import ClusterFaultTree
 from tests.support.cases.downtime import HOST, LOCAL, built, cost_of_overlap, need, parts_of, stateful
 from tests.support.small_runs import Object, app, node
 
@@ -37,7 +37,7 @@ CLUSTERS = {
 }
 
 
-def cluster(folder: Path, name: str) -> Structure:
+def cluster(folder: Path, name: str) -> ClusterFaultTree:
     objects, model = CLUSTERS[name]
     return built(folder, [*NODES, *objects], failureRates=RATES, **model)
 
@@ -60,7 +60,7 @@ def test_a_wait_after_the_repair_changes_neither_the_rate_of_a_node_nor_its_impo
 
 
 def test_pairs_whose_room_was_not_tried_are_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
-    monkeypatch.setattr(crowding, "MOST_PLACED", 0)
-    (doubt,) = cluster(tmp_path, "room for one of two").doubts
-    assert doubt.code is DoubtCode.UNTESTED_CAPACITY
+    monkeypatch.setattr(crowding, "MAX_PLACEMENTS", 0)
+    (doubt,) = cluster(tmp_path, "room for one of two").caveats
+    assert doubt.code is CaveatCode.UNTESTED_CAPACITY
     assert f"~{3 * (2 / 102) ** 2 * 8760:.2g}h" in doubt.text

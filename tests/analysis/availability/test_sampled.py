@@ -8,20 +8,22 @@ import pytest
 
 from gxsim.analysis.availability.fault_tree import histories, renewal
 from gxsim.analysis.availability.fault_tree.exact import solve
-from gxsim.analysis.availability.fault_tree.histories import YEAR_S, Subject, subjects_of
-from gxsim.analysis.availability.fault_tree.importance_sampling import weigh_outages
-from gxsim.analysis.availability.fault_tree.sampled import Estimate, estimate
-from gxsim.analysis.availability.fault_tree.system import FALSE, TRUE, Effect, Formula, Part, System
+from gxsim.analysis.availability.fault_tree.histories import YEAR_S, SubjectTree, split_by_subject
+from gxsim.analysis.availability.fault_tree.importance_sampling import estimate_by_importance
+from gxsim.analysis.availability.fault_tree.sampled import AvailabilityEstimate, estimate
+from gxsim.analysis.availability.fault_tree.system import FALSE, TRUE, FailureEffect, FaultTree, Formula, RepairablePart
 from gxsim.util.rng import Streams
 
 HOUR_S = 3600.0
 
 
-def part(name: str, mtbf_h: float, repair_h: float, *, is_exponential: bool = True) -> Part:
-    return Part(name, "node", mtbf_h * HOUR_S, (0.5 * repair_h * HOUR_S, 1.5 * repair_h * HOUR_S), is_exponential)
+def part(name: str, mtbf_h: float, repair_h: float, *, is_exponential: bool = True) -> RepairablePart:
+    return RepairablePart(
+        name, "node", mtbf_h * HOUR_S, (0.5 * repair_h * HOUR_S, 1.5 * repair_h * HOUR_S), is_exponential
+    )
 
 
-def quorum(mtbf_h: float, repair_h: float, *, is_exponential: bool = True, processes: bool = False) -> System:
+def quorum(mtbf_h: float, repair_h: float, *, is_exponential: bool = True, processes: bool = False) -> FaultTree:
     """Five voters on three nodes, 2 + 2 + 1: down while two nodes are."""
     formula = Formula()
     parts = [part(f"node-{number}", mtbf_h, repair_h, is_exponential=is_exponential) for number in range(3)]
@@ -29,7 +31,9 @@ def quorum(mtbf_h: float, repair_h: float, *, is_exponential: bool = True, proce
     if processes:
         parts += [part(f"voter-{number}", 500, 0.25) for number in range(5)]
         voters = [formula.any_of([node, formula.event(3 + number)]) for number, node in enumerate(voters)]
-    return System(parts, [Effect(index) for index in range(len(parts))], formula, {"it": formula.at_least(3, voters)})
+    return FaultTree(
+        parts, [FailureEffect(index) for index in range(len(parts))], formula, {"it": formula.at_least(3, voters)}
+    )
 
 
 def two_of_three(mtbf_h: float, repair_h: float) -> float:
@@ -37,31 +41,35 @@ def two_of_three(mtbf_h: float, repair_h: float) -> float:
     return 3 * down**2 - 2 * down**3
 
 
-def alone(only: Part, effect: Effect) -> System:
+def alone(only: RepairablePart, effect: FailureEffect) -> FaultTree:
     formula = Formula()
-    return System([only], [effect], formula, {"it": formula.event(0)})
+    return FaultTree([only], [effect], formula, {"it": formula.event(0)})
 
 
-def moved_pods(mtbf_h: float) -> System:
+def moved_pods(mtbf_h: float) -> FaultTree:
     """Effects that begin late, end early and outlast the repair, with both kinds of repair and a negation."""
     parts = [part("a", mtbf_h, 2), part("b", mtbf_h, 1, is_exponential=False), part("c", 3 * mtbf_h, 4)]
-    effects = [Effect(0, until_s=1800), Effect(0, from_s=900, after_repair_s=2000), Effect(1, after_repair_s=600)]
-    effects += [Effect(1, from_s=3000, until_s=4000), Effect(2, until_s=7200, after_repair_s=math.inf)]
+    effects = [
+        FailureEffect(0, until_s=1800),
+        FailureEffect(0, from_s=900, after_repair_s=2000),
+        FailureEffect(1, after_repair_s=600),
+    ]
+    effects += [FailureEffect(1, from_s=3000, until_s=4000), FailureEffect(2, until_s=7200, after_repair_s=math.inf)]
     formula = Formula()
     moved, late, volume, window, fixed = map(formula.event, range(5))
     subjects = {
         "two": formula.at_least(2, [moved, volume, fixed]),
         "three": formula.all_of([late, window, fixed]),
-        "negated": formula.all_of([formula.xor(moved, late), volume, formula.negated(window)]),
+        "negated": formula.all_of([formula.xor(moved, late), volume, formula.negate(window)]),
     }
-    return System(parts, effects, formula, subjects)
+    return FaultTree(parts, effects, formula, subjects)
 
 
-def subject_of(system: System, name: str = "it") -> Subject:
-    return subjects_of(system)[system.subjects[name]]
+def subject_of(system: FaultTree, name: str = "it") -> SubjectTree:
+    return split_by_subject(system)[system.subjects[name]]
 
 
-def agrees(result: Estimate, truth: float) -> bool:
+def agrees(result: AvailabilityEstimate, truth: float) -> bool:
     """Within twice the interval, which chance leaves once in 10 000 times."""
     return 2 * result.low - result.unavailability <= truth <= 2 * result.high - result.unavailability
 
@@ -93,7 +101,7 @@ def test_an_outage_of_two_nodes_lasts_until_the_first_of_two_repairs(mtbf_h, yea
 
 
 def test_a_year_has_a_poisson_number_of_short_outages():
-    result = estimate(alone(part("a", 8760 / 4, 8, is_exponential=False), Effect(0, until_s=360)), seed=1)["it"]
+    result = estimate(alone(part("a", 8760 / 4, 8, is_exponential=False), FailureEffect(0, until_s=360)), seed=1)["it"]
     assert agrees(result, 0.1 / (8760 / 4 + 8))
     assert result.is_within(0.01)
     assert result.outages_per_year == pytest.approx(8760 / (8760 / 4 + 8), rel=0.02)
@@ -115,7 +123,7 @@ def test_estimates_agree_with_decision_diagrams(mtbf_h, years):
 def test_both_estimators_find_the_same_outages_where_failures_overlap_often():
     subject = subject_of(moved_pods(4), "two")
     count = renewal.count_outages(subject, Streams(1), 20 * YEAR_S)
-    weighed = weigh_outages(subject, np.random.default_rng(1), cases=50_000, precision=0.0)
+    weighed = estimate_by_importance(subject, np.random.default_rng(1), cases=50_000, precision=0.0)
     assert weighed.interval[0] < count.interval[1]
     assert count.interval[0] < weighed.interval[1]
     for length_s in np.quantile(count.lengths_s, [0.5, 0.9]):
@@ -133,7 +141,9 @@ def test_about_95_of_100_intervals_of_counts_contain_the_truth():
 @pytest.mark.slow
 def test_about_95_of_100_intervals_of_importance_sampling_contain_the_truth():
     subject, truth = subject_of(quorum(20_000, 1, is_exponential=False)), two_of_three(20_000, 1)
-    results = [weigh_outages(subject, np.random.default_rng(seed), cases=1024, precision=0.0) for seed in range(200)]
+    results = [
+        estimate_by_importance(subject, np.random.default_rng(seed), cases=1024, precision=0.0) for seed in range(200)
+    ]
     assert 182 <= sum(result.interval[0] <= truth <= result.interval[1] for result in results) <= 198
 
 
@@ -149,7 +159,9 @@ def test_a_count_without_an_outage_is_an_upper_bound_and_knows_no_lengths():
 def test_a_rare_long_outage_is_not_hidden_by_frequent_short_ones():
     formula = Formula()
     parts = [part("pod", 10, 1 / 3600), part("site", 2e7, 1000)]
-    system = System(parts, [Effect(0), Effect(1)], formula, {"it": formula.any_of(map(formula.event, range(2)))})
+    system = FaultTree(
+        parts, [FailureEffect(0), FailureEffect(1)], formula, {"it": formula.any_of(map(formula.event, range(2)))}
+    )
     result = estimate(system, seed=1)["it"]
     assert agrees(result, 1 / 36_000 + 1000 / 2e7)
     assert result.is_within(0.01)
@@ -159,8 +171,8 @@ def test_the_size_of_windows_and_matrices_changes_no_outage(monkeypatch):
     subject = subject_of(moved_pods(2), "two")
     whole = renewal.count_outages(subject, Streams(1), 0.1 * YEAR_S)
     monkeypatch.setattr(renewal, "WINDOW_EFFECTS", 4)
-    monkeypatch.setattr(renewal, "WINDOW_FAILURES_OF_A_PART", 1)
-    monkeypatch.setattr(histories, "CELLS", 8)
+    monkeypatch.setattr(renewal, "WINDOW_FAILURES_PER_PART", 1)
+    monkeypatch.setattr(histories, "MAX_MATRIX_CELLS", 8)
     cut = renewal.count_outages(subject, Streams(1), 0.1 * YEAR_S)
     assert whole.outages > 100
     assert cut.lengths_s == pytest.approx(whole.lengths_s)
@@ -169,7 +181,7 @@ def test_the_size_of_windows_and_matrices_changes_no_outage(monkeypatch):
 
 def test_a_part_fails_by_its_name_whatever_else_is_in_the_system():
     system = quorum(200, 8)
-    effects = [Effect(3 - effect.part) for effect in system.effects]
+    effects = [FailureEffect(3 - effect.part) for effect in system.effects]
     other = replace(system, parts=[part("new", 1, 1), *reversed(system.parts)], effects=effects)
     assert estimate(other, seed=1, years=20) == estimate(system, seed=1, years=20) != estimate(system, seed=2, years=20)
 
@@ -183,7 +195,7 @@ def test_the_same_seed_gives_the_same_estimates():
 
 
 def test_what_no_failure_changes_is_a_constant():
-    system = alone(part("a", math.inf, 1), Effect(0))
+    system = alone(part("a", math.inf, 1), FailureEffect(0))
     results = estimate(replace(system, subjects={**system.subjects, "never": FALSE, "always": TRUE}), seed=1)
     assert {name: (one.method, one.low, one.high) for name, one in results.items()} == {
         "it": ("constant", 0.0, 0.0),
@@ -193,12 +205,12 @@ def test_what_no_failure_changes_is_a_constant():
 
 
 def test_an_effect_that_never_begins_has_an_upper_bound():
-    system = alone(part("a", 100, 1, is_exponential=False), Effect(0, from_s=2 * HOUR_S))
+    system = alone(part("a", 100, 1, is_exponential=False), FailureEffect(0, from_s=2 * HOUR_S))
     result = estimate(system, seed=1, events=10_000)["it"]
     assert result.unavailability == result.low == 0 < result.high
 
 
 def test_a_subject_that_is_down_unless_a_part_has_failed_is_counted_so():
-    system = alone(part("a", 30, 10), Effect(0))
-    system = replace(system, subjects={"it": system.formula.negated(system.subjects["it"])})
+    system = alone(part("a", 30, 10), FailureEffect(0))
+    system = replace(system, subjects={"it": system.formula.negate(system.subjects["it"])})
     assert agrees(estimate(system, seed=1, years=20)["it"], 0.75)

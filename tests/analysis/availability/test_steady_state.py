@@ -6,7 +6,7 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.availability.replay import named_scenario
+from gxsim.analysis.availability.replay import scenario_for_cut_set
 from gxsim.cli import app as command
 from tests.support.builders import write_yaml
 from tests.support.small_runs import app, node
@@ -64,6 +64,6 @@ def test_the_cut_sets_of_a_pod_that_is_yet_to_be_made_can_be_replayed(tmp_path):
     assert answer.lost_nodes == ("dead",)
     assert CliRunner().invoke(command, [*shlex.split(of_node["command"])[1:], "--no-advise"]).exit_code == 1
     for row in (of_node, of_pod):
-        case = gxsim.load([file, write_yaml(tmp_path / "cut.yaml", [named_scenario(answer.case, row["parts"])])])
+        case = gxsim.load([file, write_yaml(tmp_path / "cut.yaml", [scenario_for_cut_set(answer.case, row["parts"])])])
         outages = (one for one in gxsim.simulate(case).tables["health"].rows() if one["kind"] == "Service")
         assert case.scenario.faults[0].at_s in [one["from_s"] for one in outages if one["state"] == "fails"]

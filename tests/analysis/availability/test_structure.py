@@ -16,14 +16,14 @@ import pytest
 import yaml
 
 from gxsim.analysis.availability import structure as module
-from gxsim.analysis.availability.caveats import DoubtCode
-from gxsim.analysis.availability.fault_tree.system import Effect
+from gxsim.analysis.availability.caveats import CaveatCode
+from gxsim.analysis.availability.fault_tree.system import FailureEffect
 from gxsim.analysis.availability.gates import strong_components
-from gxsim.analysis.availability.replay import named_scenario
-from gxsim.analysis.availability.structure import Structure
-from gxsim.analysis.availability.subjects import Subject
+from gxsim.analysis.availability.replay import scenario_for_cut_set
+from gxsim.analysis.availability.structure import ClusterFaultTree
+from gxsim.analysis.availability.subjects import AvailabilitySubject
 from gxsim.analysis.core.case import load
-from gxsim.analysis.core.runner import Loss, Start, node_stop, play
+from gxsim.analysis.core.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.errors import ScenarioError
 from gxsim.simulation.dependencies.graph import Vertex
@@ -34,7 +34,7 @@ from tests.support.small_runs import Object, app, node, write
 JUDGED = int(os.environ.get("GXSIM_JUDGED_CLUSTERS", "0"))
 
 
-def random_cluster(folder: Path, seed: int) -> Structure:
+def random_cluster(folder: Path, seed: int) -> ClusterFaultTree:
     random = Random(seed)
     servers = random.choice((0, 3))
     nodes = [node(f"n{i}", zone="ab"[i % 2], server=i < servers) for i in range(random.choice((3, 4)))]
@@ -56,12 +56,12 @@ def random_cluster(folder: Path, seed: int) -> Structure:
     return built(folder, objects, consensusGroups=groups, needs=needs[: random.choice((2, 3, 3, 4))])
 
 
-def down_s(structure: Structure, parts: tuple[int, ...]) -> dict[str, float]:
+def down_s(structure: ClusterFaultTree, parts: tuple[int, ...]) -> dict[str, float]:
     """By the formula, how long each subject that fails is down when *parts* fail at once, for as long as played."""
     return by_formula(structure, dict.fromkeys(parts, 0.0))
 
 
-def sets_to_try(structure: Structure) -> Iterator[tuple[int, ...]]:
+def sets_to_try(structure: ClusterFaultTree) -> Iterator[tuple[int, ...]]:
     """Every set of up to three parts; without GXSIM_JUDGED_CLUSTERS, of the nodes and pods."""
     kinds = [part.kind for part in structure.system.parts]
     parts = [part for part, kind in enumerate(kinds) if JUDGED or kind in ("node", "pod")]
@@ -88,7 +88,7 @@ def test_the_minimal_cut_sets_are_those_of_the_full_simulation(tmp_path: Path, s
 
 
 @pytest.fixture(scope="module")
-def shop(tmp_path_factory: pytest.TempPathFactory) -> tuple[Structure, Path]:
+def shop(tmp_path_factory: pytest.TempPathFactory) -> tuple[ClusterFaultTree, Path]:
     """web runs on n0, and may move; db has its volume on n1; hopeless fits nowhere."""
     folder = tmp_path_factory.mktemp("shop")
     prefers = {"weight": 100, "preference": {"matchExpressions": [{"key": HOST, "operator": "In", "values": ["n0"]}]}}
@@ -104,30 +104,30 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> tuple[Structure, Path]:
     ), folder
 
 
-def effects_on(structure: Structure, key: str, title: str) -> list[Effect]:
+def effects_on(structure: ClusterFaultTree, key: str, title: str) -> list[FailureEffect]:
     system, (part,) = structure.system, parts_of(structure, title)
-    events = system.formula.events_of([system.subjects[key]])
+    events = system.formula.events_below([system.subjects[key]])
     return [system.effects[event] for event in events if system.effects[event].part == part]
 
 
 @pytest.mark.slow
-def test_a_replica_that_is_moved_is_down_until_it_answers_elsewhere(shop: tuple[Structure, Path]):
+def test_a_replica_that_is_moved_is_down_until_it_answers_elsewhere(shop: tuple[ClusterFaultTree, Path]):
     structure, _ = shop
     assert 340 < down_s(structure, parts_of(structure, "node n0"))["Service default/web"] < 400
 
 
-def test_a_replica_with_a_local_volume_waits_for_the_repair(shop: tuple[Structure, Path]):
+def test_a_replica_with_a_local_volume_waits_for_the_repair(shop: tuple[ClusterFaultTree, Path]):
     (effect,) = effects_on(shop[0], "Service default/db", "node n1")
     assert (effect.from_s, effect.until_s) == (0, math.inf)
     assert 0 < effect.after_repair_s < 60
 
 
-def test_a_failed_disk_takes_the_mean_restore_on_top(shop: tuple[Structure, Path]):
+def test_a_failed_disk_takes_the_mean_restore_on_top(shop: tuple[ClusterFaultTree, Path]):
     after_s = max(effect.after_repair_s for effect in effects_on(shop[0], "Service default/db", "disk of n1"))
     assert 1800 <= after_s < 1860
 
 
-def test_nothing_is_moved_while_the_control_plane_is_down(shop: tuple[Structure, Path]):
+def test_nothing_is_moved_while_the_control_plane_is_down(shop: tuple[ClusterFaultTree, Path]):
     structure, _ = shop
     assert down_s(structure, parts_of(structure, "kube-scheduler")) == {}
     both_s = down_s(structure, parts_of(structure, "node n0", "kube-scheduler"))["Service default/web"]
@@ -152,24 +152,24 @@ def test_a_replica_is_not_moved_while_what_it_needs_to_start_is_down(tmp_path: P
     assert "Service default/web" not in down_s(structure, parts_of(structure, "node n1"))
 
 
-def test_an_inferred_need_counts_in_the_second_gate_only(shop: tuple[Structure, Path]):
+def test_an_inferred_need_counts_in_the_second_gate_only(shop: tuple[ClusterFaultTree, Path]):
     structure, key = shop[0], "Service default/web"
     inferred, n1 = replace(structure.system, subjects=structure.may_fail), parts_of(structure, "node n1")
     assert key not in down_s(structure, n1)
     assert key in down_s(replace(structure, system=inferred), n1)
 
 
-def test_what_fails_from_the_start_is_set_apart(shop: tuple[Structure, Path]):
+def test_what_fails_from_the_start_is_set_apart(shop: tuple[ClusterFaultTree, Path]):
     structure, _ = shop
-    assert structure.failing == (Subject("Service", "default/hopeless"),)
+    assert structure.failing == (AvailabilitySubject("Service", "default/hopeless"),)
     assert list(structure.system.subjects) == ["product", "Service default/db", "Service default/web"]
 
 
-def test_the_scenario_of_a_cut_set_has_its_faults_and_runs(shop: tuple[Structure, Path], tmp_path: Path):
+def test_the_scenario_of_a_cut_set_has_its_faults_and_runs(shop: tuple[ClusterFaultTree, Path], tmp_path: Path):
     structure, folder = shop
     parts = parts_of(structure, "disk of n1", "zone a", "link of zone b", "kube-scheduler", "pod default/db-0")
     named = " + ".join(structure.failures[part].title for part in parts)
-    (tmp_path / "cut.yaml").write_text(yaml.safe_dump(named_scenario(structure.rest.start.case, named)))
+    (tmp_path / "cut.yaml").write_text(yaml.safe_dump(scenario_for_cut_set(structure.steady.start.case, named)))
     case = load([folder / "cluster.yaml", folder / "model.yaml", tmp_path / "cut.yaml"])
     assert case.scenario.faults == tuple(structure.failures[part].fault for part in parts)
     assert {event.fault for event in simulate(case).timeline.fault_events} == {f.name for f in case.scenario.faults}
@@ -178,11 +178,11 @@ def test_the_scenario_of_a_cut_set_has_its_faults_and_runs(shop: tuple[Structure
 def test_a_cycle_through_a_probe_is_named(tmp_path: Path):
     needs = [need("Deployment/web", "Service/cache", kind="ready"), need("Deployment/cache", "Service/web")]
     structure = built(tmp_path, [node("a"), *app("web"), *app("cache")], needs=needs)
-    assert any(code is DoubtCode.STARTUP_CYCLE and "default/web" in text for code, text in structure.doubts)
+    assert any(code is CaveatCode.STARTUP_CYCLE and "default/web" in text for code, text in structure.caveats)
 
 
 def test_a_cluster_past_the_limit_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
-    monkeypatch.setattr(module, "MOST_NODES", 1)
+    monkeypatch.setattr(module, "MAX_NODES", 1)
     with pytest.raises(ScenarioError, match=r"2 nodes.* 1;"):
         built(tmp_path, [node("a"), node("b"), *app("web")])
 
@@ -201,8 +201,8 @@ def test_strong_components_are_the_vertices_that_reach_each_other(seed: int):
 
 def test_a_look_at_the_single_points_changes_no_later_run(tmp_path: Path):
     case = load(write(tmp_path, [*(node(f"n{i}", server=True) for i in range(3)), *app("web", 3)], [], "1h"))
-    untouched, looked_at = Start(case), Start(case)
+    untouched, looked_at = SimulationStart(case), SimulationStart(case)
     SinglePoints(looked_at.state, case.model)
-    loss = Loss(faults=(node_stop(["n0"], 60.0, None),), horizon_s=600.0)
-    one, other = (list(next(play(start, (), [loss])).timeline.events) for start in (untouched, looked_at))
+    loss = RunSpec(faults=(node_stop_fault(["n0"], 60.0, None),), horizon_s=600.0)
+    one, other = (list(next(simulate_failures(start, (), [loss])).timeline.events) for start in (untouched, looked_at))
     assert one == other

@@ -3,9 +3,9 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.availability.caveats import DoubtCode
-from gxsim.analysis.core.runner import Start
-from gxsim.analysis.outage.ingress_paths import WaysIn
+from gxsim.analysis.availability.caveats import CaveatCode
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.outage.ingress_paths import IngressPaths
 from tests.support.cases.downtime import INGRESS, NODES, THREE_WEBS, TRAEFIK, annotated, built, entering, need, web_with
 from tests.support.small_runs import app, write
 
@@ -40,7 +40,7 @@ WAYS = {  # whether web is closed for certain; None: it is open
 def test_a_service_is_closed_for_certain_only_if_all_its_ways_are(tmp_path, name):
     objects, is_certain = WAYS[name]
     case = gxsim.load(write(tmp_path, objects, [], "1h"))
-    closed = WaysIn(case, Start(case).state).closed.get("default/web")
+    closed = IngressPaths(case, SimulationStart(case).state).blocked.get("default/web")
     assert (closed and closed.is_certain) is is_certain
 
 
@@ -55,7 +55,7 @@ def test_a_closed_service_with_callers_in_the_cluster_keeps_its_row(tmp_path):
     objects = [*ROUTED, *app("front", 3), admitting(OWN_NAMESPACE)]
     structure = built(tmp_path, objects, needs=[need("Deployment/front", "Service/web")])
     assert not structure.failing
-    assert [(code, "default/web" in text) for code, text in structure.doubts] == [(DoubtCode.BLOCKED_INGRESS, True)]
+    assert [(code, "default/web" in text) for code, text in structure.caveats] == [(CaveatCode.BLOCKED_INGRESS, True)]
 
 
 @pytest.mark.slow

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.availability.caveats import DoubtCode
+from gxsim.analysis.availability.caveats import CaveatCode
 from tests.support.cases.downtime import (
     HOST,
     INGRESS,
@@ -29,7 +29,7 @@ from tests.support.small_runs import Object, app, node
 HOUR_S, WEB, DB = 3600.0, "Service default/web", "Service default/db"
 SERVERS = [node(f"n{i}", server=True) for i in range(3)]
 ONE_DB, TWO_DBS = ([*NODES, LOCAL, *stateful("db", replicas)] for replicas in (1, 2))
-ERASED = DoubtCode.UNKNOWN_RESTORE
+ERASED = CaveatCode.UNKNOWN_RESTORE
 STORE = {"name": "own", "namespace": "default", "workload": "db", "source": "chosen"}
 VOTERS = {"name": "votes", "namespace": "default", "podSelector": {"app": "db"}, "source": "chosen"}
 
@@ -216,8 +216,8 @@ DOUBTS = {  # by DoubtCode and variant: a cluster that it concerns, and a simila
 @pytest.mark.parametrize("name", DOUBTS)
 def test_a_doubt_is_raised_only_for_a_cluster_that_it_concerns(tmp_path_factory: pytest.TempPathFactory, name: str):
     concerned, other = (built(tmp_path_factory.mktemp("doubt"), objects, **model) for objects, model in DOUBTS[name])
-    assert [doubt.code for doubt in concerned.doubts if doubt.code is not ERASED] == [DoubtCode[name.split()[0]]]
-    assert not [doubt for doubt in other.doubts if doubt.code is not ERASED]
+    assert [doubt.code for doubt in concerned.caveats if doubt.code is not ERASED] == [CaveatCode[name.split()[0]]]
+    assert not [doubt for doubt in other.caveats if doubt.code is not ERASED]
 
 
 @pytest.mark.parametrize("is_off_node", [True, False])
@@ -225,7 +225,7 @@ def test_a_lost_disk_costs_restore_and_start_and_is_doubted_without_a_backup(tmp
     backup = STORE | {"every": "1d", "keep": 3, "restore": ["20m", "20m"], "offNode": is_off_node}
     objects, timings = [*ONE_DB, *app("agent", kind="DaemonSet")], [{"labels": {"app": "db"}, "ready": "40m"}]
     structure = built(tmp_path, objects, backups=[backup], podTimings=timings)
-    assert any(doubt.code is ERASED for doubt in structure.doubts) != is_off_node
+    assert any(doubt.code is ERASED for doubt in structure.caveats) != is_off_node
     of_disk = (one for one in structure.system.effects if structure.system.parts[one.part].kind == "disk")
     assert max(one.after_repair_s for one in of_disk) == pytest.approx(2400 + 1200 * is_off_node, abs=10)
 

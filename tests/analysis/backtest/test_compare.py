@@ -16,15 +16,15 @@ from typing import Any
 import pytest
 from typer.testing import CliRunner
 
-from gxsim.analysis.backtest.compare import AS_PREDICTED, DIFFERS, NOT_DECIDED, OTHERWISE, Comparison, compare
-from gxsim.analysis.backtest.predicted_pods import PredictedPods, Runs
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.backtest.compare import AS_PREDICTED, DIFFERS, NOT_DECIDED, OTHER_CAUSE, Comparison, compare
+from gxsim.analysis.backtest.predicted_pods import ChangeSimulator, PredictedPods
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.snapshot.anonymise import anonymised
+from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
-from gxsim.model.k8s.snapshot_header import Origin
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from gxsim.report.render import render
 from tests.support.answers import grid_rows
 from tests.support.builders import write_list
@@ -47,18 +47,18 @@ LOST, OTHER = json.loads((FOLDER / "about.json").read_text())["lostNode"], "srv1
 TYPES = ("PodScheduled", "Initialized", "ContainersReady", "Ready")  # conditions of a pod
 Object = dict[str, Any]
 PREDICTIONS: dict[str, PredictedPods] = {}
-recorded_case = cache(case_of)
+recorded_case = cache(resolve_case)
 
 
 @pytest.fixture(autouse=True)
 def shared(monkeypatch: pytest.MonkeyPatch) -> None:
     """Read each recording once, and predict once what follows from the same changes to the same first snapshot."""
-    predict = Runs.predicted
+    predict = ChangeSimulator.predict
 
     def read_once(path: Path | str, **options: Any) -> Case:
-        return (recorded_case if Path(path).parent == FOLDER else case_of)(path, **options)
+        return (recorded_case if Path(path).parent == FOLDER else resolve_case)(path, **options)
 
-    def predict_once(runs: Runs) -> PredictedPods:
+    def predict_once(runs: ChangeSimulator) -> PredictedPods:
         case, pair = runs.start.case, runs.pair
         before = (*case.digests.values(), case.cluster.disruption_budgets, pair.left_out)
         ended = [(ended, pod, pair.pods[pod] is None) for pod, ended in runs.ended.items()]
@@ -67,8 +67,8 @@ def shared(monkeypatch: pytest.MonkeyPatch) -> None:
             PREDICTIONS[asked] = predict(runs)
         return copy.deepcopy(PREDICTIONS[asked])
 
-    monkeypatch.setattr("gxsim.analysis.backtest.compare.case_of", read_once)
-    monkeypatch.setattr(Runs, "predicted", predict_once)
+    monkeypatch.setattr("gxsim.analysis.backtest.compare.resolve_case", read_once)
+    monkeypatch.setattr(ChangeSimulator, "predict", predict_once)
 
 
 def file(name: str) -> Path:
@@ -99,12 +99,12 @@ def differing(comparison: Comparison) -> set[str]:
 )
 def test_each_pod_of_a_recorded_node_loss_is_as_predicted(before: str, after: str, evicted: int, new: int) -> None:
     comparison = compare(file(before), file(after))
-    rows = [row for row in comparison.pods.rows() if row["verdict"] != OTHERWISE]
+    rows = [row for row in comparison.pods.rows() if row["verdict"] != OTHER_CAUSE]
     assert comparison.good
     assert [row["pod"] for row in rows if row["verdict"] == DIFFERS] == []
     assert sum(row["found"] == "Terminating" for row in rows) == evicted
     assert sum(not row["node"] for row in rows) == new
-    assert {row["workload"] for row in comparison.pods.rows() if row["verdict"] == OTHERWISE} == {"default/report"}
+    assert {row["workload"] for row in comparison.pods.rows() if row["verdict"] == OTHER_CAUSE} == {"default/report"}
 
 
 def put_back(pod: Object) -> None:
@@ -195,7 +195,7 @@ def test_what_something_else_changed_is_named_and_not_counted(tmp_path: Path) ->
     items[-1]["metadata"]["ownerReferences"][0]["uid"] = "another ReplicaSet's"
     comparison = compare(file("healthy"), write_list(tmp_path / "after.json", items))
     assert differing(comparison) == set()
-    others = [row for row in comparison.pods.rows() if row["verdict"] == OTHERWISE]
+    others = [row for row in comparison.pods.rows() if row["verdict"] == OTHER_CAUSE]
     assert {(row["workload"], row["why"]) for row in others if row["kind"] == "Deployment"} == {
         ("monitoring/grafana", "scaled from 1 to 0"),
         ("monitoring/loki", "rolled out to a new revision"),
@@ -398,12 +398,12 @@ def test_no_rollout_excuses_a_pod_on_a_drained_node(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_anonymised_snapshots_are_compared_alike(tmp_path: Path) -> None:
     """Those that replaced names otherwise are refused, with what to do."""
-    before = anonymised(objects("healthy"), Origin())
-    after, other = (anonymised(objects(), Origin(), known) for known in (before.replacements, None))
+    before = anonymise_snapshot(objects("healthy"), SnapshotHeader())
+    after, other = (anonymise_snapshot(objects(), SnapshotHeader(), known) for known in (before.replacements, None))
     files = [write_list(tmp_path / f"{n}.json", one.objects) for n, one in enumerate((before, after, other))]
     comparison = compare(files[0], files[1])
     assert differing(comparison) == set()
-    assert Counter(comparison.pods.columns["verdict"]) == {AS_PREDICTED: 94, OTHERWISE: 4}
+    assert Counter(comparison.pods.columns["verdict"]) == {AS_PREDICTED: 94, OTHER_CAUSE: 4}
     with pytest.raises(ScenarioError, match="--anonymise with the same --names FILE"):
         compare(files[0], files[2])
 
@@ -514,8 +514,8 @@ def test_a_node_that_was_drained_rebooted_and_uncordoned_is_as_predicted(
 ) -> None:
     states = [before_maintenance(), uncordoned(drained(before_maintenance(), LOST), LOST)]
     if is_anonymised:
-        known = anonymised(states[0], Origin()).replacements
-        states = [anonymised(items, Origin(), known).objects for items in states]
+        known = anonymise_snapshot(states[0], SnapshotHeader()).replacements
+        states = [anonymise_snapshot(items, SnapshotHeader(), known).objects for items in states]
     comparison = compare(*(write_list(tmp_path / f"{n}.json", items) for n, items in enumerate(states)))
     assert differing(comparison) == set()
     assert comparison.nodes.columns["change"] == ["drained and uncordoned", "rebooted"]
@@ -746,7 +746,7 @@ def test_a_stuck_pod_that_was_deleted_by_force_has_its_successor(tmp_path: Path)
     comparison = compare(file("healthy"), write_list(tmp_path / "after.json", [*items, new]))
     assert differing(comparison) == set()
     rows = [(row["found"], row["verdict"]) for row in comparison.pods.rows() if row["pod"].endswith("/orderer0-0")]
-    assert rows == [("Pending", AS_PREDICTED), ("gone", OTHERWISE)]
+    assert rows == [("Pending", AS_PREDICTED), ("gone", OTHER_CAUSE)]
 
 
 @pytest.mark.slow
@@ -772,8 +772,8 @@ def test_pods_that_a_kubelet_evicted_are_no_difference(tmp_path: Path) -> None:
         row for row in comparison.pods.rows() if row["pod"].startswith(("monitoring/grafana", "monitoring/promtail-d"))
     ]
     assert {(row["found"], row["verdict"]) for row in rows if row["node"]} == {
-        ("ended", OTHERWISE),
-        ("gone", OTHERWISE),
+        ("ended", OTHER_CAUSE),
+        ("gone", OTHER_CAUSE),
     }
     assert {(row["found"], row["verdict"]) for row in rows if not row["node"]} == {("Ready", AS_PREDICTED)}
 

@@ -7,9 +7,9 @@ import numpy as np
 import pytest
 
 import gxsim
-from gxsim.analysis.binpacking.mixes import Mixes
+from gxsim.analysis.binpacking.mixes import MixSolver
 from gxsim.analysis.binpacking.patterns import Cut
-from gxsim.analysis.binpacking.program import Program, Status
+from gxsim.analysis.binpacking.program import LinearProgram, Status
 from gxsim.analysis.size.size import REMOVED, SCHEDULED
 from tests.support.builders import deployment, node, write_list
 
@@ -17,8 +17,8 @@ SHAPE = "cpu=4,memory=8Gi"
 
 
 def solve_at_least(minimum):
-    program = Program()
-    program.row([(program.variable(5, cost=1), 1)], least=minimum)
+    program = LinearProgram()
+    program.add_constraint([(program.add_variable(5, cost=1), 1)], least=minimum)
     return program.solve()
 
 
@@ -40,10 +40,10 @@ def test_a_finished_run_proves_its_bound(minimum, status, bound):
 
 @pytest.mark.slow
 def test_a_branch_limit_is_inconclusive():
-    program = Program()
-    variables = [program.variable(1, cost=1) for _ in range(30)]
+    program = LinearProgram()
+    variables = [program.add_variable(1, cost=1) for _ in range(30)]
     for weights in np.random.default_rng(1).integers(1, 100, (4, 30)).tolist():
-        program.row(zip(variables, weights, strict=True), least=sum(weights[::2]), most=sum(weights[::2]))
+        program.add_constraint(zip(variables, weights, strict=True), least=sum(weights[::2]), most=sum(weights[::2]))
     solution = program.solve(max_branches=1)
     assert solution.status is Status.INCONCLUSIVE
     assert 0 < solution.bound <= 15  # every second variable is a solution
@@ -78,12 +78,12 @@ def test_nodes_are_freed_without_a_proof_if_the_solver_fails(web, tmp_path):
 
 
 def test_a_plan_that_beats_its_bound_is_not_proven(web, monkeypatch):
-    cheapest = Mixes.cheapest
+    cheapest = MixSolver.cheapest
 
     def cheapest_with_wrong_cut(mixes):
         mixes.require(Cut(np.ones(1), 4))
         return cheapest(mixes)
 
-    monkeypatch.setattr(Mixes, "cheapest", cheapest_with_wrong_cut)
+    monkeypatch.setattr(MixSolver, "cheapest", cheapest_with_wrong_cut)
     sizing = gxsim.size(web, SHAPE)
     assert (sizing.cost_of(SCHEDULED), sizing.is_proven) == (2, False)

@@ -7,15 +7,15 @@ from typing import Any
 
 import pytest
 
-from gxsim.analysis.conformance.base.record import Check, Family
+from gxsim.analysis.conformance.base.record import ConformanceCheck, RecordingFamily
 from gxsim.analysis.conformance.components import (
     elections,
     etcd_events,
     etcd_failover,
-    etcd_names,
     etcd_outages,
+    etcd_settings,
     etcd_writes,
-    fabric,
+    fabric_ordering,
     raft_partitions,
 )
 from tests.support.paths import TESTS
@@ -31,7 +31,7 @@ def recording(name: str) -> Any:
     return list(csv.DictReader(text.splitlines())) if name.endswith(".csv") else json.loads(text)
 
 
-def judged(family: Family, checks: list[Check]) -> None:
+def judged(family: RecordingFamily, checks: list[ConformanceCheck]) -> None:
     wrong = [f"{check.name}: {check.detail}" for check in checks if not check.agreed]
     assert len(wrong) <= (1 - family.bound) * len(checks), "\n".join(wrong)
 
@@ -95,7 +95,7 @@ def test_every_logged_role_change_of_real_etcd_keeps_the_rules(name: str) -> Non
 
 def test_other_timers_than_the_recorded_ones_are_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
     """With an election timeout a fifth longer neither the trials nor the logged pauses agree."""
-    monkeypatch.setitem(etcd_names.ELECTION_MS, 100, 1200)
+    monkeypatch.setitem(etcd_settings.ELECTION_MS, 100, 1200)
     logged = etcd_events.FAMILY.replay(recording("etcd_deaf_member_events.jsonl"))
     assert sum(not check.agreed for check in logged) > 0.1 * len(logged)
     trials = [row for row in recording("etcd_leader_kill_trials.csv") if row["config"] == "e34_n5_hb100"]
@@ -106,19 +106,19 @@ def test_other_timers_than_the_recorded_ones_are_noticed(monkeypatch: pytest.Mon
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["fabric_load_summary.json", "fabric_kill_summary.json"])
 def test_real_fabric_orderers_cut_blocks_and_fail_over_alike(name: str) -> None:
-    judged(fabric.FAMILY, fabric.FAMILY.replay(recording(name)))
+    judged(fabric_ordering.FAMILY, fabric_ordering.FAMILY.replay(recording(name)))
 
 
 @pytest.mark.slow
 def test_transactions_share_blocks_as_recorded() -> None:
     """Four configurations are recorded whole: who shares a block with whom follows from when each was sent."""
-    checks = fabric.FAMILY.replay(recording("fabric_load_transactions.csv"))
+    checks = fabric_ordering.FAMILY.replay(recording("fabric_load_transactions.csv"))
     assert len(checks) == 4 * 2 + 3 * 3
     assert [check for check in checks if not check.agreed] == []
 
 
 def test_every_block_was_cut_for_a_reason_the_cutter_has() -> None:
-    checks = fabric.FAMILY.replay(recording("fabric_load_blocks.csv"))
+    checks = fabric_ordering.FAMILY.replay(recording("fabric_load_blocks.csv"))
     assert len(checks) == 7 * 3
     assert [check for check in checks if not check.agreed] == []
 
@@ -126,20 +126,20 @@ def test_every_block_was_cut_for_a_reason_the_cutter_has() -> None:
 @pytest.mark.slow
 def test_what_a_killed_leader_costs_follows_from_each_trials_own_times() -> None:
     """First blocks of both styles of client, and what was lost; stalls of the machine spoil a few of 34 trials."""
-    checks = fabric.FAMILY.replay(recording("fabric_kill_trials.csv"))
+    checks = fabric_ordering.FAMILY.replay(recording("fabric_kill_trials.csv"))
     assert len(checks) > 90
-    judged(fabric.FAMILY, checks)
+    judged(fabric_ordering.FAMILY, checks)
 
 
 def test_orderers_answer_by_what_they_believe() -> None:
     """Taken, forwarded for seven seconds, refused: transaction by transaction."""
-    checks = fabric.FAMILY.replay(recording("fabric_kill_events.jsonl"))
+    checks = fabric_ordering.FAMILY.replay(recording("fabric_kill_events.jsonl"))
     assert len(checks) == 2 * 29
-    judged(fabric.FAMILY, checks)
+    judged(fabric_ordering.FAMILY, checks)
 
 
 def test_each_recording_is_known_by_one_family_only() -> None:
-    modules = (elections, raft_partitions, etcd_events, etcd_failover, etcd_outages, etcd_writes, fabric)
+    modules = (elections, raft_partitions, etcd_events, etcd_failover, etcd_outages, etcd_writes, fabric_ordering)
     families = [module.FAMILY for module in modules]
     names = sorted(path.name.removesuffix(".gz") for path in RECORDINGS.glob("*.gz"))
     for name in names:
@@ -149,8 +149,8 @@ def test_each_recording_is_known_by_one_family_only() -> None:
 
 def test_a_wrong_rule_is_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
     """Without the leader's lease the grid does not agree: the checks can fail."""
-    real = elections.Contest
-    monkeypatch.setattr(elections, "Contest", lambda **given: real(**given | {"check_quorum": False}))
+    real = elections.ElectionConfig
+    monkeypatch.setattr(elections, "ElectionConfig", lambda **given: real(**given | {"check_quorum": False}))
     document = recording("virtual_time_leader_crash_grid.json")
     checks = elections.FAMILY.replay({"configurations": document["configurations"][:4]})
     assert sum(not check.agreed for check in checks) >= 8

@@ -13,12 +13,18 @@ import pytest
 
 from gxsim.analysis.conformance import validate
 from gxsim.analysis.conformance.components import fabric_performance_relations
-from gxsim.analysis.conformance.components.fabric_performance import FAMILY, check_row, row_of
+from gxsim.analysis.conformance.components.fabric_performance import FAMILY, check_row, parse_measurement
 from gxsim.analysis.conformance.components.fabric_performance_relations import RELATIONS, check_relations
-from gxsim.analysis.conformance.components.fabric_performance_rows import SETUP, Row, Trial, trial_of, why_left_out
-from gxsim.analysis.conformance.components.fabric_performance_trials import capacity_of, outcome_of
+from gxsim.analysis.conformance.components.fabric_performance_rows import (
+    SETUP,
+    BenchmarkTrial,
+    PublishedMeasurement,
+    build_trial,
+    exclusion_reason,
+)
+from gxsim.analysis.conformance.components.fabric_performance_trials import simulate_trial, trial_capacity
 from gxsim.fabric import ranges
-from gxsim.fabric.fitted import ENVELOPE_BYTES, FITTED, work_of
+from gxsim.fabric.peer_costs import ENVELOPE_BYTES, FITTED, compute_peer_work
 from gxsim.model.spec.ledger import CACHED, COUCHDB, LedgerCosts
 from tests.support.paths import ROOT
 
@@ -27,12 +33,12 @@ needs_table = pytest.mark.skipif(not TABLE.exists(), reason="the published measu
 CELLS = {"fabric_version": "2.2", "phase": "all", "logical_cpus": "8", "achieved_tps": "1500"}
 
 
-def row(**cells: object) -> Row:
-    return row_of(CELLS | {name: str(cell) for name, cell in cells.items()})
+def row(**cells: object) -> PublishedMeasurement:
+    return parse_measurement(CELLS | {name: str(cell) for name, cell in cells.items()})
 
 
-def trial(**cells: object) -> Trial:
-    return trial_of(row(**cells))
+def trial(**cells: object) -> BenchmarkTrial:
+    return build_trial(row(**cells))
 
 
 @pytest.fixture(scope="module")
@@ -80,7 +86,7 @@ def test_columns_and_note_set_the_ledger(cells: dict, field: str, value: object)
     ids=str,
 )
 def test_conditions_of_a_measurement_cost_capacity(cells: dict) -> None:
-    assert capacity_of(trial(**cells)) < 0.7 * capacity_of(trial())
+    assert trial_capacity(trial(**cells)) < 0.7 * trial_capacity(trial())
 
 
 @pytest.mark.parametrize(
@@ -97,7 +103,7 @@ def test_conditions_of_a_measurement_cost_capacity(cells: dict) -> None:
     ],
 )
 def test_a_row_without_stated_conditions_is_left_out_with_its_reason(cells: dict, reason: str) -> None:
-    assert reason in why_left_out(row(**cells))
+    assert reason in exclusion_reason(row(**cells))
 
 
 @pytest.mark.parametrize(
@@ -113,14 +119,14 @@ def test_a_row_without_stated_conditions_is_left_out_with_its_reason(cells: dict
     ids=str,
 )
 def test_rows_unlike_the_published_ones_have_a_rate_and_a_latency(cells: dict) -> None:
-    outcome = outcome_of(trial(**{"submitted_tps": 10} | cells))
-    assert not why_left_out(row(**cells))
-    assert min(capacity_of(trial(**cells)), outcome.rate, outcome.latency_s) > 0
+    outcome = simulate_trial(trial(**{"submitted_tps": 10} | cells))
+    assert not exclusion_reason(row(**cells))
+    assert min(trial_capacity(trial(**cells)), outcome.rate, outcome.latency_s) > 0
 
 
 @pytest.mark.parametrize(("factor", "agrees"), [(0.6, False), (0.7, True), (1.4, True), (1.6, False)])
 def test_a_rate_agrees_within_a_factor_of_one_and_a_half(factor: float, agrees: bool) -> None:
-    assert check_row("", row(achieved_tps=factor * capacity_of(trial()))).agreed == agrees
+    assert check_row("", row(achieved_tps=factor * trial_capacity(trial()))).agreed == agrees
 
 
 @pytest.mark.parametrize(("latency_s", "agrees"), [(0.2, False), (0.5, True), (1.2, False)])
@@ -141,7 +147,7 @@ def test_a_cell_that_cannot_be_read_fails_its_row_alone(tmp_path: Path) -> None:
 def test_couchdb_stores_no_bytes_of_the_envelope() -> None:
     ledger = trial(state_database=COUCHDB, keys_written=0).channel.ledger
     assert LedgerCosts().transaction_bytes == ENVELOPE_BYTES
-    assert work_of(ledger, FITTED, 1.0).database_s == FITTED.couchdb_s
+    assert compute_peer_work(ledger, FITTED, 1.0).database_s == FITTED.couchdb_s
 
 
 # ---- relations ------------------------------------------------------------------------------------------------------
@@ -170,7 +176,7 @@ def test_a_wrong_cost_breaks_its_relation(
     monkeypatch: pytest.MonkeyPatch, cost: str, factor: float, relation: int
 ) -> None:
     wrong = replace(FITTED, **{cost: factor * getattr(FITTED, cost)})
-    monkeypatch.setattr(fabric_performance_relations, "trial_of", lambda one: trial_of(one, wrong))
+    monkeypatch.setattr(fabric_performance_relations, "build_trial", lambda one: build_trial(one, wrong))
     assert not list(check_relations())[relation - 1].agreed
 
 
@@ -189,7 +195,7 @@ def test_the_published_rows_agree_as_the_documentation_says() -> None:
 @pytest.mark.slow
 @needs_table
 def test_the_quarter_that_is_kept_away_from_the_fit_agrees_by_itself(script: SimpleNamespace) -> None:
-    rows = [one.row for one in script.read_measurements(TABLE) if one.is_kept_away and not why_left_out(one.row)]
+    rows = [one.row for one in script.read_measurements(TABLE) if one.is_held_out and not exclusion_reason(one.row)]
     assert len(rows) == 68
     assert sum(check_row("", one).agreed for one in rows) >= FAMILY.bound * len(rows)
 
@@ -206,10 +212,14 @@ def test_the_script_gives_the_constants_without_the_quarter(script: SimpleNamesp
 @pytest.mark.slow
 @needs_table
 def test_the_conditions_that_count_as_measured_are_those_of_the_rows(script: SimpleNamespace) -> None:
-    rows = [one.row for one in script.read_measurements(TABLE) if not why_left_out(one.row) and not one.row.lacks]
+    rows = [
+        one.row
+        for one in script.read_measurements(TABLE)
+        if not exclusion_reason(one.row) and not one.row.missing_optimizations
+    ]
     assert max(one.release for one in rows) == ranges.NEWEST
     assert max(one.release for one in rows if one.state_database == COUCHDB) == ranges.NEWEST_WITH_COUCHDB
-    assert max(one.logical_cpus or 0 for one in rows) == ranges.MOST_CPUS
-    assert max(one.keys for one in rows) == ranges.MOST_KEYS
-    assert max(one.endorsements or 0 for one in rows) == ranges.MOST_ENDORSEMENTS
-    assert ENVELOPE_BYTES + max(one.payload_bytes or 0 for one in rows) == pytest.approx(ranges.MOST_BYTES, rel=0.02)
+    assert max(one.logical_cpus or 0 for one in rows) == ranges.MAX_CPUS
+    assert max(one.keys for one in rows) == ranges.MAX_KEYS
+    assert max(one.endorsements or 0 for one in rows) == ranges.MAX_ENDORSEMENTS
+    assert ENVELOPE_BYTES + max(one.payload_bytes or 0 for one in rows) == pytest.approx(ranges.MAX_BYTES, rel=0.02)

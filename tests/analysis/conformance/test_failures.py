@@ -8,11 +8,11 @@ from functools import cache
 import pytest
 
 from gxsim.analysis.conformance import validate
-from gxsim.analysis.conformance.base.record import Check
-from gxsim.analysis.conformance.kubernetes.failures import FAMILY, strictly_fitted
-from gxsim.analysis.conformance.kubernetes.failures_cluster import Recording
+from gxsim.analysis.conformance.base.record import ConformanceCheck
+from gxsim.analysis.conformance.kubernetes.failures import FAMILY, fit_strictly
+from gxsim.analysis.conformance.kubernetes.failures_cluster import FailureRecording
 from gxsim.analysis.conformance.kubernetes.failures_milestones import simulated_pods
-from gxsim.analysis.conformance.kubernetes.failures_replay import Chance, Stage
+from gxsim.analysis.conformance.kubernetes.failures_replay import FailureReplay, FittedPhases
 from tests.support.cases.recordings import PATHS, document, replayed_with
 from tests.support.paths import ROOT
 from tests.support.sampling import slow_except
@@ -23,7 +23,7 @@ EXPLANATIONS = ROOT / "docs" / "development" / "validation.md"
 
 
 @cache
-def checks(name: str) -> list[Check]:
+def checks(name: str) -> list[ConformanceCheck]:
     return FAMILY.replay(document(name))
 
 
@@ -57,8 +57,8 @@ def test_the_stated_figure_is_what_the_explanations_leave_and_is_high_enough() -
 @pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in NAMES if name.startswith("g_")])
 def test_the_figure_that_counts_fits_no_phase_but_those_of_the_monitor_and_of_pod_gc(name: str) -> None:
-    chance, _ = strictly_fitted(Recording(document(name)))
-    allowed = Chance(
+    chance, _ = fit_strictly(FailureRecording(document(name)))
+    allowed = FittedPhases(
         monitor_s=chance.monitor_s, pod_gc_s=chance.pod_gc_s, raced=chance.raced, node_order=chance.node_order
     )
     assert chance == allowed
@@ -83,7 +83,7 @@ def test_a_recording_is_reported_once_as_fitted_strictly_and_once_with_every_pha
     ],
 )
 def test_events_of_one_instant_come_in_the_recorded_order(name: str, quarantine_first: bool, syncs_first: bool) -> None:
-    chance, _ = strictly_fitted(Recording(document(name)))
+    chance, _ = fit_strictly(FailureRecording(document(name)))
     assert (chance.quarantine_first, chance.syncs_first) == (quarantine_first, syncs_first)
 
 
@@ -143,5 +143,5 @@ def test_a_deleted_node_is_registered_again_by_its_kubelet_and_has_no_cordon() -
 def test_the_priority_class_of_a_recording_lets_its_pods_preempt() -> None:
     recorded = document("r_room_capacity__r1_preempt_never")
     del recorded["workloads"][0]["preemptionPolicy"]
-    events = Stage(Recording(recorded), Chance()).run().timeline.events
+    events = FailureReplay(FailureRecording(recorded), FittedPhases()).run().timeline.events
     assert {event.name.split("-")[1].partition("/")[2] for event in events if event.reason == "Preempted"} == {"batch"}

@@ -4,23 +4,23 @@ from typing import Any
 
 import pytest
 
-from gxsim.analysis.conformance.kubernetes.failures_cluster import Recording
+from gxsim.analysis.conformance.kubernetes.failures_cluster import FailureRecording
 from gxsim.analysis.conformance.kubernetes.failures_jobs import simulated_jobs
-from gxsim.analysis.conformance.kubernetes.failures_matching import pairs
-from gxsim.analysis.conformance.kubernetes.failures_milestones import PodRun, simulated_pods
-from gxsim.analysis.conformance.kubernetes.failures_replay import START_S, Chance, Replayed, Stage
+from gxsim.analysis.conformance.kubernetes.failures_matching import match_pods
+from gxsim.analysis.conformance.kubernetes.failures_milestones import PodMilestones, simulated_pods
+from gxsim.analysis.conformance.kubernetes.failures_replay import START_S, FailureReplay, FittedPhases, ReplayResult
 from tests.support.cases.recordings import document, replayed_with
 
 Object = dict[str, Any]
 
 
-def replayed(recorded: Object, *actions: tuple[float, Object]) -> Replayed:
+def replayed(recorded: Object, *actions: tuple[float, Object]) -> ReplayResult:
     """*recorded* with *actions* in place of its own, each at its time in seconds."""
     recorded["events"] = [
         {"t_ms": 1000 * time_s, "kind": "Action", "name": "operator", "what": "", "action": action}
         for time_s, action in actions
     ]
-    return Stage(Recording(recorded), Chance()).run()
+    return FailureReplay(FailureRecording(recorded), FittedPhases()).run()
 
 
 def first_of(recorded: Object, kind: str) -> Object:
@@ -35,7 +35,7 @@ def release(kind: str, name: str, ready_s: int) -> Object:
     return patch(kind, name, template={"metadata": {"annotations": {"sim/ready": str(ready_s)}}})
 
 
-def deleted(run: Replayed) -> list[PodRun]:
+def deleted(run: ReplayResult) -> list[PodMilestones]:
     return [pod for pod in simulated_pods(run) if pod.milestones["deletion"]]
 
 
@@ -47,10 +47,10 @@ def test_the_milestones_of_a_pod_that_gets_ready_late_and_is_replaced_are_in_ord
 
 
 def test_pods_of_one_burst_and_one_node_are_matched_by_their_binding() -> None:
-    def pod(name: str, bound_s: float) -> PodRun:
-        return PodRun(name, "web", "a", False, milestones={"created": [0.0], "bound": [bound_s]})
+    def pod(name: str, bound_s: float) -> PodMilestones:
+        return PodMilestones(name, "web", "a", False, milestones={"created": [0.0], "bound": [bound_s]})
 
-    matched = pairs([pod("late", 7.0), pod("early", 1.0)], [pod("early", 1.0), pod("late", 7.0)])
+    matched = match_pods([pod("late", 7.0), pod("early", 1.0)], [pod("early", 1.0), pod("late", 7.0)])
     assert [one.name == other.name for one, other in matched if one and other] == [True, True]
 
 
@@ -85,7 +85,7 @@ def test_the_imitated_kubelet_counts_a_restart_when_it_reports_the_end() -> None
     recorded = document("n_job_node_reboot12__r4_never_backoff2")
     spec = first_of(recorded, "Job")["spec"]
     spec["backoffLimit"], spec["template"]["spec"]["restartPolicy"] = 0, "OnFailure"
-    run = Stage(Recording(recorded), Chance()).run()
+    run = FailureReplay(FailureRecording(recorded), FittedPhases()).run()
     conditions = simulated_jobs(run.state, run.timeline.events, START_S)["work"]
     assert conditions["FailureTarget=True BackoffLimitExceeded"] == pytest.approx([14.3], abs=0.1)
 
@@ -95,7 +95,7 @@ def test_a_container_that_fails_twice_is_reported_twice_and_then_succeeds() -> N
     template = recorded["events"][0]["action"]["object"]["spec"]["template"]
     template["spec"]["restartPolicy"] = "OnFailure"
     template["metadata"]["annotations"] = {"sim/run": "5", "sim/exit": "1,1,0"}
-    (pod,) = simulated_pods(Stage(Recording(recorded), Chance()).run())
+    (pod,) = simulated_pods(FailureReplay(FailureRecording(recorded), FittedPhases()).run())
     assert [round(time_s) for time_s in pod.milestones["notReady"]] == [8, 13, 28]
     assert [round(time_s) for time_s in pod.milestones["finished Succeeded"]] == [28]
 
@@ -112,7 +112,7 @@ def test_preemption_goes_by_what_a_budget_allows_now(least: int, violations: int
     spec = {"minAvailable": least, "selector": {"matchLabels": {"app": "batch"}}}
     budget = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": "batch"}, "spec": spec}
     recorded["workloads"].append(budget)
-    stage = Stage(Recording(recorded), Chance())
+    stage = FailureReplay(FailureRecording(recorded), FittedPhases())
     state = stage.sim.state
     pod = state.create("important", state.owners[stage.owner("Deployment", "web")].template)
     nomination = stage.sim.components.framework.decide(pod).nomination

@@ -11,11 +11,11 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from gxsim.analysis.conformance.base.record import Family
+from gxsim.analysis.conformance.base.record import RecordingFamily
 from gxsim.analysis.conformance.components import load_balancing, pools, rate_limit
-from gxsim.util.kernels.balancing import chain_pick, turn_pick
-from gxsim.util.kernels.ratelimit import RateLimit, Zone, limit_requests
-from gxsim.util.kernels.upstream import meet, new_balancer, peers_of, tried_in_turn
+from gxsim.util.kernels.balancing import pick_random, pick_round_robin
+from gxsim.util.kernels.ratelimit import LimitZone, RateLimit, limit_requests
+from gxsim.util.kernels.upstream import make_peers, new_balancer, set_peers, try_peers
 from tests.reference import stations
 from tests.support.paths import TESTS
 
@@ -27,7 +27,7 @@ def recording(name: str) -> Any:
     return json.loads(text) if name.endswith(".json") else list(csv.DictReader(io.StringIO(text)))
 
 
-def disagreements(family: Family, name: str) -> list[str]:
+def disagreements(family: RecordingFamily, name: str) -> list[str]:
     document = recording(name)
     assert family.recognises(document)
     return [f"{check.name}: {check.detail}" for check in family.replay(document) if not check.agreed]
@@ -45,7 +45,7 @@ def test_a_limit_that_is_slightly_off_is_told_apart(wrong: dict[str, int]) -> No
     keys = np.array([addresses.index(row["ip"]) for row in rows])
     clock_ms = np.array([int(row["ngx_clock_ms"]) for row in rows])
     limit = RateLimit(**{"rate_milli": 10_000, "burst": 20, "delay": 0, **wrong})
-    told = limit_requests(limit, clock_ms, keys, Zone.empty(len(addresses)))
+    told = limit_requests(limit, clock_ms, keys, LimitZone.empty(len(addresses)))
     delays = [int(row["delay_ms"]) for row in rows]
     assert (told.delay_ms != delays).mean() > 0.01
 
@@ -69,7 +69,7 @@ def test_the_limit_agrees_with_one_request_at_a_time_on_any_clock(
     expected = stations.limit_requests(
         clock_ms.tolist(), keys.tolist(), rate_milli=rate_milli, burst=burst, delay=limit.delay
     )
-    zone = Zone.empty(6)
+    zone = LimitZone.empty(6)
     batches = [limit_requests(limit, clock_ms[part], keys[part], zone) for part in (slice(0, cut), slice(cut, None))]
     told = [row for b in batches for row in zip(b.accepted, b.excess, b.delay_ms, strict=True)]
     assert told == expected
@@ -78,7 +78,7 @@ def test_the_limit_agrees_with_one_request_at_a_time_on_any_clock(
 def test_thousands_of_requests_of_one_address_agree_with_one_at_a_time() -> None:
     rng = np.random.default_rng(2)
     clock_ms = np.cumsum(rng.integers(0, 150, 5000))
-    told = limit_requests(RateLimit(rate_milli=10_000, burst=3), clock_ms, np.zeros(5000, np.int64), Zone.empty(1))
+    told = limit_requests(RateLimit(rate_milli=10_000, burst=3), clock_ms, np.zeros(5000, np.int64), LimitZone.empty(1))
     expected = stations.limit_requests(clock_ms.tolist(), [0] * 5000, rate_milli=10_000, burst=3, delay=0)
     assert list(zip(told.accepted, told.excess, told.delay_ms, strict=True)) == expected
 
@@ -109,22 +109,30 @@ def test_a_pool_whose_host_never_stalls_waits_too_little() -> None:
     for row in recording("postgres/pool_latency.csv"):
         sleep = pools.SLEEPS.get(row["service"], (0.0, lambda share: 0.0))[1]
         usual_ms = float(row["service_p50_ms"]) - sleep(0.5)
-        calm.append({**row, **{f"service_{name}_ms": str(sleep(at) + usual_ms) for name, at in pools.RECORDED.items()}})
+        calm.append(
+            {
+                **row,
+                **{f"service_{name}_ms": str(sleep(at) + usual_ms) for name, at in pools.RECORDED_QUANTILES.items()},
+            }
+        )
     failed = [check.name for check in pools.FAMILY.replay(calm) if not check.agreed]
     assert {"fixed20ms pool 20 at 482.22/s", "fixed20ms pool 20 at 771.56/s"} <= set(failed)
 
 
 def test_a_chain_without_endpoints_refuses() -> None:
-    assert chain_pick(np.array([0.2, 0.99]), np.array([0, 3])).tolist() == [-1, 2]
+    assert pick_random(np.array([0.2, 0.99]), np.array([0, 3])).tolist() == [-1, 2]
 
 
-@given(st.lists(st.tuples(st.integers(0, 50), st.integers(0, 2), st.integers(0, 3)), max_size=40), st.integers(0, 40))
+@given(
+    st.lists(st.tuples(st.integers(0, 50), st.integers(0, 2), st.integers(0, 3)), max_size=40),
+    st.integers(0, 40),
+)
 def test_turns_agree_with_one_connection_at_a_time(made: list[tuple[int, int, int]], cut: int) -> None:
     made = [*sorted(made[:cut]), *sorted(made[cut:])]
     turns, told, counters = np.zeros(3, np.int64), [], [0, 0, 0]
     for part in (made[:cut], made[cut:]):
         columns = [np.array([one[i] for one in part], kind) for i, kind in enumerate((float, np.int64, np.int64))]
-        told += turn_pick(columns[0], columns[1], columns[2], turns).tolist()
+        told += pick_round_robin(columns[0], columns[1], columns[2], turns).tolist()
     expected = []
     for _, caller, count in made:
         expected.append(counters[caller] % count if count else -1)
@@ -134,6 +142,6 @@ def test_turns_agree_with_one_connection_at_a_time(made: list[tuple[int, int, in
 
 def test_an_nginx_whose_backends_all_fail_tries_each_once() -> None:
     worker = new_balancer(3)
-    meet(worker, peers_of(range(3), (1, 1, 1)))
-    assert tried_in_turn(worker, 0.0, frozenset({0, 1, 2})) == [0, 1, 2]
-    assert tried_in_turn(worker, 5.0) == []
+    set_peers(worker, make_peers(range(3), (1, 1, 1)))
+    assert try_peers(worker, 0.0, frozenset({0, 1, 2})) == [0, 1, 2]
+    assert try_peers(worker, 5.0) == []

@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.lose.lose import loss_case
+from gxsim.analysis.lose.lose import build_failure_case
 from gxsim.model.base.notes import NOT_MODELLED
 from tests.support import builders
 from tests.support.builders import daemon_set, deployment, node, owner_reference, running, service
@@ -35,7 +35,7 @@ def cluster(tmp_path):
     [
         pytest.param(lambda path: gxsim.lose(path, "a"), ON_A, id="lose"),
         pytest.param(lambda path: gxsim.lose(path, "deploy/web"), set(), id="unaffected"),
-        pytest.param(lambda path: gxsim.run(loss_case(gxsim.lose(path, "a"))), ON_A, id="run"),
+        pytest.param(lambda path: gxsim.run(build_failure_case(gxsim.lose(path, "a"))), ON_A, id="run"),
         pytest.param(lambda path: gxsim.drain(path, "a"), ON_A, id="drain"),
         pytest.param(lambda path: gxsim.whatif(path, remove_node="a"), ON_A, id="remove-node"),
         pytest.param(lambda path: gxsim.whatif(path, scale="deploy/queue=2"), {"Queue shop/main"}, id="scale"),

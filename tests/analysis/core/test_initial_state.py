@@ -5,24 +5,24 @@ from typing import Any
 
 import pytest
 
-from gxsim.analysis.core.start import started
+from gxsim.analysis.core.initial_state import build_initial_state
 from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.common.deletion import delete_pod
-from gxsim.kube.controllers.common.sync_offsets import draw_phases
-from gxsim.kube.decode.pods import pod_template
+from gxsim.kube.controllers.common.sync_offsets import draw_sync_offsets
+from gxsim.kube.decode.pods import decode_pod_template
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import NO_OWNER, ORIGIN_SCHEDULER, ORIGIN_SNAPSHOT, ClusterState
 from gxsim.kube.state.workloads import Jobs
 from gxsim.loader.case import Case
-from gxsim.loader.objects.objects import cluster
+from gxsim.loader.objects.objects import assemble_cluster
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.placement import PlacedPods, Placement
 from gxsim.model.spec.scenario import Scenario
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.results.pod_reasons import PodReasons
-from gxsim.simulation.results.pods import pod_fates
-from gxsim.simulation.results.unrecovered import unrecovered
+from gxsim.simulation.results.pods import pod_table
+from gxsim.simulation.results.unrecovered import unrecovered_table
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
 from tests.support import builders
@@ -51,7 +51,9 @@ def pod(name: str, on: str = "a", owner: str = "", phase: str = "Running", **lab
 
 def state_of(*objects: Object) -> ClusterState:
 
-    return started(Case(scenario=Scenario(name="test", manifests=()), cluster=cluster(objects), model=Model()), None)[0]
+    return build_initial_state(
+        Case(scenario=Scenario(name="test", manifests=()), cluster=assemble_cluster(objects), model=Model()), None
+    )[0]
 
 
 def active(state: ClusterState) -> dict[str, str]:
@@ -346,9 +348,9 @@ def test_a_new_revision_gets_the_sidecars_too_and_its_own_requests() -> None:
     live["spec"] |= {"containers": [*SPEC["containers"], proxy]}
     state = state_of(node("a"), workload("Deployment"), live)
     larger = {"containers": [{**SPEC["containers"][0], "resources": {"requests": {"cpu": "900m"}}}]}
-    rolled = pod_template("default", TEMPLATE["metadata"], larger)
+    rolled = decode_pod_template("default", TEMPLATE["metadata"], larger)
     simulation = Simulation(state, framework=Framework(state), streams=Streams(1))
-    simulation.at(10.0, lambda sim: sim.state.roll(0, rolled))
+    simulation.at(10.0, lambda sim: sim.state.update_template(0, rolled))
     simulation.run(200.0)
     assert state.templates[state.pod_template[1]].requests == {"cpu": 1000}
 
@@ -380,17 +382,17 @@ def run(state: ClusterState, until_s: float) -> None:
 
 def test_a_placement_of_a_pod_that_the_manifests_lack_is_refused() -> None:
     places = Placement(pods=(PlacedPods(namespace="shop", deployment="wbe", nodes=("a",)),))
-    case = Case(scenario=Scenario(name="test", manifests=()), cluster=cluster([node("a")]), model=Model())
+    case = Case(scenario=Scenario(name="test", manifests=()), cluster=assemble_cluster([node("a")]), model=Model())
     with pytest.raises(ScenarioError, match=r"pods\[0\]: Deployment shop/wbe is not in the manifests"):
-        started(case, places)
+        build_initial_state(case, places)
 
 
 def test_a_placed_pod_whose_claim_has_no_class_has_no_volume() -> None:
     claim = {"metadata": {"name": "data"}, "spec": {"accessModes": ["ReadWriteOnce"]}}
     objects = [node("a"), workload("StatefulSet", replicas=1, volumeClaimTemplates=[claim])]
     places = Placement(pods=(PlacedPods(namespace="default", pod="web-0", node="a"),))
-    case = Case(scenario=Scenario(name="test", manifests=()), cluster=cluster(objects), model=Model())
-    state, _ = started(case, places)
+    case = Case(scenario=Scenario(name="test", manifests=()), cluster=assemble_cluster(objects), model=Model())
+    state, _ = build_initial_state(case, places)
     assert active(state) == {"web-0": "a"}
     assert not state.storage.volumes
 
@@ -428,7 +430,7 @@ def test_jobs_go_on_from_their_status() -> None:
     run(state, 3600.0)
     assert state.pod_names == ["load-c", "hook-a"]
     assert state.pod_exists.tolist() == [True, False]
-    jobs = {state.owners[row].name: status for row, status in state.records.take(Jobs).statuses.items()}
+    jobs = {state.owners[row].name: status for row, status in state.records.get_or_create(Jobs).statuses.items()}
     assert (jobs["load"].succeeded, jobs["load"].complete) == (3, True)
 
 
@@ -442,7 +444,7 @@ def test_a_job_does_not_count_a_terminating_pod_of_a_lost_node_again() -> None:
     runs["spec"] = {**runs["spec"], "restartPolicy": "Never"}
     state = state_of(node("a"), node("lost", "Unknown"), job, lost, runs)
     run(state, 3600.0)
-    assert [status.failed for status in state.records.take(Jobs).statuses.values()] == [1]
+    assert [status.failed for status in state.records.get_or_create(Jobs).statuses.values()] == [1]
     assert [event.reason for event in state.events if event.kind == "Job"] == ["SuccessCriteriaMet"]
 
 
@@ -535,7 +537,7 @@ def test_a_rollout_that_begins_in_the_run_keeps_the_old_template_below_the_parti
     state = state_of(node("a"), stateful_set)
     simulation = Simulation(state, framework=Framework(state), streams=Streams(1))
     old = state.owners[0].template
-    simulation.at(1.0, lambda sim: sim.state.roll(0, replace(old, annotations={"new": "yes"})))
+    simulation.at(1.0, lambda sim: sim.state.update_template(0, replace(old, annotations={"new": "yes"})))
     simulation.at(300.0, lambda sim: delete_pod(sim.state, 0, 300.0, 0.0))
     simulation.run(600.0)
     made = {state.pod_names[pod]: state.templates[state.pod_template[pod]].annotations for pod in (2, 3)}
@@ -574,7 +576,7 @@ def test_nothing_is_missing_where_ordinals_do_not_start_at_0(owner: str) -> None
     state = state_of(node("a"), *sets, *pods)
     timeline = Simulation(state, framework=Framework(state), streams=Streams(1)).run(600.0)
     causes = PodReasons(timeline)
-    assert not list(unrecovered(timeline, pod_fates(timeline, causes), causes).rows())
+    assert not list(unrecovered_table(timeline, pod_table(timeline, causes), causes).rows())
 
 
 def test_replicas_of_a_snapshot_share_one_template_whatever_a_network_plugin_noted() -> None:
@@ -607,7 +609,7 @@ def test_volumes_of_a_running_pod_exist_though_the_input_lacks_them() -> None:
 
 def test_another_seed_draws_every_phase_anew() -> None:
     state = state_of(node("a"), node("b"))
-    drawn = [draw_phases(Streams(seed), state, ControlPlane(), Kubelet()) for seed in (1, 2)]
+    drawn = [draw_sync_offsets(Streams(seed), state, ControlPlane(), Kubelet()) for seed in (1, 2)]
     for name in ("monitor_s", "pod_gc_s", "flush_s", "quota_s", "watch_jitter"):
         assert getattr(drawn[0], name) != getattr(drawn[1], name), name
     for name in ("leases_s", "status_s", "reconcile_s", "eviction_s", "image_gc_s", "relist_s"):

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.core.input_summary import Beginning
+from gxsim.analysis.core.input_summary import InputSummary
 from tests.support.cases.storage import database, manifest, written
 from tests.support.cases.web_app import node
 from tests.support.outages import missing_kinds
@@ -44,17 +44,17 @@ def exported(folder: Path, *more: Object) -> Path:
     return written(folder, server, stateful_set, service, pod, bound, disk, *more)
 
 
-def scaled(path: Path) -> tuple[bool, Beginning]:
+def scaled(path: Path) -> tuple[bool, InputSummary]:
     answer = gxsim.whatif(path, scale="sts/db=2")
     return answer.after.waiting == 0, answer.beginning
 
 
-def one_more(path: Path) -> tuple[bool, Beginning | None]:
+def one_more(path: Path) -> tuple[bool, InputSummary | None]:
     answer = gxsim.headroom(path, workload="sts/db", max_limit=1)
     return next(answer.fits.rows())["fits"] == 1, answer.beginning
 
 
-def compared(path: Path) -> tuple[bool, Beginning | None]:
+def compared(path: Path) -> tuple[bool, InputSummary | None]:
     """The same as a manifest beside the snapshot."""
     change = path.with_name("more.json")
     change.write_text(path.read_text().replace('"replicas": 1, "serviceName"', '"replicas": 2, "serviceName"'))
@@ -64,7 +64,7 @@ def compared(path: Path) -> tuple[bool, Beginning | None]:
 
 @pytest.mark.parametrize("ask", [scaled, one_more, compared])
 def test_answers_with_new_volumes_say_that_their_class_is_missing(
-    tmp_path: Path, ask: Callable[[Path], tuple[bool, Beginning]]
+    tmp_path: Path, ask: Callable[[Path], tuple[bool, InputSummary]]
 ) -> None:
     """With the class there is no volume for node a, which is not in its allowedTopologies."""
     fits, started = ask(exported(tmp_path, FAST))

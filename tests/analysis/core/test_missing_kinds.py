@@ -7,8 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.core.case import case_of
-from gxsim.analysis.core.missing_kinds import BUDGETS, CRON_JOBS, DEPLOYMENTS, SERVICES, VOLUME_LIMITS
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.core.missing_kinds import (
+    MISSING_CRON_JOBS,
+    MISSING_CSI_NODES,
+    MISSING_DEPLOYMENTS,
+    MISSING_PDBS,
+    MISSING_SERVICES,
+)
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.explain.explain import explain
 from gxsim.analysis.headroom.headroom import headroom
@@ -19,7 +25,7 @@ from gxsim.analysis.survive.survive import survive
 from gxsim.analysis.whatif.whatif import whatif
 from gxsim.model.k8s.snapshot_header import UNKNOWN_KIND
 from gxsim.model.spec.fault import Fault, FaultSelector
-from gxsim.report.common.footer import footer_document
+from gxsim.report.common.input_summary import input_summary_document
 from tests.support.builders import Object, yaml_stream
 from tests.support.cases.shop import NODES, budget, deployment, made
 from tests.support.cases.storage import csi, snapshot
@@ -52,10 +58,10 @@ def limits(count: int) -> list[Object]:
 def test_limits_that_the_input_lacks_are_unknown(tmp_path: Path, objects: Object, node: str, unknown: bool) -> None:
     path = tmp_path / "cluster.json"
     path.write_text(json.dumps(objects))
-    plan = drain(case_of(path), ["a"], timeout_s=120.0)
+    plan = drain(resolve_case(path), ["a"], timeout_s=120.0)
     assert plan.beginning is not None
-    assert (plan.pods.columns["successor_node"], VOLUME_LIMITS in plan.beginning.notes) == ([node], unknown)
-    assert (VOLUME_LIMITS in explain(place(path), "db").beginning.notes) == unknown
+    assert (plan.pods.columns["successor_node"], MISSING_CSI_NODES in plan.beginning.notes) == ([node], unknown)
+    assert (MISSING_CSI_NODES in explain(place(path), "db").beginning.notes) == unknown
 
 
 BUDGET = budget({"app": "web"}, minAvailable=0)
@@ -86,7 +92,7 @@ def written(folder: Path, exported: str, *manifests: Object) -> list[Path]:
 def test_budgets_that_a_snapshot_lacks_are_unknown(
     tmp_path: Path, exported: str, manifests: list[Object], unknown: bool
 ) -> None:
-    case = case_of(written(tmp_path, exported, *manifests))
+    case = resolve_case(written(tmp_path, exported, *manifests))
     plan = drain(case, ["node-0"], timeout_s=120.0)
     drained = Fault(name="drain", kind="NodeChaos", action="node-drain", selector=FaultSelector(nodes=("node-0",)))
     result = simulate(replace(case, scenario=replace(case.scenario, faults=(drained,), horizon_s=60.0)))
@@ -94,20 +100,20 @@ def test_budgets_that_a_snapshot_lacks_are_unknown(
     assert result.beginning is not None
     assert plan.done
     for beginning in (plan.beginning, result.beginning, whatif(case).beginning):
-        assert (BUDGETS in beginning.notes) == unknown
+        assert (MISSING_PDBS in beginning.notes) == unknown
 
 
 def test_a_drain_without_evictions_needs_no_budgets(tmp_path: Path) -> None:
     plan = drain(written(tmp_path, WEB), ["node-2"], timeout_s=120.0)
     assert plan.beginning is not None
-    assert BUDGETS not in plan.beginning.notes
+    assert MISSING_PDBS not in plan.beginning.notes
 
 
 @pytest.mark.parametrize(("target", "down"), [("node-0", []), ("node-2", ["shop/api"]), ("deploy/web", ["shop/web"])])
 def test_the_service_of_a_manifest_is_not_taken_for_all_of_a_cluster(tmp_path: Path, target: str, down: list) -> None:
     files = written(tmp_path, WEB + deployment("api", [2], service=False), SERVICE)
     answer = lose(files, target, duration_s=600.0)
-    assert ([outage.name for outage in answer.outages], SERVICES in answer.notes) == (down, True)
+    assert ([outage.name for outage in answer.outages], MISSING_SERVICES in answer.notes) == (down, True)
 
 
 @pytest.mark.parametrize(("exported", "at_peak"), [(True, 117), (False, 118)])
@@ -119,7 +125,7 @@ def test_headroom_at_peak_says_that_the_snapshot_has_no_deployments(
     answer = headroom(written(tmp_path, "---\n".join(p for p in parts if exported or "kind: Deployment\nm" not in p)))
     fits = {(row["counting"], row["situation"]): row["fits"] for row in answer.fits.rows()}
     assert answer.beginning is not None
-    assert (fits["requests", "peak"], DEPLOYMENTS in answer.beginning.notes) == (at_peak, not exported)
+    assert (fits["requests", "peak"], MISSING_DEPLOYMENTS in answer.beginning.notes) == (at_peak, not exported)
 
 
 @pytest.mark.slow
@@ -128,7 +134,7 @@ def test_answers_about_services_say_that_the_snapshot_has_none(tmp_path: Path, e
     files = written(tmp_path, WEB + yaml_stream(SERVICE)) if exported else written(tmp_path, WEB, SERVICE)
     for answer in (drain(files, "node-0", timeout_s=120.0), survive(files, sizes=1, horizon_s=60.0, score=False)):
         assert answer.beginning is not None
-        assert (SERVICES in answer.beginning.notes) != exported
+        assert (MISSING_SERVICES in answer.beginning.notes) != exported
 
 
 # ---- what the objects of a recorded cluster refer to ----------------------------------------------------------------
@@ -167,12 +173,12 @@ def test_headroom_at_peak_says_that_the_cron_jobs_of_jobs_are_missing(tmp_path: 
     for kinds in ((), ("CronJob",)):
         started = headroom(recorded_without(tmp_path, *kinds), max_limit=1).beginning
         assert started is not None
-        assert (CRON_JOBS in started.notes) == bool(kinds)
+        assert (MISSING_CRON_JOBS in started.notes) == bool(kinds)
 
 
 @pytest.mark.slow
 def test_each_command_misses_the_kinds_that_it_needs(tmp_path: Path) -> None:
-    case = case_of(recorded_without(tmp_path, "ReplicaSet", "PodDisruptionBudget"))
+    case = resolve_case(recorded_without(tmp_path, "ReplicaSet", "PodDisruptionBudget"))
     plan = drain(case, [NODE], timeout_s=120.0)
     assert plan.beginning is not None
     assert missing_kinds(plan.beginning) == {"ReplicaSet", "PodDisruptionBudget"}
@@ -182,7 +188,7 @@ def test_each_command_misses_the_kinds_that_it_needs(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_an_input_that_lacks_nothing_misses_no_kind(tmp_path: Path) -> None:
-    case = case_of(recorded_without(tmp_path))
+    case = resolve_case(recorded_without(tmp_path))
     plan = drain(case, [NODE], timeout_s=120.0)
     assert plan.beginning is not None
     for beginning in (lose(case, NODE).beginning, place(case).beginning, plan.beginning):
@@ -220,7 +226,7 @@ def test_pods_of_namespaces_that_no_snapshot_has_are_missed(tmp_path: Path) -> N
         paths[-1].write_text(
             json.dumps({"apiVersion": "v1", "kind": "List", "metadata": origin, "items": [*nodes, *pods]})
         )
-    subjects = [note.subject for note in case_of(paths).notes]
+    subjects = [note.subject for note in resolve_case(paths).notes]
     assert any(subject.startswith("pods") and "fabric and kube-system" in subject for subject in subjects)
 
 
@@ -229,7 +235,7 @@ def test_the_command_brings_all_that_is_missing_and_overwrites_no_input(tmp_path
     """Claims refer to volumes and these to a StorageClass, which an answer misses only once it has the claims."""
     lacking = recorded_without(tmp_path, "PersistentVolumeClaim", "PersistentVolume", "StorageClass")
     files = [lacking.rename(tmp_path / "more.json")]
-    command = footer_document(lose(files, NODE).beginning)["missing"]
+    command = input_summary_document(lose(files, NODE).beginning)["missing"]
     assert "kubectl get ns,pvc,pv,sc -A -o json > more-2.json" in command
     files.append(recorded_without(tmp_path, "Node", "Pod"))
     assert not missing_kinds(lose(files, NODE).beginning)

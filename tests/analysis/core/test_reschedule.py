@@ -7,13 +7,13 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.availability.capacity_conflicts import Crowding
-from gxsim.analysis.core.eviction import eviction_blocker
+from gxsim.analysis.availability.capacity_conflicts import CapacityConflicts
 from gxsim.analysis.core.failures import BEGIN_S
-from gxsim.analysis.core.reschedule import Disruption, pods_on, rescheduling_blocker, simulate_rescheduling
+from gxsim.analysis.core.pdb_eviction import eviction_blocker
+from gxsim.analysis.core.reschedule import Disruption, pods_on_nodes, rescheduling_blocker, simulate_rescheduling
 from gxsim.analysis.core.reschedule_precheck import ReschedulePrecheck
-from gxsim.analysis.core.runner import Future, Loss, Start, node_stop, play
-from gxsim.kube.state import ClusterState, workload_of
+from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, node_stop_fault, simulate_failures
+from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.simulation.reasons import ReasonCode
@@ -25,23 +25,23 @@ SEEDS = range(20)
 NODES = [node("a", zone="east"), node("b", zone="east"), node("c", zone="west")]
 
 
-def simulate(start: Start, name: str, disruption: Disruption) -> Future:
-    fault = node_stop([name], BEGIN_S, None)
+def simulate(start: SimulationStart, name: str, disruption: Disruption) -> CompletedRun:
+    fault = node_stop_fault([name], BEGIN_S, None)
     if disruption is Disruption.DRAIN:
         fault = Fault(kind="NodeChaos", action="node-drain", selector=FaultSelector(nodes=(name,)), at_s=BEGIN_S)
-    return next(play(start, (), [Loss(faults=(fault,), horizon_s=900)], ["pods"]))
+    return next(simulate_failures(start, (), [RunSpec(faults=(fault,), horizon_s=900)], ["pods"]))
 
 
 def pods_elsewhere(state: ClusterState, row: int) -> list[int]:
-    return pods_on(state, set(range(len(state.nodes))) - {row})
+    return pods_on_nodes(state, set(range(len(state.nodes))) - {row})
 
 
 def count_workloads(state: ClusterState, pods: Iterable[int]) -> Counter[str]:
-    return Counter(workload_of(state, pod) for pod in pods)
+    return Counter(pod_workload_key(state, pod) for pod in pods)
 
 
-def load(folder: Path, *objects: Object) -> Start:
-    return Start(gxsim.load(builders.write_list(folder / "cluster.json", builders.snapshot(*objects))))
+def load(folder: Path, *objects: Object) -> SimulationStart:
+    return SimulationStart(gxsim.load(builders.write_list(folder / "cluster.json", builders.snapshot(*objects))))
 
 
 @pytest.mark.slow
@@ -51,7 +51,7 @@ def test_rescheduling_matches_simulation(tmp_path: Path, seed: int, disruption: 
     cluster = random_cluster(seed)
     if disruption is Disruption.DRAIN:  # so that every drain completes
         cluster.objects = [obj for obj in cluster.objects if obj["kind"] != "PodDisruptionBudget"]
-    start = Start(gxsim.load(cluster.write(tmp_path)))
+    start = SimulationStart(gxsim.load(cluster.write(tmp_path)))
     state = start.state
     for name in cluster.workers:
         row = state.node_index[name]
@@ -67,7 +67,7 @@ def test_rescheduling_matches_simulation(tmp_path: Path, seed: int, disruption: 
         all_fit = disruption is Disruption.FAILURE and ReschedulePrecheck(state, start.case.profile).all_pods_fit(
             (row,)
         )
-        for pod in pods_on(state, [row]):
+        for pod in pods_on_nodes(state, [row]):
             outcome = fates[state.pod_names[pod]]["outcome"]
             if rescheduling_blocker(state, pod, [row], disruption):
                 assert outcome != "moved"
@@ -78,14 +78,14 @@ def test_rescheduling_matches_simulation(tmp_path: Path, seed: int, disruption: 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_eviction_blocker_matches_drain(tmp_path: Path, seed: int) -> None:
     cluster = random_cluster(seed)
-    start = Start(gxsim.load(cluster.write(tmp_path)))
+    start = SimulationStart(gxsim.load(cluster.write(tmp_path)))
     state = start.state
     for name in cluster.workers:
-        pods = pods_on(state, [state.node_index[name]])
+        pods = pods_on_nodes(state, [state.node_index[name]])
         after = simulate(start, name, Disruption.DRAIN).state
         # One eviction can exhaust the PDB for the other replicas, so compare workloads.
-        evicted = {workload_of(state, pod) for pod in pods if after.pod_deleted_s[pod] < BEGIN_S + 1}
-        assert evicted == {workload_of(state, pod) for pod in pods if not eviction_blocker(state, pod)}
+        evicted = {pod_workload_key(state, pod) for pod in pods if after.pod_deleted_s[pod] < BEGIN_S + 1}
+        assert evicted == {pod_workload_key(state, pod) for pod in pods if not eviction_blocker(state, pod)}
 
 
 def test_overlapping_pdbs_block_eviction(tmp_path: Path) -> None:
@@ -112,7 +112,7 @@ def test_blocker_depends_on_disruption(
     tmp_path: Path, objects: list[Object], code: ReasonCode, blocked: set[Disruption]
 ) -> None:
     start = load(tmp_path, *NODES, *objects)
-    (pod,) = pods_on(start.state, [0])
+    (pod,) = pods_on_nodes(start.state, [0])
     blockers = {disruption: rescheduling_blocker(start.state, pod, [0], disruption) for disruption in Disruption}
     assert {disruption: reason.code for disruption, reason in blockers.items() if reason} == dict.fromkeys(
         blocked, code
@@ -146,16 +146,16 @@ def test_shorter_toleration_takes_the_last_slot(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_precheck_of_availability_skips_only_harmless_failures(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    precheck, skipped = Crowding._has_ample_room, []
+    precheck, skipped = CapacityConflicts._has_ample_capacity, []
 
-    def record(self: Crowding, *failures: tuple[int, ...]) -> bool:
+    def record(self: CapacityConflicts, *failures: tuple[int, ...]) -> bool:
         if all_fit := precheck(self, *failures):
             skipped.append(
-                (self._state, set().union(*failures), {pod for nodes in failures for pod in self._leaving[nodes]})
+                (self._state, set().union(*failures), {pod for nodes in failures for pod in self._displaced[nodes]})
             )
         return all_fit
 
-    monkeypatch.setattr(Crowding, "_has_ample_room", record)
+    monkeypatch.setattr(CapacityConflicts, "_has_ample_capacity", record)
     for seed in range(6):
         gxsim.availability(random_cluster(seed).write(tmp_path))
     assert any(pods for _, _, pods in skipped)

@@ -5,7 +5,7 @@ import dataclasses
 import pytest
 from hypothesis import given, settings
 
-from gxsim.analysis.core.reschedule import losses, simulate_rescheduling
+from gxsim.analysis.core.reschedule import choose_node_sets, simulate_rescheduling
 from gxsim.analysis.core.reschedule_precheck import ReschedulePrecheck
 from gxsim.kube.scheduler import DEFAULT_PROFILE
 from gxsim.model.k8s.cluster import Cluster, Workload
@@ -32,7 +32,7 @@ def test_no_pod_stays_pending_where_the_room_suffices(cluster: Cluster) -> None:
     room = ReschedulePrecheck(state, DEFAULT_PROFILE)
     assert not any(
         simulate_rescheduling(state, lost).pending
-        for lost in (*losses(state, 1), *losses(state, 2))
+        for lost in (*choose_node_sets(state, 1), *choose_node_sets(state, 2))
         if room.all_pods_fit(lost)
     )
 

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.core.case import case_of
-from gxsim.kube.decode.pods import pod_template
+from gxsim.analysis.core.case import resolve_case
+from gxsim.kube.decode.pods import decode_pod_template
 from gxsim.model.k8s.pod import PodAffinity
 from tests.support import builders
 from tests.support.cases.recordings import Teller
@@ -214,7 +214,7 @@ def test_the_status_of_a_deployment_says_nothing_of_a_template_that_a_manifest_c
     files = tmp_path / "cluster.json", tmp_path / "web.json"
     files[0].write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
     files[1].write_text(json.dumps(workload("Deployment", image)))
-    (after,) = [one for one in case_of(files).cluster.workloads if one.kind == "Deployment"]
+    (after,) = [one for one in resolve_case(files).cluster.workloads if one.kind == "Deployment"]
     assert after.was_available is available
 
 
@@ -448,6 +448,6 @@ def test_the_pods_of_a_template_with_match_label_keys_have_its_terms() -> None:
 
     def terms(labels: dict[str, str], term: dict) -> PodAffinity:
         affinity = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
-        return pod_template("shop", {"name": "a", "labels": labels}, {"affinity": affinity}).pod_affinity
+        return decode_pod_template("shop", {"name": "a", "labels": labels}, {"affinity": affinity}).pod_affinity
 
     assert terms({}, term) == terms({"hash": "1"}, {**term, "labelSelector": merged})

@@ -3,7 +3,7 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from tests.support import builders
 
 
@@ -11,7 +11,7 @@ from tests.support import builders
 def case(tmp_path):
     pods = builders.running(builders.deployment("shop/web"), ["a", "a"])
     objects = builders.snapshot(*map(builders.node, "abcdefgh"), *pods)
-    return case_of(builders.write_list(tmp_path / "cluster.json", objects))
+    return resolve_case(builders.write_list(tmp_path / "cluster.json", objects))
 
 
 def test_the_default_seed_reproduces_a_drain(case):

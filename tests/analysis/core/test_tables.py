@@ -9,8 +9,8 @@ import yaml
 import gxsim
 from benchmarks.realistic import write_cluster
 from gxsim.analysis.core.tables import RunTables
-from gxsim.simulation.dependencies.intrinsic_health import OwnStates
-from gxsim.util.kernels.pairs import ByGroups, among
+from gxsim.simulation.dependencies.intrinsic_health import IntrinsicHealth
+from gxsim.util.kernels.pairs import GroupedMatrix, submatrix
 
 ZONE_LOSS = {
     "apiVersion": "gxsim/v1alpha1",
@@ -38,9 +38,9 @@ def test_the_nodes_of_a_lost_zone_are_not_looked_up_for_each_of_its_volumes(
     write_cluster(tmp_path, 24)
     (tmp_path / "zone.yaml").write_text(yaml.safe_dump(ZONE_LOSS))
     result = gxsim.run(tmp_path / "zone.yaml")
-    asked, last_down = list[float](), OwnStates.last_down
+    asked, last_down = list[float](), IntrinsicHealth.last_down
     monkeypatch.setattr(
-        OwnStates, "last_down", lambda own, nodes, time_s: asked.append(time_s) or last_down(own, nodes, time_s)
+        IntrinsicHealth, "last_down", lambda own, nodes, time_s: asked.append(time_s) or last_down(own, nodes, time_s)
     )
     health = RunTables(result.case, result.timeline)["health"]
     assert health.columns["kind"].count("Volume") > len(asked) == 3  # for the zone, its volumes, and etcd
@@ -51,4 +51,4 @@ def test_delays_by_region_are_those_of_the_array_of_all_nodes() -> None:
     square = between[np.ix_(group, group)]
     np.fill_diagonal(square, 0.5)
     nodes = np.array([4, 0, 2, 0, -1])
-    assert among(ByGroups(group, between, 0.5), nodes).tolist() == among(square, nodes).tolist()
+    assert submatrix(GroupedMatrix(group, between, 0.5), nodes).tolist() == submatrix(square, nodes).tolist()

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.drain.drain import DrainPlan, drain
 from gxsim.report.render import render
 from gxsim.simulation.reasons import ReasonCode
@@ -38,7 +38,7 @@ def crashing(text: str, *names: str) -> str:
 def drained(folder: Path, objects: str, *nodes: str) -> DrainPlan:
     path = folder / "cluster.yaml"
     path.write_text(NODES + objects)
-    return drain(case_of(path), nodes, timeout_s=120.0)
+    return drain(resolve_case(path), nodes, timeout_s=120.0)
 
 
 def remedies(plan: DrainPlan) -> list[str]:
@@ -158,7 +158,7 @@ def test_a_pod_that_makes_room_for_an_evicted_one_is_named(tmp_path: Path) -> No
     large = (pay + deployment("mailer", [1], service=False)).replace("cpu: 100m", "cpu: 3")
     path = tmp_path / "cluster.yaml"
     path.write_text(node(0, "a", cpu="4") + node(1, "a", cpu="4") + high + large)
-    (obstacle,) = drain(case_of(path), ["node-0"]).obstacles.rows()
+    (obstacle,) = drain(resolve_case(path), ["node-0"]).obstacles.rows()
     assert (obstacle["node"], obstacle["pod"], obstacle["cause"]) == ("node-0", "shop/mailer-abc-0", "preempted")
     assert ("shop/pay" in obstacle["why"], "node-1" in obstacle["why"]) == (True, True)
 
@@ -166,7 +166,7 @@ def test_a_pod_that_makes_room_for_an_evicted_one_is_named(tmp_path: Path) -> No
 def test_a_request_path_that_fails_is_the_first_row(tmp_path: Path) -> None:
     cluster = saved(tmp_path, "cluster.json", *map(builders.node, "ab"), *application("web", "a"))
     path = {"name": "buy", "share": 1, "steps": ["shop/web"], "source": "chosen"}
-    plan = drain(case_of([cluster, own(tmp_path, "Model", "paths.json", paths=[path])]), ["a"])
+    plan = drain(resolve_case([cluster, own(tmp_path, "Model", "paths.json", paths=[path])]), ["a"])
     assert [cell.text for cell in render(plan, with_fixes=False).table.rows[0][:2]] == [
         "path buy",
         "down until uncordon",

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gxsim.analysis.edits.edits import edits
+from gxsim.analysis.edits.edits import parse_edits
 from gxsim.kube.apiserver.kinds import KINDS
 from gxsim.loader.files.documents import Document
 
@@ -28,5 +28,5 @@ def test_a_kind_is_found_by_each_of_its_names(short: str, kind: str) -> None:
         for own in SHORT_NAMES.values()
     ]
     for word in (short, kind, KINDS[kind].qualified_plural):
-        (edit,) = edits({"set": f"{word}/d:metadata.labels.team=blue"})
+        (edit,) = parse_edits({"set": f"{word}/d:metadata.labels.team=blue"})
         assert [new.value["kind"] for new in edit.apply(documents) if "labels" in new.value["metadata"]] == [kind]

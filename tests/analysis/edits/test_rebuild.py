@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.core.case import case_of
-from gxsim.kube.apiserver.merge import without_identity
+from gxsim.analysis.core.case import resolve_case
+from gxsim.kube.apiserver.merge import strip_server_fields
 from gxsim.loader.case import Case
 from tests.support import builders
 from tests.support.paths import TESTS
@@ -131,7 +131,7 @@ def test_the_live_object_stays_where_a_server_refuses_the_change(snapshot: Path,
     assert subject == f"{manifest['kind']} shop/{manifest['metadata']['name']}"
     assert reason in why
     assert [(one.uid, one.source) for one in found.case.cluster.workloads] == [
-        (one.uid, one.source) for one in case_of(snapshot).cluster.workloads
+        (one.uid, one.source) for one in resolve_case(snapshot).cluster.workloads
     ]
     assert found.pods().columns["node"] == ["a"]
 
@@ -143,9 +143,9 @@ def test_the_manifests_of_a_recorded_cluster_change_nothing(tmp_path: Path) -> N
     snapshot, manifests = tmp_path / "cluster.json", tmp_path / "manifests.json"
     snapshot.write_text(json.dumps(document))
     kinds = ("Pod", "ReplicaSet", "Node")  # which others make
-    written = [without_identity(one) for one in document["items"] if one["kind"] not in kinds]
+    written = [strip_server_fields(one) for one in document["items"] if one["kind"] not in kinds]
     manifests.write_text(json.dumps(written))
-    alone, applied = case_of(snapshot), case_of([manifests, snapshot])
+    alone, applied = resolve_case(snapshot), resolve_case([manifests, snapshot])
     assert len(written) > 10
     assert [note for note in applied.notes if note not in alone.notes] == []
     assert [(one.uid, one.live) for one in applied.cluster.workloads] == [
@@ -160,7 +160,7 @@ def test_a_new_service_gets_no_node_port_of_a_live_one(tmp_path: Path) -> None:
     )
     file = tmp_path / "cluster.json"
     file.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": [node("a"), live(first)]}))
-    case = case_of(beside(file, first, second, third))
+    case = resolve_case(beside(file, first, second, third))
     assert [service.name for service in case.cluster.services] == ["old", "other"]
     assert left_out(case) == [
         ("Service shop/new", "spec.ports[0].nodePort: Invalid value: 30080: provided port is already allocated")

@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.explain.explain_failure import explain_failure
 from tests.support.cases.storage import TABLES, WAL, replicated, scenario, stop
 
@@ -11,7 +11,7 @@ from tests.support.cases.storage import TABLES, WAL, replicated, scenario, stop
 def chain(path: Path, at: str) -> dict[str, dict[str, Any]]:
     """The causes of the primary's Service in a run that ends *at* that time."""
     path.write_text(path.read_text().replace("14d", at))
-    return {row["object"]: row for row in explain_failure(case_of(path), "svc/primary", at).causes.rows()}
+    return {row["object"]: row for row in explain_failure(resolve_case(path), "svc/primary", at).causes.rows()}
 
 
 def test_the_node_of_a_lost_standby_is_the_first_cause_of_what_its_wal_fills(tmp_path: Path) -> None:

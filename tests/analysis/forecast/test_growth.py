@@ -8,7 +8,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.forecast.forecast import forecast
-from gxsim.analysis.forecast.growth import _first_month, rate_of
+from gxsim.analysis.forecast.growth import _bisect_months, parse_growth_rate
 from gxsim.analysis.whatif.whatif import whatif
 from gxsim.errors import ScenarioError
 from gxsim.report.render import render
@@ -111,19 +111,19 @@ def test_without_a_model_there_is_no_picture(tmp_path: Path) -> None:
     [("3%/month", 2, "6.09%"), ("10%/year", 12, "10%"), ("1%/week", 1, "4.4216%"), ("shop=5%/month", 0, "shop=0%")],
 )
 def test_growth_compounds(text: str, month: int, grow: str) -> None:
-    assert rate_of(text).grow(month) == grow
+    assert parse_growth_rate(text).grow(month) == grow
 
 
 @pytest.mark.parametrize("text", ["", "3%", "3/month", "3%/day", "0%/month", "-3%/month", "500%/week"])
 def test_what_is_no_growth_is_refused(text: str) -> None:
     with pytest.raises(ScenarioError, match="expected"):
-        rate_of(text)
+        parse_growth_rate(text)
 
 
 @pytest.mark.parametrize("first", range(38))
 def test_few_months_are_played(first: int) -> None:
     played = set()
-    month = _first_month(lambda month: played.add(month) or month >= first, 36, 23)
+    month = _bisect_months(lambda month: played.add(month) or month >= first, 36, 23)
     assert (month, len(played) <= 8) == (first if first <= 36 else None, True)
 
 

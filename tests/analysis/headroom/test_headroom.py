@@ -9,14 +9,24 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from gxsim.analysis.core.reschedule import losses, simulate_rescheduling
-from gxsim.analysis.headroom.free_capacity import Search, is_plain, room
-from gxsim.analysis.headroom.headroom import Headroom, headroom, headroom_of
-from gxsim.analysis.headroom.peak import peak
-from gxsim.analysis.headroom.requested_increment import median_pod, pod_of, replica_of, tenant_of
-from gxsim.analysis.placement.increments import OnePod
+from gxsim.analysis.core.reschedule import choose_node_sets, simulate_rescheduling
+from gxsim.analysis.headroom.free_capacity import SearchOptions, count_capacity, is_plain
+from gxsim.analysis.headroom.headroom import Headroom, compute_headroom, headroom
+from gxsim.analysis.headroom.peak import scale_to_peak
+from gxsim.analysis.headroom.requested_increment import (
+    build_pod_increment,
+    build_replica_increment,
+    build_tenant_increment,
+    median_pod,
+)
+from gxsim.analysis.placement.increments import PodIncrement
 from gxsim.analysis.placement.place import place
-from gxsim.analysis.placement.resource_measures import REQUESTS, Recount, free, resource_measures
+from gxsim.analysis.placement.resource_measures import (
+    REQUESTS,
+    RequestRewriter,
+    compute_free_resources,
+    resource_measures,
+)
 from gxsim.errors import ScenarioError
 from gxsim.kube.scheduler import DEFAULT_PROFILE, Framework
 from gxsim.kube.scheduler import place as place_pending
@@ -55,7 +65,7 @@ def placed_one_by_one(state: ClusterState, pod: PodTemplate) -> tuple[int, np.nd
 def test_headroom_is_what_repeated_placement_gives(cluster: Cluster, pod: PodTemplate) -> None:
     state = running(cluster)
     fits, by_node = placed_one_by_one(state, pod)
-    found = room(state, OnePod(name="more", single=pod), REQUESTS, Search(most=BOUND))
+    found = count_capacity(state, PodIncrement(name="more", single=pod), REQUESTS, SearchOptions(max_copies=BOUND))
     assert found.fits == fits
     if is_plain(pod):  # where copies hold each other off, ties may fall otherwise
         assert found.by_node.tolist() == by_node.tolist()
@@ -66,9 +76,12 @@ def test_headroom_is_what_repeated_placement_gives(cluster: Cluster, pod: PodTem
 @given(clusters(), templates("more"))
 def test_headroom_without_a_node_is_the_worst_of_repeated_placements(cluster: Cluster, pod: PodTemplate) -> None:
     state = running(cluster)
-    answer = headroom_of(state, OnePod(name="more", single=pod), search=Search(most=BOUND))
+    answer = compute_headroom(state, PodIncrement(name="more", single=pod), search=SearchOptions(max_copies=BOUND))
     for size in (1, 2):
-        worst = [placed_one_by_one(simulate_rescheduling(state, lost).state, pod)[0] for lost in losses(state, size)]
+        worst = [
+            placed_one_by_one(simulate_rescheduling(state, lost).state, pod)[0]
+            for lost in choose_node_sets(state, size)
+        ]
         rows = [row for row in answer.fits.rows() if (row["counting"], row["situation"]) == ("requests", f"n-{size}")]
         assert [row["fits"] for row in rows] == ([min(worst)] if worst else [])
 
@@ -81,19 +94,19 @@ def test_other_countings_place_pods_as_if_they_requested_that(cluster: Cluster, 
     host = HostUsage(cpu_milli=200, memory_bytes=2**27, source="test")
     counting = next(c for c in resource_measures(Model(usage=(usage,), host_usage=(host,))) if c.name == name)
     state = running(cluster)
-    increment = OnePod(name="more", single=pod)
-    recount = Recount(counting)
+    increment = PodIncrement(name="more", single=pod)
+    recount = RequestRewriter(counting)
     twin = recount.state(state)
     if name == "usage":
         place_pending(twin, profile=dataclasses.replace(DEFAULT_PROFILE, preemption=False))
     fits, _ = placed_one_by_one(twin, recount.template(state, pod, "default/more"))
-    assert room(state, increment, counting, Search(most=BOUND)).fits == min(fits, BOUND)
+    assert count_capacity(state, increment, counting, SearchOptions(max_copies=BOUND)).fits == min(fits, BOUND)
 
 
 def test_asking_changes_nothing() -> None:
     state = running(Cluster(nodes=(node("a"), node("b")), workloads=(deployment("web", 2, template("web", 500, 64)),)))
     before = (state.requested.copy(), len(state.pod_names), state.pod_node.tolist())
-    headroom_of(state, median_pod(state))
+    compute_headroom(state, median_pod(state))
     state.check()
     assert (state.requested == before[0]).all()
     assert (len(state.pod_names), state.pod_node.tolist()) == before[1:]
@@ -101,16 +114,16 @@ def test_asking_changes_nothing() -> None:
 
 def test_what_binds_first_is_told_with_its_nodes() -> None:
     state = running(Cluster(nodes=(node("a", pods=2), node("b", cpu=1000))))
-    found = room(state, OnePod(name="more", single=template("more", 400, 64)), REQUESTS)
-    assert (found.fits, str(found.binds)) == (4, "1 Insufficient cpu, 1 Too many pods")
-    assert [tuple(map(str, found.against(n))) for n in (0, 1)] == [("Too many pods",), ("Insufficient cpu",)]
+    found = count_capacity(state, PodIncrement(name="more", single=template("more", 400, 64)), REQUESTS)
+    assert (found.fits, str(found.limited_by)) == (4, "1 Insufficient cpu, 1 Too many pods")
+    assert [tuple(map(str, found.violations_on(n))) for n in (0, 1)] == [("Too many pods",), ("Insufficient cpu",)]
 
 
 def test_a_replica_that_keeps_its_like_away_fits_once_per_free_node() -> None:
     pod = template("web", 100, 64, pod_anti_affinity=apart("web"))
     state = running(Cluster(nodes=tuple(node(n) for n in "abc"), workloads=(deployment("web", 1, pod),)))
-    found = room(state, replica_of(state, "deploy/web"), REQUESTS)
-    assert (found.fits, str(found.binds)) == (2, "3 node(s) didn't match pod anti-affinity rules")
+    found = count_capacity(state, build_replica_increment(state, "deploy/web"), REQUESTS)
+    assert (found.fits, str(found.limited_by)) == (2, "3 node(s) didn't match pod anti-affinity rules")
 
 
 def test_a_pod_that_tolerates_everything_may_land_on_the_lost_node() -> None:
@@ -118,47 +131,47 @@ def test_a_pod_that_tolerates_everything_may_land_on_the_lost_node() -> None:
     everything = (Toleration("", "Exists", "", ""),)
     pod = template("web", 100, 64, pod_anti_affinity=apart("web"), tolerations=everything)
     state = running(Cluster(nodes=(node("a"), node("b"))))
-    fits = headroom_of(state, OnePod(name="more", single=pod)).fits
+    fits = compute_headroom(state, PodIncrement(name="more", single=pod)).fits
     rows = {row["situation"]: row["fits"] for row in fits.rows() if row["counting"] == "requests"}
     assert (rows["now"], rows["n-1"]) == (2, 0)
 
 
 def test_at_its_peak_a_deployment_has_surge_pods_more() -> None:
     state = running(Cluster(nodes=(node("a", pods=6),), workloads=(deployment("web", 4, template("web", 100, 64)),)))
-    top = peak(state)
+    top = scale_to_peak(state)
     assert (int(top.state.pod_active.sum()), top.pending) == (5, 0)  # a quarter of four, rounded up
 
 
 def test_a_quota_stops_what_nodes_would_take() -> None:
     quota = {"metadata": {"name": "small", "namespace": "default"}, "spec": {"hard": {"requests.cpu": "1"}}}
     state = running(Cluster(nodes=(node("a"),), quotas=(quota,)))
-    increment = OnePod(name="more", single=template("more", 400, 64))
-    found = room(state, increment, REQUESTS)
+    increment = PodIncrement(name="more", single=template("more", 400, 64))
+    found = count_capacity(state, increment, REQUESTS)
     assert (found.fits, found.by_node.tolist()) == (2, [2])
     assert found.denial.problem == (
         "exceeded quota: small, requested: requests.cpu=400m, used: requests.cpu=800m, limited: requests.cpu=1"
     )
-    assert room(state, increment, REQUESTS, Search(quotas=False)).fits == 10
-    rows = {(row["counting"], row["situation"]): row["fits"] for row in headroom_of(state, increment).fits.rows()}
+    assert count_capacity(state, increment, REQUESTS, SearchOptions(quotas=False)).fits == 10
+    rows = {(row["counting"], row["situation"]): row["fits"] for row in compute_headroom(state, increment).fits.rows()}
     assert (rows["quota", "now"], rows["quota", "peak"]) == (2, 2)
 
 
 def test_without_a_quota_none_is_told() -> None:
     state = running(Cluster(nodes=(node("a"),)))
-    found = headroom_of(state, OnePod(name="more", single=template("more", 400, 64))).fits
+    found = compute_headroom(state, PodIncrement(name="more", single=template("more", 400, 64))).fits
     assert "quota" not in found.columns["counting"]
 
 
 def test_the_dearest_losses_are_asked_when_there_are_too_many() -> None:
     state = running(Cluster(nodes=tuple(node(f"n{i}", cpu=2**i) for i in range(8))))
-    assert losses(state, 1, most=2) == [(7,), (6,)]
-    assert losses(state, 2, most=2) == [(7, 6), (7, 5)]
+    assert choose_node_sets(state, 1, limit=2) == [(7,), (6,)]
+    assert choose_node_sets(state, 2, limit=2) == [(7, 6), (7, 5)]
 
 
 @pytest.mark.slow
 def test_the_documented_cluster_has_room_by_requests_and_little_by_limits() -> None:
     placed = place(["gx/node-loss"])
-    answer = headroom_of(placed.state, median_pod(placed.state), placed.case.model)
+    answer = compute_headroom(placed.state, median_pod(placed.state), placed.case.model)
     rows = {(row["counting"], row["situation"]): row["fits"] for row in answer.fits.rows()}
     others = {row["counting"]: row["other_fits"] for row in answer.fits.rows() if row["situation"] == "n-2"}
     assert rows["requests", "now"] > rows["requests", "n-1"] > others["requests"] > rows["requests", "n-2"] == 0
@@ -171,17 +184,19 @@ def test_devnet_does_not_fit_its_own_quota() -> None:
     placed = place(["gx/node-loss"])
     files = [ROOT / "scenarios/gx/overlays/devnet"]
     devnet = load_cluster(files)
-    strict = room(placed.state, tenant_of(devnet, placed.state), REQUESTS)
+    strict = count_capacity(placed.state, build_tenant_increment(devnet, placed.state), REQUESTS)
     assert strict.fits == 0
     assert strict.denial.problem.startswith("exceeded quota: fabric-devnet, requested: persistentvolumeclaims=1")
-    free = room(placed.state, tenant_of(devnet, placed.state, quotas=False), REQUESTS, Search(quotas=False))
+    free = count_capacity(
+        placed.state, build_tenant_increment(devnet, placed.state, quotas=False), REQUESTS, SearchOptions(quotas=False)
+    )
     assert free.fits > 1
 
 
 def test_a_further_node_gives_its_daemons_their_share() -> None:
     daemon = dataclasses.replace(deployment("agent", 1, template("agent", 1000, 64)), kind="DaemonSet")
     state = running(Cluster(nodes=(node("a", cpu=2000),), workloads=(daemon,)))
-    answer = headroom_of(state, OnePod(name="more", single=template("more", 500, 64)))
+    answer = compute_headroom(state, PodIncrement(name="more", single=template("more", 500, 64)))
     smallest, like = answer.shapes.rows()
     assert (smallest["cpu_milli"], smallest["more"]) == (1500, 1)
     assert (like["like"], like["more"]) == ("a", 2)
@@ -194,14 +209,14 @@ def test_a_manifest_of_a_pod_or_of_a_workload_says_what_is_asked_for(tmp_path: P
         "{apiVersion: apps/v1, kind: Deployment, metadata: {name: d, namespace: n}, spec: "
         f"{{selector: {{matchLabels: {{a: b}}}}, template: {{metadata: {{labels: {{a: b}}}}, spec: {{{pod}}}}}}}}}"
     )
-    assert pod_of(load_cluster([tmp_path / "pod.yaml"])).single.requests == {"cpu": 250}
-    assert pod_of(load_cluster([tmp_path / "set.yaml"])).single.namespace == "n"
+    assert build_pod_increment(load_cluster([tmp_path / "pod.yaml"])).single.requests == {"cpu": 250}
+    assert build_pod_increment(load_cluster([tmp_path / "set.yaml"])).single.namespace == "n"
 
 
 def test_a_workload_that_is_not_there_is_refused_with_the_nearest_name() -> None:
     state = running(Cluster(nodes=(node("a"),), workloads=(deployment("web", 1, template("web", 100, 64)),)))
     with pytest.raises(ScenarioError) as refused:
-        replica_of(state, "deploy/wob")
+        build_replica_increment(state, "deploy/wob")
     assert str(refused.value).startswith("deploy/wob: ")
     assert "deploy/web" in str(refused.value)
 
@@ -209,16 +224,16 @@ def test_a_workload_that_is_not_there_is_refused_with_the_nearest_name() -> None
 def test_a_label_that_no_node_has_is_refused() -> None:
     state = running(Cluster(nodes=(node("a"),), workloads=(deployment("web", 1, template("web", 100, 64)),)))
     with pytest.raises(ScenarioError, match="rack"):
-        headroom_of(state, median_pod(state), label="rack")
+        compute_headroom(state, median_pod(state), label="rack")
 
 
 def test_every_pod_counts_for_itself_when_counted_anew() -> None:
     state = running(Cluster(nodes=(node("a"),), workloads=(deployment("web", 2, template("web", 100, 64)),)))
     limits = next(c for c in resource_measures(Model()) if c.name == "limits")
-    again = Recount(limits).state(state)
+    again = RequestRewriter(limits).state(state)
     again.check()
     assert (again.pod_node != PENDING).all()
-    assert (free(state, limits) == again.allocatable - again.requested).all()
+    assert (compute_free_resources(state, limits) == again.allocatable - again.requested).all()
 
 
 TENANT = """
@@ -260,14 +275,14 @@ def test_a_tenant_comes_with_namespaces_claims_and_rules_of_its_own(tmp_path: Pa
     (tmp_path / "tenant.yaml").write_text(TENANT)
     local = dataclasses.replace(LOCAL_PATH, default=True)
     state = running(Cluster(nodes=(node("a", 4000), node("b", 4000)), storage_classes=(local,)))
-    tenant = tenant_of(load_cluster([tmp_path / "tenant.yaml"]), state)
-    found = room(state, tenant, REQUESTS)
+    tenant = build_tenant_increment(load_cluster([tmp_path / "tenant.yaml"]), state)
+    found = count_capacity(state, tenant, REQUESTS)
     assert found.by_node.tolist() == [3, 3]  # a web and the two of a db that lie apart, twice
     assert found.fits == 2  # a third web would fill one node, and its db needs both
-    assert str(found.binds) == "1 Insufficient cpu, 1 node(s) didn't match pod anti-affinity rules"
+    assert str(found.limited_by) == "1 Insufficient cpu, 1 node(s) didn't match pod anti-affinity rules"
     volumes = next(c for c in resource_measures(Model()) if c.name == "volumes")
     small = dataclasses.replace(state.cluster, nodes=(node("a", 40_000), node("b", 40_000)))
-    assert room(running(small), tenant, volumes).fits == 6  # three volumes of 300 GB on each disk of 1 TB
+    assert count_capacity(running(small), tenant, volumes).fits == 6  # three volumes of 300 GB on each disk of 1 TB
 
 
 def test_documented_usage_goes_with_a_tenant_into_its_next_namespace(tmp_path: Path) -> None:
@@ -279,7 +294,7 @@ def test_documented_usage_goes_with_a_tenant_into_its_next_namespace(tmp_path: P
     state = running(Cluster(nodes=(node("a", 1000, pods=99), node("b", 1000, pods=99)), storage_classes=(local,)))
     usage = next(c for c in resource_measures(Model(usage=tuple(usages))) if c.name == "usage")
     assert (
-        room(state, tenant_of(load_cluster([tmp_path / "tenant.yaml"]), state), usage).fits == 6
+        count_capacity(state, build_tenant_increment(load_cluster([tmp_path / "tenant.yaml"]), state), usage).fits == 6
     )  # 300m of 2 cores each
 
 
@@ -297,7 +312,10 @@ spec:
       containers: [{name: main, image: x, resources: {requests: {cpu: 500m}}}]
 """)
     state = running(Cluster(nodes=(node("a", 1000),)))
-    assert room(state, tenant_of(load_cluster([tmp_path / "tenant.yaml"]), state), REQUESTS).fits == 2
+    assert (
+        count_capacity(state, build_tenant_increment(load_cluster([tmp_path / "tenant.yaml"]), state), REQUESTS).fits
+        == 2
+    )
 
 
 BESIDE = """
@@ -472,4 +490,4 @@ def test_a_pending_pod_goes_to_the_node_that_is_emptiest_by_usage() -> None:
         deployment("app-2", 2, template("app-2", 700, 0, tolerations=anywhere)),
     )
     state = running(Cluster(nodes=nodes, workloads=workloads))
-    assert room(state, OnePod(name="more", single=template("more", 0, 0)), counting).fits == 1
+    assert count_capacity(state, PodIncrement(name="more", single=template("more", 0, 0)), counting).fits == 1

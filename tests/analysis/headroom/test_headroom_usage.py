@@ -7,9 +7,9 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.snapshot.anonymise import anonymised
+from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
 from gxsim.cli import app
-from gxsim.model.k8s.snapshot_header import Origin
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from tests.support.cases.usage import GI, METRICS, cluster, free, of_node, of_pod, written
 from tests.support.cases.web_app import deployment
 
@@ -77,7 +77,7 @@ def test_a_drain_names_the_pods_that_run_out_of_memory_after_it(tmp_path: Path, 
 
 
 def test_an_anonymised_snapshot_has_the_same_usage(tmp_path: Path) -> None:
-    objects = anonymised([*cluster(), *METRICS], Origin()).objects
+    objects = anonymise_snapshot([*cluster(), *METRICS], SnapshotHeader()).objects
     assert "shop" not in json.dumps(objects)
     assert free(written(tmp_path, objects)) == [(3300, 2), (3700, 3)]
 

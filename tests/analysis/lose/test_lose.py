@@ -12,17 +12,17 @@ import pytest
 
 import gxsim
 from gxsim import cli
-from gxsim.analysis.core.missing_kinds import VICTIMS
+from gxsim.analysis.core.missing_kinds import MISSING_PDBS_FOR_PREEMPTION
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.explain.explain import explain
 from gxsim.analysis.headroom.headroom import headroom
 from gxsim.analysis.placement.place import place
-from gxsim.analysis.placement.unschedulable import who_refuses
+from gxsim.analysis.placement.unschedulable import explain_denial
 from gxsim.analysis.survive.survive import survive
 from gxsim.analysis.whatif.whatif import whatif
 from gxsim.errors import ScenarioError
-from gxsim.loader.objects.denials import denial_of
+from gxsim.loader.objects.denials import parse_denial
 from gxsim.model.base.notes import NOT_MODELLED
 from gxsim.simulation.reasons import ReasonCode
 from tests.support.cases.shop import NODES, SHOP, created, deployment, node, none_s
@@ -164,8 +164,8 @@ def test_two_pods_preempt_at_once_on_a_node_each(shop: Path) -> None:
     services = {row["service"]: row["none_s"] for row in answer.services.rows()}
     assert max(services["shop/pay"], services["shop/cart"]) < 400
     assert services["shop/batch"] > 3000
-    assert VICTIMS in answer.beginning.notes  # a budget might have spared batch
-    assert VICTIMS not in gxsim.lose(shop, "node-2", duration_s=3600).beginning.notes
+    assert MISSING_PDBS_FOR_PREEMPTION in answer.beginning.notes  # a budget might have spared batch
+    assert MISSING_PDBS_FOR_PREEMPTION not in gxsim.lose(shop, "node-2", duration_s=3600).beginning.notes
 
 
 def test_a_pod_that_has_preempted_before_the_snapshot_preempts_no_other(shop: Path) -> None:
@@ -335,7 +335,7 @@ def test_a_limit_range_that_refuses_new_pods_is_named(shop: Path, limit: str, wh
     ],
 )
 def test_what_else_refuses_pods_is_no_limit_range(message: str, short: str) -> None:
-    reason = who_refuses(denial_of(message))
+    reason = explain_denial(parse_denial(message))
     assert (reason.code, reason.denial.problem) == (ReasonCode.API_SERVER_REJECTS, short)
 
 

@@ -8,9 +8,9 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.lose.lose import loss_run
+from gxsim.analysis.lose.lose import rerun_as_scenario
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
@@ -28,7 +28,7 @@ def case(tmp_path: Path) -> Case:
     """The pods of namespace shop, everything else of namespace pay, too."""
     path = tmp_path / "cluster.json"
     path.write_text(json.dumps([node("a"), node("b"), *database("shop", pod_on="a"), *database("pay")]))
-    return case_of(path)
+    return resolve_case(path)
 
 
 @pytest.mark.parametrize(("lost", "down"), [("a", ["shop/db"]), ("b", [])])
@@ -90,7 +90,7 @@ def test_the_answer_and_the_page_agree_on_lost_data(tmp_path: Path, has_claim: b
     objects = [node("a"), node("b"), *database("shop", pod_on="a")]
     objects[-1]["spec"]["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}] * has_claim
     answer = gxsim.lose(snapshot(tmp_path, objects), "b", duration_s=600)
-    assert tiles(Impact(loss_run(answer)))[-1].value == tile
+    assert tiles(Impact(rerun_as_scenario(answer)))[-1].value == tile
     assert bool(why_data_is_unknown(answer.state, answer.unknown_volumes)) == has_claim
 
 
@@ -152,4 +152,4 @@ def test_one_claim_without_its_volume_is_unknown_in_every_answer(tmp_path: Path,
     objects.append({"apiVersion": "v1", "kind": "PersistentVolume", **volume})
     answer = gxsim.lose(snapshot(tmp_path, objects), lost, duration_s=600)
     assert answer.unknown_volumes == is_unknown
-    assert (tiles(Impact(loss_run(answer)))[-1].value == "unknown") == is_unknown
+    assert (tiles(Impact(rerun_as_scenario(answer)))[-1].value == "unknown") == is_unknown

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.lose.lose import LossAnswer, lose
 from tests.support import builders
 from tests.support.messages import Like
@@ -77,7 +77,7 @@ def loss_of_w1(folder: Path, *pods: Object, revision: str = "1", status: Object 
     file = folder / "snapshot.yaml"
     objects = [node("w-1"), node("w-2"), node("w-3"), deployment, HEALTHY, *pods]
     file.write_text(builders.dump_yaml(objects))
-    return lose(case_of(file), "w-1")
+    return lose(resolve_case(file), "w-1")
 
 
 def none_s(found: LossAnswer) -> float:
@@ -142,7 +142,7 @@ def test_a_loss_takes_what_was_about_to_be_ready(tmp_path: Path, on: str, lost: 
     service["spec"] = {"selector": {"app": "web"}, "ports": [{"port": 80}]}
     deployment = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec}
     file.write_text(builders.dump_yaml([node("w-1"), node("w-2"), service, deployment, pod]))
-    found = lose(case_of(file), "w-1", duration_s=HOUR_S)
+    found = lose(resolve_case(file), "w-1", duration_s=HOUR_S)
     assert [row["service"] for row in found.lost] == lost
     assert all("ONLY_POD_AFFECTED" in outage_reasons(found, name) for name in lost)
 

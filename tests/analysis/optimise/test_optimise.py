@@ -12,12 +12,12 @@ from hypothesis import strategies as st
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.core.runner import Start
-from gxsim.analysis.optimise.distance_to_best import distance_to_best
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.optimise.optimality_gap import measure_optimality_gap
 from gxsim.analysis.optimise.optimise import optimise
-from gxsim.analysis.optimise.optimum import optimum
-from gxsim.analysis.placement.movable import movable
-from gxsim.analysis.size.repacking import unbound
+from gxsim.analysis.optimise.optimum import find_optimum
+from gxsim.analysis.placement.movable import find_movable_pods
+from gxsim.analysis.size.repacking import unbind_movable_pods
 from gxsim.cli import app
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PENDING
@@ -40,7 +40,7 @@ def goals_of(answer):
 
 def all_placements(case):
     """The nodes of each workload's pods in every placement, whole or not, that the filters allow in some order."""
-    first = unbound(case)
+    first = unbind_movable_pods(case)
     pods, seen = first.pending_pods(), {}
 
     def search(state):
@@ -159,21 +159,23 @@ def test_a_workload_whose_successor_fails_on_the_clock_stays_and_another_moves(t
 def test_greedy_moves_on_a_cluster_too_large_for_the_solver_keep_replicas_apart_and_end_near_the_bound(tmp_path):
     objects = [constrained_deployment(f"w{number}", 3, 1 + number % 2, "apart") for number in range(30)]
     case = gxsim.load(write_apps(tmp_path, *objects), nodes(24, cpu=8))
-    layout = movable(Start(case)).layout
-    found = optimum(layout, "nodes")
-    assert (found.is_exact, found.now, found.bound, found.plan.figure) == (False, 24, 17, 17)
+    layout = find_movable_pods(SimulationStart(case)).layout
+    found = find_optimum(layout, "nodes")
+    assert (found.is_exact, found.now, found.bound, found.plan.metric) == (False, 24, 17, 17)
     assert len(set(zip(layout.group.tolist(), found.plan.places.tolist(), strict=True))) == 90
-    assert (layout.used(found.plan.places) <= layout.waiting.free).all()
+    assert (layout.used(found.plan.places) <= layout.problem.free).all()
 
 
 def test_a_bound_that_a_plan_passes_proves_nothing(tmp_path, monkeypatch):
-    layout = movable(Start(gxsim.load(write_apps(tmp_path, constrained_deployment("a", 4, 1)), nodes(4)))).layout
+    layout = find_movable_pods(
+        SimulationStart(gxsim.load(write_apps(tmp_path, constrained_deployment("a", 4, 1)), nodes(4)))
+    ).layout
     monkeypatch.setattr(
-        "gxsim.analysis.optimise.optimum._packed", lambda found, *_: found._replace(bound=found.best + 1)
+        "gxsim.analysis.optimise.optimum._improve_by_packing", lambda found, *_: found._replace(bound=found.best + 1)
     )
-    monkeypatch.setattr("gxsim.analysis.optimise.optimum._solved", lambda found, _: found._replace(bound=0))
-    monkeypatch.setattr("gxsim.analysis.optimise.optimum._bound_by_sums", lambda *_: 0)
-    found = optimum(layout, "nodes")
+    monkeypatch.setattr("gxsim.analysis.optimise.optimum._improve_exactly", lambda found, _: found._replace(bound=0))
+    monkeypatch.setattr("gxsim.analysis.optimise.optimum._simple_bound", lambda *_: 0)
+    found = find_optimum(layout, "nodes")
     assert (found.best, found.bound, found.is_exact) == (1, 0, False)
 
 
@@ -181,7 +183,7 @@ def test_the_distance_to_the_best_placement_counts_nodes_and_pending_pods(tmp_pa
     placed = gxsim.place(
         write_apps(tmp_path, constrained_deployment("a", 2, 1), constrained_deployment("b", 1, 4)), nodes(2)
     )
-    assert distance_to_best(placed) == {"nodes_above_best": 1, "pending_above_best": 1}
+    assert measure_optimality_gap(placed) == {"nodes_above_best": 1, "pending_above_best": 1}
 
 
 @pytest.mark.parametrize(

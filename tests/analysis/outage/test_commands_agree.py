@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.lose.lose import loss_case
+from gxsim.analysis.lose.lose import build_failure_case
 from gxsim.analysis.lose.result import LossAnswer
 from gxsim.simulation.dependencies.outages import OutageKind
 from tests.support.random_clusters import RandomCluster, random_cluster
@@ -36,7 +36,7 @@ def example(request, tmp_path_factory) -> Example:
 def test_tables_of_lose_and_run(example):
     for loss in example.losses.values():
         expected = {outage.name: outage.observed_s for outage in loss.outages if outage.kind is OutageKind.SERVICE}
-        run = gxsim.run(loss_case(loss), advise=False)
+        run = gxsim.run(build_failure_case(loss), advise=False)
         failing = (result.tables["failing"].where(lambda row: row["state"] == "fails") for result in (loss, run))
         for table in (*failing, run.tables["uptime"]):
             services = (row for row in table.rows() if row["kind"] == "Service" and row["failing_s"])
@@ -50,7 +50,7 @@ def test_tables_of_lose_and_run(example):
 def test_survive(example):
     survival = gxsim.survive(example.files, sizes=1, zones=False, score=False, advise=False, jobs=1)
     outages = {
-        damage.lost: {(outage.vertex, outage.is_permanent) for outage in damage.outages} for damage in survival.damages
+        damage.label: {(outage.vertex, outage.is_permanent) for outage in damage.outages} for damage in survival.damages
     }
     assert outages == {
         node: {(outage.vertex, outage.is_permanent) for outage in loss.outages} for node, loss in example.losses.items()

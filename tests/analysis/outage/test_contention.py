@@ -8,11 +8,11 @@ import numpy as np
 import pytest
 
 import gxsim
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.core.initial_state import build_initial_state
 from gxsim.analysis.core.reschedule import simulate_rescheduling
-from gxsim.analysis.core.start import started
-from gxsim.analysis.outage.contention import contending
-from gxsim.kube.state import workload_of
+from gxsim.analysis.outage.contention import find_contending_workloads
+from gxsim.kube.state import pod_workload_key
 from tests.support.cases.shop import deployment, node
 
 
@@ -36,15 +36,15 @@ def test_they_are_those_that_the_order_of_pods_treats_differently(tmp_path: Path
     for number in range(5):
         text += deployment(f"app-{number}", [1]).replace("100m", f"{sizes.choice([50, 100, 200])}m")
     (tmp_path / "cluster.yaml").write_text(text)
-    case = case_of(tmp_path / "cluster.yaml")
-    state, _ = started(case, None)
+    case = resolve_case(tmp_path / "cluster.yaml")
+    state, _ = build_initial_state(case, None)
     pods = np.flatnonzero(state.pod_active).tolist()
     pending = []
     for order in permutations(pods):
         loss = simulate_rescheduling(state, [1], case.profile, moving=order)
-        pending.append({workload_of(loss.state, decision.pod) for decision in loss.pending})
+        pending.append({pod_workload_key(loss.state, decision.pod) for decision in loss.pending})
     by_chance = set.union(*pending) - set.intersection(*pending)
-    assert contending(state, case.profile, [1], pods) == sorted(by_chance)
+    assert find_contending_workloads(state, case.profile, [1], pods) == sorted(by_chance)
 
 
 def test_a_pod_that_follows_another_waits_for_it_and_does_not_compete(tmp_path: Path) -> None:

@@ -1,14 +1,14 @@
 """The order of node failures by damage."""
 
 from gxsim.analysis.core.failures import Failure, FailureKind
-from gxsim.analysis.outage.damage import Damage, Method, ScreenedOutage, worst_first
+from gxsim.analysis.outage.damage import Damage, EvaluationMethod, ScreenedOutage, sort_worst_first
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, Vertex, service_vertex
 
 
 def damage(node, *vertices):
     outages = tuple(ScreenedOutage(vertex, is_permanent=True) for vertex in vertices)
     failure = Failure(kind=FailureKind.NODE, name=node, nodes=(0,))
-    return Damage(failure=failure, nodes=(node,), method=Method.SCREENED, outages=outages)
+    return Damage(failure=failure, nodes=(node,), method=EvaluationMethod.SCREENED, outages=outages)
 
 
 def test_the_control_plane_and_quorums_outrank_any_number_of_services():
@@ -18,4 +18,9 @@ def test_the_control_plane_and_quorums_outrank_any_number_of_services():
         damage("quorum", Vertex(GROUP, "shop", "raft")),
         damage("control-plane", CONTROL_PLANE),
     ]
-    assert [worst.lost for worst in worst_first(damages)] == ["control-plane", "quorum", "two-services", "one-service"]
+    assert [worst.label for worst in sort_worst_first(damages)] == [
+        "control-plane",
+        "quorum",
+        "two-services",
+        "one-service",
+    ]

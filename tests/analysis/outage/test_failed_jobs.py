@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 
 import gxsim
-from gxsim.analysis.core.case import case_of
-from gxsim.analysis.core.runner import Loss, play
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.core.runner import RunSpec, simulate_failures
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.lose.lose import LossAnswer
 from gxsim.analysis.survive.survive import survive
@@ -73,7 +73,7 @@ def test_an_instance_manager_of_longhorn_comes_back_with_its_node(tmp_path: Path
     answer = gxsim.lose(path, "node-0", duration_s=3600.0)
     assert (answer.is_outage, len(answer.failed_pods)) == (False, 0)
     assert not any("InstanceManager" in note.subject for note in answer.beginning.notes)
-    assert not len(drain(case_of(path), ["node-0"]).obstacles)
+    assert not len(drain(resolve_case(path), ["node-0"]).obstacles)
 
 
 def test_a_service_that_is_part_of_the_work_is_no_outage(tmp_path: Path) -> None:
@@ -99,7 +99,7 @@ def test_what_serves_is_replaced_whatever_its_restart_policy(tmp_path: Path, obj
 
 @pytest.mark.slow
 def test_no_pod_is_short_where_a_build_was(tmp_path: Path) -> None:
-    found = survive(case_of(write(tmp_path, pod("Workflow/build"))), score=False)
+    found = survive(resolve_case(write(tmp_path, pod("Workflow/build"))), score=False)
     assert set(found.matrix.columns["pods_short"]) == {0}
 
 
@@ -108,7 +108,7 @@ def test_no_pod_is_short_where_a_build_was(tmp_path: Path) -> None:
 )
 def test_a_drain_names_work_that_it_ends(tmp_path: Path, owner: str, cause: str, force: bool) -> None:
     """``kubectl drain`` asks for --force where a pod has no controller at all (unreplicatedFilter)."""
-    plan = drain(case_of(write(tmp_path, pod(owner))), ["node-0"])
+    plan = drain(resolve_case(write(tmp_path, pod(owner))), ["node-0"])
     assert (plan.obstacles.columns["cause"], "--force" in plan.nodes.columns["command"][0]) == ([cause], force)
 
 
@@ -121,7 +121,7 @@ def test_a_drain_names_jobs_that_it_makes_fail_for_good(tmp_path: Path) -> None:
         "spec": {"backoffLimit": 0, "template": template},
         "status": {"startTime": "2026-01-01T00:00:00Z", "active": 1},
     }
-    plan = drain(case_of(write(tmp_path, job, pod("Job/migrate"))), ["node-0"])
+    plan = drain(resolve_case(write(tmp_path, job, pod("Job/migrate"))), ["node-0"])
     assert [(row["pod"], row["cause"]) for row in plan.obstacles.rows()] == [("ci/step", "failed Job")]
 
 
@@ -130,6 +130,8 @@ def test_a_deadline_counts_from_the_start_that_a_snapshot_shows(tmp_path: Path) 
     limited["metadata"]["creationTimestamp"] = "2026-01-01T11:55:00Z"
     taken = pod()
     taken["metadata"] |= {"name": "new", "creationTimestamp": "2026-01-01T12:00:00Z"}
-    future = next(play(case_of(write(tmp_path, limited, taken)), (), [Loss(faults=(), horizon_s=1200.0)]))
+    future = next(
+        simulate_failures(resolve_case(write(tmp_path, limited, taken)), (), [RunSpec(faults=(), horizon_s=1200.0)])
+    )
     ended = [event for event in future.timeline.events if event.reason == "DeadlineExceeded"]
     assert [(event.name, round(event.time_s, -1)) for event in ended] == [("ci/step", 300.0)]

@@ -5,14 +5,14 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.core.failures import BEGIN_S, fail_nodes, node_failures, zone_failures
-from gxsim.analysis.core.runner import Start
+from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.outage import failure_sweep, stopped_services
-from gxsim.analysis.outage.failure_screen import Risk
+from gxsim.analysis.outage import failure_sweep, service_impact
+from gxsim.analysis.outage.failure_screen import FailureRisk
 from gxsim.analysis.outage.failure_sweep import FailureSweep
-from gxsim.analysis.outage.stopped_services import FailureRuns
+from gxsim.analysis.outage.service_impact import FailureRuns
 from gxsim.report.render import render
 from tests.support import builders
 from tests.support.builders import Object
@@ -33,7 +33,7 @@ def write_cluster(folder: Path, objects: list[Object], nodes: str = "abcdef", **
 
 
 def sweep_of(paths: list[Path], **options) -> FailureSweep:
-    return FailureSweep(Start(case_of(paths)), **options)
+    return FailureSweep(SimulationStart(resolve_case(paths)), **options)
 
 
 @pytest.mark.slow
@@ -47,7 +47,7 @@ def test_screen_matches_exhaustive_simulation(tmp_path, seed):
         assert screen.impact(failure.nodes).down <= simulated, failure
         if not screen.may_hide_outages(failure.nodes):
             assert screen.impact(failure.nodes).down == simulated, failure
-    assert {pair.nodes for pair in pairs if screen.risk(pair) == Risk.OUTAGE} <= screen.candidate_pairs()
+    assert {pair.nodes for pair in pairs if screen.risk(pair) == FailureRisk.OUTAGE} <= screen.candidate_pairs()
 
 
 @pytest.mark.parametrize("enumerated", [0, 5000], ids=["derived pairs", "enumerated pairs"])
@@ -58,8 +58,8 @@ def test_survive_reports_dangerous_failures_beyond_its_budget(tmp_path, monkeypa
     needs = [{"from": "Deployment/web", "to": f"Service/{name}", "group": "backend"} for name in ("east", "west")]
     result = gxsim.survive(write_cluster(tmp_path, objects, needs=needs), most=1, jobs=1, score=False)
 
-    singles = {damage.lost: damage for damage in result.unsafe()}
-    added = {pair.lost: [outage.name for outage in pair.beyond(singles)] for pair in result.unsafe("2 nodes")}
+    singles = {damage.label: damage for damage in result.unsafe()}
+    added = {pair.label: [outage.name for outage in pair.added_outages(singles)] for pair in result.unsafe("2 nodes")}
     assert {lost: names for lost, names in added.items() if names} == {
         "a, b": ["default/web"],
         "c, d": ["default/cart"],
@@ -99,7 +99,7 @@ def test_outage_that_the_graph_cannot_show_is_worth_simulating(tmp_path, cause):
     sweep = sweep_of(paths)
     failure = node_failures(sweep.start.state)[0]
     assert [outage.name for outage in sweep.outages(failure)] == ["default/db"]
-    assert sweep.screen.risk(failure) == Risk.HIDDEN_OUTAGE
+    assert sweep.screen.risk(failure) == FailureRisk.HIDDEN_OUTAGE
     assert gxsim.survive(paths, sizes=1, most=1).matrix.columns["method"] == [*["inconclusive"] * 2, "simulated"]
 
 
@@ -107,7 +107,7 @@ def test_pair_that_prolongs_an_outage_is_worth_simulating(tmp_path):
     sweep = sweep_of(write_cluster(tmp_path, [*app("db", "a", cpu="3"), *app("web", "cd", cpu="3")], "abcd"))
     single, pair = (fail_nodes(sweep.start.state, nodes) for nodes in ((0,), (0, 1)))
     assert [sweep.outages(failure)[0].is_permanent for failure in (single, pair)] == [False, True]
-    assert sweep.screen.risk(pair) == Risk.LONGER_OUTAGE
+    assert sweep.screen.risk(pair) == FailureRisk.LONGER_OUTAGE
 
 
 def test_verdict_is_unknown_while_a_node_is_inconclusive(tmp_path):
@@ -126,10 +126,10 @@ def test_failures_wait_only_for_pods_that_are_starting(tmp_path, is_starting, be
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_screening_does_not_change_the_score(tmp_path, monkeypatch, seed):
-    runs = FailureRuns(Start(case_of(random_cluster(seed).write(tmp_path))))
-    simulated = runs.stopped()
-    monkeypatch.setattr(stopped_services, "MAX_EXHAUSTIVE", 0)
-    assert runs.stopped() == simulated
+    runs = FailureRuns(SimulationStart(resolve_case(random_cluster(seed).write(tmp_path))))
+    simulated = runs.evaluate()
+    monkeypatch.setattr(service_impact, "MAX_EXHAUSTIVE", 0)
+    assert runs.evaluate() == simulated
 
 
 @pytest.mark.parametrize(

@@ -8,12 +8,12 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.survive.survive import survive
 from gxsim.cli import app
 from gxsim.model.k8s.pod import Container, PodTemplate
-from gxsim.simulation.dependencies.stores import store_of
+from gxsim.simulation.dependencies.quorum_stores import detect_quorum_store
 from tests.support import builders
 from tests.support.cases.shop import NODES, deployment
 
@@ -92,7 +92,7 @@ def template(image: str, container: str = "main", claims: tuple[str, ...] = (), 
     ],
 )
 def test_members_are_known_by_image_volume_and_label(pod: PodTemplate, name: str | None) -> None:
-    found = store_of(pod, has_volume=bool(pod.claims))
+    found = detect_quorum_store(pod, has_volume=bool(pod.claims))
     assert (found[0] if found else None) == name
 
 
@@ -111,7 +111,7 @@ def test_an_arbiter_votes(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_survive_counts_a_store_without_a_majority(tmp_path: Path) -> None:
-    found = survive(case_of(write(tmp_path, store(ETCD, [1, 1, 2]))), sizes=[1], score=False)
+    found = survive(resolve_case(write(tmp_path, store(ETCD, [1, 1, 2]))), sizes=[1], score=False)
     assert found.groups == ("shop/db",)
     assert dict(zip(found.matrix.columns["lost"], found.matrix.columns["quorum_lost"], strict=True)) == {
         "node-0": "",
@@ -140,7 +140,7 @@ def test_nodes_of_elasticsearch_vote_unless_they_have_other_roles_only(
     template = PodTemplate(
         namespace="logging", labels=labels, containers=images, manifest={"spec": {"containers": [container]}}
     )
-    assert (store_of(template, has_volume=True) is not None) == is_member
+    assert (detect_quorum_store(template, has_volume=True) is not None) == is_member
 
 
 def monitor(name: str, node: int) -> str:

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.explain.explain_failure import explain_failure
 from gxsim.analysis.scenario.simulate import simulate
 from tests.support.small_runs import Object, app, node, write
@@ -25,14 +25,14 @@ def scaled(folder: Path, image: str, replicas: int, groups: list[Object]) -> Pat
 def test_etcd_keeps_its_voters_whether_its_group_is_stated_or_not(
     tmp_path: Path, replicas: int, state: str, groups: list[Object]
 ) -> None:
-    case = case_of(scaled(tmp_path, "quay.io/coreos/etcd:v3.5.9", replicas, groups))
+    case = resolve_case(scaled(tmp_path, "quay.io/coreos/etcd:v3.5.9", replicas, groups))
     assert explain_failure(case, "svc/store", "10m").state == state
 
 
 @pytest.mark.parametrize(("image", "notes"), [("bitnami/etcd:3.5", 1), ("zookeeper:3.9", 1), ("etcd:3.5", 0)])
 def test_run_and_explain_say_where_members_are_taken_to_be_removed(tmp_path: Path, image: str, notes: int) -> None:
     path = scaled(tmp_path, image, 1, [])
-    for answer in (simulate(path), explain_failure(case_of(path), "svc/store", "10m")):
+    for answer in (simulate(path), explain_failure(resolve_case(path), "svc/store", "10m")):
         assert (
             sum(
                 "member" in f"{note.subject} {note.reason}" and "remove" in f"{note.subject} {note.reason}"

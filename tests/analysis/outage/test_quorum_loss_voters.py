@@ -5,12 +5,12 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.drain.blockers import LOST_VOTER
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.drain.upgrade import upgrade
 from gxsim.analysis.explain.explain_failure import explain_failure
-from gxsim.analysis.headroom.quality import quality
+from gxsim.analysis.headroom.quality import measure_quality
 from gxsim.analysis.placement.place import place
 from gxsim.analysis.survive.survive import survive
 from gxsim.report.render import render
@@ -44,7 +44,7 @@ def etcd(folder: Path, group: str, nodes: str = "xyz") -> list[Path]:
 
 @named_or_not
 def test_an_upgrade_that_takes_every_log_loses_the_majority_for_good(tmp_path: Path, group: str) -> None:
-    plan = upgrade(case_of(etcd(tmp_path, group)))
+    plan = upgrade(resolve_case(etcd(tmp_path, group)))
     assert [(row["group"], row["fewest_up"], row["lasts"]) for row in plan.quorums.rows()] == [(group, 0, True)]
 
 
@@ -66,14 +66,14 @@ def test_a_member_that_cannot_vote_again_is_named(tmp_path: Path, group: str) ->
 @pytest.mark.slow
 @named_or_not
 def test_survive_names_a_lost_majority_once_and_as_it_lasts(tmp_path: Path, group: str) -> None:
-    answer = survive(case_of(etcd(tmp_path, group)), duration_s=1200, jobs=1, score=False)
+    answer = survive(resolve_case(etcd(tmp_path, group)), duration_s=1200, jobs=1, score=False)
     lost = {row["lost"]: row["quorum_lost"] for row in answer.tables["survival"].rows()}
     assert (answer.groups, set(lost.values())) == ((group,), {"", group})
 
 
 @named_or_not
 def test_a_drain_says_that_members_which_wait_for_the_uncordon_do_not_vote_then(tmp_path: Path, group: str) -> None:
-    assert drain(case_of(etcd(tmp_path, group)), ["x", "y"]).obstacles.columns["cause"].count(LOST_VOTER) == 2
+    assert drain(resolve_case(etcd(tmp_path, group)), ["x", "y"]).obstacles.columns["cause"].count(LOST_VOTER) == 2
 
 
 @pytest.mark.slow
@@ -85,7 +85,7 @@ def test_a_group_that_never_had_a_majority_does_not_lose_it(tmp_path: Path) -> N
 
 
 def test_a_member_that_does_not_run_adds_nothing_to_what_a_group_may_lose(tmp_path: Path) -> None:
-    assert quality(place(etcd(tmp_path, "kv", "xy"))).quorum == {"kv": 0}
+    assert measure_quality(place(etcd(tmp_path, "kv", "xy"))).quorum == {"kv": 0}
 
 
 def test_a_service_that_has_moved_goes_on_failing_without_what_it_needs(tmp_path: Path) -> None:
@@ -154,6 +154,6 @@ def test_the_verdict_says_that_a_path_may_fail(tmp_path: Path, least: str, is_do
 
 def test_a_pod_that_is_cut_off_has_a_cause(tmp_path: Path) -> None:
     cut = {"kind": "NetworkChaos", "action": "loss", "at": "2m", "duration": "30m", "parameters": {"loss": "100%"}}
-    case = case_of(scenario(shop(tmp_path), cut | {"selector": {"workloads": ["deploy/db"]}}))
+    case = resolve_case(scenario(shop(tmp_path), cut | {"selector": {"workloads": ["deploy/db"]}}))
     (pod,) = explain_failure(case, "svc/db", "10m").pods.rows()
     assert (pod["cause"], bool(pod["why"]), bool(pod["remedy"])) == ("cut off", True, True)

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.survive.survive import survive
 from tests.support import builders
@@ -34,7 +34,7 @@ WORKLOADS = {"StatefulSet": (patroni(2), ""), "Cluster": (cloudnative_pg(2), "")
 
 @pytest.mark.parametrize("kind", WORKLOADS)
 def test_a_drained_primary_is_labelled_again_where_it_starts(tmp_path: Path, kind: str) -> None:
-    plan = drain(case_of(written(tmp_path, *WORKLOADS[kind])), ["node-0"])
+    plan = drain(resolve_case(written(tmp_path, *WORKLOADS[kind])), ["node-0"])
     interrupted = list(plan.services.rows())
     assert [(row["service"], row["lasts"], row["earlier"]) for row in interrupted] == [("shop/db", False, HINT)]
     assert 0 < interrupted[0]["none_s"] < 60
@@ -56,7 +56,7 @@ def test_only_a_pod_that_is_left_may_take_the_role(tmp_path: Path) -> None:
 
 
 def test_survive_names_services_whose_role_another_pod_may_take(tmp_path: Path) -> None:
-    found = survive(case_of(written(tmp_path, patroni(2))), sizes=(1,), score=False)
+    found = survive(resolve_case(written(tmp_path, patroni(2))), sizes=(1,), score=False)
     assert [row["back_earlier"] for row in found.matrix.rows()] == [("shop/db",), (), ()]
 
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 import gxsim
-from gxsim.analysis.core.runner import Future, Loss, Start, node_stop, play
+from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from tests.support.paths import SHARED
 
 USERS = SHARED / "review/cases/users"
@@ -19,15 +19,15 @@ def causes(rows) -> dict[str, tuple[str, str]]:
 @pytest.fixture
 def shared_futures(monkeypatch: pytest.MonkeyPatch) -> None:
     """Questions about the Services of one run need not play it again for each."""
-    futures: dict[str, list[Future]] = {}
+    futures: dict[str, list[CompletedRun]] = {}
 
-    def play_once(start: Start, changes: tuple, losses: list[Loss]) -> Iterator[Future]:
+    def play_once(start: SimulationStart, changes: tuple, losses: list[RunSpec]) -> Iterator[CompletedRun]:
         asked = repr((changes, losses))
         if asked not in futures:
-            futures[asked] = list(play(start, changes, losses))
+            futures[asked] = list(simulate_failures(start, changes, losses))
         return iter(futures[asked])
 
-    monkeypatch.setattr("gxsim.analysis.explain.explain_failure.play", play_once)
+    monkeypatch.setattr("gxsim.analysis.explain.explain_failure.simulate_failures", play_once)
 
 
 @pytest.mark.slow
@@ -42,7 +42,11 @@ def test_the_loss_of_each_node_has_one_answer(files: list) -> None:
     survival, failing = gxsim.survive(case, sizes=1, horizon_s="20m", score=False), 0
     for node in case.cluster.nodes:
         scenario = replace(
-            case.scenario, faults=(node_stop([node.name], 60.0, None),), horizon_s=1200.0, data_plane=(), expect=()
+            case.scenario,
+            faults=(node_stop_fault([node.name], 60.0, None),),
+            horizon_s=1200.0,
+            data_plane=(),
+            expect=(),
         )
         lost = replace(case, scenario=scenario)
         in_run = causes(gxsim.run(lost).tables["failing"].rows())

@@ -6,7 +6,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.drain.upgrade import upgrade
-from gxsim.analysis.placement.movable import nodes_that_may_go
+from gxsim.analysis.placement.movable import find_removable_nodes
 from tests.support.small_runs import app, node, write
 
 
@@ -30,7 +30,7 @@ def said_first(answer) -> list[str]:
 
 def test_it_is_not_among_the_nodes_that_may_go(files):
     placed = gxsim.place(files)
-    assert nodes_that_may_go(placed.state, placed.case.model, ()).tolist() == [True, True, False]
+    assert find_removable_nodes(placed.state, placed.case.model, ()).tolist() == [True, True, False]
 
 
 @pytest.mark.parametrize("name", "bc")

@@ -16,21 +16,27 @@ from hypothesis import strategies as st
 
 import gxsim
 from gxsim.analysis.core import parallel as each_loss
-from gxsim.analysis.core.reschedule import losses, simulate_rescheduling
+from gxsim.analysis.core.reschedule import choose_node_sets, simulate_rescheduling
 from gxsim.analysis.edits import placement_diff as diff_module
-from gxsim.analysis.headroom.free_capacity import Room, RoomsAfterLosses, Search, held_by, room
-from gxsim.analysis.headroom.headroom import headroom_of
-from gxsim.analysis.headroom.requested_increment import median_pod, replica_of
-from gxsim.analysis.placement.increments import OneMember, OnePod
-from gxsim.analysis.placement.replacements import newly_refused_replacements, refused_replacements
-from gxsim.analysis.placement.resource_measures import Recount, resource_measures
+from gxsim.analysis.headroom.free_capacity import (
+    Capacity,
+    CapacityAfterFailures,
+    SearchOptions,
+    count_capacity,
+    find_attached_volumes,
+)
+from gxsim.analysis.headroom.headroom import compute_headroom
+from gxsim.analysis.headroom.requested_increment import build_replica_increment, median_pod
+from gxsim.analysis.placement.increments import PodIncrement, StatefulSetIncrement
+from gxsim.analysis.placement.replacement_admission import find_newly_rejected_replacements, find_rejected_replacements
+from gxsim.analysis.placement.resource_measures import RequestRewriter, resource_measures
 from gxsim.kube.controllers.workloads.stateful_set import POD_NAME_LABEL
-from gxsim.kube.scheduler import Profile
+from gxsim.kube.scheduler import SchedulerProfile
 from gxsim.kube.scheduler.signatures import Signatures
-from gxsim.kube.state import ClusterState, workload_of
+from gxsim.kube.state import ClusterState, pod_workload_key
 from gxsim.kube.state.label_index import NodeLookup
 from gxsim.model.k8s.cluster import Claim, Cluster, CSINode, Volume, Workload
-from gxsim.model.k8s.metrics import HostUsage, Measured, Usage
+from gxsim.model.k8s.metrics import HostUsage, MeasuredUsage, Usage
 from gxsim.model.k8s.pod import PodAffinity, PodAffinityTerm, PodTemplate
 from gxsim.model.k8s.selectors import LabelSelector, NodeSelector, NodeSelectorTerm, Requirement
 from gxsim.model.spec.model import Model
@@ -57,15 +63,15 @@ EBS = "ebs.csi.aws.com"
 QUOTA = {"metadata": {"name": "quota", "namespace": "default"}, "spec": {"hard": {"pods": "12"}}}
 
 
-def answer(found: Room) -> tuple[object, ...]:
-    return found.fits, found.binds, found.by_node.tolist()
+def answer(found: Capacity) -> tuple[object, ...]:
+    return found.fits, found.limited_by, found.by_node.tolist()
 
 
 def with_metrics(state: ClusterState) -> ClusterState:
     """*state* where every other pod was measured, each with a usage of its own."""
     rows = range(0, len(state.pod_names), 2)
     pods = {state.pod_key(pod): dataclasses.replace(USAGE, cpu_milli=70 * pod) for pod in rows}
-    state.cluster = dataclasses.replace(state.cluster, measured=Measured(pods=pods))
+    state.cluster = dataclasses.replace(state.cluster, measured=MeasuredUsage(pods=pods))
     return state
 
 
@@ -74,11 +80,15 @@ def with_metrics(state: ClusterState) -> ClusterState:
 @given(clusters(), templates("more") | templates("app-0"), st.booleans())
 def test_room_after_a_loss_is_that_of_its_state_alone(cluster: Cluster, pod: PodTemplate, has_quota: bool) -> None:
     state = with_metrics(running(dataclasses.replace(cluster, quotas=(QUOTA,) * has_quota)))
-    increment, measures, search = OnePod(name="more", single=pod), resource_measures(MODEL), Search(most=8)
-    shared = RoomsAfterLosses(state, increment, measures, search)
-    for lost in (*losses(state, 1), *losses(state, 2, 2)):
-        loss, held = simulate_rescheduling(state, lost), held_by(state, lost)
-        alone = [room(loss.state, increment, counting, search, lost=lost, held=held) for counting in measures]
+    increment, measures, search = (
+        PodIncrement(name="more", single=pod),
+        resource_measures(MODEL),
+        SearchOptions(max_copies=8),
+    )
+    shared = CapacityAfterFailures(state, increment, measures, search)
+    for lost in (*choose_node_sets(state, 1), *choose_node_sets(state, 2, 2)):
+        loss, held = simulate_rescheduling(state, lost), find_attached_volumes(state, lost)
+        alone = [count_capacity(loss.state, increment, counting, search, lost=lost, held=held) for counting in measures]
         assert [*map(answer, shared.after(loss))] == [*map(answer, alone)]
 
 
@@ -116,12 +126,16 @@ def test_copies_that_are_counted_are_as_many_as_are_placed(
 ) -> None:
     state = running(dataclasses.replace(cluster, quotas=(QUOTA,) * has_quota))
     web, measures = cluster.workloads[-1], resource_measures(MODEL)
-    search = Search(profile=Profile(ignored_resources=frozenset(ignored)), most=most)
-    other = OneMember(name="web", workload=web) if web.claim_templates else OnePod(name="web", single=web.template)
-    loss = simulate_rescheduling(state, losses(state, 1, 1)[0])
-    for increment in (replica_of(state, "web"), other):
-        counted = RoomsAfterLosses(state, increment, measures, dataclasses.replace(search, by_node=False))
-        placed = [room(loss.state, increment, counting, search, lost=loss.nodes) for counting in measures]
+    search = SearchOptions(profile=SchedulerProfile(ignored_resources=frozenset(ignored)), max_copies=most)
+    other = (
+        StatefulSetIncrement(name="web", workload=web)
+        if web.claim_templates
+        else PodIncrement(name="web", single=web.template)
+    )
+    loss = simulate_rescheduling(state, choose_node_sets(state, 1, 1)[0])
+    for increment in (build_replica_increment(state, "web"), other):
+        counted = CapacityAfterFailures(state, increment, measures, dataclasses.replace(search, by_node=False))
+        placed = [count_capacity(loss.state, increment, counting, search, lost=loss.nodes) for counting in measures]
         assert [answer(found)[:2] for found in counted.after(loss)] == [answer(found)[:2] for found in placed]
 
 
@@ -129,7 +143,9 @@ def test_copies_that_are_counted_are_as_many_as_are_placed(
 def test_replicas_with_volumes_or_hosts_of_their_own_are_not_placed_after_a_loss(make: Callable[..., Workload]) -> None:
     web = make("web", 1, template("web", 100, 64, pod_anti_affinity=apart("web")))
     state = running(Cluster(nodes=tuple(map(node, "abcd")), workloads=(web,), storage_classes=(LOCAL_PATH,)))
-    rooms = RoomsAfterLosses(state, replica_of(state, "web"), resource_measures(MODEL), Search(by_node=False))
+    rooms = CapacityAfterFailures(
+        state, build_replica_increment(state, "web"), resource_measures(MODEL), SearchOptions(by_node=False)
+    )
     with patch("gxsim.analysis.headroom.free_capacity._place_copies") as placed:
         found = rooms.after(simulate_rescheduling(state, (3,)))
     assert ([each.fits for each in found], placed.call_count) == ([2] * 4, 0)
@@ -142,7 +158,8 @@ def test_the_state_after_a_loss_goes_with_the_loss() -> None:
     state = running(Cluster(nodes=tuple(map(node, "abc")), workloads=(web, database), storage_classes=(LOCAL_PATH,)))
     with collector_paused():
         left = [
-            weakref.ref(simulate_rescheduling(state, lost).state) for lost in (*losses(state, 1), *losses(state, 2))
+            weakref.ref(simulate_rescheduling(state, lost).state)
+            for lost in (*choose_node_sets(state, 1), *choose_node_sets(state, 2))
         ]
         assert not any(after() for after in left)
 
@@ -155,7 +172,9 @@ requirements = st.builds(
 )
 names = requirements.map(lambda requirement: dataclasses.replace(requirement, key="metadata.name"))
 terms = st.builds(
-    NodeSelectorTerm, st.lists(requirements, max_size=2).map(tuple), st.lists(names, max_size=1).map(tuple)
+    NodeSelectorTerm,
+    st.lists(requirements, max_size=2).map(tuple),
+    st.lists(names, max_size=1).map(tuple),
 )
 
 
@@ -185,12 +204,12 @@ def calls_of_headroom(nodes: int) -> Counter[str]:
     )
     state = running(cluster)
     with (
-        patch.object(ClusterState, "requests_of", autospec=True, side_effect=ClusterState.requests_of) as amounts,
+        patch.object(ClusterState, "requests_of", autospec=True, side_effect=ClusterState.request_vector) as amounts,
         patch.object(Requirement, "matches", autospec=True, side_effect=Requirement.matches) as matches,
         patch("gxsim.analysis.headroom.headroom.shape_table"),
-        patch("gxsim.analysis.headroom.failure_cases.MOST_LOSSES", nodes),
+        patch("gxsim.analysis.headroom.failure_cases.MAX_NODE_SETS", nodes),
     ):
-        headroom_of(state, median_pod(state))
+        compute_headroom(state, median_pod(state))
     on_hosts = sum(call.args[0].key == HOSTNAME for call in matches.call_args_list)
     return Counter(amounts=amounts.call_count, matches=on_hosts)
 
@@ -204,9 +223,9 @@ def test_twice_the_nodes_and_losses_ask_twice_as_much() -> None:
 def test_losses_share_the_indexes_of_a_state_that_no_scheduler_has_seen() -> None:
     workloads = tuple(deployment(name, 2, template(name, 100, 64)) for name in "xyz")
     placed = running(Cluster(nodes=tuple(map(node, "abcd")), workloads=workloads))
-    state = Recount(resource_measures(MODEL)[1]).state(placed)  # bound like the pods of a snapshot
-    with patch.object(Signatures, "number", autospec=True, side_effect=Signatures.number) as numbered:
-        for lost in losses(state, 2):
+    state = RequestRewriter(resource_measures(MODEL)[1]).state(placed)  # bound like the pods of a snapshot
+    with patch.object(Signatures, "number", autospec=True, side_effect=Signatures.register) as numbered:
+        for lost in choose_node_sets(state, 2):
             simulate_rescheduling(state, lost)
     assert numbered.call_count == len(state.templates)
 
@@ -255,12 +274,12 @@ def test_losses_follow_the_configuration_of_the_scheduler(tmp_path: Path, ignore
 def test_workers_give_the_same_headroom_as_one_process(monkeypatch: pytest.MonkeyPatch) -> None:
     web = deployment("web", 3, template("web", 300, 64, pod_anti_affinity=apart("web")))
     state = running(Cluster(nodes=tuple(node(name, 1000 * i) for i, name in enumerate("abcd", 1)), workloads=(web,)))
-    alone = headroom_of(state, median_pod(state), MODEL)
+    alone = compute_headroom(state, median_pod(state), MODEL)
     monkeypatch.setattr(each_loss, "SAMPLE_S", 0.0)
     monkeypatch.setattr(each_loss, "BATCH_S", 1e-9)
     monkeypatch.setattr("joblib.cpu_count", lambda: 2)
-    assert each_loss.for_each_loss(lambda lost: os.getpid(), [(0,)] * 4)[-1] != os.getpid()
-    assert list(headroom_of(state, median_pod(state), MODEL).fits.rows()) == list(alone.fits.rows())
+    assert each_loss.map_failures(lambda lost: os.getpid(), [(0,)] * 4)[-1] != os.getpid()
+    assert list(compute_headroom(state, median_pod(state), MODEL).fits.rows()) == list(alone.fits.rows())
 
 
 @settings(max_examples=examples(25))
@@ -270,9 +289,11 @@ def test_replacements_that_are_judged_alike_are_not_newly_refused(
 ) -> None:
     old = running(cluster)
     new = old.copy()
-    new.roll(int(new.pod_owner[0]), edited)
+    new.update_template(int(new.pod_owner[0]), edited)
     for state, least in zip((old, new), minima, strict=True):
         limits = {"metadata": QUOTA["metadata"], "spec": {"limits": [{"type": "Pod", "min": {"cpu": least}}]}}
         state.cluster = dataclasses.replace(cluster, limit_ranges=(limits,))
-    before, after = ({workload_of(state, pod) for pod in refused_replacements(state)} for state in (old, new))
-    assert {row["workload"].split()[1] for row in newly_refused_replacements(old, new)} == after - before
+    before, after = (
+        {pod_workload_key(state, pod) for pod in find_rejected_replacements(state)} for state in (old, new)
+    )
+    assert {row["workload"].split()[1] for row in find_newly_rejected_replacements(old, new)} == after - before

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.review.check import Checked
+from gxsim.analysis.review.check import CheckResult
 from gxsim.model.base.table import Table
 from tests.support import builders
 from tests.support.builders import Object
@@ -131,7 +131,7 @@ def stopped(table: Table) -> list[Object]:
     return [row for row in table.rows() if row["stops"]]
 
 
-def findings(checked: Checked, *others: str) -> list[Object]:
+def findings(checked: CheckResult, *others: str) -> list[Object]:
     return [row for row in checked.findings.rows() if row["rule"] in ("restart", *others)]
 
 

@@ -5,18 +5,18 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from gxsim.analysis.conformance import validate
-from gxsim.analysis.rbac.authorizer import permissions_of
-from gxsim.loader.apply.manifests import cluster_of
+from gxsim.analysis.rbac.authorizer import load_permissions
+from gxsim.loader.apply.manifests import build_cluster
 from gxsim.loader.files.documents import Document
-from gxsim.loader.objects.rbac import roles_and_bindings
+from gxsim.loader.objects.rbac import parse_roles_and_bindings
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.model.k8s.rbac import GROUP, Request, Role, Subject, subject_of_user
+from gxsim.model.k8s.rbac import GROUP, AccessRequest, RbacSubject, Role, parse_user_name
 from tests.reference.rbac import allowing
 from tests.support.cases.security import BOOTSTRAP, TRUTH, policy_rule, role, role_binding
 
 
 def permissions(objects):
-    return permissions_of(cluster_of([Document(obj, "rbac.yaml") for obj in objects], strict=True))
+    return load_permissions(build_cluster([Document(obj, "rbac.yaml") for obj in objects], strict=True))
 
 
 @pytest.mark.slow
@@ -28,8 +28,8 @@ def test_all_recorded_reviews_and_aggregated_rules_are_equal():
 def test_the_built_in_roles_and_bindings_are_the_recorded_ones_without_those_of_the_fork():
     of_fork = ("system:openshift:public-info-viewer", "system:controller:service-ca-cert-publisher")
     upstream = (obj for obj in BOOTSTRAP["objects"] if obj["metadata"]["name"] not in of_fork)
-    recorded, _ = roles_and_bindings((obj, Document(obj, "bootstrap")) for obj in upstream)
-    built_in = permissions_of(Cluster())
+    recorded, _ = parse_roles_and_bindings((obj, Document(obj, "bootstrap")) for obj in upstream)
+    built_in = load_permissions(Cluster())
     assert {key: set(one.rules) for key, one in built_in.roles.items()} == {
         one.full_key: {rule for rule in one.rules if "endpointslices/restricted" not in rule.resources}
         for one in recorded
@@ -102,10 +102,10 @@ def policies(draw):
 @given(policies())
 def test_decisions_and_both_lists_equal_the_slow_evaluator(objects):
     fast = permissions(objects)
-    for subject in map(subject_of_user, USERS):
-        names, grants = {subject, *(Subject(GROUP, name) for name in subject.groups)}, fast.grants(subject)
+    for subject in map(parse_user_name, USERS):
+        names, grants = {subject, *(RbacSubject(GROUP, name) for name in subject.groups)}, fast.grants(subject)
         for fields in REQUESTS:
-            request, expected = Request(**fields), allowing(objects, subject.user, [*subject.groups], fields)
+            request, expected = AccessRequest(**fields), allowing(objects, subject.user, [*subject.groups], fields)
             who = [g for g in fast.who_may(request) if g.subject in names or g.subject.user == subject.user]
             for found in (fast.decide(subject.user, subject.groups, request).grants, who):
                 assert {grant.binding.name for grant in found} == expected

@@ -134,7 +134,7 @@ def test_odd_names_are_quoted_and_stay_in_the_folder():
 
 
 def test_standbys_do_not_displace_a_fix_with_a_patch(monkeypatch):
-    monkeypatch.setattr("gxsim.analysis.survive.score_gains.BEST", 1)
+    monkeypatch.setattr("gxsim.analysis.survive.score_fixes.MAX_LISTED_FIXES", 1)
     database = k8s.stateful_set("db", containers=[k8s.container(image="postgres:16")])
     objects = [*k8s.running(database, "a"), *k8s.running(k8s.deployment("web"), "bb"), *map(k8s.service, ["db", "web"])]
     k8s.write_yaml("cluster.yaml", k8s.snapshot(*NODES[:2], *objects))

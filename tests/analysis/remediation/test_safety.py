@@ -3,9 +3,9 @@
 import pytest
 
 import gxsim
-from gxsim.analysis.core.runner import Start
+from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.drain.blockers import LOST_MAJORITY, REMEDIES, SATISFY_POD_RULES, SPREAD_MEMBERS
-from gxsim.analysis.remediation.fixes import Code, parse_fixes
+from gxsim.analysis.remediation.fixes import ObjectionCode, parse_fixes
 from gxsim.analysis.remediation.safety import check_fixes
 from tests.support import builders as k8s
 
@@ -46,39 +46,47 @@ def load(tmp_path):
     ("objects", "fix", "code"),
     [
         ([app()], "replica=app", None),
-        ([mounting({"persistentVolumeClaim": {"claimName": "x"}})], "replica=app", Code.SHARED_VOLUME),
-        ([mounting(NFS, "StatefulSet")], "replica=app", Code.SHARED_VOLUME),
-        ([mounting(HOST_PATH)], "replica=app", Code.SHARED_VOLUME),
+        ([mounting({"persistentVolumeClaim": {"claimName": "x"}})], "replica=app", ObjectionCode.SHARED_VOLUME),
+        ([mounting(NFS, "StatefulSet")], "replica=app", ObjectionCode.SHARED_VOLUME),
+        ([mounting(HOST_PATH)], "replica=app", ObjectionCode.SHARED_VOLUME),
         ([mounting(NFS, readOnly=True)], "replica=app", None),
         ([mounting({"persistentVolumeClaim": {"claimName": "x", "readOnly": True}})], "replica=app", None),
-        ([mounting({"emptyDir": {}})], "replica=app", Code.LOCAL_DATA),
-        ([mounting(HOST_PATH)], "any-node=app", Code.LOCAL_DATA),
-        ([k8s.deployment("app", strategy={"type": "Recreate"})], "replica=app", Code.SINGLETON),
-        ([k8s.deployment("app", metadata=OPERATED)], "spread=app", Code.OPERATOR_OWNED),
+        ([mounting({"emptyDir": {}})], "replica=app", ObjectionCode.LOCAL_DATA),
+        ([mounting(HOST_PATH)], "any-node=app", ObjectionCode.LOCAL_DATA),
+        ([k8s.deployment("app", strategy={"type": "Recreate"})], "replica=app", ObjectionCode.SINGLETON),
+        ([k8s.deployment("app", metadata=OPERATED)], "spread=app", ObjectionCode.OPERATOR_OWNED),
         ([k8s.deployment("app", metadata=OPERATED)], "node=a", None),
-        ([app(), k8s.with_metadata(k8s.hpa("app"), **OPERATED)], "replica=app", Code.OPERATOR_OWNED),
-        ([app(), CONTROL_PLANE], f"taint=app:{k8s.CONTROL_PLANE}", Code.CONTROL_PLANE_NODE),
-        ([app(), k8s.node("cp", control_plane=True, unschedulable=True)], "uncordon=cp", Code.CONTROL_PLANE_NODE),
-        ([app(**PINNED, tolerations=[{"operator": "Exists"}]), CONTROL_PLANE], "any-node=app", Code.CONTROL_PLANE_NODE),
+        ([app(), k8s.with_metadata(k8s.hpa("app"), **OPERATED)], "replica=app", ObjectionCode.OPERATOR_OWNED),
+        ([app(), CONTROL_PLANE], f"taint=app:{k8s.CONTROL_PLANE}", ObjectionCode.CONTROL_PLANE_NODE),
+        (
+            [app(), k8s.node("cp", control_plane=True, unschedulable=True)],
+            "uncordon=cp",
+            ObjectionCode.CONTROL_PLANE_NODE,
+        ),
+        (
+            [app(**PINNED, tolerations=[{"operator": "Exists"}]), CONTROL_PLANE],
+            "any-node=app",
+            ObjectionCode.CONTROL_PLANE_NODE,
+        ),
         ([app(**PINNED), CONTROL_PLANE], "any-node=app", None),
-        ([app(topologySpreadConstraints=[SPREAD])], "spread=app", Code.ALREADY_SET),
+        ([app(topologySpreadConstraints=[SPREAD])], "spread=app", ObjectionCode.ALREADY_SET),
         ([app(topologySpreadConstraints=[SPREAD])], "zone-spread=app", None),
-        ([app(tolerations=[SHORT_TOLERATION])], "toleration=app", Code.ALREADY_SET),
-        ([app(), k8s.pdb("app", maxUnavailable=1)], "budget=app", Code.ALREADY_SET),
-        ([app(), k8s.pdb("all", {}, maxUnavailable=5)], "budget=app", Code.ALREADY_SET),
+        ([app(tolerations=[SHORT_TOLERATION])], "toleration=app", ObjectionCode.ALREADY_SET),
+        ([app(), k8s.pdb("app", maxUnavailable=1)], "budget=app", ObjectionCode.ALREADY_SET),
+        ([app(), k8s.pdb("all", {}, maxUnavailable=5)], "budget=app", ObjectionCode.ALREADY_SET),
     ],
 )
 def test_hazards(load, objects, fix, code):
     case = load(*objects)
-    hazard = check_fixes(Start(case).state, case.model, parse_fixes(fix, case.cluster), pod=0)
+    hazard = check_fixes(SimulationStart(case).state, case.model, parse_fixes(fix, case.cluster), pod=0)
     assert (hazard and hazard.code) == code
 
 
 def test_control_plane_node_that_only_the_model_names_is_protected(load):
     tainted = k8s.node("c", taints=[{"key": "infra", "effect": "NoSchedule"}])
     case = load(app(), tainted, documents=[k8s.document("Model", "m", controlPlane={"servers": ["c"]})])
-    hazard = check_fixes(Start(case).state, case.model, parse_fixes("taint=app:infra", case.cluster), pod=0)
-    assert hazard == (Code.CONTROL_PLANE_NODE, "c")
+    hazard = check_fixes(SimulationStart(case).state, case.model, parse_fixes("taint=app:infra", case.cluster), pod=0)
+    assert hazard == (ObjectionCode.CONTROL_PLANE_NODE, "c")
 
 
 @pytest.mark.slow

@@ -10,9 +10,9 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.outage.outages import Outages
+from gxsim.analysis.outage.outages import RunOutages
 from gxsim.analysis.remediation import advice_tables
-from gxsim.analysis.remediation.fixes import Code
+from gxsim.analysis.remediation.fixes import ObjectionCode
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from tests.support.cases.remediation import STORE, store
@@ -125,7 +125,7 @@ def test_a_change_that_takes_the_room_of_another_service_is_no_advice(lose):
 def test_large_clusters_and_quiet_try_nothing(lose, monkeypatch):
     monkeypatch.setattr(advice_tables, "MAX_PODS", 1)
     assert "Fix:" in lose(CART, "node-1", "--advise")
-    monkeypatch.setattr("gxsim.analysis.outage.outages.play", None)
+    monkeypatch.setattr("gxsim.analysis.outage.outages.simulate_failures", None)
     assert "Next: gxsim lose node-1 --advise" in lose(CART, "node-1")
     assert "advise" not in lose(CART, "node-1", "--no-advise")
     assert len(lose(CART, "node-1", "-q", "--advise").splitlines()) == 1
@@ -439,7 +439,7 @@ def test_an_outage_that_began_before_the_loss_says_that_it_is_not_played(lose):
     crashing = "containerStatuses: [{name: main, restartCount: 9, state: {waiting: {reason: CrashLoopBackOff}}}]"
     pod = not_ready(store([1])).replace("phase: Running", f"phase: Running, {crashing}")
     (row,) = rows(lose(ONE_LOST + pod, "node-1", "-o", "rows"))
-    assert row["caveat"] == Code.DOWN_BEFORE.value.format("node-1")
+    assert row["caveat"] == ObjectionCode.DOWN_BEFORE.value.format("node-1")
 
 
 def servers(zones, count):
@@ -473,7 +473,7 @@ def test_servers_in_two_zones_only_move_the_risk(lose):
 def test_no_number_of_servers_helps_where_all_nodes_are_lost(lose):
     assert not rows(lose(servers("aaa", 1), "zone/a", "--no-advise", "-o", "rows"))
     control_plane = rows(lose(servers("aaa", 1), "zone/a", "-o", "rows"))[0]
-    assert (control_plane["kind"], control_plane["caveat"]) == ("control plane", Code.ALL_NODES_DOWN.value)
+    assert (control_plane["kind"], control_plane["caveat"]) == ("control plane", ObjectionCode.ALL_NODES_DOWN.value)
 
 
 def test_two_nodes_are_too_few_for_a_majority(lose):
@@ -541,13 +541,13 @@ def test_pods_without_replicas_say_why_nothing_is_tried(lose, kind, said):
 @pytest.mark.slow
 def test_the_taint_is_played_on_the_nodes_that_its_commands_name(lose, monkeypatch):
     local = store([2], volumes="local").replace("db", "kv").replace("pv-0", "pv-kv").replace("disk", "local")
-    played, tainted = Outages.played, []
+    played, tainted = RunOutages.simulate, []
 
     def watched(start, loss, from_s, actions=()):
         tainted.extend([[node for one in actions for node in one.selector.nodes]] if actions else [])
         return played(start, loss, from_s, actions)
 
-    monkeypatch.setattr(Outages, "played", watched)
+    monkeypatch.setattr(RunOutages, "simulate", watched)
     found = rows(lose(NODES + store([1]) + local, "node-1", "node-2", "-o", "rows"), "recovery_actions")
     assert [row["nodes"] for row in found if row["is_best"] and "taint" in row["action"]] == ["node-1"]
     assert tainted[:2] == [["node-1", "node-2"], ["node-1"]]

@@ -8,7 +8,7 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.rbac.host_access import host_access
+from gxsim.analysis.rbac.host_access import find_host_access
 from gxsim.analysis.review.check_rules.access_rules import BY_PLACEMENT
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
@@ -177,7 +177,7 @@ def adding(capability: str) -> dict:
     ],
 )
 def test_only_some_fields_give_a_pod_its_node(spec, has_access):
-    assert bool(host_access(spec)) == has_access
+    assert bool(find_host_access(spec)) == has_access
 
 
 def agent_beside_admin(on: str) -> list[dict]:

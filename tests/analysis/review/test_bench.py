@@ -15,20 +15,20 @@ import yaml
 from typer.testing import CliRunner
 
 from gxsim.analysis.edits.keep_placement import place_case
-from gxsim.analysis.headroom.quality import FIGURES, quality
+from gxsim.analysis.headroom.quality import METRICS, measure_quality
 from gxsim.analysis.review.bench import (
-    Measured,
-    _packed,
+    CaseMeasurement,
+    _compress,
     compare,
-    failed,
-    left_out,
+    count_moves,
+    find_skipped_cases,
+    has_failure,
     measure,
-    moved,
     read_baseline,
     run_suite,
     write_baseline,
 )
-from gxsim.analysis.review.suite.calibration import ratio
+from gxsim.analysis.review.suite.calibration import relative_duration
 from gxsim.analysis.review.suite.suite import BenchCase, BenchSuite, load_case, read_suite
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
@@ -45,7 +45,7 @@ def gate(tmp_path: Path, **changes: str) -> tuple[bool, dict[str, str]]:
     write_baseline(tmp_path / "baseline.json", suite, before)
     changed, now = run_suite(write_suite(tmp_path / "after", **changes), speed=False)
     findings = compare(changed, read_baseline(tmp_path / "baseline.json"), now)
-    return failed(findings), {finding.figure: finding.verdict for finding in findings}
+    return has_failure(findings), {finding.figure: finding.verdict for finding in findings}
 
 
 def test_an_anti_affinity_that_is_removed_shuts_the_gate(tmp_path: Path) -> None:
@@ -100,28 +100,28 @@ def suite_of(**more: object) -> BenchSuite:
 
 
 def figures(**changed: float) -> dict[str, float]:
-    return {**dict.fromkeys(FIGURES, 10.0), **changed}
+    return {**dict.fromkeys(METRICS, 10.0), **changed}
 
 
 def test_a_figure_may_be_worse_by_what_the_suite_tolerates() -> None:
-    before = {"one": Measured(name="one", figures=figures())}
-    now = [Measured(name="one", figures=figures(imbalance_percent=10.5))]
-    assert failed(compare(suite_of(), before, now))
-    assert not failed(compare(suite_of(tolerance={"imbalance_percent": 1.0}), before, now))
+    before = {"one": CaseMeasurement(name="one", figures=figures())}
+    now = [CaseMeasurement(name="one", figures=figures(imbalance_percent=10.5))]
+    assert has_failure(compare(suite_of(), before, now))
+    assert not has_failure(compare(suite_of(tolerance={"imbalance_percent": 1.0}), before, now))
 
 
 def test_a_figure_that_the_baseline_lacks_is_new() -> None:
     before = figures()
     del before["headroom"]
-    now = [Measured(name="one", figures=figures())]
-    findings = compare(suite_of(), {"one": Measured(name="one", figures=before)}, now)
+    now = [CaseMeasurement(name="one", figures=figures())]
+    findings = compare(suite_of(), {"one": CaseMeasurement(name="one", figures=before)}, now)
     assert [(f.figure, f.before, f.now) for f in findings if f.verdict == "new"] == [("headroom", None, 10.0)]
-    assert not failed(findings)
+    assert not has_failure(findings)
 
 
 def test_a_figure_that_is_no_longer_measured_is_named() -> None:
-    before = {"one": Measured(name="one", figures=figures(clock_pods_short=3.0), places={"web": Counter("a")})}
-    now = [Measured(name="one", figures=figures(), places={"web": Counter("a")})]
+    before = {"one": CaseMeasurement(name="one", figures=figures(clock_pods_short=3.0), places={"web": Counter("a")})}
+    now = [CaseMeasurement(name="one", figures=figures(), places={"web": Counter("a")})]
     (gone,) = (finding for finding in compare(suite_of(), before, now) if finding.verdict != "same")
     assert (gone.figure, gone.before, gone.verdict, gone.detail) == (
         "clock_pods_short",
@@ -129,20 +129,22 @@ def test_a_figure_that_is_no_longer_measured_is_named() -> None:
         "gone",
         "no longer measured",
     )
-    assert not failed([gone])
+    assert not has_failure([gone])
 
 
 def test_a_baseline_without_places_cannot_tell_what_moved() -> None:
-    before = {"one": Measured(name="one", figures=figures())}
-    now = [Measured(name="one", figures=figures(), places={"web": Counter("a")})]
+    before = {"one": CaseMeasurement(name="one", figures=figures())}
+    now = [CaseMeasurement(name="one", figures=figures(), places={"web": Counter("a")})]
     (moves,) = (finding for finding in compare(suite_of(), before, now) if finding.figure == "moved")
     assert moves.verdict == "new"
 
 
 def test_pods_that_moved_are_named() -> None:
-    before = {"one": Measured(name="one", figures=figures(), places={"web": Counter(a=2, b=1), "db-0": Counter("a")})}
+    before = {
+        "one": CaseMeasurement(name="one", figures=figures(), places={"web": Counter(a=2, b=1), "db-0": Counter("a")})
+    }
     now = [
-        Measured(
+        CaseMeasurement(
             name="one",
             figures=figures(),
             places={"web": Counter(a=1, b=2), "db-0": Counter("a"), "new-0": Counter("b")},
@@ -153,22 +155,25 @@ def test_pods_that_moved_are_named() -> None:
 
 
 def test_a_pod_that_came_or_went_has_not_moved() -> None:
-    assert moved({"web": Counter(a=3)}, {"web": Counter(a=2)}) == {}
-    assert moved({"web": Counter(a=2)}, {"web": Counter(a=1, Pending=1)}) == {"web": 1}
+    assert count_moves({"web": Counter(a=3)}, {"web": Counter(a=2)}) == {}
+    assert count_moves({"web": Counter(a=2)}, {"web": Counter(a=1, Pending=1)}) == {"web": 1}
 
 
 def test_speed_shuts_the_gate_only_beyond_its_slack() -> None:
-    before = {"one": Measured(name="one", figures=figures(), speed=2.0)}
+    before = {"one": CaseMeasurement(name="one", figures=figures(), speed=2.0)}
     for speed, shut in ((1.0, False), (3.0, False), (3.9, False), (4.1, True)):
-        findings = compare(suite_of(), before, [Measured(name="one", figures=figures(), speed=speed)])
-        assert failed(findings) is shut
+        findings = compare(suite_of(), before, [CaseMeasurement(name="one", figures=figures(), speed=speed)])
+        assert has_failure(findings) is shut
 
 
 def test_a_case_that_is_gone_shuts_the_gate_and_a_new_one_does_not() -> None:
-    before = {"one": Measured(name="one", figures=figures()), "two": Measured(name="two", figures=figures())}
-    now = [Measured(name="one", figures=figures())]
-    assert failed(compare(suite_of(), before, now))
-    assert not failed(compare(suite_of(), {}, now))
+    before = {
+        "one": CaseMeasurement(name="one", figures=figures()),
+        "two": CaseMeasurement(name="two", figures=figures()),
+    }
+    now = [CaseMeasurement(name="one", figures=figures())]
+    assert has_failure(compare(suite_of(), before, now))
+    assert not has_failure(compare(suite_of(), {}, now))
 
 
 def test_the_calibration_makes_speed_a_ratio() -> None:
@@ -177,7 +182,7 @@ def test_the_calibration_makes_speed_a_ratio() -> None:
     def count() -> None:
         work[0] += sum(range(1000))
 
-    assert 0 < ratio(count, 3) < 1
+    assert 0 < relative_duration(count, 3) < 1
 
 
 @pytest.mark.slow
@@ -199,11 +204,13 @@ def test_the_suite_of_this_project_agrees_with_its_baseline() -> None:
 @pytest.mark.slow
 def test_a_grown_cluster_has_so_many_times_the_room() -> None:
     once, twice = (
-        quality(place_case(load_case(BenchCase(name="x", files=("from-scratch.yaml",), grow=n), ROOT / "scenarios")))
+        measure_quality(
+            place_case(load_case(BenchCase(name="x", files=("from-scratch.yaml",), grow=n), ROOT / "scenarios"))
+        )
         for n in (1, 2)
     )
-    assert twice.figures["nodes"] == 2 * once.figures["nodes"]
-    assert abs(twice.figures["headroom"] - 2 * once.figures["headroom"]) <= 2
+    assert twice.metrics["nodes"] == 2 * once.metrics["nodes"]
+    assert abs(twice.metrics["headroom"] - 2 * once.metrics["headroom"]) <= 2
 
 
 def test_the_gate_prints_writes_and_exits(tmp_path: Path) -> None:
@@ -252,13 +259,13 @@ def test_a_suite_that_cannot_be_read_says_where(tmp_path: Path, spec: str, messa
 
 def test_every_figure_of_the_gate_is_documented() -> None:
     page = (ROOT / "docs/reference/suites.md").read_text(encoding="utf-8")
-    for figure, (better, _) in FIGURES.items():
+    for figure, (better, _) in METRICS.items():
         assert better == "neither" or f"`{figure}`" in page
 
 
 def test_a_baseline_is_read_as_editors_save_it(tmp_path: Path) -> None:
     file = tmp_path / "baseline.json"
-    write_baseline(file, BenchSuite(cases=()), [Measured(name="a", figures={"pods": 3})])
+    write_baseline(file, BenchSuite(cases=()), [CaseMeasurement(name="a", figures={"pods": 3})])
     file.write_text(file.read_text(), encoding="utf-16")
     assert read_baseline(file)["a"].figures == {"pods": 3}
 
@@ -268,7 +275,7 @@ BASELINE = {
     "kind": "BenchBaseline",
     "cases": {
         "a": {"figures": {"pods": 3}, "quorum": {"etcd": 1}, "speed": 1.5, "places": {"shop/web": "a x2, b"}},
-        "b": {"figures": {"pods": 3, "cpu_percent": 2.5}, "speed": None, "places": _packed({"shop/web": "a"})},
+        "b": {"figures": {"pods": 3, "cpu_percent": 2.5}, "speed": None, "places": _compress({"shop/web": "a"})},
     },
 }
 
@@ -295,7 +302,9 @@ def test_a_broken_baseline_says_where(tmp_path: Path, before: str, after: str, m
 @pytest.mark.slow
 def test_packed_places_that_go_on_and_on_are_refused(tmp_path: Path) -> None:
     file = tmp_path / "baseline.json"
-    file.write_text(json.dumps(BASELINE).replace(_packed({"shop/web": "a"}), _packed({"shop/web": "a" * (70 << 20)})))
+    file.write_text(
+        json.dumps(BASELINE).replace(_compress({"shop/web": "a"}), _compress({"shop/web": "a" * (70 << 20)}))
+    )
     with pytest.raises(ScenarioError, match=re.escape("cases.b.places: expected what gxsim bench --update writes")):
         read_baseline(file)
 
@@ -365,7 +374,7 @@ def test_an_optional_case_is_left_out_where_its_files_are_not_there(tmp_path: Pa
     path.write_text(f"{{apiVersion: gxsim/v1alpha1, kind: BenchSuite, spec: {{cases: [{case}]}}}}")
     suite, measured = run_suite(path)
     assert measured == []
-    assert left_out(suite, path) == {"elsewhere": "nowhere"}
+    assert find_skipped_cases(suite, path) == {"elsewhere": "nowhere"}
 
 
 def test_a_node_that_is_removed_takes_its_running_pods_along(tmp_path: Path) -> None:

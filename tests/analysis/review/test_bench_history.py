@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from gxsim.analysis.headroom.quality import CLOCK_FIGURES, DISTANCE_FIGURES, FIGURES
-from gxsim.analysis.review.bench import Measured, bench, write_baseline
-from gxsim.analysis.review.bench_history import Entry, by_commit, read_history
+from gxsim.analysis.headroom.quality import METRICS, OPTIMALITY_METRICS, SIMULATED_METRICS
+from gxsim.analysis.review.bench import CaseMeasurement, bench, write_baseline
+from gxsim.analysis.review.bench_history import HistoryEntry, merge_by_commit, read_history
 from gxsim.analysis.review.suite.suite import FORMER_NAMES
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
-from gxsim.report.ci.figure_files import metrics
 from gxsim.report.ci.history_plot import figure
+from gxsim.report.ci.metric_files import format_openmetrics
 from tests.support.cases.diffs import git, write_suite
 
 RELEASED = """nodes pods pending refused cpu_percent memory_percent fullest_percent imbalance_percent
@@ -33,7 +33,7 @@ def run(*words):
 
 
 def entry(commit, date=None, **cases):
-    return Entry(commit=commit, date=date, suite="test", cases=cases)
+    return HistoryEntry(commit=commit, date=date, suite="test", cases=cases)
 
 
 @pytest.mark.slow
@@ -60,7 +60,7 @@ def test_outside_git_the_commit_has_to_be_named():
 
 def test_commits_stand_in_the_order_of_their_dates_and_keep_cases_that_were_not_measured_again():
     entries = [entry("b", "2026", x={"pods": 1}, y={"pods": 1}), entry("a", "2025"), entry("b", "2026", x={"pods": 2})]
-    assert by_commit(entries) == [entry("a", "2025"), entry("b", "2026", x={"pods": 2}, y={"pods": 1})]
+    assert merge_by_commit(entries) == [entry("a", "2025"), entry("b", "2026", x={"pods": 2}, y={"pods": 1})]
 
 
 @pytest.mark.parametrize("text", ["notes", '{"commit": "a", "suite": "other", "cases": {}}'])
@@ -93,7 +93,7 @@ def test_each_file_for_dashboards_has_its_figures():
 
 
 def test_names_of_cases_and_groups_are_labels():
-    assert metrics([Measured(name='a "b"', figures={}, quorum={"my etcd": 1})]).splitlines() == [
+    assert format_openmetrics([CaseMeasurement(name='a "b"', figures={}, quorum={"my etcd": 1})]).splitlines() == [
         "# TYPE gxsim_quorum gauge",
         r'gxsim_quorum{case="a \"b\"",group="my etcd"} 1',
         "# EOF",
@@ -101,15 +101,15 @@ def test_names_of_cases_and_groups_are_labels():
 
 
 def test_every_released_figure_is_known_by_its_name():
-    assert {FORMER_NAMES.get(name, name) for name in RELEASED.split()} <= {*FIGURES, *CLOCK_FIGURES}
+    assert {FORMER_NAMES.get(name, name) for name in RELEASED.split()} <= {*METRICS, *SIMULATED_METRICS}
 
 
 def test_a_better_name_or_a_new_figure_fails_no_old_baseline(monkeypatch):
     monkeypatch.setitem(FORMER_NAMES, "room", "headroom")
     Path("suite.yaml").write_text(Path("suite.yaml").read_text().replace("{cases", "{tolerance: {room: 1}, cases"))
     now = bench("suite.yaml", speed=False)
-    old = Measured(name="all", figures={"room": now.measured[0].figures["headroom"] + 1})
+    old = CaseMeasurement(name="all", figures={"room": now.measured[0].figures["headroom"] + 1})
     write_baseline("baseline", now.suite, [old])
     answer = bench("suite.yaml", baseline="baseline", speed=False)
     assert answer.passed
-    assert Counter(one.verdict for one in answer.findings) == {"changed": 1, "new": len(FIGURES | DISTANCE_FIGURES)}
+    assert Counter(one.verdict for one in answer.findings) == {"changed": 1, "new": len(METRICS | OPTIMALITY_METRICS)}

@@ -7,7 +7,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.core import rollout
-from gxsim.analysis.edits.keep_placement import restarted_from
+from gxsim.analysis.edits.keep_placement import roll_out_templates
 from gxsim.analysis.review.base import change
 from gxsim.analysis.review.source.drift import Drift
 from gxsim.cli import app
@@ -110,12 +110,12 @@ def test_a_change_and_its_restart_are_the_only_rollouts_and_share_their_start(mo
 
 def test_a_restart_ends_the_same_from_a_start_of_its_own(monkeypatch):
     def both(before, templates, start):
-        shared, own = restarted_from(before, templates, start), restarted_from(before, templates)
+        shared, own = roll_out_templates(before, templates, start), roll_out_templates(before, templates)
         ends.extend((one.took_s, [*one.placed.pods().rows()]) for one in (shared, own))
         return shared
 
     ends = []
-    monkeypatch.setattr(change, "restarted_from", both)
+    monkeypatch.setattr(change, "roll_out_templates", both)
     review([deployment()], [deployment()], [LARGER])
     assert ends[0] == ends[1]
 

@@ -5,9 +5,9 @@ import json
 import pytest
 
 import gxsim
-from gxsim.analysis.outage.failure_sweep import Budget
+from gxsim.analysis.outage.failure_sweep import SimulationLimit
 from gxsim.analysis.review import diff as gate
-from gxsim.analysis.review.diff_rules import loss as loss_rules
+from gxsim.analysis.review.diff_rules import failures as loss_rules
 from gxsim.analysis.review.diff_rules import stranded_workloads as scarce_room
 from tests.support import builders
 from tests.support.builders import service
@@ -59,10 +59,10 @@ def losses(tmp_path):
 def any_size(request, monkeypatch):
     """Also as in a cluster in which one loss is played, and the table ``survival`` lacks the node that matters."""
     if request.param == "large":
-        monkeypatch.setattr(loss_rules, "SMALL_PODS", 0)
-        monkeypatch.setattr(loss_rules, "BUDGET", Budget(pod_runs=0, minimum=1))
-        monkeypatch.setattr(gate, "crowded_nodes", lambda _: [])
-        monkeypatch.setattr(scarce_room, "MOST_LOSSES", 2)
+        monkeypatch.setattr(loss_rules, "SMALL_CLUSTER_PODS", 0)
+        monkeypatch.setattr(loss_rules, "SIMULATION_BUDGET", SimulationLimit(pod_runs=0, minimum=1))
+        monkeypatch.setattr(gate, "nodes_with_more_pending", lambda _: [])
+        monkeypatch.setattr(scarce_room, "MAX_NODE_SETS", 2)
 
 
 ETCD = {"name": "etcd", "controlPlane": True, "source": "chosen"}

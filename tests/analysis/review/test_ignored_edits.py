@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.loader.apply.immutable_fields import refused_updates
-from gxsim.loader.files.documents import read
-from gxsim.loader.render.placeholders import ABOUT_STAND_INS
+from gxsim.loader.apply.immutable_fields import find_rejected_updates
+from gxsim.loader.files.documents import read_documents
+from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from tests.support.builders import write_files
 from tests.support.cases.diffs import NODES, WEB
 
@@ -51,7 +51,7 @@ LIMIT = OBJECT.format("LimitRange", "l", "limits: [{type: PersistentVolumeClaim,
 )
 def test_an_update_is_charged_with_what_it_adds(policy, old, new, why):
     write_files({"old.yaml": policy + old, "new.yaml": policy + new})
-    refused = refused_updates([*read(["old.yaml"])], [*read(["new.yaml"])])
+    refused = find_rejected_updates([*read_documents(["old.yaml"])], [*read_documents(["new.yaml"])])
     assert "".join(update.why.split()[0] for update in refused.values()) == why
 
 
@@ -65,7 +65,7 @@ def test_an_edit_that_a_second_definition_overrides_is_a_warning_with_both_files
 def test_an_answer_without_effect_names_the_skipped_files_that_are_edited_and_no_others():
     old = dict.fromkeys(("edited.yaml.txt", "same.yaml.txt", "overlays/prod/web.yaml"), WEB)
     found = review(old, dict.fromkeys(("edited.yaml.txt", "overlays/prod/web.yaml"), WEB + "#"))
-    said = " ".join(note.subject for note in found.notes if note.about == ABOUT_STAND_INS)
+    said = " ".join(note.subject for note in found.notes if note.about == ABOUT_PLACEHOLDERS)
     assert [name in said for name in ("edited.yaml.txt", "overlays", "same.yaml.txt")] == [True, True, False]
 
 

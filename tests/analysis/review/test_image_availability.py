@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from gxsim.analysis.review.check import check
-from gxsim.analysis.review.diff import Review, diff
+from gxsim.analysis.review.diff import DiffResult, diff
 from tests.support.cases.downtime import cluster, files
 from tests.support.small_runs import Object
 
@@ -20,7 +20,7 @@ def web(holders: str = "abc", *, strategy: str = "RollingUpdate", **container: A
     return objects
 
 
-def reviewed(folder: Path, old: list[Object], new: list[Object], local_before: list[Object] = LOCAL) -> Review:
+def reviewed(folder: Path, old: list[Object], new: list[Object], local_before: list[Object] = LOCAL) -> DiffResult:
     for name in ("old", "new"):
         (folder / name).mkdir()
     return diff(files(folder / "old", old, localImages=local_before), files(folder / "new", new, localImages=LOCAL))

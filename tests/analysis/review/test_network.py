@@ -9,9 +9,9 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim import cli
-from gxsim.analysis.review.diff import Review
-from gxsim.analysis.review.diff_rules import cut_connections
-from gxsim.loader.scenario.kinds import bundled
+from gxsim.analysis.review.diff import DiffResult
+from gxsim.analysis.review.diff_rules import denied_connections
+from gxsim.loader.scenario.kinds import bundled_folder
 from tests.support.builders import Object
 from tests.support.cases.network_policies import (
     APPS,
@@ -48,15 +48,15 @@ def _in_a_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
 
 
-def reviewed(old: list[Object], new: list[Object]) -> Review:
+def reviewed(old: list[Object], new: list[Object]) -> DiffResult:
     return gxsim.diff(written(Path("old.yaml"), [*NODES, *old]), written(Path("new.yaml"), [*NODES, *new]))
 
 
-def findings(review: Review) -> list[tuple[str, str, str, str]]:
+def findings(review: DiffResult) -> list[tuple[str, str, str, str]]:
     return [(row["severity"], row["rule"], row["object"], row["cause"]) for row in review.findings.rows()]
 
 
-def changes(review: Review) -> list[tuple[str, str, str, str]]:
+def changes(review: DiffResult) -> list[tuple[str, str, str, str]]:
     return [(row["change"], row["from"], row["to"], row["ports"]) for row in review.connection_changes.rows()]
 
 
@@ -170,7 +170,7 @@ def test_closing_the_backend_of_an_ingress_is_an_error(has_controller):
 
 @pytest.mark.slow
 def test_closing_the_links_of_orderers_is_an_error_and_their_scrapes_a_warning():
-    folder = bundled() / "gx"
+    folder = bundled_folder() / "gx"
     others = [one for one in sorted((folder / "fabric").iterdir()) if one.name != "policies.yaml"]
     common = [*(folder / name for name in ("cluster", "backend", "monitoring", "model.yaml")), *others]
     policies = list(yaml.safe_load_all((folder / "fabric" / "policies.yaml").read_text()))
@@ -184,7 +184,7 @@ def test_closing_the_links_of_orderers_is_an_error_and_their_scrapes_a_warning()
     }
 
 
-def on_nodes(*cidrs: str, selector: Object | None = None) -> Review:
+def on_nodes(*cidrs: str, selector: Object | None = None) -> DiffResult:
     """The review of a change from the first to the second of the *cidrs* that cart admits; web runs on a."""
     nodes, apps = deepcopy(NODES), deepcopy(APPS)
     for number, one in enumerate(nodes):
@@ -216,7 +216,7 @@ def test_admitting_more_nodes_cuts_nothing():
     assert {one[1] for one in findings(on_nodes("10.42.0.0/24", "10.42.0.0/23"))} <= {"isolation"}
 
 
-def in_zones(*cidrs: str, replicas: int) -> Review:
+def in_zones(*cidrs: str, replicas: int) -> DiffResult:
     """The same with two nodes in each zone and cart in both; the pods of web prefer zone a, whose range is a /23."""
     nodes, apps = [node(name, f"192.0.2.{at + 1}") for at, name in enumerate(("a1", "a2", "b1", "b2"))], deepcopy(APPS)
     for number, one in enumerate(nodes):
@@ -246,7 +246,7 @@ def in_zones(*cidrs: str, replicas: int) -> Review:
 def test_the_least_loss_that_leaves_no_admitted_node_lasts_until_repaired(
     cidr, replicas, loss, area, small_pods, monkeypatch
 ):
-    monkeypatch.setattr("gxsim.analysis.review.diff_rules.loss.SMALL_PODS", small_pods)
+    monkeypatch.setattr("gxsim.analysis.review.diff_rules.failures.SMALL_CLUSTER_PODS", small_pods)
     rows = list(in_zones("10.42.0.0/16", cidr, replicas=replicas).findings.rows())
     assert [(row["severity"], row["rule"], row["object"], row["after"]) for row in rows] == [
         ("error", loss, "shop/web", "until repaired"),
@@ -257,8 +257,10 @@ def test_the_least_loss_that_leaves_no_admitted_node_lasts_until_repaired(
 
 
 def test_only_the_paths_through_pods_with_other_policies_are_judged(monkeypatch):
-    judged, judge = [], cut_connections.refused_among
-    monkeypatch.setattr(cut_connections, "refused_among", lambda *given: judged.append(given[2]) or judge(*given))
+    judged, judge = [], denied_connections.find_denied_paths
+    monkeypatch.setattr(
+        denied_connections, "find_denied_paths", lambda *given: judged.append(given[2]) or judge(*given)
+    )
     steps = {"purchase": ["shop/web", "shop/cart"], "report": ["shop/db"]}
     paths = model(paths=[{"name": name, "steps": own, "share": 0.5, "source": "chosen"} for name, own in steps.items()])
     review = reviewed([*APPS, paths], [*APPS, paths, policy("cart", "cart", ingress=[])])
@@ -277,7 +279,7 @@ def test_a_raised_pod_security_level_is_said_once_with_the_loss_that_it_prolongs
     ]
 
 
-def without_services(old_port: int, new_port: int, *others: Object) -> Review:
+def without_services(old_port: int, new_port: int, *others: Object) -> DiffResult:
     common = [*(one for one in APPS if one["kind"] != "Service"), *others]
     return reviewed(
         *([*common, policy("db", "db", ingress=[rule("from", "web", one)])] for one in (old_port, new_port))

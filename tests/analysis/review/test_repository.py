@@ -8,7 +8,7 @@ import pytest
 
 from gxsim.analysis.review.diff import diff
 from gxsim.errors import ScenarioError
-from gxsim.loader.render.placeholders import ABOUT_STAND_INS
+from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from tests.support.cases.diffs import BUDGET, NODES, PROBE, WEB, git, git_findings
 
 pytestmark = pytest.mark.skipif(not shutil.which("git"), reason="git is not installed")
@@ -74,7 +74,7 @@ def test_a_shallow_clone_gets_the_command_that_brings_the_base(tmp_path, monkeyp
 
 def doubts(*paths):
     review = diff(["cluster", *paths], base="main")
-    notes = {note.subject: note.reason for note in review.beginning.notes if note.about == ABOUT_STAND_INS}
+    notes = {note.subject: note.reason for note in review.beginning.notes if note.about == ABOUT_PLACEHOLDERS}
     return review.findings.columns["rule"], notes
 
 

@@ -5,13 +5,13 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.review.source.fetched_charts import settle_dependencies
-from gxsim.analysis.review.source.moved_paths import origins_of
-from gxsim.analysis.review.source.repository import base_tree, on_each_side, share_ignored
-from gxsim.loader.files.documents import read
-from gxsim.loader.render.helm_capabilities import Capabilities, find_tested_apis, kube_version_of
-from gxsim.loader.render.rendering import folder_meant, renderings_of
-from gxsim.loader.render.subcharts import chart_files, dependencies_of
+from gxsim.analysis.review.source.chart_dependencies import resolve_dependencies
+from gxsim.analysis.review.source.moved_paths import find_origins
+from gxsim.analysis.review.source.repository import checkout_base, share_ignored, with_inputs
+from gxsim.loader.files.documents import read_documents
+from gxsim.loader.render.helm_capabilities import HelmCapabilities, detect_kube_version, find_tested_apis
+from gxsim.loader.render.rendering import render_all, to_render_folder
+from gxsim.loader.render.subcharts import chart_files, read_dependencies
 from tests.support.builders import write_files
 from tests.support.cases.diffs import CHART, WEB, begin, cause, git
 
@@ -45,7 +45,7 @@ def test_the_origin_of_a_path_goes_by_its_name_before_its_content(old, new, name
     write_files(old, "old")
     write_files(new, "new")
     gone = {Path(file): None for file in old if file not in new}
-    assert [*map(str, origins_of(Path(name), old=Path("old"), new=Path("new"), gone=gone))] == origins
+    assert [*map(str, find_origins(Path(name), old=Path("old"), new=Path("new"), gone=gone))] == origins
 
 
 def test_a_moved_chart_and_its_moved_values_are_compared_with_the_old_ones():
@@ -53,8 +53,8 @@ def test_a_moved_chart_and_its_moved_values_are_compared_with_the_old_ones():
     git("mv apps/web shop")
     git("mv prod.yaml shop/production.yaml")
     write_files({"shop/production.yaml": "other: 1\ncount: 1\n"})
-    with base_tree("main", [folder_meant("shop/Chart.yaml")]) as tree:
-        values = on_each_side(tree, [Path("shop/production.yaml")])
+    with checkout_base("main", [to_render_folder("shop/Chart.yaml")]) as tree:
+        values = with_inputs(tree, [Path("shop/production.yaml")])
         assert (tree.old, values.old) == ([tree.folder / "apps/web"], [tree.folder / "prod.yaml"])
 
 
@@ -89,11 +89,11 @@ def test_one_archive_of_a_remote_dependency_does_not_hide_its_change(old, new, s
 
     begin({".gitignore": "charts/\n"} | files(old))
     write_files(files(new) | ({f"all/charts/db-{new}.tgz": "archive"} if new else {}))
-    with base_tree("main", [Path("all")]) as tree:
+    with checkout_base("main", [Path("all")]) as tree:
         own = chart_files(Path("all"))
-        notes = settle_dependencies(tree, own, share_ignored(tree, Path("all"), own))
+        notes = resolve_dependencies(tree, own, share_ignored(tree, Path("all"), own))
         assert "".join(note.reason.partition(":")[0] for note in notes) == said
-        assert [one.version for one in dependencies_of(tree.old[0])] == listed
+        assert [one.version for one in read_dependencies(tree.old[0])] == listed
         assert len([*tree.old[0].glob("charts/*")]) == archives
 
 
@@ -101,7 +101,7 @@ def test_one_archive_of_a_remote_dependency_does_not_hide_its_change(old, new, s
 @pytest.mark.usefixtures("kubectl")
 def test_a_kustomization_may_read_files_outside_its_folder():
     write_files({"web.yaml": WEB, "prod/kustomization.yaml": "resources: [../web.yaml]\n"})
-    assert {made.source for made in renderings_of(["prod"])[0].objects} == {Path("web.yaml")}
+    assert {made.source for made in render_all(["prod"])[0].objects} == {Path("web.yaml")}
 
 
 @pytest.mark.usefixtures("kubectl")
@@ -116,7 +116,7 @@ esac
     charts = "helmCharts: [{name: web, repo: 'https://example.com', version: 1.0.0}]\n"
     write_files({"bin/helm": script, "prod/kustomization.yaml": charts})
     Path("bin/helm").chmod(0o755)
-    [made] = renderings_of(["prod"], capabilities=Capabilities(kube_version="v1.30.2"))[0].objects
+    [made] = render_all(["prod"], capabilities=HelmCapabilities(kube_version="v1.30.2"))[0].objects
     assert "--kube-version v1.30.2" in made.value["data"]["words"]
     assert [path.name for path in Path("prod").iterdir()] == ["kustomization.yaml"]
 
@@ -126,7 +126,7 @@ def test_a_chart_gets_a_version_that_it_allows(known, is_first):
     refusal = "chart requires kubeVersion: >=1.28.0-0 <1.34.0-0 which is incompatible with Kubernetes"
     write_files(CHART | {"bin/helm": f'#!/bin/sh\ncase "$*" in *v1.33.0*) exit;; esac\necho "{refusal}" >&2; exit 1\n'})
     Path("bin/helm").chmod(0o755)
-    [note] = renderings_of(["apps"], capabilities=Capabilities(kube_version=known))[0].notes
+    [note] = render_all(["apps"], capabilities=HelmCapabilities(kube_version=known))[0].notes
     assert ("v1.33.0" in note.reason, note.first) == (True, is_first)
 
 
@@ -135,11 +135,11 @@ def test_the_version_of_the_model_counts_before_that_of_the_nodes():
     write_files(
         {"node.yaml": node, "model.yaml": "apiVersion: gxsim/v1alpha1\nkind: Model\nspec: {kubernetes: v1.30.4}\n"}
     )
-    assert kube_version_of(read(["node.yaml"])) == "v1.31.2"
-    assert kube_version_of(read(["node.yaml", "model.yaml"])) == "v1.30.4"
+    assert detect_kube_version(read_documents(["node.yaml"])) == "v1.31.2"
+    assert detect_kube_version(read_documents(["node.yaml", "model.yaml"])) == "v1.30.4"
 
 
 def test_helm_gets_the_stable_and_custom_kinds_that_a_chart_asks_for():
     kinds = ("policy/v1/PodDisruptionBudget", "policy/v1beta1/PodDisruptionBudget", "example.com/v1/Thing")
     tested = find_tested_apis(f'{{{{ if .Capabilities.APIVersions.Has "{kind}" }}}}' for kind in kinds)
-    assert {api for api in tested if Capabilities().availability(api).is_served} == {kinds[0], kinds[2]}
+    assert {api for api in tested if HelmCapabilities().availability(api).is_served} == {kinds[0], kinds[2]}

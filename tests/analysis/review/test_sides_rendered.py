@@ -7,13 +7,13 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.review.diff import diff
-from gxsim.analysis.review.source.sides import named_sides
+from gxsim.analysis.review.source.sides import load_sides
 from gxsim.analysis.review.suite.suite import BenchCase, load_case
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
-from gxsim.loader.render.placeholders import ABOUT_STAND_INS, required_values
+from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS, required_values
 from tests.support.builders import write_files
 from tests.support.cases.diffs import CHART, NODES, PROBE, WEB, begin, cause, git, git_findings
 
@@ -73,7 +73,7 @@ def test_a_finding_names_the_edited_line_of_the_base(kubectl):
 
 def test_a_folder_that_a_kustomization_does_not_list_counts_where_it_is_given(kubectl):
     write_files({"kustomization.yaml": "resources: [web.yaml]\n", "web.yaml": WEB, "cluster/nodes.yaml": NODES})
-    sides = named_sides(["."], [".", "cluster"], case_of)
+    sides = load_sides(["."], [".", "cluster"], resolve_case)
     assert [any(one.kind == "Node" for one in side.objects) for side in (sides.old, sides.new)] == [False, True]
     assert any("not listed" in note.reason for note in sides.old.notes)
 
@@ -82,7 +82,7 @@ def test_a_folder_that_a_kustomization_does_not_list_counts_where_it_is_given(ku
 def test_the_files_of_an_unused_component_are_not_named_first(kubectl):
     write_files({"kustomization.yaml": "resources: [web.yaml]\n", "web.yaml": WEB, "forgotten.yaml": NODES}, "apps")
     write_files({"kustomization.yaml": "kind: Component\nresources: [a.yaml]\n", "a.yaml": NODES}, "apps/optional")
-    notes = (note for note in named_sides("apps", "apps", case_of).new.notes if "not listed" in note.reason)
+    notes = (note for note in load_sides("apps", "apps", resolve_case).new.notes if "not listed" in note.reason)
     assert [note.subject for note in notes if note.first] == ["apps/forgotten.yaml"]
 
 
@@ -105,7 +105,7 @@ def stand_ins(review):
     return [
         (note.subject, note.reason.partition("; set it")[0])
         for note in review.beginning.notes
-        if note.about == ABOUT_STAND_INS
+        if note.about == ABOUT_PLACEHOLDERS
     ]
 
 
@@ -388,7 +388,7 @@ def test_the_keys_above_an_edited_value_tell_objects_apart(monkeypatch):
 def pretend_helm(monkeypatch, printed):
     """Let charts render to what *printed* returns, without the time that a process takes."""
     monkeypatch.setattr("gxsim.analysis.review.source.sides.check_tools", lambda *_: None)
-    monkeypatch.setattr("gxsim.loader.render.rendering._chart_text", printed)
+    monkeypatch.setattr("gxsim.loader.render.rendering._run_helm", printed)
 
 
 def test_a_case_of_a_suite_renders_a_chart_with_its_values_and_without_chance(monkeypatch):

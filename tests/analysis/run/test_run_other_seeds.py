@@ -11,7 +11,7 @@ import pytest
 from gxsim import drain, lose, run, upgrade
 from gxsim.report.render import render
 from gxsim.report.run.side_effects import OTHER_RUN_EFFECTS
-from gxsim.simulation.results.ranges import LAST_BACK, NO_MAJORITY, WORKLOAD, harm, range_table
+from gxsim.simulation.results.ranges import LAST_BACK, NO_MAJORITY, WORKLOAD, flag_metric, range_table
 from tests.support import small_runs
 from tests.support.answers import screen
 from tests.support.builders import pdb
@@ -29,7 +29,7 @@ def test_damage_in_other_runs_counts_and_names_a_seed(quiet_run, measure: str) -
         tables = {**quiet_run.tables, "ranges": range_table(figures_by_seed)}
         return effects(replace(quiet_run, tables=tables, runs=len(figures_by_seed)))
 
-    damage = {harm(WORKLOAD, "shop/web", measure): 1.0}
+    damage = {flag_metric(WORKLOAD, "shop/web", measure): 1.0}
     (effect,) = impact_with({1: {}, 2: {}, 3: damage, 4: damage})
     assert effect.verdict is OTHER_RUN_EFFECTS[measure][0]
     assert re.findall(r"\d", effect.cause) == ["2", "4", "3"]  # in 2 of 4 runs, with seed 3

@@ -31,7 +31,7 @@ def test_nobody_leads_while_the_majority_is_away(two_lost: Result) -> None:
 @pytest.mark.slow
 def test_the_ledger_stands_still_and_nothing_piles_up_in_an_outbox_that_is_gone(two_lost: Result) -> None:
     (mainnet,) = two_lost.ledgers
-    assert mainnet.longest_pause(STALLED).lasts_s == pytest.approx(REPAIR_S, abs=120.0)
+    assert mainnet.longest_pause(STALLED).duration_s == pytest.approx(REPAIR_S, abs=120.0)
     assert mainnet.created[(mainnet.time_s > LOST_S) & (mainnet.time_s <= LOST_S + REPAIR_S)].sum() == 0
     assert mainnet.outbox[mainnet.time_s <= LOST_S + REPAIR_S].max() < 100
     caught_up_s = mainnet.longest_pause(STALLED).caught_up_s

@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.scenario.expectations import MEASURERS, judge
+from gxsim.analysis.scenario.expectations import MEASURERS, evaluate_expectations
 from gxsim.analysis.scenario.result import Result
 from gxsim.model.spec.expectation import Expectation
-from gxsim.simulation.results.placement import _rule
+from gxsim.simulation.results.placement import _enforcing_rule
 from tests.support.builders import Object, resource
 from tests.support.cases.runs import run_of, scale, served
 from tests.support.cases.versions import fault, operation, pod_spec, workload
@@ -30,7 +30,7 @@ def test_a_pod_that_is_replaced_during_a_stuck_rollout_is_not_stuck(tmp_path: Pa
 
 @pytest.mark.parametrize("nodes", [["a"], ["a", "b"], ["a", "a", "b"]])
 def test_a_rule_that_forces_a_placement_has_its_price_beside_it(nodes: list[str]) -> None:
-    assert "failover" in _rule("Deployment", nodes)
+    assert "failover" in _enforcing_rule("Deployment", nodes)
 
 
 @pytest.mark.parametrize(
@@ -41,7 +41,7 @@ def test_a_service_that_never_serves_is_not_hidden_by_another(
     tmp_path: Path, text: str, holds: bool, is_known: bool
 ) -> None:
     tables = run_of(tmp_path, *served("cart", "b"), *served("big", "nowhere")).tables
-    (verdict,) = judge((Expectation.parse(f"unavailable(default/*) {text}"),), tables)
+    (verdict,) = evaluate_expectations((Expectation.parse(f"unavailable(default/*) {text}"),), tables)
     assert (verdict.holds, not verdict.why_unknown) == (holds, is_known)
 
 
@@ -73,7 +73,7 @@ def test_expectations_count_pods_that_are_desired_and_missing(
 def test_an_outage_that_outlasts_the_run_is_below_no_bound(tmp_path: Path, measure: str) -> None:
     result = run_of(tmp_path, *served("cart", "b"), faults=(fault("node-stop", "b"),))
     bounds = tuple(Expectation.parse(f"{measure}(default/cart) {bound}") for bound in ("< 3h", "< 1m", "> 1m"))
-    open_ended, failed, held = judge(bounds, result.tables)
+    open_ended, failed, held = evaluate_expectations(bounds, result.tables)
     assert (open_ended.holds, open_ended.observed) == (False, "unknown")
     assert "default/cart" in open_ended.why_unknown
     assert (failed.holds, failed.why_unknown, held.holds) == (False, "", True)

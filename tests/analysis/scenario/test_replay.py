@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from gxsim.analysis.core.case import load
-from gxsim.analysis.core.start import started
+from gxsim.analysis.core.initial_state import build_initial_state
 from gxsim.kube.state.timeline import QUANTITIES
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.simulation.engine.setup import Setup
@@ -22,7 +22,7 @@ DAY_S = 86_400.0
 def digest(seed: int) -> str:
     """Everything a month of random failures of the documented cluster leaves behind."""
     case, streams = load(ROOT / "scenarios" / "node-loss.yaml"), Streams(seed)
-    state, framework = started(case, case.placement, streams)
+    state, framework = build_initial_state(case, case.placement, streams)
     nodes = FaultSelector(nodes=tuple(node.name for node in state.nodes))
     api = {"component": "kube-apiserver"}
     faults = [

@@ -8,7 +8,7 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.scenario.request_model import with_requests
+from gxsim.analysis.scenario.request_model import complete_request_model
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from tests.support.builders import Object
@@ -16,7 +16,7 @@ from tests.support.cases.traffic import HOST, NGINX, STOP, findings, ingress, ow
 
 
 def steps(folder: Path, *parts: list[Object]) -> list[list[str]]:
-    model = with_requests(gxsim.load(written(folder, *parts))).model
+    model = complete_request_model(gxsim.load(written(folder, *parts))).model
     return [[step.removeprefix("shop/") for step in path.steps] for path in model.paths]
 
 
@@ -64,7 +64,7 @@ def test_cycles_are_cut_and_shared_services_keep_one_order(tmp_path: Path) -> No
 )
 def test_rates_are_those_that_are_given(tmp_path: Path, rate: Any, expected: dict[str, float]) -> None:
     case = gxsim.load(written(tmp_path, service("web", "db"), service("api"), service("db")))
-    model = with_requests(case, rate).model
+    model = complete_request_model(case, rate).model
     assert {path.name: path.share * model.populations[0].rate for path in model.paths} == pytest.approx(expected)
 
 
@@ -80,7 +80,7 @@ def test_rates_are_those_that_are_given(tmp_path: Path, rate: Any, expected: dic
 )
 def test_a_wrong_rate_is_refused(tmp_path: Path, rate: Any, problem: str) -> None:
     with pytest.raises(ScenarioError, match=f"^rate: .*{problem}"):
-        with_requests(gxsim.load(written(tmp_path, service("web"))), rate)
+        complete_request_model(gxsim.load(written(tmp_path, service("web"))), rate)
 
 
 def test_what_a_model_states_holds_and_its_populations_are_scaled(tmp_path: Path) -> None:
@@ -92,7 +92,7 @@ def test_what_a_model_states_holds_and_its_populations_are_scaled(tmp_path: Path
         "Model", populations=users, paths=paths, stations=[{"step": "*/db", "serviceTime": "2ms", "source": "-"}]
     )
     case = gxsim.load(written(tmp_path, service("web"), service("db"), service("api", "db"), stated))
-    model = with_requests(case, [40, "shop/api=10"]).model
+    model = complete_request_model(case, [40, "shop/api=10"]).model
     assert [population.rate for population in model.populations] == [10, 30]
     assert [(path.name, path.share) for path in model.paths] == [("page", 0.75), ("shop/api", 0.25)]
     assert [(s.step, s.assumed) for s in model.stations] == [("*/db", False), ("shop/web", True), ("shop/api", True)]
@@ -110,7 +110,7 @@ def test_a_lost_node_costs_its_share_of_requests_until_the_load_balancer_knows(t
 def test_the_event_loop_spreads_users_as_arrays_do(tmp_path: Path) -> None:
     limited = own("Model", stations=[{"step": "*", "serviceTime": "1ms", "holds": True, "source": "-"}])
     one, other = (played(tmp_path, STOP, service("web", node="a"), model) for model in ([], limited))
-    assert other.traffic.plan.feeds_back
+    assert other.traffic.plan.has_feedback
     assert one.tables["request_failures"].columns["failed"] == other.tables["request_failures"].columns["failed"]
 
 
@@ -169,7 +169,7 @@ def test_the_printed_model_is_the_one_that_is_played(tmp_path: Path) -> None:
     parts = service("proxy", image=NGINX), service("web", "db", "api"), service("api"), service("db")
     file = written(tmp_path, *parts, ingress("web"), ingress("api"), own("Model", kubernetes="v1.30.1"))
     (tmp_path / "model.yaml").write_text(CliRunner().invoke(app, ["paths", "-f", str(file), "-o", "model"]).stdout)
-    one, other = (with_requests(gxsim.load(files)) for files in ([file], [file, tmp_path / "model.yaml"]))
+    one, other = (complete_request_model(gxsim.load(files)) for files in ([file], [file, tmp_path / "model.yaml"]))
     assert replace(other.model, name=one.model.name) == one.model
     assert other.scenario.horizon_s == one.scenario.horizon_s
 

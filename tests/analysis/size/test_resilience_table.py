@@ -55,12 +55,12 @@ def test_a_level_that_nothing_reaches_says_why(web):
 
 
 def test_ctrl_c_keeps_the_rows_so_far(web, monkeypatch):
-    def findings(search, whole=MixSearch.findings):
+    def findings(search, whole=MixSearch.run):
         if search.survive.nodes == 2:
             raise KeyboardInterrupt
         return whole(search)
 
-    monkeypatch.setattr(MixSearch, "findings", findings)
+    monkeypatch.setattr(MixSearch, "run", findings)
     answer = gxsim.size(web, FOUR, resilience=True)
     assert (answer.resilience.columns["nodes"], answer.is_interrupted) == ([2, 3, None, None], True)
 

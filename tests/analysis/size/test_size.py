@@ -14,12 +14,12 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.binpacking import kinds
-from gxsim.analysis.size import fewer_nodes, mix_search
-from gxsim.analysis.size.repacking import unbound
+from gxsim.analysis.size import mix_search, node_removal_search
+from gxsim.analysis.size.repacking import unbind_movable_pods
 from gxsim.cli import app
 from gxsim.kube.scheduler import Framework
 from gxsim.report.render import render
-from gxsim.util.progress import watched
+from gxsim.util.progress import watch_steps
 from tests.support.cases.capacity import FOUR, HOST, QUOTA, RULES, ZONE, constrained_deployment, write_apps
 from tests.support.cases.remediation import deployment, running, write
 from tests.support.sampling import examples
@@ -60,7 +60,7 @@ def fits_somehow(case):
                         return True
         return not pods
 
-    return search(unbound(case))
+    return search(unbind_movable_pods(case))
 
 
 def exhaustive_and_found(folder, workloads, lost):
@@ -189,14 +189,14 @@ def test_a_packing_frees_more_nodes_than_the_scheduler_does(tmp_path):
 
 @pytest.mark.slow
 def test_ctrl_c_keeps_the_nodes_that_can_go_so_far(tmp_path, monkeypatch):
-    delete_node = fewer_nodes._delete_node
+    delete_node = node_removal_search._delete_node
 
     def only_once(state, *rest):
         if not state.node_exists.all():
             raise KeyboardInterrupt
         return delete_node(state, *rest)
 
-    monkeypatch.setattr(fewer_nodes, "_delete_node", only_once)
+    monkeypatch.setattr(node_removal_search, "_delete_node", only_once)
     answer = gxsim.size(uneven_nodes(tmp_path))
     assert (answer.is_interrupted, answer.mixes.columns["plan"]) == (True, ["remove"])
 
@@ -205,7 +205,7 @@ def test_ctrl_c_keeps_the_nodes_that_can_go_so_far(tmp_path, monkeypatch):
 def test_many_nodes_are_found_to_the_finest_share_and_packed_by_patterns(tmp_path, monkeypatch):
     for module, limit in ((kinds, "MOST_FOR_GREEDY"), (mix_search, "MOST_FOR_GREEDY"), (mix_search, "PODS_BY_TRIALS")):
         monkeypatch.setattr(module, limit, 0)  # as for some thousand pods
-    monkeypatch.setattr(mix_search, "FINEST_SHARE", 0.05)
+    monkeypatch.setattr(mix_search, "PRECISION", 0.05)
     cpus = enumerate(["700m", "1900m", "1100m", "2300m", "1300m"] * 3)
     file = write_apps(
         tmp_path,
@@ -226,8 +226,8 @@ def test_ctrl_c_keeps_the_mix_so_far_whose_gap_was_shown(tmp_path, monkeypatch):
         shown.append(current().subject)
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(mix_search, "packing_after_losses", stop)
-    with watched() as current:
+    monkeypatch.setattr(mix_search, "find_resilient_packing", stop)
+    with watch_steps() as current:
         answer = gxsim.size(
             write_apps(tmp_path, constrained_deployment("a", 4, 1), constrained_deployment("b", 1, 4)), FOUR
         )
@@ -395,7 +395,7 @@ def test_pods_that_share_a_disk_on_one_node_pass(tmp_path):
 
 
 def test_a_lowered_quota_keeps_only_the_nodes_of_its_pods_where_no_removal_is_played(tmp_path, monkeypatch):
-    monkeypatch.setattr(fewer_nodes, "PODS_BY_ROLLOUTS", 0)
+    monkeypatch.setattr(node_removal_search, "MAX_SIMULATED_POD_REMOVALS", 0)
     running = gxsim.cluster(write_apps(tmp_path, constrained_deployment("a", 3, 1)), node_shapes=f"{FOUR},count=4")
     for pods, removed in (("2", 1), ("3", 2)):
         (quota := tmp_path / f"{pods}.json").write_text(json.dumps(QUOTA | {"spec": {"hard": {"pods": pods}}}))

@@ -9,14 +9,14 @@ from random import Random
 import pytest
 from typer.testing import CliRunner
 
-from gxsim.analysis.core.case import case_of
-from gxsim.analysis.core.runner import Start
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.lose.lose import lose
-from gxsim.analysis.snapshot.anonymise import anonymised
-from gxsim.analysis.snapshot.exported_files import exported_objects
+from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
+from gxsim.analysis.snapshot.exported_files import read_exported_objects
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
-from gxsim.model.k8s.snapshot_header import Origin
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from tests.support.builders import write_list
 from tests.support.paths import TESTS
 
@@ -125,11 +125,11 @@ OBJECTS = [
 
 @pytest.fixture(scope="module")
 def kept():
-    return {obj["kind"]: obj for obj in anonymised(OBJECTS, Origin()).objects}
+    return {obj["kind"]: obj for obj in anonymise_snapshot(OBJECTS, SnapshotHeader()).objects}
 
 
 def test_nothing_of_its_owner_is_left():
-    result = anonymised(OBJECTS, Origin(context=f"admin@{OWN}", namespace=f"{OWN}-hr"))
+    result = anonymise_snapshot(OBJECTS, SnapshotHeader(context=f"admin@{OWN}", namespace=f"{OWN}-hr"))
     text = json.dumps([result.objects, result.origin.context, result.origin.namespace])
     assert OWN not in text.lower()
     assert "192.0.2" not in text
@@ -182,7 +182,7 @@ def test_why_pods_are_refused_is_still_known(kept):
 )
 def test_of_messages_only_the_words_of_kubernetes_stay(message, kept):
     event = obj("Event", reason="FailedCreate", message=message)
-    (event,) = anonymised([event], Origin()).objects
+    (event,) = anonymise_snapshot([event], SnapshotHeader()).objects
     assert kept in event.get("message", "") or not kept
     assert not re.search(f"{OWN}|王|4711|192|2001|db8", event.get("message", ""))
 
@@ -194,7 +194,7 @@ def test_replacements_sort_as_the_names_do_whatever_came_before():
     for _ in range(20):
         pools.append("".join(random.choices("abcdefghijklmnopqrstuvwxyz0123456789", k=5)))
         names = [f"pool-{pool}-vm" for pool in random.sample(pools, 8)]
-        result = anonymised([obj("Node", name=name, namespace=None) for name in names], Origin(), known)
+        result = anonymise_snapshot([obj("Node", name=name, namespace=None) for name in names], SnapshotHeader(), known)
         known = result.replacements
         replaced = [node["metadata"]["name"] for node in result.objects]
         assert [name for _, name in sorted(zip(names, replaced, strict=True))] == sorted(replaced)
@@ -202,13 +202,14 @@ def test_replacements_sort_as_the_names_do_whatever_came_before():
 
 def test_names_in_any_alphabet_are_replaced():
     assert re.fullmatch(
-        r"[a-z0-9 ]+", anonymised([], Origin(context="Прод-Ромашка 云创科技 zörg")).origin.context.replace("-", "")
+        r"[a-z0-9 ]+",
+        anonymise_snapshot([], SnapshotHeader(context="Прод-Ромашка 云创科技 zörg")).origin.context.replace("-", ""),
     )
 
 
 def test_of_kinds_that_gxsim_does_not_read_the_name_stays():
     volume = obj("Volume", f"{OWN}.example/v1", spec={"frontend": "iscsi"})
-    (kept,) = anonymised([volume], Origin()).objects
+    (kept,) = anonymise_snapshot([volume], SnapshotHeader()).objects
     assert kept["metadata"]["name"]
     assert "spec" not in kept
 
@@ -217,7 +218,7 @@ def test_only_pods_and_what_is_named_after_them_have_numbers():
     pod = obj("Pod", name="tenant-7", namespace="tenant-71") | {"spec": {"containers": []}}
     pod["metadata"]["ownerReferences"] = []
     claim = obj("PersistentVolumeClaim", name="files-tenant-7", namespace="tenant-71")
-    pod, claim = (kept["metadata"] for kept in anonymised([pod, claim], Origin()).objects)
+    pod, claim = (kept["metadata"] for kept in anonymise_snapshot([pod, claim], SnapshotHeader()).objects)
     assert pod["name"].endswith("-7")
     assert claim["name"].endswith(pod["name"])
     assert not pod["namespace"].endswith("-71")
@@ -227,7 +228,7 @@ def test_disks_that_pods_name_themselves_are_still_told_apart():
     sources = [{"iscsi": {"iqn": f"iqn.{OWN}:{number}", "targetPortal": "192.0.2.3"}} for number in (1, 2, 1)]
     sources.append({"rbd": {"monitors": ["192.0.2.3:6789"], "image": OWN, "pool": "rbd"}})
     pod = obj("Pod", spec={"containers": [], "volumes": [{"name": "disk"} | source for source in sources]})
-    first, second, third, rbd = anonymised([pod], Origin()).objects[0]["spec"]["volumes"]
+    first, second, third, rbd = anonymise_snapshot([pod], SnapshotHeader()).objects[0]["spec"]["volumes"]
     assert first["iscsi"] == third["iscsi"] != second["iscsi"]
     assert rbd["rbd"].keys() == {"monitors", "image", "pool"}
 
@@ -244,7 +245,7 @@ def test_the_control_plane_is_still_known():
         {"name": "kube-controller-manager", "image": f"{OWN}/manager:v1", "command": flags},
     ]})  # fmt: skip
     pod["metadata"]["annotations"]["kubernetes.io/config.mirror"] = "5d2f"
-    (kept,) = anonymised([pod], Origin()).objects
+    (kept,) = anonymise_snapshot([pod], SnapshotHeader()).objects
     assert kept["metadata"]["annotations"].keys() == {"kubernetes.io/config.mirror", "gxsim/needs"}
     assert kept["metadata"]["annotations"]["kubernetes.io/config.mirror"] == ""
     server, manager = kept["spec"]["containers"]
@@ -274,11 +275,11 @@ def replacements(before, after):
 @pytest.mark.usefixtures("short_losses")
 def test_the_answers_are_the_same(file, tmp_path):
     recorded = json.loads(gzip.decompress((RECORDED / f"{file}.json.gz").read_bytes()))["items"]
-    kept = anonymised(recorded, Origin()).objects
+    kept = anonymise_snapshot(recorded, SnapshotHeader()).objects
     names = replacements(recorded, kept)
-    original = case_of(write_list(tmp_path / "original" / "cluster.json", recorded))  # reasons cite file and line
-    replaced = case_of(write_list(tmp_path / "replaced" / "cluster.json", kept))
-    starts = Start(original), Start(replaced)
+    original = resolve_case(write_list(tmp_path / "original" / "cluster.json", recorded))  # reasons cite file and line
+    replaced = resolve_case(write_list(tmp_path / "replaced" / "cluster.json", kept))
+    starts = SimulationStart(original), SimulationStart(replaced)
     for node in original.cluster.nodes:
         before = lose(starts[0], [node.name], advise=False)
         after = lose(starts[1], [names[node.name]], advise=False)
@@ -297,8 +298,10 @@ def test_the_answers_are_the_same(file, tmp_path):
 
 
 def test_a_later_snapshot_has_the_same_names_where_the_first_ones_are_given():
-    first = anonymised(OBJECTS[:3], Origin())
-    later = anonymised([*OBJECTS[1:3], obj("Service", name=f"{OWN}-zebra")], Origin(), first.replacements)
+    first = anonymise_snapshot(OBJECTS[:3], SnapshotHeader())
+    later = anonymise_snapshot(
+        [*OBJECTS[1:3], obj("Service", name=f"{OWN}-zebra")], SnapshotHeader(), first.replacements
+    )
     assert later.objects[:2] == first.objects[1:3]
     assert len(set(later.replacements.values())) == len(later.replacements)
     assert first.replacements.items() <= later.replacements.items()
@@ -356,7 +359,7 @@ def test_a_file_without_objects_is_no_snapshot(tmp_path: Path) -> None:
     scenario = tmp_path / "scenario.yaml"
     scenario.write_text("apiVersion: gxsim/v1alpha1\nkind: Scenario\nspec: {manifests: [cluster.yaml]}\n")
     with pytest.raises(ScenarioError, match="no Kubernetes objects"):
-        exported_objects([scenario], anonymise=False)
+        read_exported_objects([scenario], anonymise=False)
 
 
 @pytest.mark.parametrize(
@@ -366,7 +369,7 @@ def test_a_file_without_objects_is_no_snapshot(tmp_path: Path) -> None:
 def test_own_keys_below_the_domains_of_kubernetes_are_replaced(key):
     taints = [{"key": key, "effect": "NoSchedule"}, {"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}]
     node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a", "labels": {key: "true"}}}
-    (node,) = anonymised([node | {"spec": {"taints": taints}}], Origin()).objects
+    (node,) = anonymise_snapshot([node | {"spec": {"taints": taints}}], SnapshotHeader()).objects
     assert OWN not in json.dumps(node)
     assert [taint["key"] for taint in node["spec"]["taints"]] == [*node["metadata"]["labels"], taints[1]["key"]]
 
@@ -377,6 +380,6 @@ def test_numbers_that_may_be_passwords_and_roles_of_a_user_do_not_stay():
     variables += [{"name": "AUTH", "value": "db:48291"}, {"name": "DSN", "value": "redis://db:48291%21x@db:6379"}]
     service = obj("Service", spec={"ports": [{"port": 6379}]}) | {"metadata": pod["metadata"] | {"name": "db"}}
     event = obj("Event", reason="FailedCreate", message="not found pin=482913; requested: memory=1073741824")
-    text = json.dumps(anonymised([pod, service, event], Origin()).objects)
+    text = json.dumps(anonymise_snapshot([pod, service, event], SnapshotHeader()).objects)
     assert not re.search(f"48291|{OWN}", text)
     assert all(kept in text for kept in (":6379", '"master"', "memory=1073741824"))

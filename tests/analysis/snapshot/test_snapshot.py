@@ -16,14 +16,14 @@ from typing import Any
 import pytest
 
 import gxsim
-from gxsim.analysis.core.runner import Start
+from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.snapshot import running_cluster
-from gxsim.analysis.snapshot.anonymise import anonymised
+from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
 from gxsim.analysis.snapshot.kubectl import Connection, Kubectl
 from gxsim.analysis.snapshot.snapshot_file import write_file
 from gxsim.errors import ScenarioError
 from gxsim.model.k8s.export_command import EXPORTED_KINDS, KINDS
-from gxsim.model.k8s.snapshot_header import FORBIDDEN, LIST_FAILED, UNKNOWN_KIND, Origin
+from gxsim.model.k8s.snapshot_header import FORBIDDEN, LIST_FAILED, UNKNOWN_KIND, SnapshotHeader
 from gxsim.report.sections.snapshot import SKIP_HEADINGS, summary
 from tests.support.api_server import OBJECTS, RECORDING, Serve, listed, refused
 from tests.support.builders import Object
@@ -70,7 +70,7 @@ def test_a_snapshot_gives_the_answers_of_the_recording(serve: Serve, tmp_path: P
     assert not any(obj["kind"] in ("Secret", "ConfigMap") for obj in objects)
     path = tmp_path / "cluster.json.gz"
     write_file(objects, replace(origin, time=""), path)  # which is not that of the recording
-    starts = [Start(gxsim.load(file)) for file in (RECORDING, path)]
+    starts = [SimulationStart(gxsim.load(file)) for file in (RECORDING, path)]
     for node in NODES:
         expected, answer = (gxsim.lose(start, node, duration_s=420, advise=False) for start in starts)
         assert {name: table.columns for name, table in answer.tables.items()} == {
@@ -86,7 +86,7 @@ def test_saved_accounts_tell_tokens_and_missing_accounts(serve: Serve, tmp_path:
     serve([*EMPTY_CLUSTER, default | own])
     objects, origin = listed()
     if is_anonymised:
-        shared = anonymised(objects, origin)
+        shared = anonymise_snapshot(objects, origin)
         objects, origin = shared.objects, shared.origin
     write_file(objects, origin, tmp_path / "cluster.json")
     cluster = gxsim.load(tmp_path / "cluster.json").cluster
@@ -382,10 +382,10 @@ def test_a_file_is_replaced_only_by_a_complete_one(tmp_path: Path, monkeypatch: 
 
     monkeypatch.setattr(os, "fsync", fail)
     with pytest.raises(ScenarioError, match="cannot be written: No space left on device"):
-        write_file(OBJECTS, Origin(), path)
+        write_file(OBJECTS, SnapshotHeader(), path)
     assert [path.read_text() for path in tmp_path.iterdir()] == ["old"]
     monkeypatch.undo()
-    write_file(OBJECTS, Origin(), path)
+    write_file(OBJECTS, SnapshotHeader(), path)
     assert json.loads(path.read_text())["items"] == OBJECTS
 
 
@@ -497,7 +497,7 @@ def test_a_failing_optional_kind_is_skipped_after_bounded_retries(serve: Serve) 
     assert (names(objects, "Pod"), origin.not_listed) == (PODS, {"Event": LIST_FAILED})
     assert server.requests["/api/v1/events"] == 3
     assert "apps/v1" in origin.api_versions
-    assert anonymised([], origin).origin.api_versions == ()
+    assert anonymise_snapshot([], origin).origin.api_versions == ()
 
 
 @pytest.mark.slow

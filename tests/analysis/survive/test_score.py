@@ -10,13 +10,13 @@ import pytest
 from typer.testing import CliRunner, Result
 
 import gxsim
-from gxsim.analysis.core.case import case_of
-from gxsim.analysis.core.runner import Start
-from gxsim.analysis.outage.failure_sweep import Budget
-from gxsim.analysis.outage.stopped_services import FailureRuns, simulate_stopped
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.outage.failure_sweep import SimulationLimit
+from gxsim.analysis.outage.service_impact import FailureRuns, simulate_impact
 from gxsim.analysis.remediation.apply import apply_fixes
 from gxsim.analysis.remediation.fixes import parse_fixes
-from gxsim.analysis.survive.score import Score, score_of, score_text
+from gxsim.analysis.survive.score import Score, compute_score, format_score
 from gxsim.cli import app
 from tests.support.builders import Object
 from tests.support.cases.remediation import pinned_app, written
@@ -34,7 +34,7 @@ def needs(*pairs: str, **fields: Any) -> Object:
 
 
 def scored(path: str, namespace: str = "") -> Score:
-    return score_of(Start(case_of(path)), namespace)
+    return compute_score(SimulationStart(resolve_case(path)), namespace)
 
 
 def by_service(score: Score, column: str) -> dict[str, Any]:
@@ -66,7 +66,7 @@ def test_a_small_cluster_has_the_score_that_is_worked_out_by_hand(tmp_path: Path
         ("all pods", 3, 4),
         ("control plane", 4, 0),
     ]
-    assert score_text(score.percent) == "77.7%"
+    assert format_score(score.percent) == "77.7%"
 
 
 @pytest.mark.parametrize(("target", "failure"), [("a", "node a"), ("deploy/db", "all pods of default/db")])
@@ -87,9 +87,9 @@ def test_shared_short_runs_stop_what_a_whole_run_of_each_failure_stops(tmp_path:
         needs("web db", kind=kind),
     ]
     objects[0]["spec"]["template"]["spec"]["containers"][0]["readinessProbe"] = {"httpGet": {"port": 80}}
-    runs = FailureRuns(Start(case_of(written(tmp_path, objects, nodes="ab"))))
-    assert runs.stopped() == [simulate_stopped(runs.sweep, failure, runs.working) for failure in runs.failures]
-    assert runs.whole_runs == 6 + 2 * (kind == "ready")
+    runs = FailureRuns(SimulationStart(resolve_case(written(tmp_path, objects, nodes="ab"))))
+    assert runs.evaluate() == [simulate_impact(runs.sweep, failure, runs.working) for failure in runs.failures]
+    assert runs.full_run_count == 6 + 2 * (kind == "ready")
 
 
 @pytest.mark.slow
@@ -144,15 +144,15 @@ def test_the_three_best_changes_are_named_and_each_gives_its_score(tmp_path: Pat
 def test_after_a_change_only_what_reaches_it_is_played_again(tmp_path: Path, workload: str, whole_runs: int) -> None:
     objects = [*pinned_app("web"), *pinned_app("db"), *pinned_app("docs"), needs("web db", kind="ready")]
     objects[0]["spec"]["template"]["spec"]["containers"][0]["readinessProbe"] = {"httpGet": {"port": 80}}
-    case = case_of(written(tmp_path, objects, nodes="ab"))
-    changed = Start(apply_fixes(case, parse_fixes([f"replica={workload}"], case.cluster, "")))
-    runs = FailureRuns(changed, before=score_of(Start(case)).played)
-    assert (runs.stopped(), runs.whole_runs) == (FailureRuns(changed).stopped(), whole_runs)
+    case = resolve_case(written(tmp_path, objects, nodes="ab"))
+    changed = SimulationStart(apply_fixes(case, parse_fixes([f"replica={workload}"], case.cluster, "")))
+    runs = FailureRuns(changed, before=compute_score(SimulationStart(case)).cache)
+    assert (runs.evaluate(), runs.full_run_count) == (FailureRuns(changed).evaluate(), whole_runs)
 
 
 @pytest.mark.slow
 def test_the_best_change_is_found_on_a_node_with_few_services(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("gxsim.analysis.advise.resilience.BUDGET", Budget(pod_runs=0, minimum=1))
+    monkeypatch.setattr("gxsim.analysis.advise.resilience.SIMULATION_LIMIT", SimulationLimit(pod_runs=0, minimum=1))
     objects = [
         *pinned_app("mail", on="a"),
         *pinned_app("docs", on="a"),
@@ -174,8 +174,8 @@ def test_a_replica_that_would_exhaust_memory_comes_with_a_node(tmp_path: Path) -
 
 @pytest.mark.slow
 def test_past_its_limits_survive_says_so_and_plays_when_asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("gxsim.analysis.survive.score.MOST_POD_RUNS", 20)
-    monkeypatch.setattr("gxsim.analysis.survive.score_gains.MOST_PODS_BY_FAILURES", 20)
+    monkeypatch.setattr("gxsim.analysis.survive.score.MAX_POD_RUNS", 20)
+    monkeypatch.setattr("gxsim.analysis.survive.score_fixes.MAX_POD_RUNS_FOR_FIXES", 20)
     path = written(tmp_path, SHOP, nodes="ab")
     assert gxsim.survive(path).score.is_too_large
     assert gxsim.survive(path, score=True).gains.is_too_large
@@ -183,7 +183,7 @@ def test_past_its_limits_survive_says_so_and_plays_when_asked(tmp_path: Path, mo
 
 
 def test_the_other_tables_play_no_standard_failure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delattr("gxsim.analysis.survive.score_gains.score_of")
+    monkeypatch.delattr("gxsim.analysis.survive.score_fixes.compute_score")
     assert len(gxsim.survive(written(tmp_path, SHOP, nodes="ab"), sizes=1).tables["survival"]) == 2
 
 
@@ -218,7 +218,7 @@ def test_options_that_cannot_be_followed_are_refused(tmp_path: Path, words: str,
 
 
 def test_a_score_is_never_rounded_up() -> None:
-    assert [*map(score_text, (0, 68.75, 99.56, 99.9996, 100))] == ["0.0%", "68.7%", "99.56%", "99.99960%", "100.0%"]
+    assert [*map(format_score, (0, 68.75, 99.56, 99.9996, 100))] == ["0.0%", "68.7%", "99.56%", "99.99960%", "100.0%"]
 
 
 def suite(folder: Path, **spec: Any) -> str:

@@ -13,10 +13,10 @@ import pytest
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 
-from gxsim.analysis.core.reschedule import is_reschedulable, losses, simulate_rescheduling
-from gxsim.analysis.core.start import started
+from gxsim.analysis.core.initial_state import build_initial_state
+from gxsim.analysis.core.reschedule import choose_node_sets, is_reschedulable, simulate_rescheduling
 from gxsim.analysis.drain.drain import drain
-from gxsim.analysis.edits.keep_placement import place_case, rolled_out_from
+from gxsim.analysis.edits.keep_placement import place_case, roll_out_change
 from gxsim.analysis.survive.survive import survive
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import NO_OWNER, ClusterState
@@ -68,12 +68,12 @@ def test_survival_on_the_clock_agrees_with_the_scheduler(cores: list[int], apps:
     nodes = tuple(node(f"node-{i}", 1000 * count) for i, count in enumerate(cores))
     placed = place_case(case(Cluster(nodes=nodes, workloads=tuple(workloads), storage_classes=(LOCAL_PATH,))))
     assume(not placed.waiting)  # who waits from the start is in the race for what a loss leaves
-    asked = rolled_out_from(
+    asked = roll_out_change(
         placed, placed.case.cluster
     ).placed.case  # from here on pods lie where they lie, whoever breaks ties
-    state, _ = started(asked, asked.placement)
+    state, _ = build_initial_state(asked, asked.placement)
     matrix = survive(asked, sizes=(1,), jobs=1, score=False).matrix
-    for row, lost in zip(matrix.rows(), losses(state, 1), strict=True):
+    for row, lost in zip(matrix.rows(), choose_node_sets(state, 1), strict=True):
         owners = {int(o) for o in state.pod_owner[np.isin(state.pod_node, lost)] if state.owners[o].kind != "DaemonSet"}
         if len(owners) < 2 or not any(state.owners[o].template.pod_anti_affinity.required for o in owners):
             assert (row["pods_pending"], row["pods_waiting"]) == left_by_the_scheduler(state, lost)
@@ -82,11 +82,11 @@ def test_survival_on_the_clock_agrees_with_the_scheduler(cores: list[int], apps:
 @pytest.mark.slow
 def test_survival_of_the_documented_cluster_agrees_wherever_its_control_plane_lives() -> None:
     asked = scenario_case("gx/node-loss")
-    state, _ = started(asked, asked.placement)
+    state, _ = build_initial_state(asked, asked.placement)
     found = survive(asked, jobs=1, score=False)
     rows = {row["lost"]: row for row in found.matrix.rows()}
     for size in (1, 2):
-        for lost in losses(state, size):
+        for lost in choose_node_sets(state, size):
             row = rows[", ".join(state.nodes[n].name for n in lost)]
             if "etcd" not in row["quorum_lost"]:  # without it nothing is evicted, and nothing is made anew
                 assert (row["pods_pending"], row["pods_waiting"]) == left_by_the_scheduler(state, lost)
@@ -195,7 +195,7 @@ def test_faults_of_the_scenario_itself_are_left_out() -> None:
 def test_a_pod_of_higher_priority_takes_the_place_of_another_after_a_loss() -> None:
     low, high = template("low", 3000, 64), template("high", 3000, 64, priority=1000)
     cluster = Cluster(nodes=(node("a"), node("b")), workloads=(deployment("high", 1, high), deployment("low", 1, low)))
-    state, _ = started(case(cluster), None)
+    state, _ = build_initial_state(case(cluster), None)
     where = {state.pod_names[pod].partition("-")[0]: int(state.pod_node[pod]) for pod in range(2)}
     loss = simulate_rescheduling(state, (where["high"],))
     loss.state.check()
@@ -206,14 +206,14 @@ def test_a_pod_of_higher_priority_takes_the_place_of_another_after_a_loss() -> N
 @pytest.mark.slow
 def test_a_loss_that_is_thought_through_changes_nothing() -> None:
     asked = scenario_case("gx/node-loss")
-    state, _ = started(asked, asked.placement)
+    state, _ = build_initial_state(asked, asked.placement)
     before = (state.requested.copy(), state.pod_node.tolist(), state.unschedulable.tolist(), list(state.storage.claims))
     loss = simulate_rescheduling(state, (0, 1))
     loss.state.check()
     state.check()
     assert (state.requested == before[0]).all()
     assert (state.pod_node.tolist(), state.unschedulable.tolist(), list(state.storage.claims)) == before[1:]
-    assert loss.here == len(loss.moved) + len(loss.pending) + loss.staying
+    assert loss.affected_count == len(loss.moved) + len(loss.pending) + loss.staying_count
 
 
 def two_on_each(**of_a: str) -> Cluster:

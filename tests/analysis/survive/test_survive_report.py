@@ -9,9 +9,9 @@ import pytest
 from typer.testing import CliRunner, Result
 
 import gxsim
-from gxsim.analysis.core.runner import Start
-from gxsim.analysis.drain.blocked_drains import blocked_drains
-from gxsim.analysis.survive.fleet import fleet
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.drain.blocked_drains import find_blocked_drains
+from gxsim.analysis.survive.fleet import analyse_fleet
 from gxsim.analysis.survive.survive import SELECTS_NO_POD
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
@@ -41,7 +41,7 @@ def rows(result: Result, table: str = "clusters") -> list[dict]:
 def test_unsafe_nodes_are_ranked_by_the_services_they_take_down(tmp_path: Path) -> None:
     path = written(tmp_path, [*pinned_app("mail", on="a"), *pinned_app("db", on="c"), *pinned_app("cache", on="c")])
     result = gxsim.survive(path, sizes=1, score=False)
-    assert [(damage.lost, [outage.name for outage in damage.outages]) for damage in result.unsafe()] == [
+    assert [(damage.label, [outage.name for outage in damage.outages]) for damage in result.unsafe()] == [
         ("c", ["default/cache", "default/db"]),
         ("a", ["default/mail"]),
     ]
@@ -82,7 +82,7 @@ def test_the_answer_for_single_nodes_comes_before_pairs_are_played(tmp_path: Pat
         written(tmp_path, pinned_app("db", on="b")),
         sizes=(2, 1),
         progress=lambda done, _: seen.append(done),
-        after_singles=lambda so_far: seen.append([damage.lost for damage in so_far.unsafe()]),
+        after_singles=lambda so_far: seen.append([damage.label for damage in so_far.unsafe()]),
     )
     assert seen == [1, 2, 3, ["b"], 4, 5, 6]
 
@@ -136,7 +136,7 @@ def test_the_age_of_a_snapshot_counts_from_when_it_was_taken() -> None:
     path = str(TESTS / "truth/snapshot/healthy.json.gz")
     case = gxsim.load(path)
     now_unix_s = case.cluster.taken_unix_s + 3600
-    answer = fleet(
+    answer = analyse_fleet(
         [path], lambda _: case, partial(gxsim.survive, score=False, sizes=1, horizon_s=60), now_unix_s=now_unix_s
     )
     assert answer.clusters.columns["age_s"] == [3600]
@@ -155,7 +155,7 @@ def test_zones_are_lost_by_default_and_do_not_change_the_exit_code(tmp_path: Pat
 def test_a_zone_with_all_replicas_is_unsafe(tmp_path: Path) -> None:
     nodes = [node(name, **{ZONE: zone}) for name, zone in zip("abc", "xxy", strict=True)]
     path = written(tmp_path, [*nodes, *pinned_app("db", on="a")], nodes="")
-    assert [damage.lost for damage in gxsim.survive(path, score=False).unsafe("zone")] == ["x (2)"]
+    assert [damage.label for damage in gxsim.survive(path, score=False).unsafe("zone")] == ["x (2)"]
     assert "zone" not in gxsim.survive(path, sizes=1, score=False).asked
 
 
@@ -211,14 +211,14 @@ def test_of_a_large_cluster_the_drains_that_can_be_held_up_are_played(tmp_path: 
         model,
     ]
     case = gxsim.load(written(tmp_path, [*(node(f"n{n}") for n in range(70)), *objects], nodes=""))
-    drains = blocked_drains(Start(case), 64)
+    drains = find_blocked_drains(SimulationStart(case), 64)
     causes = {name: [blocker.cause for blocker in blockers] for name, blockers in drains.blockers.items()}
-    assert (causes, drains.unplayed) == ({"n1": ["budget"], "n2": ["budget"], "n3": ["still stopping"]}, 0)
+    assert (causes, drains.not_simulated) == ({"n1": ["budget"], "n2": ["budget"], "n3": ["still stopping"]}, 0)
     for name, blockers in drains.blockers.items():
         alone = list(gxsim.drain(case, name, with_range=False).obstacles.typed_rows())
         rows = [{column: getattr(blocker, column) for column in alone[0]} for blocker in blockers]
         assert [row for row in alone if row["blocks"]] == rows
-    assert blocked_drains(Start(case), 2).unplayed == 1
+    assert find_blocked_drains(SimulationStart(case), 2).not_simulated == 1
 
 
 @pytest.mark.slow
@@ -249,7 +249,7 @@ def test_unsafe_nodes_and_exit_code_follow_the_namespace_as_in_lose(
     result, answer = survive(path, "-n", namespace), gxsim.survive(path, sizes=1, namespace=namespace, score=False)
     by_lose = [gxsim.lose(path, name, namespace=namespace).is_outage for name in "abc"]
     assert (result.exit_code, "shop/" in result.stdout) == (any(by_lose), False)
-    assert [damage.lost for damage in answer.unsafe()] == unsafe
+    assert [damage.label for damage in answer.unsafe()] == unsafe
     assert answer.matrix.columns["pods_short"] == list(map(int, by_lose))
     assert survive(path, shop_and_blog(tmp_path, "other"), "-n", namespace).exit_code == result.exit_code
 
@@ -291,7 +291,7 @@ def test_no_node_is_blamed_for_a_service_that_fails_without_a_loss_too(tmp_path:
     path = written(tmp_path, [pod, pinned_app("batch")[1]])
     assert gxsim.lose(path, "b").anyway == ("default/batch",)
     result = gxsim.survive(path, sizes=1, score=False)
-    assert ([damage.lost for damage in result.unsafe()], result.anyway) == (["a"], ("default/batch",))
+    assert ([damage.label for damage in result.unsafe()], result.anyway) == (["a"], ("default/batch",))
 
 
 def test_a_cluster_has_to_be_named() -> None:

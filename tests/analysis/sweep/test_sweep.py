@@ -12,9 +12,9 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.analysis.core import runner as play
 from gxsim.analysis.sweep import sweep as module
-from gxsim.analysis.sweep.designs import compared_points, influences
-from gxsim.analysis.sweep.intervals import difference, estimate
-from gxsim.analysis.sweep.plan import plan_of
+from gxsim.analysis.sweep.designs import compared_points, compute_sensitivities
+from gxsim.analysis.sweep.intervals import estimate_mean, paired_difference
+from gxsim.analysis.sweep.plan import build_plan
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.report.render import render
@@ -30,7 +30,7 @@ REQUESTS = "deploy/cart:spec.template.spec.containers[cart].resources.requests"
 @pytest.fixture(autouse=True)
 def folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(module, "Processes", Serial)
+    monkeypatch.setattr(module, "LocalEngine", Serial)
     monkeypatch.setattr(Serial, "played", 0)
     scenario()
 
@@ -58,10 +58,12 @@ def test_points_that_share_their_start_have_the_figures_of_runs_alone(monkeypatc
     nodes = {"field": "scenario:faults[loss].selector.nodes", "values": [["worker-1"], ["worker-2"]]}
     horizon = {"field": "scenario:horizon", "values": ["5m", "15m"]}
     scenario(ties="random")
-    file, starts, started = study(nodes, horizon, GRACE, runs=2, measures=[]), [], play.started
-    monkeypatch.setattr(play, "started", lambda *args, **kwargs: starts.append(1) or started(*args, **kwargs))
+    file, starts, started = study(nodes, horizon, GRACE, runs=2, measures=[]), [], play.build_initial_state
+    monkeypatch.setattr(
+        play, "build_initial_state", lambda *args, **kwargs: starts.append(1) or started(*args, **kwargs)
+    )
     shared, with_sharing = gxsim.sweep(file).table("runs"), len(starts)
-    monkeypatch.setattr(play.Start, "with_faults_of", lambda _, case: play.Start(case))
+    monkeypatch.setattr(play.SimulationStart, "with_faults_of", lambda _, case: play.SimulationStart(case))
     assert shared.equals(gxsim.sweep(file).table("runs"))
     assert len(starts) - 2 * with_sharing == 12  # three of four runs of the eight points
 
@@ -86,10 +88,10 @@ def test_another_pod_template_meets_the_same_ties_and_faults():
 
 @pytest.mark.parametrize("design", ["grid", "morris", "sobol"])
 def test_an_effect_is_the_mean_change_between_the_compared_points(design):
-    design = plan_of([study(REPLICAS | {"values": [1, 2, 3]}, GRACE, design=design)]).design
+    design = build_plan([study(REPLICAS | {"values": [1, 2, 3]}, GRACE, design=design)]).design
     values = np.random.default_rng(1).random(len(design.points))
     changes = [np.ptp(values[compared_points(design, values, axis)], axis=0).mean() for axis in (0, 1)]
-    assert changes == pytest.approx([influence.effect for influence in influences(design, values)])
+    assert changes == pytest.approx([influence.effect for influence in compute_sensitivities(design, values)])
 
 
 @pytest.mark.slow
@@ -130,7 +132,7 @@ def test_runs_double_only_where_the_precision_is_missed():
 def test_about_95_of_100_differences_of_points_with_unequal_runs_hold_the_truth(runs):
     common, own = np.random.default_rng(1).normal(size=(2, 400, runs))
     pairs = zip((common + own / 2)[:, :10].tolist(), (3 * common + 1).tolist(), strict=True)
-    assert 370 <= sum(low <= 1 <= high for _, low, high in (difference(*pair) for pair in pairs)) <= 394
+    assert 370 <= sum(low <= 1 <= high for _, low, high in (paired_difference(*pair) for pair in pairs)) <= 394
 
 
 @pytest.mark.parametrize(("measure", "rank"), [(CART, None), ("downtime(*)", 2)])
@@ -176,18 +178,18 @@ def test_the_p99_of_a_short_fault_counts():
 @pytest.mark.parametrize("count", [2, 3, 7, 25])
 def test_morris_sees_the_effect_of_any_one_listed_value(count):
     names = [f"node-{number}" for number in range(count)]
-    design = plan_of([study({"field": "model:a", "values": names}, GRACE, design="morris")]).design
+    design = build_plan([study({"field": "model:a", "values": names}, GRACE, design="morris")]).design
     for name in names:
-        node, grace = influences(design, np.array([float(point[0] == name) for point in design.points]))
+        node, grace = compute_sensitivities(design, np.array([float(point[0] == name) for point in design.points]))
         assert node.effect > grace.effect == 0
 
 
 @pytest.mark.parametrize("design", ["grid", "morris", "sobol"])
 def test_an_axis_that_leaves_no_finite_value_is_not_without_effect(design):
-    design = plan_of([study(REPLICAS, GRACE, design=design)]).design
+    design = build_plan([study(REPLICAS, GRACE, design=design)]).design
     for value, effect in ((math.inf, math.inf), (math.nan, None)):
         values = np.array([value if replicas == 1 else float(grace[:-1]) for replicas, grace in design.points])
-        assert (influences(design, values) or [[None]])[0][0] == effect
+        assert (compute_sensitivities(design, values) or [[None]])[0][0] == effect
 
 
 @pytest.mark.parametrize(
@@ -195,7 +197,7 @@ def test_an_axis_that_leaves_no_finite_value_is_not_without_effect(design):
 )
 def test_two_names_of_one_field_are_one_axis_too_many(fields):
     with pytest.raises(ScenarioError, match=r"axes\[1\].field: .* axis (replicas|faults.at)"):
-        plan_of([study(*({"field": field, "values": [1]} for field in fields))])
+        build_plan([study(*({"field": field, "values": [1]} for field in fields))])
 
 
 @pytest.mark.slow
@@ -219,7 +221,7 @@ def test_an_object_of_a_snapshot_is_rolled_out_and_can_lose_a_field():
     scenario(manifests=[str(SNAPSHOT)], faults=[])
     wallet = "backend-mainnet/deploy/svc-wallet:spec"
     probe = {"field": f"{wallet}.template.spec.containers[0].readinessProbe", "values": [None]}
-    plan = plan_of([study({"field": f"{wallet}.replicas", "values": [1]}, probe)])
+    plan = build_plan([study({"field": f"{wallet}.replicas", "values": [1]}, probe)])
 
     def probes(case):
         pods = (pod for pod in case.cluster.pods if pod.key.startswith("backend-mainnet/svc-wallet"))
@@ -245,7 +247,7 @@ def test_workers_need_no_file_that_a_point_names(monkeypatch):
         monkeypatch.chdir("empty")
         return Serial(parcel)
 
-    monkeypatch.setattr(module, "Processes", without_files)
+    monkeypatch.setattr(module, "LocalEngine", without_files)
     answer = gxsim.sweep([study(traces, models, measures=[CART, "fires(Never)"]), "prometheus.yml"])
     assert np.subtract(means(answer)[1:], means(answer)[1]) == pytest.approx([0, 20, 20, 40], abs=2)
     assert means(answer, 1) == [math.inf] * 5
@@ -268,7 +270,7 @@ def test_without_a_study_only_what_is_assumed_varies(monkeypatch):
     effects = {row["axis"]: row["effect"] for row in rows if row["measure"] == "downtime(*)"}
     assert "kubelet.imagePull" not in effects
     assert next(iter(effects.items())) == ("controlPlane.nodeMonitorGracePeriod", pytest.approx(75 * 2 / 3, abs=0.2))
-    assert plan_of(["out/assumptions.yaml", file]).design.points == plan_of([file]).design.points
+    assert build_plan(["out/assumptions.yaml", file]).design.points == build_plan([file]).design.points
 
 
 @pytest.mark.slow
@@ -282,7 +284,7 @@ def test_the_page_marks_the_best_point_and_keeps_names_as_text():
 
 def test_the_manual_shows_the_example_study():
     assert (DOCS / "example-study" / "study.yaml").read_text() in (DOCS / "guides" / "sweep.md").read_text()
-    assert len(plan_of([DOCS / "example-study" / "study.yaml"]).design.points) == 12
+    assert len(build_plan([DOCS / "example-study" / "study.yaml"]).design.points) == 12
 
 
 @pytest.mark.parametrize(
@@ -303,7 +305,7 @@ def test_the_manual_shows_the_example_study():
     ],
 )
 def test_a_range_is_written_as_its_field_reads_it(axis, values):
-    assert plan_of([study(axis)]).dimensions[0].values == values
+    assert build_plan([study(axis)]).dimensions[0].values == values
 
 
 @pytest.mark.parametrize(
@@ -329,15 +331,15 @@ def test_a_wrong_study_is_refused_at_its_line(axis, spec, message):
 @pytest.mark.parametrize("spec", [{"design": "sobol", "samples": 1024}, {"design": "grid"}])
 def test_shares_of_the_variance_are_those_of_a_sum(spec):
     """Of 3 a + b with equal ranges, a explains 9 tenths."""
-    design = plan_of([study(*({"field": f"model:{name}", "from": 0.0, "to": 1.0} for name in "abc"), **spec)]).design
-    found = influences(design, np.array(design.points) @ [3.0, 1.0, 0.0])
+    design = build_plan([study(*({"field": f"model:{name}", "from": 0.0, "to": 1.0} for name in "abc"), **spec)]).design
+    found = compute_sensitivities(design, np.array(design.points) @ [3.0, 1.0, 0.0])
     assert [one.total_percent for one in found] == pytest.approx([90, 10, 0], abs=0.5)
 
 
 @pytest.mark.parametrize(("unit", "most"), [("duration", 0.97), ("holds", 0.995)])
 def test_about_95_of_100_intervals_contain_the_truth(unit, most):
     draws = np.random.default_rng(1).random((600, 10))
-    found = [estimate((row.round() if unit == "holds" else row).tolist(), unit) for row in draws]
+    found = [estimate_mean((row.round() if unit == "holds" else row).tolist(), unit) for row in draws]
     assert 0.93 < np.mean([one.low <= 0.5 <= one.high for one in found]) < most
 
 

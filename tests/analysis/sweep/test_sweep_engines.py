@@ -14,9 +14,9 @@ import pytest
 
 import gxsim
 from gxsim.analysis.sweep import sweep as module
-from gxsim.analysis.sweep.store import Store
-from gxsim.analysis.sweep.tasks import Tasks
-from gxsim.analysis.sweep.worker import KILLED, Outcome
+from gxsim.analysis.sweep.store import RunStore
+from gxsim.analysis.sweep.tasks import TaskFactory
+from gxsim.analysis.sweep.worker import KILLED, RunOutcome
 from gxsim.report.files.sweep_page import write_sweep
 from tests.support.studies import GRACE, REPLICAS, Serial, scenario, study
 
@@ -48,12 +48,12 @@ def serial(tmp_path, monkeypatch):
     scenario()
     study(GRACE, REPLICAS, runs=3)
     with monkeypatch.context() as patch:
-        patch.setattr(module, "Processes", Serial)
+        patch.setattr(module, "LocalEngine", Serial)
         return play("serial")
 
 
 def after_fifth_run(monkeypatch, action):
-    add, kept = Store.add, []
+    add, kept = RunStore.add, []
 
     def add_and_act(store, key, *arguments, **keywords):
         add(store, key, *arguments, **keywords)
@@ -61,13 +61,13 @@ def after_fifth_run(monkeypatch, action):
         if len(kept) == 5:
             action()
 
-    monkeypatch.setattr(Store, "add", add_and_act)
+    monkeypatch.setattr(RunStore, "add", add_and_act)
 
 
 @pytest.fixture
 def on_processes(monkeypatch):
     """The options of the engine, and a function that gives the process ids of its workers."""
-    monkeypatch.setattr("gxsim.analysis.sweep.processes.TRIES", 2)
+    monkeypatch.setattr("gxsim.analysis.sweep.processes.MAX_WORKER_DEATHS", 2)
     others = set(psutil.Process().children())
 
     def workers():
@@ -113,13 +113,13 @@ def test_killed_workers_cost_only_the_run_that_kills_each(engine, serial, reques
     play("killed", **options)
     assert contents("killed") == contents("serial")
 
-    def task(tasks, *run, usual=Tasks.task):
+    def task(tasks, *run, usual=TaskFactory.task):
         return usual(tasks, *run)._replace(point=pickle.dumps(Deadly())) if run == KILLER else usual(tasks, *run)
 
-    monkeypatch.setattr(Tasks, "task", task)
+    monkeypatch.setattr(TaskFactory, "task", task)
     answer = play("deadly", **options)
     failed = [(row["error"], row["command"]) for row in answer.failed_runs.rows()]
-    assert failed == [(Outcome.parse(KILLED).error, "gxsim sweep study.yaml --point 3 --seed 2")]
+    assert failed == [(RunOutcome.parse(KILLED).error, "gxsim sweep study.yaml --point 3 --seed 2")]
     assert [*answer.runs.rows()] == [row for row in serial.runs.rows() if (row["point"], row["seed"]) != (3, 2)]
 
 
@@ -129,6 +129,6 @@ def test_ctrl_c_loses_no_finished_run_and_leaves_no_worker(on_processes, monkeyp
     with pytest.raises(KeyboardInterrupt):
         play("stopped", jobs=1)
     assert not on_processes[1]()
-    monkeypatch.setattr(module, "Processes", Serial)
+    monkeypatch.setattr(module, "LocalEngine", Serial)
     assert play("stopped", resume=True).resumed == 5
     assert contents("stopped") == contents("serial")

@@ -6,17 +6,17 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.core.start import started
-from gxsim.analysis.edits.keep_placement import rolled_out_from
-from gxsim.analysis.edits.placement_diff import difference
-from gxsim.analysis.headroom.quality import fragmentation_percent, gpu_fragmentation_percent, quality, skews
+from gxsim.analysis.core.initial_state import build_initial_state
+from gxsim.analysis.edits.keep_placement import roll_out_change
+from gxsim.analysis.edits.placement_diff import compare_placements
+from gxsim.analysis.headroom.quality import fragmentation_percent, gpu_fragmentation_percent, measure_quality, skews
 from gxsim.analysis.placement.place import Placed, place
 from gxsim.analysis.whatif.whatif import WhatIf, whatif
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import PENDING
-from gxsim.loader.apply.manifests import cluster_of
+from gxsim.loader.apply.manifests import build_cluster
 from gxsim.loader.case import Case
-from gxsim.loader.files.documents import read
+from gxsim.loader.files.documents import read_documents
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import Taint
 from gxsim.model.k8s.pod import TopologySpreadConstraint
@@ -79,9 +79,9 @@ def column(answer: WhatIf, figure: str) -> list[float]:
 
 def test_without_a_change_nothing_moves(file: Path) -> None:
     before = place([file])
-    after = rolled_out_from(before, cluster_of(read([file]))).placed
+    after = roll_out_change(before, build_cluster(read_documents([file]))).placed
     assert lies(after) == lies(before)
-    assert len(difference(before, after).moves) == 0
+    assert len(compare_placements(before, after).moves) == 0
 
 
 def test_more_replicas_come_beside_those_that_are_there(file: Path) -> None:
@@ -230,7 +230,7 @@ def test_the_documented_cluster_without_its_planned_node(tmp_path: Path) -> None
 
 def test_quality_counts_what_waits(file: Path) -> None:
     answer = whatif([file], scale=["deploy/web=20"])
-    figures = quality(answer.after).figures
+    figures = measure_quality(answer.after).metrics
     state = answer.after.state
     assert figures["pending"] == int((state.pod_active & (state.pod_node == PENDING)).sum()) > 0
 
@@ -259,8 +259,8 @@ def test_figures_of_a_placement_are_what_one_can_count_by_hand() -> None:
     cluster = Cluster(nodes=zones, workloads=(deployment("web", 3, template("web", 1000, 64, **rule)),))
     spread = (PlacedPods(namespace="default", deployment="web", nodes=("a", "a", "b")),)
     start = Case(scenario=Scenario(name="t", manifests=()), cluster=cluster, model=Model())
-    state, framework = started(start, Placement(pods=spread))
-    found = quality(Placed(case=start, state=state, framework=framework)).figures
+    state, framework = build_initial_state(start, Placement(pods=spread))
+    found = measure_quality(Placed(case=start, state=state, framework=framework)).metrics
     assert [(skew, most) for _, skew, most in skews(state)] == [(3, 1)]
     assert (found["spread_violations"], found["replicas_together"], found["guarded"]) == (1, 1, 0)
     assert (found["cpu_percent"], found["fullest_percent"]) == (30.0, 50.0)
@@ -281,7 +281,7 @@ def test_free_memory_and_gpus_that_no_pod_can_use_are_fragmented(tmp_path: Path)
     gpus = "requests: {memory: 1Gi}, limits: {nvidia.com/gpu: 2}"
     path.write_text(MANIFESTS.split("---")[2].replace('requests: {cpu: "1", memory: 1Gi}', gpus))
     shapes = ["name=a,cpu=4,memory=2Gi,gpu=3", "name=b,cpu=4,memory=4Gi,gpu=5"]
-    figures = quality(place(path, shapes)).figures
+    figures = measure_quality(place(path, shapes)).metrics
     names = ("fragmentation_percent", "memory_fragmentation_percent", "gpu_fragmentation_percent")
     assert [figures[name] for name in names] == [50.0, 25.0, 25.0]  # with one pod on each, a takes no other
 

@@ -7,7 +7,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.drain import left_on_nodes
+from gxsim.analysis.drain import node_removal
 from gxsim.analysis.size.size import REMOVED
 from gxsim.analysis.whatif import whatif as whatif_module
 from gxsim.cli import app
@@ -167,9 +167,9 @@ def test_size_and_whatif_respect_measured_memory(write, tmp_path, used, count):
 
 def test_findings_and_drain_plans_are_computed_only_when_read(write, monkeypatch):
     files = write(*NODES, *served("web", "ab"))
-    monkeypatch.delattr(whatif_module, "diff_of_revisions")
+    monkeypatch.delattr(whatif_module, "diff_revisions")
     assert not gxsim.whatif(files, remove_node="a").fails_on()
-    monkeypatch.delattr(left_on_nodes, "drain")
+    monkeypatch.delattr(node_removal, "drain")
     assert len(gxsim.cluster(files).remove("a").case.cluster.nodes) == 2
 
 

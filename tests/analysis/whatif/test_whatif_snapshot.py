@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.explain.explain import explain
 from gxsim.analysis.placement.place import place
@@ -115,7 +115,7 @@ def test_fewer_replicas_take_only_pods_of_that_workload(snapshot: Path) -> None:
 @pytest.mark.slow
 def test_manifests_against_a_snapshot_leave_running_pods_where_they_are(snapshot: Path, tmp_path: Path) -> None:
     (tmp_path / "new.yaml").write_text(WEB.format(replicas=3))
-    sides = [case_of([snapshot]), case_of([snapshot, tmp_path / "new.yaml"])]
+    sides = [resolve_case([snapshot]), resolve_case([snapshot, tmp_path / "new.yaml"])]
     rows = list(diff(*sides).moves.rows())
     assert [(row["workload"], row["old"], row["pods"]) for row in rows] == [("shop/web", "", 1)]
 
@@ -131,7 +131,7 @@ def test_a_side_without_nodes_takes_those_of_the_other(tmp_path: Path) -> None:
 
 
 def drained(snapshot: Path, nodes: Sequence[str]) -> tuple[list[dict], list[dict]]:
-    plan = drain(case_of([snapshot]), nodes)
+    plan = drain(resolve_case([snapshot]), nodes)
     return list(plan.pods.rows()), list(plan.nodes.rows())
 
 
@@ -145,7 +145,7 @@ def test_a_drain_leaves_static_pods_and_needs_no_force_for_pods_with_a_controlle
 def test_the_drain_of_a_node_that_does_not_answer_names_the_pods_it_waits_for(snapshot: Path) -> None:
     text = snapshot.read_text()
     snapshot.write_text(text.replace('status: "True"', 'status: "Unknown"', 1))
-    plan = drain(case_of([snapshot]), ["n1"])
+    plan = drain(resolve_case([snapshot]), ["n1"])
     assert not plan.done
     assert set(plan.obstacles.columns["cause"]) == {"node down"}
     assert plan.nodes.columns["evicted"][0] == len(plan.obstacles) > 0
@@ -217,7 +217,7 @@ def test_all_commands_agree_where_a_pod_is(tmp_path: Path) -> None:
     assert len(set(placed.values())) == 2
     for node in sorted(set(placed.values())):
         here = sorted(pod for pod, there in placed.items() if there == node)
-        assert sorted(row["pod"].partition("/")[2] for row in drain(case_of(path), [node]).pods.rows()) == here
+        assert sorted(row["pod"].partition("/")[2] for row in drain(resolve_case(path), [node]).pods.rows()) == here
         fault = f"{{name: loss, kind: NodeChaos, action: node-stop, selector: {{nodes: [{node}]}}, at: 1m}}"
         assert sorted(row["pod"] for row in ran(tmp_path, f"  horizon: 2m\n  faults: [{fault}]\n")["pods"]) == here
     for pod, node in placed.items():

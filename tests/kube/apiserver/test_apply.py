@@ -6,7 +6,7 @@ from functools import partial
 
 import pytest
 
-from gxsim.kube.apiserver.apply import applied, refused_changes
+from gxsim.kube.apiserver.apply import apply_manifest, validate_update
 from tests.support import builders
 
 PROBE = {"httpGet": {"port": 80}}
@@ -57,7 +57,7 @@ def test_what_says_the_same_changes_nothing(kind: str, fields: dict) -> None:
     live, manifest = of_server(workload(kind)), workload(kind)
     spec = manifest["spec"]["template"]["spec"]
     (spec["containers"][0] if fields in SAID_IN_CONTAINERS else spec).update(fields)
-    assert applied(live, manifest) == live
+    assert apply_manifest(live, manifest) == live
 
 
 def test_memory_in_other_units_is_a_new_revision_of_all_but_deployments() -> None:
@@ -65,19 +65,19 @@ def test_memory_in_other_units_is_a_new_revision_of_all_but_deployments() -> Non
     for kind, changes in (("Deployment", False), ("StatefulSet", True), ("DaemonSet", True)):
         live, manifest = of_server(workload(kind)), workload(kind)
         manifest["spec"]["template"]["spec"]["containers"][0]["resources"]["limits"] = {"memory": 134217728}
-        assert (applied(live, manifest)["spec"]["template"] != live["spec"]["template"]) == changes
+        assert (apply_manifest(live, manifest)["spec"]["template"] != live["spec"]["template"]) == changes
 
 
 @pytest.mark.parametrize("fields", [{"enableServiceLinks": False}, {"affinity": {}}, {"priority": 0}])
 def test_the_zero_value_of_a_pointer_is_a_change(fields: dict) -> None:
     live, manifest = of_server(workload()), workload()
     manifest["spec"]["template"]["spec"] |= fields
-    assert applied(live, manifest)["spec"]["template"]["spec"].items() >= fields.items()
+    assert apply_manifest(live, manifest)["spec"]["template"]["spec"].items() >= fields.items()
 
 
 def test_defaults_of_a_live_job_do_not_depend_on_the_manifest() -> None:
     live = of_server(workload("Job"))  # without parallelism a server sets completions to 1, and leaves it there
-    assert refused_changes(live, applied(live, workload("Job", parallelism=2))) == []
+    assert validate_update(live, apply_manifest(live, workload("Job", parallelism=2))) == []
 
 
 claim = partial(builders.pvc, "shop/data", "10Gi")
@@ -90,22 +90,22 @@ def bound_claim() -> dict:
 
 
 def test_a_claim_stays_bound() -> None:
-    assert applied(bound_claim(), claim()) == bound_claim()
+    assert apply_manifest(bound_claim(), claim()) == bound_claim()
 
 
 def test_a_service_keeps_its_addresses_and_node_ports() -> None:
     service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web", "namespace": "shop"}}
     live = of_server({**service, "spec": {"clusterIP": "10.0.0.1", "ports": [{"port": 80, "nodePort": 30080}]}})
-    spec = applied(live, {**service, "spec": {"ports": [{"port": 80}], "selector": {"app": "web"}}})["spec"]
+    spec = apply_manifest(live, {**service, "spec": {"ports": [{"port": 80}], "selector": {"app": "web"}}})["spec"]
     assert (spec["clusterIP"], spec["ports"][0]["nodePort"], spec["selector"]) == ("10.0.0.1", 30080, {"app": "web"})
 
 
 def test_the_status_of_an_export_is_no_change_but_that_of_a_node() -> None:
     node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a"}}
     old, new = ({**node, "status": {"allocatable": {"cpu": cpu}, "phase": "x"}} for cpu in ("4", "8"))
-    assert applied(of_server(old), new)["status"]["allocatable"] == {"cpu": "8"}
+    assert apply_manifest(of_server(old), new)["status"]["allocatable"] == {"cpu": "8"}
     live = of_server(workload())
-    assert applied(live, {**live, "status": {"replicas": 9}}) == live
+    assert apply_manifest(live, {**live, "status": {"replicas": 9}}) == live
 
 
 @pytest.mark.parametrize(
@@ -141,7 +141,7 @@ def test_the_status_of_an_export_is_no_change_but_that_of_a_node() -> None:
 )
 def test_a_server_refuses_to_change_what_is_immutable(live: dict, manifest: dict, path: str, words: str) -> None:
     live = of_server(live) if "uid" not in live["metadata"] else live
-    (found,) = refused_changes(live, applied(live, manifest))
+    (found,) = validate_update(live, apply_manifest(live, manifest))
     assert found.path == path
     assert words in str(found)
     assert len(str(found)) < 400
@@ -156,7 +156,7 @@ def test_the_same_claim_templates_are_no_change() -> None:
     live["metadata"]["annotations"] = {
         "kubectl.kubernetes.io/last-applied-configuration": json.dumps(manifest),
     }
-    assert applied(live, manifest) == live
+    assert apply_manifest(live, manifest) == live
 
 
 @pytest.mark.parametrize("kind", ["ClusterIP", "NodePort"])
@@ -173,8 +173,8 @@ def test_a_service_of_another_type_loses_what_only_the_old_one_has(kind: str) ->
     }
     spec = {"type": kind, "selector": {"app": "new"}, "ports": [port], "externalTrafficPolicy": "Cluster"}
     spec = {name: value for name, value in spec.items() if kind == "NodePort" or name != "externalTrafficPolicy"}
-    changed = applied(live, {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec})
-    assert refused_changes(live, changed) == []
+    changed = apply_manifest(live, {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec})
+    assert validate_update(live, changed) == []
     assert (changed["spec"]["selector"], changed["spec"]["clusterIP"]) == ({"app": "new"}, "10.0.0.7")
     assert "healthCheckNodePort" not in changed["spec"]
     assert [("nodePort" in one) for one in changed["spec"]["ports"]] == [kind == "NodePort"]

@@ -9,9 +9,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from gxsim.kube.apiserver.cron import Field, schedule_fields, schedule_problem
+from gxsim.kube.apiserver.cron import CronField, parse_schedule, schedule_problem
 from gxsim.kube.controllers.workloads.cron_schedule import Schedule
-from gxsim.loader.objects.objects import cluster, workload
+from gxsim.loader.objects.objects import assemble_cluster, parse_workload
 from gxsim.model.spec.scenario import Scenario
 from tests.support.messages import Like
 
@@ -83,7 +83,7 @@ def test_instants_are_those_a_clock_finds_that_looks_every_minute(
     assert schedule.last(begin_s + 3 * 86_400 - 1, begin_s) == (seen[-1] if seen else -math.inf)
 
 
-_fields_of = cache(schedule_fields)
+_fields_of = cache(parse_schedule)
 
 
 def _matches(line: str, unix_s: float, zone: str | None) -> bool:
@@ -96,12 +96,12 @@ def _matches(line: str, unix_s: float, zone: str | None) -> bool:
 
 
 def test_a_field_says_its_numbers_and_whether_it_is_open() -> None:
-    assert schedule_fields("*/20 8-18/5 1,15 * sun") == (
-        Field(frozenset({0, 20, 40}), False),
-        Field(frozenset({8, 13, 18}), False),
-        Field(frozenset({1, 15}), False),
-        Field(frozenset(range(1, 13)), True),
-        Field(frozenset({0}), False),
+    assert parse_schedule("*/20 8-18/5 1,15 * sun") == (
+        CronField(frozenset({0, 20, 40}), False),
+        CronField(frozenset({8, 13, 18}), False),
+        CronField(frozenset({1, 15}), False),
+        CronField(frozenset(range(1, 13)), True),
+        CronField(frozenset({0}), False),
     )
 
 
@@ -128,7 +128,7 @@ def test_a_cron_job_is_read_with_its_job() -> None:
         "failedJobsHistoryLimit": 0,
         "jobTemplate": {"spec": {"template": template, "parallelism": 2, "ttlSecondsAfterFinished": 60}},
     }
-    found = workload({"kind": "CronJob", "metadata": {"name": "r", "namespace": "app"}, "spec": spec})
+    found = parse_workload({"kind": "CronJob", "metadata": {"name": "r", "namespace": "app"}, "spec": spec})
     assert found.cron is not None
     assert (found.cron.time_zone, found.cron.concurrency_policy, found.cron.starting_deadline_s) == (
         "Europe/Berlin",
@@ -143,18 +143,18 @@ def test_what_a_job_says_that_is_not_followed_is_listed() -> None:
     template = {"metadata": {"labels": {"app": "r"}}, "spec": {"containers": [{"name": "c"}]}}
     policy = {"rules": [{"action": "FailJob", "onPodConditions": [{"type": "ConfigIssue"}]}]}
     spec = {"template": template, "completionMode": "Indexed", "podFailurePolicy": policy, "completions": 2}
-    found = cluster([{"kind": "Job", "metadata": {"name": "r"}, "spec": spec}]).unmodelled
+    found = assemble_cluster([{"kind": "Job", "metadata": {"name": "r"}, "spec": spec}]).unmodelled
     assert [(one.kind, one.name, one.reason) for one in found] == [("Job", "r", Like("...onPodConditions..."))]
     spec = {"template": template, "managedBy": "kueue.x-k8s.io/multikueue"}
-    found = cluster([{"kind": "Job", "metadata": {"name": "r"}, "spec": spec}]).unmodelled
+    found = assemble_cluster([{"kind": "Job", "metadata": {"name": "r"}, "spec": spec}]).unmodelled
     assert [one.reason for one in found] == ["its managedBy"]
     plain = {"template": template, "completionMode": "NonIndexed", "managedBy": "kubernetes.io/job-controller"}
-    assert cluster([{"kind": "Job", "metadata": {"name": "r"}, "spec": plain}]).unmodelled == ()
+    assert assemble_cluster([{"kind": "Job", "metadata": {"name": "r"}, "spec": plain}]).unmodelled == ()
 
 
 def test_a_job_that_was_over_when_it_was_read_is_over() -> None:
     template = {"metadata": {"labels": {"app": "r"}}, "spec": {"containers": [{"name": "c"}]}}
     status = {"conditions": [{"type": "Complete", "status": "True"}]}
     obj = {"kind": "Job", "metadata": {"name": "r"}, "spec": {"template": template}, "status": status}
-    assert workload(obj).finished
-    assert not workload({**obj, "status": {"active": 1}}).finished
+    assert parse_workload(obj).finished
+    assert not parse_workload({**obj, "status": {"active": 1}}).finished

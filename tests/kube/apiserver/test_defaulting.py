@@ -14,9 +14,9 @@ import pytest
 import gxsim
 from gxsim.analysis.conformance.kubernetes.defaulting import FAMILY
 from gxsim.kube.apiserver.admission import admit
-from gxsim.kube.apiserver.admission_context import AdmissionContext, context_of
+from gxsim.kube.apiserver.admission_context import AdmissionContext, build_admission_context
 from gxsim.kube.apiserver.default_values import DEFAULTS
-from gxsim.kube.apiserver.defaulting import default, default_fields
+from gxsim.kube.apiserver.defaulting import default_and_mutate, default_fields
 from gxsim.loader.objects.objects import READERS
 from tests.support import builders
 from tests.support.paths import TESTS
@@ -47,23 +47,25 @@ def test_a_recording_that_differs_is_noticed() -> None:
 @pytest.mark.parametrize("case", RECORDING["cases"], ids=lambda case: str(case["id"]))
 def test_the_argument_is_left_alone_and_a_second_time_changes_nothing(case: Object) -> None:
     sent = deepcopy(case["sent"])
-    once = default(sent, BLANK)
+    once = default_and_mutate(sent, BLANK)
     assert sent == case["sent"]
-    assert default(once, BLANK) == once
+    assert default_and_mutate(once, BLANK) == once
 
 
 def test_the_toleration_seconds_are_the_servers_flags() -> None:
     quick = AdmissionContext(not_ready_toleration_s=30, unreachable_toleration_s=60)
-    added = default(pod(), quick)["spec"]["tolerations"]
+    added = default_and_mutate(pod(), quick)["spec"]["tolerations"]
     assert [toleration["tolerationSeconds"] for toleration in added] == [30, 60]
 
 
 def test_a_toleration_of_everything_keeps_the_defaults_away() -> None:
-    assert default(pod(tolerations=[{"operator": "Exists"}]), BLANK)["spec"]["tolerations"] == [{"operator": "Exists"}]
+    assert default_and_mutate(pod(tolerations=[{"operator": "Exists"}]), BLANK)["spec"]["tolerations"] == [
+        {"operator": "Exists"}
+    ]
 
 
 def test_an_explicit_zero_grace_period_is_kept() -> None:
-    assert default(pod(terminationGracePeriodSeconds=0), BLANK)["spec"]["terminationGracePeriodSeconds"] == 0
+    assert default_and_mutate(pod(terminationGracePeriodSeconds=0), BLANK)["spec"]["terminationGracePeriodSeconds"] == 0
 
 
 def test_the_images_tag_decides_when_it_is_pulled() -> None:
@@ -77,18 +79,18 @@ def test_the_images_tag_decides_when_it_is_pulled() -> None:
         "nginx:latest@sha256:0": "Always",
     }
     containers = [{"name": f"c{index}", "image": image} for index, image in enumerate(images)]
-    stored = default(pod(containers=containers), BLANK)["spec"]["containers"]
+    stored = default_and_mutate(pod(containers=containers), BLANK)["spec"]["containers"]
     assert {one["image"]: one["imagePullPolicy"] for one in stored} == images
 
 
 def test_a_system_priority_needs_no_object() -> None:
-    spec = default(pod(priorityClassName="system-node-critical"), BLANK)["spec"]
+    spec = default_and_mutate(pod(priorityClassName="system-node-critical"), BLANK)["spec"]
     assert spec["priority"] == 2_000_001_000
 
 
 def test_an_unknown_priority_class_stays_unresolved_and_is_refused() -> None:
     sent = pod(priorityClassName="nope")
-    assert "priority" not in default(sent, BLANK)["spec"]
+    assert "priority" not in default_and_mutate(sent, BLANK)["spec"]
     refusal = admit(sent, BLANK).refusal
     assert refusal is not None
     assert refusal.message == 'pods "p" is forbidden: no PriorityClass with name nope was found'
@@ -97,7 +99,7 @@ def test_an_unknown_priority_class_stays_unresolved_and_is_refused() -> None:
 def test_a_limit_range_is_read_as_the_server_completes_it() -> None:
     limits = [{"type": "Container", "max": {"cpu": "1000m"}, "min": {"memory": "64Mi"}}]
     limit_range = {"kind": "LimitRange", "metadata": {"name": "l"}, "spec": {"limits": limits}}
-    stored = default(pod(), context_of([limit_range]))
+    stored = default_and_mutate(pod(), build_admission_context([limit_range]))
     assert stored["spec"]["containers"][0]["resources"] == {
         "limits": {"cpu": "1"},
         "requests": {"cpu": "1", "memory": "64Mi"},
@@ -108,12 +110,12 @@ def test_a_limit_range_of_another_namespace_has_no_say() -> None:
     limits = [{"type": "Container", "default": {"cpu": "1"}}]
     metadata = {"name": "l", "namespace": "elsewhere"}
     limit_range = {"kind": "LimitRange", "metadata": metadata, "spec": {"limits": limits}}
-    assert default(pod(), context_of([limit_range]))["spec"]["containers"][0]["resources"] == {}
+    assert default_and_mutate(pod(), build_admission_context([limit_range]))["spec"]["containers"][0]["resources"] == {}
 
 
 def test_another_groups_kind_of_the_same_name_is_left_as_it_is() -> None:
     knative = {"apiVersion": "serving.knative.dev/v1", "kind": "Service", "metadata": {"name": "s"}, "spec": {}}
-    assert default(knative, BLANK) == knative
+    assert default_and_mutate(knative, BLANK) == knative
     assert admit(knative, BLANK).refusal is None
 
 
@@ -122,13 +124,15 @@ def test_of_several_global_defaults_the_lowest_priority_counts() -> None:
         {"kind": "PriorityClass", "metadata": {"name": name}, "value": value, "globalDefault": True}
         for name, value in (("high", 1000), ("low", 10), ("middle", 100))
     ]
-    assert admit(pod(), context_of(classes)).stored["spec"]["priority"] == 10
+    assert admit(pod(), build_admission_context(classes)).stored["spec"]["priority"] == 10
 
 
 def test_the_claim_of_an_ephemeral_volume_gets_its_defaults() -> None:
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     volume = {"name": "scratch", "ephemeral": {"volumeClaimTemplate": {"spec": claim}}}
-    (stored,) = (one for one in default(pod(volumes=[volume]), BLANK)["spec"]["volumes"] if one["name"] == "scratch")
+    (stored,) = (
+        one for one in default_and_mutate(pod(volumes=[volume]), BLANK)["spec"]["volumes"] if one["name"] == "scratch"
+    )
     assert stored["ephemeral"]["volumeClaimTemplate"]["spec"]["volumeMode"] == "Filesystem"
 
 

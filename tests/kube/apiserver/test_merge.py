@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from gxsim.kube.apiserver.merge import LAST_APPLIED, merged
+from gxsim.kube.apiserver.merge import LAST_APPLIED, three_way_merge
 
 APP = {"name": "app", "image": "app:1", "env": [{"name": "LOG", "value": "info"}]}
 PROXY = {"name": "proxy", "image": "proxy:1"}
@@ -28,7 +28,7 @@ OWNED = {
 
 
 def merged_spec(live: dict, manifest: dict) -> dict:
-    return merged(live, manifest)["spec"]
+    return three_way_merge(live, manifest)["spec"]
 
 
 @pytest.fixture(params=["annotation", "managedFields"])

@@ -8,11 +8,11 @@ import pytest
 
 import gxsim
 from gxsim.analysis.conformance.kubernetes.pod_security import FAMILY
-from gxsim.analysis.placement.replacements import refused_replacements
-from gxsim.analysis.snapshot.anonymise import anonymised
+from gxsim.analysis.placement.replacement_admission import find_rejected_replacements
+from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
 from gxsim.analysis.snapshot.snapshot_file import write_file
-from gxsim.kube.apiserver.pod_security import Standard, standard_of
-from gxsim.model.k8s.snapshot_header import Origin
+from gxsim.kube.apiserver.pod_security import PodSecurityStandard, standard_from_labels
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from tests.support.answers import screen
 from tests.support.cases.admission import (
     LABELS,
@@ -43,7 +43,7 @@ KILL = {"kind": "PodChaos", "action": "pod-kill", "at": "30m", "mode": "all", "s
 
 def refusals(path: Path) -> list[str]:
     """What is said of the replacements of the pods that run."""
-    return [denial.advice for denial in refused_replacements(gxsim.place(path).state).values()]
+    return [denial.advice for denial in find_rejected_replacements(gxsim.place(path).state).values()]
 
 
 def notes(path: Path) -> list[tuple[str, str]]:
@@ -72,7 +72,9 @@ def test_a_recording_of_another_message_disagrees() -> None:
 
 def test_a_violation_names_its_fields_and_what_to_write() -> None:
     assert [
-        str(fix) for violation in Standard("restricted").violations({"spec": spec()}) for fix in violation.fixes
+        str(fix)
+        for violation in PodSecurityStandard("restricted").violations({"spec": spec()})
+        for fix in violation.fixes
     ] == [
         Like("spec.containers[0].securityContext.allowPrivilegeEscalation: ... false"),
         Like("spec.containers[0].securityContext.capabilities.drop: ... [ALL]"),
@@ -83,20 +85,28 @@ def test_a_violation_names_its_fields_and_what_to_write() -> None:
 
 def test_an_apparmor_annotation_is_quoted_as_in_the_source_of_the_check() -> None:
     key = "container.apparmor.security.beta.kubernetes.io/web"
-    (violation,) = Standard("baseline").violations({"metadata": {"annotations": {key: "unconfined"}}, "spec": spec()})
+    (violation,) = PodSecurityStandard("baseline").violations(
+        {"metadata": {"annotations": {key: "unconfined"}}, "spec": spec()}
+    )
     assert violation.detail == f'annotation must not set AppArmor profile type to "{key}="unconfined""'
 
 
 def test_labels_that_cannot_be_read_enforce_most() -> None:
-    assert standard_of({ENFORCE: "strict", f"{ENFORCE}-version": "1.30"}) == Standard("restricted", "latest")
+    assert standard_from_labels({ENFORCE: "strict", f"{ENFORCE}-version": "1.30"}) == PodSecurityStandard(
+        "restricted", "latest"
+    )
 
 
 def test_an_anonymised_pod_fails_the_same_checks() -> None:
     pods = [case["pod"] for case in RECORDING["cases"]]
-    for standard in (Standard("baseline"), Standard("restricted"), Standard("restricted", "v1.18")):
+    for standard in (
+        PodSecurityStandard("baseline"),
+        PodSecurityStandard("restricted"),
+        PodSecurityStandard("restricted", "v1.18"),
+    ):
         before, after = (
             [[one.check for one in standard.violations(pod)] for pod in side]
-            for side in (pods, anonymised(pods, Origin()).objects)
+            for side in (pods, anonymise_snapshot(pods, SnapshotHeader()).objects)
         )
         assert after == before
 
@@ -162,7 +172,7 @@ def test_a_violating_pod_that_is_younger_than_the_label_shows_an_exemption(
 def test_a_snapshot_that_was_anonymised_without_security_contexts_refuses_nothing(
     tmp_path: Path, number: int, category: str, refused: int
 ) -> None:
-    shared = anonymised(snapshot(namespace("restricted"), spec()), Origin(format=number))
+    shared = anonymise_snapshot(snapshot(namespace("restricted"), spec()), SnapshotHeader(format=number))
     write_file(shared.objects, shared.origin, path := tmp_path / "shared.json")
     assert (len(refusals(path)), [category for category, _ in notes(path)]) == (refused, [category])
 

@@ -10,9 +10,18 @@ import pytest
 
 from gxsim.analysis.conformance.kubernetes import limit_range, quota
 from gxsim.kube.apiserver.admission import admit
-from gxsim.kube.apiserver.admission_context import AdmissionContext, context_of
+from gxsim.kube.apiserver.admission_context import AdmissionContext, build_admission_context
 from gxsim.kube.apiserver.pod_requests import in_units
-from gxsim.kube.apiserver.quota import add_usage, charged, demand, demands, exceeded, quota_of, refusal, subtract_usage
+from gxsim.kube.apiserver.quota import (
+    add_usage,
+    check_exceeded,
+    check_quotas,
+    object_usage,
+    parse_quota,
+    subtract_usage,
+    usage_by_quota,
+    usage_for_quota,
+)
 from tests.support import builders
 from tests.support.paths import TESTS
 
@@ -62,7 +71,9 @@ def test_a_recording_that_differs_is_noticed() -> None:
 
 
 def test_a_pod_is_charged_under_every_name() -> None:
-    assert in_units(charged(pod({"requests": {"cpu": "1", "nvidia.com/gpu": "1"}, "limits": {"memory": "1Gi"}}))) == {
+    assert in_units(
+        object_usage(pod({"requests": {"cpu": "1", "nvidia.com/gpu": "1"}, "limits": {"memory": "1Gi"}}))
+    ) == {
         "count/pods": 1,
         "pods": 1,
         "cpu": 1000,
@@ -75,40 +86,43 @@ def test_a_pod_is_charged_under_every_name() -> None:
 def test_a_load_balancer_is_charged_its_node_ports() -> None:
     spec = {"type": "LoadBalancer", "ports": [{"port": 80}, {"port": 443}]}
     service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "s"}, "spec": spec}
-    assert in_units(charged(service)) == {
+    assert in_units(object_usage(service)) == {
         "count/services": 1,
         "services": 1,
         "services.nodeports": 2,
         "services.loadbalancers": 1,
     }
     closed = {**service, "spec": {**spec, "allocateLoadBalancerNodePorts": False}}
-    assert in_units(charged(closed))["services.nodeports"] == 0
+    assert in_units(object_usage(closed))["services.nodeports"] == 0
 
 
 def test_the_refusal_names_only_what_is_exceeded() -> None:
-    bound = quota_of(quota_object({"requests.cpu": "1", "requests.memory": "2Gi", "pods": "10"}))
+    bound = parse_quota(quota_object({"requests.cpu": "1", "requests.memory": "2Gi", "pods": "10"}))
     item = pod({"requests": {"cpu": "600m", "memory": "1Gi"}})
-    used = add_usage({}, demands([bound], item))
-    assert refusal([bound], used, item).problem == (
+    used = add_usage({}, usage_by_quota([bound], item))
+    assert check_quotas([bound], used, item).problem == (
         "exceeded quota: q, requested: requests.cpu=600m, used: requests.cpu=600m, limited: requests.cpu=1"
     )
 
 
 def test_what_a_container_must_state_comes_before_any_amount() -> None:
-    full = quota_of(quota_object({"pods": "0"}, name="a"))
-    strict = quota_of(quota_object({"limits.cpu": "1", "memory": "1Gi"}, name="b"))
-    unstated = refusal([full, strict], {}, pod({}, {"limits": {"cpu": "1"}}))
+    full = parse_quota(quota_object({"pods": "0"}, name="a"))
+    strict = parse_quota(quota_object({"limits.cpu": "1", "memory": "1Gi"}, name="b"))
+    unstated = check_quotas([full, strict], {}, pod({}, {"limits": {"cpu": "1"}}))
     assert (unstated.rule_name, unstated.resources) == ("b", ("limits.cpu", "memory"))
     assert unstated.problem == "failed quota: b: must specify limits.cpu for: c0; memory for: c0,c1"
-    assert refusal([full], {}, pod({})).problem == "exceeded quota: a, requested: pods=1, used: pods=0, limited: pods=0"
+    assert (
+        check_quotas([full], {}, pod({})).problem
+        == "exceeded quota: a, requested: pods=1, used: pods=0, limited: pods=0"
+    )
 
 
 def test_a_template_charged_once_answers_for_every_pod() -> None:
-    bound = quota_of(quota_object({"pods": "2"}))
-    wanted, used = demands([bound], pod({})), {}
+    bound = parse_quota(quota_object({"pods": "2"}))
+    wanted, used = usage_by_quota([bound], pod({})), {}
     answers = []
     for _ in range(3):
-        answers.append(exceeded([bound], used, wanted))
+        answers.append(check_exceeded([bound], used, wanted))
         used = add_usage(used, wanted)
     assert answers[:2] == [None, None]
     assert answers[2].problem == "exceeded quota: q, requested: pods=1, used: pods=2, limited: pods=2"
@@ -131,19 +145,19 @@ def test_a_template_charged_once_answers_for_every_pod() -> None:
     ],
 )
 def test_a_pod_outside_the_scope_is_free(scope: Object, spec: Object, seen: bool) -> None:
-    bound = quota_of(quota_object({"pods": "1"}, scopeSelector={"matchExpressions": [scope]}))
-    assert bool(demand(bound, pod({}, **spec))) is seen
+    bound = parse_quota(quota_object({"pods": "1"}, scopeSelector={"matchExpressions": [scope]}))
+    assert bool(usage_for_quota(bound, pod({}, **spec))) is seen
 
 
 def test_a_claim_is_never_in_a_pods_scope() -> None:
-    bound = quota_of(quota_object({"persistentvolumeclaims": "1"}, scopes=["BestEffort"]))
+    bound = parse_quota(quota_object({"persistentvolumeclaims": "1"}, scopes=["BestEffort"]))
     claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "v"}, "spec": {}}
-    assert demand(bound, claim) == {}
+    assert usage_for_quota(bound, claim) == {}
 
 
 def limits(**item: Any) -> AdmissionContext:
     spec = {"limits": [{"type": "Container", **item}]}
-    return context_of([{"kind": "LimitRange", "metadata": {"name": "l"}, "spec": spec}])
+    return build_admission_context([{"kind": "LimitRange", "metadata": {"name": "l"}, "spec": spec}])
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from gxsim.kube.apiserver.schema import structs
-from gxsim.loader.objects.objects import cluster
+from gxsim.loader.objects.objects import assemble_cluster
 
 Object = dict[str, Any]
 
@@ -110,7 +110,7 @@ PLACES: dict[str, Callable[[Object], Object]] = {  # an object with a value of e
 
 def understood(obj: Object) -> Any:
     """What gxsim makes of an object, without the copies of it, and with the list of what it does not simulate."""
-    return _plain(cluster([obj]))
+    return _plain(assemble_cluster([obj]))
 
 
 def _plain(value: Any) -> Any:

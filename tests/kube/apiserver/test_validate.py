@@ -11,12 +11,12 @@ from gxsim.analysis.conformance.kubernetes.api_validation import FAMILY
 from gxsim.kube.apiserver.admission import admit
 from gxsim.kube.apiserver.admission_context import AdmissionContext
 from gxsim.kube.apiserver.cron import schedule_problem, time_zone_problem
-from gxsim.kube.apiserver.decoding import read_json, undecodable
-from gxsim.kube.apiserver.defaulting import default
+from gxsim.kube.apiserver.decoding import find_decoding_errors, read_json
+from gxsim.kube.apiserver.defaulting import default_and_mutate
 from gxsim.kube.apiserver.kind_defaults import KIND_DEFAULTS
-from gxsim.kube.apiserver.kinds import KINDS, kind_of
+from gxsim.kube.apiserver.kinds import KINDS, lookup_kind
 from gxsim.kube.apiserver.schema import structs
-from gxsim.kube.apiserver.validate import violations
+from gxsim.kube.apiserver.validate import validate_object
 from gxsim.kube.apiserver.validation.updates import update_violations
 from tests.support import builders
 from tests.support.paths import TESTS
@@ -52,7 +52,7 @@ def test_a_recording_that_differs_is_noticed() -> None:
 
 
 def test_an_unknown_field_is_refused_with_the_nearest_name() -> None:
-    (found,) = undecodable(deployment({"replcias": 3}))
+    (found,) = find_decoding_errors(deployment({"replcias": 3}))
     assert str(found) == (
         'spec.replcias: Deployment in version "v1" cannot be handled as a Deployment: strict decoding error: '
         "unknown field \"spec.replcias\"; did you mean 'replicas'?"
@@ -60,7 +60,7 @@ def test_an_unknown_field_is_refused_with_the_nearest_name() -> None:
 
 
 def test_a_wrong_type_hides_unknown_fields() -> None:
-    (found,) = undecodable(deployment({"foo": 1, "replicas": "3"}))
+    (found,) = find_decoding_errors(deployment({"foo": 1, "replicas": "3"}))
     assert found.message == (
         'Deployment in version "v1" cannot be handled as a Deployment: json: cannot unmarshal string into '
         "Go struct field DeploymentSpec.spec.replicas of type int32"
@@ -68,7 +68,7 @@ def test_a_wrong_type_hides_unknown_fields() -> None:
 
 
 def test_a_version_that_is_no_longer_served_is_refused() -> None:
-    (found,) = undecodable({"apiVersion": "extensions/v1beta1", "kind": "Ingress", "metadata": {"name": "i"}})
+    (found,) = find_decoding_errors({"apiVersion": "extensions/v1beta1", "kind": "Ingress", "metadata": {"name": "i"}})
     assert found.hint == "expected networking.k8s.io/v1"
 
 
@@ -151,8 +151,8 @@ def test_a_time_zone_must_have_a_name() -> None:
 
 
 def test_what_may_not_change_is_told() -> None:
-    old = default(deployment(), BLANK)
-    new = default(deployment({"replicas": 5}, container={"image": "a:2"}), BLANK)
+    old = default_and_mutate(deployment(), BLANK)
+    new = default_and_mutate(deployment({"replicas": 5}, container={"image": "a:2"}), BLANK)
     assert list(update_violations(old, new)) == []
     new["spec"]["selector"] = {"matchLabels": {"app": "z"}}
     (found,) = update_violations(old, new)
@@ -181,7 +181,7 @@ def test_the_schema_is_closed_and_covers_every_kind() -> None:
 @pytest.mark.parametrize("kind", sorted(KINDS))
 def test_every_kind_survives_an_object_with_nothing_in_it(kind: str) -> None:
     item = {"apiVersion": KINDS[kind].api_versions[0], "kind": kind, "metadata": {"name": "x"}}
-    assert kind_of(item) is KINDS[kind]
-    stored = default(item, BLANK)
-    assert undecodable(item) == []
-    assert all(found.path for found in violations(stored))
+    assert lookup_kind(item) is KINDS[kind]
+    stored = default_and_mutate(item, BLANK)
+    assert find_decoding_errors(item) == []
+    assert all(found.path for found in validate_object(stored))

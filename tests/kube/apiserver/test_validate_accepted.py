@@ -9,7 +9,7 @@ import pytest
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.schema import structs
-from gxsim.kube.apiserver.versions import in_current_version
+from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.kube.decode import structs as kubernetes
 from gxsim.model.base.notes import ASSUMED, NO_EFFECT, NOT_MODELLED, NoteCode
 from gxsim.model.k8s.cluster import Cluster
@@ -105,11 +105,13 @@ def test_an_old_ingress_and_an_old_autoscaler_get_todays_shape() -> None:
     backend = {"serviceName": "web", "servicePort": 80}
     old = obj("networking.k8s.io/v1beta1", "Ingress", {"rules": [{"http": {"paths": [{"backend": backend}]}}]})
     path = {"pathType": "ImplementationSpecific", "backend": {"service": {"name": "web", "port": {"number": 80}}}}
-    assert in_current_version(old) == obj("networking.k8s.io/v1", "Ingress", {"rules": [{"http": {"paths": [path]}}]})
+    assert convert_to_current_version(old) == obj(
+        "networking.k8s.io/v1", "Ingress", {"rules": [{"http": {"paths": [path]}}]}
+    )
     metric = {"type": "Resource", "resource": {"name": "cpu", "targetAverageUtilization": 60}}
-    (new,) = in_current_version(obj("autoscaling/v2beta1", "HorizontalPodAutoscaler", {"metrics": [metric]}))["spec"][
-        "metrics"
-    ]
+    (new,) = convert_to_current_version(obj("autoscaling/v2beta1", "HorizontalPodAutoscaler", {"metrics": [metric]}))[
+        "spec"
+    ]["metrics"]
     target = {"type": "Utilization", "averageUtilization": 60}
     assert new == {"type": "Resource", "resource": {"name": "cpu", "target": target}}
 

@@ -8,7 +8,7 @@ import pytest
 
 import gxsim
 from gxsim.model.k8s.cluster import Volume
-from gxsim.model.k8s.volume_drivers import is_attached_first
+from gxsim.model.k8s.volume_drivers import requires_attachment
 from tests.support.builders import Object
 from tests.support.cases.recordings import Teller
 from tests.support.cases.storage import HOURS_S, csi, lose, snapshot
@@ -95,7 +95,7 @@ def test_a_volume_for_many_nodes_is_attached_to_each_and_leaves_them_one_by_one(
 def test_a_volume_made_by_hand_tells_itself_whether_it_is_attached(source: str, attached: bool) -> None:
     """Its class often has no StorageClass, and other volumes of the cluster say nothing about it."""
     volume = Volume(name="data", storage_class="manual", size_bytes=1, spec={"capacity": {}, source: {}})
-    assert is_attached_first(volume, "driver.longhorn.io", ()) == attached
+    assert requires_attachment(volume, "driver.longhorn.io", ()) == attached
 
 
 def test_a_pod_that_waits_for_the_volume_of_another_starts_when_it_is_free(tmp_path: Path) -> None:

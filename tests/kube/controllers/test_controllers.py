@@ -5,18 +5,24 @@ import math
 
 import pytest
 
-from gxsim.kube.controllers.admission.admission import Admission, Refused
+from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.common.deletion import delete_pod
 from gxsim.kube.controllers.common.informer import WorkQueue
 from gxsim.kube.controllers.common.names import HASH_LABEL, template_hash
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
-from gxsim.kube.controllers.workloads.deployment import bounds
-from gxsim.kube.decode.pods import pod_template
-from gxsim.kube.kubelet.probes import Run, hanging, passing_s, starting, unready_s
+from gxsim.kube.controllers.workloads.deployment import resolve_fenceposts
+from gxsim.kube.decode.pods import decode_pod_template
+from gxsim.kube.kubelet.probes import (
+    ContainerRun,
+    liveness_failure,
+    readiness_failed_s,
+    readiness_passed_s,
+    slow_start_failure,
+)
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.scheduler.queue import Scheduler
 from gxsim.kube.state import PENDING, ClusterState, Event, Owner
-from gxsim.loader.objects.objects import cluster
+from gxsim.loader.objects.objects import assemble_cluster
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.k8s.node import Taint
@@ -29,7 +35,7 @@ UNREACHABLE = Taint("node.kubernetes.io/unreachable", "", "NoExecute")
 def template(cpu: str = "500m", priority_class: str = "", **spec: object) -> PodTemplate:
     containers = [{"name": "c", "resources": {"requests": {"cpu": cpu, "memory": "64Mi"}}}]
     written = {"containers": containers, "priorityClassName": priority_class, **spec}
-    return pod_template("app", {"labels": {"app": "web"}}, written)
+    return decode_pod_template("app", {"labels": {"app": "web"}}, written)
 
 
 def quota(hard: dict[str, str], **spec: object) -> dict:
@@ -41,7 +47,7 @@ def node(name: str, cpu: str = "2", **labels: str) -> dict:
 
 
 def refused(admission: Admission, state: ClusterState, name: str, given: PodTemplate) -> str:
-    with pytest.raises(Refused) as error:
+    with pytest.raises(AdmissionError) as error:
         admission.create_pod(state, name, given, now=0.0)
     return str(error.value)
 
@@ -50,7 +56,7 @@ def refused(admission: Admission, state: ClusterState, name: str, given: PodTemp
 
 
 def test_a_spent_quota_refuses_in_the_words_of_the_api_server_and_creates_nothing() -> None:
-    state = ClusterState(cluster([quota({"pods": "2", "requests.cpu": "1"})]))
+    state = ClusterState(assemble_cluster([quota({"pods": "2", "requests.cpu": "1"})]))
     admission, small = Admission(state), template()
     for name in ("a", "b"):
         admission.create_pod(state, name, small, now=0.0)
@@ -63,7 +69,7 @@ def test_a_spent_quota_refuses_in_the_words_of_the_api_server_and_creates_nothin
 
 
 def test_a_deleted_pod_gives_its_share_back() -> None:
-    state = ClusterState(cluster([quota({"pods": "1"})]))
+    state = ClusterState(assemble_cluster([quota({"pods": "1"})]))
     admission, small = Admission(state), template()
     delete_pod(state, admission.create_pod(state, "a", small, now=0.0), 1.0)
     assert admission.create_pod(state, "b", small, now=1.0) == 1
@@ -71,14 +77,14 @@ def test_a_deleted_pod_gives_its_share_back() -> None:
 
 def test_a_quota_with_a_scope_sees_only_pods_in_it() -> None:
     scope = {"scopeName": "PriorityClass", "operator": "In", "values": ["high"]}
-    state = ClusterState(cluster([quota({"pods": "0"}, scopeSelector={"matchExpressions": [scope]})]))
+    state = ClusterState(assemble_cluster([quota({"pods": "0"}, scopeSelector={"matchExpressions": [scope]})]))
     admission = Admission(state)
     admission.create_pod(state, "plain", template(), now=0.0)
     assert "exceeded quota: q" in refused(admission, state, "urgent", template(priority_class="high"))
 
 
 def test_a_raised_quota_keeps_its_scopes_and_counts_what_is_there() -> None:
-    state = ClusterState(cluster([quota({"pods": "1"}, scopes=["NotBestEffort"])]))
+    state = ClusterState(assemble_cluster([quota({"pods": "1"}, scopes=["NotBestEffort"])]))
     admission, small = Admission(state), template()
     admission.create_pod(state, "a", small, now=0.0)
     admission.set_quota("app", "q", {"pods": "2"})
@@ -89,7 +95,7 @@ def test_a_raised_quota_keeps_its_scopes_and_counts_what_is_there() -> None:
 def test_a_limit_range_refuses_what_is_out_of_bounds() -> None:
     limits = [{"type": "Container", "max": {"cpu": "400m"}}]
     limit_range = {"kind": "LimitRange", "metadata": {"name": "l", "namespace": "app"}, "spec": {"limits": limits}}
-    state = ClusterState(cluster([limit_range]))
+    state = ClusterState(assemble_cluster([limit_range]))
     assert "maximum cpu usage per Container is 400m" in refused(Admission(state), state, "a", template())
 
 
@@ -116,7 +122,7 @@ def test_a_template_keeps_its_hash_when_it_carries_it() -> None:
 def test_surge_rounds_up_and_unavailable_down(
     replicas: int, surge: int | str, unavailable: int | str, expected: tuple[int, int]
 ) -> None:
-    assert bounds(replicas, surge, unavailable) == expected
+    assert resolve_fenceposts(replicas, surge, unavailable) == expected
 
 
 def test_the_first_matching_toleration_of_a_taint_counts_and_none_means_at_once() -> None:
@@ -131,43 +137,48 @@ def test_the_first_matching_toleration_of_a_taint_counts_and_none_means_at_once(
 
 def test_a_readiness_probe_notices_at_its_next_run_and_gives_up_after_its_failures() -> None:
     probe = Probe(initial_delay_s=5.0, period_s=10.0, failure_threshold=3, timeout_s=1.0)
-    run = Run(started_s=100.0, seen_s=100.5, answers_s=112.0)
-    assert passing_s([probe], [], run) == 120.5
-    assert unready_s([probe], [], run, 130.0) == 130.5 + 2 * 10.0 + 1.0
+    run = ContainerRun(started_s=100.0, seen_s=100.5, answers_s=112.0)
+    assert readiness_passed_s([probe], [], run) == 120.5
+    assert readiness_failed_s([probe], [], run, 130.0) == 130.5 + 2 * 10.0 + 1.0
 
 
 def test_a_readiness_probe_begins_at_once_where_the_startup_probe_has_passed() -> None:
     startup, readiness = Probe(period_s=5.0, failure_threshold=60), Probe(period_s=30.0)
-    run = Run(started_s=100.0, seen_s=101.0, answers_s=112.0, share=0.2)
-    assert passing_s([readiness], [startup], run) == 116.0  # ticks of the startup probe: 101, 106, 111, 116
+    run = ContainerRun(started_s=100.0, seen_s=101.0, answers_s=112.0, share=0.2)
+    assert readiness_passed_s([readiness], [startup], run) == 116.0  # ticks of the startup probe: 101, 106, 111, 116
 
 
 def test_ticks_within_the_initial_delay_are_left_out() -> None:
     probe = Probe(initial_delay_s=12.0, period_s=10.0)
-    run = Run(started_s=100.0, seen_s=100.0, answers_s=100.0)
-    assert passing_s([probe], [], run) == 120.0
+    run = ContainerRun(started_s=100.0, seen_s=100.0, answers_s=100.0)
+    assert readiness_passed_s([probe], [], run) == 120.0
 
 
 def test_a_liveness_probe_kills_what_starts_slowly_unless_a_startup_probe_waits() -> None:
     liveness, startup = Probe(period_s=10.0, termination_grace_period_s=5.0), Probe(period_s=10.0, failure_threshold=6)
-    slow = Run(started_s=100.0, seen_s=100.0, answers_s=140.0, share=0.5)
-    failure = starting([], [liveness], slow)
+    slow = ContainerRun(started_s=100.0, seen_s=100.0, answers_s=140.0, share=0.5)
+    failure = slow_start_failure([], [liveness], slow)
     assert (failure.time_s, failure.grace_s) == (125.0, 5.0)  # ticks at 105, 115, 125
-    assert starting([startup], [liveness], slow).time_s == math.inf
-    never = Run(started_s=100.0, seen_s=100.0, answers_s=math.inf, share=0.5)
-    assert starting([startup], [liveness], never).time_s == 155.0
-    assert starting([], [liveness], Run(started_s=100.0, seen_s=100.0, answers_s=125.0, share=0.5)).time_s == math.inf
+    assert slow_start_failure([startup], [liveness], slow).time_s == math.inf
+    never = ContainerRun(started_s=100.0, seen_s=100.0, answers_s=math.inf, share=0.5)
+    assert slow_start_failure([startup], [liveness], never).time_s == 155.0
+    assert (
+        slow_start_failure(
+            [], [liveness], ContainerRun(started_s=100.0, seen_s=100.0, answers_s=125.0, share=0.5)
+        ).time_s
+        == math.inf
+    )
 
 
 def test_the_first_of_several_liveness_probes_that_fails_counts_with_its_own_grace() -> None:
     slow, fast = Probe(period_s=60.0), Probe(period_s=5.0, failure_threshold=2, termination_grace_period_s=1.0)
-    failure = hanging([slow, fast], Run(started_s=0.0, seen_s=0.0, answers_s=0.0), 1000.0)
+    failure = liveness_failure([slow, fast], ContainerRun(started_s=0.0, seen_s=0.0, answers_s=0.0), 1000.0)
     assert (failure.time_s, failure.grace_s) == (1006.0, 1.0)
 
 
 def test_a_failed_sync_waits_twice_as_long_each_time_and_a_pause_under_way_is_not_prolonged() -> None:
     state = ClusterState(Cluster())
-    owner = state.own(_owner())
+    owner = state.add_owner(_owner())
     queue = WorkQueue("ReplicaSet", ControlPlane())
     assert queue.take(state, 0.0) == [owner]
     state.emit(Event(0.0, "ReplicaSet", "app/web", "FailedCreate", "forbidden"))
@@ -180,14 +191,14 @@ def test_a_failed_sync_waits_twice_as_long_each_time_and_a_pause_under_way_is_no
 
 
 def _owner() -> Owner:
-    return Owner.of(Workload(kind="ReplicaSet", namespace="app", name="web", template=template()))
+    return Owner.from_workload(Workload(kind="ReplicaSet", namespace="app", name="web", template=template()))
 
 
 # ---- the scheduler's queue ------------------------------------------------------------------------------------------
 
 
 def scheduler(*objects: dict) -> tuple[ClusterState, Scheduler]:
-    state = ClusterState(cluster(objects))
+    state = ClusterState(assemble_cluster(objects))
     return state, Scheduler(state, Framework(state), ControlPlane(), first_flush_s=0.0)
 
 
@@ -239,7 +250,7 @@ def test_a_pod_that_wants_a_neighbour_wakes_when_one_is_bound() -> None:
     term = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": "web"}}}
     affinity = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
     state, queue = scheduler(node("a"))
-    lonely = state.create("lonely", pod_template("app", {"labels": {"app": "other"}}, {"affinity": affinity}))
+    lonely = state.create("lonely", decode_pod_template("app", {"labels": {"app": "other"}}, {"affinity": affinity}))
     queue.reconcile(state, 0.0)
     assert state.pod_node[lonely] == PENDING
     state.create("neighbour", template())
@@ -270,13 +281,13 @@ def test_failed_tries_that_say_the_same_are_one_event() -> None:
 )
 def test_a_pre_stop_hook_takes_as_long_as_it_sleeps(hook: dict) -> None:
     container = {"name": "c", "lifecycle": {"preStop": hook}}
-    assert pod_template("app", {}, {"containers": [container]}).containers[0].pre_stop_s == 15.0
+    assert decode_pod_template("app", {}, {"containers": [container]}).containers[0].pre_stop_s == 15.0
 
 
 def test_the_hash_of_a_template_does_not_depend_on_the_order_of_its_keys() -> None:
     spec = {"containers": [{"name": "web", "image": "web:1"}], "nodeSelector": {"a": "1", "b": "2"}}
     back = {name: spec[name] for name in reversed(spec)} | {"nodeSelector": {"b": "2", "a": "1"}}
-    assert template_hash(pod_template("shop", {}, spec)) == template_hash(pod_template("shop", {}, back))
-    assert template_hash(pod_template("shop", {}, spec)) != template_hash(
-        pod_template("shop", {}, {**spec, "nodeSelector": {}})
+    assert template_hash(decode_pod_template("shop", {}, spec)) == template_hash(decode_pod_template("shop", {}, back))
+    assert template_hash(decode_pod_template("shop", {}, spec)) != template_hash(
+        decode_pod_template("shop", {}, {**spec, "nodeSelector": {}})
     )

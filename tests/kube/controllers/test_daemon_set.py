@@ -4,11 +4,11 @@ import numpy as np
 import pytest
 
 from gxsim.kube.controllers.workloads.daemon_set import daemon_tolerations, new_daemon
-from gxsim.kube.decode.pods import pod_template
+from gxsim.kube.decode.pods import decode_pod_template
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PHASE_FAILED, PHASE_SUCCEEDED, ClusterState
-from gxsim.loader.objects.objects import cluster
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.loader.objects.objects import assemble_cluster
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
 
@@ -26,7 +26,7 @@ def agents(**spec: object) -> ClusterState:
     labels = {"app": "agent"}
     pod = {"containers": [{"name": "c"}], **spec}
     return ClusterState(
-        cluster(
+        assemble_cluster(
             [
                 {
                     "kind": "Node",
@@ -50,7 +50,7 @@ def created_while_they_end(phase: int, *, until_s: float, runs_until_s: float) -
     """When pods of the DaemonSet were made, each of which ends at once up to *until_s*, as one that is rejected."""
     state = agents()
     framework = Framework(state)
-    start(state, framework)
+    initialize_state(state, framework)
     simulation = Simulation(state, framework=framework, streams=Streams(1))
 
     def end(sim: Simulation) -> None:
@@ -76,15 +76,15 @@ def test_a_daemon_pod_that_ended_well_is_deleted_at_once() -> None:
 
 def test_a_daemon_pod_is_tied_to_its_node_by_name_in_place_of_its_own_terms() -> None:
     state = agents(affinity=REQUIRED)
-    start(state, Framework(state))
+    initialize_state(state, Framework(state))
     affinity = new_daemon(state, 0, 0).template.node_affinity
     assert affinity is not None
     assert [(term.expressions, [field.values for field in term.fields]) for term in affinity.terms] == [((), [("n0",)])]
 
 
 def test_a_daemon_pod_tolerates_what_befalls_its_node_and_a_missing_network_on_the_hosts_own() -> None:
-    plain = pod_template("app", {}, {"containers": [{"name": "c"}]})
-    host = pod_template("app", {}, {"containers": [{"name": "c"}], "hostNetwork": True})
+    plain = decode_pod_template("app", {}, {"containers": [{"name": "c"}]})
+    host = decode_pod_template("app", {}, {"containers": [{"name": "c"}], "hostNetwork": True})
     assert {(t.key.partition("/")[2], t.effect) for t in daemon_tolerations(plain)} == {
         ("not-ready", "NoExecute"),
         ("unreachable", "NoExecute"),

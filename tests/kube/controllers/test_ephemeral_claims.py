@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 import gxsim
-from gxsim.analysis.headroom.free_capacity import admitted
-from gxsim.analysis.placement.increments import OneReplica
+from gxsim.analysis.headroom.free_capacity import count_quota_capacity
+from gxsim.analysis.placement.increments import ReplicaIncrement
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.controllers.ephemeral_volume import EphemeralVolume
 from gxsim.kube.controllers.volume.ephemeral_claims import AwaitedClaims
@@ -86,7 +86,7 @@ def test_a_claim_that_a_quota_refused_is_made_when_another_pod_is_gone(tmp_path)
     state = gxsim.place(_file(tmp_path, *_cluster(), QUOTA, _workload(3))).state
     assert _nodes(state).count("") == 2
     state.delete(0)
-    EphemeralVolume(Admission(state), state.records.take(AwaitedClaims)).reconcile(state, 0.0)
+    EphemeralVolume(Admission(state), state.records.get_or_create(AwaitedClaims)).reconcile(state, 0.0)
     assert list(state.storage.claims) == [f"{state.pod_key(1)}-d"]
 
 
@@ -115,4 +115,9 @@ def test_the_volume_of_a_running_pod_takes_its_place_on_the_node(tmp_path):
 
 def test_headroom_counts_the_claim_of_each_copy_against_quotas(tmp_path):
     state = gxsim.place(_file(tmp_path, *_cluster(), QUOTA, _workload(1))).state
-    assert admitted(state, OneReplica(name="e", kind="Deployment", namespace="default", workload="e")).fits == 0
+    assert (
+        count_quota_capacity(
+            state, ReplicaIncrement(name="e", kind="Deployment", namespace="default", workload="e")
+        ).fits
+        == 0
+    )

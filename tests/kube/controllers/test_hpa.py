@@ -8,13 +8,13 @@ import numpy as np
 import pytest
 
 import gxsim
-from gxsim.analysis.core.case import case_of
-from gxsim.analysis.core.runner import Loss, Start, node_stop, play
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.core.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.kube.controllers.hpa.replica_calculator import PodGroup, Tolerances, recommend_by_pods
 from gxsim.kube.state.autoscaling import SyncHistories
 from gxsim.loader.case import Case
-from gxsim.model.k8s.hpa import Metric
-from gxsim.model.spec.rates import rates, visits_by_step
+from gxsim.model.k8s.hpa import HpaMetric
+from gxsim.model.spec.rates import request_rates, visits_by_step
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.simulator import Simulation
 from tests.reference import autoscaler as twin
@@ -79,12 +79,12 @@ def case(
     (folder / "model.json").write_text(json.dumps(own("Model", **spec | (model or {}))))
     (folder / "scenario.json").write_text(json.dumps(own("Scenario", horizon=horizon, faults=list(faults))))
     cluster = saved(folder, "cluster.json", node("a"), node("b"), SERVICE, *web, *objects)
-    return case_of([cluster, folder / "model.json", folder / "scenario.json"])
+    return resolve_case([cluster, folder / "model.json", folder / "scenario.json"])
 
 
 def scalings(given: Case, *faults: Any) -> list[Object]:
-    loss = Loss(faults=(*given.scenario.faults, *faults), horizon_s=given.scenario.horizon_s)
-    return list(next(play(given, (), [loss], ["scalings"])).tables["scalings"].rows())
+    loss = RunSpec(faults=(*given.scenario.faults, *faults), horizon_s=given.scenario.horizon_s)
+    return list(next(simulate_failures(given, (), [loss], ["scalings"])).tables["scalings"].rows())
 
 
 def sizes(given: Case, *faults: Any) -> list[int]:
@@ -134,7 +134,7 @@ def test_the_metric_that_asks_for_most_decides(tmp_path: Path) -> None:
     [(100, 0, 0, 4), (100, 2, 0, 4), (60, 0, 2, 4), (150, 0, 2, 6), (10, 1, 0, 3), (40, 2, 0, 4), (10, 0, 2, 1)],
 )
 def test_missing_and_unready_pods_damp_a_change(percent: int, missing: int, unready: int, replicas: int) -> None:
-    metric = Metric(source="Resource", name="cpu", target_type="Utilization", target=50)
+    metric = HpaMetric(source="Resource", name="cpu", target_type="Utilization", target=50)
     groups = {"missing": PodGroup(missing, 100 * missing), "unready": PodGroup(unready, 100 * unready)}
     measured, tolerances = PodGroup(2, 200, 2 * percent), Tolerances(0.1, 0.1)
     recommendation = recommend_by_pods(metric, 2 + missing + unready, tolerances, measured=measured, **groups)
@@ -166,12 +166,12 @@ def test_scalings_are_those_of_a_twin_that_syncs_every_15_seconds(tmp_path: Path
     changes = zip(rng.integers(0, 3000, 12).tolist(), rng.uniform(0.1, 3.0, 12).tolist(), strict=True)
     profile = [{"at": f"{at_s}s", "factor": factor} for at_s, factor in dict(changes).items()]
     given = case(tmp_path, manifest, replicas=4, users={"rate": 50, "profile": profile, "bursts": BURST}, horizon="1h")
-    future = next(play(given, (), [Loss(faults=(), horizon_s=3600.0)], ["scalings"]))
+    future = next(simulate_failures(given, (), [RunSpec(faults=(), horizon_s=3600.0)], ["scalings"]))
 
     def ratio(time_s: float, pods: int) -> float:
-        return int(5 * float(rates(given.model.populations[0], np.array([time_s]), 0.0)[0]) / pods) / 50
+        return int(5 * float(request_rates(given.model.populations[0], np.array([time_s]), 0.0)[0]) / pods) / 50
 
-    first_s = future.state.records.take(SyncHistories).by_key["shop/web"].phase_s
+    first_s = future.state.records.get_or_create(SyncHistories).by_key["shop/web"].phase_s
     rows = [row for row in future.tables["scalings"].rows() if row["replicas"] != row["replicas_before"]]
     expected = twin.scalings(manifest["spec"], 4, ratio, first_s=first_s, until_s=3600.0)
     assert [(round(row["time_s"], 3), row["replicas"]) for row in rows] == [(round(t, 3), n) for t, n in expected]
@@ -197,9 +197,9 @@ def test_a_profile_is_followed_every_day_also_after_a_long_pause(tmp_path: Path)
 
 @pytest.mark.parametrize("stop_s", [5.0, 610.0, 1300.0])
 def test_a_copy_of_the_state_goes_on_as_the_run_does(tmp_path: Path, stop_s: float) -> None:
-    start = Start(case(tmp_path, scaler(RATE), users={"rate": 20, "bursts": BURST}))
+    start = SimulationStart(case(tmp_path, scaler(RATE), users={"rate": 20, "bursts": BURST}))
     state = start.state.copy()
-    timeline = compare(state, start.framework(state), stop_s, 1800.0, setup=Setup(model=start.case.model))
+    timeline = compare(state, start.create_scheduler(state), stop_s, 1800.0, setup=Setup(model=start.case.model))
     assert sum(event.reason == "SuccessfulRescale" for event in timeline.events) == 3
 
 
@@ -228,7 +228,7 @@ def test_an_autoscaler_undoes_the_operation_scale(tmp_path: Path) -> None:
 
 def test_the_pods_that_a_lost_node_leaves_carry_its_share_and_ask_for_no_more(tmp_path: Path) -> None:
     given = case(tmp_path, scaler(cpu(averageUtilization=50), behavior=AT_ONCE), replicas=4, users={"rate": 40})
-    assert sizes(given, node_stop(["b"], 60.0, None)) == []
+    assert sizes(given, node_stop_fault(["b"], 60.0, None)) == []
 
 
 def test_no_cpu_is_known_while_the_metrics_server_is_down(tmp_path: Path) -> None:
@@ -239,7 +239,7 @@ def test_no_cpu_is_known_while_the_metrics_server_is_down(tmp_path: Path) -> Non
     web = requesting("100m", replicas=2)
     users = {"rate": 20, "bursts": BURST}
     given = case(tmp_path, web, host, deployment, service, scaler(cpu(averageUtilization=50)), users=users)
-    assert scalings(given, node_stop(["c"], 60.0, 900.0))[0]["time_s"] > 960
+    assert scalings(given, node_stop_fault(["c"], 60.0, 900.0))[0]["time_s"] > 960
 
 
 # ---- where the metric comes from ------------------------------------------------------------------------------------

@@ -12,15 +12,15 @@ import pytest
 
 import gxsim
 from benchmarks.realistic import write_cluster
-from gxsim.analysis.core.case import case_of
-from gxsim.analysis.core.runner import Loss, Start, play
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.core.runner import RunSpec, SimulationStart, simulate_failures
 from gxsim.errors import ScenarioError
 from gxsim.kube.controllers.common.informer import Informer
 from gxsim.kube.controllers.workloads.replica_set import is_active
 from gxsim.kube.kubelet.disks import Disks
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PHASE_FAILED, PHASE_RUNNING, ClusterState
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.engine import rejections
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.simulator import Simulation
@@ -44,8 +44,8 @@ def calls(work: Callable[[], object]) -> int:
 
 def rejecting(folder: Path, horizon_s: float, fault: dict = FULL, **model: object) -> ClusterState:
     """The end of a run in which a node with a full disk rejects pod after pod."""
-    case = case_of(write(folder, TOLERANT, [fault], "1d", **model))
-    return next(play(case, (), [Loss(faults=case.scenario.faults, horizon_s=horizon_s)])).state
+    case = resolve_case(write(folder, TOLERANT, [fault], "1d", **model))
+    return next(simulate_failures(case, (), [RunSpec(faults=case.scenario.faults, horizon_s=horizon_s)])).state
 
 
 @pytest.mark.slow
@@ -80,10 +80,10 @@ def test_rejected_pods_beyond_the_threshold_are_collected_oldest_first(tmp_path:
 def test_rejections_without_end_are_announced_and_bounded(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(rejections, "PODS_PER_LOOK", 100)
+    monkeypatch.setattr(rejections, "PODS_PER_CHECK", 100)
     rejecting(tmp_path, 30 * 86_400, FULL | {"duration": "10s"})
     assert not caplog.messages
-    monkeypatch.setattr(rejections, "MOST_PODS", 300)
+    monkeypatch.setattr(rejections, "MAX_PODS", 300)
     monkeypatch.setattr(rejections, "REJECTED_POD_S", 1.0)
     with pytest.raises(ScenarioError, match=r"horizon: .* default/web; .* 300"):
         rejecting(tmp_path, 86_400)
@@ -98,8 +98,8 @@ def test_the_informer_has_the_pods_that_a_search_finds(monkeypatch: pytest.Monke
 
     def settle_and_compare(run: Simulation, **how: bool) -> None:
         settle(run, **how)
-        informer = state.records.take(Informer)
-        informer.follow(state)
+        informer = state.records.get_or_create(Informer)
+        informer.sync(state)
         for owner in range(len(state.owners)):
             active = [pod for pod in informer.pods_of(owner) if is_active(state, pod)]
             replicas = informer.replicas_of(state, owner)
@@ -111,7 +111,7 @@ def test_the_informer_has_the_pods_that_a_search_finds(monkeypatch: pytest.Monke
     monkeypatch.setattr(Simulation, "settle", settle_and_compare)
     rng = np.random.default_rng(seed)
     state = ClusterState(random_cluster(rng))
-    start(state, framework := Framework(state))
+    initialize_state(state, framework := Framework(state))
     faults, setup = random_faults(rng, [node.name for node in state.nodes]), Setup(usage=USAGE)
     Simulation(state, framework=framework, streams=Streams(seed), setup=setup, faults=faults).run(SMALL.faults_s)
 
@@ -119,7 +119,7 @@ def test_the_informer_has_the_pods_that_a_search_finds(monkeypatch: pytest.Monke
 @pytest.mark.slow
 def test_growing_network_volumes_cost_a_step_only_where_their_use_changes(tmp_path: Path) -> None:
     write_cluster(tmp_path, 30)
-    grown = Start(case_of(tmp_path / "run.yaml"))
-    with mock.patch.object(Disks, "fill_at", autospec=True, side_effect=Disks.fill_at) as fill_at:
-        next(play(grown, (), [Loss(faults=grown.case.scenario.faults, horizon_s=1200)]))
+    grown = SimulationStart(resolve_case(tmp_path / "run.yaml"))
+    with mock.patch.object(Disks, "fill_at", autospec=True, side_effect=Disks.set_write_rate) as fill_at:
+        next(simulate_failures(grown, (), [RunSpec(faults=grown.case.scenario.faults, horizon_s=1200)]))
     assert 0 < fill_at.call_count < 5 * len(grown.contents.network_volumes)

@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 
 from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.snapshot.anonymise import anonymised
+from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import PHASE_FAILED, PHASE_SUCCEEDED
 from gxsim.kube.state.workloads import Jobs
-from gxsim.loader.objects.objects import workload
-from gxsim.model.k8s.snapshot_header import Origin
+from gxsim.loader.objects.objects import parse_workload
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from tests.support.builders import Object, resource
 from tests.support.cases.versions import Site, cron_job, event_times_s, fault, job, live, pod_spec
 
@@ -174,7 +174,7 @@ def test_pods_that_a_suspension_deletes_have_not_failed_and_the_deadline_counts_
 
 def test_a_deleted_pod_stays_until_its_job_has_counted_it(tmp_path: Path) -> None:
     forced = {**KILL, "parameters": {"gracePeriodSeconds": 0}}
-    times_s, exists = played(tmp_path, job(), faults=[forced]).timeline.changes("pod_exists").of(0)
+    times_s, exists = played(tmp_path, job(), faults=[forced]).timeline.changes("pod_exists").for_row(0)
     assert times_s[exists == 0].tolist() == [101.0]
 
 
@@ -196,7 +196,7 @@ def test_a_snapshot_says_which_indexes_are_done_and_which_run(tmp_path: Path) ->
     }
     result = played(tmp_path, live(indexed(4), status=status), pod, run="5s")
     assert result.state.pod_ordinal.tolist() == [1, 3]
-    assert [status.complete for status in result.state.records.take(Jobs).statuses.values()] == [True]
+    assert [status.complete for status in result.state.records.get_or_create(Jobs).statuses.values()] == [True]
 
 
 def test_an_anonymised_snapshot_keeps_the_policies_and_the_progress_of_a_job() -> None:
@@ -204,8 +204,11 @@ def test_an_anonymised_snapshot_keeps_the_policies_and_the_progress_of_a_job() -
     condition = {"type": "FailureTarget", "status": "True", "reason": "MaxFailedIndexesExceeded"}
     status = {"completedIndexes": "0,4-5", "failedIndexes": "1-2", "conditions": [condition]}
     before = live(indexed(9, backoffLimitPerIndex=1, **rules, **policy("FailIndex", **codes("In", 42))), status=status)
-    after = workload(anonymised([before], Origin()).objects[0])
-    assert (after.job_rules, after.job_progress) == (workload(before).job_rules, workload(before).job_progress)
+    after = parse_workload(anonymise_snapshot([before], SnapshotHeader()).objects[0])
+    assert (after.job_rules, after.job_progress) == (
+        parse_workload(before).job_rules,
+        parse_workload(before).job_progress,
+    )
 
 
 def test_an_exit_code_beyond_255_is_refused(tmp_path: Path) -> None:

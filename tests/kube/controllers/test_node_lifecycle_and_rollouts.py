@@ -7,9 +7,9 @@ from typing import Any
 import numpy as np
 import pytest
 
-from gxsim.analysis.conformance.kubernetes.failures_cluster import WRITE_S, Recording
+from gxsim.analysis.conformance.kubernetes.failures_cluster import WRITE_S, FailureRecording
 from gxsim.analysis.conformance.kubernetes.failures_milestones import simulated_pods
-from gxsim.analysis.conformance.kubernetes.failures_replay import Chance, Stage
+from gxsim.analysis.conformance.kubernetes.failures_replay import FailureReplay, FittedPhases
 from gxsim.analysis.scenario.result import Result
 from tests.support.cases.consensus import ETCD, play, slow
 from tests.support.cases.consensus import workload as voters
@@ -32,7 +32,7 @@ def tainted_s(result: Result, name: str) -> list[float]:
 
 
 def deleted_s(result: Result) -> list[float]:
-    return sorted(result.timeline.changes("pod_terminating").of(pod)[0][-1] for pod in deleted(result))
+    return sorted(result.timeline.changes("pod_terminating").for_row(pod)[0][-1] for pod in deleted(result))
 
 
 def deleted(result: Result) -> list[int]:
@@ -40,7 +40,7 @@ def deleted(result: Result) -> list[int]:
     return [
         pod
         for pod in range(len(result.state.pod_names))
-        if changes.of(pod)[1].any() or not result.state.pod_exists[pod]
+        if changes.for_row(pod)[1].any() or not result.state.pod_exists[pod]
     ]
 
 
@@ -115,7 +115,9 @@ def test_the_steps_of_a_rollout_wait_for_the_writes_of_a_slow_etcd(tmp_path: Pat
 
 @pytest.mark.slow
 def test_of_pods_that_get_ready_together_the_first_lets_one_old_pod_go_and_the_next_step_the_others() -> None:
-    replayed = Stage(Recording(document("p_rollout_stuck__r4_deployment_scaled_during_rollout")), Chance()).run()
+    replayed = FailureReplay(
+        FailureRecording(document("p_rollout_stuck__r4_deployment_scaled_during_rollout")), FittedPhases()
+    ).run()
     times_s = sorted(time_s for pod in simulated_pods(replayed) for time_s in pod.milestones["deletion"])
     assert np.diff([time_s for time_s in times_s if 17 < time_s < 18]) == pytest.approx([4 * WRITE_S, 0])
 

@@ -9,12 +9,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gxsim.kube.controllers.common.informer import Informer
-from gxsim.kube.controllers.common.sync_offsets import Phases
+from gxsim.kube.controllers.common.sync_offsets import SyncOffsets
 from gxsim.kube.controllers.node.lease import Leases
 from gxsim.kube.kubelet.disk_pressure import DiskPressure
-from gxsim.kube.kubelet.disks import Contents, Disks, disk_bytes
+from gxsim.kube.kubelet.disks import DiskContents, Disks, disk_bytes
 from gxsim.kube.state import PHASE_FAILED, ClusterState
-from gxsim.kube.state.node_resources import Pressures
+from gxsim.kube.state.node_resources import PressureState
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.control_plane import Kubelet
 from gxsim.model.k8s.node import Node
@@ -40,8 +40,8 @@ def state() -> ClusterState:
     return made
 
 
-def contents(used: float, **more: object) -> Contents:
-    return Contents(
+def contents(used: float, **more: object) -> DiskContents:
+    return DiskContents(
         disk_bytes=np.full(2, DISK),
         used_bytes=np.array([used, 0.0]),
         host_rate_bytes=np.zeros(2),
@@ -49,7 +49,7 @@ def contents(used: float, **more: object) -> Contents:
     )
 
 
-def kubelets(found: Contents, **parameters: float) -> tuple[Disks, DiskPressure]:
+def kubelets(found: DiskContents, **parameters: float) -> tuple[Disks, DiskPressure]:
     disks = Disks(found)
     leases = Leases(np.zeros(2), 10.0)
     return disks, DiskPressure(
@@ -57,7 +57,7 @@ def kubelets(found: Contents, **parameters: float) -> tuple[Disks, DiskPressure]
         Kubelet(**parameters),
         leases=leases,
         informer=Informer(),
-        phases=Phases(
+        phases=SyncOffsets(
             monitor_s=0.0,
             pod_gc_s=0.0,
             flush_s=0.0,
@@ -67,7 +67,7 @@ def kubelets(found: Contents, **parameters: float) -> tuple[Disks, DiskPressure]
             reconcile_s=NONE,
             image_gc_s=50.0,
         ),
-        pressures=Pressures.none(2),
+        pressures=PressureState.none(2),
     )
 
 
@@ -173,7 +173,7 @@ def test_inodes_count_where_the_kubelet_has_a_threshold_for_them(state: ClusterS
 
 def test_a_kubelet_that_is_away_does_nothing(state: ClusterState) -> None:
     _, controller = kubelets(contents(960 * GB))
-    controller.leases.follow(0.0, np.array([False, True]), api_up=True)
+    controller.leases.update(0.0, np.array([False, True]), api_up=True)
     assert run(controller, state, 0.0, 60.0) == []
     assert state.taints[0] == ()
 
@@ -213,7 +213,7 @@ def test_a_fault_that_meets_the_end_of_the_disk_frees_only_what_fitted() -> None
 
 def test_two_that_write_to_a_full_disk_own_what_each_wrote_before(state: ClusterState) -> None:
     disks = Disks(contents(900 * GB, container_bytes=0.0, container_rate_bytes=1 * GB))
-    disks.follow(state, 0.0)  # three containers
+    disks.sync(state, 0.0)  # three containers
     disks.fill("dump", 0, 900 * GB, 0.0, 7 * GB)
     disks.advance(10.0)  # full: 30 GB of logs, 70 GB of the fault
     assert disks.written_bytes(1, 50.0) == pytest.approx(10 * GB)
@@ -224,7 +224,7 @@ def test_two_that_write_to_a_full_disk_own_what_each_wrote_before(state: Cluster
 def test_the_disks_of_a_cluster_have_the_size_of_their_capacity(state: ClusterState) -> None:
     node = Node(name="n", capacity={"ephemeral-storage": 10**12}, allocatable={"ephemeral-storage": 9 * 10**11})
     assert disk_bytes(ClusterState(Cluster(nodes=(node,)))).tolist() == [10**12]
-    assert Contents.nothing(state).disk_bytes.tolist() == [math.inf, math.inf]  # the fixture's nodes say nothing
+    assert DiskContents.nothing(state).disk_bytes.tolist() == [math.inf, math.inf]  # the fixture's nodes say nothing
 
 
 def test_an_empty_dir_in_memory_is_not_on_the_disk() -> None:

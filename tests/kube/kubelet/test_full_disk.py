@@ -4,25 +4,25 @@ import numpy as np
 import pytest
 
 from gxsim.errors import ScenarioError
-from gxsim.kube.datastores.catalog import software_of
-from gxsim.kube.kubelet.full_disk import ROOM_BYTES
-from gxsim.kube.kubelet.writable import writable
+from gxsim.kube.datastores.catalog import identify_datastore
+from gxsim.kube.kubelet.full_disk import MIN_FREE_BYTES
+from gxsim.kube.kubelet.writable import writable_windows
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.timeline import Timeline
-from gxsim.loader.objects.objects import cluster
+from gxsim.loader.objects.objects import assemble_cluster
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet
 from gxsim.model.k8s.pod import Container, PodTemplate
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import Growth, HostGrowth
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.results.disks import disk_table
-from gxsim.simulation.results.full_disks import full_disks
+from gxsim.simulation.results.full_disks import full_disk_table
 from gxsim.simulation.simulator import Simulation
-from gxsim.simulation.storage.contents import contents
+from gxsim.simulation.storage.contents import initial_disk_contents
 from gxsim.simulation.storage.disk_levels import disk_levels
 from gxsim.util.kernels.uptime import ALWAYS
 from gxsim.util.rng import Streams
@@ -78,9 +78,9 @@ def simulate(
 ) -> tuple[ClusterState, Timeline]:
     """*limits* are those of all pods."""
     workloads = (workload(name, image, **limits) for name, image in IMAGES.items())
-    state = ClusterState(cluster([*nodes(count), *workloads]))
+    state = ClusterState(assemble_cluster([*nodes(count), *workloads]))
     framework = Framework(state)
-    start(state, framework)
+    initialize_state(state, framework)
     sim = Simulation(
         state,
         framework=framework,
@@ -90,7 +90,7 @@ def simulate(
             kubelet=kubelet,
             control_plane=control_plane or ControlPlane(),
             etcd_members=servers,
-            contents=contents(state, model) if model else None,
+            contents=initial_disk_contents(state, model) if model else None,
         ),
     )
     return state, sim.run(until_s)
@@ -117,8 +117,13 @@ def test_a_program_is_known_by_its_image_and_else_by_whether_it_has_a_volume() -
         "bitnami/redis-exporter:1": "stateless",
     }
     for image, name in known.items():
-        assert software_of(PodTemplate(namespace="a", containers=(Container(name="c", image=image),))).name == name
-    assert software_of(PodTemplate(namespace="a", containers=(Container(name="c"),), claims=("d",))).name == "unknown"
+        assert (
+            identify_datastore(PodTemplate(namespace="a", containers=(Container(name="c", image=image),))).name == name
+        )
+    assert (
+        identify_datastore(PodTemplate(namespace="a", containers=(Container(name="c"),), claims=("d",))).name
+        == "unknown"
+    )
 
 
 def test_a_database_ends_and_comes_back_with_the_room_while_others_run_on() -> None:
@@ -126,14 +131,14 @@ def test_a_database_ends_and_comes_back_with_the_room_while_others_run_on() -> N
     for name, answers in (("db", False), ("cache", True), ("web", True)):
         assert serving(state, timeline, name, 60.0) is answers
         assert serving(state, timeline, name, 200.0)
-    assert writable(timeline, "n0").tolist() == [[-np.inf, 10.0], [110.0, np.inf]]
+    assert writable_windows(timeline, "n0").tolist() == [[-np.inf, 10.0], [110.0, np.inf]]
 
 
 def test_a_disk_that_fills_at_a_rate_takes_writes_until_its_last_byte() -> None:
     """100 GB from 10 s on, 1 GB a second; what else happens shortly before does not matter."""
     cordon = Fault(kind="NodeChaos", action="node-cordon", selector=FaultSelector(nodes=("n0",)), at_s=105.0)
     _, timeline = simulate(fill("n0", percent="100%", rate="1G", duration_s=None), cordon)
-    assert writable(timeline, "n0")[0, 1] == pytest.approx(110.0, abs=0.01)
+    assert writable_windows(timeline, "n0")[0, 1] == pytest.approx(110.0, abs=0.01)
 
 
 def test_every_start_fails_in_the_back_off_of_a_crash_loop() -> None:
@@ -162,7 +167,7 @@ def test_no_inode_left_is_no_space_left() -> None:
 
 def test_a_little_room_is_not_enough_for_a_start() -> None:
     model = Model(
-        host_growth=(HostGrowth(name="system", level_bytes=(int(DISK) - ROOM_BYTES // 2,) * 2, source="test"),)
+        host_growth=(HostGrowth(name="system", level_bytes=(int(DISK) - MIN_FREE_BYTES // 2,) * 2, source="test"),)
     )
     state, timeline = simulate(fill("n0"), model=model, until_s=400.0)
     assert not serving(state, timeline, "db", 399.0)  # the fault frees 32 MB, and a start needs 64
@@ -170,7 +175,7 @@ def test_a_little_room_is_not_enough_for_a_start() -> None:
 
 def test_a_table_tells_what_each_program_did_and_when_it_worked_again() -> None:
     _state, timeline = simulate(fill("n0"))
-    rows = list(full_disks(Health(timeline, Model())).rows())
+    rows = list(full_disk_table(Health(timeline, Model())).rows())
     assert [(row["software"], row["at_full"], row["to_s"]) for row in rows] == [
         ("PostgreSQL", "ends", 110.0),
         ("Redis", "refuses", 110.0),
@@ -180,8 +185,8 @@ def test_a_table_tells_what_each_program_did_and_when_it_worked_again() -> None:
 
 def test_a_disk_that_was_never_full_was_always_writable() -> None:
     _, timeline = simulate(fill("n0", size="1G"))
-    assert writable(timeline, "n0") is ALWAYS
-    assert not len(full_disks(Health(timeline, Model())))
+    assert writable_windows(timeline, "n0") is ALWAYS
+    assert not len(full_disk_table(Health(timeline, Model())))
 
 
 # ---- servers --------------------------------------------------------------------------------------------------------
@@ -193,7 +198,7 @@ def test_a_k3s_server_ends_with_its_etcd_and_its_kubelet_with_it() -> None:
     times_s, runs = timeline.levels("server", "n0")
     assert list(zip(times_s.tolist(), runs.tolist(), strict=True)) == [(10.0, 0.0), (115.0, 1.0)]  # RestartSec=5s
     assert timeline.levels("etcd_members_up")[1].tolist() == [3.0, 2.0, 3.0]
-    down = timeline.changes("node_kubelet_down").of(0)
+    down = timeline.changes("node_kubelet_down").for_row(0)
     assert list(zip(down[0].tolist(), down[1].tolist(), strict=True)) == [(10.0, 1), (115.0, 0)]
 
 
@@ -253,9 +258,9 @@ def test_evicting_begins_when_growth_has_used_up_all_but_the_threshold() -> None
 
 
 def test_contents_are_those_of_the_forecast_and_only_what_runs_is_written() -> None:
-    state = ClusterState(cluster([*nodes(1), workload("db", "postgres:16")]))
-    start(state, Framework(state))
-    assert contents(state, Model()) is None
+    state = ClusterState(assemble_cluster([*nodes(1), workload("db", "postgres:16")]))
+    initialize_state(state, Framework(state))
+    assert initial_disk_contents(state, Model()) is None
     model = Model(
         growth=(Growth(name="rows", namespace="shop", workload="db", per_day_bytes=(0, 0), source="t"),),
         host_growth=(
@@ -263,7 +268,7 @@ def test_contents_are_those_of_the_forecast_and_only_what_runs_is_written() -> N
             HostGrowth(name="journal", per_day_bytes=(86_400, 86_400), source="t"),
         ),
     )
-    found = contents(state, model)
+    found = initial_disk_contents(state, model)
     assert found is not None
     assert (found.used_bytes.tolist(), found.unused_image_bytes.tolist()) == ([20.0], [8.0])
     assert found.host_rate_bytes.tolist() == [1.0]
@@ -290,7 +295,7 @@ def test_the_pod_that_fills_the_disk_goes_first_and_takes_what_it_wrote_with_it(
     assert [event.name.rsplit("-", 2)[0] for event in low] == ["shop/web"]
     found = disk_levels(timeline, "n0", DISK)
     assert found is not None
-    assert found.most_bytes == pytest.approx(97 * GB)
+    assert found.peak_bytes == pytest.approx(97 * GB)
     assert found.used_bytes[-1] == 0.0
     assert serving(state, timeline, "db", 1199.0)
 
@@ -299,7 +304,7 @@ def test_a_pod_that_cleans_up_after_itself_leaves_no_trace() -> None:
     state, timeline = simulate(pod_fill("web", size="50G"), kubelet=Kubelet(), until_s=1200.0)
     found = disk_levels(timeline, "n0", DISK)
     assert found is not None
-    assert (found.most_bytes, found.used_bytes[-1]) == (50 * GB, 0.0)
+    assert (found.peak_bytes, found.used_bytes[-1]) == (50 * GB, 0.0)
     assert not any(event.reason == "Evicted" for event in state.events)
 
 
@@ -344,7 +349,7 @@ def test_levels_are_straight_lines_between_what_changed_them() -> None:
     assert found.reaches_s(40 * GB) == 0.0
     assert found.reaches_s(55 * GB) == pytest.approx(250.0)  # 15 GB at 0.1 GB/s, from 100 s on
     assert found.reaches_s(71 * GB) == np.inf
-    assert found.most_bytes == pytest.approx(70 * GB)
+    assert found.peak_bytes == pytest.approx(70 * GB)
     assert found.used_bytes[-1] == pytest.approx(40 * GB)  # somebody made room at 600 s
     assert disk_levels(timeline, "nowhere", DISK) is None
 
@@ -353,7 +358,7 @@ def test_a_full_disk_holds_no_more_than_its_size() -> None:
     _, timeline = simulate(fill("n0", percent="100%", rate="1G"), until_s=200.0)
     found = disk_levels(timeline, "n0", DISK)
     assert found is not None
-    assert found.most_bytes == DISK
+    assert found.peak_bytes == DISK
     assert found.reaches_s(DISK) == pytest.approx(110.0 - 0.0, abs=1e-6)  # 100 GB at 1 GB/s, from 10 s on
 
 

@@ -10,7 +10,7 @@ from gxsim.analysis.headroom.headroom import headroom
 from gxsim.analysis.lose.lose import lose
 from gxsim.analysis.review.check import check
 from gxsim.analysis.size.size import size
-from gxsim.kube.kubelet.image_pulls import full_name, is_named_by
+from gxsim.kube.kubelet.image_pulls import full_image_name, image_matches
 from tests.support.cases.downtime import cluster, files
 from tests.support.messages import Like
 from tests.support.small_runs import Object, run, stop
@@ -27,14 +27,14 @@ from tests.support.small_runs import Object, run, stop
     ],
 )
 def test_names_are_those_of_the_runtime(image: str, name: str) -> None:
-    assert full_name(image) == name
+    assert full_image_name(image) == name
 
 
 @pytest.mark.parametrize(
     ("pattern", "matches"), [("shop/*", True), ("docker.io/shop/web", True), ("shop/web:2", False), ("web", False)]
 )
 def test_a_pattern_names_an_image_in_any_of_its_forms(pattern: str, matches: bool) -> None:
-    assert is_named_by("shop/web:1", pattern) is matches
+    assert image_matches("shop/web:1", pattern) is matches
 
 
 def test_a_pod_comes_back_on_the_last_node_with_its_image(tmp_path: Path) -> None:

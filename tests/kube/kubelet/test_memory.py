@@ -56,10 +56,10 @@ CHANGES = st.lists(st.tuples(st.integers(0, 8), st.integers(-20, 20), st.integer
 @given(st.integers(0, 60), CHANGES, st.integers(0, 60))
 def test_levels_equal_a_walk_in_small_steps(amount: int, changes: list[tuple[int, int, int]], free: int) -> None:
     """One level of at most 60 that changes its amount and rate now and then, and never grows beyond its bound."""
-    level = Levels.of(np.array([float(amount)]), np.zeros(1), np.array([60.0]))
+    level = Levels.create(np.array([float(amount)]), np.zeros(1), np.array([60.0]))
     walked, rate, now, step = float(amount), 0.0, 0.0, 0.125
     for wait_s, more, faster in changes:
-        reached_s = float(level.frees_only_s(float(free), now)[0])
+        reached_s = float(level.crossing_time_s(float(free), now)[0])
         for _ in range(int(wait_s / step)):
             assert (60.0 - walked <= free + 1e-9) or now < reached_s + 1e-9
             walked, now = min(walked + rate * step, 60.0), now + step

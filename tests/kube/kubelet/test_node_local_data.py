@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.lose.lose import LossAnswer
 from tests.support.cases.shop import NODES, deployment
@@ -57,7 +57,7 @@ def test_data_of_databases_is_named_and_scratch_space_is_not(
     file = cluster(tmp_path, name, path, replicas=replicas)
     answer = gxsim.lose(file, "node-0", duration_s=HOUR_S)
     assert (answer.emptied, directories(answer)) == (replicas, [path] if named else [])
-    assert drain(case_of(file), ["node-0"]).obstacles.columns["cause"] == (["emptyDir"] if named else [])
+    assert drain(resolve_case(file), ["node-0"]).obstacles.columns["cause"] == (["emptyDir"] if named else [])
 
 
 def store(folder: Path, image: str, *, volumes: str = "", mounts: str = "", args: str = "") -> Path:
@@ -92,7 +92,7 @@ def test_a_store_without_a_volume_starts_empty_even_after_a_reboot(
     for duration_s in (REBOOT_S, HOUR_S):
         answer = gxsim.lose(file, "node-0", duration_s=duration_s)
         assert answer.empty_dirs.columns["workload"] == (["shop/db"] if lost else [])
-    assert drain(case_of(file), ["node-0"]).obstacles.columns["cause"] == (["emptyDir"] if lost else [])
+    assert drain(resolve_case(file), ["node-0"]).obstacles.columns["cause"] == (["emptyDir"] if lost else [])
 
 
 CLAIM = "{name: pgdata, persistentVolumeClaim: {claimName: pg-1}}"

@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from gxsim.analysis.conformance import validate
-from gxsim.kube.netpol.connections import policies_of
-from gxsim.kube.netpol.peers import end_of_input_pod
-from gxsim.loader.apply.manifests import cluster_of
+from gxsim.kube.netpol.connections import get_network_policies
+from gxsim.kube.netpol.peers import input_pod_peer
+from gxsim.loader.apply.manifests import build_cluster
 from gxsim.loader.files.documents import Document
 from tests.support.paths import SHARED, TESTS
 
@@ -112,10 +112,10 @@ def houses(lines: list[str]) -> Iterator[Object]:
 def test_the_connections_of_a_conformance_test_are_as_it_expects(case: str) -> None:
     for step in CASES[case].split("then\n"):
         lines = step.splitlines()
-        cluster = cluster_of([Document(one, case) for one in (*houses(lines), *policies(lines))], strict=True)
-        ends = {pod.name: end_of_input_pod(pod) for pod in cluster.pods}
+        cluster = build_cluster([Document(one, case) for one in (*houses(lines), *policies(lines))], strict=True)
+        ends = {pod.name: input_pod_peer(pod) for pod in cluster.pods}
         expected = re.findall(r" (\w\d)([>!])(\w\d):(\w+)/(\d+)", step)
         assert expected
         for source, sign, target, name, port in expected:
-            verdict = policies_of(cluster).verdict(ends[source], ends[target], int(port), name.upper())
+            verdict = get_network_policies(cluster).verdict(ends[source], ends[target], int(port), name.upper())
             assert (verdict.allowed, verdict.is_certain) == (sign == ">", True), (source, target, port, verdict.why)

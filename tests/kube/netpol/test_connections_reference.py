@@ -9,9 +9,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from gxsim.kube.netpol.connections import policies_of
-from gxsim.kube.netpol.peers import End, end_of_input_pod, end_of_node, outside
-from gxsim.loader.apply.manifests import cluster_of
+from gxsim.kube.netpol.connections import get_network_policies
+from gxsim.kube.netpol.peers import NetworkPeer, external_peer, input_pod_peer, node_peer
+from gxsim.loader.apply.manifests import build_cluster
 from gxsim.loader.files.documents import Document
 from tests.reference.network_policies import allowed
 
@@ -126,10 +126,10 @@ def random_objects(seed: int) -> list[Object]:
 @given(st.integers(0, 2**32))
 def test_matrices_and_verdicts_equal_the_slow_evaluator(seed: int) -> None:
     objects = random_objects(seed)
-    cluster = cluster_of([Document(obj, "objects") for obj in objects], strict=True)
-    policies = policies_of(cluster)
+    cluster = build_cluster([Document(obj, "objects") for obj in objects], strict=True)
+    policies = get_network_policies(cluster)
     plain: list[Any] = [*objects[2:10], "8.8.8.8"]
-    ends = [*map(end_of_node, cluster.nodes), *map(end_of_input_pod, cluster.pods), outside("8.8.8.8")]
+    ends = [*map(node_peer, cluster.nodes), *map(input_pod_peer, cluster.pods), external_peer("8.8.8.8")]
     vague = [replace(end, address="", node=end.node if seed % 2 else "") for end in ends]
     for port, protocol in ASKED:
         matrix = policies.matrix(ends, ends, port, protocol)
@@ -142,7 +142,7 @@ def test_matrices_and_verdicts_equal_the_slow_evaluator(seed: int) -> None:
             assert answer(policies, *(vague[row] for row in pair), port, protocol) == (least[pair], most[pair])
 
 
-def answer(policies: Any, source: End, target: End, port: int, protocol: str) -> tuple[bool, bool]:
+def answer(policies: Any, source: NetworkPeer, target: NetworkPeer, port: int, protocol: str) -> tuple[bool, bool]:
     """Whether the verdict allows the connection for certain, and whether it may; the open ports say the same."""
     verdict, ports = policies.verdict(source, target, port, protocol), policies.open_ports(source, target)
     assert ports.allow(port, protocol) == (verdict.allowed if verdict.is_certain else None)

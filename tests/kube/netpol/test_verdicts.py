@@ -5,14 +5,14 @@ from typing import Any
 import pytest
 import yaml
 
-from gxsim.analysis.snapshot.anonymise import anonymised
+from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
 from gxsim.errors import ScenarioError
-from gxsim.kube.netpol.connections import policies_of
-from gxsim.kube.netpol.peers import end_of_input_pod, end_of_template
-from gxsim.loader.apply.manifests import cluster_of
+from gxsim.kube.netpol.connections import get_network_policies
+from gxsim.kube.netpol.peers import input_pod_peer, template_peer
+from gxsim.loader.apply.manifests import build_cluster
 from gxsim.loader.files.documents import Document
-from gxsim.loader.objects.objects import cluster
-from gxsim.model.k8s.snapshot_header import Origin
+from gxsim.loader.objects.objects import assemble_cluster
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from tests.support.messages import Like
 
 VERSIONS = {"NetworkPolicy": "networking.k8s.io/v1", "CiliumNetworkPolicy": "cilium.io/v2"}
@@ -48,9 +48,9 @@ DENY_ALL = admitting("")
 
 def verdicts(objects: list[dict[str, Any]]) -> list[Any]:
     """From web to port 80 of cart: for these pods, and for new ones like them."""
-    read = cluster(objects)
-    pairs = [*map(end_of_input_pod, read.pods[:2])], [end_of_template(pod.template) for pod in read.pods[:2]]
-    return [policies_of(read).verdict(*pair, 80) for pair in pairs]
+    read = assemble_cluster(objects)
+    pairs = [*map(input_pod_peer, read.pods[:2])], [template_peer(pod.template) for pod in read.pods[:2]]
+    return [get_network_policies(read).verdict(*pair, 80) for pair in pairs]
 
 
 def outcomes(objects: list[dict[str, Any]]) -> list[bool | None]:
@@ -103,7 +103,7 @@ FLANNEL, AWS = agent("ghcr.io/flannel-io/flannel:v0.27"), agent("ecr.example/ama
 )
 def test_what_is_certain_stays_so_in_an_anonymised_snapshot(more: list[Any], expected: list[bool | None]) -> None:
     objects = [*BASE, *more]
-    assert outcomes(objects) == outcomes(anonymised(objects, Origin()).objects) == expected
+    assert outcomes(objects) == outcomes(anonymise_snapshot(objects, SnapshotHeader()).objects) == expected
 
 
 @pytest.mark.parametrize(("flags", "allowed"), [('"server"', False), ('"server","--disable-network-policy"', True)])
@@ -111,7 +111,7 @@ def test_k3s_enforces_policies_unless_that_is_disabled(flags: str, allowed: bool
     node = obj("Node", "n", "{}", "", status={"nodeInfo": {"kubeletVersion": "v1.33.5+k3s1"}})
     node["metadata"]["annotations"] = {"k3s.io/node-args": f"[{flags}]"}
     objects = [node, *BASE[1:], DENY_ALL, agent("a/b:1")]
-    assert outcomes(objects) == outcomes(anonymised(objects, Origin()).objects) == [allowed, allowed]
+    assert outcomes(objects) == outcomes(anonymise_snapshot(objects, SnapshotHeader()).objects) == [allowed, allowed]
 
 
 @pytest.mark.parametrize(
@@ -128,8 +128,12 @@ def test_k3s_enforces_policies_unless_that_is_disabled(flags: str, allowed: bool
 def test_a_note_says_what_speaks_for_the_effect_of_a_tier(version: str, image: str, doubt: str) -> None:
     node = obj("Node", "n", "{}", "", status={"nodeInfo": {"kubeletVersion": version}})
     objects = [node, *BASE[1:], admin("a", "Deny"), agent(image)]
-    for read in (objects, anonymised(objects, Origin()).objects):
-        (note,) = (note for note in policies_of(cluster(read)).notes if note.subject == "ClusterNetworkPolicy")
+    for read in (objects, anonymise_snapshot(objects, SnapshotHeader()).objects):
+        (note,) = (
+            note
+            for note in get_network_policies(assemble_cluster(read)).notes
+            if note.subject == "ClusterNetworkPolicy"
+        )
         assert doubt in note.reason
         assert outcomes(read) == [False, False]
 
@@ -151,9 +155,9 @@ def test_the_tiers_have_no_effect_where_the_plugin_is_known_to_ignore_them(
     node = obj("Node", "n", "{}", "", status={"nodeInfo": {"kubeletVersion": version}})
     node["metadata"]["annotations"] = {"k3s.io/node-args": f"[{arguments}]"}
     denied, accepted = ([node, *BASE[1:], *agents, admin("a", action)] for action in ("Deny", "Accept"))
-    assert outcomes(denied) == outcomes(anonymised(denied, Origin()).objects) == [is_ignored] * 2
+    assert outcomes(denied) == outcomes(anonymise_snapshot(denied, SnapshotHeader()).objects) == [is_ignored] * 2
     assert outcomes([*accepted, DENY_ALL]) == [not is_ignored] * 2
-    notes = [(note.category, note.subject) for note in policies_of(cluster(denied)).notes]
+    notes = [(note.category, note.subject) for note in get_network_policies(assemble_cluster(denied)).notes]
     assert (("without effect", "ClusterNetworkPolicy a") in notes) == is_ignored
     assert (("assumed", "ClusterNetworkPolicy") in notes) != is_ignored
 
@@ -161,9 +165,9 @@ def test_the_tiers_have_no_effect_where_the_plugin_is_known_to_ignore_them(
 @pytest.mark.parametrize(("image", "is_noted"), [("quay.io/cilium/cilium:v1", True), ("calico/node:v3", False)])
 def test_a_note_says_that_cilium_reads_an_ip_block_in_another_way(image: str, is_noted: bool) -> None:
     objects = [*BASE, admitting("{from: [{ipBlock: {cidr: 172.16.0.0/12}}]}"), agent(image)]
-    assert ("ipBlock" in [note.subject for note in policies_of(cluster(objects)).notes]) == is_noted
+    assert ("ipBlock" in [note.subject for note in get_network_policies(assemble_cluster(objects)).notes]) == is_noted
 
 
 def test_an_action_that_the_api_does_not_have_is_refused() -> None:
     with pytest.raises(ScenarioError, match=r"spec.ingress\[0\].action: .*Accept"):
-        cluster_of([Document(admin("a", "Allow"), "a.yaml")], strict=True)
+        build_cluster([Document(admin("a", "Allow"), "a.yaml")], strict=True)

@@ -11,17 +11,17 @@ import pytest
 from benchmarks.clusters import cluster, templates
 from gxsim.kube.scheduler import Framework, free_volumes, place
 from gxsim.kube.scheduler.active_plugins import ActivePlugins
+from gxsim.kube.scheduler.binding_log import PodTally
 from gxsim.kube.scheduler.cached_scores import CachedScores
 from gxsim.kube.scheduler.nodes import NodeIndex
-from gxsim.kube.scheduler.requested_resources import Tally
 from gxsim.kube.scheduler.signatures import Signatures
-from gxsim.kube.scheduler.trial import Trial
+from gxsim.kube.scheduler.trial import FitTrial
 from gxsim.kube.state import PENDING, ClusterState
 from gxsim.kube.state.applied_objects import store_objects
 from gxsim.model.k8s.cluster import Claim, Cluster, PodDisruptionBudget, Service, StorageClass, Volume
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.model.k8s.pod import PodAffinity, PodAffinityTerm, PodTemplate, TopologySpreadConstraint
-from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, Profile, ScoringStrategy
+from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, SchedulerProfile, ScoringStrategy
 from gxsim.model.k8s.selectors import LabelSelector, NodeSelector, NodeSelectorTerm, Requirement
 from gxsim.model.k8s.volume_drivers import ZONE
 from gxsim.util.rng import Streams
@@ -31,13 +31,15 @@ SEEDS = 50
 PROFILES = (
     DEFAULT_PROFILE,
     DEFAULT_PROFILE,
-    Profile(scoring_strategy=ScoringStrategy(type="MostAllocated")),
-    Profile(scoring_strategy=ScoringStrategy(type="RequestedToCapacityRatio", shape=((0, 2), (40, 10), (100, 0)))),
-    Profile(
+    SchedulerProfile(scoring_strategy=ScoringStrategy(type="MostAllocated")),
+    SchedulerProfile(
+        scoring_strategy=ScoringStrategy(type="RequestedToCapacityRatio", shape=((0, 2), (40, 10), (100, 0)))
+    ),
+    SchedulerProfile(
         scoring_strategy=ScoringStrategy(resources={"cpu": 3, "example.com/gpu": 1}), scores_change_of_balance=True
     ),
-    Profile(filters=("NodeResourcesFit",), ignore_preferred_terms_of_existing_pods=True),
-    Profile(filters=("NodeAffinity", "NodePorts", "InterPodAffinity")),
+    SchedulerProfile(filters=("NodeResourcesFit",), ignore_preferred_terms_of_existing_pods=True),
+    SchedulerProfile(filters=("NodeAffinity", "NodePorts", "InterPodAffinity")),
 )
 
 
@@ -83,7 +85,7 @@ def of_a_run(random: Random) -> PodTemplate:
     )
 
 
-def plainly(state: ClusterState, profile: Profile, ties: Streams | None) -> None:
+def plainly(state: ClusterState, profile: SchedulerProfile, ties: Streams | None) -> None:
     """Place each waiting pod on one of the best nodes of its explanation, which takes no shortcut."""
     framework = Framework(state, profile)
     for pod in np.flatnonzero(state.pod_node == PENDING).tolist():
@@ -98,7 +100,7 @@ def assert_same_as_plainly(state: ClusterState, random: Random) -> Counter[bool]
     twin, together = state.copy(), Counter[bool]()
     plainly(twin, profile, ties)
     framework = Framework(state, profile, ties)
-    for run in framework.decide_runs(np.flatnonzero(state.pod_node == PENDING).tolist()):
+    for run in framework.decide_batches(np.flatnonzero(state.pod_node == PENDING).tolist()):
         framework.bind_all(run)
         together[len(run) > 1] += len(run)
     assert (state.journal, state.touched) == (twin.journal, twin.touched)
@@ -177,7 +179,7 @@ def preemptions(seed: int) -> list[tuple]:
 def test_victims_and_promised_room_by_requests_alone_are_those_by_all_filters(monkeypatch: pytest.MonkeyPatch) -> None:
     quick = [preemptions(seed) for seed in range(6)]
     assert sum(bool(nomination and nomination.victims) for run in quick for *_, nomination in run) > 20
-    monkeypatch.setattr(Trial, "_arithmetic", property(lambda _: False, lambda *_: None), raising=False)
+    monkeypatch.setattr(FitTrial, "_resources_only", property(lambda _: False, lambda *_: None), raising=False)
     assert quick == [preemptions(seed) for seed in range(6)]
 
 
@@ -197,7 +199,7 @@ def calls(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
     count(CachedScores, "rank")
     count(NodeIndex, "__init__")
     count(Signatures, "number")
-    count(Tally, "_count")
+    count(PodTally, "_count")
     count(ActivePlugins, "first_refusal")
     return counter
 
@@ -281,7 +283,7 @@ def test_each_free_volume_is_asked_once_for_all_equal_claims(monkeypatch: pytest
     state = ClusterState(replace(hosts, volumes=volumes, claims=claims, storage_classes=(local,)))
     for claim in claims:
         state.create(claim.name, replace(plain, claims=(claim.name,)))
-    monkeypatch.setattr(free_volumes, "could_serve", asked := Mock(wraps=free_volumes.could_serve))
+    monkeypatch.setattr(free_volumes, "can_bind", asked := Mock(wraps=free_volumes.can_bind))
     assert sorted(decision.node for decision in place(state)) == list(range(30))
     assert asked.call_count == 30
 

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from gxsim.kube.scheduler import Framework, Profile, place
+from gxsim.kube.scheduler import Framework, SchedulerProfile, place
 from gxsim.kube.state import PENDING, ClusterState
 from gxsim.kube.state.volume_nodes import volume_nodes
 from gxsim.model.k8s.cluster import Claim, Cluster, CSINode, PodDisruptionBudget, StorageClass, Volume
@@ -356,7 +356,7 @@ def test_what_the_cluster_shows_of_a_driver_says_which_nodes_reach_its_volumes()
 
 def test_a_filter_that_is_left_out_refuses_nothing() -> None:
     state = state_of(node("a", unschedulable=True))
-    profile = Profile(filters=("NodeResourcesFit",))
+    profile = SchedulerProfile(filters=("NodeResourcesFit",))
     assert place(state, [state.create("web", pod())], profile=profile)[0].scheduled
 
 

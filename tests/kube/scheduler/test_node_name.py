@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.explain.explain import explain
 from gxsim.analysis.headroom.headroom import headroom
@@ -52,7 +52,7 @@ def test_such_a_pod_waits_for_its_node(snapshot: Path) -> None:
 
 
 def test_a_drain_starts_it_on_the_same_node_again(snapshot: Path) -> None:
-    plan = drain(case_of(snapshot), ["node-1"])
+    plan = drain(resolve_case(snapshot), ["node-1"])
     assert plan.pods.columns["successor_node"] == ["node-1"]
     assert plan.obstacles.columns["cause"] == ["node name"]
 

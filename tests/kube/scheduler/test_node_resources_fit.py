@@ -4,8 +4,8 @@ from functools import partial
 
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import ClusterState
-from gxsim.loader.objects.objects import cluster
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.loader.objects.objects import assemble_cluster
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from tests.support import builders
 
 SPEC = {
@@ -24,9 +24,9 @@ node = partial(builders.node, cpu="10", pods="9", with_capacity=True, hostname_l
 
 def test_pod_level_requests_count_on_the_node_and_for_the_balance_but_not_for_the_fit_of_the_pod_itself() -> None:
     pod = {"kind": "Pod", "metadata": {"name": "p", "namespace": "default"}, "spec": {**SPEC, "nodeName": "a"}}
-    state = ClusterState(cluster([node("a"), node("b"), pod]))
+    state = ClusterState(assemble_cluster([node("a"), node("b"), pod]))
     framework = Framework(state)
-    start(state, framework)
+    initialize_state(state, framework)
     scores = framework.explain(state.create("q", state.templates[state.pod_template[0]])).scores
     # the pod itself 2550m and 720Mi, the one on a 4250m and 2168Mi: (32 + 64) / 2 and (74 + 91) / 2
     assert scores["NodeResourcesFit"].tolist() == [48, 82]

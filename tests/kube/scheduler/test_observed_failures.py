@@ -7,8 +7,8 @@ import pytest
 from gxsim.kube.controllers.common.deletion import delete_pod
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PENDING, ClusterState
-from gxsim.loader.objects.objects import cluster
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.loader.objects.objects import assemble_cluster
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
 from tests.support import builders
@@ -33,8 +33,8 @@ def pod(name: str, cpu: str, on: str = "", refused: str = "") -> Object:
 
 
 def state_of(*objects: Object) -> ClusterState:
-    state = ClusterState(cluster([node("a", uid="1"), node("b", uid="2"), *objects]))
-    start(state, Framework(state))
+    state = ClusterState(assemble_cluster([node("a", uid="1"), node("b", uid="2"), *objects]))
+    initialize_state(state, Framework(state))
     return state
 
 

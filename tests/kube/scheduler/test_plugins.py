@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from gxsim.kube.scheduler import Explanation, Framework, Profile
+from gxsim.kube.scheduler import Framework, SchedulerProfile, SchedulingExplanation
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.util.kernels import fit
@@ -20,7 +20,7 @@ ONE = fit.Weights(np.ones(1), 1.0)
 VOLUME_FILTERS = ("VolumeRestrictions", "NodeVolumeLimits", "VolumeBinding", "VolumeZone")
 
 
-def explain(here: slow.World, incoming: PodTemplate, profile: Profile) -> Explanation:
+def explain(here: slow.World, incoming: PodTemplate, profile: SchedulerProfile) -> SchedulingExplanation:
     state = ClusterState(here.cluster)
     framework = Framework(state, profile)
     for number, placed in enumerate(here.pods):
@@ -32,10 +32,10 @@ def explain(here: slow.World, incoming: PodTemplate, profile: Profile) -> Explan
 
 
 def compare_filter(name: str, here: slow.World, pod: PodTemplate) -> None:
-    found = explain(here, pod, Profile(filters=(name,)))
+    found = explain(here, pod, SchedulerProfile(filters=(name,)))
     assert found.diagnosis.pod is None
     for node in range(len(here.nodes)):
-        refusal = found.diagnosis.refusal(node)
+        refusal = found.diagnosis.rejection_for(node)
         answer = None if refusal is None else (refusal.code, tuple(sorted(refusal.reasons)))
         assert answer == slow.FILTERS[name](here, pod, node)
         assert bool(found.feasible[node]) == (refusal is None)
@@ -73,7 +73,7 @@ def test_a_score_is_that_of_its_twin(name: str) -> None:
     def check(seed: int) -> None:
         random = Random(seed)
         here, pod = world(random), template(random)
-        profile = Profile(filters=("NodeUnschedulable", "NodeAffinity"), scores={name: 2})
+        profile = SchedulerProfile(filters=("NodeUnschedulable", "NodeAffinity"), scores={name: 2})
         found = explain(here, pod, profile)
         feasible = np.flatnonzero(found.feasible).tolist()
         if not feasible:
@@ -93,9 +93,9 @@ def test_a_score_is_that_of_its_twin(name: str) -> None:
 def test_the_first_refusal_is_that_of_the_first_twin_that_refuses(seed: int) -> None:
     random = Random(seed)
     here, pod = world(random), template(random)
-    found = explain(here, pod, Profile())
+    found = explain(here, pod, SchedulerProfile())
     for node in range(len(here.nodes)):
-        refusal = found.diagnosis.refusal(node)
+        refusal = found.diagnosis.rejection_for(node)
         answers = ((n, f(here, pod, node)) for n, f in slow.FILTERS.items() if n not in VOLUME_FILTERS)
         first = next(((name, answer) for name, answer in answers if answer is not None), None)
         assert (None if refusal is None else refusal.plugin) == (None if first is None else first[0])

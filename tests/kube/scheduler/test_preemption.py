@@ -3,11 +3,11 @@
 from functools import partial
 from unittest import mock
 
-from gxsim.kube.decode.pods import pod_template
+from gxsim.kube.decode.pods import decode_pod_template
 from gxsim.kube.scheduler import Framework
-from gxsim.kube.scheduler.trial import Trial
+from gxsim.kube.scheduler.trial import FitTrial
 from gxsim.kube.state import ClusterState
-from gxsim.loader.objects.objects import cluster
+from gxsim.loader.objects.objects import assemble_cluster
 from tests.support import builders
 
 ZONE = "topology.kubernetes.io/zone"
@@ -17,15 +17,15 @@ node = partial(builders.node, memory=None, pods="10", zone="a", hostname_label=F
 
 
 def test_nodes_that_stay_shut_without_their_lower_pods_are_counted_at_once():
-    state = ClusterState(cluster([node(f"n{number}") for number in range(20)]))
+    state = ClusterState(assemble_cluster([node(f"n{number}") for number in range(20)]))
     term = {"topologyKey": ZONE, "labelSelector": {"matchLabels": {"app": "db"}}}
     apart = {"priority": 9, "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}
-    db = pod_template("app", {"labels": {"app": "db"}}, apart)
+    db = decode_pod_template("app", {"labels": {"app": "db"}}, apart)
     for number in range(20):
-        state.bind(state.create(f"web-{number}", pod_template("app", {}, {})), number)
+        state.bind(state.create(f"web-{number}", decode_pod_template("app", {}, {})), number)
     state.bind(state.create("db-0", db), 0)
     waiting, budgets = state.create("db-1", db), mock.Mock()
-    with mock.patch.object(Trial, "remove") as remove:
+    with mock.patch.object(FitTrial, "remove") as remove:
         decision = Framework(state, budgets=budgets).decide(waiting)
     assert decision.message().endswith("0/20 nodes are available: 20 node(s) didn't match pod anti-affinity rules.")
     assert "preemption: " in decision.message()

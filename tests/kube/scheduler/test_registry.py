@@ -16,7 +16,7 @@ from gxsim.kube.scheduler.plugin import (
     TemplateFilter,
     TemplateScore,
 )
-from gxsim.kube.scheduler.status import UNRESOLVABLE, refuse_where
+from gxsim.kube.scheduler.status import UNRESOLVABLE, reject_where
 from gxsim.loader.control_plane.scheduler_configuration import read_scheduler_configuration
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE
@@ -77,11 +77,11 @@ class OnlyB:
 
     def verdict(self, rows=slice(None)):
         others = np.array([name != "b" for name in self.nodes.names])
-        return refuse_where(others[rows], self.name, UNRESOLVABLE, Constraint.NODE_NAME)
+        return reject_where(others[rows], self.name, UNRESOLVABLE, Constraint.NODE_NAME)
 
 
 class RefuseByTemplate(OnlyB, TemplateFilter):
-    def refuse(self, template):
+    def filter(self, template):
         return self.verdict()
 
 
@@ -89,7 +89,7 @@ class RefuseByPods(OnlyB, PodFilter):
     def prepare(self, demand):
         return ()
 
-    def refuse(self, demand, rows, situation):
+    def filter(self, demand, rows, situation):
         return self.verdict(rows)
 
 
@@ -134,7 +134,7 @@ def test_a_configuration_file_knows_the_plugins_of_the_registry(tmp_path, monkey
     )
     with pytest.raises(ScenarioError, match="unknown plugin 'PreferB'"):
         read_scheduler_configuration(path)
-    defaults = registry.weights_of(DEFAULT_PROFILE)
+    defaults = registry.score_weights(DEFAULT_PROFILE)
     monkeypatch.setattr(registry, "PLUGINS", (*registry.PLUGINS, ByNode))
     assert read_scheduler_configuration(path).profile().scores == defaults
-    assert registry.weights_of(DEFAULT_PROFILE) == {**defaults, "PreferB": 5}
+    assert registry.score_weights(DEFAULT_PROFILE) == {**defaults, "PreferB": 5}

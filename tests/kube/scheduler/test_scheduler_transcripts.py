@@ -22,7 +22,7 @@ from gxsim.model.k8s.pod import (
     TopologySpreadConstraint,
 )
 from gxsim.model.k8s.selectors import LabelSelector, Requirement
-from gxsim.util.units import cpu_milli, whole
+from gxsim.util.units import cpu_milli, parse_whole_quantity
 from tests.support.paths import TESTS
 
 TRANSCRIPTS = sorted((TESTS / "testdata" / "scheduler").glob("*.txt"))
@@ -105,7 +105,7 @@ class _Story:
         found = self._framework.explain(pod)
         state.delete(pod)
         for i, node in enumerate(state.nodes):
-            refusal = found.diagnosis.refusal(i)
+            refusal = found.diagnosis.rejection_for(i)
             if refusal is not None:
                 yield f"{node.name}: {refusal.plugin} {refusal.code}: {', '.join(refusal.reasons)}"
             else:
@@ -121,7 +121,7 @@ def _node(name: str, options: dict[str, str]) -> Node:
         labels=labels,
         allocatable={
             "cpu": cpu_milli(options.get("cpu", "4")),
-            "memory": whole(options.get("memory", "8Gi")),
+            "memory": parse_whole_quantity(options.get("memory", "8Gi")),
             "pods": 110,
         },
         taints=tuple(Taint(key, "", effect) for key, effect in taints),
@@ -129,7 +129,7 @@ def _node(name: str, options: dict[str, str]) -> Node:
 
 
 def _template(name: str, options: dict[str, str]) -> PodTemplate:
-    requests = {"cpu": cpu_milli(options.get("cpu", "1")), "memory": whole(options.get("memory", "1Gi"))}
+    requests = {"cpu": cpu_milli(options.get("cpu", "1")), "memory": parse_whole_quantity(options.get("memory", "1Gi"))}
     like = LabelSelector((Requirement("app", "In", (name,)),))
     apart = tuple(PodAffinityTerm(key, like, ("default",)) for key in (options.get("apart"),) if key)
     spread = tuple(TopologySpreadConstraint(key, 1, "DoNotSchedule", like) for key in (options.get("spread"),) if key)

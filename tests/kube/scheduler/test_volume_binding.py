@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.kube.apiserver.validation.updates import _volume
+from gxsim.kube.apiserver.validation.updates import _validate_pv_update
 from tests.support.cases.web_app import container, node
 
 HOSTNAME = "kubernetes.io/hostname"
@@ -77,5 +77,5 @@ def test_the_node_affinity_of_a_volume_cannot_be_changed() -> None:
         spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": terms}}
         return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "data"}, "spec": spec}
 
-    assert [violation.path for violation in _volume(volume("a"), volume("b"))] == ["nodeAffinity"]
-    assert not list(_volume(volume("a"), volume("a")))
+    assert [violation.path for violation in _validate_pv_update(volume("a"), volume("b"))] == ["nodeAffinity"]
+    assert not list(_validate_pv_update(volume("a"), volume("a")))

@@ -7,24 +7,24 @@ from unittest.mock import Mock
 
 import pytest
 
-from gxsim.analysis.core.runner import Start
+from gxsim.analysis.core.runner import SimulationStart
 from gxsim.errors import InvariantError
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.cluster_state import CHECKED, Checker
+from gxsim.kube.state.cluster_state import CHECKED_COLUMNS, InvariantChecker
 from tests.support.small_world import small_world
 
 
 def test_every_column_that_is_checked_is_watched() -> None:
     state = Mock()
-    watched = CHECKED(state)
+    watched = CHECKED_COLUMNS(state)
     assert {
         getattr(state, name) for name in re.findall(r"\bself\.([a-z]\w+)", inspect.getsource(ClusterState.check))
     } == set(watched)
 
 
 def test_a_column_that_is_changed_in_place_is_checked_again(tmp_path: Path) -> None:
-    state = Start(small_world(tmp_path)).state
-    checker = Checker(state)
+    state = SimulationStart(small_world(tmp_path)).state
+    checker = InvariantChecker(state)
     checker.check()
     state.requested[0, 0] += 1
     for _ in range(2):

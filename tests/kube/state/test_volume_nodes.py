@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.drain.drain import DrainPlan, drain
 from gxsim.loader.case import Case
 from gxsim.model.spec.fault import Fault, FaultSelector
@@ -33,7 +33,7 @@ def cluster(folder: Path, source: Object, key: str, value: str, pod_on: str = "a
             one["metadata"]["labels"] |= {ZONE: ZONES[name], TOPOLVM: name}
     path = folder / "cluster.json"
     path.write_text(json.dumps(objects))
-    return case_of(path)
+    return resolve_case(path)
 
 
 def drained(case: Case, node: str) -> DrainPlan:
@@ -76,7 +76,7 @@ def test_a_share_is_no_reason_to_wait_for_the_only_node(tmp_path: Path) -> None:
     objects["items"] = [one for one in objects["items"] if one["metadata"]["name"] not in ("b", "c")]
     path = tmp_path / "cluster.json"
     path.write_text(json.dumps(objects))
-    assert drained(case_of(path), "a").obstacles.columns["cause"] == ["nothing fits"]
+    assert drained(resolve_case(path), "a").obstacles.columns["cause"] == ["nothing fits"]
 
 
 def test_a_share_is_no_reason_to_come_back_on_the_same_node(tmp_path: Path) -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.whatif.whatif import whatif
 from tests.support.cases.web_app import IMAGE, container, node, web_deployment, web_pod
 from tests.support.messages import Like
@@ -146,7 +146,7 @@ def test_what_helm_may_remove_of_the_live_template_is_named(
 ) -> None:
     snapshot, manifest = live_deployment(tmp_path, spec, metadata), tmp_path / "web.json"
     manifest.write_text(json.dumps(web_deployment(replicas=3)))
-    cluster = case_of([snapshot, manifest]).cluster
+    cluster = resolve_case([snapshot, manifest]).cluster
     found = [note.reason for note in cluster.notes if note.reason.startswith("keeps ")]
     assert found == [Like(f"keeps {kept} although ...")] * bool(kept)
     web = next(workload for workload in cluster.workloads if workload.kind == "Deployment")
@@ -166,7 +166,7 @@ def test_replicas_that_only_the_live_object_has_are_named_unless_an_autoscaler_s
     }
     manifests = tmp_path / "web.json"
     manifests.write_text(json.dumps([web_deployment(), *[autoscaler] * autoscaled]))
-    notes = case_of([live_deployment(tmp_path, {}), manifests]).cluster.notes
+    notes = resolve_case([live_deployment(tmp_path, {}), manifests]).cluster.notes
     assert any(note.reason.startswith("keeps replicas ") for note in notes) != autoscaled
 
 

@@ -9,7 +9,7 @@ import yaml
 
 from gxsim.analysis.placement.place import place
 from gxsim.errors import ScenarioError
-from gxsim.loader.case import case_of
+from gxsim.loader.case import load_case
 from gxsim.model.base.notes import LEFT_OUT, NO_EFFECT
 from tests.support import builders
 from tests.support.loading import load_cluster
@@ -274,7 +274,7 @@ def test_fields_that_only_a_newer_server_knows_are_no_fault_of_a_live_object(tmp
 def test_an_autoscaler_that_cannot_be_read_sets_no_replicas(tmp_path: Path) -> None:
     autoscaler = "{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: web, namespace: shop}, "
     spec = "spec: {maxReplicas: 9, minReplicas: 8, scaleTargetRef: web}}"
-    case = case_of(written(tmp_path, f"{DEPLOYMENT}---\n{autoscaler}{spec}"))
+    case = load_case(written(tmp_path, f"{DEPLOYMENT}---\n{autoscaler}{spec}"))
     assert [workload.replicas for workload in case.cluster.workloads] == [2]
     assert any("spec.scaleTargetRef: " in note.reason for note in case.notes if note.category == LEFT_OUT)
 
@@ -310,7 +310,7 @@ def test_manifests_of_a_folder_that_are_skipped_for_their_name_are_named(tmp_pat
         written(tmp_path, DEPLOYMENT, name)
     (tmp_path / "notes.txt").write_text("apply cart first")
     (tmp_path / "README.md").write_text(DEPLOYMENT)
-    case = case_of(tmp_path)
+    case = load_case(tmp_path)
     skipped = [Path(note.subject).name for note in case.notes if note.category == NO_EFFECT]
     assert skipped == ["cart.yaml.txt", "pdf", "pdf.yamll"]
 
@@ -323,7 +323,7 @@ def test_manifests_of_a_folder_that_are_skipped_for_their_name_are_named(tmp_pat
 def test_a_skipped_manifest_is_named_however_it_is_saved(tmp_path: Path, content: bytes) -> None:
     written(tmp_path, DEPLOYMENT)
     (tmp_path / "db.txt").write_bytes(content)
-    assert [Path(note.subject).name for note in case_of(tmp_path).notes if note.first] == ["db.txt"]
+    assert [Path(note.subject).name for note in load_case(tmp_path).notes if note.first] == ["db.txt"]
 
 
 def test_a_time_that_is_none_is_named_as_the_cause(tmp_path: Path) -> None:
@@ -331,5 +331,5 @@ def test_a_time_that_is_none_is_named_as_the_cause(tmp_path: Path) -> None:
     other = yaml.safe_load(DEPLOYMENT)
     other["metadata"] |= {"name": "other", "creationTimestamp": "yesterday"}
     written(tmp_path, yaml.safe_dump(other), "other.yaml")
-    (note,) = (note for note in case_of(tmp_path).notes if note.first)
+    (note,) = (note for note in load_case(tmp_path).notes if note.first)
     assert "yesterday" in note.reason

@@ -9,7 +9,7 @@ import pytest
 from gxsim.analysis.lose.lose import lose
 from gxsim.analysis.placement.place import Placed, place
 from gxsim.analysis.whatif.whatif import whatif
-from gxsim.loader.apply.missing_claims import REASON
+from gxsim.loader.apply.missing_pvcs import REASON
 from tests.support import builders
 from tests.support.builders import yaml_stream
 from tests.support.cases.shop import NODES, deployment, made

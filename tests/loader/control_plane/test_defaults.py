@@ -8,11 +8,11 @@ from gxsim.analysis.core.case import load
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
 from gxsim.loader.control_plane import defaults as assumed
-from gxsim.loader.control_plane.defaults import with_assumed
-from gxsim.loader.control_plane.releases import UNNAMED
-from gxsim.loader.control_plane.version_concerns import Question, answers_about
-from gxsim.loader.control_plane.versions import RULES, Rule
-from gxsim.model.base.notes import ABOUT_NODE_LOSS, ASSUMED, Note
+from gxsim.loader.control_plane.defaults import with_cluster_defaults
+from gxsim.loader.control_plane.releases import DEFAULT_RELEASE
+from gxsim.loader.control_plane.version_concerns import RuleContext, answers_about
+from gxsim.loader.control_plane.versions import RULES, VersionRule
+from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ASSUMED, Note
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet
 from gxsim.model.k8s.node import Node
@@ -46,8 +46,8 @@ def case(folder: Path, versions: dict[str, str], model: str = "") -> Case:
     return load(folder / "scenario.yaml")
 
 
-def of_nodes(*nodes: Node) -> Question:
-    return Question(cluster=Cluster(nodes=nodes))
+def of_nodes(*nodes: Node) -> RuleContext:
+    return RuleContext(cluster=Cluster(nodes=nodes))
 
 
 def note(case: Case, subject: str) -> Note | None:
@@ -76,9 +76,11 @@ def test_the_grace_period_of_nodes_follows_their_version(tmp_path: Path, version
 def test_a_default_is_listed_in_the_unit_of_its_field(
     monkeypatch: pytest.MonkeyPatch, path: str, value: float | str, text: str
 ) -> None:
-    rule = Rule(name="a", values={path: value}, concerns=answers_about(ABOUT_NODE_LOSS), effect="b", source="c")
+    rule = VersionRule(
+        name="a", values={path: value}, concerns=answers_about(ABOUT_NODE_FAILURE), effect="b", source="c"
+    )
     monkeypatch.setattr(assumed, "RULES", (rule,))
-    assert [note.value for note in with_assumed(Model(), Question())[1]] == [text]
+    assert [note.value for note in with_cluster_defaults(Model(), RuleContext())[1]] == [text]
 
 
 def test_a_stated_grace_period_stays_even_if_it_is_the_default_of_another_version(tmp_path: Path) -> None:
@@ -118,16 +120,16 @@ def test_thresholds_of_kubelets_follow_the_distribution(tmp_path: Path) -> None:
 
 def test_nodes_that_offer_all_their_memory_have_no_threshold_for_it() -> None:
     memory = {"memory": 8 << 30}
-    model, _ = with_assumed(
+    model, _ = with_cluster_defaults(
         Model(), of_nodes(Node(name="a", kubelet_version="v1.33.5", capacity=memory, allocatable=memory))
     )
     assert (model.kubelet.memory_available_bytes, model.kubelet.nodefs_available) == (0, 0.1)
 
 
 def test_without_a_version_the_defaults_stay_and_are_listed() -> None:
-    model, notes = with_assumed(Model(), of_nodes(Node(name="a"), Node(name="b", kubelet_version="fake")))
+    model, notes = with_cluster_defaults(Model(), of_nodes(Node(name="a"), Node(name="b", kubelet_version="fake")))
     assert model == Model()
-    assert {note.reason.split("; ")[1] for note in notes if note.value} == {UNNAMED.reason}
+    assert {note.reason.split("; ")[1] for note in notes if note.value} == {DEFAULT_RELEASE.reason}
 
 
 def test_each_setting_has_one_default_in_every_release() -> None:

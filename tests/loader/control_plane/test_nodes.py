@@ -11,9 +11,9 @@ import gxsim
 from gxsim.analysis.lose.lose import LossAnswer
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState
-from gxsim.loader.control_plane.nodes import with_servers
-from gxsim.loader.objects.objects import cluster
-from gxsim.model.base.notes import ABOUT_SERVERS
+from gxsim.loader.control_plane.nodes import with_control_plane_nodes
+from gxsim.loader.objects.objects import assemble_cluster
+from gxsim.model.base.notes import ABOUT_CONTROL_PLANE_NODES
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.node import Node
 from gxsim.model.spec.model import ConsensusGroup, Model
@@ -74,7 +74,7 @@ def is_down(answer: LossAnswer) -> bool:
 
 def assumed(answer: LossAnswer) -> str:
     """Return the assumptions about the control plane that the failure depends on."""
-    notes = (note for note in answer.beginning.notes if note.about == ABOUT_SERVERS and note.value is None)
+    notes = (note for note in answer.beginning.notes if note.about == ABOUT_CONTROL_PLANE_NODES and note.value is None)
     return " ".join(f"{note.subject}: {note.reason}" for note in notes)
 
 
@@ -209,14 +209,14 @@ def test_a_model_may_name_the_servers(tmp_path: Path) -> None:
 
 def test_a_group_that_the_model_names_counts_more_than_what_nodes_show() -> None:
     named = Model(consensus_groups=(ConsensusGroup(name="mine", control_plane=True, source="test"),))
-    assert with_servers(named, Cluster(nodes=(Node(name="a", labels={ETCD: "true"}),))) == (named, ())
+    assert with_control_plane_nodes(named, Cluster(nodes=(Node(name="a", labels={ETCD: "true"}),))) == (named, ())
 
 
 def test_a_written_state_shows_the_same_servers(tmp_path: Path) -> None:
     flag = "--etcd-servers=https://10.0.0.1:2379,https://10.0.0.3:2379,https://10.9.0.3:2379"
     answer = lost(tmp_path, KUBESPRAY, [pod(API_SERVER, "a", flag), pod(API_SERVER, "b", flag)], "d")
-    written = cluster(api_objects(answer.state, 0.0, 1_767_225_600.0)["items"])
-    model, _ = with_servers(Model(), written)
+    written = assemble_cluster(api_objects(answer.state, 0.0, 1_767_225_600.0)["items"])
+    model, _ = with_control_plane_nodes(Model(), written)
     assert model.consensus_groups == answer.case.model.consensus_groups
     assert model.control_plane.servers == ("a", "b")
 

@@ -8,12 +8,12 @@ import yaml
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.scheduler import place
-from gxsim.kube.scheduler.registry import filters_of, weights_of
+from gxsim.kube.scheduler.registry import enabled_filters, score_weights
 from gxsim.kube.state import ClusterState
 from gxsim.loader.control_plane.scheduler_configuration import (
     SchedulerConfiguration,
+    parse_scheduler_configuration,
     read_scheduler_configuration,
-    scheduler_configuration_of,
 )
 from gxsim.loader.files.documents import Document
 from gxsim.model.k8s.cluster import Cluster
@@ -24,7 +24,7 @@ from gxsim.model.k8s.scheduler_profile import DEFAULT_PROFILE, SYSTEM_SPREAD
 from tests.support.fuzz_inputs import mutants
 from tests.support.messages import Like
 
-FILTERS, WEIGHTS = filters_of(DEFAULT_PROFILE), weights_of(DEFAULT_PROFILE)
+FILTERS, WEIGHTS = enabled_filters(DEFAULT_PROFILE), score_weights(DEFAULT_PROFILE)
 HEAD = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
 
 
@@ -254,7 +254,7 @@ def test_any_field_may_be_wrong() -> None:
     everything += "  plugins: {score: {enabled: [{name: NodeAffinity, weight: 3}], disabled: [{name: '*'}]}}\n"
     for broken in mutants(yaml.safe_load(HEAD + everything)):
         with suppress(ScenarioError):
-            scheduler_configuration_of(Document(broken, "config.yaml"))
+            parse_scheduler_configuration(Document(broken, "config.yaml"))
 
 
 def test_another_kind_of_file_is_refused(tmp_path: Path) -> None:

@@ -12,22 +12,22 @@ import pytest
 from gxsim.analysis.headroom.headroom import headroom
 from gxsim.analysis.placement.place import place
 from gxsim.analysis.scenario.result import Result
-from gxsim.analysis.snapshot.anonymise import anonymised
+from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
 from gxsim.analysis.whatif.whatif import whatif
 from gxsim.kube.state import READY
 from gxsim.loader.case import Case
-from gxsim.loader.control_plane.versions import NEVER, NO_CHANGE, RULES, Rule
+from gxsim.loader.control_plane.versions import NEVER, NO_CHANGE, RULES, VersionRule
 from gxsim.model.base.notes import (
+    ABOUT_CONTROL_PLANE_NODES,
     ABOUT_OUTAGES,
     ABOUT_RUN_TIMES,
-    ABOUT_SERVERS,
     ASSUMED,
     NO_EFFECT,
     NOT_MODELLED,
     UNKNOWN,
 )
 from gxsim.model.k8s.release import Release
-from gxsim.model.k8s.snapshot_header import Origin
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from tests.support.builders import Object, resource
 from tests.support.cases.versions import Site, cron_job, event_times_s, fault, job, live, pod_spec, workload
 
@@ -56,7 +56,7 @@ def listed(case: Case, subject: str) -> list[str]:
 def seconds_until_noticed(site: Site) -> int:
     """From the pass of the node lifecycle controller that sees the last renewal; it looks every 5 s."""
     site = replace(site, model={"kubelet": {"leaseRenew": "1s"}})
-    times_s, values = site.run(faults=[fault("node-crash", "b")]).timeline.changes("node_ready").of(1)
+    times_s, values = site.run(faults=[fault("node-crash", "b")]).timeline.changes("node_ready").for_row(1)
     return int((times_s[values != READY][0] - 99) // 10 * 10)
 
 
@@ -310,7 +310,7 @@ def test_a_rule_follows_the_release_of_the_nodes(tmp_path: Path, name: str, vers
 
 
 @pytest.mark.parametrize("rule", [rule for rule in RULES if rule.status != NO_CHANGE], ids=lambda rule: rule.name)
-def test_each_row_has_two_releases_with_different_outcomes(rule: Rule) -> None:
+def test_each_row_has_two_releases_with_different_outcomes(rule: VersionRule) -> None:
     outcomes = OUTCOMES[rule.name][1]
     within = [outcome for version, outcome in outcomes.items() if rule.applies(Release.parse(version))]
     outside = [outcome for version, outcome in outcomes.items() if not rule.applies(Release.parse(version))]
@@ -330,7 +330,7 @@ def test_a_row_that_changes_no_answer_sets_and_lists_nothing() -> None:
 def test_answers_list_no_rule_that_their_input_does_not_concern(tmp_path: Path, version: str) -> None:
     objects = [workload("Deployment", "web"), stateful_set(1), cron_job("*/5 * * * *")]
     started = Site(tmp_path, version).run(*objects, faults=[fault("node-crash", "b")]).beginning
-    relevant = ("", *ABOUT_OUTAGES, ABOUT_RUN_TIMES, ABOUT_SERVERS)
+    relevant = ("", *ABOUT_OUTAGES, ABOUT_RUN_TIMES, ABOUT_CONTROL_PLANE_NODES)
     assert not [note for note in started.notes if note.about in relevant and note.category != UNKNOWN]
 
 
@@ -407,7 +407,7 @@ def test_volumes_that_exist_score_by_what_the_claim_leaves_of_them(tmp_path: Pat
 
 def test_a_pod_is_ready_again_within_a_period_of_its_probe_after_a_restart_of_its_kubelet(tmp_path: Path) -> None:
     web = workload("Deployment", "web", pod_spec("b", container=PROBE))
-    times_s, ready = Site(tmp_path, KUBEADM).run(web, faults=[RESTART]).timeline.changes("pod_ready").of(0)
+    times_s, ready = Site(tmp_path, KUBEADM).run(web, faults=[RESTART]).timeline.changes("pod_ready").for_row(0)
     assert (ready.tolist(), times_s[1]) == ([True, False, True], 105)
     assert 106 <= times_s[2] <= 116
 
@@ -422,7 +422,7 @@ def test_a_gracefully_rebooted_node_gets_its_daemon_pod_back(tmp_path: Path) -> 
 @pytest.mark.parametrize("version", [EKS, GKE, AKS])
 def test_an_anonymised_snapshot_has_the_same_rules(tmp_path: Path, version: str) -> None:
     site = Site(tmp_path, version, labels={"cloud.google.com/gke-spot": "true"})
-    before, after = site.case(), site.case(*anonymised(site.nodes(), Origin()).objects)
+    before, after = site.case(), site.case(*anonymise_snapshot(site.nodes(), SnapshotHeader()).objects)
     assert (after.model, after.cluster.nodes[0].is_spot) == (before.model, True)
 
 

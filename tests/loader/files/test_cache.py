@@ -9,8 +9,8 @@ import yaml
 import gxsim
 from gxsim.errors import ScenarioError
 from gxsim.loader.apply import manifests
-from gxsim.loader.files.cache import equal_parts_read_once
-from gxsim.loader.files.documents import read
+from gxsim.loader.files.cache import shared_load_cache
+from gxsim.loader.files.documents import read_documents
 from gxsim.loader.files.files import LARGE_BYTES
 from tests.support.cases.diffs import NODES, WEB
 
@@ -44,7 +44,7 @@ def said(case):
 def test_the_second_input_is_as_if_it_were_read_alone(tmp_path, old, new):
     for name, text in (("old.yaml", old), ("new.yaml", new)):
         (tmp_path / name).write_text(f"{text}---\n{NODES}")
-    with equal_parts_read_once():
+    with shared_load_cache():
         gxsim.load(tmp_path / "old.yaml")
         second = gxsim.load(tmp_path / "new.yaml")
     assert said(second) == said(gxsim.load(tmp_path / "new.yaml"))
@@ -53,7 +53,7 @@ def test_the_second_input_is_as_if_it_were_read_alone(tmp_path, old, new):
 def test_equal_files_share_their_templates(tmp_path):
     for name in ("old.yaml", "new.yaml"):
         (tmp_path / name).write_text(WEB)
-    with equal_parts_read_once():
+    with shared_load_cache():
         old, new = (gxsim.load(tmp_path / name).cluster.workloads[0] for name in ("old.yaml", "new.yaml"))
     assert old.template is new.template
 
@@ -78,7 +78,7 @@ def beside_snapshot(folder, *texts):
 )
 def test_the_second_input_beside_a_snapshot_is_as_if_it_were_read_alone(tmp_path, old, new):
     first, second = beside_snapshot(tmp_path, old, new)
-    with equal_parts_read_once():
+    with shared_load_cache():
         gxsim.load(first)
         case = gxsim.load(second)
     assert said(case) == said(gxsim.load(second))
@@ -87,7 +87,7 @@ def test_the_second_input_beside_a_snapshot_is_as_if_it_were_read_alone(tmp_path
 def test_a_manifest_that_changes_nothing_is_applied_once(tmp_path, monkeypatch):
     applied, apply = [], manifests.applied_to
     monkeypatch.setattr(manifests, "applied_to", lambda live, obj: applied.append(obj["kind"]) or apply(live, obj))
-    with equal_parts_read_once():
+    with shared_load_cache():
         cases = [gxsim.load(inputs) for inputs in beside_snapshot(tmp_path, ONE, ONE)]
     assert applied.count("Deployment") == 1
     assert not any(case.cluster.applied_kinds for case in cases)
@@ -96,8 +96,10 @@ def test_a_manifest_that_changes_nothing_is_applied_once(tmp_path, monkeypatch):
 def test_an_edit_in_a_notebook_admits_only_the_workloads_that_it_changes(tmp_path, monkeypatch):
     (tmp_path / "cluster.yaml").write_text(f"{WEB}---\n{NODES}")
     cluster, admitted = gxsim.cluster(tmp_path / "cluster.yaml"), []
-    admit = manifests.admitted_template
-    monkeypatch.setattr(manifests, "admitted_template", lambda obj, *rest: admitted.append(obj) or admit(obj, *rest))
+    admit = manifests.with_admitted_template
+    monkeypatch.setattr(
+        manifests, "with_admitted_template", lambda obj, *rest: admitted.append(obj) or admit(obj, *rest)
+    )
     assert cluster.add_nodes("m6i.xlarge", 1).case
     assert not admitted
     assert cluster.scale("web", 3).case
@@ -113,8 +115,8 @@ def write_large(file, name, *, written_s):
 def test_a_large_file_is_read_once(tmp_path):
     write_large(file := tmp_path / "large.json", "one", written_s=1)
     digests = {}, {}
-    with equal_parts_read_once():
-        first, second = (read([file], one) for one in digests)
+    with shared_load_cache():
+        first, second = (read_documents([file], one) for one in digests)
     assert first[0] is second[0]
     assert digests[0] == digests[1] != {}
 
@@ -122,16 +124,16 @@ def test_a_large_file_is_read_once(tmp_path):
 @pytest.mark.parametrize(("name", "written_s"), [("two", 2), ("three", 1)], ids=["as long", "at the same time"])
 def test_a_large_file_that_was_rewritten_is_read_anew(tmp_path, name, written_s):
     write_large(file := tmp_path / "large.json", "one", written_s=1)
-    with equal_parts_read_once():
-        read([file])
+    with shared_load_cache():
+        read_documents([file])
         write_large(file, name, written_s=written_s)
-        assert read([file])[0].value["metadata"]["name"] == name
+        assert read_documents([file])[0].value["metadata"]["name"] == name
 
 
 def documents_of(file):
     notes = []
     try:
-        documents = read([file], notes=notes)
+        documents = read_documents([file], notes=notes)
     except ScenarioError as error:
         return str(error)
     return [(one.value, one.source, one.at(["data", "b"])) for one in documents], notes
@@ -160,7 +162,7 @@ STREAMS = {
 def test_a_stream_that_is_read_in_parts_has_the_documents_and_lines_of_the_whole(tmp_path, text):
     (tmp_path / "old.yaml").write_bytes(f"{MAP}---\n{MAP}".encode())
     (file := tmp_path / "new.yaml").write_bytes(text.encode())
-    with equal_parts_read_once():
-        read([tmp_path / "old.yaml"])
+    with shared_load_cache():
+        read_documents([tmp_path / "old.yaml"])
         in_parts = documents_of(file)
     assert in_parts == documents_of(file)

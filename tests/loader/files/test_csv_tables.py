@@ -8,7 +8,7 @@ import pytest
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.csv_tables import read_table
 from gxsim.loader.files.documents import Document
-from gxsim.loader.scenario.request_traces import with_request_traces
+from gxsim.loader.scenario.traces import with_request_traces
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.users import Population, Trace
 from tests.support.messages import Like

@@ -4,28 +4,28 @@ import pytest
 
 import gxsim
 from gxsim.analysis.conformance import _read_csv
-from gxsim.analysis.conformance.components.fabric_performance import row_of
-from gxsim.analysis.size.pools import shapes_with
+from gxsim.analysis.conformance.components.fabric_performance import parse_measurement
+from gxsim.analysis.size.pools import load_shapes
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.documents import read
-from gxsim.loader.nodes.node_shape import written_fields
+from gxsim.loader.files.documents import read_documents
+from gxsim.loader.nodes.node_shape import split_shape
 from gxsim.loader.usage_formats.detect import is_usage
 from tests.support.builders import node, write_list
 
 
 def read_usage(file):
-    cpu_milli, memory_bytes = (series.values[0] for series in read([file])[0].value["usage"].series)
+    cpu_milli, memory_bytes = (series.values[0] for series in read_documents([file])[0].value["usage"].series)
     return cpu_milli / 1000, memory_bytes / 2**20
 
 
 def read_shape(file):
-    [shape], _ = shapes_with(file, [])
-    fields = dict(written_fields(shape))
+    [shape], _ = load_shapes(file, [])
+    fields = dict(split_shape(shape))
     return float(fields["price"]), float(fields["memory"].removesuffix("Mi"))
 
 
 def read_recording(file):
-    row = row_of(_read_csv(file)[0])
+    row = parse_measurement(_read_csv(file)[0])
     assert row.fabric_version == "2.10"
     return row.latency_avg_s, row.achieved_tps
 
@@ -85,7 +85,7 @@ def test_a_total_row_is_not_a_node_shape(tmp_path):
     file = tmp_path / "shapes.csv"
     file.write_text("type,allocatable_cpu_milli,allocatable_memory_mib\nsmall,4000,8192\nTotal,4000,8192\n")
     with pytest.raises(ScenarioError, match=r"shapes\.csv:3: "):
-        shapes_with(file, [])
+        load_shapes(file, [])
 
 
 def test_a_table_in_a_manifest_is_not_usage():

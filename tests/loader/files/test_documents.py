@@ -13,7 +13,7 @@ import pytest
 import yaml
 
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.documents import Document, read, read_one
+from gxsim.loader.files.documents import Document, read_documents, read_one
 from gxsim.model.base.notes import Note
 from tests.support import builders
 from tests.support.messages import Like
@@ -25,7 +25,7 @@ def written(folder: Path, name: str, text: str) -> Path:
 
 def refusal(path: Path) -> str:
     with pytest.raises(ScenarioError) as caught:
-        read([path])
+        read_documents([path])
     return str(caught.value).replace(str(path), path.name)
 
 
@@ -38,12 +38,12 @@ def test_a_document_knows_the_line_of_a_nested_field(tmp_path: Path) -> None:
 
 def test_lists_are_opened_and_typed_lists_give_their_items_a_kind(tmp_path: Path) -> None:
     text = "apiVersion: v1\nkind: PodList\nitems:\n- metadata: {name: a}\n- metadata: {name: b}\n"
-    found = read([written(tmp_path, "a.yaml", text)])
+    found = read_documents([written(tmp_path, "a.yaml", text)])
     assert [(d.value["kind"], d.value["metadata"]["name"], d.line) for d in found] == [("Pod", "a", 4), ("Pod", "b", 5)]
 
 
 def test_empty_documents_and_byte_order_marks_are_no_documents(tmp_path: Path) -> None:
-    found = read([written(tmp_path, "a.yaml", "\ufeff---\n---\nkind: A\n---\n")])
+    found = read_documents([written(tmp_path, "a.yaml", "\ufeff---\n---\nkind: A\n---\n")])
     assert [d.value for d in found] == [{"kind": "A"}]
 
 
@@ -79,7 +79,7 @@ def test_scalars_are_read_as_kubernetes_reads_them(tmp_path: Path) -> None:
 
 def test_json_and_standard_input_are_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("sys.stdin", io.StringIO("kind: B\n"))
-    found = read([written(tmp_path, "a.json", '{"kind": "A"}'), "-"])
+    found = read_documents([written(tmp_path, "a.json", '{"kind": "A"}'), "-"])
     assert [d.value["kind"] for d in found] == ["A", "B"]
 
 
@@ -87,20 +87,20 @@ def test_a_folder_is_read_in_name_order(tmp_path: Path) -> None:
     written(tmp_path, "b.yaml", "n: 2\n")
     written(tmp_path, "a.yml", "n: 1\n")
     written(tmp_path, "c.txt", "n: 3\n")
-    assert [d.value["n"] for d in read([tmp_path])] == [1, 2]
+    assert [d.value["n"] for d in read_documents([tmp_path])] == [1, 2]
 
 
 def test_digests_are_of_the_files_text(tmp_path: Path) -> None:
     digests: dict[str, str] = {}
     path = written(tmp_path, "a.yaml", "n: 1\n")
-    read([path], digests)
+    read_documents([path], digests)
     assert digests == {str(path): hashlib.sha256(b"n: 1\n").hexdigest()}
 
 
 def test_the_last_value_of_a_key_given_twice_holds_and_is_noted(tmp_path: Path) -> None:
     notes: list[Note] = []
     path = written(tmp_path, "a.yaml", "kind: A\nspec: 1\nspec: 2\n")
-    (document,) = read([path], notes=notes)
+    (document,) = read_documents([path], notes=notes)
     assert document.value["spec"] == 2
     assert [(note.subject, note.source) for note in notes] == [("spec", f"{path}:3")]
 
@@ -109,12 +109,12 @@ def test_a_value_that_contains_itself_is_refused_with_its_line(tmp_path: Path) -
     path = tmp_path / "loop.yaml"
     path.write_text("kind: Scenario\nspec:\n  faults:\n    - &a {name: a, steps: [*a]}\n")
     with pytest.raises(ScenarioError, match=r"loop\.yaml:4: .*alias"):
-        read([path])
+        read_documents([path])
 
 
 def test_an_anchor_may_be_set_again(tmp_path: Path) -> None:
     text = "a: &x one\nb: *x\nc: &x two\nd: *x\n---\ne: &x three\n"
-    values = [document.value for document in read([written(tmp_path, "a.yaml", text)])]
+    values = [document.value for document in read_documents([written(tmp_path, "a.yaml", text)])]
     assert values == [{"a": "one", "b": "one", "c": "two", "d": "two"}, {"e": "three"}]
 
 
@@ -170,7 +170,7 @@ def names(documents: list[Document]) -> list[tuple[str, str, int]]:
 
 def test_items_and_fields_of_json_know_their_lines(tmp_path: Path) -> None:
     path = written(tmp_path, "a.json", PODS)
-    found = read([path])
+    found = read_documents([path])
     assert names(found) == [("Pod", "a", 3), ("Pod", "b", 4)]
     assert found[1].at(("metadata", "name")) == f"{path}:5"
     assert found[1].at(("spec", "nodeName")) == f"{path}:4"
@@ -179,7 +179,7 @@ def test_items_and_fields_of_json_know_their_lines(tmp_path: Path) -> None:
 def test_json_values_one_after_the_other_are_all_read(tmp_path: Path) -> None:
     one = '{"kind": "A", "metadata": {"name": "x"}}\n'
     path = written(tmp_path, "a.json", one + PODS + one)
-    assert names(read([path])) == [("A", "x", 1), ("Pod", "a", 4), ("Pod", "b", 5), ("A", "x", 7)]
+    assert names(read_documents([path])) == [("A", "x", 1), ("Pod", "a", 4), ("Pod", "b", 5), ("A", "x", 7)]
 
 
 LIST = "apiVersion: v1\nitems:\n- kind: Pod\n  metadata:\n    name: {}\nkind: List\nmetadata:\n  resourceVersion: ''\n"
@@ -201,7 +201,7 @@ def test_yaml_appended_without_a_separator_is_all_read(
     """What ``kubectl get -o yaml >> FILE`` leaves after several calls."""
     notes: list[Note] = []
     text = "".join(part.format(name) for part, name in zip(parts, "abc", strict=True))
-    found = read([written(tmp_path, "a.yaml", text)], notes=notes)
+    found = read_documents([written(tmp_path, "a.yaml", text)], notes=notes)
     assert {one.value["metadata"]["name"]: one.line for one in found} == lines
     assert {one.at(("metadata", "name")) for one in found} == {
         f"{tmp_path / 'a.yaml'}:{number}"
@@ -215,11 +215,11 @@ def test_manifests_without_a_separator_are_refused(tmp_path: Path) -> None:
     """kubectl reads them as one object, whose last keys hold, so that the first one is never applied."""
     text = "".join(part.format(name).replace("  uid: u\n", "") for part, name in ((OBJECT, "a"), (KIND_FIRST, "b")))
     with pytest.raises(ScenarioError, match=r"a\.yaml:5: .*---"):
-        read([written(tmp_path, "a.yaml", text)])
+        read_documents([written(tmp_path, "a.yaml", text)])
 
 
 def test_a_number_of_many_digits_is_text(tmp_path: Path) -> None:
-    (document,) = read([written(tmp_path, "a.yaml", f"replicas: {'9' * 6000}")])
+    (document,) = read_documents([written(tmp_path, "a.yaml", f"replicas: {'9' * 6000}")])
     assert document.value == {"replicas": "9" * 6000}
 
 
@@ -230,14 +230,14 @@ def test_a_key_given_twice_begins_no_other_object(tmp_path: Path, repeated: str,
     given = [f"{key}: {value}\n" for key, value in fields.items()]
     given.insert(at, f"{repeated}: {fields[repeated]}\n")
     notes: list[Note] = []
-    (document,) = read([written(tmp_path, "a.yaml", "".join(given))], notes=notes)
+    (document,) = read_documents([written(tmp_path, "a.yaml", "".join(given))], notes=notes)
     assert document.value == {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "spec": {}}
     assert [note.subject for note in notes] == [repeated]
 
 
 def test_empty_lists_hold_nothing(tmp_path: Path) -> None:
-    assert read([written(tmp_path, "a.json", '{"kind": "PodList", "items": null}')]) == []
-    assert read([written(tmp_path, "a.yaml", "kind: List\nitems: []\n")]) == []
+    assert read_documents([written(tmp_path, "a.json", '{"kind": "PodList", "items": null}')]) == []
+    assert read_documents([written(tmp_path, "a.yaml", "kind: List\nitems: []\n")]) == []
 
 
 @pytest.mark.parametrize("suffix", ["json", "yaml"])
@@ -256,8 +256,12 @@ def test_one_page_of_a_list_is_not_taken_for_all_of_it(tmp_path: Path, suffix: s
 
     first, second = page("a", **{"continue": "eyJ2", "remainingItemCount": 2}), page("b", **{"continue": "eyJ3"})
     with pytest.raises(ScenarioError, match=r"nodes.* 2 .*metadata\.continue.* kubectl get nodes"):
-        read([first, second])
-    assert [document.value["metadata"]["name"] for document in read([first, second, page("c")])] == ["a", "b", "c"]
+        read_documents([first, second])
+    assert [document.value["metadata"]["name"] for document in read_documents([first, second, page("c")])] == [
+        "a",
+        "b",
+        "c",
+    ]
 
 
 def test_bare_arrays_are_lists_whose_kind_may_be_told_by_the_name_of_folder_or_file(tmp_path: Path) -> None:
@@ -265,14 +269,19 @@ def test_bare_arrays_are_lists_whose_kind_may_be_told_by_the_name_of_folder_or_f
     written(tmp_path / "pods", "jobs.json", '[{"metadata": {"name": "a"}}]')
     written(tmp_path, "storage-classes.json", '[{"metadata": {"name": "b"}}, {"kind": "A", "metadata": {"name": "c"}}]')
     written(tmp_path, "nodes.yaml", "- metadata: {name: d}\n")
-    assert names(read([tmp_path])) == [("Node", "d", 1), ("Pod", "a", 1), ("StorageClass", "b", 1), ("A", "c", 1)]
+    assert names(read_documents([tmp_path])) == [
+        ("Node", "d", 1),
+        ("Pod", "a", 1),
+        ("StorageClass", "b", 1),
+        ("A", "c", 1),
+    ]
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-32"])
 def test_unicode_in_any_encoding_is_read(tmp_path: Path, encoding: str) -> None:
     (tmp_path / "a.yaml").write_bytes("kind: A\r\nname: Müller\r\n".encode(encoding))
     (tmp_path / "a.json").write_bytes('{"kind": "A", "name": "Müller"}'.encode(encoding))
-    assert [d.value for d in read([tmp_path])] == [{"kind": "A", "name": "Müller"}] * 2
+    assert [d.value for d in read_documents([tmp_path])] == [{"kind": "A", "name": "Müller"}] * 2
 
 
 def archive_of(folder: Path, name: str, mode: str) -> Path:
@@ -292,11 +301,11 @@ def test_archives_are_opened_whatever_their_name(tmp_path: Path) -> None:
     packed = [archive_of(tmp_path, "b.tar.gz", "w:gz"), archive_of(tmp_path, "b.tar", "w"), zipped]
     packed.append(packed[0].rename(tmp_path / "bundle"))
     for path in packed[1:]:
-        found = read([path])
+        found = read_documents([path])
         assert names(found) == [("Pod", "a", 3), ("Pod", "b", 4)]
         assert found[0].source == f"{path}/b/pods.json:3"
     (tmp_path / "pods.json.gz").write_bytes(gzip.compress(PODS.encode()))
-    assert len(read([tmp_path / "pods.json.gz"])) == 2
+    assert len(read_documents([tmp_path / "pods.json.gz"])) == 2
 
 
 def test_files_that_end_in_the_middle_say_so(tmp_path: Path) -> None:
@@ -312,7 +321,7 @@ def test_archives_in_a_folder_are_noted_not_opened(tmp_path: Path) -> None:
     assert refusal(tmp_path) == Like(".../b.tar.gz: ... -f ...")
     written(tmp_path, "a.json", PODS)
     notes: list[Note] = []
-    assert len(read([tmp_path], notes=notes)) == 2
+    assert len(read_documents([tmp_path], notes=notes)) == 2
     assert [note.subject for note in notes] == [str(tmp_path / "b.tar.gz")]
 
 
@@ -320,9 +329,9 @@ def test_the_logs_that_a_cluster_dump_prints_are_passed_over(tmp_path: Path) -> 
     logs = (
         "==== START logs for container c of pod d/p ====\n{ not json\n==== END logs for container c of pod d/p ====\n"
     )
-    assert len(read([written(tmp_path, "dump.txt", PODS + logs + PODS)])) == 4
+    assert len(read_documents([written(tmp_path, "dump.txt", PODS + logs + PODS)])) == 4
     end = "Cluster info dumped to standard output\n"
-    assert len(read([written(tmp_path, "dump.json", PODS + logs + end)])) == 2
+    assert len(read_documents([written(tmp_path, "dump.json", PODS + logs + end)])) == 2
 
 
 def test_a_cluster_dump_without_kinds_says_what_to_run_instead(tmp_path: Path) -> None:
@@ -339,7 +348,7 @@ def test_yaml_that_ends_in_the_middle_says_so(tmp_path: Path) -> None:
 
 def test_an_empty_file_says_that_its_command_has_failed(tmp_path: Path) -> None:
     assert refusal(written(tmp_path, "a.yaml", "\n")) == Like("a.yaml...empty...")
-    assert read(["/dev/null"]) == []
+    assert read_documents(["/dev/null"]) == []
 
 
 def test_overlays_are_read_only_where_they_are_named(tmp_path: Path) -> None:
@@ -347,15 +356,15 @@ def test_overlays_are_read_only_where_they_are_named(tmp_path: Path) -> None:
     written(tmp_path / "overlays" / "prod", "a.yaml", "n: 1\n")
     written(tmp_path, "b.yaml", "n: 2\n")
     notes: list[Note] = []
-    assert [d.value["n"] for d in read([tmp_path], notes=notes)] == [2]
+    assert [d.value["n"] for d in read_documents([tmp_path], notes=notes)] == [2]
     assert notes[0].reason.endswith(f"-f {tmp_path / 'overlays' / 'prod'}")
-    assert [d.value["n"] for d in read([tmp_path / "overlays"])] == [1]
+    assert [d.value["n"] for d in read_documents([tmp_path / "overlays"])] == [1]
 
 
 def test_fields_that_json_gives_twice_are_noted(tmp_path: Path) -> None:
     notes: list[Note] = []
     path = written(tmp_path, "a.json", '{"kind": "A",\n "spec": {"n": 1,\n  "n": 2}}')
-    assert read([path], notes=notes)[0].value["spec"] == {"n": 2}
+    assert read_documents([path], notes=notes)[0].value["spec"] == {"n": 2}
     assert [(note.subject, note.source) for note in notes] == [("spec.n", f"{path}:3")]
 
 
@@ -386,7 +395,7 @@ def test_templates_and_addresses_say_how_to_bring_their_objects(tmp_path: Path) 
 def test_a_stream_of_a_server_that_lacks_its_last_line_end_is_noted(tmp_path: Path) -> None:
     notes: list[Note] = []
     text = 'kind: A\nmetadata:\n  creationTimestamp: "2026-03-01T08:00:00Z"\n---\nkind: B\nmetadata:\n  na'
-    read([written(tmp_path, "a.yaml", text.removesuffix("\n  na"))], notes=notes)
+    read_documents([written(tmp_path, "a.yaml", text.removesuffix("\n  na"))], notes=notes)
     assert ["truncated" in note.reason for note in notes] == [True]
 
 
@@ -394,7 +403,7 @@ def test_a_stream_of_a_server_that_lacks_its_last_line_end_is_noted(tmp_path: Pa
 def test_json_that_is_nested_too_deeply_is_refused(tmp_path: Path, depth: int) -> None:
     (tmp_path / "deep.json").write_text(f'{{"kind": {"[" * depth}{"]" * depth}}}')
     with pytest.raises(ScenarioError, match="nested too deeply"):
-        read([tmp_path / "deep.json"])
+        read_documents([tmp_path / "deep.json"])
 
 
 MANIFEST = "apiVersion: v1\nkind: Node\nmetadata: {name: a}\n"
@@ -412,7 +421,7 @@ def test_all_that_a_folder_or_archive_may_have_meant_is_named_first(tmp_path: Pa
     with tarfile.open(tmp_path / "in.tar", "w") as archive:
         archive.add(folder, ".")
     path, notes = tmp_path / "in.tar" if packed else folder, list[Note]()
-    assert len(read([path], notes=notes)) == 1
+    assert len(read_documents([path], notes=notes)) == 1
     named = sorted(note.subject.removeprefix(f"{path}/") for note in notes if note.first)
     assert named == [".k8s/a.yaml", "apps", "empty.yaml", "gone.yaml", "web.yaml.tmpl"]
 
@@ -421,4 +430,4 @@ def test_all_that_a_folder_or_archive_may_have_meant_is_named_first(tmp_path: Pa
 @pytest.mark.parametrize("text", [f"---\n{MANIFEST}", '{"kind": "Node"}'], ids=["yaml", "json"])
 def test_files_with_byte_order_marks_may_be_joined(tmp_path: Path, text: str, encoding: str) -> None:
     (tmp_path / "joined").write_bytes(2 * text.encode(encoding))
-    assert [document.value["kind"] for document in read([tmp_path / "joined"])] == ["Node", "Node"]
+    assert [document.value["kind"] for document in read_documents([tmp_path / "joined"])] == ["Node", "Node"]

@@ -10,12 +10,12 @@ import gxsim
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.csv_tables import read_table
-from gxsim.loader.nodes.node_shape import nodes_of_shape
+from gxsim.loader.nodes.node_shape import build_nodes
 from gxsim.model.base.notes import LEFT_OUT
 from gxsim.model.spec.expectation import Expectation
 from gxsim.report.charts.picture_file import write_picture
-from gxsim.report.text.markdown import escaped
-from gxsim.util.units import TwoMeanings, duration_s
+from gxsim.report.text.markdown import escape_markdown
+from gxsim.util.units import AmbiguousValueError, duration_s
 from tests.support.answers import screen
 from tests.support.cases.diffs import DEPLOYMENT, NODE
 
@@ -43,7 +43,7 @@ def test_a_loss_is_not_survived_where_the_only_workload_is_invalid(tmp_path: Pat
 
 @pytest.mark.parametrize(("text", "both"), [("1:30", "1h30m or 1m30s"), ("2M", r"2m \(minutes\) or 60d")])
 def test_a_duration_with_two_meanings_is_refused_with_both(text: str, both: str) -> None:
-    with pytest.raises(TwoMeanings, match=both):
+    with pytest.raises(AmbiguousValueError, match=both):
         duration_s(text)
 
 
@@ -58,7 +58,7 @@ def test_a_duration_with_two_meanings_is_refused_with_both(text: str, both: str)
 )
 def test_a_node_of_a_size_that_none_has_is_refused(shape: str, meant: str) -> None:
     with pytest.raises(ScenarioError, match=rf"did you mean {meant}\?"):
-        nodes_of_shape(shape)
+        build_nodes(shape)
 
 
 @pytest.mark.parametrize(
@@ -77,7 +77,7 @@ def test_cells_without_sense_are_refused(tmp_path: Path, text: str, column: str,
 
 
 def test_markdown_has_no_escape_sequences() -> None:
-    assert escaped("a\x1bb") == "a\ufffdb"
+    assert escape_markdown("a\x1bb") == "a\ufffdb"
 
 
 @pytest.mark.parametrize(

@@ -7,13 +7,13 @@ import pytest
 from typer.testing import CliRunner
 
 import gxsim
-from gxsim.analysis.core.arguments import days
+from gxsim.analysis.core.arguments import parse_days
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import read_fields
 from gxsim.model.spec.users import RateChange
-from gxsim.util.units import day
+from gxsim.util.units import parse_date
 from tests.support.cases.diffs import DEPLOYMENT, NODE
 from tests.support.messages import Like
 
@@ -66,11 +66,11 @@ def test_a_profile_changes_at_a_time_of_day(at: object, at_s: int) -> None:
 
 @pytest.mark.parametrize(("text", "count"), [("18 months", 548), ("1.5y", 548), ("3 years", 1096), ("1 day", 1)])
 def test_a_forecast_looks_months_or_years_ahead(text: str, count: int) -> None:
-    assert days("horizon_days", text) == count
+    assert parse_days("horizon_days", text) == count
 
 
 def test_a_day_that_begins_with_its_year_may_have_slashes() -> None:
-    assert day("2027/02/01") == date(2027, 2, 1)
+    assert parse_date("2027/02/01") == date(2027, 2, 1)
 
 
 @pytest.mark.slow

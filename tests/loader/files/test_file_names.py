@@ -6,7 +6,7 @@ import pytest
 from typer.testing import CliRunner
 
 from gxsim.cli import app
-from gxsim.loader.files.file_names import names_in_documents, note_in_documents
+from gxsim.loader.files.file_names import portable_names, portable_note
 from gxsim.model.base.notes import NO_EFFECT, Note
 from tests.support.small_world import small_world
 
@@ -67,14 +67,14 @@ def test_a_result_is_the_same_from_any_directory(
 def test_a_scenario_names_files_from_its_own_folder(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(folder / "k8s")
     files = ["../live/scenario.yaml", "../live/../k8s/a.yaml", "/elsewhere/cluster.json"]
-    names = names_in_documents(files, ["../live/scenario.yaml"], Path("../live"), ["../k8s"])
+    names = portable_names(files, ["../live/scenario.yaml"], Path("../live"), ["../k8s"])
     assert list(names.values()) == ["scenario.yaml", "../k8s/a.yaml", "cluster.json"]
 
 
 def test_other_files_are_named_from_the_folder_that_was_given(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(folder)
     files = ["live/cluster.yaml", "k8s/a.yaml", "k8s/more/a.yaml", "<stdin>", "k8s"]
-    assert names_in_documents(files, ["live/cluster.yaml", "k8s"]) == {
+    assert portable_names(files, ["live/cluster.yaml", "k8s"]) == {
         "live/cluster.yaml": "cluster.yaml",
         "k8s/a.yaml": "a.yaml",
         "k8s/more/a.yaml": "more/a.yaml",
@@ -84,8 +84,8 @@ def test_other_files_are_named_from_the_folder_that_was_given(folder: Path, monk
 
 def test_names_that_would_be_the_same_are_longer() -> None:
     files = ["/old/pods.json", "/new/pods.json", "/new/nodes.json"]
-    assert list(names_in_documents(files, files).values()) == ["old/pods.json", "new/pods.json", "nodes.json"]
-    assert list(names_in_documents(["/pods.json", "/new/pods.json"]).values()) == ["/pods.json", "new/pods.json"]
+    assert list(portable_names(files, files).values()) == ["old/pods.json", "new/pods.json", "nodes.json"]
+    assert list(portable_names(["/pods.json", "/new/pods.json"]).values()) == ["/pods.json", "new/pods.json"]
 
 
 def test_a_note_keeps_names_of_objects_that_look_like_paths() -> None:
@@ -96,5 +96,5 @@ def test_a_note_keeps_names_of_objects_that_look_like_paths() -> None:
         source="x/web:3",
         files=("x/web.yaml",),
     )
-    told = note_in_documents(note, {"x/web.yaml": "web.yaml", "x/web": "web"})
+    told = portable_note(note, {"x/web.yaml": "web.yaml", "x/web": "web"})
     assert (told.subject, told.reason, told.source) == ("Deployment x/web", "web.yaml holds", "web:3")

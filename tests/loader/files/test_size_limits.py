@@ -13,13 +13,13 @@ import numpy as np
 import pytest
 
 import gxsim
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.review.suite.suite import BenchCase, load_case
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.cron import starts_per_day
 from gxsim.model.spec.request_paths import StationChange
-from gxsim.util.kernels.keyed import service_times_of
+from gxsim.util.kernels.keyed import keyed_service_times
 from tests.support.cases.diffs import DEPLOYMENT, NODE
 from tests.support.paths import ROOT
 from tests.support.small_world import small_world
@@ -51,14 +51,14 @@ LONG_ALIASES = f"a0: &a0 {'x' * 1000}\n" + "".join(
 def test_what_is_too_large_is_refused(tmp_path: Path, text: str, problem: str) -> None:
     (tmp_path / "cluster.yaml").write_text(text)
     with pytest.raises(ScenarioError, match=problem):
-        case_of(tmp_path / "cluster.yaml")
+        resolve_case(tmp_path / "cluster.yaml")
 
 
 def test_a_fault_that_begins_each_nanosecond_is_refused(tmp_path: Path) -> None:
     (tmp_path / "cluster.yaml").write_text(NODE)
     (tmp_path / "scenario.yaml").write_text(SCENARIO)
     with pytest.raises(ScenarioError, match=r"faults\[0\]\.schedule: .*3,600,000,000,000"):
-        case_of(tmp_path / "scenario.yaml")
+        resolve_case(tmp_path / "scenario.yaml")
 
 
 BOMBS = {
@@ -185,13 +185,13 @@ def test_more_retries_than_can_be_played_are_refused(tmp_path: Path) -> None:
     model = f"{{apiVersion: gxsim/v1alpha1, kind: Model, spec: {{paths: [{path}]}}}}"
     (tmp_path / "cluster.yaml").write_text(NODE + model)
     with pytest.raises(ScenarioError, match=r"paths\[0\]\.retries: expected at most 10,000, got 1,000,000,000"):
-        case_of(tmp_path / "cluster.yaml")
+        resolve_case(tmp_path / "cluster.yaml")
 
 
 def test_an_autoscaler_that_sets_too_many_replicas_is_refused(tmp_path: Path) -> None:
     (tmp_path / "cluster.yaml").write_text(NODE + DEPLOYMENT.replace("2147483647", "2") + AUTOSCALER)
     with pytest.raises(ScenarioError, match=r"Deployment shop/web .* 2,000,000,000 pods .*HPA"):
-        case_of(tmp_path / "cluster.yaml")
+        resolve_case(tmp_path / "cluster.yaml")
 
 
 @pytest.mark.parametrize(
@@ -212,7 +212,7 @@ def test_a_few_aliases_are_read(tmp_path: Path) -> None:
     amounts = '{cpu: "4", memory: 16Gi, pods: "110"}'
     text = NODE.replace(f"allocatable: {amounts}", f"allocatable: &amounts {amounts}, capacity: *amounts")
     (tmp_path / "cluster.yaml").write_text(text)
-    assert case_of(tmp_path / "cluster.yaml").cluster.nodes[0].capacity["cpu"] == 4000
+    assert resolve_case(tmp_path / "cluster.yaml").cluster.nodes[0].capacity["cpu"] == 4000
 
 
 def test_more_requests_than_can_be_played_are_refused(tmp_path: Path) -> None:
@@ -245,7 +245,7 @@ def test_a_century_of_horizon_is_refused_by_its_line(tmp_path: Path) -> None:
     (tmp_path / "cluster.yaml").write_text(NODE)
     (tmp_path / "scenario.yaml").write_text(SCENARIO.replace("horizon: 1h", "horizon: 100 years"))
     with pytest.raises(ScenarioError, match=r"scenario.yaml:6: spec.horizon: .* 36,500 days"):
-        case_of(tmp_path / "scenario.yaml")
+        resolve_case(tmp_path / "scenario.yaml")
 
 
 def test_a_station_that_changes_every_microsecond_is_refused() -> None:
@@ -281,7 +281,7 @@ def test_workflows_of_aliases_are_bounded(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("scv", [1e-4, 1e-12, 5e-324])
 def test_service_times_that_hardly_vary_are_drawn_at_once(scv: float) -> None:
-    times_s = service_times_of(1, np.arange(20_000, dtype=np.uint64), 2.0, scv=scv)
+    times_s = keyed_service_times(1, np.arange(20_000, dtype=np.uint64), 2.0, scv=scv)
     assert (times_s.mean(), times_s.var() / 4) == (pytest.approx(2.0, rel=1e-3), pytest.approx(scv, rel=0.1, abs=1e-20))
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from gxsim.errors import ScenarioError
 from gxsim.loader.files import documents, files
-from gxsim.loader.files.documents import read
+from gxsim.loader.files.documents import read_documents
 
 
 def pod(name, more=""):
@@ -42,7 +42,7 @@ TEXTS = {
 def outcome(file):
     notes = []
     try:
-        found = read([file], notes=notes)
+        found = read_documents([file], notes=notes)
     except ScenarioError as error:
         return str(error)
     return [(one.value, one.source, one.at(("spec", "nodeName"))) for one in found], notes
@@ -61,10 +61,10 @@ def test_objects_lines_notes_and_errors_are_those_of_the_whole_text(tmp_path, mo
 def test_the_nodes_of_a_large_list_are_never_held(tmp_path):
     labels = "    nodeSelector:\n" + "".join(f"      label-{number}: {'x' * 40}\n" for number in range(60))
     (file := tmp_path / "cluster.yaml").write_text(listed(*(pod(f"p{number}", labels) for number in range(320))))
-    read([file])
+    read_documents([file])
     tracemalloc.start()
     try:
-        read([file])
+        read_documents([file])
         peak_bytes = tracemalloc.get_traced_memory()[1]
     finally:
         tracemalloc.stop()

@@ -6,7 +6,7 @@ import pytest
 
 import gxsim
 from gxsim.errors import ScenarioError
-from gxsim.loader.nodes.node_shape import nodes_of_shape
+from gxsim.loader.nodes.node_shape import build_nodes
 from tests.support.cases.diffs import DEPLOYMENT, NODE
 from tests.support.cases.web_app import deployment, live, node, pod, saved
 from tests.support.messages import Like
@@ -61,7 +61,7 @@ def test_pods_of_ordinary_manifests_find_a_node(tmp_path: Path, shape: str, spec
 
 
 def test_a_node_has_no_disk_if_the_shape_says_so() -> None:
-    (node,) = nodes_of_shape("cpu=4,memory=16Gi,storage=0")
+    (node,) = build_nodes("cpu=4,memory=16Gi,storage=0")
     assert node.allocatable["ephemeral-storage"] == 0
 
 

@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 import gxsim
-from gxsim.analysis.scenario.request_model import with_requests
-from gxsim.analysis.snapshot.anonymise import anonymised
-from gxsim.analysis.snapshot.exported_files import exported_objects
+from gxsim.analysis.scenario.request_model import complete_request_model
+from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
+from gxsim.analysis.snapshot.exported_files import read_exported_objects
 from gxsim.analysis.snapshot.snapshot_file import write_file
 from gxsim.loader.case import Case
 from tests.support.builders import Object
@@ -32,7 +32,7 @@ def proxy(**spec: Any) -> list[Object]:
 
 
 def derived(folder: Path, *parts: list[Object]) -> Case:
-    return with_requests(gxsim.load(written(folder, *parts)))
+    return complete_request_model(gxsim.load(written(folder, *parts)))
 
 
 def failed(folder: Path, *parts: list[Object], faults: tuple[Object, ...] = ()) -> tuple[int, int]:
@@ -143,8 +143,8 @@ def test_annotations_that_are_not_followed_are_named(
 
 
 def saved(folder: Path, *parts: list[Object], anonymise: bool) -> Path:
-    objects, origin = exported_objects([written(folder, *parts)], anonymise=anonymise)
-    write_file(anonymised(objects, origin).objects if anonymise else objects, origin, folder / "saved.json")
+    objects, origin = read_exported_objects([written(folder, *parts)], anonymise=anonymise)
+    write_file(anonymise_snapshot(objects, origin).objects if anonymise else objects, origin, folder / "saved.json")
     return folder / "saved.json"
 
 
@@ -169,7 +169,7 @@ def test_an_anonymised_snapshot_has_the_same_paths_and_no_host(tmp_path: Path, i
         tries = [(upstream.tries, upstream.next_upstream) for upstream in upstreams]
         return [len(path.steps), [one.rate for one in path.rate_limits], tries, len(subjects(case, "not modelled"))]
 
-    assert shape(with_requests(gxsim.load(file))) == shape(derived(tmp_path, *parts))
+    assert shape(complete_request_model(gxsim.load(file))) == shape(derived(tmp_path, *parts))
     assert shape(derived(tmp_path, *parts))[0] == 2
 
 

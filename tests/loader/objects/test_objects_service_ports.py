@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.kube.decode.pods import pod_template
-from gxsim.loader.objects.objects import service
+from gxsim.kube.decode.pods import decode_pod_template
+from gxsim.loader.objects.objects import parse_service
 from gxsim.model.base.notes import NO_EFFECT
 from tests.support.cases.shop import none_s
 from tests.support.cases.web_app import IMAGE, container, node, web_deployment, web_pod
@@ -46,10 +46,10 @@ def test_a_pod_is_an_endpoint_if_it_has_one_of_the_ports(spec: dict, reached: bo
     sidecar = {"name": "proxy", "restartPolicy": "Always", "ports": [{"name": "metrics", "containerPort": 9090}]}
     setup = {"name": "setup", "ports": [{"name": "setup", "containerPort": 1}]}
     containers = [{**container(IMAGE), "ports": [HTTP, DNS]}]
-    template = pod_template(
+    template = decode_pod_template(
         "shop", {"labels": {"app": "web"}}, {"containers": containers, "initContainers": [sidecar, setup]}
     )
-    assert service(spec).reaches(template) is reached
+    assert parse_service(spec).reaches(template) is reached
 
 
 def snapshot(tmp_path: Path, *services: dict, ports: list[dict], injected: list[dict] | None = None) -> Path:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.placement.place import place_case
 from gxsim.loader.case import Case
 from tests.support import builders
@@ -37,7 +37,7 @@ def cases(folder: Path, **files: list[Object]) -> list[Case]:
     for name, items in files.items():
         paths.append(folder / f"{name}.json")
         paths[-1].write_text(json.dumps(items))
-    return [case_of(list(order)) for order in permutations(paths)]
+    return [resolve_case(list(order)) for order in permutations(paths)]
 
 
 SNAPSHOT = [node("a"), node("b"), pod(1), pod(2), live()]
@@ -84,4 +84,4 @@ def test_a_snapshot_of_one_file_for_each_object_is_live_beside_an_export(tmp_pat
     export = tmp_path / "web.json"
     export.write_text(json.dumps(edited_export()))
     for order in permutations([folder, export]):
-        assert case_of(list(order)).cluster.workloads[0].template.containers[0].image == "web:2"
+        assert resolve_case(list(order)).cluster.workloads[0].template.containers[0].image == "web:2"

@@ -6,12 +6,12 @@ from typing import Any
 
 import pytest
 
-from gxsim.analysis.core.case import case_of
-from gxsim.analysis.core.runner import Start
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.lose.lose import lose
-from gxsim.kube.controllers.admission.observed_mutations import admitted
+from gxsim.kube.controllers.admission.observed_admission import apply_observed_mutations
 from gxsim.kube.state import CPU
-from gxsim.loader.objects.objects import cluster
+from gxsim.loader.objects.objects import assemble_cluster
 from gxsim.model.base.notes import NOT_MODELLED
 from tests.support import builders
 from tests.support.cases.shop import NODES, deployment
@@ -45,9 +45,11 @@ def workload(**spec: Any) -> dict[str, Any]:
     ],
 )
 def test_what_decides_where_pods_run_and_is_not_followed_is_listed(spec: dict[str, Any], named: str | None) -> None:
-    found = [(one.kind, one.name) for one in cluster([workload(**spec)]).unmodelled if named and named in one.reason]
+    found = [
+        (one.kind, one.name) for one in assemble_cluster([workload(**spec)]).unmodelled if named and named in one.reason
+    ]
     assert found == ([("Deployment", "default/web")] if named else [])
-    assert len(cluster([workload(**spec)]).unmodelled) == len(found)
+    assert len(assemble_cluster([workload(**spec)]).unmodelled) == len(found)
 
 
 GROWTH = {"name": "logs", "each": "container", "perDay": ["1Gi", "1Gi"], "source": "chosen"}
@@ -64,7 +66,7 @@ def test_limits_on_what_pods_write_are_listed_where_pods_write(tmp_path: Path, g
     model = {"apiVersion": "gxsim/v1alpha1", "kind": "Model", "spec": {"hostGrowth": growth}}
     path = tmp_path / "web.yaml"
     path.write_text(NODES + "".join(f"---\n{json.dumps(document)}\n" for document in (web, model)))
-    reasons = " ".join(part.reason for part in case_of(path).cluster.unmodelled)
+    reasons = " ".join(part.reason for part in resolve_case(path).cluster.unmodelled)
     assert [limit for limit in ("limits.ephemeral-storage", "sizeLimit") if limit in reasons] == listed
 
 
@@ -96,7 +98,7 @@ def test_new_pods_have_the_overhead_that_running_ones_show(tmp_path: Path) -> No
     parts = deployment("web", [0], spec=", runtimeClassName: kata").split("---\n")
     parts = [one.replace("spec: {nodeName", "spec: {overhead: {cpu: 250m}, nodeName") for one in parts]
     path.write_text(NODES + "---\n".join(parts))
-    state = Start(case_of(path)).state
+    state = SimulationStart(resolve_case(path)).state
     owner = int(state.pod_owner[0])
-    new = state.template(admitted(state, owner, state.owners[owner].template))
+    new = state.template(apply_observed_mutations(state, owner, state.owners[owner].template))
     assert state.template_requests[new, CPU] == 350

@@ -9,12 +9,12 @@ import yaml
 
 import gxsim
 from gxsim.analysis.drain.drain import drain
-from gxsim.analysis.lose.lose import LossAnswer, loss_case
-from gxsim.analysis.snapshot.anonymise import anonymised
+from gxsim.analysis.lose.lose import LossAnswer, build_failure_case
+from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
 from gxsim.analysis.survive.survive import survive
-from gxsim.loader.objects.objects import cluster
-from gxsim.model.k8s.snapshot_header import Origin
-from gxsim.simulation.dependencies.build import graph_of
+from gxsim.loader.objects.objects import assemble_cluster
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
+from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import WEBHOOK, Vertex, service_vertex
 from tests.support import builders
 from tests.support.cases.admission import NOT_ITSELF, PODS, configuration
@@ -59,7 +59,7 @@ def test_a_second_pod_of_the_webhook_keeps_it_answering(tmp_path: Path) -> None:
 
 
 def test_a_run_has_the_message_of_the_api_server_and_the_cause(tmp_path: Path) -> None:
-    result = gxsim.simulate(loss_case(gxsim.lose(written(tmp_path, configuration()), "node-1")))
+    result = gxsim.simulate(build_failure_case(gxsim.lose(written(tmp_path, configuration()), "node-1")))
     causes = {(row["workload"], row["cause"], row["why"]) for row in result.tables["unrecovered"].rows()}
     assert ("shop/cart", "webhook", MESSAGE) in causes
 
@@ -86,13 +86,13 @@ def test_pods_that_a_snapshot_shows_refused_are_created_once_the_webhook_answers
         elif obj["metadata"]["name"] in ("cart", "cart-abc") and obj["kind"] != "Service":
             obj["spec"]["replicas"], obj["status"] = 2, {"replicas": 1, "conditions": [failure]}
     answer = gxsim.lose(written(tmp_path, configuration(), builders.dump_yaml(objects)), "node-2")
-    result = gxsim.simulate(loss_case(answer))
+    result = gxsim.simulate(build_failure_case(answer))
     assert {row["workload"]: row["answering_end"] for row in result.tables["workloads"].rows()}["shop/cart"] == 2
 
 
 def test_the_graph_says_that_a_webhook_needs_its_service(tmp_path: Path) -> None:
     answer = gxsim.lose(written(tmp_path, configuration()), "node-2")
-    (need,) = graph_of(answer.state, answer.case.model).needs(Vertex(WEBHOOK, "", "gate.example.com"))
+    (need,) = get_graph(answer.state, answer.case.model).direct_dependencies(Vertex(WEBHOOK, "", "gate.example.com"))
     assert need.target == service_vertex("shop/gate")
 
 
@@ -117,7 +117,7 @@ def test_the_graph_says_that_a_webhook_needs_its_service(tmp_path: Path) -> None
 )
 def test_rules_selectors_and_policy_decide_which_pods_need_a_webhook(given: dict[str, Any], refuses: bool) -> None:
     namespace = {"kind": "Namespace", "metadata": {"name": "shop", "labels": {"team": "a"}}}
-    read = cluster([*yaml.safe_load_all(SHOP), namespace, given])
+    read = assemble_cluster([*yaml.safe_load_all(SHOP), namespace, given])
     assert any(webhook.matches("shop", {"app": "cart"}, read.namespaces) for webhook in read.webhooks) == refuses
 
 
@@ -147,7 +147,7 @@ def test_rules_selectors_and_policy_decide_which_pods_need_a_webhook(given: dict
 )
 def test_what_is_assumed_or_not_modelled_is_listed(fields: dict[str, Any], reason: str) -> None:
     empty = {"kind": "Service", "metadata": {"name": "empty", "namespace": "shop"}, "spec": {"selector": {"a": "b"}}}
-    read = cluster([*yaml.safe_load_all(SHOP), empty, configuration(**fields)])
+    read = assemble_cluster([*yaml.safe_load_all(SHOP), empty, configuration(**fields)])
     assert Like(reason) in [note.reason for note in read.notes]
 
 
@@ -162,8 +162,8 @@ def test_an_anonymised_snapshot_has_the_same_webhook_without_its_names() -> None
     rules = [PODS | {"scope": "*"}, PODS | {"apiGroups": ["acme.example"], "resources": ["rockets/status"]}]
     given = configuration(rules=rules, objectSelector=NOT_ITSELF)
     given["webhooks"][0]["clientConfig"]["caBundle"] = "c2VjcmV0"
-    objects = anonymised([*yaml.safe_load_all(SHOP), given], Origin()).objects
-    read = cluster(objects)
+    objects = anonymise_snapshot([*yaml.safe_load_all(SHOP), given], SnapshotHeader()).objects
+    read = assemble_cluster(objects)
     (webhook,) = read.webhooks
     assert sum(webhook.matches(pod.template.namespace, pod.template.labels, {}) for pod in read.pods) == 3
     assert not [word for word in ("gate", "acme", "rockets", "c2VjcmV0") if word in json.dumps(objects[-1])]

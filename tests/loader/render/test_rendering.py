@@ -7,9 +7,9 @@ import pytest
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.loader.files.documents import Document
-from gxsim.loader.render.helm_capabilities import Capabilities, detect_capabilities, find_tested_apis
-from gxsim.loader.render.rendering import renderings_of
-from gxsim.model.k8s.snapshot_header import Origin
+from gxsim.loader.render.helm_capabilities import HelmCapabilities, detect_capabilities, find_tested_apis
+from gxsim.loader.render.rendering import render_all
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from tests.support.builders import deployment, node, pvc, running, snapshot, storage_class, write_list
 
 MONITORING = "monitoring.coreos.com/v1"
@@ -49,7 +49,7 @@ def test_a_new_chart_is_an_install(tmp_path):
 
 @needs_helm
 def test_an_upgrade_that_needs_lookup_falls_back_to_an_install(tmp_path):
-    [chart] = renderings_of([write_chart(tmp_path, "true", 1, NEEDS_LOOKUP)], is_installed=lambda _: True)
+    [chart] = render_all([write_chart(tmp_path, "true", 1, NEEDS_LOOKUP)], is_installed=lambda _: True)
     assert (len(chart.objects), chart.is_upgrade, [note.first for note in chart.notes]) == (1, False, [True])
 
 
@@ -96,11 +96,11 @@ def test_tested_apis_are_found(template):
     ],
 )
 def test_availability(api, evidence, is_served, is_assumed):
-    assert Capabilities(**evidence).availability(api) == (is_served, is_assumed)
+    assert HelmCapabilities(**evidence).availability(api) == (is_served, is_assumed)
 
 
 def test_the_apis_recorded_in_a_snapshot_are_not_assumptions():
-    live_node = Document(snapshot(node("a"))[0], "cluster.json", origin=Origin(api_versions=("v1", MONITORING)))
+    live_node = Document(snapshot(node("a"))[0], "cluster.json", origin=SnapshotHeader(api_versions=("v1", MONITORING)))
     capabilities = detect_capabilities([live_node])
     assert capabilities.availability(f"{MONITORING}/PodMonitor") == (True, False)
     assert capabilities.availability("cert-manager.io/v1") == (False, False)

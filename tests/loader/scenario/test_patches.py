@@ -15,9 +15,9 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
-from gxsim.loader.case import Case, case_of
+from gxsim.loader.case import Case, load_case
 from gxsim.loader.files.documents import Document
-from gxsim.loader.scenario.kinds import bundled
+from gxsim.loader.scenario.kinds import bundled_folder
 from tests.support.messages import Like
 from tests.support.paths import TESTS
 
@@ -103,7 +103,7 @@ def of_pod(fields: str) -> str:
 
 
 def test_a_base_gives_its_cluster_but_not_what_it_plays() -> None:
-    case = case_of(scenario(of_pod("")))
+    case = load_case(scenario(of_pod("")))
     assert (len(case.cluster.nodes), len(case.model.populations), case.placement is not None) == (2, 2, True)
     assert (case.scenario.expect, case.scenario.horizon_s) == ((), 86400)
     files = ("cluster", "model", "placement", "scenario")
@@ -126,14 +126,14 @@ def test_a_base_gives_its_cluster_but_not_what_it_plays() -> None:
     ],
 )
 def test_a_container_is_merged_as_by_kustomize(patch: str, field: str, expected: Any) -> None:
-    case = case_of(scenario(of_pod(f"containers: [{{name: db, {patch}}}]")))
+    case = load_case(scenario(of_pod(f"containers: [{{name: db, {patch}}}]")))
     (container,) = document_of(case, "StatefulSet").value["spec"]["template"]["spec"]["containers"]
     assert (container["image"], container.get(field)) == ("postgres:16", expected)
 
 
 def test_lists_without_a_key_are_replaced_and_ports_of_a_service_merge_by_port() -> None:
     ports = SERVICE + "spec: {ports: [{port: 9187, targetPort: 1}]}\n"
-    case = case_of(scenario(of_pod("tolerations: [{key: two, operator: Exists}]") + "---\n" + ports))
+    case = load_case(scenario(of_pod("tolerations: [{key: two, operator: Exists}]") + "---\n" + ports))
     assert [
         one["key"] for one in document_of(case, "StatefulSet").value["spec"]["template"]["spec"]["tolerations"]
     ] == ["two"]
@@ -142,7 +142,7 @@ def test_lists_without_a_key_are_replaced_and_ports_of_a_service_merge_by_port()
 
 def test_a_field_stands_in_the_patch_or_in_the_original_wherever_its_item_moves() -> None:
     patch = DB + LARGE.replace("        - name: db", "        - {name: new, image: new}\n        - name: db")
-    db = document_of(case_of(scenario(patch)), "StatefulSet")
+    db = document_of(load_case(scenario(patch)), "StatefulSet")
     assert db.at((*POD, "containers", 0, "image")) == "patch.yaml:8"
     assert db.at((*POD, "containers", 1, "resources", "requests", "cpu")) == "patch.yaml:11"
     assert db.at((*POD, "containers", 1, "resources", "requests", "memory")) == "base/cluster.yaml:32"
@@ -156,7 +156,7 @@ def test_patches_change_nodes_delete_objects_and_merge_model_and_placement() -> 
         own("Model", "populations: [{$patch: merge}, {name: asia, rate: 1}]"),
         own("Placement", "pods: [{namespace: shop, pod: db-0, node: b}]"),
     ]
-    case = case_of(scenario("---\n".join(patches)))
+    case = load_case(scenario("---\n".join(patches)))
     assert document_of(case, "Node").value["status"]["allocatable"] == {"cpu": 2, "memory": "8Gi", "pods": "110"}
     assert not case.cluster.services
     assert [(users.name, users.rate) for users in case.model.populations] == [("asia", 1), ("emea", 6)]
@@ -165,7 +165,7 @@ def test_patches_change_nodes_delete_objects_and_merge_model_and_placement() -> 
 
 
 def test_a_model_that_the_user_names_is_not_patched_and_a_note_says_so() -> None:
-    case = case_of([scenario(own("Model", "populations: []")), "base/model.yaml"])
+    case = load_case([scenario(own("Model", "populations: []")), "base/model.yaml"])
     assert len(case.model.populations) == 2
     assert "Model patch in patch.yaml" in [note.subject for note in case.notes]
 
@@ -174,16 +174,18 @@ def test_an_overlay_is_not_changed_by_the_patches_of_the_base() -> None:
     scenario(DB + LARGE)
     Path("db.yaml").write_text(CLUSTER.rpartition("---\n")[2])
     Path("later.yaml").write_text(own("Scenario", "base: day.yaml", "overlays: [db.yaml]"))
-    day, later = (case_of(name).cluster.workloads[0].source for name in ("day.yaml", "later.yaml"))
+    day, later = (load_case(name).cluster.workloads[0].source for name in ("day.yaml", "later.yaml"))
     assert (day, later) == ("base/cluster.yaml:18", "db.yaml:1")
-    assert case_of("later.yaml").objects[-1].value["spec"] == document_of(case_of("base"), "StatefulSet").value["spec"]
+    assert (
+        load_case("later.yaml").objects[-1].value["spec"] == document_of(load_case("base"), "StatefulSet").value["spec"]
+    )
 
 
 def test_patches_in_a_folder_of_manifests_are_no_manifests() -> None:
     Path("base/patch.yaml").write_text(DB + LARGE)
     Path("base/scenario.yaml").write_text(own("Scenario", "manifests: [.]", "patches: [patch.yaml]"))
     for given in ("base", "base/scenario.yaml"):
-        assert [document.kind for document in case_of(given).objects] == ["Node", "Node", "Service", "StatefulSet"]
+        assert [document.kind for document in load_case(given).objects] == ["Node", "Node", "Service", "StatefulSet"]
 
 
 @pytest.mark.parametrize(
@@ -209,7 +211,7 @@ def test_patches_in_a_folder_of_manifests_are_no_manifests() -> None:
 )
 def test_a_wrong_patch_is_an_error_with_its_line(patch: str, message: str) -> None:
     with pytest.raises(ScenarioError) as error:
-        case_of(scenario(patch))
+        load_case(scenario(patch))
     assert str(error.value) == Like(f"...{message}...")
 
 
@@ -225,20 +227,22 @@ def test_a_wrong_patch_is_an_error_with_its_line(patch: str, message: str) -> No
 def test_a_wrong_base_is_an_error_with_its_line(base: str, message: str) -> None:
     Path("day.yaml").write_text(own("Scenario", f"base: {base}"))
     with pytest.raises(ScenarioError, match=rf"day\.yaml:4: spec\.base: .*{re.escape(message)}"):
-        case_of("day.yaml")
+        load_case("day.yaml")
 
 
 @pytest.mark.slow
 def test_files_of_a_bundled_base_are_named_alike_in_every_installation() -> None:
     Path("day.yaml").write_text(own("Scenario", "base: gx"))
-    assert {"day.yaml", "gxsim/scenarios/gx.yaml", "gxsim/scenarios/gx/model.yaml"} < case_of("day.yaml").digests.keys()
+    assert {"day.yaml", "gxsim/scenarios/gx.yaml", "gxsim/scenarios/gx/model.yaml"} < load_case(
+        "day.yaml"
+    ).digests.keys()
 
 
 def test_a_copy_of_the_bundled_scenarios_builds_on_itself() -> None:
     Path("gx").mkdir()
     Path("gx.yaml").write_text(own("Scenario", "base: base/scenario.yaml"))
     Path("day.yaml").write_text(own("Scenario", "base: gx"))
-    assert len(case_of("day.yaml").cluster.nodes) == 2
+    assert len(load_case("day.yaml").cluster.nodes) == 2
 
 
 def test_the_findings_of_diff_point_at_the_patch() -> None:
@@ -258,7 +262,7 @@ def test_diff_with_git_reads_the_earlier_patch() -> None:
 
 def test_init_builds_on_a_patched_scenario() -> None:
     starter = gxsim.init(scenario(SERVICE + "$patch: delete\n---\n" + own("Model", "populations: []")), "new")
-    assert not case_of(starter.scenario).cluster.services
+    assert not load_case(starter.scenario).cluster.services
 
 
 @pytest.mark.slow
@@ -277,7 +281,7 @@ def test_run_reports_the_incident_record_and_the_sources_of_expectations() -> No
 
 @pytest.mark.slow
 def test_no_bundled_file_or_recorded_snapshot_has_a_public_address() -> None:
-    texts = [file.read_text(encoding="utf-8") for file in bundled().rglob("*") if file.is_file()]
+    texts = [file.read_text(encoding="utf-8") for file in bundled_folder().rglob("*") if file.is_file()]
     snapshots = (TESTS / "truth" / "snapshot").glob("*.json.gz")
     texts += [gzip.decompress(file.read_bytes()).decode() for file in snapshots]
     found = {

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.loader.case import Case
 from tests.support import builders
 
@@ -42,7 +42,7 @@ def pods_of(folder: Path, **files: list[Object]) -> set[str]:
     for name, items in files.items():
         paths.append(folder / f"{name}.json")
         paths[-1].write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
-    found = [_shown(case_of(list(order))) for order in permutations(paths)]
+    found = [_shown(resolve_case(list(order))) for order in permutations(paths)]
     assert all(one == found[0] for one in found)
     return found[0]
 
@@ -97,7 +97,7 @@ def test_of_two_snapshots_the_newer_one_holds_whatever_their_order(tmp_path: Pat
         pod("api", "d", "w3"),
     ]
     assert pods_of(tmp_path, a=newer, b=CLUSTER) == {"api-c on w2", "api-d on w3"}
-    case = case_of([tmp_path / "a.json", tmp_path / "b.json"])
+    case = resolve_case([tmp_path / "a.json", tmp_path / "b.json"])
     assert {one.name for one in case.cluster.nodes} == {"w2", "w3"}
     (note,) = (note for note in case.notes if "superseded" in note.reason)
     assert note.subject.endswith("b.json")
@@ -108,14 +108,14 @@ def test_a_newer_state_of_a_pod_holds(tmp_path: Path) -> None:
     failed = pod("api", "b", "w2", phase="Failed")
     failed["status"]["conditions"][0]["lastTransitionTime"] = TUESDAY
     (tmp_path / "pod.json").write_text(json.dumps(failed))
-    case = case_of([tmp_path / "cluster.json", tmp_path / "pod.json"])
+    case = resolve_case([tmp_path / "cluster.json", tmp_path / "pod.json"])
     assert [one.phase for one in case.cluster.pods if one.name == "api-5d9c-b"] == ["Failed"]
 
 
 def test_what_no_longer_exists_is_listed(tmp_path: Path) -> None:
     later = [pod("api", "b", "w2"), pod("api", "c", "w2", TUESDAY)]
     pods_of(tmp_path, cluster=CLUSTER, pods=later)
-    case = case_of([tmp_path / "cluster.json", tmp_path / "pods.json"])
+    case = resolve_case([tmp_path / "cluster.json", tmp_path / "pods.json"])
     (note,) = (note for note in case.notes if "newer" in note.reason)
     assert note.subject == "Pod shop/api-5d9c-a"
 
@@ -127,7 +127,7 @@ LATER_NODES = [node("w1", TUESDAY), node("w2", TUESDAY)]
 def nodes_of(folder: Path, **files: list[Object]) -> tuple[set[str], list[str]]:
     """The nodes of the case of *files*, and what its notes say of Nodes."""
     pods_of(folder, **files)
-    case = case_of([folder / f"{name}.json" for name in files])
+    case = resolve_case([folder / f"{name}.json" for name in files])
     return {one.name for one in case.cluster.nodes}, [
         f"{note.subject}: {note.reason.rpartition('; ')[2]}" for note in case.notes if note.subject.startswith("Node")
     ]
@@ -165,7 +165,7 @@ def test_a_workload_whose_pods_are_all_gone_gets_no_new_ones(tmp_path: Path) -> 
     cluster = [*CLUSTER, deployment("old", 1), replica_set, pod("old", "a", "w2")]
     pods = [pod("api", "a", "w1"), pod("api", "b", "w2", TUESDAY), pod("web", "a", "w1")]
     pods_of(tmp_path, cluster=cluster, pods=pods)
-    case = case_of([tmp_path / "cluster.json", tmp_path / "pods.json"])
+    case = resolve_case([tmp_path / "cluster.json", tmp_path / "pods.json"])
     assert [one.name for one in case.cluster.workloads] == ["api"]
     found = [note.subject for note in case.notes if note.reason.endswith("assumed deleted")]
     assert found == ["Pod shop/old-5d9c-a", "Deployment shop/old"]
@@ -186,7 +186,7 @@ def exported(replicas: int, generation: int, image: str = "a:1", revision: int =
 def shown_workload(folder: Path, **files: list[Object]) -> tuple[int, str]:
     """Replicas and image of the Deployment api."""
     pods_of(folder, **files)
-    case = case_of([folder / f"{name}.json" for name in files])
+    case = resolve_case([folder / f"{name}.json" for name in files])
     (found,) = (workload for workload in case.cluster.workloads if workload.name == "api")
     return found.replicas, found.template.containers[0].image
 
@@ -220,7 +220,7 @@ def test_so_are_other_objects_beside_its_pods(tmp_path: Path) -> None:
     pods = [pod("api", "a", "w1"), pod("api", "b", "w2")]
     now, before = [*NODES, exported(2, 7), service(80), *pods], [exported(6, 4), service(8080), *pods]
     pods_of(tmp_path, now=now, before=before)
-    case = case_of([tmp_path / "now.json", tmp_path / "before.json"])
+    case = resolve_case([tmp_path / "now.json", tmp_path / "before.json"])
     assert not [note for note in case.notes if "edited" in note.subject]
     (note,) = (note for note in case.notes if "superseded" in note.reason)
     assert "Deployment shop/api and Service shop/api in" in note.subject

@@ -8,15 +8,15 @@ from pathlib import Path, PurePath
 
 import pytest
 
-from gxsim.analysis.core.case import case_of
-from gxsim.analysis.snapshot.anonymise import anonymised
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
 from gxsim.analysis.whatif.whatif import whatif
 from gxsim.errors import ScenarioError
 from gxsim.loader.case import Case
-from gxsim.loader.files.documents import read as documents
-from gxsim.loader.snapshot.same_cluster import files_of_one_cluster
+from gxsim.loader.files.documents import read_documents as documents
+from gxsim.loader.snapshot.same_cluster import check_same_cluster
 from gxsim.model.base.notes import NoteCode
-from gxsim.model.k8s.snapshot_header import Origin
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from tests.support import builders
 from tests.support.messages import Like
 
@@ -90,13 +90,13 @@ def refusal(paths: list[Path]) -> str:
     """What every order of *paths* is refused with, without their folders."""
     for order in permutations(paths):
         with pytest.raises(ScenarioError, match="different clusters") as caught:
-            case_of(list(order))
+            resolve_case(list(order))
         assert all(path.name in str(caught.value) for path in paths)
     return str(caught.value).replace(f"{paths[0].parent}/", "")
 
 
 def read(paths: list[Path]) -> Case:
-    cases = [case_of(list(order)) for order in permutations(paths)]
+    cases = [resolve_case(list(order)) for order in permutations(paths)]
     assert len({tuple(sorted(one.name for one in case.cluster.nodes)) for case in cases}) == 1
     return cases[0]
 
@@ -198,7 +198,7 @@ def test_two_clusters_in_one_folder_archive_or_file_are_refused(tmp_path: Path) 
     (tmp_path / "both.json").write_text("".join(path.read_text() for path in sorted(folder.iterdir())))
     for path in (folder, tmp_path / "dumps.tar.gz", tmp_path / "both.json"):
         with pytest.raises(ScenarioError, match=r"Namespace kube-system .*uid"):
-            case_of(path)
+            resolve_case(path)
 
 
 def test_a_replaced_node_is_of_the_same_cluster(tmp_path: Path) -> None:
@@ -245,7 +245,10 @@ def test_a_user_may_try_more_memory(tmp_path: Path) -> None:
 def test_a_kind_that_was_listed_is_not_lacking_although_there_is_none(tmp_path: Path) -> None:
     listed = recorded(EU, "eu", snapshot(EU, "a"), "Node", "Pod", "PodDisruptionBudget")
     (path,) = written(tmp_path, cluster=listed)
-    for cluster in (case_of(path).cluster, case_of([path, *written(tmp_path, more=[kube_system(EU)])]).cluster):
+    for cluster in (
+        resolve_case(path).cluster,
+        resolve_case([path, *written(tmp_path, more=[kube_system(EU)])]).cluster,
+    ):
         assert not cluster.lacks("PodDisruptionBudget")
         assert cluster.lacks("Service")
 
@@ -274,15 +277,15 @@ def versioned(objects: list[Object]) -> list[Object]:
 
 def test_a_snapshot_and_its_anonymised_copy_are_not_added_up(tmp_path: Path) -> None:
     plain = versioned(snapshot(EU, "ada", "grace"))
-    shared = anonymised(plain, Origin())
-    again = anonymised(plain[:1] + plain[2:3], Origin())
-    same = anonymised(plain, Origin(), shared.replacements)
+    shared = anonymise_snapshot(plain, SnapshotHeader())
+    again = anonymise_snapshot(plain[:1] + plain[2:3], SnapshotHeader())
+    same = anonymise_snapshot(plain, SnapshotHeader(), shared.replacements)
     files = {name: recorded(EU, "", one.objects) for name, one in [("a", shared), ("b", again), ("c", same)]}
     a, b, c, cluster = written(tmp_path, **files, cluster=plain)
     for pair in ([cluster, a], [a, b]):
         for order in permutations(pair):
             with pytest.raises(ScenarioError, match=r"--anonymise .*--names FILE") as caught:
-                case_of(list(order))
+                resolve_case(list(order))
             assert all(path.name in str(caught.value) for path in pair)
     assert len(read([a, c]).cluster.nodes) == 2
 
@@ -290,7 +293,7 @@ def test_a_snapshot_and_its_anonymised_copy_are_not_added_up(tmp_path: Path) -> 
 def test_a_copy_under_another_name_is_another_object(tmp_path: Path) -> None:
     """A user who tries one more node may leave the uid of the first in it."""
     plain = versioned(snapshot(EU, "ada", "grace"))
-    shared = anonymised(plain, Origin()).objects
+    shared = anonymise_snapshot(plain, SnapshotHeader()).objects
     for objects in (plain, shared):
         twin = copy.deepcopy(objects[0])
         twin["metadata"]["name"] = "twin"
@@ -327,7 +330,7 @@ def test_a_time_that_cannot_be_read_is_an_error_of_its_node(tmp_path: Path) -> N
     broken = node("b", US, podCIDR="10.42.0.0/24")
     broken["metadata"]["creationTimestamp"] = "yesterday"
     with pytest.raises(ScenarioError, match="yesterday"):
-        case_of(written(tmp_path, eu=[node("a", EU, podCIDR="10.42.0.0/24")], us=[broken]))
+        resolve_case(written(tmp_path, eu=[node("a", EU, podCIDR="10.42.0.0/24")], us=[broken]))
 
 
 def test_pods_of_another_cluster_are_refused_by_the_uids_of_their_controllers(tmp_path: Path) -> None:
@@ -348,9 +351,9 @@ def test_pods_of_another_cluster_are_refused_by_the_uids_of_their_controllers(tm
     for name, obj in files.items():
         (tmp_path / f"{name}.json").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": [obj]}))
     paths = {name: tmp_path / f"{name}.json" for name in files}
-    assert case_of([paths["nodes"], paths["pods"], paths["workloads"]]).cluster.pods
+    assert resolve_case([paths["nodes"], paths["pods"], paths["workloads"]]).cluster.pods
     with pytest.raises(ScenarioError, match="uid of DaemonSet shop/agent"):
-        case_of([paths["nodes"], paths["others"], paths["workloads"]])
+        resolve_case([paths["nodes"], paths["others"], paths["workloads"]])
 
 
 def test_pods_that_give_another_address_of_their_node_are_of_another_cluster(tmp_path: Path) -> None:
@@ -363,7 +366,7 @@ def test_pods_that_give_another_address_of_their_node_are_of_another_cluster(tmp
         paths[-1].write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
     for order in (paths, paths[::-1]):
         with pytest.raises(ScenarioError, match="the address of Node worker is"):
-            case_of(order)
+            resolve_case(order)
 
 
 def test_two_clusters_in_one_file_are_refused(tmp_path: Path) -> None:
@@ -371,17 +374,17 @@ def test_two_clusters_in_one_file_are_refused(tmp_path: Path) -> None:
     items = [node("worker", cluster, TUESDAY) for cluster in ("2026-01-01", "2026-02-02")]
     (tmp_path / "all.json").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
     with pytest.raises(ScenarioError, match=r"Node worker .*twice"):
-        case_of(tmp_path / "all.json")
+        resolve_case(tmp_path / "all.json")
     items = [one for cluster in (EU, US) for one in (node(f"worker-{cluster}", cluster), api_service(cluster))]
     (tmp_path / "all.json").write_text("\n".join(map(json.dumps, items)))
     with pytest.raises(ScenarioError, match=r"Service default/kubernetes .*twice"):
-        case_of(tmp_path / "all.json")
+        resolve_case(tmp_path / "all.json")
     items = [one for cluster in (EU, US) for one in snapshot(cluster, f"worker-{cluster}")]
     (path,) = written(
         tmp_path, all=[in_namespace("kube-system", one) if one["kind"] == "Pod" else one for one in items]
     )
     with pytest.raises(ScenarioError, match=r"DaemonSet kube-system/agent .*twice"):
-        case_of(path)
+        resolve_case(path)
 
 
 def test_nodes_that_a_cloud_labelled_for_two_clusters_are_refused(tmp_path: Path) -> None:
@@ -392,7 +395,7 @@ def test_nodes_that_a_cloud_labelled_for_two_clusters_are_refused(tmp_path: Path
         paths.append(tmp_path / f"{number}.json")
         paths[-1].write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": [worker]}))
     with pytest.raises(ScenarioError, match="cluster=MC_0 in the first"):
-        case_of(paths)
+        resolve_case(paths)
 
 
 def test_services_and_volumes_of_a_twin_cluster_are_refused_by_what_they_refer_to(tmp_path: Path) -> None:
@@ -436,7 +439,7 @@ def test_snapshots_of_two_contexts_that_may_be_one_cluster_are_named(tmp_path: P
         own["status"]["hostIP"] = "10.0.0.1"
         files[context] = recorded(cluster, context, [own])
         files[context]["metadata"]["gxsim"]["cluster"] = ""
-    case = case_of([*written(tmp_path, **files), *written(tmp_path, nodes=stripped([node("a", EU)]))])
+    case = resolve_case([*written(tmp_path, **files), *written(tmp_path, nodes=stripped([node("a", EU)]))])
     (note,) = (note for note in case.notes if "same cluster" in note.reason)
     assert note.reason.endswith("their contexts are prod and staging")
 
@@ -469,7 +472,7 @@ def test_two_states_without_uids_are_not_added_up(tmp_path: Path) -> None:
         web["metadata"] = {"name": name, "namespace": "shop"}
         states.append([*without_uid([node("a", EU)]), web])
     with pytest.raises(ScenarioError, match=r"pods on a\b"):
-        case_of(written(tmp_path, before=states[0], after=states[1]))
+        resolve_case(written(tmp_path, before=states[0], after=states[1]))
 
 
 def test_a_deployment_and_a_service_of_a_twin_cluster_are_refused_by_what_they_own(tmp_path: Path) -> None:
@@ -483,10 +486,10 @@ def test_a_deployment_and_a_service_of_a_twin_cluster_are_refused_by_what_they_o
             other = {"apiVersion": "v1", "kind": kind, "metadata": metadata, "spec": {}}
             paths = written(tmp_path, cluster=[*snapshot(EU, "a"), owned], other=[other])
             if uid == "ours":
-                files_of_one_cluster(documents(paths), [])
+                check_same_cluster(documents(paths), [])
             else:
                 with pytest.raises(ScenarioError, match=f"the uid of {kind} shop/web is theirs in the first"):
-                    files_of_one_cluster(documents(paths), [])
+                    check_same_cluster(documents(paths), [])
 
 
 @pytest.mark.parametrize("strip", [stripped, without_uid])
@@ -509,6 +512,6 @@ def test_nodes_of_one_name_without_uids_may_differ_in_nothing(
     us[0][part] = us[0].get(part, {}) | change
     assert difference in refusal(written(tmp_path, eu=eu, us=us))
     with pytest.raises(ScenarioError, match="different clusters"):
-        case_of(tmp_path)
+        resolve_case(tmp_path)
     with pytest.raises(ScenarioError, match="clusters: a Node appears twice"):
-        case_of(written(tmp_path, both=[*eu, *us]))
+        resolve_case(written(tmp_path, both=[*eu, *us]))

@@ -10,7 +10,7 @@ import pytest
 
 from gxsim.cli.common.crash_report import _without_values
 from gxsim.errors import ScenarioError
-from gxsim.loader.usage.prometheus_client import HEADERS, PASSWORD, USER, queried_usage
+from gxsim.loader.usage.prometheus_client import HEADERS, PASSWORD, USER, query_usage
 from gxsim.loader.usage_formats.series import CPU
 from gxsim.notebook.source import Prometheus
 
@@ -51,14 +51,14 @@ def server():
 @pytest.mark.parametrize("error", ["too many samples", "-search.maxSamplesPerQuery", "err-mimir-max-chunks-per-query"])
 def test_a_split_query_returns_each_point_once(server, error):
     server.max_points, server.error = 300, error
-    cpu = [series for series in queried_usage(server.url).usage.series if series.resource == CPU]
+    cpu = [series for series in query_usage(server.url).usage.series if series.resource == CPU]
     assert [time_s for series in cpu for time_s in series.times_s] == [*range(NOW_S - WEEK_S, NOW_S + 1, 300)]
 
 
 def test_splitting_ends_at_one_point(server):
     server.max_points, server.error = 0, "too many samples"
     with pytest.raises(ScenarioError, match="prometheus_selector"):
-        queried_usage(server.url)
+        query_usage(server.url)
 
 
 def test_credentials_are_sent_and_never_quoted(server, monkeypatch):
@@ -66,7 +66,7 @@ def test_credentials_are_sent_and_never_quoted(server, monkeypatch):
         monkeypatch.setenv(name, value)
     server.max_points, server.error = 0, f"denied s3c/ret {BASIC} k3y"
     with pytest.raises(ScenarioError, match=r"denied … … …$"):
-        queried_usage(server.url)
+        query_usage(server.url)
     sent = [server.last_headers[name] for name in ("Authorization", "X-Scope-OrgID", "X-Key")]
     assert sent == [f"Basic {BASIC}", "shop", "k3y"]
 
@@ -80,11 +80,11 @@ def test_a_password_in_the_url_is_sent_and_not_kept(server):
 
 @pytest.mark.parametrize("selector", ["cluster=prod,env!~a|b", '{cluster="prod", env!~"a|b"}'])
 def test_the_selector_restricts_the_query(server, selector):
-    queried_usage(server.url, "1h", selector)
+    query_usage(server.url, "1h", selector)
     assert ',cluster="prod",env!~"a|b"}' in server.last_query
 
 
 def test_several_clusters_are_not_merged(server):
     server.clusters = ["prod", "staging"]
     with pytest.raises(ScenarioError, match="cluster=prod"):
-        queried_usage(server.url)
+        query_usage(server.url)

@@ -20,7 +20,7 @@ from typer.testing import CliRunner
 import gxsim
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
-from gxsim.loader.usage.prometheus_client import TIMEOUT, TOKEN, queried_usage, sample_times
+from gxsim.loader.usage.prometheus_client import TIMEOUT, TOKEN, query_usage, sample_times
 from gxsim.loader.usage_formats.prometheus import CPU_COUNTER, WORKING_SET, build_queries
 from tests.support.cases.usage import GI, GONE, cluster, written
 
@@ -166,7 +166,7 @@ def test_a_refusal_is_said_without_the_token(monkeypatch, status, body, problem)
     monkeypatch.setenv(TOKEN, "s3cret\n")
     with serving(status, body, [("Location", "/login?t=s3cret")]) as (address, requests):
         with pytest.raises(ScenarioError, match=problem) as error:
-            queried_usage(address)
+            query_usage(address)
         assert [token for _, token in requests] == ["Bearer s3cret"]
     assert "s3cret" not in str(error.value)
 
@@ -177,7 +177,7 @@ def test_a_server_that_does_not_answer_is_given_up(monkeypatch):
         serving(200, "", wait=threading.Event()) as (address, _),
         pytest.raises(ScenarioError, match="GXSIM_PROMETHEUS_TIMEOUT"),
     ):
-        queried_usage(address)
+        query_usage(address)
 
 
 @pytest.mark.parametrize(
@@ -191,5 +191,5 @@ def test_a_server_that_does_not_answer_is_given_up(monkeypatch):
 )
 def test_wrong_arguments_are_refused_before_a_request(form, since, problem):
     with serving(500, "") as (address, requests), pytest.raises(ScenarioError, match=problem):
-        queried_usage(form.format(address.removeprefix("http://")), since)
+        query_usage(form.format(address.removeprefix("http://")), since)
     assert not requests

@@ -6,7 +6,7 @@ import pytest
 
 import gxsim
 from gxsim.errors import ScenarioError
-from gxsim.loader.usage.pod_workloads import PodNames
+from gxsim.loader.usage.pod_workloads import WorkloadLookup
 from gxsim.loader.usage_formats.prometheus import build_queries
 from tests.support.answers import screen
 from tests.support.cases.usage import GI, GONE, METRICS, answer, beside, cluster, free, history, series, written
@@ -77,7 +77,7 @@ def workloads(tmp_path: Path, *names: str) -> Path:
 def test_pods_that_are_gone_count_for_their_own_workload(tmp_path: Path) -> None:
     long = "l" + "o" * 50 + "ng"
     given = ("Deployment s web", "Deployment s web-admin", "StatefulSet s web-db", "DaemonSet s log")
-    names = PodNames(gxsim.load(workloads(tmp_path, *given, f"Deployment s {long}")).cluster)
+    names = WorkloadLookup(gxsim.load(workloads(tmp_path, *given, f"Deployment s {long}")).cluster)
     expected = {
         GONE: "s/web",
         "web-admin-7c9f8d6b54-x2k9p": "s/web-admin",
@@ -89,7 +89,7 @@ def test_pods_that_are_gone_count_for_their_own_workload(tmp_path: Path) -> None
         "log-agent": "",
         "web-0": "",
     }
-    assert {pod: names.of_pod(pod).get("s", [""])[0] for pod in expected} == expected
+    assert {pod: names.by_pod(pod).get("s", [""])[0] for pod in expected} == expected
 
 
 def test_without_namespaces_the_other_pods_tell_it_or_the_file_is_refused(tmp_path: Path) -> None:

@@ -5,20 +5,20 @@ import json
 import pytest
 
 from gxsim.analysis.conformance import validate
-from gxsim.analysis.scenario.monitored import monitored_run
+from gxsim.analysis.scenario.monitored import simulate_for_monitoring
 from gxsim.errors import ScenarioError
-from gxsim.loader.case import case_of
-from gxsim.model.prometheus.labels import labels_of
-from gxsim.model.prometheus.prometheus import Alertmanager, Prometheus, Rule, WorkloadName
-from gxsim.monitoring.alertmanager.dispatch import Process, dispatch
-from gxsim.monitoring.alertmanager.missed_routes import missed_receivers
+from gxsim.loader.case import load_case
+from gxsim.model.prometheus.labels import to_labels
+from gxsim.model.prometheus.prometheus import Alertmanager, Prometheus, PrometheusRule, WorkloadName
+from gxsim.monitoring.alertmanager.dispatch import AlertmanagerProcess, dispatch
+from gxsim.monitoring.alertmanager.missed_routes import find_missed_receivers
 from gxsim.monitoring.alertmanager.notifications import deliveries
-from gxsim.monitoring.alertmanager.posted_alerts import Post
+from gxsim.monitoring.alertmanager.posted_alerts import AlertPost
 from gxsim.monitoring.base.spans import NEVER
-from gxsim.monitoring.config.alert_matchers import matchers_of
-from gxsim.monitoring.config.alertmanager_configuration import routing_of
-from gxsim.monitoring.rules.alert_states import Activation, Evaluated
-from gxsim.monitoring.scraper import scraped
+from gxsim.monitoring.config.alert_matchers import parse_matchers
+from gxsim.monitoring.config.alertmanager_configuration import routing_from_mapping
+from gxsim.monitoring.rules.alert_states import Activation, RuleEvaluation
+from gxsim.monitoring.scraper import scrape_run
 from tests.support.paths import TESTS
 
 TRUTH = TESTS / "truth"
@@ -46,7 +46,9 @@ STOP = {"name": "f", "kind": "NodeChaos", "action": "node-stop", "selector": {"n
 
 
 def routing(route=None, **more):
-    return routing_of({"route": {"receiver": "pager", **(route or {})}, "receivers": RECEIVERS, **more}, "am.yml:1")
+    return routing_from_mapping(
+        {"route": {"receiver": "pager", **(route or {})}, "receivers": RECEIVERS, **more}, "am.yml:1"
+    )
 
 
 def run_with(folder, *faults):
@@ -54,7 +56,7 @@ def run_with(folder, *faults):
     spec = {"manifests": ["cluster.yaml"], "horizon": "3h", "faults": faults}
     scenario = {"apiVersion": "gxsim/v1alpha1", "kind": "Scenario", "metadata": {"name": "s"}, "spec": spec}
     (folder / "scenario.yaml").write_text(json.dumps(scenario))
-    return monitored_run(case_of([folder / "scenario.yaml"]))
+    return simulate_for_monitoring(load_case([folder / "scenario.yaml"]))
 
 
 @pytest.fixture(scope="module")
@@ -67,8 +69,8 @@ def outcome(run, routes, *alerts, is_cut_off=False):
     alertmanager = Alertmanager(routing=routes, workload=WorkloadName("StatefulSet", "default", "main"))
     activations = tuple(
         Activation(
-            rule=Rule(name=name, expr="up"),
-            labels=labels_of({"alertname": name}),
+            rule=PrometheusRule(name=name, expr="up"),
+            labels=to_labels({"alertname": name}),
             series=(),
             value=1.0,
             pending_ms=run.unix_ms(from_s),
@@ -79,8 +81,8 @@ def outcome(run, routes, *alerts, is_cut_off=False):
         )
         for name, from_s, to_s in alerts
     )
-    (replica,) = scraped(run, Prometheus(alertmanagers=(alertmanager,)))
-    (delivery,) = deliveries(run, [(replica, Evaluated(activations=activations))])[activations[-1]]
+    (replica,) = scrape_run(run, Prometheus(alertmanagers=(alertmanager,)))
+    (delivery,) = deliveries(run, [(replica, RuleEvaluation(activations=activations))])[activations[-1]]
     return *(at_ms and run.time_s(at_ms) for at_ms in (delivery.notified_ms, delivery.resolved_ms)), delivery.why_not
 
 
@@ -91,7 +93,7 @@ def test_all_recorded_notifications_agree():
 
 def test_matchers_are_read_in_both_syntaxes():
     texts = ['{a = b c, d=~"e,\\d"}', '"k8s.pod"!=é', "a="]
-    assert [tuple(matcher) for text in texts for matcher in matchers_of(text)] == [
+    assert [tuple(matcher) for text in texts for matcher in parse_matchers(text)] == [
         ("a", "=", "b c"),
         ("d", "=~", "e,\\d"),
         ("k8s.pod", "!=", "é"),
@@ -102,7 +104,7 @@ def test_matchers_are_read_in_both_syntaxes():
 def test_a_child_route_takes_the_alert_from_its_parent():
     routes = routing({"routes": [{"receiver": "chat", "continue": True, "routes": [{"receiver": "pager"}]}]})
     assert [path[-1].receiver for path in routes.route.paths({})] == ["pager"]
-    assert [*missed_receivers(routes, {})] == ["chat"]
+    assert [*find_missed_receivers(routes, {})] == ["chat"]
 
 
 def test_no_secret_address_is_kept():
@@ -117,7 +119,9 @@ def test_an_interval_of_zero_is_refused():
 
 def test_repeats_are_counted_and_not_played():
     routes = routing({"group_interval": "1m", "repeat_interval": "30s"})
-    (channel,) = dispatch(routes, [Process(posts=[Post((("a", "b"),), 0, 0, 0, NEVER)])], 33 * 86_400_000)
+    (channel,) = dispatch(
+        routes, [AlertmanagerProcess(posts=[AlertPost((("a", "b"),), 0, 0, 0, NEVER)])], 33 * 86_400_000
+    )
     assert [message.repeats + 1 for message in channel.events] == [33 * 1440]
 
 

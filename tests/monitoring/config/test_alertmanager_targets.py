@@ -5,7 +5,7 @@ import json
 import pytest
 
 import gxsim
-from gxsim.loader.case import case_of
+from gxsim.loader.case import load_case
 from gxsim.model.prometheus.alertmanager import TimeInterval
 from gxsim.model.prometheus.labels import Matcher
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
@@ -119,7 +119,7 @@ def test_each_field_of_an_alertmanager_config_is_read(tmp_path, version, interva
         intervals: [{"name": "night", "timeIntervals": [times]}],
     }
     config = of_kind("AlertmanagerConfig", spec, version=f"monitoring.coreos.com/{version}")
-    routing = monitoring_setup(case_of(written(tmp_path, config))).prometheuses[0].alertmanagers[0].routing
+    routing = monitoring_setup(load_case(written(tmp_path, config))).prometheuses[0].alertmanagers[0].routing
     (route,), night = routing.route.routes[0].routes, "monitoring/main/night"
     assert route.matchers == (Matcher("team", "=~", r"a\.b"), Matcher("text", "=", '"\t\n'))
     assert (route.group_wait_s, route.group_interval_s, route.repeat_interval_s) == (0, 60, 3600)
@@ -153,7 +153,7 @@ def root(receiver=None, **fields):
 def setup_of(folder, receiver, **changes):
     spec = {"route": {"receiver": "chat"}, "receivers": [{"name": "chat", **receiver}]}
     config = of_kind("AlertmanagerConfig", spec, version="monitoring.coreos.com/v1alpha1")
-    return monitoring_setup(case_of(written(folder, config, **changes)))
+    return monitoring_setup(load_case(written(folder, config, **changes)))
 
 
 def noted(setup, category):
@@ -185,7 +185,7 @@ def test_a_receiver_needs_its_fields_and_keys(tmp_path, receiver, more, receiver
 def test_a_given_file_may_lack_its_secret_addresses(tmp_path):
     file = tmp_path / "alertmanager.yml"
     file.write_text("route: {receiver: chat}\nreceivers:\n- name: chat\n  slack_configs: [{channel: a}]\n")
-    setup = monitoring_setup(case_of([written(tmp_path, secret("other")), file]))
+    setup = monitoring_setup(load_case([written(tmp_path, secret("other")), file]))
     assert [*setup.prometheuses[0].alertmanagers[0].routing.receivers] == ["chat"]
     assert "global has no slack_api_url; it is assumed to be redacted" in noted(setup, "assumed")
 
@@ -253,7 +253,7 @@ def test_the_options_of_a_workload_give_the_route_prefix(tmp_path, arguments, en
     alerting = {"alerting": {"alertmanagers": [{"static_configs": [{"targets": ["own.monitoring:80"]}], **entry}]}}
     objects = [node, of_kind("Deployment", spec, version="apps/v1"), service("own", "main"), alerting]
     (tmp_path / "input.yaml").write_text("".join(f"---\n{json.dumps(one)}\n" for one in objects))
-    (alertmanager,) = monitoring_setup(case_of(tmp_path / "input.yaml")).prometheuses[0].alertmanagers
+    (alertmanager,) = monitoring_setup(load_case(tmp_path / "input.yaml")).prometheuses[0].alertmanagers
     assert words in alertmanager.why_refused if words else not alertmanager.why_refused
 
 

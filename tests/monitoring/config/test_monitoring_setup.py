@@ -8,12 +8,12 @@ from base64 import b64encode
 import pytest
 
 import gxsim
-from gxsim.analysis.snapshot.anonymise import anonymised
+from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
 from gxsim.analysis.snapshot.snapshot_file import write_file
 from gxsim.errors import ScenarioError
-from gxsim.loader.case import case_of
+from gxsim.loader.case import load_case
 from gxsim.model.base.notes import NO_EFFECT
-from gxsim.model.k8s.snapshot_header import Origin
+from gxsim.model.k8s.snapshot_header import SnapshotHeader
 from gxsim.model.prometheus.labels import Matcher
 from gxsim.model.prometheus.prometheus import KUBELET, WorkloadName
 from gxsim.monitoring.config.monitoring_setup import is_read_for_alerts, monitoring_setup
@@ -48,14 +48,14 @@ def secret(name, key, text):
 def setup_of(tmp_path):
     def read(*documents):
         (tmp_path / "input.yaml").write_text("".join(f"---\n{document}\n" for document in documents))
-        return monitoring_setup(case_of(tmp_path / "input.yaml"))
+        return monitoring_setup(load_case(tmp_path / "input.yaml"))
 
     return read
 
 
 @pytest.mark.slow
 def test_the_documented_cluster_has_its_jobs_and_each_rule_once():
-    (prometheus,) = monitoring_setup(case_of(DOCUMENTED)).prometheuses
+    (prometheus,) = monitoring_setup(load_case(DOCUMENTED)).prometheuses
     assert (prometheus.version, prometheus.keeps_data, len(prometheus.jobs)) == (2, True, 9)
     assert [len(group.rules) for group in prometheus.groups] == [4, 4]
     assert prometheus.groups[0].rules[0].source.endswith("prometheus-config.yaml:69")
@@ -65,7 +65,7 @@ def test_the_documented_cluster_has_its_jobs_and_each_rule_once():
 @pytest.mark.slow
 def test_added_rules_bring_the_stock_jobs_that_they_name(tmp_path):
     (tmp_path / "rules.yaml").write_text(GROUPS)
-    (prometheus,) = monitoring_setup(case_of([DOCUMENTED, tmp_path / "rules.yaml"])).prometheuses
+    (prometheus,) = monitoring_setup(load_case([DOCUMENTED, tmp_path / "rules.yaml"])).prometheuses
     assert [job.metrics_path for job in prometheus.jobs[9:]] == ["/metrics", "/metrics/cadvisor", "/metrics/probes"]
 
 
@@ -174,7 +174,7 @@ def test_a_model_gives_rules_routes_and_version_where_the_cluster_has_none(setup
 def test_the_notes_of_other_commands_on_monitoring_are_known(tmp_path):
     (tmp_path / "rules.yaml").write_text(GROUPS)
     (tmp_path / "object.yaml").write_text(of_operator("PrometheusRule", GROUPS))
-    assert sum(map(is_read_for_alerts, case_of(tmp_path).notes)) == 2
+    assert sum(map(is_read_for_alerts, load_case(tmp_path).notes)) == 2
 
 
 def test_an_object_of_which_a_snapshot_has_only_the_name_is_unknown(setup_of):
@@ -185,7 +185,7 @@ def test_an_object_of_which_a_snapshot_has_only_the_name_is_unknown(setup_of):
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 def test_a_rule_file_is_read_as_windows_saves_it(tmp_path, encoding):
     (tmp_path / "rules.yaml").write_bytes(f"# rules\r\n{GROUPS}\r\n".encode(encoding))
-    (prometheus,) = monitoring_setup(case_of(tmp_path / "rules.yaml")).prometheuses
+    (prometheus,) = monitoring_setup(load_case(tmp_path / "rules.yaml")).prometheuses
     assert prometheus.groups[0].rules[0].name == "Down"
 
 
@@ -224,7 +224,7 @@ SNAPSHOT = [
 
 
 def test_rules_in_a_namespace_that_the_snapshot_lacks_are_evaluated_and_not_called_left_out(tmp_path):
-    write_file(SNAPSHOT, Origin(), tmp_path / "cluster.json")
+    write_file(SNAPSHOT, SnapshotHeader(), tmp_path / "cluster.json")
     (tmp_path / "rules.yaml").write_text(of_operator("PrometheusRule", GROUPS))
     answer = gxsim.alerts(tmp_path, matrix=False)
     assert [row["alert"] for row in answer.alert_rules.rows()] == ["Down"]
@@ -235,9 +235,13 @@ def test_rules_in_a_namespace_that_the_snapshot_lacks_are_evaluated_and_not_call
 
 @pytest.mark.parametrize("is_anonymised", [False, True])
 def test_an_anonymised_snapshot_is_said_not_to_match_the_names_in_rules(tmp_path, is_anonymised):
-    write_file(anonymised(SNAPSHOT, Origin()).objects if is_anonymised else SNAPSHOT, Origin(), tmp_path / "one.json")
+    write_file(
+        anonymise_snapshot(SNAPSHOT, SnapshotHeader()).objects if is_anonymised else SNAPSHOT,
+        SnapshotHeader(),
+        tmp_path / "one.json",
+    )
     (tmp_path / "rules.yaml").write_text(GROUPS)
-    notes = monitoring_setup(case_of(tmp_path)).notes
+    notes = monitoring_setup(load_case(tmp_path)).notes
     assert any(note.reason.startswith("it is anonymised") for note in notes) == is_anonymised
 
 
@@ -250,7 +254,7 @@ def test_rules_outside_groups_that_no_prometheus_loads_are_without_effect(setup_
 @pytest.mark.slow
 def test_a_snapshot_without_rules_is_refused_with_the_command_on_its_own_line(tmp_path):
     rules = live("PrometheusRule", "k8s") | {"apiVersion": "monitoring.coreos.com/v1"}
-    write_file([*SNAPSHOT, rules], Origin(), tmp_path / "cluster.json")
+    write_file([*SNAPSHOT, rules], SnapshotHeader(), tmp_path / "cluster.json")
     command = [sys.executable, "-m", "gxsim", "alerts", "-f", tmp_path / "cluster.json"]
     lines = subprocess.run(command, capture_output=True, text=True).stderr.splitlines()
     assert lines[-3:] == [

@@ -7,12 +7,12 @@ import pytest
 import yaml
 
 from gxsim.analysis.core.case import load
-from gxsim.analysis.scenario.monitored import monitored_run
-from gxsim.monitoring.base.signals import constant, steps
-from gxsim.monitoring.diagnosis.known_metrics import why_unknown
-from gxsim.monitoring.exporters.channel_flow import flow_of, oldest_age_s, queue
+from gxsim.analysis.scenario.monitored import simulate_for_monitoring
+from gxsim.monitoring.base.signals import constant, step_signal
+from gxsim.monitoring.diagnosis.known_metrics import explain_unknown
+from gxsim.monitoring.exporters.channel_flow import compute_flow, oldest_age_s, simulate_queue
 from gxsim.monitoring.exporters.databases import DATABASE_EXPORTERS
-from gxsim.monitoring.exporters.kube_state.server import OBJECTS, TELEMETRY
+from gxsim.monitoring.exporters.kube_state.server import KUBE_STATE_OBJECTS, KUBE_STATE_TELEMETRY
 from tests.support.cases.monitoring import CLUSTER, ROOM, endpoint_of, plain, replica_of, run_of, small_workload
 from tests.support.paths import ROOT
 
@@ -28,7 +28,7 @@ def documented_run(folder, *faults, model="model.yaml", **spec):
         "faults": [{"name": "loss", "at": "10m", **one} for one in faults],
     }
     (folder / "scenario.yaml").write_text(yaml.safe_dump(plain("gxsim/v1alpha1", "Scenario", "test", spec=spec)))
-    return monitored_run(load(folder / "scenario.yaml"))
+    return simulate_for_monitoring(load(folder / "scenario.yaml"))
 
 
 def values(replica, expression, *minutes):
@@ -45,7 +45,7 @@ def node_stop(name):
 
 
 def test_a_queue_fills_while_nothing_is_served_and_empties_at_the_difference_of_the_rates():
-    served, waiting = queue(constant(10.0), steps([100, 200], [0, 30], 30))
+    served, waiting = simulate_queue(constant(10.0), step_signal([100, 200], [0, 30], 30))
     assert waiting.at([50, 200, 225, 250, 900]).tolist() == [0, 1000, 500, 0, 0]
     assert oldest_age_s(constant(10.0), served, 1000.0).at([50, 200, 225, 900]) == pytest.approx(
         [0, 100, 50, 0], abs=0.1
@@ -67,7 +67,7 @@ def test_the_lag_of_the_fluid_passes_5_s_when_that_of_the_played_ledger_does(tmp
     run = documented_run(tmp_path, {**fault, "duration": "1h"}, horizon="110m", dataPlane=["ledger"])
     ledger, times_s = run.case.model.ledgers[0], np.arange(0.0, 6600.0, 10.0)
     played, fluid = (
-        times_s[flow_of(one, ledger).projector_lag_s.at(times_s) > 5] for one in (run, replace(run, ledgers=()))
+        times_s[compute_flow(one, ledger).projector_lag_s.at(times_s) > 5] for one in (run, replace(run, ledgers=()))
     )
     assert bool(len(played)) == bool(len(fluid)) == falls_behind
     assert fluid[:1] == pytest.approx(played[:1], abs=60)
@@ -125,13 +125,13 @@ def test_the_durations_are_those_of_the_played_requests(storm):
 )
 def test_a_rule_is_not_judged_that_asks_for_what_is_not_simulated_of_a_metric(calm, expression, is_known):
     rule = replace(calm.scraped.prometheus.groups[0].rules[0], expr=expression)
-    assert (why_unknown(calm, rule) == "") == is_known
+    assert (explain_unknown(calm, rule) == "") == is_known
 
 
 @pytest.mark.slow
 def test_the_documented_name_for_the_phase_of_claims_leads_to_the_real_one(calm):
     rule = replace(calm.scraped.prometheus.groups[0].rules[0], expr="kube_pvc_status_phase")
-    assert "meant to be kube_persistentvolumeclaim_status_phase, the rule never fires" in why_unknown(calm, rule)
+    assert "meant to be kube_persistentvolumeclaim_status_phase, the rule never fires" in explain_unknown(calm, rule)
 
 
 @pytest.fixture(scope="module")
@@ -227,12 +227,12 @@ def with_flags(folder, *flags, faults=()):
 )
 def test_the_flags_of_kube_state_metrics_choose_its_series(tmp_path, flag, kept, left_out):
     run, endpoint = with_flags(tmp_path, flag)
-    assert [bool(list(OBJECTS.metrics[name](run, endpoint))) for name in (kept, left_out)] == [True, False]
+    assert [bool(list(KUBE_STATE_OBJECTS.metrics[name](run, endpoint))) for name in (kept, left_out)] == [True, False]
 
 
 def test_the_telemetry_port_counts_watches_that_fail_without_the_api_server(tmp_path):
     away = {"kind": "ComponentChaos", "action": "component-stop", "parameters": {"component": "kube-apiserver"}}
     run, endpoint = with_flags(tmp_path, "--telemetry-port=9000", faults=[{**away, "at": "10m", "duration": "15m"}])
-    assert [TELEMETRY.serves(run, endpoint._replace(port=port)) for port in (8080, 9000)] == [False, True]
-    _, errors = TELEMETRY.metrics["kube_state_metrics_watch_total"](run, endpoint)
+    assert [KUBE_STATE_TELEMETRY.serves(run, endpoint._replace(port=port)) for port in (8080, 9000)] == [False, True]
+    _, errors = KUBE_STATE_TELEMETRY.metrics["kube_state_metrics_watch_total"](run, endpoint)
     assert errors.signal.at([600, 3000]) == pytest.approx([0, 20], abs=1)

@@ -3,10 +3,10 @@
 import pytest
 import yaml
 
-from gxsim.analysis.scenario.monitored import monitored_run
-from gxsim.loader.case import case_of
+from gxsim.analysis.scenario.monitored import simulate_for_monitoring
+from gxsim.loader.case import load_case
 from gxsim.monitoring.exporters.databases import DATABASE_EXPORTERS
-from gxsim.monitoring.exporters.queries import QUERIES
+from gxsim.monitoring.exporters.queries import QUERY_METRICS
 from tests.support.cases.monitoring import endpoint_of
 from tests.support.small_runs import app, node, write
 
@@ -57,7 +57,7 @@ def run(tmp_path_factory):
     scenario = yaml.safe_load(file.read_text())
     scenario["spec"]["dataPlane"] = ["traffic"]
     file.write_text(yaml.safe_dump(scenario))
-    return monitored_run(case_of(file))
+    return simulate_for_monitoring(load_case(file))
 
 
 def of_redis(run, name):
@@ -88,6 +88,6 @@ def test_redis_has_the_pools_of_its_callers_and_its_data_while_it_answers(run, n
 @pytest.mark.slow
 def test_a_caller_times_its_share_of_the_queries_that_miss_the_cache(run):
     endpoint = endpoint_of(run, "web")
-    [count], [sum_s] = (metric(run, endpoint) for _, metric in sorted(QUERIES.metrics.items()))
+    [count], [sum_s] = (metric(run, endpoint) for _, metric in sorted(QUERY_METRICS.metrics.items()))
     assert rate(count.signal) == pytest.approx(5 / 2, rel=0.1)
     assert rate(sum_s.signal) / rate(count.signal) == pytest.approx(0.02, abs=0.001)

@@ -6,18 +6,20 @@ import json
 import numpy as np
 import pytest
 
-from gxsim.monitoring.base.exporter import Endpoint
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.exporters.kube_state.server import OBJECTS
+from gxsim.monitoring.base.exporter import ScrapeEndpoint
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.exporters.kube_state.server import KUBE_STATE_OBJECTS
 from tests.support.cases.monitoring import CLUSTER, JOB, plain, run_of
 from tests.support.paths import TESTS
 
 SNAPSHOTS = TESTS / "truth/snapshot"
-ENDPOINT = Endpoint(process="kube-state-metrics")
+ENDPOINT = ScrapeEndpoint(process="kube-state-metrics")
 
 
-def sums(run: Run, name: str, *times_s: float, **labels: str) -> list[float]:
-    chosen = [one for one in OBJECTS.metrics[f"kube_{name}"](run, ENDPOINT) if labels.items() <= one.labels.items()]
+def sums(run: MonitoredRun, name: str, *times_s: float, **labels: str) -> list[float]:
+    chosen = [
+        one for one in KUBE_STATE_OBJECTS.metrics[f"kube_{name}"](run, ENDPOINT) if labels.items() <= one.labels.items()
+    ]
     return np.nansum([np.zeros(len(times_s)), *(one.signal.at(times_s) for one in chosen)], axis=0).tolist()
 
 
@@ -32,7 +34,7 @@ def operation(action: str, target: str, **parameters: object) -> dict:
 
 
 @pytest.fixture(scope="module")
-def node_loss(tmp_path_factory) -> Run:
+def node_loss(tmp_path_factory) -> MonitoredRun:
     loss = {"kind": "NodeChaos", "action": "node-stop", "selector": {"nodes": ["a"]}, "at": "10m"}
     return run_of(tmp_path_factory.mktemp("loss"), CLUSTER, loss)
 
@@ -61,7 +63,9 @@ def test_a_lost_node_shows_as_the_control_plane_learns_of_it(node_loss, name, la
     "name", ["created", "status_scheduled_time", "start_time", "container_state_started", "status_ready_time"]
 )
 def test_a_pod_of_a_manifest_is_three_days_old_and_its_successor_is_new(node_loss, name):
-    own = (one for one in OBJECTS.metrics[f"kube_pod_{name}"](node_loss, ENDPOINT) if "web" in one.labels["pod"])
+    own = (
+        one for one in KUBE_STATE_OBJECTS.metrics[f"kube_pod_{name}"](node_loss, ENDPOINT) if "web" in one.labels["pod"]
+    )
     before, after = np.array([one.signal.at([0, 3000]) for one in own]).T - node_loss.case.began_unix_s
     assert before[~np.isnan(before)].tolist() == [-3 * 86400] * 3
     assert 900 < np.nanmax(after) < 1100
@@ -78,7 +82,7 @@ def test_a_pod_of_a_snapshot_has_its_own_times(tmp_path, phase):
 
 
 def test_every_metric_has_rising_times(node_loss):
-    for metric in OBJECTS.metrics.values():
+    for metric in KUBE_STATE_OBJECTS.metrics.values():
         assert all((np.diff(one.signal.times_s) > 0).all() for one in metric(node_loss, ENDPOINT))
 
 
@@ -113,7 +117,7 @@ def test_an_autoscaler_and_its_target_have_the_same_replicas(tmp_path):
 
 def test_a_release_has_labels_only_on_request(node_loss):
     assert not list(
-        OBJECTS.metrics["kube_pod_labels"](node_loss, ENDPOINT._replace(image="kube-state-metrics:v2.16.0"))
+        KUBE_STATE_OBJECTS.metrics["kube_pod_labels"](node_loss, ENDPOINT._replace(image="kube-state-metrics:v2.16.0"))
     )
 
 

@@ -3,18 +3,18 @@
 import numpy as np
 import pytest
 
-from gxsim.analysis.scenario.monitored import monitored_run
-from gxsim.loader.case import case_of
+from gxsim.analysis.scenario.monitored import simulate_for_monitoring
+from gxsim.loader.case import load_case
 from gxsim.model.prometheus.prometheus import API_SERVER, ETCD, KUBELET, NODE_EXPORTER, SCHEDULER
-from gxsim.monitoring.base.exporter import Endpoint
-from gxsim.monitoring.base.signals import HISTORY_S, constant, total
+from gxsim.monitoring.base.exporter import ScrapeEndpoint
+from gxsim.monitoring.base.signals import HISTORY_S, constant, sum_signals
 from gxsim.monitoring.exporters.registry import EXPORTERS
 from tests.support.small_runs import app, node, stop, write
 
 MI, GI = 2**20, 2**30
 SERVERS = [node(f"server-{number}", server=True) for number in (1, 2, 3)]
 WORKER = 3
-HOST, OWN = Endpoint(process=NODE_EXPORTER, node=WORKER), Endpoint(process=KUBELET, node=WORKER)
+HOST, OWN = ScrapeEndpoint(process=NODE_EXPORTER, node=WORKER), ScrapeEndpoint(process=KUBELET, node=WORKER)
 CADVISOR, PROBES = OWN._replace(path="/metrics/cadvisor"), OWN._replace(path="/metrics/probes")
 ON_WORKER, OF_WEB = {"nodes": ["worker"]}, {"workloads": ["web"]}
 USAGE = {"namespace": "default", "workload": "web", "cpu": "200m", "memory": "100Mi", "source": "a test"}
@@ -36,7 +36,7 @@ def fault(kind, action, selector=None, at="10m", duration="10m", **parameters):
 def played(tmp_path):
     def run(*faults, objects=None, **model):
         cluster = [*SERVERS, node("worker"), *(objects or web())]
-        return monitored_run(case_of(write(tmp_path, cluster, faults, "1h", **model)))
+        return simulate_for_monitoring(load_case(write(tmp_path, cluster, faults, "1h", **model)))
 
     return run
 
@@ -57,7 +57,7 @@ def values(run, endpoint, name, minutes, **labels):
 
 
 def rates(run, endpoint, name, minutes, **labels):
-    signal = total(signals(run, endpoint, name, **labels))
+    signal = sum_signals(signals(run, endpoint, name, **labels))
     return pytest.approx(signal.slopes[signal.pieces_at(60.0 * np.array(minutes))].tolist())
 
 
@@ -77,8 +77,8 @@ def test_every_signal_is_well_formed_and_no_counter_falls_between_its_resets(pla
         usage=[USAGE],
     )
     processes = (API_SERVER, ETCD, SCHEDULER, "kube-controller-manager", "kube-proxy")
-    endpoints = [HOST, OWN, CADVISOR, PROBES, Endpoint(pod=0, process="coredns")]
-    endpoints += [Endpoint(process=process, node=row) for process in processes for row in (-1, 0, 1)]
+    endpoints = [HOST, OWN, CADVISOR, PROBES, ScrapeEndpoint(pod=0, process="coredns")]
+    endpoints += [ScrapeEndpoint(process=process, node=row) for process in processes for row in (-1, 0, 1)]
     for endpoint in endpoints:
         for name, metric in exporter_of(run, endpoint).metrics.items():
             exposed = list(metric(run, endpoint))
@@ -90,7 +90,7 @@ def test_every_signal_is_well_formed_and_no_counter_falls_between_its_resets(pla
 
 
 def test_a_sum_of_many_signals_is_that_of_all():
-    assert total(constant(number) for number in range(2000)).values.tolist() == [1999000.0]
+    assert sum_signals(constant(number) for number in range(2000)).values.tolist() == [1999000.0]
 
 
 def test_a_stress_of_a_node_fills_its_cores_and_the_rest_waits(played):
@@ -193,8 +193,8 @@ def test_probes_fail_while_a_pod_does_not_answer(played):
 @pytest.mark.parametrize(("is_one", "expected"), [(True, [1, 0, 1]), (False, [1, 1, 1])])
 def test_an_api_server_ends_with_its_kubelet_only_where_they_are_one_process(played, is_one, expected):
     run = played(fault("NodeChaos", "kubelet-stop", {"nodes": ["server-1"]}), controlPlane={"singleProcess": is_one})
-    assert answers(run, Endpoint(process=KUBELET, node=0), [5, 15, 25]) == [1, 0, 1]
-    assert answers(run, Endpoint(process=API_SERVER, node=0), [5, 15, 25]) == expected
+    assert answers(run, ScrapeEndpoint(process=KUBELET, node=0), [5, 15, 25]) == [1, 0, 1]
+    assert answers(run, ScrapeEndpoint(process=API_SERVER, node=0), [5, 15, 25]) == expected
 
 
 def test_a_kubelet_refuses_scrapes_two_minutes_after_the_last_api_server_has_stopped(played):
@@ -205,34 +205,34 @@ def test_a_kubelet_refuses_scrapes_two_minutes_after_the_last_api_server_has_sto
 
 @pytest.mark.parametrize(("action", "code", "rate"), [("quorum-loss", "504", 20), ("etcd-nospace", "500", 10)])
 def test_an_api_server_answers_scrapes_while_etcd_fails_its_requests(played, action, code, rate):
-    run, server = played(fault("ComponentChaos", action)), Endpoint(process=API_SERVER, node=0)
+    run, server = played(fault("ComponentChaos", action)), ScrapeEndpoint(process=API_SERVER, node=0)
     assert answers(run, server, [15]) == [1]
     assert rates(run, server, "apiserver_request_total", [5, 15, 25], code=code) == [0, rate, 0]
 
 
 def test_slow_disks_of_etcd_slow_its_fsync_and_the_writes_of_the_api(played):
     run = played(fault("IOChaos", "disk-slow", {"nodes": ["server-1", "server-2"]}, latency="1500ms"))
-    server, member = Endpoint(process=API_SERVER, node=2), Endpoint(process=ETCD, node=0)
+    server, member = ScrapeEndpoint(process=API_SERVER, node=2), ScrapeEndpoint(process=ETCD, node=0)
     assert rates(run, server, "apiserver_request_sli_duration_seconds_bucket", [5, 15], le="1") == [20, 10]
     assert rates(run, member, "etcd_disk_wal_fsync_duration_seconds_bucket", [5, 15], le="1.024") == [10, 0]
 
 
 def test_a_delay_counts_twice_in_the_round_trips_to_both_peers(played):
     run = played(fault("NetworkChaos", "delay", {"nodes": ["server-1"]}, latency="100ms"))
-    member = Endpoint(process=ETCD, node=0)
+    member = ScrapeEndpoint(process=ETCD, node=0)
     assert rates(run, member, "etcd_network_peer_round_trip_time_seconds_sum", [15]) == [2 * 0.2005 / 5]
 
 
 def test_the_last_member_of_etcd_has_no_leader_and_counts_the_next(played):
     run = played(stop("10m", "10m", nodes=["server-1", "server-2"]))
-    member = Endpoint(process=ETCD, node=2)
+    member = ScrapeEndpoint(process=ETCD, node=2)
     assert values(run, member, "etcd_server_has_leader", [5, 15, 25]) == [1, 0, 1]
     assert values(run, member, "etcd_server_leader_changes_seen_total", [5, 25]) == [1, 2]
 
 
 def test_another_scheduler_leads_after_a_loss_and_has_the_pods_that_wait(played):
     run = played(stop("10m", None, nodes=["server-1", "worker"]))
-    scheduler = Endpoint(process=SCHEDULER, node=1)
+    scheduler = ScrapeEndpoint(process=SCHEDULER, node=1)
     assert values(run, scheduler, "leader_election_master_status", [5, 15]) == [0, 1]
     assert values(run, scheduler, "scheduler_pending_pods", [5, 30]) == [0, 1]
 
@@ -242,4 +242,8 @@ def test_the_api_of_metrics_server_is_unavailable_without_its_pods(played):
     for one in objects:
         one["metadata"]["namespace"] = "kube-system"
     run = played(fault("PodChaos", "pod-failure", {"namespaces": ["kube-system"]}), objects=objects)
-    assert values(run, Endpoint(process=API_SERVER), "aggregator_unavailable_apiservice", [5, 15, 40]) == [0, 1, 0]
+    assert values(run, ScrapeEndpoint(process=API_SERVER), "aggregator_unavailable_apiservice", [5, 15, 40]) == [
+        0,
+        1,
+        0,
+    ]

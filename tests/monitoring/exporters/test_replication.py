@@ -5,9 +5,9 @@ import pytest
 import yaml
 
 from gxsim.analysis.core.case import load
-from gxsim.analysis.scenario.monitored import monitored_run
-from gxsim.monitoring.base.exporter import Endpoint
-from gxsim.monitoring.exporters.replication import REPLICATION
+from gxsim.analysis.scenario.monitored import simulate_for_monitoring
+from gxsim.monitoring.base.exporter import ScrapeEndpoint
+from gxsim.monitoring.exporters.replication import REPLICATION_METRICS
 from tests.support.builders import dump_yaml
 from tests.support.cases.storage import DAY_S, GI, PG, replicated, scenario
 
@@ -23,7 +23,7 @@ def run_with(folder, model, *faults):
     [server] = [one for one in objects if one["kind"] == "StatefulSet"]
     server["spec"]["template"]["spec"]["containers"].append({"name": "exporter", "image": "postgres-exporter"})
     (folder / "cluster.yaml").write_text(dump_yaml(objects))
-    return monitored_run(load(path))
+    return simulate_for_monitoring(load(path))
 
 
 def away(pod):
@@ -32,10 +32,10 @@ def away(pod):
 
 
 def values(run, pod, metric, *hours, tag="v0.17.1"):
-    endpoint = Endpoint(
+    endpoint = ScrapeEndpoint(
         pod=list(run.state.pod_names).index(pod), container="exporter", image=f"postgres-exporter:{tag}"
     )
-    series = REPLICATION.metrics[f"pg_replication_{metric}"](run, endpoint)
+    series = REPLICATION_METRICS.metrics[f"pg_replication_{metric}"](run, endpoint)
     return [value for one in series for value in one.signal.at(np.array(hours) * HOUR_S).tolist()]
 
 

@@ -10,12 +10,12 @@ from hypothesis import strategies as st
 
 from gxsim.model.prometheus.labels import pattern_of
 from gxsim.monitoring.promql.aggregations import label_hash
-from gxsim.monitoring.promql.engine import Engine
-from gxsim.monitoring.promql.go_time import duration_ms
-from gxsim.monitoring.promql.notation import series_of
+from gxsim.monitoring.promql.engine import PromQLEngine
+from gxsim.monitoring.promql.go_time import parse_duration_ms
+from gxsim.monitoring.promql.notation import parse_series
 from gxsim.monitoring.promql.range_functions import range_functions
 from gxsim.monitoring.promql.series import NotSupported, QueryError, Series
-from gxsim.monitoring.promql.store import Store
+from gxsim.monitoring.promql.store import SeriesStore
 from gxsim.monitoring.promql.syntax import parse
 from tests.support.paths import SHARED
 from tests.support.promql_scripts import outcomes, parts_of
@@ -46,9 +46,9 @@ ARGUMENTS = {"predict_linear": "{}, 600", "quantile_over_time": "0.3, {}", "holt
 ARGUMENTS["double_exponential_smoothing"] = ARGUMENTS["holt_winters"]
 
 
-def store_of(**values: str) -> Store:
-    store = Store()
-    store.add(series_of(f'm{{pod="{pod}"}}', text, step_ms=MINUTE_MS) for pod, text in values.items())
+def store_of(**values: str) -> SeriesStore:
+    store = SeriesStore()
+    store.add(parse_series(f'm{{pod="{pod}"}}', text, step_ms=MINUTE_MS) for pod, text in values.items())
     return store
 
 
@@ -77,9 +77,9 @@ def test_each_newer_evaluation_of_prometheus_agrees_or_is_refused_by_name(name):
     version=st.sampled_from([2, 3]),
 )
 def test_runs_give_what_single_samples_give(terms, times_s, window, version):
-    runs, singles = store_of(**{f"p{k}": " ".join(words) for k, words in enumerate(terms)}), Store()
-    singles.add(Series.of_samples(series.labels, *series.samples()) for series in runs.named("m"))
-    engines = [Engine(store, version=version) for store in (runs, singles)]
+    runs, singles = store_of(**{f"p{k}": " ".join(words) for k, words in enumerate(terms)}), SeriesStore()
+    singles.add(Series.from_samples(series.labels, *series.samples()) for series in runs.series_named("m"))
+    engines = [PromQLEngine(store, version=version) for store in (runs, singles)]
     calls = [f"{name}({ARGUMENTS.get(name, '{}').format('m' + window)})" for name in range_functions(version)]
     for query in ("m", "timestamp(m)", *calls):
         one, other = (engine.evaluate(query, np.sort(times_s) * 1000) for engine in engines)
@@ -89,31 +89,33 @@ def test_runs_give_what_single_samples_give(terms, times_s, window, version):
 
 @pytest.mark.parametrize("function", ["rate", "delta", "deriv", "changes", "stddev_over_time"])
 def test_a_constant_stretch_of_a_billion_samples_gives_exactly_zero(function):
-    engine = Engine(store_of(a="1e15 0.1x500000000 0.1x500000000"))
+    engine = PromQLEngine(store_of(a="1e15 0.1x500000000 0.1x500000000"))
     assert engine.query(f"{function}(m[200y])", 550_000_000 * MINUTE_MS) == [((("pod", "a"),), 0)]
 
 
 @pytest.mark.parametrize(("version", "count"), [(2, 6), (3, 5)])
 def test_only_prometheus_2_has_the_left_end_of_a_range(version, count):
-    assert Engine(store_of(a="1x9"), version=version).query("count_over_time(m[5m])", 6 * MINUTE_MS)[0][1] == count
+    assert (
+        PromQLEngine(store_of(a="1x9"), version=version).query("count_over_time(m[5m])", 6 * MINUTE_MS)[0][1] == count
+    )
 
 
 def test_duplicates_fail_only_at_the_times_at_which_both_are_present():
-    engine = Engine(store_of(a="1 1 stale", b="_ 1 1"))
+    engine = PromQLEngine(store_of(a="1 1 stale", b="_ 1 1"))
     with pytest.raises(QueryError, match="duplicate series") as error:
         engine.evaluate("vector(1) * on () m", np.arange(3) * MINUTE_MS)
     assert error.value.fails.tolist() == [False, True, False]
 
 
 def test_a_native_histogram_is_dropped_counted_or_refused():
-    store = Store()
+    store = SeriesStore()
     store.add(parts_of("m", "1 {{count:1}} 3", MINUTE_MS))
-    engine, times_ms = Engine(store), np.arange(3) * MINUTE_MS
+    engine, times_ms = PromQLEngine(store), np.arange(3) * MINUTE_MS
     assert engine.evaluate("max(m)", times_ms).present.tolist() == [[True, False, True]]
     assert engine.evaluate("count_over_time(m[5m])", times_ms).values.tolist() == [[1, 2, 3]]
     for query, version in (("m", 3), ("sum(m)", 3), ("max(m * 2)", 3), ("count(m > m)", 3), ("max(m)", 2)):
         with pytest.raises(NotSupported, match="native histograms"):
-            Engine(store, version=version).evaluate(query, times_ms)
+            PromQLEngine(store, version=version).evaluate(query, times_ms)
 
 
 @pytest.mark.parametrize(
@@ -129,22 +131,22 @@ def test_a_native_histogram_is_dropped_counted_or_refused():
     ],
 )
 def test_an_expression_gives_nothing_only_without_series_and_without_an_error(query, gives_nothing):
-    assert Engine(store_of(a="1")).gives_nothing(parse(query)) == gives_nothing
+    assert PromQLEngine(store_of(a="1")).is_always_empty(parse(query)) == gives_nothing
 
 
 def test_a_duration_has_its_units_in_falling_order_and_at_most_292_years():
-    assert [duration_ms(text) for text in ("0", "1h30m", "1m1ms", "1w")] == [0, 5_400_000, 60_001, 604_800_000]
+    assert [parse_duration_ms(text) for text in ("0", "1h30m", "1m1ms", "1w")] == [0, 5_400_000, 60_001, 604_800_000]
     for text in ("", "5", "1.5h", "30m1h"):
         with pytest.raises(ValueError, match=f"^{text}$"):
-            duration_ms(text)
+            parse_duration_ms(text)
     with pytest.raises(OverflowError):
-        duration_ms("293y")
+        parse_duration_ms("293y")
 
 
 def test_series_that_are_added_later_are_selected():
-    engine = Engine(store_of(a="1"))
+    engine = PromQLEngine(store_of(a="1"))
     engine.query("sum(m)", 0)
-    engine.store.add(store_of(b="2").named("m"))
+    engine.store.add(store_of(b="2").series_named("m"))
     assert engine.query("sum(m)", 0) == [((), 3)]
 
 

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from gxsim.monitoring.promql.series import Vectors
-from gxsim.monitoring.promql.templates import render, template_problem, uses_value
+from gxsim.monitoring.promql.templates import find_template_error, render, uses_value
 
 LABELS = {"__name__": "load", "instance": "db-1.shop.example:9100", "job": "node exporter", "size": "2048"}
 VALUE = 1234567.891
@@ -137,7 +137,7 @@ def test_a_dot_parts_words_in_version_2_only():
     ],
 )
 def test_a_template_that_go_refuses_has_a_problem(text, problem):
-    assert template_problem(text) == problem
+    assert find_template_error(text) == problem
 
 
 def test_a_template_that_calls_itself_for_ever_gives_an_error():

@@ -7,14 +7,14 @@ from hypothesis import strategies as st
 
 from benchmarks.alerts import STOCK_RULES, node_loss
 from gxsim.analysis.conformance import validate
-from gxsim.model.prometheus.labels import NAME, labels_of
-from gxsim.model.prometheus.prometheus import Rule, RuleGroup
-from gxsim.monitoring.promql.engine import Engine
+from gxsim.model.prometheus.labels import NAME, to_labels
+from gxsim.model.prometheus.prometheus import PrometheusRule, RuleGroup
+from gxsim.monitoring.promql.engine import PromQLEngine
 from gxsim.monitoring.promql.series import Series
-from gxsim.monitoring.promql.store import Store
-from gxsim.monitoring.rules.alert_states import Restore
+from gxsim.monitoring.promql.store import SeriesStore
+from gxsim.monitoring.rules.alert_states import ForRestoreSettings
 from gxsim.monitoring.rules.manager import evaluate_groups, evaluate_run
-from gxsim.monitoring.scraper import scraped
+from gxsim.monitoring.scraper import scrape_run
 from tests.support.paths import TESTS
 
 MINUTE = 60_000
@@ -23,11 +23,11 @@ MINUTE = 60_000
 def typed(name, values, **labels):
     """One sample a minute; None is a staleness marker."""
     times_ms, is_stale = np.arange(len(values)) * MINUTE, [value is None for value in values]
-    return Series.of_samples(labels_of({NAME: name, **labels}), times_ms, np.array(values, float), is_stale)
+    return Series.from_samples(to_labels({NAME: name, **labels}), times_ms, np.array(values, float), is_stale)
 
 
 def stored(*series):
-    store = Store()
+    store = SeriesStore()
     store.add(series)
     return store
 
@@ -44,15 +44,15 @@ def minutes(result):
 
 
 def alert(expr, for_m=0, **fields):
-    return Rule(name="A", expr=expr, for_s=60 * for_m, **fields)
+    return PrometheusRule(name="A", expr=expr, for_s=60 * for_m, **fields)
 
 
 def record(name, expr, **fields):
-    return Rule(name=name, expr=expr, is_alert=False, **fields)
+    return PrometheusRule(name=name, expr=expr, is_alert=False, **fields)
 
 
 def shown(store, expr, until):
-    result = Engine(store).evaluate(expr, np.arange(until + 1) * MINUTE)
+    result = PromQLEngine(store).evaluate(expr, np.arange(until + 1) * MINUTE)
     return np.where(result.present, result.values, None).tolist()
 
 
@@ -129,7 +129,7 @@ def test_a_rule_that_reads_what_gxsim_cannot_evaluate_is_unknown_too():
 )
 def test_a_start_restores_the_wait(for_m, stop, start, firing):
     lives = [(0, stop), (start, 120)]
-    result = evaluated(stored(), alert("vector(1)", for_m), until=120, lives=lives, restore=Restore())
+    result = evaluated(stored(), alert("vector(1)", for_m), until=120, lives=lives, restore=ForRestoreSettings())
     assert [activation.is_cut_off for activation in result.activations] == [True, False]
     assert minutes(result)[1] == (start, firing, None)
 
@@ -150,7 +150,7 @@ def of_runs(name, start_ms, step_ms, pieces, **labels):
         start_ms += (count + missed) * step_ms
     starts_ms, counts, values, increments, is_stale = map(np.array, zip(*rows, strict=True))
     return Series(
-        labels=labels_of({NAME: name, **labels}),
+        labels=to_labels({NAME: name, **labels}),
         start_ms=starts_ms,
         step_ms=np.full(len(rows), step_ms),
         count=counts,
@@ -210,7 +210,7 @@ def test_states_and_values_equal_those_of_prometheus(name):
 @pytest.mark.skipif(not STOCK_RULES.exists(), reason="the rules of kube-prometheus are not beside the repository")
 def test_the_stock_alerts_on_a_day_with_a_node_loss_are_those_of_every_single_evaluation():
     run, prometheus = node_loss(86400.0)
-    (replica,) = scraped(run, prometheus)
+    (replica,) = scrape_run(run, prometheus)
     inferred, stepped = (evaluate_run(run, replica, step_by_step=way) for way in (False, True))
     assert "KubeNodeNotReady" in {activation.rule.name for activation in inferred.activations}
     assert [alert.labels for alert in inferred.activations] == [alert.labels for alert in stepped.activations]

@@ -15,13 +15,13 @@ from benchmarks.realistic import write_cluster
 from gxsim.analysis.scenario.result import Result
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
-from gxsim.model.prometheus.labels import NAME, labels_of
+from gxsim.model.prometheus.labels import NAME, to_labels
 from gxsim.monitoring.promql.series import Series
 from gxsim.monitoring.scrape import openmetrics
-from gxsim.monitoring.scrape.openmetrics import exposition, samples_from
+from gxsim.monitoring.scrape.openmetrics import encode_openmetrics, samples_from
 from gxsim.report.page import openmetrics as export_module
 
-ODD = labels_of({NAME: "up", "path": 'C:\\a "b"\nü'})
+ODD = to_labels({NAME: "up", "path": 'C:\\a "b"\nü'})
 RULES = """
 groups:
   - name: nodes
@@ -49,7 +49,7 @@ def result(scenario: Path) -> Result:
 
 
 def text_of(*series: Series) -> str:
-    return b"".join(exposition(series)).decode()
+    return b"".join(encode_openmetrics(series)).decode()
 
 
 def rising(count: int) -> Series:
@@ -66,16 +66,16 @@ def rising(count: int) -> Series:
 
 
 def test_values_of_labels_are_escaped() -> None:
-    assert text_of(Series.of_samples(ODD, [1500], [1])) == 'up{path="C:\\\\a \\"b\\"\\nü"} 1 1.500\n# EOF\n'
+    assert text_of(Series.from_samples(ODD, [1500], [1])) == 'up{path="C:\\\\a \\"b\\"\\nü"} 1 1.500\n# EOF\n'
 
 
 def test_names_that_only_prometheus_3_allows_are_quoted() -> None:
-    series = Series.of_samples(labels_of({NAME: "a.b", "c.d": "e"}), [0], [1])
+    series = Series.from_samples(to_labels({NAME: "a.b", "c.d": "e"}), [0], [1])
     assert text_of(series).startswith('{"a.b","c.d"="e"} 1 ')
 
 
 def test_what_is_no_number_is_written_as_the_format_wants_it() -> None:
-    lines = text_of(Series.of_samples(((NAME, "a"),), [0, 1, 2], [math.nan, math.inf, -math.inf])).splitlines()
+    lines = text_of(Series.from_samples(((NAME, "a"),), [0, 1, 2], [math.nan, math.inf, -math.inf])).splitlines()
     assert [line.split()[1] for line in lines[:3]] == ["NaN", "+Inf", "-Inf"]
 
 
@@ -86,8 +86,8 @@ def test_history_and_staleness_markers_are_left_out() -> None:
 def test_a_long_series_is_written_in_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
     series = samples_from(rising(10), 0)
     whole = text_of(series)
-    monkeypatch.setattr(openmetrics, "PIECE", 3)
-    pieces = list(exposition([series]))
+    monkeypatch.setattr(openmetrics, "CHUNK_SAMPLES", 3)
+    pieces = list(encode_openmetrics([series]))
     assert b"".join(pieces).decode() == whole
     assert max(piece.count(b"\n") for piece in pieces) == 3
 
@@ -122,7 +122,7 @@ def test_what_a_metric_rests_on_is_its_help(result: Result, tmp_path: Path) -> N
 def test_too_many_samples_leave_the_earlier_file(
     result: Result, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(export_module, "MOST_SAMPLES", 100)
+    monkeypatch.setattr(export_module, "MAX_SAMPLES", 100)
     (tmp_path / "all.om").write_text("earlier")
     with pytest.raises(ScenarioError, match="more than 100 samples; give the scenario a shorter horizon, or select"):
         gxsim.write_openmetrics(result, tmp_path / "all.om")
@@ -161,7 +161,7 @@ def test_the_command_says_how_the_file_gets_into_grafana(scenario: Path, tmp_pat
 @pytest.mark.skipif(not shutil.which("promtool"), reason="needs promtool")
 def test_promtool_keeps_every_sample(result: Result, tmp_path: Path) -> None:
     export = gxsim.write_openmetrics(result, tmp_path / "all.om")
-    odd = text_of(Series.of_samples(ODD, [1000 * export.start.timestamp()], [math.nan]))
+    odd = text_of(Series.from_samples(ODD, [1000 * export.start.timestamp()], [math.nan]))
     export.path.write_text(export.path.read_text().removesuffix("# EOF\n") + odd)
     command = ["promtool", "tsdb", "create-blocks-from", "openmetrics", export.path, tmp_path / "blocks"]
     subprocess.run(command, check=True, capture_output=True)

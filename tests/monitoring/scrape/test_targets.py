@@ -4,13 +4,13 @@ from pathlib import Path
 
 import pytest
 
-from gxsim.analysis.core.runner import Loss
-from gxsim.analysis.scenario.monitored import monitored_run
-from gxsim.loader.case import case_of
+from gxsim.analysis.core.runner import RunSpec
+from gxsim.analysis.scenario.monitored import simulate_for_monitoring
+from gxsim.loader.case import load_case
 from gxsim.model.prometheus.prometheus import WorkloadName
-from gxsim.monitoring.alertmanager.links import links
+from gxsim.monitoring.alertmanager.connectivity import post_connectivity
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
-from gxsim.monitoring.scraper import scraped
+from gxsim.monitoring.scraper import scrape_run
 from tests.support.paths import TESTS
 
 DATA = TESTS / "testdata/monitoring"
@@ -21,10 +21,10 @@ RULES = "groups: [{name: own, rules: [{alert: Down, expr: 'up{job=\"kubelet\"} =
 
 def seen(*inputs):
     """The run of a healthy cluster, what its Prometheus has seen, and the reasons of all notes by their subjects."""
-    case = case_of(inputs, NODES)
-    setup, run = monitoring_setup(case), monitored_run(case, Loss(faults=(), horizon_s=60))
+    case = load_case(inputs, NODES)
+    setup, run = monitoring_setup(case), simulate_for_monitoring(case, RunSpec(faults=(), horizon_s=60))
     (prometheus,) = setup.prometheuses
-    (replica,) = scraped(run, prometheus)
+    (replica,) = scrape_run(run, prometheus)
     return run, replica, {note.subject: note.reason for note in (*setup.notes, *replica.notes)}
 
 
@@ -84,7 +84,7 @@ def test_the_chart_loads_its_rules_and_reaches_its_alertmanager_by_role_pod():
     (alertmanager,) = replica.prometheus.alertmanagers
     assert [rule.name for group in replica.prometheus.groups for rule in group.rules] == ["InstanceDown"]
     assert alertmanager.workload == WorkloadName("StatefulSet", "monitoring", "prometheus-alertmanager")
-    assert [link.values.tolist() for link in links(run, alertmanager, replica).values()] == [[1]]
+    assert [link.values.tolist() for link in post_connectivity(run, alertmanager, replica).values()] == [[1]]
 
 
 def test_the_chart_needs_no_note():
@@ -170,5 +170,5 @@ def test_a_field_that_is_not_followed_is_noted(file_with, documents, subject):
 
 def test_the_rule_files_of_a_plain_configuration_are_among_the_digests(file_with):
     file_with(RULES, name="own.rules")
-    case = case_of(file_with("rule_files: ['*.rules']", name="prometheus.yml"), NODES)
+    case = load_case(file_with("rule_files: ['*.rules']", name="prometheus.yml"), NODES)
     assert [Path(name).name for name in case.digests] == ["own.rules", "prometheus.yml"]

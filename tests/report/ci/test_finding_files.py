@@ -11,7 +11,7 @@ from typer.testing import CliRunner
 
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
-from gxsim.report.ci.figure_files import metrics
+from gxsim.report.ci.metric_files import format_openmetrics
 from tests.support.cases.diffs import BUDGET, NODES, WEB
 
 ONE = WEB.replace("replicas: 2", "replicas: 1").replace(BUDGET, "")
@@ -71,7 +71,7 @@ def test_an_accepted_finding_is_suppressed_skipped_and_left_out():
 
 def test_gitlab_reads_each_metric_whatever_its_case_is_called():
     case = SimpleNamespace(name='without "node" #3', all_figures={"pending": 2})
-    line = metrics([case]).splitlines()[1]
+    line = format_openmetrics([case]).splitlines()[1]
     assert shlex.split(line.partition("#")[0])[1:] == ["2"]  # as GitLab splits it
 
 

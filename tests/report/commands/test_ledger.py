@@ -41,6 +41,6 @@ def test_a_stall_is_an_outage(request):
 @pytest.mark.parametrize(("version", "applies"), [((2, 2), False), ((2, 4), True), ((3, 0), True), (None, True)])
 def test_the_latency_caveat_applies_unless_all_peers_are_older(monkeypatch, healthy, version, applies):
     (series,) = healthy.result.ledgers
-    resources = replace(series.channel.resources_of(series.ledger.event_peer), version=version)
+    resources = replace(series.channel.peer_resources(series.ledger.event_peer), version=version)
     monkeypatch.setattr(type(series.channel), "resources_of", lambda *_: resources)
     assert bool(latency_caveats([series])) == applies

@@ -8,7 +8,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.scenario.expectations import judge
+from gxsim.analysis.scenario.expectations import evaluate_expectations
 from gxsim.cli import app
 from gxsim.loader.scenario.kinds import scenario_names
 from gxsim.model.spec.expectation import Expectation
@@ -21,7 +21,7 @@ from tests.support.cases.shop import NODES, node
 
 
 def with_expectations(result, *texts):
-    return replace(result, verdicts=judge(tuple(map(Expectation.parse, texts)), result.tables))
+    return replace(result, verdicts=evaluate_expectations(tuple(map(Expectation.parse, texts)), result.tables))
 
 
 def gxsim_run(folder, *options):

@@ -45,7 +45,7 @@ def test_a_real_cluster_fits_one_screen(name):
 def test_the_rank_column_follows_the_order_of_the_report(name):
     result = gxsim.survive(real_cluster(name), sizes=1, score=False)
     ranks = {row["lost"]: row["rank"] for row in result.matrix.rows()}
-    shown = [ranks[damage.lost] for damage in harmful_failures(result, ONE_NODE)]
+    shown = [ranks[damage.label] for damage in harmful_failures(result, ONE_NODE)]
     assert shown == list(range(1, len(shown) + 1))
 
 

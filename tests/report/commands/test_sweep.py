@@ -16,7 +16,7 @@ pytestmark = pytest.mark.slow
 @pytest.fixture(autouse=True)
 def _in_one_process(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(sweep_module, "Processes", Serial)
+    monkeypatch.setattr(sweep_module, "LocalEngine", Serial)
     monkeypatch.setattr("joblib.cpu_count", lambda: 1)
     scenario()
 

@@ -3,17 +3,17 @@
 import pytest
 
 from gxsim.analysis.remediation.advice_tables import ADVICE
-from gxsim.analysis.remediation.describe import Change
+from gxsim.analysis.remediation.describe import FixCell
 from gxsim.analysis.remediation.fixes import Fix, FixKind
-from gxsim.analysis.remediation.recovery_actions import RECOVERY_ACTIONS, RESTORE, TAINT, Script
-from gxsim.loader.scenario.targets import Target
+from gxsim.analysis.remediation.recovery_actions import RECOVERY_ACTIONS, RESTORE, TAINT, RecoveryScript
+from gxsim.loader.scenario.targets import ObjectTarget
 from gxsim.model.base.table import Joined
 from gxsim.report.common.advice import advice_caveats, advice_fixes, advice_grids, instruction, short_instruction
 from tests.support.answers import grid_rows
 
 
 def change(name, kind):
-    return Change((Fix(kind, Target(kind="Deployment", name=name, namespace="shop"), "key"),), (kind.value,))
+    return FixCell((Fix(kind, ObjectTarget(kind="Deployment", name=name, namespace="shop"), "key"),), (kind.value,))
 
 
 def advice(name, kind=FixKind.REPLICA, before_s=360.0, after_s=0.0, **cells):
@@ -22,7 +22,7 @@ def advice(name, kind=FixKind.REPLICA, before_s=360.0, after_s=0.0, **cells):
         "kind": "Service",
         "is_tried": True,
         "workload": f"shop/{name}",
-        "change": change(name, kind) if kind else Change((), ()),
+        "change": change(name, kind) if kind else FixCell((), ()),
         "none_s": before_s,
         "none_with_change_s": after_s,
         "options": f"--with {kind}=shop/{name}",
@@ -68,13 +68,16 @@ def test_the_same_change_to_several_workloads_is_one_fix_with_a_command_each():
 
 def test_fixes_rank_ongoing_then_permanent_then_temporary_outages():
     changes = [advice("stuck", FixKind.PDB, None, None), advice("web"), advice("db", FixKind.STANDBY, None)]
-    actions = [action("later", TAINT, Script((), ("x",))), action("now", TAINT, Script((), ("y",)), is_under_way=True)]
+    actions = [
+        action("later", TAINT, RecoveryScript((), ("x",))),
+        action("now", TAINT, RecoveryScript((), ("y",)), is_under_way=True),
+    ]
     fixes = advice_fixes(tables(changes, actions))
     assert all(name in fix.text for name, fix in zip(["now", "db", "web", "later", "stuck"], fixes, strict=True))
 
 
 def test_all_safeguards_precede_the_destructive_commands():
-    actions = [action(name, RESTORE, Script((f"retain {name}",), (f"delete {name}",))) for name in "ab"]
+    actions = [action(name, RESTORE, RecoveryScript((f"retain {name}",), (f"delete {name}",))) for name in "ab"]
     (fix,) = advice_fixes(tables(actions=actions))
     assert (fix.safeguard, fix.commands) == (["retain a", "retain b", "# A risk."], ["delete a", "delete b"])
     assert fix.is_destructive

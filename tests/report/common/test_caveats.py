@@ -2,20 +2,20 @@
 
 from dataclasses import replace
 
-from gxsim.analysis.core.input_summary import Beginning, beginning
+from gxsim.analysis.core.input_summary import InputSummary, summarise_input
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.columns import ORIGIN_PLACEMENT, ORIGIN_SCHEDULER, ORIGIN_SNAPSHOT
 from gxsim.loader.case import Case
-from gxsim.model.base.notes import ABOUT_NODE_LOSS, ABOUT_START_UPS, ASSUMED, LEFT_OUT, Note
+from gxsim.model.base.notes import ABOUT_NODE_FAILURE, ABOUT_START_UPS, ASSUMED, LEFT_OUT, Note
 from gxsim.model.k8s.cluster import Cluster, Service, Unmodelled
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import LabelSelector, Requirement
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.scenario import Scenario
+from gxsim.report.common.answer import Answer
 from gxsim.report.common.caveats import MAX_CAVEAT_LENGTH, input_grid, ranked_caveats
-from gxsim.report.common.footer import footer_document
-from gxsim.report.common.view import Answer
+from gxsim.report.common.input_summary import input_summary_document
 from tests.support.answers import grid_rows
 
 ROOM = {"cpu": 4000, "memory": 8 << 30, "pods": 10}
@@ -24,7 +24,7 @@ HUGE = PodTemplate(namespace="shop", labels={"app": "huge"}, requests={"cpu": 64
 CLUSTER = Cluster(nodes=(Node(name="n1", allocatable=ROOM, capacity=ROOM),))
 
 
-def begun(cluster: Cluster, origins: tuple[int, ...], *notes: Note, pending: int = 0) -> Beginning:
+def begun(cluster: Cluster, origins: tuple[int, ...], *notes: Note, pending: int = 0) -> InputSummary:
     """Return the initial state with one ready pod on n1 for each of *origins*, and *pending* pods that fit nowhere."""
     state = ClusterState(cluster)
     for number, origin in enumerate(origins):
@@ -35,7 +35,7 @@ def begun(cluster: Cluster, origins: tuple[int, ...], *notes: Note, pending: int
         state.pod_origin[pod] = origin
     for number in range(pending):
         state.create(f"huge-{number}", HUGE)
-    return beginning(
+    return summarise_input(
         Case(scenario=Scenario(name="s", manifests=()), cluster=cluster, model=Model(), notes=notes), state
     )
 
@@ -55,7 +55,7 @@ def test_simulated_placement_is_a_caveat_only_for_outages():
 
 def test_pods_are_counted_by_origin():
     mixed = begun(CLUSTER, (ORIGIN_SNAPSHOT, ORIGIN_SNAPSHOT, ORIGIN_PLACEMENT, ORIGIN_SCHEDULER), pending=1)
-    document = footer_document(mixed)["beginning"]
+    document = input_summary_document(mixed)["beginning"]
     assert document["pods"] == {"all": 5, "running": 2, "given": 1, "placed": 1, "pending": 1}
     assert [pod["pod"] for pod in document["pending"]] == ["shop/huge-0"]
 
@@ -83,8 +83,8 @@ def test_unsimulated_objects_are_only_in_the_details():
 
 
 def test_a_missing_kind_counts_only_where_the_answer_depends_on_it():
-    note = Note(category=ASSUMED, subject="a", reason="b", missing=("PersistentVolume",), about=ABOUT_NODE_LOSS)
+    note = Note(category=ASSUMED, subject="a", reason="b", missing=("PersistentVolume",), about=ABOUT_NODE_FAILURE)
     initial = begun(CLUSTER, (ORIGIN_SNAPSHOT,), note)
-    assert (caveats(initial), footer_document(initial)["missing"]) == ([], "")
-    assert "PersistentVolumes" in caveats(initial, about=[ABOUT_NODE_LOSS])[0]
-    assert "kubectl get ns,pv -A -o json" in footer_document(initial, about=[ABOUT_NODE_LOSS])["missing"]
+    assert (caveats(initial), input_summary_document(initial)["missing"]) == ([], "")
+    assert "PersistentVolumes" in caveats(initial, about=[ABOUT_NODE_FAILURE])[0]
+    assert "kubectl get ns,pv -A -o json" in input_summary_document(initial, about=[ABOUT_NODE_FAILURE])["missing"]

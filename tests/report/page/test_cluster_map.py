@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 import gxsim
-from gxsim.analysis.outage.damage import Method
+from gxsim.analysis.outage.damage import EvaluationMethod
 from gxsim.report.page.cluster_map import Level, cluster_map_files, damage_level, map_zones
 from tests.support.answers import grid_rows
 from tests.support.builders import write_yaml
@@ -64,8 +64,8 @@ def test_a_node_and_its_zone_list_what_goes_down(survival):
 
 
 def test_an_inconclusive_failure_is_not_shown_as_safe(survival):
-    harmless = next(damage for damage in survival.damages if damage.lost == "a1")
-    assert damage_level(replace(harmless, method=Method.INCONCLUSIVE)) is Level.UNKNOWN
+    harmless = next(damage for damage in survival.damages if damage.label == "a1")
+    assert damage_level(replace(harmless, method=EvaluationMethod.INCONCLUSIVE)) is Level.UNKNOWN
 
 
 def test_the_files_are_the_page_the_document_and_every_table(survival):

@@ -9,12 +9,12 @@ import pytest
 import gxsim
 from benchmarks.realistic import write_cluster
 from gxsim.analysis.scenario import dashboards as study
-from gxsim.analysis.scenario.dashboards import Graph, dashboards, few_lines, named_rows
+from gxsim.analysis.scenario.dashboards import PanelData, evaluate_dashboards, name_series, select_lines
 from gxsim.analysis.scenario.result import Result
 from gxsim.monitoring.base import focus
-from gxsim.monitoring.diagnosis.panels import NODES, OF_A_LEDGER, OF_ANY_CLUSTER, RATE_INTERVAL
+from gxsim.monitoring.diagnosis.panels import CLUSTER_DASHBOARDS, LEDGER_DASHBOARDS, NODES, RATE_INTERVAL
 from gxsim.monitoring.exporters.registry import EXPORTERS
-from gxsim.monitoring.promql.syntax import parse, selectors
+from gxsim.monitoring.promql.syntax import find_selectors, parse
 from gxsim.report.page.dashboards import dashboard_section
 from gxsim.report.page.html import render
 from tests.support.loading import scenario_result
@@ -44,14 +44,14 @@ def without_prometheus() -> Result:
 
 
 def test_every_metric_of_a_panel_has_an_exporter() -> None:
-    queries = [panel.query for dashboard in (*OF_ANY_CLUSTER, *OF_A_LEDGER) for panel in dashboard.panels]
-    metrics = {one.name for query in queries for one in selectors(parse(query.replace(RATE_INTERVAL, "1m")))}
+    queries = [panel.query for dashboard in (*CLUSTER_DASHBOARDS, *LEDGER_DASHBOARDS) for panel in dashboard.panels]
+    metrics = {one.name for query in queries for one in find_selectors(parse(query.replace(RATE_INTERVAL, "1m")))}
     assert metrics - {name for exporter in EXPORTERS for name in exporter.metrics} == {"up"}
 
 
 def test_a_fall_to_zero_comes_first_equal_lines_are_one_and_the_rest_is_summed() -> None:
     values = np.array([[9, 5], [1, 0], [1, 0], [2, NAN], [3, 3], [4, 4]], float)
-    lines = few_lines("abcdef", values, NODES)
+    lines = select_lines("abcdef", values, NODES)
     assert [line.names for line in lines] == [["d"], ["b", "c"], ["a"], ["f", "e"]]
     assert lines[-1].values.tolist() == [7, 7]
 
@@ -64,7 +64,7 @@ def test_a_lost_node_is_the_first_row_of_its_panel(five: Result) -> None:
 
 def test_a_pod_with_a_new_address_keeps_its_line_and_two_ports_of_a_pod_do_not_share_one() -> None:
     labels = [(("instance", address), ("pod", pod)) for address, pod in ("1a", "2a", "3b", "4b")]
-    names, values = named_rows(labels, np.array([[1, NAN], [NAN, 2], [3, 3], [4, 4]]))
+    names, values = name_series(labels, np.array([[1, NAN], [NAN, 2], [3, 3], [4, 4]]))
     assert dict(zip(names, values.tolist(), strict=True)) == {"a": [1, 2], "3/b": [3, 3], "4/b": [4, 4]}
 
 
@@ -75,8 +75,8 @@ def test_a_panel_without_series_is_named_with_what_it_needs(five: Result) -> Non
 
 @pytest.mark.slow
 def test_no_line_has_a_value_while_prometheus_is_away(without_prometheus: Result) -> None:
-    found = dashboards(without_prometheus, np.arange(0.0, without_prometheus.timeline.horizon_s, 600))
-    ((from_s, to_s),) = found.away_s
+    found = evaluate_dashboards(without_prometheus, np.arange(0.0, without_prometheus.timeline.horizon_s, 600))
+    ((from_s, to_s),) = found.downtimes_s
     values = np.array([line.values for _, graphs in found.graphs for graph in graphs for line in graph.lines])
     assert np.isnan(values[:, (from_s <= found.times_s) & (found.times_s < to_s)]).all()
     assert not np.isnan(values[:, 0]).all()
@@ -84,7 +84,7 @@ def test_no_line_has_a_value_while_prometheus_is_away(without_prometheus: Result
 
 @pytest.mark.slow
 def test_the_first_scrapes_of_a_prometheus_that_is_back_are_no_gap(without_prometheus: Result) -> None:
-    found = dashboards(without_prometheus, np.arange(0.0, without_prometheus.timeline.horizon_s, 600))
+    found = evaluate_dashboards(without_prometheus, np.arange(0.0, without_prometheus.timeline.horizon_s, 600))
     (requests,) = (graph for _, graphs in found.graphs for graph in graphs if graph.panel.title == "Request rate")
     assert {line.has_gaps for line in requests.lines} == {False}
 
@@ -92,23 +92,23 @@ def test_the_first_scrapes_of_a_prometheus_that_is_back_are_no_gap(without_prome
 @pytest.mark.slow
 def test_a_ledger_has_six_dashboards_which_name_what_is_not_simulated(without_prometheus: Result) -> None:
     boards = dashboard_section(without_prometheus).boards
-    assert [panel.title for panel in boards[0].panels] == [panel.title for panel in OF_A_LEDGER[0].panels]
+    assert [panel.title for panel in boards[0].panels] == [panel.title for panel in LEDGER_DASHBOARDS[0].panels]
     assert [board.missing[-1].startswith("Not simulated: ") for board in boards[1:]] == [True] * 5
 
 
-def graphs_of(result: Result) -> dict[str, Graph]:
-    found = dashboards(result, np.arange(0.0, 480, 15))
+def graphs_of(result: Result) -> dict[str, PanelData]:
+    found = evaluate_dashboards(result, np.arange(0.0, 480, 15))
     return {one.panel.title: one for _, own in found.graphs for one in own}
 
 
-def series_of(graph: Graph) -> dict[str, list[float]]:
+def series_of(graph: PanelData) -> dict[str, list[float]]:
     return {name: np.nan_to_num(line.values).tolist() for line in graph.lines for name in line.names}
 
 
 @pytest.fixture
 def small_focus(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(study, "MOST_NODES", 4)
-    monkeypatch.setattr(focus, "MOST_NODES", 1)
+    monkeypatch.setattr(study, "MAX_NODES", 4)
+    monkeypatch.setattr(focus, "MAX_NODES", 1)
 
 
 @pytest.mark.slow
@@ -116,7 +116,9 @@ def test_the_lines_of_a_large_cluster_are_those_that_all_series_give(
     five: Result, request: pytest.FixtureRequest
 ) -> None:
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(study, "few_lines", lambda names, values, _: [*map(study.Line, ([one] for one in names), values)])
+        patch.setattr(
+            study, "select_lines", lambda names, values, _: [*map(study.ChartLine, ([one] for one in names), values)]
+        )
         whole = graphs_of(five)
         request.getfixturevalue("small_focus")
         part = graphs_of(five)
@@ -132,7 +134,7 @@ def test_the_lines_of_a_large_cluster_are_those_that_all_series_give(
 def test_the_page_of_a_large_cluster_says_which_panels_have_a_part_of_it(
     five: Result, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(focus, "MOST_UNSTEADY_PODS", 1)
+    monkeypatch.setattr(focus, "MAX_UNSTEADY_PODS", 1)
     section = dashboard_section(five)
     assert "2 of 5 nodes" in section.note
     assert section.boards[-1].panels[0].title == "Node CPU requests (some nodes)"

@@ -13,7 +13,7 @@ import gxsim
 from benchmarks.realistic import write_cluster
 from gxsim.analysis.scenario.result import Result
 from gxsim.report.charts.sheet import PAPERS, Key, Sheet
-from gxsim.report.charts.short_labels import short_labels
+from gxsim.report.charts.short_labels import shorten_labels
 from gxsim.report.charts.time_axis import all_marks
 from gxsim.report.page import html as page_module
 from gxsim.report.page import placement_map
@@ -306,7 +306,7 @@ def test_a_fault_that_loses_no_node_is_marked_too() -> None:
     ],
 )
 def test_a_label_that_is_too_long_keeps_what_tells_it_from_the_others(labels: list[str], short: list[str]) -> None:
-    assert short_labels(labels, 30) == short
+    assert shorten_labels(labels, 30) == short
 
 
 @pytest.mark.slow

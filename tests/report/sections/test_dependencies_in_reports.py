@@ -138,7 +138,7 @@ def test_a_wait_for_the_name_of_a_cluster_ip_ends_without_an_endpoint(tmp_path: 
     files = shop(tmp_path, more=late)
     if form == "anonymised":
         printed("snapshot", tmp_path / "shared.json", "-f", files[0], "--anonymise", "--names", tmp_path / "names.json")
-        assert [d.holds_start for d in gxsim.graph(tmp_path / "shared.json").edges if d.kind == "start"] == [waits]
+        assert [d.blocks_startup for d in gxsim.graph(tmp_path / "shared.json").edges if d.kind == "start"] == [waits]
         return
     if form == "given back":
         files[1] = tmp_path / "given.yaml"

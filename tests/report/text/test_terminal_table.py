@@ -6,11 +6,11 @@ from collections import Counter
 
 import pytest
 
-from gxsim.report.common.view import Answer
+from gxsim.report.common.answer import Answer
 from gxsim.report.terminal import Screen, terminal_lines
-from gxsim.report.text.column_widths import folded
-from gxsim.report.text.grid import Grid, Heading, row, telling
-from gxsim.report.text.wrapping import width_of, wrapped
+from gxsim.report.text.column_widths import wrap_cell
+from gxsim.report.text.grid import Grid, Heading, drop_constant_columns, row
+from gxsim.report.text.wrapping import display_width, wrap_text
 
 WORDS = ("7", "128 ms", "node-a", "shop/web-5d8f7c9b6d-x2x4q", "no node fits:", "Insufficient", "数据库", "é–")
 
@@ -37,11 +37,11 @@ def test_every_word_of_every_cell_stands_whole_within_the_width(width):
         words = Counter(re.findall(r"\w+", " ".join(cell for cells in rows for cell in cells)))
         assert not words - Counter(re.findall(r"\w+", text)), seed
         assert text.count("128 ms") == words["128"], seed
-        assert max(map(width_of, text.splitlines())) <= width, seed
+        assert max(map(display_width, text.splitlines())) <= width, seed
 
 
 def test_a_long_name_wraps_after_a_slash_or_a_hyphen_and_a_short_one_stays_whole():
-    assert folded("on worker-2: shop/web-5d8f7c9b6d-x2x4q", 11) == [
+    assert wrap_cell("on worker-2: shop/web-5d8f7c9b6d-x2x4q", 11) == [
         "on",
         "worker-2:",
         "shop/web-",
@@ -51,15 +51,17 @@ def test_a_long_name_wraps_after_a_slash_or_a_hyphen_and_a_short_one_stays_whole
 
 
 def test_columns_that_are_empty_or_equal_go_and_what_they_hold_is_said_once():
-    grid = telling(grid_of(("Pod", "Node", "Why", "Ready"), ("a", "n1", "–", "yes"), ("b", "n2", "–", "yes")))
+    grid = drop_constant_columns(
+        grid_of(("Pod", "Node", "Why", "Ready"), ("a", "n1", "–", "yes"), ("b", "n2", "–", "yes"))
+    )
     assert ([column.title for column in grid.columns], grid.legend) == (["Pod", "Node"], "In every row: Ready: yes.")
 
 
 def test_a_single_row_keeps_its_values():
-    assert len(telling(grid_of(("Pod", "Node", "Why"), ("a", "n1", ""))).columns) == 2
+    assert len(drop_constant_columns(grid_of(("Pod", "Node", "Why"), ("a", "n1", ""))).columns) == 2
 
 
-LESSER = ("Pod", "Node", Heading("Why", least_width=200))
+LESSER = ("Pod", "Node", Heading("Why", min_terminal_width=200))
 
 
 def test_a_lesser_column_stays_where_it_has_room():
@@ -76,7 +78,7 @@ def test_a_wide_table_has_every_column_and_each_row_in_one_line():
 
 
 def test_a_name_in_a_sentence_wraps_after_a_slash_or_a_hyphen_only():
-    assert wrapped("Then payments-platform/gateway-5d8f7c9b6d0123456789 fails.", 18) == [
+    assert wrap_text("Then payments-platform/gateway-5d8f7c9b6d0123456789 fails.", 18) == [
         "Then payments-",
         "platform/gateway-",
         "5d8f7c9b6d0123456789",
@@ -90,7 +92,7 @@ def test_a_name_in_a_sentence_wraps_after_a_slash_or_a_hyphen_only():
 )
 def test_a_command_in_a_sentence_stays_in_one_line(command):
     for width in range(10, 70):
-        lines = wrapped(f"What helps is this: {command}, and then a few more words.", width)
+        lines = wrap_text(f"What helps is this: {command}, and then a few more words.", width)
         assert any(command in line for line in lines)
         assert all(len(line) <= width or line == f"{command}," for line in lines)
 

@@ -8,8 +8,8 @@ import pytest
 
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import NO_OWNER, ORIGIN_SCHEDULER, PENDING, ClusterState
-from gxsim.loader.objects.objects import cluster
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.loader.objects.objects import assemble_cluster
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
@@ -45,8 +45,8 @@ def owner_name(state: ClusterState, owner: int) -> str:
 def again(state: ClusterState, now: float) -> ClusterState:
     """*state* written and read."""
     written = json.dumps(api_objects(state, now, TAKEN_UNIX_S))
-    result = ClusterState(cluster(json.loads(written)["items"]))
-    start(result, Framework(result))
+    result = ClusterState(assemble_cluster(json.loads(written)["items"]))
+    initialize_state(result, Framework(result))
     return result
 
 
@@ -55,7 +55,7 @@ def test_a_written_state_starts_as_it_was(seed: int) -> None:
     rng = np.random.default_rng(seed)
     state = ClusterState(random_cluster(rng))
     framework = Framework(state)
-    start(state, framework)
+    initialize_state(state, framework)
     nodes = [node.name for node in state.nodes]
     simulation = Simulation(
         state, framework=framework, streams=Streams(seed), setup=Setup(usage=USAGE), faults=random_faults(rng, nodes)
@@ -78,7 +78,7 @@ def test_on_a_quiet_day_no_pod_of_a_snapshot_moves(seed: int) -> None:
     rng = np.random.default_rng(1000 + seed)
     state = ClusterState(random_cluster(rng))
     framework = Framework(state)
-    start(state, framework)
+    initialize_state(state, framework)
     nodes = [node.name for node in state.nodes]
     simulation = Simulation(
         state, framework=framework, streams=Streams(seed), setup=Setup(usage=USAGE), faults=random_faults(rng, nodes)

@@ -6,7 +6,7 @@ import gxsim
 from benchmarks.realistic import write_cluster
 from benchmarks.snapshots import write_snapshot
 from gxsim.analysis.core import rollout
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.placement.place import place_case
 from gxsim.kube.state.columns import DETAIL_COLUMNS, POD_COLUMNS
 from gxsim.simulation.bootstrap import failing_revisions as failing
@@ -32,7 +32,7 @@ def contents(state):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["", "healthy.json.gz", "node_lost_400s.json.gz"])
 def test_pods_that_just_run_start_at_once_as_they_do_one_by_one(snapshot, monkeypatch, name):
-    case = case_of(RECORDED / name if name else snapshot)
+    case = resolve_case(RECORDED / name if name else snapshot)
     at_once = contents(place_case(case).state)
     for module in (start, failing):
         monkeypatch.setattr(module, "just_runs", lambda pod: False)
@@ -49,13 +49,19 @@ def changed(snapshot):
 @pytest.mark.slow
 def test_changes_of_workloads_are_rolled_out_from_the_state_before_as_from_a_new_start(snapshot, monkeypatch):
     shared = []
-    monkeypatch.setattr(rollout, "starts_alike", lambda *both: shared.append(start.starts_alike(*both)) or shared[-1])
+    monkeypatch.setattr(
+        rollout,
+        "has_same_initial_state",
+        lambda *both: shared.append(start.has_same_initial_state(*both)) or shared[-1],
+    )
     quick = changed(snapshot)
-    monkeypatch.setattr(rollout, "starts_alike", lambda *both: False)
+    monkeypatch.setattr(rollout, "has_same_initial_state", lambda *both: False)
     assert quick == changed(snapshot)
     assert shared[:3] == [True] * 3
 
 
 def test_a_new_node_needs_a_new_start(snapshot):
     cluster = gxsim.cluster(snapshot)
-    assert not start.starts_alike(cluster.place().answer.state, cluster.add_nodes("m6i.xlarge", 1).case.cluster)
+    assert not start.has_same_initial_state(
+        cluster.place().answer.state, cluster.add_nodes("m6i.xlarge", 1).case.cluster
+    )

@@ -12,15 +12,15 @@ import numpy as np
 import pytest
 
 from benchmarks.realistic import write_cluster
-from gxsim.analysis.core.case import case_of
-from gxsim.analysis.core.runner import Start, simulation
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.core.runner import SimulationStart, create_simulation
 from gxsim.analysis.survive.survive import survive
 from gxsim.kube.kubelet import kubelet
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.model.spec.fault import Fault, FaultSelector
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
@@ -33,7 +33,7 @@ from tests.support.small_runs import app, node, write
 @pytest.fixture(scope="module")
 def realistic(tmp_path_factory: pytest.TempPathFactory) -> Case:
     write_cluster(folder := tmp_path_factory.mktemp("realistic"), 6)
-    return case_of(folder / "cluster.yaml")
+    return resolve_case(folder / "cluster.yaml")
 
 
 def calls_of(function: Callable[[], object]) -> int:
@@ -50,11 +50,11 @@ def test_steps_cost_the_same_whatever_else_the_cluster_has(tmp_path: Path, actio
         objects = [node("a", pool="near"), node("b", pool="near"), *app("web", 6, **near), *app("d", kind="DaemonSet")]
         for other in range(others):
             objects += [node(f"far-{other}", pool="far"), *app(f"far-{other}", 5, **far)]
-        shared = Start(case_of(write(tmp_path, objects, [], "1h")))
+        shared = SimulationStart(resolve_case(write(tmp_path, objects, [], "1h")))
         fault = Fault(kind="NodeChaos", action=action, selector=FaultSelector(nodes=("a",)), at_s=60, duration_s=600)
         faults = [replace(fault, name=f"{at_s}", at_s=at_s) for at_s in (60.0, 1000.0, 2000.0)]
         # Without the first fault, for which caches fill.
-        runs = [simulation(shared, shared.settled.copy(), Streams(1), own) for own in (faults[:1], faults)]
+        runs = [create_simulation(shared, shared.settled.copy(), Streams(1), own) for own in (faults[:1], faults)]
         first, every = (calls_of(lambda run=run: run.run(HOUR_S)) for run in runs)
         return every - first
 
@@ -62,15 +62,15 @@ def test_steps_cost_the_same_whatever_else_the_cluster_has(tmp_path: Path, actio
 
 
 def test_a_future_does_not_look_at_the_pods_of_the_start_again(realistic: Case) -> None:
-    shared = Start(realistic)
-    cold, warm = (simulation(shared, state.copy(), Streams(1), ()) for state in (shared.state, shared.settled))
+    shared = SimulationStart(realistic)
+    cold, warm = (create_simulation(shared, state.copy(), Streams(1), ()) for state in (shared.state, shared.settled))
     assert calls_of(warm.settle) < calls_of(cold.settle) / 5
 
 
 def random_run(seed: int, *, shares_start: bool = False) -> dict[str, list[tuple]]:
     rng = np.random.default_rng(seed)
     state = ClusterState(random_cluster(rng))
-    start(state, Framework(state))
+    initialize_state(state, Framework(state))
     faults, options = random_faults(rng, [node.name for node in state.nodes]), {"setup": Setup(usage=USAGE)}
     if shares_start:
         Simulation(state, framework=Framework(state), streams=Streams(seed), **options).settle()
@@ -83,7 +83,7 @@ def random_run(seed: int, *, shares_start: bool = False) -> dict[str, list[tuple
 @pytest.mark.parametrize("seed", range(examples(10)))
 def test_a_settled_start_and_pods_at_rest_change_no_run(monkeypatch: pytest.MonkeyPatch, seed: int) -> None:
     quick = random_run(seed, shares_start=True)
-    monkeypatch.setattr(kubelet, "_is_at_rest", lambda state, pod: False)
+    monkeypatch.setattr(kubelet, "_is_steady", lambda state, pod: False)
     assert quick == random_run(seed)
 
 
@@ -112,7 +112,7 @@ def test_survive_holds_one_future_at_a_time(realistic: Case, copies: list[weakre
 
 
 def test_a_region_of_one_node_is_not_played_again(tmp_path: Path, copies: list[weakref.ref[ClusterState]]) -> None:
-    case = case_of(write(tmp_path, [node("a", region="x"), node("b", region="y"), *app("web")], [], "1h"))
+    case = resolve_case(write(tmp_path, [node("a", region="x"), node("b", region="y"), *app("web")], [], "1h"))
     assert survive(case, sizes=1, jobs=1).matrix.columns["lost"] == ["a", "b", "x (1)", "y (1)"]
     assert len(copies) == 1 + 1 + 2  # the start, the time without a loss, and two losses
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.lose.lose import LossAnswer, lose
 from gxsim.model.base.notes import ABOUT_RUN_TIMES
 from tests.support import builders
@@ -77,7 +77,7 @@ def answer(folder: Path, at: str, *objects: Object, **model: Any) -> LossAnswer:
     own = {"apiVersion": "gxsim/v1alpha1", "kind": "Model", "metadata": {"name": "own"}, "spec": model}
     file = folder / "snapshot.yaml"
     file.write_text(builders.dump_yaml([node(), clock(), *objects, own]))
-    return lose(case_of(file), "node-1", at=at)
+    return lose(resolve_case(file), "node-1", at=at)
 
 
 def failed(found: LossAnswer) -> list[tuple[str, bool | None]]:

@@ -10,13 +10,13 @@ import pytest
 
 import gxsim
 from gxsim.kube.scheduler import Framework
-from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, kind_of, workload_of
+from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, pod_workload_key, pod_workload_kind
 from gxsim.kube.state.timeline import Timeline
-from gxsim.loader.objects.objects import cluster
+from gxsim.loader.objects.objects import assemble_cluster
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.pod import Pod
 from gxsim.model.spec.fault import Fault, FaultSelector
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
@@ -29,12 +29,12 @@ HOUR_S = 3600.0
 
 
 def recorded(name: str) -> Cluster:
-    return cluster(json.loads(gzip.decompress((FOLDER / f"{name}.json.gz").read_bytes()))["items"])
+    return assemble_cluster(json.loads(gzip.decompress((FOLDER / f"{name}.json.gz").read_bytes()))["items"])
 
 
 def started(name: str) -> ClusterState:
     state = ClusterState(recorded(name))
-    start(state, Framework(state))
+    initialize_state(state, Framework(state))
     return state
 
 
@@ -107,9 +107,9 @@ def terminating(state: ClusterState) -> set[str]:
 def replaced(state: ClusterState) -> Counter[str]:
     """Active pods of each Deployment; where a quota is spent those of the namespace together."""
     names = [
-        workload_of(state, pod)
+        pod_workload_key(state, pod)
         for pod in np.flatnonzero(state.pod_active).tolist()
-        if kind_of(state, pod) == "Deployment"
+        if pod_workload_kind(state, pod) == "Deployment"
     ]
     return Counter(QUOTA if name.startswith(f"{QUOTA}/") else name for name in names)
 

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.analysis.lose.lose import LossAnswer, lose
-from gxsim.kube.kubelet.image_pulls import full_name
+from gxsim.kube.kubelet.image_pulls import full_image_name
 from gxsim.model.base.notes import ABOUT_PULLS, ABOUT_START_UPS
 from tests.support import builders
 
@@ -64,7 +64,7 @@ def answer(folder: Path, *pods: Object, images: Sequence[str] = (), **model: Any
     own = {"apiVersion": "gxsim/v1alpha1", "kind": "Model", "metadata": {"name": "own"}, "spec": model}
     file = folder / "snapshot.yaml"
     file.write_text(builders.dump_yaml([node("node-1"), node("node-2", *images), deployment, *pods, own]))
-    return lose(case_of(file), "node-1")
+    return lose(resolve_case(file), "node-1")
 
 
 def inferred(found: LossAnswer) -> list[tuple[str, Any]]:
@@ -162,7 +162,7 @@ def test_the_model_decides_where_it_says_how_long_containers_take_to_start(tmp_p
     ],
 )
 def test_nodes_list_images_by_their_full_names(image: str, full: str) -> None:
-    assert full_name(image) == full
+    assert full_image_name(image) == full
 
 
 def test_readiness_gates_belong_to_the_start_up(tmp_path: Path) -> None:

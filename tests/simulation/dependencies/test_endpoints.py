@@ -8,15 +8,15 @@ import numpy as np
 import pytest
 
 import gxsim
-from gxsim.analysis.core.case import case_of
-from gxsim.analysis.core.runner import Loss, Start, node_stop, play
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.core.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.analysis.drain.drain import drain
 from gxsim.analysis.lose.lose import LossAnswer
 from gxsim.analysis.survive.survive import survive
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState
-from gxsim.kube.state.selection import selected
-from gxsim.loader.objects.objects import cluster
+from gxsim.kube.state.selection import service_pod_mask
+from gxsim.loader.objects.objects import assemble_cluster
 from gxsim.model.base.notes import UNKNOWN
 from gxsim.model.k8s.cluster import Service
 from gxsim.simulation.dependencies.endpoints import service_series
@@ -96,7 +96,7 @@ def read(*objects: Object, selector: str = "") -> Service:
         }
         for number in (0, 1)
     ]
-    return cluster([service, *pods, *objects]).services[0]
+    return assemble_cluster([service, *pods, *objects]).services[0]
 
 
 def unknown(answer: LossAnswer) -> list[str]:
@@ -187,7 +187,7 @@ def test_a_service_can_be_named_by_its_endpoints(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_every_command_knows_the_pods(tmp_path: Path) -> None:
     lose(tmp_path, "node-0", endpoints({"ip": "10.1.0.0"}))
-    case = case_of(tmp_path / "shop.yaml")
+    case = resolve_case(tmp_path / "shop.yaml")
     assert drain(case, ["node-0"]).services.columns["service"] == ["shop/db"]
     losses = {
         row["lost"]: row["longest_outage_service"] for row in survive(case, sizes=(1,), score=False).matrix.rows()
@@ -198,8 +198,10 @@ def test_every_command_knows_the_pods(tmp_path: Path) -> None:
 def test_no_controller_withdraws_a_dead_endpoint_before_its_pod_is_deleted(tmp_path: Path) -> None:
     patient = "tolerations: [{operator: Exists, effect: NoExecute, tolerationSeconds: 300}], containers: [{name: main"
     lose(tmp_path, "node-0", endpoints({"ip": "10.1.0.0"}), shop=SHOP.replace("containers: [{name: main", patient))
-    start = Start(case_of(tmp_path / "shop.yaml"))
-    future = next(play(start, (), [Loss(faults=(node_stop(["node-0"], 10.0, None),), horizon_s=600.0)]))
+    start = SimulationStart(resolve_case(tmp_path / "shop.yaml"))
+    future = next(
+        simulate_failures(start, (), [RunSpec(faults=(node_stop_fault(["node-0"], 10.0, None),), horizon_s=600.0)])
+    )
     service = next(one for one in future.state.cluster.services if one.name == "db")
     found = service_endpoints(future.timeline, service)
     assert found.count.tolist() == [1, 1, 0]
@@ -247,11 +249,11 @@ def test_a_manifest_of_the_service_keeps_the_endpoints_of_the_snapshot(tmp_path:
 
 def test_an_exported_state_keeps_the_endpoints(tmp_path: Path) -> None:
     lose(tmp_path, "node-0", endpoints({"ip": "10.1.0.0"}, {"ip": "192.0.2.1"}))
-    state = ClusterState(case_of(tmp_path / "shop.yaml").cluster)
-    again = cluster(api_objects(state, 0.0, 1_767_225_600.0)["items"])
+    state = ClusterState(resolve_case(tmp_path / "shop.yaml").cluster)
+    again = assemble_cluster(api_objects(state, 0.0, 1_767_225_600.0)["items"])
     service = next(one for one in again.services if one.name == "db")
     assert (service.endpoints, service.outside_endpoints) == (("shop/db-0",), ("192.0.2.1",))
-    assert np.count_nonzero(selected(state, service)) <= 1
+    assert np.count_nonzero(service_pod_mask(state, service)) <= 1
 
 
 def test_a_service_that_publishes_unready_addresses_keeps_a_dead_one_until_its_pod_is_gone(tmp_path: Path) -> None:
@@ -261,8 +263,10 @@ def test_a_service_that_publishes_unready_addresses_keeps_a_dead_one_until_its_p
         "spec: {", "spec: {publishNotReadyAddresses: true, selector: {app: web}, "
     )
     (tmp_path / "shop.yaml").write_text(NODES + web + peers)
-    start = Start(case_of(tmp_path / "shop.yaml"))
-    future = next(play(start, (), [Loss(faults=(node_stop(["node-0"], 10.0, None),), horizon_s=200.0)]))
+    start = SimulationStart(resolve_case(tmp_path / "shop.yaml"))
+    future = next(
+        simulate_failures(start, (), [RunSpec(faults=(node_stop_fault(["node-0"], 10.0, None),), horizon_s=200.0)])
+    )
     assert {one.name: int(one.undetected[-1]) for one in service_series(future.timeline)} == {
         "shop/web": 0,
         "shop/peers": 1,

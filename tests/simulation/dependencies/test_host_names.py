@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gxsim.simulation.dependencies.host_names import host_names
+from gxsim.simulation.dependencies.host_names import extract_hosts
 
 
 @pytest.mark.parametrize(
@@ -45,16 +45,16 @@ from gxsim.simulation.dependencies.host_names import host_names
     ],
 )
 def test_a_word_is_a_host_name_by_its_place(setting, text, names):
-    assert [host.name for host in host_names(text, setting)] == names
+    assert [host.name for host in extract_hosts(text, setting)] == names
 
 
 @pytest.mark.parametrize("password", ["hunter2", "hun/ter2", "hun@ter2", "hun@ter/2", "12/hunter", "hun#ter:22"])
 def test_no_part_of_a_password_is_taken_for_a_host_for_certain(password):
-    hosts = host_names(f"postgres://admin:{password}@db:5432/shop", "DATABASE_URL")
+    hosts = extract_hosts(f"postgres://admin:{password}@db:5432/shop", "DATABASE_URL")
     assert "db" in {host.name for host in hosts}
     assert {host.name for host in hosts if host.certain} <= {"db"}
 
 
 @given(st.lists(st.sampled_from([*'a1:/@.,=;[]$({ \n"#-ß', "://", "host", ".svc", "nc ", "PASSWORD"])).map("".join))
 def test_any_text_can_be_read(text):
-    assert all(host.name and " " not in host.name for host in host_names(text, "A_URL"))
+    assert all(host.name and " " not in host.name for host in extract_hosts(text, "A_URL"))

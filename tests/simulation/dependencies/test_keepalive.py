@@ -12,7 +12,7 @@ from gxsim.errors import ScenarioError
 from gxsim.report.traffic.problems import ProblemKind, find_problems
 from gxsim.simulation.results.health import RETRY, WAIT
 from gxsim.traffic.topology.endpoints import SILENT, STALE
-from gxsim.traffic.topology.keepalive import Keeping, pinned_at, pinned_connections
+from gxsim.traffic.topology.keepalive import KeepAlive, simulate_connections, stop_connections
 from gxsim.util.rng import Streams
 from tests.support.cases.traffic import WEB, ZONES, Fields, about, failed, plan_of, world
 from tests.support.messages import Like
@@ -75,7 +75,7 @@ def test_the_other_connections_of_a_pool_go_on(tmp_path: Path) -> None:
 def test_a_pod_that_answers_again_before_the_timeout_keeps_its_connections(tmp_path: Path) -> None:
     case = kept(tmp_path, HANG | {"duration": "9s"}, {"connections": 6, "balancing": "roundRobin"}, answer_s=30)
     assert failed(paths(case)) == about(60 * 9 / 3)
-    found = pinned_at(plan_of(case), 1, Streams(1))[True].found[-1, 0]
+    found = stop_connections(plan_of(case), 1, Streams(1))[True].target[-1, 0]
     assert np.unique(found, return_counts=True)[1].tolist() == [2, 2, 2]
 
 
@@ -88,9 +88,16 @@ def test_a_caller_that_starts_later_has_no_connection_to_a_pod_that_is_no_endpoi
     plan = plan_of(kept(tmp_path, STOP, {"connections": 60}, answer_s=100))
     callers = plan.stops[0].endpoints.replicas
     callers.begin_s[callers.node == 1] = 69.0
-    keeping = Keeping(connections=60, answer_s=100, connect_s=100, in_turn=True, affinity=False, callers=(callers,))
-    pinned = pinned_connections(plan.stops[1].endpoints, len(ZONES), keeping, np.random.default_rng(1))
-    found = pinned.found[np.searchsorted(pinned.times_s, 69.0) - 1]
+    keeping = KeepAlive(
+        connections=60,
+        response_timeout_s=100,
+        connect_timeout_s=100,
+        round_robin=True,
+        affinity=False,
+        callers=(callers,),
+    )
+    pinned = simulate_connections(plan.stops[1].endpoints, len(ZONES), keeping, np.random.default_rng(1))
+    found = pinned.target[np.searchsorted(pinned.times_s, 69.0) - 1]
     assert np.isin(found[:2], (STALE, SILENT)).sum(axis=1).tolist() == [20, 0]
 
 

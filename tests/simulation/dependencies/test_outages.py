@@ -5,8 +5,8 @@ import math
 import pytest
 
 import gxsim
-from gxsim.analysis.core.case import case_of
-from gxsim.analysis.core.runner import Loss, Start, node_stop, play
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.core.runner import RunSpec, SimulationStart, node_stop_fault, simulate_failures
 from gxsim.model.spec.fault import Fault, FaultSelector
 from gxsim.simulation.dependencies.health import Health
 from gxsim.simulation.dependencies.outages import OutageKind, find_outages
@@ -18,15 +18,20 @@ FAILURE_S = 100.0
 
 def load(folder, objects, **model):
     cluster = builders.write_list(folder / "cluster.json", builders.snapshot(*objects))
-    return case_of([cluster, builders.write_yaml(folder / "model.yaml", [builders.document("Model", "test", **model)])])
+    return resolve_case(
+        [cluster, builders.write_yaml(folder / "model.yaml", [builders.document("Model", "test", **model)])]
+    )
 
 
 def simulate(case, *faults) -> Health:
-    return Health(next(play(Start(case), (), [Loss(faults=faults, horizon_s=1800.0)])).timeline, case.model)
+    return Health(
+        next(simulate_failures(SimulationStart(case), (), [RunSpec(faults=faults, horizon_s=1800.0)])).timeline,
+        case.model,
+    )
 
 
 def fail(*nodes, duration_s=None) -> Fault:
-    return node_stop(nodes, FAILURE_S, duration_s)
+    return node_stop_fault(nodes, FAILURE_S, duration_s)
 
 
 def api_failure(at_s, duration_s) -> Fault:

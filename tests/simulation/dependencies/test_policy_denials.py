@@ -7,16 +7,16 @@ from pathlib import Path
 import pytest
 
 import gxsim
-from gxsim.analysis.core.runner import Start
+from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.survive.survive import Survival
 from gxsim.errors import ScenarioError
 from gxsim.loader.scenario.kinds import API_VERSION
 from gxsim.model.base.table import Table
 from gxsim.simulation.dependencies.graph import Vertex, service_vertex
-from gxsim.simulation.dependencies.refusals import Refusals
-from gxsim.simulation.dependencies.root_cause import FirstCauses
-from gxsim.simulation.dependencies.states import FAILS, MAY_FAIL, STATES, failing_without
+from gxsim.simulation.dependencies.policy_denials import PolicyDenials
+from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, STATES, propagate_failure
+from gxsim.simulation.dependencies.root_cause import RootCauseFinder
 from gxsim.simulation.engine.setup import Setup
 from tests.support import builders
 from tests.support.answers import screen
@@ -104,7 +104,7 @@ def refused_s(result: Result) -> list[tuple[float, float]]:
     """When checkout cannot connect to cart."""
     names = result.timeline.pod_names
     caller, target = (next(i for i, name in enumerate(names) if name.startswith(app)) for app in ("checkout", "cart"))
-    return [(one.from_s, one.to_s) for one in Refusals(result.timeline).between(caller, target, 7070)]
+    return [(one.from_s, one.to_s) for one in PolicyDenials(result.timeline).between(caller, target, 7070)]
 
 
 # ---- policies that change in a run ----------------------------------------------------------------------------------
@@ -174,9 +174,9 @@ def test_a_run_whose_policies_change_goes_on_from_a_copy_of_its_state(tmp_path: 
     write(tmp_path / "port.yaml", [cart_at(7071)])
     faults = [applied(duration="3m"), DELETE, applied("second.yaml", "2m", duration="3m"), applied("port.yaml", "200s")]
     case = played(tmp_path, SHOP, [policy(pods=CART)], faults, [need(kind="ready")]).case
-    start = Start(case)
+    start = SimulationStart(case)
     state, options = start.state.copy(), {"setup": Setup(model=case.model), "faults": case.scenario.faults}
-    timeline = compare(state, start.framework(state), stop_s, 600.0, **options)
+    timeline = compare(state, start.create_scheduler(state), stop_s, 600.0, **options)
     ready = timeline.changes("pod_ready")
     assert list(ready.values[ready.times_s > 0]) == [0, 1, 0, 1]
 
@@ -377,9 +377,9 @@ def lasting(folder: Path, objects: list[Object], lost: str) -> tuple[str, str]:
     """The state of checkout an hour after the node *lost* has failed, and its first cause; it worked before."""
     answer = gxsim.lose(files(folder, objects), lost)
     checkout = service_vertex("shop/checkout")
-    assert answer.health.states.of(checkout).states[0] < MAY_FAIL
-    last = FirstCauses(answer.health).chain(checkout, answer.played_s)
-    return (STATES[last[0].state], last[-1].vertex.written) if last else ("works", "")
+    assert answer.health.states.overall(checkout).states[0] < MAY_FAIL
+    last = RootCauseFinder(answer.health).chain(checkout, answer.played_s)
+    return (STATES[last[0].state], last[-1].vertex.qualified_name) if last else ("works", "")
 
 
 def test_a_caller_on_the_host_network_is_refused_once_its_target_is_on_another_node(tmp_path: Path) -> None:
@@ -428,7 +428,7 @@ def test_a_standby_with_other_labels_is_no_way_out(tmp_path: Path) -> None:
     objects = [*SHOP[:5], primary, standby, service("cart"), policy(pods={"role": "standby"})]
     assert lasting(tmp_path, objects, "n2") == ("fails", "shop/NetworkPolicy/deny")
     graph = gxsim.graph(files(tmp_path, objects)).graph
-    assert failing_without(graph, [Vertex("Deployment", "shop", "cart")])[service_vertex("shop/checkout")] == FAILS
+    assert propagate_failure(graph, [Vertex("Deployment", "shop", "cart")])[service_vertex("shop/checkout")] == FAILS
 
 
 def test_a_cluster_policy_on_nodes_refuses_a_target_that_moves_to_one_of_them(tmp_path: Path) -> None:

@@ -6,7 +6,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from gxsim.simulation.dependencies.graph import FROM_MODEL, Dependency, Graph, Vertex
-from gxsim.simulation.dependencies.states import FAILS, WORKS, States, Steps, failing_without
+from gxsim.simulation.dependencies.propagation import FAILS, WORKS, PropagatedStates, StateSeries, propagate_failure
 
 VERTICES = [Vertex("Deployment", "a", str(number)) for number in range(6)]
 TIMES_S = np.arange(5.0)
@@ -33,8 +33,10 @@ def failing_slowly(groups, failing: set[Vertex]) -> set[Vertex]:
 @given(st.lists(GROUPS, max_size=8), st.lists(st.sets(st.sampled_from(VERTICES)), min_size=5, max_size=5))
 def test_all_moments_at_once_equal_each_moment_alone(groups, lost: list[set[Vertex]]) -> None:
     graph = Graph(VERTICES, dependencies(groups))
-    states = States(graph, lambda v: Steps.of(TIMES_S, np.array([FAILS if v in now else WORKS for now in lost])))
+    states = PropagatedStates(
+        graph, lambda v: StateSeries.from_changes(TIMES_S, np.array([FAILS if v in now else WORKS for now in lost]))
+    )
     for time_s, now in zip(TIMES_S, lost, strict=True):
         expected = failing_slowly(groups, now)
-        assert {vertex for vertex in VERTICES if states.of(vertex).at(time_s) == FAILS} == expected
-        assert {vertex for vertex, state in failing_without(graph, now).items() if state == FAILS} == expected
+        assert {vertex for vertex in VERTICES if states.overall(vertex).at(time_s) == FAILS} == expected
+        assert {vertex for vertex, state in propagate_failure(graph, now).items() if state == FAILS} == expected

@@ -10,7 +10,7 @@ import yaml
 import gxsim
 from gxsim.analysis.scenario.quorum import quorum
 from gxsim.analysis.scenario.result import Result
-from gxsim.simulation.dependencies.voter_links import largest_part
+from gxsim.simulation.dependencies.voter_links import largest_connected_part
 from tests.support import small_runs, stock_cluster
 from tests.support.answers import assert_transcript
 from tests.support.builders import dump_yaml
@@ -202,7 +202,9 @@ def test_a_majority_that_a_policy_prevents_is_said_to_fail_from_the_start(tmp_pa
 def test_followers_that_reach_only_their_leader_count_together():
     star = np.eye(3, dtype=bool)
     star[1] = star[:, 1] = True
-    assert largest_part(np.array([[1, 1, 1], [1, 0, 1]], bool), np.array([star, star])).sum(axis=1).tolist() == [3, 1]
+    assert largest_connected_part(np.array([[1, 1, 1], [1, 0, 1]], bool), np.array([star, star])).sum(
+        axis=1
+    ).tolist() == [3, 1]
 
 
 # ---- channels -------------------------------------------------------------------------------------------------------

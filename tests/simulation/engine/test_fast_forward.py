@@ -7,15 +7,15 @@ from typing import NamedTuple
 import numpy as np
 import pytest
 
-from gxsim.analysis.core.case import case_of
-from gxsim.analysis.core.runner import Loss, play
-from gxsim.kube.kubelet.disks import Contents, Disks
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.core.runner import RunSpec, simulate_failures
+from gxsim.kube.kubelet.disks import DiskContents, Disks
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.k8s.control_plane import ControlPlane
-from gxsim.simulation.bootstrap.initial_state import start
-from gxsim.simulation.engine.fast_forward import Stillness
+from gxsim.simulation.bootstrap.initial_state import initialize_state
+from gxsim.simulation.engine.fast_forward import FastForward
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
@@ -76,9 +76,15 @@ def played(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Play:
 
     def run(lasting: Lasting, horizon_s: float, **fault: str) -> tuple[Timeline, int]:
         objects = [node("a"), node("b"), *lasting.objects]
-        case = case_of(write(tmp_path, objects, [lasting.fault | fault], "1d", kubelet={"memoryAvailable": "100Mi"}))
+        case = resolve_case(
+            write(tmp_path, objects, [lasting.fault | fault], "1d", kubelet={"memoryAvailable": "100Mi"})
+        )
         steps.clear()
-        future = next(play(case, (), [Loss(faults=case.scenario.faults, horizon_s=horizon_s)], progress=lambda _: None))
+        future = next(
+            simulate_failures(
+                case, (), [RunSpec(faults=case.scenario.faults, horizon_s=horizon_s)], progress=lambda _: None
+            )
+        )
         return future.timeline, len(steps)
 
     return run
@@ -104,7 +110,7 @@ def test_a_year_takes_as_many_steps_as_a_day(played: Play, name: str) -> None:
 def test_a_leap_counts_what_steps_would_have_done(played: Play, monkeypatch: pytest.MonkeyPatch, name: str) -> None:
     end_s = 0.5 * HOUR_S if name in ("budget", "DiskPressure", "full disk", "MemoryPressure") else 3 * HOUR_S
     leaping, few = played(STATES[name], end_s + HOUR_S, duration=f"{end_s:.0f}s")
-    monkeypatch.setattr(Stillness, "leap", lambda *_: False)
+    monkeypatch.setattr(FastForward, "skip_idle_retries", lambda *_: False)
     stepping, many = played(STATES[name], end_s + HOUR_S, duration=f"{end_s:.0f}s")
     assert all_of(leaping) == all_of(stepping)
     assert few < many
@@ -116,7 +122,7 @@ def test_leaps_change_no_random_run(monkeypatch: pytest.MonkeyPatch, seed: int) 
     def run() -> Timeline:
         rng = np.random.default_rng(seed)
         state = ClusterState(random_cluster(rng))
-        start(state, framework := Framework(state))
+        initialize_state(state, framework := Framework(state))
         faults = random_faults(rng, [node.name for node in state.nodes])
         # With short pauses there is much to leap over between the faults.
         pauses = ControlPlane(requeue_cap_s=20.0, unschedulable_flush_s=20.0, unschedulable_flush_period_s=7.0)
@@ -125,7 +131,7 @@ def test_leaps_change_no_random_run(monkeypatch: pytest.MonkeyPatch, seed: int) 
         return simulation.run(SMALL.faults_s + HOUR_S)
 
     leaping = run()
-    monkeypatch.setattr(Stillness, "leap", lambda *_: False)
+    monkeypatch.setattr(FastForward, "skip_idle_retries", lambda *_: False)
     assert all_of(leaping) == all_of(run())
 
 
@@ -142,14 +148,16 @@ def test_disks_that_are_left_alone_while_they_have_room_do_the_same(played, name
     [
         (lambda disks: disks.add(1, 7e8, 50.0), True),
         (lambda disks: disks.add(1, 8e8, 50.0), False),
-        (lambda disks: disks.fill_at("log", 0, 1e7, 50.0), True),
-        (lambda disks: disks.fill_at("log", 0, 1e7, 10.0), False),
+        (lambda disks: disks.set_write_rate("log", 0, 1e7, 50.0), True),
+        (lambda disks: disks.set_write_rate("log", 0, 1e7, 10.0), False),
         (lambda disks: disks.take_inodes(0, 0.1), False),
     ],
 )
 def test_disks_have_room_until_a_change_brings_a_threshold_into_the_run(change, have_room):
     two = np.ones(2)
-    disks = Disks(Contents(disk_bytes=1e9 * two, used_bytes=0 * two, host_rate_bytes=1e6 * two, unused_image_bytes=two))
+    disks = Disks(
+        DiskContents(disk_bytes=1e9 * two, used_bytes=0 * two, host_rate_bytes=1e6 * two, unused_image_bytes=two)
+    )
     disks.look_ahead(100.0, 1e8)
     change(disks)
-    assert disks.have_room == have_room
+    assert disks.never_fill == have_room

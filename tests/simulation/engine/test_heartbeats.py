@@ -11,13 +11,13 @@ from gxsim.kube.state.degradation import (
     OUTSIDE,
     PARTITION,
     Degradation,
-    Ends,
+    FaultTargets,
     links_at,
     write_delays,
 )
 from gxsim.model.spec.fault import Fault
-from gxsim.simulation.engine.heartbeats import SHORT, renewals_before_silence
-from gxsim.util.kernels.retransmission import exchange_failure
+from gxsim.simulation.engine.heartbeats import MAX_HARMLESS_FAILURES, renewals_before_silence
+from gxsim.util.kernels.retransmission import timeout_probability
 from tests.support.cases.engine import N0, simulate_degradation
 
 HOUR_S = 3600.0
@@ -30,7 +30,7 @@ def link_fault(action: str, **parameters: object) -> Fault:
 def readiness(fault: Fault, until_s: float) -> list[int]:
     """What the control plane believes of n0, change by change."""
     _, timeline = simulate_degradation(fault, until_s=until_s)
-    return timeline.changes("node_ready").of(0)[1].tolist()
+    return timeline.changes("node_ready").for_row(0)[1].tolist()
 
 
 # ---- arithmetic -----------------------------------------------------------------------------------------------------
@@ -39,23 +39,23 @@ def readiness(fault: Fault, until_s: float) -> list[int]:
 @pytest.mark.parametrize("loss", [0.3, 0.7, 0.9])
 def test_an_exchange_fails_when_its_time_outs_add_up_to_more_than_it_may_take(loss: float) -> None:
     """Time-outs of 0.2 s, 0.4 s ...: five losses cost 6.2 s, six 12.6 s."""
-    chance = exchange_failure(loss, 0.0, 0.0, 10.0)
+    chance = timeout_probability(loss, 0.0, 0.0, 10.0)
     assert chance == pytest.approx(loss**6)
     rng = np.random.default_rng(1)
     there, back = (0.2 * (2.0 ** (rng.geometric(1 - loss, 200_000) - 1) - 1) for _ in range(2))
-    assert exchange_failure(loss, loss, 0.0, 10.0) == pytest.approx(float((there + back > 10).mean()), abs=0.005)
+    assert timeout_probability(loss, loss, 0.0, 10.0) == pytest.approx(float((there + back > 10).mean()), abs=0.005)
 
 
 def test_a_round_trip_beyond_the_time_out_fails_always_and_one_within_it_never() -> None:
-    assert exchange_failure(0.0, 0.0, 9.9, 10.0) == 0.0
-    assert exchange_failure(0.0, 0.0, 10.1, 10.0) == 1.0
+    assert timeout_probability(0.0, 0.0, 9.9, 10.0) == 0.0
+    assert timeout_probability(0.0, 0.0, 10.1, 10.0) == 1.0
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("chance", [0.3, 0.6])
 def test_renewals_before_a_long_silence_are_those_of_coins_thrown_one_by_one(chance: float) -> None:
     """The mean wait for a run of r failures, the run left out, is (1 - f^r) / ((1 - f) f^r) - r."""
-    rng, run = np.random.default_rng(1), SHORT + 1
+    rng, run = np.random.default_rng(1), MAX_HARMLESS_FAILURES + 1
     drawn = [renewals_before_silence(chance, rng) for _ in range(20_000)]
     expected = (1 - chance**run) / ((1 - chance) * chance**run) - run
     assert np.mean(drawn) == pytest.approx(expected, rel=0.03)  # nearly exponential: a standard error of 0.7 %
@@ -106,19 +106,21 @@ def test_a_clock_ahead_or_a_little_behind_makes_no_node_unready(offset: str) -> 
 # ---- links at a moment ----------------------------------------------------------------------------------------------
 
 
-def fault(action: str, amount: float, near: Ends, far: Ends | None = None, **fields: object) -> Degradation:
+def fault(
+    action: str, amount: float, near: FaultTargets, far: FaultTargets | None = None, **fields: object
+) -> Degradation:
     given: dict = {"begin_s": 10.0, "end_s": 20.0, **fields}
     return Degradation(fault="f", action=action, amount=amount, near=near, far=far, **given)
 
 
 def test_links_add_delays_multiply_what_survives_and_part() -> None:
-    first, second = Ends(nodes=(0,)), Ends(nodes=(1,))
+    first, second = FaultTargets(nodes=(0,)), FaultTargets(nodes=(1,))
     faults = [
         fault(DELAY, 0.1, first),
         fault(DELAY, 0.2, first, second, direction="to"),
         fault(LOSS, 0.5, first, second),
         fault(LOSS, 0.2, second),
-        fault(PARTITION, 0.0, Ends(pods=(7,)), second),
+        fault(PARTITION, 0.0, FaultTargets(pods=(7,)), second),
     ]
     node, pod = np.array([0, 1, 2]), np.array([OUTSIDE, OUTSIDE, 7])
     found = links_at(faults, 15.0, node, pod)
@@ -131,6 +133,6 @@ def test_links_add_delays_multiply_what_survives_and_part() -> None:
 
 
 def test_slow_disks_add_up_by_node_and_pod() -> None:
-    slow = [fault(DISK_SLOW, 0.05, Ends(nodes=(0,))), fault(DISK_SLOW, 0.1, Ends(pods=(7,)))]
+    slow = [fault(DISK_SLOW, 0.05, FaultTargets(nodes=(0,))), fault(DISK_SLOW, 0.1, FaultTargets(pods=(7,)))]
     node, pod = np.array([0, 1, 0]), np.array([7, 7, 3])
     assert write_delays(slow, 15.0, node, pod) == pytest.approx(np.array([0.15, 0.1, 0.05]))

@@ -11,7 +11,7 @@ from gxsim.kube.state import PENDING, READY, UNKNOWN, ClusterState
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.spec.fault import Fault, FaultSelector
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
 from tests.support.cases.engine import NODES, PHASES, pods, simulate_faults, small_cluster
@@ -24,7 +24,7 @@ def node_fault(action: str, *nodes: str, **fields: object) -> Fault:
 
 def first(timeline: Timeline, quantity: str, row: int, value: float) -> float:
     """When *row* first had *value*."""
-    times, values = timeline.changes(quantity).of(row)
+    times, values = timeline.changes(quantity).for_row(row)
     return float(times[values == value][0])
 
 
@@ -96,7 +96,7 @@ def test_three_of_four_nodes_lost_at_once_in_one_zone_evict_the_pods_of_one() ->
     phases = replace(PHASES, leases_s=np.array([-1.0, -1.5, -2.0, -2.5]))
     state = ClusterState(small_cluster())
     framework = Framework(state)
-    start(state, framework)
+    initialize_state(state, framework)
     fault = node_fault("node-stop", "n0", "n1", "n2", at_s=100.0)
     sim = Simulation(state, framework=framework, streams=Streams(1), phases=phases, faults=[fault])
     sim.run(3600.0)
@@ -151,7 +151,7 @@ def test_crash_loop_back_off_doubles_up_to_five_minutes() -> None:
         schedule_s=1.5,
     )
     _, timeline = simulate_faults(fault, until_s=2000.0)
-    times, values = timeline.changes("pod_restarts").of(timeline.pod_names.index("db-0"))
+    times, values = timeline.changes("pod_restarts").for_row(timeline.pod_names.index("db-0"))
     gaps = np.diff(times[values > 0])
     assert gaps[:7].tolist() == pytest.approx([12.0, 21.0, 42.0, 81.0, 162.0, 301.5, 301.5], abs=1.5)
 
@@ -199,7 +199,7 @@ def test_a_stopped_kubelet_takes_its_server_along_where_both_are_one_process(sin
     times_s, quorum = timeline.levels("etcd_quorum")
     expected = [(0.0, 1.0), (100.0, 0.0), (700.0, 1.0)] if single_process else [(0.0, 1.0)]
     assert list(zip(times_s.tolist(), quorum.tolist(), strict=True)) == expected
-    unknown = timeline.changes("node_ready").of(0)[1].tolist().count(UNKNOWN)
+    unknown = timeline.changes("node_ready").for_row(0)[1].tolist().count(UNKNOWN)
     assert unknown == (0 if single_process else 1)
 
 
@@ -207,7 +207,7 @@ def test_the_last_node_of_a_cluster_is_tainted_before_evictions_stop_and_its_pod
     """Recorded runs do the same: all nodes are dead, and the last one keeps its taint."""
     state = ClusterState(small_cluster(labels={n: {"topology.kubernetes.io/zone": n} for n in NODES}))
     framework = Framework(state)
-    start(state, framework)
+    initialize_state(state, framework)
     faults = [node_fault("node-stop", n, at_s=100.0 + 600.0 * i, name=n) for i, n in enumerate(NODES)]
     sim = Simulation(state, framework=framework, streams=Streams(1), phases=PHASES, faults=faults)
     sim.run(7200.0)

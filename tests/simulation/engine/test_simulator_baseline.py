@@ -6,11 +6,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gxsim.analysis.core.case import case_of
+from gxsim.analysis.core.case import resolve_case
 from gxsim.errors import ScenarioError
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
@@ -35,9 +35,9 @@ def test_no_pod_moves(path: Path | None) -> None:
     if path is None:
         pytest.skip(f"no snapshots under {SNAPSHOT_ROOT}")
     try:
-        case = case_of(path)
+        case = resolve_case(path)
         state = ClusterState(case.cluster)
-        start(state, Framework(state))
+        initialize_state(state, Framework(state))
     except ScenarioError as error:
         pytest.skip(f"this file alone is no cluster: {error}")
     if not state.cluster.pods:

@@ -9,12 +9,12 @@ import pytest
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PENDING, ClusterState, Owner
 from gxsim.kube.state.timeline import QUANTITIES
-from gxsim.loader.objects.objects import cluster
+from gxsim.loader.objects.objects import assemble_cluster
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.spec.fault import Fault, FaultSelector
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams, object_key
 
@@ -61,7 +61,7 @@ def test_keys_of_nodes_and_pods_do_not_depend_on_other_objects() -> None:
         for name in workloads:
             kind = "DaemonSet" if name == "D" else "ReplicaSet"
             workload = Workload(kind=kind, namespace="shop", name=name, template=template)
-            owner = state.own(Owner.of(workload))
+            owner = state.add_owner(Owner.from_workload(workload))
             for i in range(2):
                 ordinal = state.node_index["ab"[i]] if kind == "DaemonSet" else -1
                 pod = state.create(f"{name}-{i}", template, owner=owner, ordinal=ordinal)
@@ -150,9 +150,9 @@ def unrelated() -> list[Object]:
 
 def times_by_object(objects: list[Object], faults: list[Fault], seed: int) -> dict[tuple[str, str], list]:
     """(time, value) of every change of every node and pod, by its name and the column; nodes by name."""
-    state, streams = ClusterState(cluster(objects)), Streams(seed)
+    state, streams = ClusterState(assemble_cluster(objects)), Streams(seed)
     framework = Framework(state, ties=streams)
-    start(state, framework)
+    initialize_state(state, framework)
     timeline = Simulation(state, framework=framework, streams=streams, faults=faults).run(3000.0)
     found: dict[tuple[str, str], list] = defaultdict(list)
     names = {"pod": [state.pod_key(pod) for pod in range(len(state.pod_names))]}

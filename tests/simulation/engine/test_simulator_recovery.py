@@ -8,7 +8,7 @@ import gxsim
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.survive.survive import survive
 from gxsim.errors import ScenarioError
-from gxsim.loader.control_plane.nodes import ROLES
+from gxsim.loader.control_plane.nodes import CONTROL_PLANE_ROLE_LABELS
 from tests.support.answers import screen
 from tests.support.messages import Like
 
@@ -168,7 +168,7 @@ def test_a_cluster_without_roles_has_its_control_plane_elsewhere(play) -> None:
 @pytest.mark.slow
 def test_survive_loses_the_quorum_of_labelled_servers(tmp_path: Path) -> None:
     file = tmp_path / "cluster.yaml"
-    file.write_text(_with_roles(CLUSTER, ROLES[0]))
+    file.write_text(_with_roles(CLUSTER, CONTROL_PLANE_ROLE_LABELS[0]))
     found = survive(file, jobs=1, score=False)
     assert found.groups == ("etcd",)
     lost = {row["lost"]: row["quorum_lost"] for row in found.matrix.rows()}

@@ -8,11 +8,11 @@ import pytest
 
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_SUCCEEDED, UNKNOWN, ClusterState
-from gxsim.loader.objects.objects import cluster
+from gxsim.loader.objects.objects import assemble_cluster
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet
 from gxsim.model.k8s.node import Taint
 from gxsim.model.spec.fault import Fault, FaultSelector
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.engine.components import COMPONENTS
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.simulator import Simulation
@@ -31,7 +31,7 @@ UNREACHABLE = "node.kubernetes.io/unreachable"
 def state() -> ClusterState:
     """Four nodes with every pod running and Ready."""
     state = ClusterState(small_cluster())
-    start(state, Framework(state))
+    initialize_state(state, Framework(state))
     return state
 
 
@@ -46,9 +46,9 @@ def test_a_crash_looping_pod_goes_on_with_its_back_off_and_ends_as_quickly_again
     state.crash(pod)
     state.mark_pod_not_ready(pod)
     state.count_exits(pod, 6, -100.0)  # the pause after six exits is 160 s
-    state.loop(pod, 5.0)
+    state.set_crash_loop(pod, 5.0)
     timeline = run(state, 2000.0).timeline
-    times_s, running = timeline.changes("pod_running").of(pod)
+    times_s, running = timeline.changes("pod_running").for_row(pod)
     starts_s, ends_s = times_s[running == 1], times_s[(running == 0) & (times_s > 0)]
     assert starts_s[0] == pytest.approx(61.0, abs=2.0)
     assert ends_s - starts_s == pytest.approx(5.0, abs=0.1)
@@ -59,7 +59,7 @@ def test_a_terminating_pod_ends_with_its_grace_period(state: ClusterState) -> No
     pod = pods(state, "web")[0]
     state.terminate(pod, -20.0)
     timeline = run(state, 60.0).timeline
-    times_s, exists = timeline.changes("pod_exists").of(pod)
+    times_s, exists = timeline.changes("pod_exists").for_row(pod)
     assert times_s[exists == 0] == pytest.approx([10.0], abs=0.1)
 
 
@@ -74,7 +74,7 @@ def test_a_node_lost_minutes_ago_evicts_when_its_tolerations_end(state: ClusterS
     for effect in ("NoSchedule", "NoExecute"):
         state.taint(node, Taint(UNREACHABLE, "", effect), -120.0)
     timeline = run(state, 600.0).timeline
-    times_s, terminating = timeline.changes("pod_terminating").of(pod)
+    times_s, terminating = timeline.changes("pod_terminating").for_row(pod)
     assert times_s[terminating == 1] == pytest.approx([180.0], abs=0.1)
 
 
@@ -94,7 +94,7 @@ def test_a_run_that_goes_on_from_a_copy_of_its_state_does_what_it_would_have_don
     rng = np.random.default_rng(seed)
     state = ClusterState(random_cluster(rng))
     framework = Framework(state)
-    start(state, framework)
+    initialize_state(state, framework)
     nodes = [node.name for node in state.nodes]
     setup = Setup(
         control_plane=ControlPlane(leader_election=bool(rng.random() < 0.5), leader=str(rng.choice(["", nodes[0]]))),
@@ -114,7 +114,7 @@ def test_disks_that_fill_and_are_emptied_go_on_filling(stop_s: float) -> None:
     nodes = tuple(replace(node, capacity=DISK, allocatable=DISK) for node in given.nodes)
     state = ClusterState(replace(given, nodes=nodes))
     framework = Framework(state)
-    start(state, framework)
+    initialize_state(state, framework)
     host = {"selector": FaultSelector(nodes=("n0", "n1")), "parameters": {"size": "120Gi", "rate": "100Mi"}}
     pod = {"selector": FaultSelector(workloads=("Deployment/web",)), "parameters": {"size": "200Gi", "rate": "200Mi"}}
     faults = [
@@ -180,7 +180,7 @@ def test_a_pod_that_is_never_restarted_runs_on_unless_a_job_made_it() -> None:
     spec = {"containers": [{"name": "c"}], "restartPolicy": "Never"}
     bare = {"kind": "Pod", "metadata": {"name": "bare", "namespace": "app", "labels": {"app": "bare"}}, "spec": spec}
     state = ClusterState(small_cluster(bare, workload("Job", "once", pod=spec)))
-    start(state, Framework(state))
+    initialize_state(state, Framework(state))
     run(state, 3600.0)
     assert state.pod_running[state.pod_names.index("bare")]
     once = next(row for row, name in enumerate(state.pod_names) if name.startswith("once"))
@@ -188,7 +188,7 @@ def test_a_pod_that_is_never_restarted_runs_on_unless_a_job_made_it() -> None:
 
 
 def test_pods_wait_for_a_node_where_the_input_has_none() -> None:
-    state = ClusterState(cluster([workload("Deployment", "web", replicas=2)]))
-    start(state, Framework(state))
+    state = ClusterState(assemble_cluster([workload("Deployment", "web", replicas=2)]))
+    initialize_state(state, Framework(state))
     Simulation(state, framework=Framework(state), streams=Streams(1)).run(600.0)
     assert (state.pod_node == PENDING).all()

@@ -7,10 +7,10 @@ import numpy as np
 import pytest
 
 from gxsim.kube.scheduler import Framework
-from gxsim.kube.state import NO_OWNER, ClusterState, workload_of
-from gxsim.loader.objects.objects import cluster
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_workload_key
+from gxsim.loader.objects.objects import assemble_cluster
 from gxsim.model.spec.fault import Fault, FaultSelector
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
 from tests.support.api_objects import api_objects
@@ -39,9 +39,12 @@ def outcome(state: ClusterState) -> dict[str, tuple[int, int]]:
     found: dict[str, tuple[int, int]] = {}
     for pod in np.flatnonzero(state.pod_exists).tolist():
         if lasting(state, pod):
-            ready, terminating = found.get(workload_of(state, pod), (0, 0))
+            ready, terminating = found.get(pod_workload_key(state, pod), (0, 0))
             ends = bool(state.pod_terminating[pod])
-            found[workload_of(state, pod)] = (ready + (bool(state.pod_ready[pod]) and not ends), terminating + ends)
+            found[pod_workload_key(state, pod)] = (
+                ready + (bool(state.pod_ready[pod]) and not ends),
+                terminating + ends,
+            )
     return found
 
 
@@ -53,13 +56,13 @@ def test_a_run_goes_on_from_what_kubectl_prints_after_the_loss_of_a_node(seed: i
     stop_s = float(rng.uniform(LOST_S + 60.0, 400.0))  # it has been noticed: before that, JSON does not show it
     state = ClusterState(given)
     framework = Framework(state)
-    start(state, framework)
+    initialize_state(state, framework)
     whole = Simulation(state, framework=framework, streams=Streams(seed), faults=[loss])
     written: list[str] = []
     whole.at(stop_s, lambda sim: written.append(json.dumps(api_objects(sim.state, stop_s, TAKEN_UNIX_S))))
     whole.run(UNTIL_S)
-    read = ClusterState(cluster(json.loads(written[0])["items"]))
-    start(read, Framework(read))
+    read = ClusterState(assemble_cluster(json.loads(written[0])["items"]))
+    initialize_state(read, Framework(read))
     again = Simulation(read, framework=Framework(read), streams=Streams(seed))
     again.run(UNTIL_S - stop_s)
     expected, found = evictions(whole, 0.0), evictions(again, stop_s)

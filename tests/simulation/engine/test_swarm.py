@@ -10,7 +10,7 @@ from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import NO_OWNER, PENDING, READY, ClusterState
 from gxsim.kube.state.workloads import Jobs
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
@@ -49,7 +49,7 @@ def check(seed: int, size: Size) -> None:
     given = random_cluster(rng, size)
     state = ClusterState(given)
     framework = Framework(state, ties=Streams(seed))
-    start(state, framework)
+    initialize_state(state, framework)
     nodes = [node.name for node in state.nodes]
     simulation = Simulation(
         state,
@@ -73,8 +73,8 @@ def check(seed: int, size: Size) -> None:
     assert not (lasting & state.pod_terminating).any()
     settled = lasting & state.pod_active & (state.pod_node != PENDING) & ~state.pod_ready  # evicted ones stay as Failed
     assert not settled.any(), [state.pod_key(int(pod)) for pod in np.flatnonzero(settled)]
-    anew = NodeMemory(state, MemoryUse.of_hosts(state), USAGE)
-    anew.follow(state)
+    anew = NodeMemory(state, MemoryUse.from_hosts(state), USAGE)
+    anew.sync(state)
     for node in range(len(nodes)):
         kept = simulation.components.memory.available_bytes(state, node, end_s)
         assert kept == anew.available_bytes(state, node, end_s)
@@ -108,7 +108,7 @@ def unfinished(simulation: Simulation) -> list[str]:
     """Jobs of the start that are not over, and CronJobs that run more at once than they may."""
     state, ended = (
         simulation.state,
-        {j for j, s in simulation.state.records.take(Jobs).statuses.items() if s.ended_s is not None},
+        {j for j, s in simulation.state.records.get_or_create(Jobs).statuses.items() if s.ended_s is not None},
     )
     open_jobs = [j for j, o in enumerate(state.owners) if o.kind == "Job" and not o.deleted and j not in ended]
     wrong = [f"Job {state.owners[job].name} goes on" for job in open_jobs if state.owners[job].parent == NO_OWNER]

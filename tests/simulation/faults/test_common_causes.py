@@ -7,7 +7,7 @@ import pytest
 
 import gxsim
 from gxsim.analysis.core.case import load
-from gxsim.analysis.core.runner import Loss, Start, play
+from gxsim.analysis.core.runner import RunSpec, SimulationStart, simulate_failures
 from gxsim.analysis.scenario.result import Result
 from gxsim.errors import ScenarioError
 from gxsim.util.kernels.intervals import at
@@ -61,7 +61,11 @@ def test_hours_without_quorum_are_those_of_the_closed_form(
     case = load(write(tmp_path, servers, [fault | {"selector": {"nodes": ["n0", "n1", "n2"]}}], "365d"))
     lost_s = 0.0
     for seed in range(10):
-        future = next(play(Start(case, seed), (), [Loss(faults=case.scenario.faults, horizon_s=YEAR_S)], ["quorum"]))
+        future = next(
+            simulate_failures(
+                SimulationStart(case, seed), (), [RunSpec(faults=case.scenario.faults, horizon_s=YEAR_S)], ["quorum"]
+            )
+        )
         lost_s += sum(row["to_s"] - row["from_s"] for row in future.tables["quorum"].rows() if not row["quorum"])
     assert lost_s / 10 / 3600 == pytest.approx(hours, rel=tolerance)
 
@@ -83,7 +87,7 @@ def test_each_switch_of_a_step_is_a_partition_of_its_own(tmp_path: Path) -> None
         ((0, 1), 120, 420),
         ((2, 3), 120, 420),
     ]
-    assert list(at(*timeline.changes("node_down").of(0), np.array([450.0, 500.0]))) == [0, 1]
+    assert list(at(*timeline.changes("node_down").for_row(0), np.array([450.0, 500.0]))) == [0, 1]
 
 
 def test_a_lost_domain_is_the_first_cause(tmp_path: Path) -> None:

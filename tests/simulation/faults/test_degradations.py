@@ -7,7 +7,7 @@ import pytest
 
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ENDPOINT_READY
-from gxsim.kube.state.degradation import OUTSIDE, Degradation, Ends, change_times
+from gxsim.kube.state.degradation import OUTSIDE, Degradation, FaultTargets, change_times
 from gxsim.model.spec.fault import Fault, FaultSelector
 from tests.support.cases.engine import N0, N1, REGION, simulate_degradation
 from tests.support.messages import Like
@@ -35,8 +35,8 @@ def test_a_delay_between_regions_is_at_the_nodes_of_both() -> None:
         fault="slow",
         action="delay",
         amount=0.08,
-        near=Ends(nodes=(0, 1)),
-        far=Ends(nodes=(2, 3)),
+        near=FaultTargets(nodes=(0, 1)),
+        far=FaultTargets(nodes=(2, 3)),
         begin_s=10.0,
         end_s=30.0,
     )
@@ -47,7 +47,7 @@ def test_a_fault_at_pods_keeps_to_the_pods_it_found() -> None:
     kill = Fault(kind="PodChaos", action="pod-kill", selector=WEB, at_s=20)
     _, timeline = simulate_degradation(delay("80ms", WEB, at_s=10), kill)
     (slow,) = timeline.degradations
-    assert slow.near == Ends(pods=(0, 1))  # their replacements are other pods
+    assert slow.near == FaultTargets(pods=(0, 1))  # their replacements are other pods
     assert np.isinf(slow.end_s)
 
 
@@ -88,22 +88,22 @@ def test_amounts_are_in_seconds_bytes_and_cores(
 # ---- whom a link's fault meets --------------------------------------------------------------------------------------
 
 
-def link(near: Ends, far: Ends | None = None, direction: str = "both") -> Degradation:
+def link(near: FaultTargets, far: FaultTargets | None = None, direction: str = "both") -> Degradation:
     return Degradation(fault="f", action="delay", amount=1.0, near=near, far=far, direction=direction, begin_s=0.0)
 
 
 def meets(fault: Degradation, sender: tuple[int, int], receiver: tuple[int, int]) -> bool:
-    return bool(fault.meets(*(np.array(row) for row in (*sender, *receiver))))
+    return bool(fault.affects_link(*(np.array(row) for row in (*sender, *receiver))))
 
 
 def test_a_direction_tells_the_way_there_from_the_way_back() -> None:
-    there, back, both = (link(Ends(nodes=(0,)), Ends(nodes=(1,)), d) for d in ("to", "from", "both"))
+    there, back, both = (link(FaultTargets(nodes=(0,)), FaultTargets(nodes=(1,)), d) for d in ("to", "from", "both"))
     ways = [(0, OUTSIDE), (1, OUTSIDE)], [(1, OUTSIDE), (0, OUTSIDE)]
     assert [[meets(f, *way) for way in ways] for f in (there, back, both)] == [[1, 0], [0, 1], [1, 1]]
 
 
 def test_a_node_is_every_pod_on_it_and_what_stays_within_passes_no_network() -> None:
-    fault = link(Ends(nodes=(0,)))
+    fault = link(FaultTargets(nodes=(0,)))
     assert meets(fault, (0, 7), (1, 8))
     assert meets(fault, (OUTSIDE, OUTSIDE), (0, 7))  # users
     assert not meets(fault, (0, 7), (0, 9))
@@ -111,7 +111,7 @@ def test_a_node_is_every_pod_on_it_and_what_stays_within_passes_no_network() -> 
 
 
 def test_a_pods_own_fault_meets_its_neighbours_on_the_node_too() -> None:
-    fault = link(Ends(pods=(7,)))
+    fault = link(FaultTargets(pods=(7,)))
     assert meets(fault, (0, 7), (0, 9))
     assert not meets(fault, (0, 9), (1, 8))
 
@@ -123,7 +123,7 @@ def test_a_pod_that_is_cut_off_stays_ready_and_serves_nobody() -> None:
     cut = Fault(kind="NetworkChaos", action="partition", selector=WEB, mode="one", at_s=100, duration_s=100)
     state, timeline = simulate_degradation(cut)
     (pod,) = timeline.degradations[0].near.pods
-    times, values = timeline.changes("pod_serving").of(pod)
+    times, values = timeline.changes("pod_serving").for_row(pod)
     assert list(zip(times.tolist(), values.tolist(), strict=True)) == [(0.0, True), (100.0, False), (200.0, True)]
     assert timeline.at("pod_ready", 199.0)[pod]  # its kubelet is on the same node
     assert timeline.at("pod_endpoint", 199.0)[pod] == ENDPOINT_READY
@@ -140,7 +140,7 @@ def test_a_pod_that_is_cut_off_from_one_other_node_serves_the_rest() -> None:
 def test_losing_every_packet_of_a_node_is_a_partition() -> None:
     lost = Fault(kind="NetworkChaos", action="loss", selector=N0, parameters={"loss": 100}, at_s=100, duration_s=60)
     cut = Fault(kind="NetworkChaos", action="partition", selector=N0, at_s=100, duration_s=60)
-    downs = [simulate_degradation(fault)[1].changes("node_down").of(0) for fault in (lost, cut)]
+    downs = [simulate_degradation(fault)[1].changes("node_down").for_row(0) for fault in (lost, cut)]
     assert [[part.tolist() for part in down] for down in downs] == [[[100.0, 160.0], [1, 0]]] * 2
 
 

@@ -11,17 +11,23 @@ from gxsim.errors import ScenarioError
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PHASE_FAILED, PHASE_SUCCEEDED, ClusterState
 from gxsim.kube.state.timeline import Timeline
-from gxsim.loader.objects.objects import cluster
-from gxsim.loader.scenario.request_traces import with_traces
+from gxsim.loader.objects.objects import assemble_cluster
+from gxsim.loader.scenario.traces import with_fault_traces
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.k8s.metrics import Usage
 from gxsim.model.spec.fault import Fault, FaultSelector
-from gxsim.simulation.bootstrap.initial_state import start
-from gxsim.simulation.engine.control_plane_restart import exited_s, leads_s, reconnected_s, sides, through_s
+from gxsim.simulation.bootstrap.initial_state import initialize_state
+from gxsim.simulation.engine.control_plane_recovery import (
+    etcd_reached_time_s,
+    informer_relist_time_s,
+    leader_exit_time_s,
+    lease_acquired_time_s,
+    resolve_partitions,
+)
 from gxsim.simulation.engine.setup import Setup
-from gxsim.simulation.faults.targets import chosen
+from gxsim.simulation.faults.targets import pick_by_mode
 from gxsim.simulation.results.pod_reasons import PodReasons
-from gxsim.simulation.results.pods import pod_fates
+from gxsim.simulation.results.pods import pod_table
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
 from tests.support import builders
@@ -43,7 +49,7 @@ def workload(kind: str, name: str, *, limit: str = "", **spec: object) -> dict:
 def test_a_random_percentage_hits_at_most_that_share() -> None:
     fault = Fault(name="kill", kind="PodChaos", action="pod-kill", mode="random-max-percent", value="40")
     keys = np.arange(100, dtype=np.uint64)
-    hit = [len(chosen(range(100), fault, Streams(1), keys, count)) for count in range(50)]
+    hit = [len(pick_by_mode(range(100), fault, Streams(1), keys, count)) for count in range(50)]
     assert max(hit) <= 40
     assert len(set(hit)) > 10
 
@@ -66,7 +72,7 @@ def test_a_number_of_targets_that_cannot_be_is_refused(mode: str, value: int | s
 @pytest.mark.parametrize(("mode", "value", "count"), [("fixed", "7", 7), ("fixed-percent", "29%", 29)])
 def test_a_number_of_targets_may_be_text(mode: str, value: str, count: int) -> None:
     fault = Fault(name="kill", kind="PodChaos", action="pod-kill", mode=mode, value=value)
-    assert len(chosen(range(100), fault, Streams(1), np.arange(100, dtype=np.uint64))) == count
+    assert len(pick_by_mode(range(100), fault, Streams(1), np.arange(100, dtype=np.uint64))) == count
 
 
 def simulate(
@@ -80,9 +86,9 @@ def simulate(
         }
         for i in range(3)
     ]
-    state = ClusterState(cluster([*nodes, workload("Deployment", "web", replicas=2, limit="512Mi"), *objects]))
+    state = ClusterState(assemble_cluster([*nodes, workload("Deployment", "web", replicas=2, limit="512Mi"), *objects]))
     framework = Framework(state)
-    start(state, framework)
+    initialize_state(state, framework)
     sim = Simulation(state, framework=framework, streams=Streams(1), faults=faults, setup=Setup(usage=usage))
     return state, sim.run(until_s)
 
@@ -211,7 +217,7 @@ def stop(node: str, **when: float) -> Fault:
 
 
 def down(timeline: Timeline, node: int) -> list[tuple[float, float]]:
-    times, values = timeline.changes("node_down").of(node)
+    times, values = timeline.changes("node_down").for_row(node)
     return list(zip(times.tolist(), values.tolist(), strict=True))
 
 
@@ -252,7 +258,7 @@ def test_times_come_from_a_trace_file(tmp_path: Path) -> None:
     (tmp_path / "outages.csv").write_text("begin_s,duration_s\n100,10\n200,5\n")
     fault = Fault(kind="NodeChaos", action="node-stop", selector=FaultSelector(nodes=("n0",)), trace_file="outages.csv")
     digests: dict[str, str] = {}
-    (traced,) = with_traces((fault,), tmp_path, digests)
+    (traced,) = with_fault_traces((fault,), tmp_path, digests)
     _, timeline = simulate(traced)
     assert down(timeline, 0) == [(100.0, 1), (110.0, 0), (200.0, 1), (205.0, 0)]
     assert list(digests) == [str(tmp_path / "outages.csv")]
@@ -276,7 +282,7 @@ def test_a_trace_file_with_other_columns_is_refused(tmp_path: Path) -> None:
     file = tmp_path / "outages.csv"
     file.write_text("begin,end\n1,2\n")
     with pytest.raises(ScenarioError) as error:
-        with_traces((Fault(kind="NodeChaos", action="node-stop", trace_file="outages.csv"),), tmp_path, {})
+        with_fault_traces((Fault(kind="NodeChaos", action="node-stop", trace_file="outages.csv"),), tmp_path, {})
     expected = Like(f"faults[0].traceFile: {file}:1: ...'begin_s'...'begin'?")
     assert str(error.value) == expected
 
@@ -333,7 +339,7 @@ def test_only_a_pod_that_did_not_end_well_is_lost() -> None:
     stop = Fault(kind="NodeChaos", action="node-stop", selector=FaultSelector(nodes=("n0", "n1", "n2")), at_s=30.0)
     for faults, lost in (((), 0), ((stop,), 1)):
         _state, timeline = simulate(*faults, objects=(job,))
-        assert pod_fates(timeline, PodReasons(timeline)).columns["workload"].count("app/load") == lost
+        assert pod_table(timeline, PodReasons(timeline)).columns["workload"].count("app/load") == lost
 
 
 # ---- arithmetic of outages ------------------------------------------------------------------------------------------
@@ -341,23 +347,23 @@ def test_only_a_pod_that_did_not_end_well_is_lost() -> None:
 
 def test_a_leader_exits_after_its_deadline_and_waits_out_the_old_lease() -> None:
     parameters = ControlPlane()
-    assert exited_s(parameters, 100.0) == 112.0
-    assert leads_s(parameters, 160.0) == 177.0
+    assert leader_exit_time_s(parameters, 100.0) == 112.0
+    assert lease_acquired_time_s(parameters, 160.0) == 177.0
 
 
 def test_a_process_restarted_without_etcd_hangs_for_the_whole_request_time_out() -> None:
     parameters = ControlPlane()
-    assert through_s(parameters, 0.0, 10.0) == 17.0  # etcd was back before the restart
-    assert through_s(parameters, 0.0, 60.0) == 77.0
-    assert through_s(parameters, 0.0, 80.0) == 82.0  # back in the pause before the second restart
-    assert through_s(parameters, 0.0, 100.0) == 142.0  # the second hang
+    assert etcd_reached_time_s(parameters, 0.0, 10.0) == 17.0  # etcd was back before the restart
+    assert etcd_reached_time_s(parameters, 0.0, 60.0) == 77.0
+    assert etcd_reached_time_s(parameters, 0.0, 80.0) == 82.0  # back in the pause before the second restart
+    assert etcd_reached_time_s(parameters, 0.0, 100.0) == 142.0  # the second hang
 
 
 def test_an_informer_lists_again_at_its_second_try_after_pauses_that_double() -> None:
     parameters = ControlPlane()
-    assert reconnected_s(parameters, 0.0, 2.0, 0.0) == pytest.approx(2.4 + 3.2)
-    assert reconnected_s(parameters, 0.0, 100.0, 0.0) == pytest.approx(0.8 * 63 + 30 * 3)
-    assert reconnected_s(parameters, 0.0, 4.0, 0.0, starting_s=2.0) == pytest.approx(4.0 + 3.2)
+    assert informer_relist_time_s(parameters, 0.0, 2.0, 0.0) == pytest.approx(2.4 + 3.2)
+    assert informer_relist_time_s(parameters, 0.0, 100.0, 0.0) == pytest.approx(0.8 * 63 + 30 * 3)
+    assert informer_relist_time_s(parameters, 0.0, 4.0, 0.0, starting_s=2.0) == pytest.approx(4.0 + 3.2)
 
 
 @pytest.mark.parametrize(
@@ -371,12 +377,12 @@ def test_an_informer_lists_again_at_its_second_try_after_pauses_that_double() ->
 )
 def test_the_side_with_the_majority_of_etcd_lives(cut: tuple, down_nodes: tuple, expected: tuple) -> None:
     up = np.array([node not in down_nodes for node in range(4)])
-    found = sides([(frozenset(cut[0]), frozenset(cut[1]))], [0, 1, 2], up)
+    found = resolve_partitions([(frozenset(cut[0]), frozenset(cut[1]))], [0, 1, 2], up)
     assert found == (frozenset(expected[0]), expected[1])
 
 
 def test_a_healed_network_has_a_leader_again() -> None:
-    assert sides([], [0, 1, 2], np.array([False, False, False])) == (frozenset(), True)
+    assert resolve_partitions([], [0, 1, 2], np.array([False, False, False])) == (frozenset(), True)
 
 
 # ---- when faults come ------------------------------------------------------------------------------------------------

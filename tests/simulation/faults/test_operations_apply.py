@@ -11,10 +11,10 @@ from gxsim.analysis.rbac.privilege_diff import NO_PATHS
 from gxsim.analysis.scenario.result import Result
 from gxsim.errors import ScenarioError
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
-from gxsim.loader.scenario_apply_checks import NOT_JUDGED
+from gxsim.loader.scenario_apply_checks import IGNORED_RBAC_REASON
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.simulation.reasons import Cause
-from gxsim.simulation.results.rollouts import STUCK
+from gxsim.simulation.results.rollouts import STUCK_MESSAGES
 from gxsim.traffic.topology.endpoints import service_endpoints
 from gxsim.util.kernels.intervals import at
 from tests.support import builders
@@ -106,7 +106,7 @@ def test_the_same_manifest_replaces_no_pod_and_an_earlier_one_rolls_back(tmp_pat
 def test_a_rollout_that_does_not_fit_is_stuck_with_the_old_pods(tmp_path: Path) -> None:
     result = played(tmp_path, MANIFESTS, [requesting("5", replicas=2)])
     assert (result.state.pod_ready[:2].tolist(), int(result.state.pod_active.sum())) == ([True, True], 3)
-    assert result.tables["workloads"].columns["stuck_rollout"] == [STUCK[Cause.UNSCHEDULABLE]]
+    assert result.tables["workloads"].columns["stuck_rollout"] == [STUCK_MESSAGES[Cause.UNSCHEDULABLE]]
 
 
 def test_recreate_takes_the_service_down_on_the_way(tmp_path: Path) -> None:
@@ -349,7 +349,7 @@ def test_an_applied_role_or_binding_is_named_with_the_powers_that_it_adds(tmp_pa
     result = played(tmp_path, MANIFESTS, [role, binding], [wider], [role, binding])
     notes = [(note.subject, Path(note.source).name.partition(":")[0], note.reason) for note in result.case.notes]
     assert [note for note in notes if note[0].startswith("Role")] == [
-        ("Role shop/of-web", "1.json", NOT_JUDGED),
+        ("Role shop/of-web", "1.json", IGNORED_RBAC_REASON),
         ("RoleBinding shop/web-of-web", "1.json", Like(f"ServiceAccount shop/web ...Secrets...{NO_PATHS}")),
         ("Role shop/of-web", "2.json", Like(f"ServiceAccount shop/web ...exec...{NO_PATHS}")),
     ]

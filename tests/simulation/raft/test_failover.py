@@ -8,36 +8,36 @@ import pytest
 
 from gxsim.kube.state.degradation import OUTSIDE
 from gxsim.model.spec.model import ConsensusGroup
-from gxsim.simulation.engine.raft_groups import leader_history
-from gxsim.simulation.raft.conditions import conditions
-from gxsim.simulation.raft.failover import failover
-from gxsim.simulation.raft.group import Group, Timeout, symmetric
+from gxsim.simulation.engine.raft_groups import simulate_group
+from gxsim.simulation.raft.conditions import condition_changes
+from gxsim.simulation.raft.failover import simulate_failover
+from gxsim.simulation.raft.group import RaftCluster, Timeout, uniform_delays
 from gxsim.simulation.raft.members import Members
-from gxsim.simulation.raft.profiles import Profile, profile_of
+from gxsim.simulation.raft.profiles import RaftProfile, group_profile
 from gxsim.simulation.raft.voter import Role
-from gxsim.util.kernels.election import NEVER, NO_MEMBER, Contest, Elections, elections, last_heard
+from gxsim.util.kernels.election import NEVER, NO_MEMBER, ElectionConfig, Elections, draw_last_heard, simulate_elections
 
 VOTER_TRIALS, KERNEL_TRIALS = 400, 20_000
 CASES = {
-    "lan": (Profile(tick_s=0.1, persist_s=0.0), 5, 0.0005),
-    "lan, split terms": (Profile(tick_s=0.1, persist_s=0.0, pre_vote=False), 3, 0.0005),
-    "ocean": (Profile(tick_s=0.1, persist_s=0.0), 5, 0.04),
-    "ocean, no lease": (Profile(tick_s=0.1, persist_s=0.0, pre_vote=False, check_quorum=False), 5, 0.04),
-    "slow disks": (Profile(tick_s=0.1, persist_s=0.03), 4, 0.002),
+    "lan": (RaftProfile(tick_s=0.1, persist_s=0.0), 5, 0.0005),
+    "lan, split terms": (RaftProfile(tick_s=0.1, persist_s=0.0, pre_vote=False), 3, 0.0005),
+    "ocean": (RaftProfile(tick_s=0.1, persist_s=0.0), 5, 0.04),
+    "ocean, no lease": (RaftProfile(tick_s=0.1, persist_s=0.0, pre_vote=False, check_quorum=False), 5, 0.04),
+    "slow disks": (RaftProfile(tick_s=0.1, persist_s=0.03), 4, 0.002),
 }
 
 
 def by_voters(
-    profile: Profile, voters: int, delay_s: float, rng: np.random.Generator
+    profile: RaftProfile, voters: int, delay_s: float, rng: np.random.Generator
 ) -> list[tuple[float, float, int]]:
     """First campaign, new leader and terms used of one crash after another, by the voters themselves."""
     results = []
-    group = Group(profile, symmetric(delay_s, voters), rng)
+    group = RaftCluster(profile, uniform_delays(delay_s, voters), rng)
     while len(results) < VOTER_TRIALS:
-        while not group.steady():
+        while not group.is_steady():
             list(group.advance(group.now_s + profile.election_timeout_s))
         list(group.advance(group.now_s + profile.election_timeout_s * rng.uniform(2, 3)))
-        if not group.steady():
+        if not group.is_steady():
             continue
         killed, start_s, campaign_s = group.leader, group.now_s, math.nan
         term = group.voters[killed].term
@@ -52,9 +52,11 @@ def by_voters(
     return results
 
 
-def by_kernel(profile: Profile, voters: int, delay_s: float, rng: np.random.Generator, **changes: object) -> Elections:
+def by_kernel(
+    profile: RaftProfile, voters: int, delay_s: float, rng: np.random.Generator, **changes: object
+) -> Elections:
     tick_us, delay_us, persist_us = (round(s * 1e6) for s in (profile.tick_s, delay_s, profile.persist_s))
-    contest = Contest(
+    contest = ElectionConfig(
         voters=voters,
         tick_us=tick_us,
         delays_us=np.full((voters - 1, voters - 1), delay_us),
@@ -63,8 +65,8 @@ def by_kernel(profile: Profile, voters: int, delay_s: float, rng: np.random.Gene
         check_quorum=profile.check_quorum,
         **changes,
     )
-    heard_us = last_heard(contest, np.full(voters - 1, delay_us), rng, trials=KERNEL_TRIALS)
-    return elections(contest, heard_us, rng.integers(0, tick_us, heard_us.shape), rng)
+    heard_us = draw_last_heard(contest, np.full(voters - 1, delay_us), rng, trials=KERNEL_TRIALS)
+    return simulate_elections(contest, heard_us, rng.integers(0, tick_us, heard_us.shape), rng)
 
 
 @pytest.mark.slow
@@ -85,8 +87,10 @@ def test_kernel_and_voter_agree(case: str) -> None:
 
 
 def test_an_election_that_cannot_be_won_has_no_result() -> None:
-    contest = Contest(voters=5, tick_us=100_000, delays_us=np.full((2, 2), 500), give_up_ticks=100)
-    found = elections(contest, np.zeros((50, 2), np.int64), np.zeros((50, 2), np.int64), np.random.default_rng(1))
+    contest = ElectionConfig(voters=5, tick_us=100_000, delays_us=np.full((2, 2), 500), give_up_ticks=100)
+    found = simulate_elections(
+        contest, np.zeros((50, 2), np.int64), np.zeros((50, 2), np.int64), np.random.default_rng(1)
+    )
     assert (found.new_leader_us == NEVER).all()
     assert (found.leader == NO_MEMBER).all()
     assert (found.first_campaign_us < NEVER).all()
@@ -95,7 +99,7 @@ def test_an_election_that_cannot_be_won_has_no_result() -> None:
 @pytest.mark.slow
 def test_the_first_message_of_a_stale_link_is_lost() -> None:
     """Every link stale: the first round of PreVotes comes to nothing, as after restarts of Fabric's orderers."""
-    profile, voters, delay_s = Profile(tick_s=0.5, persist_s=0.0), 5, 0.0003
+    profile, voters, delay_s = RaftProfile(tick_s=0.5, persist_s=0.0), 5, 0.0003
     fresh = by_kernel(profile, voters, delay_s, np.random.default_rng(1))
     stale = by_kernel(profile, voters, delay_s, np.random.default_rng(1), stale=np.ones((4, 4), bool))
     assert stale.first_campaign_us.mean() == pytest.approx(fresh.first_campaign_us.mean(), rel=0.01)
@@ -107,10 +111,12 @@ def test_far_members_lose_elections_they_would_win_nearby() -> None:
     """Links may differ: a survivor 140 ms away from the others is elected less often than its neighbours."""
     far_us = np.full((4, 4), 1_000)
     far_us[3, :] = far_us[:, 3] = 140_000
-    contest = Contest(voters=5, tick_us=100_000, delays_us=far_us)
+    contest = ElectionConfig(voters=5, tick_us=100_000, delays_us=far_us)
     rng = np.random.default_rng(4)
-    heard_us = last_heard(contest, far_us[0], rng, trials=20_000)
-    won = np.bincount(elections(contest, heard_us, rng.integers(0, 100_000, (20_000, 4)), rng).leader, minlength=4)
+    heard_us = draw_last_heard(contest, far_us[0], rng, trials=20_000)
+    won = np.bincount(
+        simulate_elections(contest, heard_us, rng.integers(0, 100_000, (20_000, 4)), rng).leader, minlength=4
+    )
     assert won[3] < 0.5 * won[:3].mean()
 
 
@@ -135,10 +141,10 @@ def test_kernel_and_voters_agree_to_the_microsecond(pre_vote: bool, check_quorum
         rng = np.random.default_rng(seed)
         voters, later = int(rng.integers(3, 8)), int(rng.integers(10, 20))
         delay_us, persist_us = int(rng.integers(200, 60_000)), int(rng.choice([0, 2_000, 30_000]))
-        profile = Profile(tick_s=0.1, persist_s=persist_us / 1e6, pre_vote=pre_vote, check_quorum=check_quorum)
+        profile = RaftProfile(tick_s=0.1, persist_s=persist_us / 1e6, pre_vote=pre_vote, check_quorum=check_quorum)
         phases_us = rng.integers(0, 100_000, voters)
-        group = Group(profile, symmetric(delay_us / 1e6, voters), rng, phases_s=phases_us / 1e6)
-        while not group.steady():
+        group = RaftCluster(profile, uniform_delays(delay_us / 1e6, voters), rng, phases_s=phases_us / 1e6)
+        while not group.is_steady():
             group.run(1.0)
         group.run(round(rng.uniform(2, 3), 6))
         leader, start_us, term = group.leader, round(group.now_s * 1e6), group.voters[group.leader].term
@@ -149,7 +155,7 @@ def test_kernel_and_voters_agree_to_the_microsecond(pre_vote: bool, check_quorum
         group.crash(leader)
         while group.leader == NO_MEMBER and group.now_s < start_us / 1e6 + 60:
             list(group.advance(group.next_s))
-        contest = Contest(
+        contest = ElectionConfig(
             voters=voters,
             tick_us=100_000,
             delays_us=np.full((voters - 1, voters - 1), delay_us),
@@ -158,7 +164,9 @@ def test_kernel_and_voters_agree_to_the_microsecond(pre_vote: bool, check_quorum
             check_quorum=check_quorum,
         )
         heard_us = np.full((1, voters - 1), sent_us - start_us + delay_us)
-        found = elections(contest, heard_us, (phases_us[alive] - start_us)[None] % 100_000, Scripted(timeouts, later))
+        found = simulate_elections(
+            contest, heard_us, (phases_us[alive] - start_us)[None] % 100_000, Scripted(timeouts, later)
+        )
         if group.leader == NO_MEMBER:
             assert found.new_leader_us[0] == NEVER or found.new_leader_us[0] > 60_000_000
             continue
@@ -183,18 +191,18 @@ def test_histories_of_a_run_agree_with_the_kernel() -> None:
         node=np.arange(5)[None],
         pod=np.full((1, 5), OUTSIDE),
     )
-    delays_s = symmetric(0.0025, 5)
+    delays_s = uniform_delays(0.0025, 5)
     gaps_s, used = [], []
     for seed in range(250):
-        (whole,) = conditions(members, delays_s)
+        (whole,) = condition_changes(members, delays_s)
         crash_s = 100.0 + seed / 250  # every phase of the ticks
-        leader = int(leader_history(members, [whole], crash_s, np.random.default_rng(seed)).leader[0])
+        leader = int(simulate_group(members, [whole], crash_s, np.random.default_rng(seed)).leader[0])
         without = replace(whole, time_s=crash_s, running=np.arange(5) != leader)
-        history = leader_history(members, [whole, without], crash_s + 20, np.random.default_rng(seed))
+        history = simulate_group(members, [whole, without], crash_s + 20, np.random.default_rng(seed))
         found = np.flatnonzero(history.writable & (history.times_s > crash_s))[0]
         gaps_s.append(history.times_s[found] - crash_s)
         used.append(history.term[found] - history.term[0])
-    kernel = failover(profile_of(group), delays_s, [0], np.random.default_rng(1), trials=20_000)
+    kernel = simulate_failover(group_profile(group), delays_s, [0], np.random.default_rng(1), trials=20_000)
     both = np.sort(np.concatenate([gaps_s, kernel.write_gap_s]))
     mine, theirs = (np.searchsorted(np.sort(x), both, side="right") / len(x) for x in (gaps_s, kernel.write_gap_s))
     assert np.abs(mine - theirs).max() < 1.63 * math.sqrt(1 / 250 + 1 / 20_000)  # 1 % point of Kolmogorov and Smirnov

@@ -7,8 +7,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gxsim.simulation.raft.group import Group, Moment, Timeout, symmetric
-from gxsim.simulation.raft.profiles import Profile
+from gxsim.simulation.raft.group import RaftCluster, Timeout, VoterChange, uniform_delays
+from gxsim.simulation.raft.profiles import RaftProfile
 from gxsim.simulation.raft.voter import NO_MEMBER, Role, campaign
 from tests.support.paths import TESTS
 
@@ -21,7 +21,7 @@ class Teller:
     ``then`` is every later timeout; ``phases`` are the instants of the ticks in ms; ``loss`` is for good.
     """
 
-    group: Group
+    group: RaftCluster
 
     def told(self, command: str) -> str:
         verb, *words = command.split()
@@ -29,7 +29,7 @@ class Teller:
 
     def do_voters(self, count: str, *settings: str) -> Iterator[str]:
         given = dict(s.split("=") for s in settings)
-        profile = Profile(
+        profile = RaftProfile(
             tick_s=0.1,
             persist_s=0.0,
             pre_vote=given.get("prevote", "on") == "on",
@@ -38,12 +38,12 @@ class Teller:
         voters = int(count)
         phases = np.array([float(p) / 1000 for p in given["phases"].split(",")]) if "phases" in given else None
         phases = 0.01 * np.arange(voters) if phases is None else phases
-        self.group = Group(profile, symmetric(0.001, voters), np.random.default_rng(0), phases_s=phases)
+        self.group = RaftCluster(profile, uniform_delays(0.001, voters), np.random.default_rng(0), phases_s=phases)
         timeouts = [int(t) for t in given.get("timeouts", "").split(",") if t]
         for i, timeout in enumerate(timeouts):
             self.group.voters[i] = self.group.voters[i]._replace(timeout=timeout)
             self.group._due_s[i] = np.inf
-            self.group._wake(i)
+            self.group._schedule_wake_up(i)
         further = int(given.get("then", "15"))
         self.group._offered = Timeout(further)
         self.group._timeouts = iter(lambda: Timeout(further), None)  # every later draw
@@ -51,7 +51,7 @@ class Teller:
 
     def do_campaign(self, member: str) -> Iterator[str]:
         group = self.group
-        yield from map(self.line, group._become(int(member), *campaign(group.voters[int(member)], 15)))
+        yield from map(self.line, group._apply(int(member), *campaign(group.voters[int(member)], 15)))
 
     def do_run(self, ticks: str) -> Iterator[str]:
         group = self.group
@@ -97,7 +97,7 @@ class Teller:
                 f"log {voter.log.last_index}, committed {voter.commit}{state}"
             )
 
-    def line(self, moment: Moment) -> str:
+    def line(self, moment: VoterChange) -> str:
         before, after = moment.before, moment.after
         parts = []
         if before.role is not after.role:

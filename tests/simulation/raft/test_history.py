@@ -14,19 +14,19 @@ from gxsim.analysis.scenario.quorum_tables import (
     subset_table,
 )
 from gxsim.errors import InvariantError, ScenarioError
-from gxsim.fabric.leader_terms import leader_terms_of
+from gxsim.fabric.leader_terms import extract_leader_terms
 from gxsim.kube.state.degradation import OUTSIDE
 from gxsim.model.spec.model import ConsensusGroup
-from gxsim.simulation.engine.raft_groups import RaftGroup, leader_history
-from gxsim.simulation.raft.conditions import conditions
-from gxsim.simulation.raft.failover import failover
-from gxsim.simulation.raft.group import Group, Moment, symmetric
+from gxsim.simulation.engine.raft_groups import RaftProcess, simulate_group
+from gxsim.simulation.raft.conditions import condition_changes
+from gxsim.simulation.raft.failover import simulate_failover
+from gxsim.simulation.raft.group import RaftCluster, VoterChange, uniform_delays
 from gxsim.simulation.raft.history import LeaderHistory
 from gxsim.simulation.raft.members import Members
-from gxsim.simulation.raft.profiles import PROFILES, profile_of
+from gxsim.simulation.raft.profiles import PROFILES, group_profile
 from gxsim.simulation.raft.subsets import member_subsets, node_subsets
 from gxsim.simulation.raft.voter import Role
-from gxsim.simulation.results.consensus import leader_table, write_gaps
+from gxsim.simulation.results.consensus import leader_table, write_gap_table
 from gxsim.util.rng import Streams
 
 ORDERERS = ConsensusGroup(name="orderers", protocol="fabric", heartbeat_s=0.1, source="test")
@@ -52,7 +52,7 @@ def over_time(
 
 def played(changes: list[tuple[float, str]], seed: int = 1, horizon_s: float = DAY_S, **given: object) -> LeaderHistory:
     members = over_time(changes, **given)
-    return leader_history(members, conditions(members, DELAYS_S), horizon_s, np.random.default_rng(seed))
+    return simulate_group(members, condition_changes(members, DELAYS_S), horizon_s, np.random.default_rng(seed))
 
 
 def test_a_quiet_group_has_one_leader_all_day() -> None:
@@ -70,7 +70,7 @@ def test_the_loss_of_a_leader_costs_an_election() -> None:
         leader = int(played([(0.0, "11111")], seed).leader[0])
         without = "".join("0" if i == leader else "1" for i in range(5))
         history = played([(0.0, "11111"), (3600.0, without), (7200.0, "11111")], seed)
-        rows = list(write_gaps([history], DAY_S).rows())
+        rows = list(write_gap_table([history], DAY_S).rows())
         assert len(rows) == 1
         assert rows[0]["from_s"] == 3600.0
         assert rows[0]["led"] == f"orderer{leader}" != rows[0]["leads"]
@@ -83,12 +83,12 @@ def test_the_loss_of_a_leader_costs_an_election() -> None:
 def test_the_loss_of_a_follower_costs_nothing() -> None:
     leader = int(played([(0.0, "11111")]).leader[0])
     without = "".join("0" if i == (leader + 1) % 5 else "1" for i in range(5))
-    assert len(write_gaps([played([(0.0, "11111"), (3600.0, without)])], DAY_S)) == 0
+    assert len(write_gap_table([played([(0.0, "11111"), (3600.0, without)])], DAY_S)) == 0
 
 
 def test_a_lost_quorum_lasts_until_a_majority_is_back() -> None:
     history = played([(0.0, "11111"), (3600.0, "00100"), (7200.0, "10100"), (10_800.0, "11111")])
-    (gap,) = write_gaps([history], DAY_S).rows()
+    (gap,) = write_gap_table([history], DAY_S).rows()
     assert gap["from_s"] == 3600.0
     assert 10_800.0 < gap["to_s"] < 10_804.0
     (leaders,) = ([row["leader"] for row in leader_table([history], DAY_S).rows()],)
@@ -104,7 +104,7 @@ def test_a_tick_comes_at_its_instant_however_late_in_a_run() -> None:
     for day in days:
         changes += [(day * DAY_S, "00100"), (day * DAY_S + 0.37, "11111")]
     history = played(changes, horizon_s=1001 * DAY_S)
-    gaps = [gap["gap_s"] for gap in write_gaps([history], 1001 * DAY_S).rows()]
+    gaps = [gap["gap_s"] for gap in write_gap_table([history], 1001 * DAY_S).rows()]
     assert len(gaps) == len(days)
     assert max(gaps) < 6.0
 
@@ -113,56 +113,58 @@ def test_a_group_that_starts_without_a_majority_has_no_leader() -> None:
     history = played([(0.0, "10100")])
     assert not history.writable.any()
     assert (history.leader == -1).all()
-    leader_terms = leader_terms_of(history)
+    leader_terms = extract_leader_terms(history)
     assert (leader_terms.from_s == np.inf).all()
 
 
 def test_solo_ordering_is_lost_with_its_node() -> None:
     solo = played([(0.0, "1"), (100.0, "0"), (200.0, "1")], node=np.array([0]))
-    (gap,) = write_gaps([solo], DAY_S).rows()
+    (gap,) = write_gap_table([solo], DAY_S).rows()
     assert (gap["from_s"], gap["to_s"]) == (100.0, 200.0)
     assert solo.commit_s[0] == pytest.approx(0.002)
-    leader_terms = leader_terms_of(solo)
+    leader_terms = extract_leader_terms(solo)
     assert leader_terms.to_s.tolist() == [100.0, np.inf]
 
 
 def test_terms_are_noticed_after_they_end() -> None:
     leader = int(played([(0.0, "11111")]).leader[0])
     without = "".join("0" if i == leader else "1" for i in range(5))
-    leader_terms = leader_terms_of(played([(0.0, "11111"), (3600.0, without)]))
+    leader_terms = extract_leader_terms(played([(0.0, "11111"), (3600.0, without)]))
     assert leader_terms.from_s[0] == -np.inf
     assert leader_terms.to_s[0] == 3600.0
     assert 3600.5 < leader_terms.noticed_s[0] < leader_terms.from_s[1] < 3602.5
 
 
 def test_a_leap_is_what_the_heartbeats_would_have_done() -> None:
-    groups = [Group(PROFILES["etcd"], symmetric(0.001, 3), np.random.default_rng(5)) for _ in range(2)]
+    groups = [RaftCluster(PROFILES["etcd"], uniform_delays(0.001, 3), np.random.default_rng(5)) for _ in range(2)]
     told: list[list[tuple[float, int, Role]]] = [[], []]
     for group, heard, leap in zip(groups, told, (True, False), strict=True):
         list(group.advance(10.0))
-        group.leap(50.0) if leap else list(group.advance(60.0))
+        group.fast_forward(50.0) if leap else list(group.advance(60.0))
         group.crash(group.leader)
         heard += [(round(m.time_s, 6), m.after.id, m.after.role) for m in group.advance(64.0)]
     assert told[0] == told[1]
     with pytest.raises(InvariantError, match=r"0\.25 s.* ticks"):
-        groups[0].leap(0.25)
+        groups[0].fast_forward(0.25)
 
 
 @pytest.mark.parametrize("pre_vote", [True, False])
 def test_a_group_rests_beside_a_voter_that_is_cut_off_only_with_pre_vote(pre_vote: bool) -> None:
     """Without it the voter enters one term after the other."""
-    group = Group(replace(PROFILES["etcd"], pre_vote=pre_vote), symmetric(0.001, 3), np.random.default_rng(5))
+    group = RaftCluster(
+        replace(PROFILES["etcd"], pre_vote=pre_vote), uniform_delays(0.001, 3), np.random.default_rng(5)
+    )
     list(group.advance(10.0))
     away = (group.leader + 1) % 3
     group.cut([link for other in range(3) if other != away for link in ((away, other), (other, away))])
     list(group.advance(20.0))
-    assert group.steady() == pre_vote
+    assert group.is_steady() == pre_vote
 
 
 def test_a_heartbeat_of_the_model_replaces_the_profile_s() -> None:
-    assert profile_of(ORDERERS).tick_s == 0.1
-    assert profile_of(ConsensusGroup(name="g", protocol="fabric", source="test")).tick_s == 0.5
-    assert profile_of(ConsensusGroup(name="g", protocol="k3s", source="test")).election_timeout_s == 5.0
+    assert group_profile(ORDERERS).tick_s == 0.1
+    assert group_profile(ConsensusGroup(name="g", protocol="fabric", source="test")).tick_s == 0.5
+    assert group_profile(ConsensusGroup(name="g", protocol="k3s", source="test")).election_timeout_s == 5.0
 
 
 @pytest.mark.parametrize(
@@ -175,16 +177,18 @@ def test_a_heartbeat_of_the_model_replaces_the_profile_s() -> None:
     ],
 )
 def test_each_profile_fails_over_as_recorded(group: ConsensusGroup, voters: int, expected_s: float) -> None:
-    profile = replace(profile_of(group), persist_s=0.0)
-    found = failover(profile, symmetric(0.0025, voters), [0], np.random.default_rng(1), trials=10_000)
+    profile = replace(group_profile(group), persist_s=0.0)
+    found = simulate_failover(profile, uniform_delays(0.0025, voters), [0], np.random.default_rng(1), trials=10_000)
     assert found.new_leader_s.mean() == pytest.approx(expected_s, rel=0.02)
     assert found.write_gap_s.mean() - found.new_leader_s.mean() == pytest.approx(0.005)
 
 
 def test_a_group_without_another_majority_does_not_fail_over() -> None:
-    found = failover(PROFILES["etcd"], symmetric(0.001, 3), [0], np.random.default_rng(1), down=[1], trials=10)
+    found = simulate_failover(
+        PROFILES["etcd"], uniform_delays(0.001, 3), [0], np.random.default_rng(1), down=[1], trials=10
+    )
     assert (found.write_gap_s == np.inf).all()
-    solo = failover(PROFILES["fabric"], symmetric(0.001, 1), [0], np.random.default_rng(1), trials=10)
+    solo = simulate_failover(PROFILES["fabric"], uniform_delays(0.001, 1), [0], np.random.default_rng(1), trials=10)
     assert (solo.new_leader_s == np.inf).all()
 
 
@@ -192,9 +196,11 @@ def test_links_slower_than_the_timeout_leave_a_group_without_a_leader() -> None:
     hasty = ConsensusGroup(name="hasty", protocol="etcd", heartbeat_s=0.01, election_timeout_s=0.1, source="test")
     members = over_time([(0.0, "11111")], group=hasty)
     far_s = 0.12 * (1 - np.eye(3))
-    history = leader_history(members, conditions(members, far_s), 60.0, np.random.default_rng(1))
+    history = simulate_group(members, condition_changes(members, far_s), 60.0, np.random.default_rng(1))
     assert history.writable.mean() < 0.5
-    found = failover(profile_of(hasty), far_s[np.ix_(DOCUMENTED, DOCUMENTED)], [0], np.random.default_rng(1), trials=10)
+    found = simulate_failover(
+        group_profile(hasty), far_s[np.ix_(DOCUMENTED, DOCUMENTED)], [0], np.random.default_rng(1), trials=10
+    )
     assert (found.new_leader_s == np.inf).all()
 
 
@@ -204,7 +210,7 @@ def test_a_lost_follower_changes_how_long_a_commit_takes() -> None:
     changes = [(0.0, "111"), (100.0, "110"), (200.0, "111")]
     for seed in range(20):
         members = over_time(changes, np.array([0, 1, 2]))
-        history = leader_history(members, conditions(members, delays_s), 300.0, np.random.default_rng(seed))
+        history = simulate_group(members, condition_changes(members, delays_s), 300.0, np.random.default_rng(seed))
         if history.leader[0] == 1:
             break
     assert history.times_s[:3].tolist() == [0.0, 100.0, 200.0]
@@ -281,8 +287,10 @@ def test_continents_cost_a_round_trip_where_milliseconds_cost_a_write() -> None:
 
 def test_a_group_lives_on_the_clock_of_simpy() -> None:
     env = simpy.Environment()
-    told: list[Moment] = []
-    raft = RaftGroup(env, Group(PROFILES["etcd"], symmetric(0.001, 3), np.random.default_rng(1)), told.extend)
+    told: list[VoterChange] = []
+    raft = RaftProcess(
+        env, RaftCluster(PROFILES["etcd"], uniform_delays(0.001, 3), np.random.default_rng(1)), told.extend
+    )
 
     def story() -> object:
         yield env.timeout(5.0)
@@ -294,7 +302,7 @@ def test_a_group_lives_on_the_clock_of_simpy() -> None:
     env.run(until=15.0)
     won = [m.time_s for m in told if m.after.role is Role.LEADER and m.before.role is not Role.LEADER]
     assert won[0] < 5.0 < won[1] < 8.0
-    plain = Group(PROFILES["etcd"], symmetric(0.001, 3), np.random.default_rng(1))
+    plain = RaftCluster(PROFILES["etcd"], uniform_delays(0.001, 3), np.random.default_rng(1))
     moments = list(plain.advance(5.0))
     plain.crash(plain.leader)
     moments += plain.advance(10.0)
@@ -314,9 +322,11 @@ def test_a_history_with_leaps_is_the_history_without(seed: int) -> None:
         fates.append((float(time_s), "restart", gone) if gone >= 0 else (float(time_s), "crash", member))
         gone = -1 if gone >= 0 else member
 
-    def leaping() -> list[Moment]:
+    def leaping() -> list[VoterChange]:
         env, told = simpy.Environment(), []
-        raft = RaftGroup(env, Group(PROFILES["etcd"], symmetric(0.002, 5), np.random.default_rng(seed)), told.extend)
+        raft = RaftProcess(
+            env, RaftCluster(PROFILES["etcd"], uniform_delays(0.002, 5), np.random.default_rng(seed)), told.extend
+        )
 
         def story() -> object:
             for time_s, verb, member in fates:
@@ -327,7 +337,7 @@ def test_a_history_with_leaps_is_the_history_without(seed: int) -> None:
         env.run(until=1000.0)
         return told
 
-    plain = Group(PROFILES["etcd"], symmetric(0.002, 5), np.random.default_rng(seed))
+    plain = RaftCluster(PROFILES["etcd"], uniform_delays(0.002, 5), np.random.default_rng(seed))
     moments = []
     for time_s, verb, member in fates:
         moments += plain.advance(time_s)

@@ -6,12 +6,12 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from gxsim.kube.state.degradation import Degradation, Ends
+from gxsim.kube.state.degradation import Degradation, FaultTargets
 from gxsim.model.spec.model import ConsensusGroup
-from gxsim.simulation.engine.raft_groups import leader_history
-from gxsim.simulation.raft.conditions import conditions
+from gxsim.simulation.engine.raft_groups import simulate_group
+from gxsim.simulation.raft.conditions import condition_changes
 from gxsim.simulation.raft.history import LeaderHistory
-from gxsim.simulation.results.consensus import leader_table, write_gaps
+from gxsim.simulation.results.consensus import leader_table, write_gap_table
 from tests.support.cases.consensus import DELAYS_S, ETCD_GROUP, at, five
 
 CUT_S, HEAL_S, END_S = 1000.0, 1004.0, 1024.0
@@ -19,7 +19,7 @@ CUT_S, HEAL_S, END_S = 1000.0, 1004.0, 1024.0
 
 def torn(near: list[int], direction: str = "both", from_s: float = CUT_S, to_s: float = HEAL_S) -> list[Degradation]:
     """The nodes *near* are torn from the others for a while."""
-    ends = Ends(nodes=tuple(near)), Ends(nodes=tuple(i for i in range(5) if i not in near))
+    ends = FaultTargets(nodes=tuple(near)), FaultTargets(nodes=tuple(i for i in range(5) if i not in near))
     times = {"begin_s": from_s, "end_s": to_s}
     return [
         Degradation(
@@ -31,11 +31,11 @@ def torn(near: list[int], direction: str = "both", from_s: float = CUT_S, to_s: 
 def played(group: ConsensusGroup, near: list[int], direction: str = "both", seed: int = 1) -> LeaderHistory:
     """The history of the group when *near* is torn off; position 0 of *near* stands for the leader."""
     members = five(group)
-    before = leader_history(members, conditions(members, DELAYS_S), END_S, np.random.default_rng(seed))
+    before = simulate_group(members, condition_changes(members, DELAYS_S), END_S, np.random.default_rng(seed))
     leader = int(before.leader[0])
     sides = [(leader + i) % 5 for i in near]
-    meets = conditions(members, DELAYS_S, torn(sides, direction))
-    return leader_history(members, meets, END_S, np.random.default_rng(seed))
+    meets = condition_changes(members, DELAYS_S, torn(sides, direction))
+    return simulate_group(members, meets, END_S, np.random.default_rng(seed))
 
 
 @pytest.mark.slow
@@ -45,7 +45,7 @@ def test_a_leader_in_the_minority_is_replaced_and_steps_down(minority: list[int]
     gaps, rivals = [], []
     for seed in range(40):
         history = played(ETCD_GROUP, minority, seed=seed)
-        (gap,) = write_gaps([history], END_S).rows()
+        (gap,) = write_gap_table([history], END_S).rows()
         assert gap["from_s"] == CUT_S
         gaps.append(gap["gap_s"])
         assert at(history, CUT_S + 0.5, "leader") == history.leader[0], "it does not know yet"
@@ -70,7 +70,7 @@ def test_without_check_quorum_the_old_leader_believes_until_the_heal() -> None:
 def test_a_follower_that_is_cut_off_disturbs_nobody_with_pre_vote() -> None:
     for seed in range(10):
         history = played(ETCD_GROUP, [1], seed=seed)
-        assert len(write_gaps([history], END_S)) == 0
+        assert len(write_gap_table([history], END_S)) == 0
         assert (history.leader == history.leader[0]).all()
 
 
@@ -81,7 +81,7 @@ def test_without_pre_vote_its_return_costs_the_leader_its_term() -> None:
     for seed in range(20):
         history = played(replace(ETCD_GROUP, pre_vote=False), [1], seed=seed)
         assert at(history, HEAL_S - 0.01, "term") == 1, "the leader and its followers hear nothing of the other's terms"
-        (gap,) = (row for row in write_gaps([history], END_S).rows() if row["from_s"] > CUT_S)
+        (gap,) = (row for row in write_gap_table([history], END_S).rows() if row["from_s"] > CUT_S)
         assert HEAL_S < gap["from_s"] < HEAL_S + 0.2
         assert at(history, END_S, "term") >= 3
         gaps.append(gap["gap_s"])
@@ -94,7 +94,7 @@ def test_a_leader_that_hears_nobody_keeps_the_others_quiet_until_it_checks() -> 
     gaps = []
     for seed in range(40):
         history = played(ETCD_GROUP, [0], "from", seed=seed)
-        (gap,) = write_gaps([history], END_S).rows()
+        (gap,) = write_gap_table([history], END_S).rows()
         first = history.times_s[(history.leader == -1) & (history.times_s > CUT_S)][0]
         assert CUT_S + 0.99 < first < CUT_S + 2.01
         gaps.append(gap["gap_s"])
@@ -104,8 +104,8 @@ def test_a_leader_that_hears_nobody_keeps_the_others_quiet_until_it_checks() -> 
 def test_a_long_cut_is_leapt_over() -> None:
     """A day of a torn network costs what its elections cost."""
     members = five(ETCD_GROUP)
-    meets = conditions(members, DELAYS_S, torn([0, 1], from_s=100.0, to_s=86_000.0))
-    history = leader_history(members, meets, 86_400.0, np.random.default_rng(3))
+    meets = condition_changes(members, DELAYS_S, torn([0, 1], from_s=100.0, to_s=86_000.0))
+    history = simulate_group(members, meets, 86_400.0, np.random.default_rng(3))
     assert len(history.times_s) < 40
     assert at(history, 86_399.0, "term") <= 3
 
@@ -113,7 +113,7 @@ def test_a_long_cut_is_leapt_over() -> None:
 def test_a_cut_in_one_direction_stops_one_direction() -> None:
     members = five(ETCD_GROUP)
     for direction, hears in (("to", (False, True)), ("from", (True, False)), ("both", (False, False))):
-        _, cut, healed = conditions(members, DELAYS_S, torn([0], direction))
+        _, cut, healed = condition_changes(members, DELAYS_S, torn([0], direction))
         assert (cut.passes[0, 1], cut.passes[1, 0]) == hears
         assert cut.passes[1, 2]
         assert healed.passes.all()
@@ -121,7 +121,7 @@ def test_a_cut_in_one_direction_stops_one_direction() -> None:
 
 def on(near: list[int], action: str, amount: float, spread: float = 0.0) -> Degradation:
     """A fault at some nodes, or on the links between them and all others."""
-    ends = Ends(nodes=tuple(near))
+    ends = FaultTargets(nodes=tuple(near))
     return Degradation(
         fault=action, action=action, amount=amount, spread=spread, near=ends, begin_s=CUT_S, end_s=HEAL_S
     )
@@ -130,14 +130,14 @@ def on(near: list[int], action: str, amount: float, spread: float = 0.0) -> Degr
 def test_a_slow_link_and_a_slow_disk_delay_every_commit_that_waits_for_them() -> None:
     members = five(ETCD_GROUP)
     slow = [on([0, 1, 2], "delay", 0.05), on([0, 1, 2], "disk-slow", 0.03)]
-    before, during, after = conditions(members, DELAYS_S, slow)
+    before, during, after = condition_changes(members, DELAYS_S, slow)
     assert during.delays_s[0, 4] == pytest.approx(0.0505)
     assert during.delays_s[3, 4] == pytest.approx(0.0005)
     assert during.persist_s.tolist() == pytest.approx([0.032] * 3 + [0.002] * 2)
     assert before.persist_s.tolist() == after.persist_s.tolist() == [0.002] * 5
     for seed in range(20):
-        history = leader_history(members, [before, during, after], END_S, np.random.default_rng(seed))
-        assert len(write_gaps([history], END_S)) == 0, "slow, but nobody misses a heartbeat"
+        history = simulate_group(members, [before, during, after], END_S, np.random.default_rng(seed))
+        assert len(write_gap_table([history], END_S)) == 0, "slow, but nobody misses a heartbeat"
         if history.leader[0] == 3:
             break
     # Voter 3 has only voter 4 near; the third of the majority is over a slow link, and on a slow disk.
@@ -146,7 +146,7 @@ def test_a_slow_link_and_a_slow_disk_delay_every_commit_that_waits_for_them() ->
 
 
 def test_jitter_spreads_a_delay_and_links_keep_the_order() -> None:
-    meets = conditions(five(ETCD_GROUP), DELAYS_S, [on([0], "delay", 0.05, 0.02)])
+    meets = condition_changes(five(ETCD_GROUP), DELAYS_S, [on([0], "delay", 0.05, 0.02)])
     assert meets[1].delays_s[0, 1] == pytest.approx(0.0305)
     assert meets[1].jitter_s[0, 1] == pytest.approx(0.04)
 
@@ -158,10 +158,10 @@ def test_lost_packets_are_sent_again_and_cost_elections_only_when_they_pile_up()
     gaps = {}
     for loss in (0.02, 0.5):
         each = [on([i], "loss", loss) for i in range(5)]
-        meets = conditions(members, DELAYS_S, each)
+        meets = condition_changes(members, DELAYS_S, each)
         assert meets[1].loss[0, 1] == pytest.approx(1 - (1 - loss) ** 2), "both ends lose packets"
-        histories = [leader_history(members, meets, END_S, np.random.default_rng(seed)) for seed in range(5)]
-        gaps[loss] = sum(len(write_gaps([one], END_S)) for one in histories)
+        histories = [simulate_group(members, meets, END_S, np.random.default_rng(seed)) for seed in range(5)]
+        gaps[loss] = sum(len(write_gap_table([one], END_S)) for one in histories)
         assert all(at(one, END_S, "writable") for one in histories)
     assert gaps[0.02] == 0
     assert gaps[0.5] > 0

@@ -9,9 +9,9 @@ from gxsim.analysis.scenario.result import Result
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import READY, UNKNOWN
 from gxsim.model.spec.model import ConsensusGroup
-from gxsim.simulation.raft.members import members as members_of
-from gxsim.simulation.raft.members import members_up
-from gxsim.simulation.raft.profiles import assumed_timeout, profile_of
+from gxsim.simulation.raft.members import count_members_up
+from gxsim.simulation.raft.members import member_history as members_of
+from gxsim.simulation.raft.profiles import describe_assumed_timeout, group_profile
 from tests.support import small_runs
 from tests.support.builders import Object
 from tests.support.cases.consensus import ALARM, ETCD, VOTERS, changes_s, on, play, slow, workload
@@ -22,7 +22,7 @@ CLAIM = {"accessModes": ["ReadWriteOnce"], "storageClassName": "disk", "resource
 
 
 def conditions(result: Result, node: str = "w") -> tuple[list[float], list[int]]:
-    times_s, values = result.timeline.changes("node_ready").of(result.state.node_index[node])
+    times_s, values = result.timeline.changes("node_ready").for_row(result.state.node_index[node])
     return times_s.tolist(), values.tolist()
 
 
@@ -114,7 +114,7 @@ CLAIMS = [{"metadata": {"name": "log"}, "spec": CLAIM}]
 
 def up_at_the_end(result: Result) -> tuple[int, int]:
     last = [row for row in result.tables["quorum"].rows() if row["group"] == "voters"][-1]
-    assert members_up(result.state, result.case.model.consensus_groups[-1]) == (last["up"], last["voters"])
+    assert count_members_up(result.state, result.case.model.consensus_groups[-1]) == (last["up"], last["voters"])
     return last["up"], last["voters"]
 
 
@@ -157,7 +157,7 @@ def test_members_that_are_added_again_need_no_volume(tmp_path: Path) -> None:
 
 def test_members_on_nodes_are_up_while_their_server_runs(tmp_path: Path) -> None:
     result = play(tmp_path, on("a", "NodeChaos", "kubelet-stop", duration=None), controlPlane={"singleProcess": True})
-    assert members_up(result.state, result.case.model.consensus_groups[0]) == (2, 3)
+    assert count_members_up(result.state, result.case.model.consensus_groups[0]) == (2, 3)
 
 
 # ---- timers ---------------------------------------------------------------------------------------------------------
@@ -177,8 +177,8 @@ def test_only_fabric_scales_its_election_timeout_with_the_heartbeat(
     protocol: str, heartbeat_s: float, stated_s: float | None, timeout_s: float
 ) -> None:
     group = ConsensusGroup(name="g", protocol=protocol, heartbeat_s=heartbeat_s, election_timeout_s=stated_s, source="")
-    assert profile_of(group).election_timeout_s == pytest.approx(timeout_s)
-    assert bool(assumed_timeout(group)) == (stated_s is None)
+    assert group_profile(group).election_timeout_s == pytest.approx(timeout_s)
+    assert bool(describe_assumed_timeout(group)) == (stated_s is None)
 
 
 def test_an_election_timeout_with_which_etcd_does_not_start_is_refused(tmp_path: Path) -> None:
@@ -226,7 +226,7 @@ def test_a_member_outside_the_cluster_votes_with_pods(tmp_path, lost, up):
     faults = [small_runs.stop("1m", None, nodes=lost)]
     result = small_runs.run(tmp_path, WITNESSED, faults, "5m", consensusGroups=[VOTERS | {"outside": 1}])
     group = result.case.model.consensus_groups[0]
-    assert members_up(result.timeline.state, group) == (up, 3)
+    assert count_members_up(result.timeline.state, group) == (up, 3)
     assert list(members_of(result.timeline, group).up[-1]).count(True) == up
 
 

@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from gxsim.analysis.scenario.result import Result
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.diagnosis.failures import failures_of
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.diagnosis.failures import find_failures
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.raft.lost_voters import EMPTIED, VOTER_LOST
+from gxsim.simulation.raft.lost_voters import DISK_ERASED, VOTER_LOST
 from tests.support.small_runs import Object, app, node, run
 
 ON_A = {"nodeSelector": {"kubernetes.io/hostname": "a"}}
@@ -103,11 +103,11 @@ def test_a_member_of_etcd_votes_only_if_it_is_added_again(tmp_path: Path, rejoin
 def test_a_member_pod_that_starts_on_an_erased_volume_is_no_voter(tmp_path: Path) -> None:
     group = {"name": "db", "namespace": "default", "podSelector": {"app": "db"}, "source": "test"}
     result = run(tmp_path, database("hostPath"), [reinstall()], "1h", consensusGroups=[group])
-    assert [event.message for event in result.timeline.events if event.reason == VOTER_LOST] == [EMPTIED]
+    assert [event.message for event in result.timeline.events if event.reason == VOTER_LOST] == [DISK_ERASED]
 
 
 @pytest.mark.parametrize(("cures", "to_s"), [([], math.inf), ([CURE | {"parameters": {"claims": True}}], 2400)])
 def test_for_alerts_the_failure_lasts_until_the_claim_is_new(tmp_path: Path, cures: list[Object], to_s: float) -> None:
     result = run(tmp_path, database(), [reinstall(), *cures], "1h")
-    monitored = Run(case=result.case, health=Health(result.timeline, result.case.model), tables=result.tables)
-    assert failures_of(monitored)[0].to_s == to_s
+    monitored = MonitoredRun(case=result.case, health=Health(result.timeline, result.case.model), tables=result.tables)
+    assert find_failures(monitored)[0].to_s == to_s

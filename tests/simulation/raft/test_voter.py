@@ -6,36 +6,36 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from gxsim.errors import InvariantError
-from gxsim.simulation.raft.group import Group, symmetric
-from gxsim.simulation.raft.log import Log
+from gxsim.simulation.raft.group import RaftCluster, uniform_delays
+from gxsim.simulation.raft.log import RaftLog
 from gxsim.simulation.raft.messages import (
     AppendResponse,
     Heartbeat,
-    Message,
     PreVote,
     PreVoteResponse,
+    RaftMessage,
     Vote,
     VoteResponse,
 )
-from gxsim.simulation.raft.profiles import Profile
-from gxsim.simulation.raft.voter import HANDLERS, NO_MEMBER, Role, Rules, Voter, campaign, propose, step, tick
+from gxsim.simulation.raft.profiles import RaftProfile
+from gxsim.simulation.raft.voter import HANDLERS, NO_MEMBER, RaftConfig, Role, Voter, campaign, propose, step, tick
 
-RULES = Rules(voters=3)
+RULES = RaftConfig(voters=3)
 
 
 def voter(**changes: object) -> Voter:
     return Voter(id=0, rules=RULES, timeout=12)._replace(**changes)
 
 
-def leader(term: int = 2, log: Log = Log()) -> Voter:  # noqa: B008, a frozen value
+def leader(term: int = 2, log: RaftLog = RaftLog()) -> Voter:  # noqa: B008, a frozen value
     """Voter 0 as it leads a term, its own empty entry after *log*."""
-    candidate, _ = campaign(voter(term=term - 1, log=log, rules=Rules(voters=3, pre_vote=False)), 15)
+    candidate, _ = campaign(voter(term=term - 1, log=log, rules=RaftConfig(voters=3, pre_vote=False)), 15)
     elected, _ = step(candidate, VoteResponse(1, 0, term, True), 15)
     return elected._replace(rules=RULES)
 
 
 def test_every_message_has_a_handler() -> None:
-    names = {kind.__name__ for kind in Message.__subclasses__()}
+    names = {kind.__name__ for kind in RaftMessage.__subclasses__()}
     assert {kind.__name__ for kind in HANDLERS} == names
 
 
@@ -61,7 +61,7 @@ def test_a_request_within_the_lease_is_not_even_looked_at() -> None:
 
 
 def test_without_check_quorum_there_is_no_lease() -> None:
-    follower = voter(term=1, leader=2, elapsed=0, rules=Rules(voters=3, check_quorum=False))
+    follower = voter(term=1, leader=2, elapsed=0, rules=RaftConfig(voters=3, check_quorum=False))
     after, sent = step(follower, Vote(1, 0, 5, 9, 9), 15)
     assert (after.term, after.vote) == (5, 1)
     assert sent == (VoteResponse(0, 1, 5, True),)
@@ -82,7 +82,7 @@ def test_a_pre_vote_is_not_remembered() -> None:
 
 
 def test_a_candidate_with_an_older_log_is_refused() -> None:
-    behind = voter(log=Log(((3, 7),)), term=3)
+    behind = voter(log=RaftLog(((3, 7),)), term=3)
     _, sent = step(behind, Vote(1, 0, 4, 3, 6), 15)
     assert sent == (VoteResponse(0, 1, 4, False),)
 
@@ -108,7 +108,7 @@ def test_a_leader_that_hears_no_majority_steps_down_at_its_check() -> None:
 
 def test_an_entry_of_an_older_term_is_not_committed_by_counting() -> None:
     """Figure 8 of the Raft paper: only an entry of the leader's own term commits those before it."""
-    led = leader(term=4, log=Log(((2, 2),)))._replace(commit=1)
+    led = leader(term=4, log=RaftLog(((2, 2),)))._replace(commit=1)
     after, _ = step(led, AppendResponse(1, 0, 4, 2, True), 15)
     assert after.commit == 1
     after, _ = step(after, AppendResponse(1, 0, 4, 3, True), 15)
@@ -141,17 +141,17 @@ def test_a_log_of_runs_is_a_list_of_terms(mine: list[int], theirs: list[int], in
 def test_the_last_index_before_a_term_is_found(raw: list[int], index: int, term: int) -> None:
     entries = sorted(raw)
     wanted = max((i for i, t in enumerate(entries, 1) if i <= index and t <= term), default=0)
-    assert of(entries).last_before(index, term) == wanted
+    assert of(entries).find_conflict_by_term(index, term) == wanted
 
 
-def of(entries: list[int]) -> Log:
-    log = Log()
+def of(entries: list[int]) -> RaftLog:
+    log = RaftLog()
     for term in entries:
         log = log.append(term, 1)
     return log
 
 
-def terms(log: Log) -> list[int]:
+def terms(log: RaftLog) -> list[int]:
     return [log.term_at(i) for i in range(1, log.last_index + 1)]
 
 
@@ -171,8 +171,8 @@ def test_raft_stays_safe_whatever_happens(
     fates: list[tuple[str, int, int]], seed: int, pre_vote: bool, check_quorum: bool, voters: int
 ) -> None:
     """Election safety, log matching and leader completeness under loss, jitter, cuts and restarts."""
-    profile = Profile(tick_s=0.1, pre_vote=pre_vote, check_quorum=check_quorum, stale_streams=bool(seed % 2))
-    group = Group(profile, symmetric(0.03, voters), np.random.default_rng(seed), jitter_s=0.05, loss=0.05)
+    profile = RaftProfile(tick_s=0.1, pre_vote=pre_vote, check_quorum=check_quorum, stale_streams=bool(seed % 2))
+    group = RaftCluster(profile, uniform_delays(0.03, voters), np.random.default_rng(seed), jitter_s=0.05, loss=0.05)
     leaders: dict[int, int] = {}
     committed: list[int] = []
     for verb, one, other in [*fates, ("heal", 0, 0), ("run", 4, 4)]:

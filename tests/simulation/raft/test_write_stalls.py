@@ -8,8 +8,8 @@ import pytest
 
 from gxsim.analysis.scenario.result import Result
 from gxsim.report.text.formatting import latency
-from gxsim.simulation.raft.group import Group
-from gxsim.simulation.raft.profiles import PROFILES, Profile
+from gxsim.simulation.raft.group import RaftCluster
+from gxsim.simulation.raft.profiles import PROFILES, RaftProfile
 from tests.support.answers import screen
 from tests.support.cases.consensus import ALARM, ETCD, changes_s, play, slow, workload
 from tests.support.messages import Like
@@ -21,14 +21,14 @@ KILL = {"kind": "PodChaos", "action": "pod-kill", "selector": {"labelSelectors":
 @pytest.mark.parametrize(("voters", "fast"), [(1, 0), (3, 0), (3, 1), (5, 0)])
 @pytest.mark.parametrize("profile", [PROFILES["etcd"], PROFILES["k3s"], replace(PROFILES["etcd"], check_quorum=False)])
 def test_the_bound_for_a_leader_is_that_of_the_played_group(
-    profile: Profile, voters: int, fast: int, timeouts: float
+    profile: RaftProfile, voters: int, fast: int, timeouts: float
 ) -> None:
     timeout_s = profile.election_timeout_s
-    group = Group(profile, np.zeros((voters, voters)), np.random.default_rng(1))
+    group = RaftCluster(profile, np.zeros((voters, voters)), np.random.default_rng(1))
     group.run(10 * timeout_s)
     group.persist_s[fast:] = [timeouts * timeout_s] * (voters - fast)
     group.run(40 * timeout_s)
-    assert group.writable() == profile.keeps_leader(voters, timeouts * timeout_s)
+    assert group.is_writable() == profile.keeps_leader(voters, timeouts * timeout_s)
 
 
 @pytest.mark.slow

@@ -8,22 +8,22 @@ import numpy as np
 import pytest
 
 from gxsim.kube.scheduler import Framework
-from gxsim.kube.state import ENDPOINT_READY, PENDING, PHASE_RUNNING, ClusterState, Event, kind_of
+from gxsim.kube.state import ENDPOINT_READY, PENDING, PHASE_RUNNING, ClusterState, Event, pod_workload_kind
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.table import Table
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.dependencies.endpoints import service_series
 from gxsim.simulation.engine.setup import Setup
-from gxsim.simulation.reasons.causes import REMEDIES, text_of_cause
+from gxsim.simulation.reasons.causes import REMEDIES, format_cause
 from gxsim.simulation.results.events import event_table
-from gxsim.simulation.results.incident.control_plane import counted_by_kind
-from gxsim.simulation.results.incident.timeline import incident
-from gxsim.simulation.results.pod_events import pod_events
+from gxsim.simulation.results.incident.control_plane import format_object_counts
+from gxsim.simulation.results.incident.timeline import incident_tables
+from gxsim.simulation.results.pod_events import find_pod_events
 from gxsim.simulation.results.pod_reasons import PodReasons
-from gxsim.simulation.results.pods import pod_fates
-from gxsim.simulation.results.services import service_intervals, service_table
-from gxsim.simulation.results.unrecovered import TO_AN_END, unrecovered
+from gxsim.simulation.results.pods import pod_table
+from gxsim.simulation.results.services import service_interval_table, service_table
+from gxsim.simulation.results.unrecovered import BATCH_KINDS, unrecovered_table
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.kernels.intervals import bursts
 from gxsim.util.rng import Streams
@@ -38,11 +38,11 @@ HORIZON_S = 9000.0
 
 def told(state: ClusterState, timeline: Timeline) -> dict[str, Table]:
     causes = PodReasons(timeline)
-    fates = pod_fates(timeline, causes)
-    missing = unrecovered(timeline, fates, causes)
+    fates = pod_table(timeline, causes)
+    missing = unrecovered_table(timeline, fates, causes)
     series = service_series(timeline)
-    tables = [fates, missing, *incident(timeline, series, [], missing), event_table(timeline)]
-    tables += [service_table(series, timeline.horizon_s), service_intervals(series, timeline.horizon_s)]
+    tables = [fates, missing, *incident_tables(timeline, series, [], missing), event_table(timeline)]
+    tables += [service_table(series, timeline.horizon_s), service_interval_table(series, timeline.horizon_s)]
     return {table.name: table for table in tables}
 
 
@@ -77,7 +77,7 @@ def test_there_are_transcripts_of_every_cause_that_a_fault_can_have() -> None:
     causes = set(re.findall(r"by the end: [^(]*\(([A-Za-z ]+)(?=[:)])", text, re.MULTILINE))
     assert causes >= {"volume", "data lost", "no node fits", "quota", "quorum", "control plane", "not noticed"}
     assert causes >= {"toleration", "not evicted", "termination", "DaemonSet", "order", "image", "not ready"}
-    assert causes <= set(map(text_of_cause, REMEDIES))
+    assert causes <= set(map(format_cause, REMEDIES))
 
 
 # ---- a slow twin ----------------------------------------------------------------------------------------------------
@@ -89,7 +89,7 @@ def run(request: pytest.FixtureRequest) -> tuple[ClusterState, Timeline]:
     rng = np.random.default_rng(request.param)
     state = ClusterState(random_cluster(rng))
     framework = Framework(state, ties=Streams(request.param))
-    start(state, framework)
+    initialize_state(state, framework)
     nodes = [node.name for node in state.nodes]
     faults = random_faults(rng, nodes)
     simulation = Simulation(
@@ -106,7 +106,8 @@ def run(request: pytest.FixtureRequest) -> tuple[ClusterState, Timeline]:
 def test_happenings_are_those_that_a_loop_over_the_clock_finds(run: tuple[ClusterState, Timeline]) -> None:
     _, timeline = run
     found = {
-        name: set(zip(h.times_s.tolist(), h.pods.tolist(), strict=True)) for name, h in pod_events(timeline).items()
+        name: set(zip(h.times_s.tolist(), h.pods.tolist(), strict=True))
+        for name, h in find_pod_events(timeline).items()
     }
     slow: dict[str, set[tuple[float, int]]] = {name: set() for name in found}
     names = ("exists", "node", "phase", "ready", "serving", "terminating", "restarts", "endpoint")
@@ -151,7 +152,7 @@ def test_everybody_who_should_answer_and_does_not_is_told_with_a_cause(run: tupl
     silent = state.pod_active & ~(state.pod_ready & state.pod_serving)
     listed = {row["pod"] for row in rows if row["pod"]}
     assert {
-        state.pod_names[pod] for pod in np.flatnonzero(silent) if kind_of(state, int(pod)) not in TO_AN_END
+        state.pod_names[pod] for pod in np.flatnonzero(silent) if pod_workload_kind(state, int(pod)) not in BATCH_KINDS
     } <= listed
     for row in rows:
         assert row["cause"] in REMEDIES, row
@@ -250,7 +251,7 @@ def test_an_eviction_is_that_of_a_drain_only_where_its_node_is_drained() -> None
     rng = np.random.default_rng(0)
     state = ClusterState(random_cluster(rng))
     framework = Framework(state)
-    start(state, framework)
+    initialize_state(state, framework)
     pod = int(np.flatnonzero(state.pod_node != PENDING)[0])
     simulation = Simulation(state, framework=framework, streams=Streams(0))
     simulation.at(10.0, lambda sim: sim.components.evictions.evict(sim.state, pod, 10.0))
@@ -262,4 +263,4 @@ def test_an_eviction_is_that_of_a_drain_only_where_its_node_is_drained() -> None
 def test_objects_of_several_kinds_are_counted_by_kind() -> None:
     nodes = [Event(0.0, "Node", name, "NoSpaceLeft", "full") for name in ("one", "two")]
     pods = [Event(0.0, "Pod", "shop/db-0", "NoSpaceLeft", "full")] * 2
-    assert counted_by_kind([*nodes, *pods]) == "2 nodes and 1 pod"
+    assert format_object_counts([*nodes, *pods]) == "2 nodes and 1 pod"

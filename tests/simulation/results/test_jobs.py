@@ -9,7 +9,7 @@ import yaml
 import gxsim
 from gxsim.analysis.scenario.result import Result
 from gxsim.errors import ScenarioError
-from gxsim.simulation.results.cron_jobs import STILL_RUNS
+from gxsim.simulation.results.cron_jobs import STILL_RUNNING
 from tests.support import builders
 from tests.support.messages import Like
 
@@ -153,7 +153,7 @@ def test_a_job_whose_pod_never_starts_is_no_routine(tmp_path: Path) -> None:
 
 def test_runs_that_are_all_skipped_for_one_long_job_are_told(tmp_path: Path) -> None:
     row = cron_jobs(run(tmp_path, [backup()], {"kubelet": {"run": "9h"}}, horizon="3h"))["backup"]
-    assert (row["due"], row["skipped"], row["succeeded"], row["why_skipped"]) == (3, 2, 0, STILL_RUNS)
+    assert (row["due"], row["skipped"], row["succeeded"], row["why_skipped"]) == (3, 2, 0, STILL_RUNNING)
 
 
 def test_a_pod_that_succeeds_behind_a_cut_completes_a_job_that_waits_for_it(tmp_path: Path) -> None:

@@ -5,7 +5,7 @@ import pytest
 
 from gxsim.kube.state import ClusterState
 from gxsim.model.spec.model import Model, NodeUsage
-from gxsim.simulation.results.nodes import NodeLoad, documented_table, node_load, node_table
+from gxsim.simulation.results.nodes import NodeLoad, documented_load_table, node_load, node_table
 from tests.support.cases.engine import simulate_faults
 
 USAGE = tuple(NodeUsage(node=name, cpu_milli=500, memory_bytes=2**30, source="test") for name in ("n0", "gone"))
@@ -28,4 +28,4 @@ def test_pods_are_counted_where_they_are_bound(loaded: tuple[ClusterState, NodeL
 def test_a_documented_load_of_a_node_that_the_cluster_lacks_is_left_out(
     loaded: tuple[ClusterState, NodeLoad],
 ) -> None:
-    assert documented_table(*loaded, MODEL).columns["node"] == ["n0"]
+    assert documented_load_table(*loaded, MODEL).columns["node"] == ["n0"]

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 from typer.testing import CliRunner
 
-from gxsim.analysis.core.start import started
+from gxsim.analysis.core.initial_state import build_initial_state
 from gxsim.cli import app
 from gxsim.errors import ScenarioError
 from gxsim.kube.state import ClusterState
@@ -19,12 +19,27 @@ from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.pod import Container
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.storage import Backup, Growth, HostGrowth, Series, StorageStatement
-from gxsim.simulation.storage.amounts import decimal, span
-from gxsim.simulation.storage.drivers import Copies, Draws, Source, couplings, levels, series_of
-from gxsim.simulation.storage.forecast import Forecast, forecast, forecast_of, moves, purchases, restarts_s, walk
-from gxsim.simulation.storage.plan import Disks, Plan, Row, plan
-from gxsim.simulation.storage.statements import judge
-from gxsim.simulation.storage.volume_locations import places
+from gxsim.simulation.storage.byte_format import format_byte_range, format_decimal_bytes
+from gxsim.simulation.storage.forecast import (
+    Forecast,
+    estimate_moves,
+    find_needed_resizes,
+    forecast_plan,
+    forecast_storage,
+    restart_times_by_pvc,
+    walk,
+)
+from gxsim.simulation.storage.growth_drivers import (
+    BackupCopies,
+    DataSource,
+    RandomDraws,
+    count_series_targets,
+    driver_levels,
+    traffic_growths,
+)
+from gxsim.simulation.storage.plan import PlanScope, StoragePlan, StorageRow, build_storage_plan
+from gxsim.simulation.storage.statements import check_statements
+from gxsim.simulation.storage.volume_locations import find_volume_locations
 from gxsim.util.rng import Streams
 from tests.support.loading import scenario_case
 from tests.support.messages import Like
@@ -41,7 +56,7 @@ def case() -> Case:
 
 @pytest.fixture(scope="module")
 def state(case: Case) -> ClusterState:
-    return started(case, case.placement)[0]
+    return build_initial_state(case, case.placement)[0]
 
 
 def rows(growth: Growth) -> Model:
@@ -54,7 +69,7 @@ def growth(low: float, high: float, **given: object) -> Growth:
 
 
 def made(state: ClusterState, model: Model, **given: object) -> Forecast:
-    return forecast(state, model, Streams(1), **{"paths": 400, "horizon_days": 400, **given})
+    return forecast_storage(state, model, Streams(1), **{"paths": 400, "horizon_days": 400, **given})
 
 
 def row(found: Forecast, name: str) -> int:
@@ -63,7 +78,7 @@ def row(found: Forecast, name: str) -> int:
 
 @pytest.mark.slow
 def test_places_are_the_claims_that_one_node_holds(state: ClusterState) -> None:
-    found = {place.claim: place for place in places(state)}
+    found = {place.claim: place for place in find_volume_locations(state)}
     database = found[DATABASE]
     assert (database.workload, database.ordinal, state.nodes[database.node].name) == ("postgres", 0, DISK)
     assert len(found) == 27
@@ -126,8 +141,10 @@ def test_entries_of_one_name_grow_alike_and_others_do_not(state: ClusterState) -
 def test_a_node_holds_the_sum_of_its_volumes_and_of_what_lies_outside_them(state: ClusterState) -> None:
     host = HostGrowth(name="images", level_bytes=(7, 7), source="test")
     logs = HostGrowth(name="logs", each="container", level_bytes=(10, 10), source="test")
-    planned = plan(state, Model(growth=(growth(5, 5),), host_growth=(host, logs)), Draws(Streams(1), 3))
-    drivers = levels(planned.drivers, np.array([0.0, 1.0]), slice(0, 3))
+    planned = build_storage_plan(
+        state, Model(growth=(growth(5, 5),), host_growth=(host, logs)), RandomDraws(Streams(1), 3)
+    )
+    drivers = driver_levels(planned.drivers, np.array([0.0, 1.0]), slice(0, 3))
     filled = np.einsum("rd,dpt->rpt", planned.weights, drivers)
     by_name = dict(zip([one.name for one in planned.rows], filled[:, 0, 1], strict=True))
     containers = sum(len(state.templates[t].containers) for t in state.pod_template)
@@ -138,7 +155,7 @@ def test_a_node_holds_the_sum_of_its_volumes_and_of_what_lies_outside_them(state
 
 def test_a_cluster_without_nodes_stores_nothing() -> None:
     system = HostGrowth(name="system", level_bytes=(3, 10), source="chosen")
-    found = plan(ClusterState(Cluster()), Model(host_growth=(system,)), Draws(Streams(1), 3))
+    found = build_storage_plan(ClusterState(Cluster()), Model(host_growth=(system,)), RandomDraws(Streams(1), 3))
     assert [row.name for row in found.rows] == ["cluster"]
 
 
@@ -204,13 +221,13 @@ def test_growth_per_write_alone_needs_paths_that_write(state: ClusterState) -> N
 
 
 def test_what_is_stated_and_what_the_traffic_makes_of_it_stand_side_by_side(case: Case) -> None:
-    told = {one.growth.name: one for one in couplings(case.model)}
+    told = {one.growth.name: one for one in traffic_growths(case.model)}
     assert told["ledger"].by_traffic_bytes == (round(4000 * 36.0 * DAY_S), round(10_000 * 36.0 * DAY_S))
     assert told["ledger"].growth.per_day_bytes == (100_000_000, 200_000_000)
 
 
 def test_the_same_seed_gives_the_same_forecast(case: Case, state: ClusterState) -> None:
-    one, other = (forecast(state, case.model, Streams(7), paths=300, horizon_days=200) for _ in range(2))
+    one, other = (forecast_storage(state, case.model, Streams(7), paths=300, horizon_days=200) for _ in range(2))
     assert np.array_equal(one.levels_bytes, other.levels_bytes)
     assert np.array_equal(one.dates, other.dates)
 
@@ -223,24 +240,24 @@ def test_another_entry_does_not_shift_the_draws_of_the_first(state: ClusterState
 
 
 def test_a_purchase_is_due_at_the_cautious_date_and_lasts_to_the_horizon(state: ClusterState) -> None:
-    bought = purchases(made(state, rows(growth(GB, GB))), {DATABASE: 8.0})
+    bought = find_needed_resizes(made(state, rows(growth(GB, GB))), {DATABASE: 8.0})
     assert [one.row.name for one in bought] == [DATABASE]
     assert bought[0].by_days == 92
     assert bought[0].needed_bytes == pytest.approx(400 * GB / 0.85)
     assert bought[0].move is not None
-    assert bought[0].move.away_s == pytest.approx((92 * GB / 500e6 + 8.0, 92 * GB / 100e6 + 8.0))
+    assert bought[0].move.downtime_s == pytest.approx((92 * GB / 500e6 + 8.0, 92 * GB / 100e6 + 8.0))
 
 
 def test_a_move_takes_the_copy_of_the_level_and_a_restart(state: ClusterState) -> None:
-    found = moves(made(state, rows(growth(GB, GB))), {DATABASE: 8.0}, days=100.0)
+    found = estimate_moves(made(state, rows(growth(GB, GB))), {DATABASE: 8.0}, days=100.0)
     assert len(found) == 27  # every volume is local, so none can be expanded
     assert (found[0].claim, found[0].level_bytes) == (DATABASE, pytest.approx(100 * GB))
     assert found[0].copy_s == pytest.approx((200.0, 1000.0))
-    assert np.isnan(found[-1].away_s).all()  # no growth says what it holds
+    assert np.isnan(found[-1].downtime_s).all()  # no growth says what it holds
 
 
 def test_the_restart_of_a_pod_is_what_its_timings_say(case: Case, state: ClusterState) -> None:
-    found = restarts_s(state, case.model)
+    found = restart_times_by_pvc(state, case.model)
     assert found[DATABASE] == 2.0 + case.model.kubelet.start_s + 3.0  # stop and ready of the model's app: postgres
     assert len(found) == 27
 
@@ -255,7 +272,7 @@ def test_a_node_shows_what_its_claims_promise_beside_its_disk(state: ClusterStat
 def test_a_statement_about_what_is_only_partly_there_is_not_judged(state: ClusterState, case: Case) -> None:
     both = ("backend-mainnet", "backend-testnet")
     model = dataclasses.replace(case.model, storage_statements=(said("claims", namespaces=both, amount_bytes=(1, 1)),))
-    assert judge(state, model)[0].arithmetic == Like("not fully deployed...")
+    assert check_statements(state, model)[0].arithmetic == Like("not fully deployed...")
 
 
 def test_a_forecast_needs_some_growth(state: ClusterState) -> None:
@@ -267,7 +284,7 @@ def test_a_forecast_needs_some_growth(state: ClusterState) -> None:
 def test_series_grow_with_what_they_are_for(each: str, series: int) -> None:
     pod = template("web", 100, 64, containers=(Container(name="web"), Container(name="exporter")))
     there = running(Cluster(nodes=(node("a"), node("b")), workloads=(deployment("web", 3, pod),)))
-    assert series_of(there, Series(job="any", each=each, targets=7, count=(1, 1), source="test")) == series
+    assert count_series_targets(there, Series(job="any", each=each, targets=7, count=(1, 1), source="test")) == series
 
 
 # ---- statements -----------------------------------------------------------------------------------------------------
@@ -338,12 +355,12 @@ def test_a_statement_is_judged_with_its_arithmetic(
     )
     model = rows(growth(GB, 2 * GB, retention_s=90 * DAY_S))
     model = dataclasses.replace(model, backups=(backup,), storage_statements=(statement,))
-    (finding,) = judge(state, model)
+    (finding,) = check_statements(state, model)
     assert (finding.verdict, finding.arithmetic) == (verdict, arithmetic)
 
 
 def test_amounts_are_written_in_decimal_units() -> None:
-    assert [decimal(x) for x in (0, 999, 1500, 63.7e9, 999.6e9, 1.31e12)] == [
+    assert [format_decimal_bytes(x) for x in (0, 999, 1500, 63.7e9, 999.6e9, 1.31e12)] == [
         "0 B",
         "999 B",
         "1.5 kB",
@@ -351,8 +368,8 @@ def test_amounts_are_written_in_decimal_units() -> None:
         "1 TB",
         "1.31 TB",
     ]
-    assert span(63.7e9, 109.2e9) == "63.7–109 GB"
-    assert span(5e6, 5e6) == "5 MB"
+    assert format_byte_range(63.7e9, 109.2e9) == "63.7–109 GB"
+    assert format_byte_range(5e6, 5e6) == "5 MB"
 
 
 def test_a_range_the_wrong_way_round_is_refused() -> None:
@@ -386,21 +403,23 @@ def test_a_horizon_that_is_no_duration_is_refused() -> None:
     assert str(done.exception) == Like("--horizon: ...'soon'")
 
 
-def many_volumes(count: int, paths: int) -> Plan:
+def many_volumes(count: int, paths: int) -> StoragePlan:
     """Volumes that each grow and are copied by drivers of their own, and the sum of them all."""
-    draws, none = Draws(Streams(1), paths), np.zeros(paths)
+    draws, none = RandomDraws(Streams(1), paths), np.zeros(paths)
     sources = [
-        Source(name=f"rows {i}", per_day=draws.between(f"rows {i}", (1e6, 9e6)), trend=none, level=none)
+        DataSource(name=f"rows {i}", per_day=draws.between(f"rows {i}", (1e6, 9e6)), trend=none, level=none)
         for i in range(count)
     ]
     copies = [
-        Copies(name="dump", of=((i, 1.0),), every_days=1, keep=2, ratio=none + 1, away=False) for i in range(count)
+        BackupCopies(name="dump", of=((i, 1.0),), every_days=1, keep=2, ratio=none + 1, away=False)
+        for i in range(count)
     ]
     volumes = [
-        Row(name=f"{i}", kind="volume", node="", workload="", size_bytes=4e8, holds=("rows",)) for i in range(count)
+        StorageRow(name=f"{i}", kind="volume", node="", workload="", size_bytes=4e8, holds=("rows",))
+        for i in range(count)
     ]
     weights = np.hstack([np.eye(count), np.eye(count)])
-    return Plan(
+    return StoragePlan(
         rows=(*volumes, dataclasses.replace(volumes[0], name="all", size_bytes=count * 4e8)),
         drivers=(*sources, *copies),
         weights=np.vstack([weights, weights.sum(axis=0)]),
@@ -411,11 +430,11 @@ def many_volumes(count: int, paths: int) -> Plan:
 @pytest.mark.slow
 def test_a_forecast_holds_no_more_than_its_blocks(monkeypatch: pytest.MonkeyPatch) -> None:
     planned, block_bytes = many_volumes(16, 1000), 2**17  # the whole takes three times that, its drivers 70 times
-    whole = forecast_of(planned, 30, 1000)
+    whole = forecast_plan(planned, 30, 1000)
     monkeypatch.setattr("gxsim.simulation.storage.forecast.BLOCK_BYTES", block_bytes)
     tracemalloc.start()
     try:
-        in_blocks = forecast_of(planned, 30, 1000)
+        in_blocks = forecast_plan(planned, 30, 1000)
         _, peak_bytes = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
@@ -428,12 +447,12 @@ def test_copies_that_many_rows_share_are_worked_out_once(monkeypatch: pytest.Mon
     planned = many_volumes(2, 100)
     weights = np.arange(1.0, 10.0)[:, None] * [1, 2, 3, 0] + [0, 0, 0, 1]
     planned = dataclasses.replace(planned, rows=planned.rows[:1] * 9, weights=weights)
-    alone = [forecast_of(planned.of_rows([row]), 100, 100) for row in range(9)]
+    alone = [forecast_plan(planned.select_rows([row]), 100, 100) for row in range(9)]
     monkeypatch.setattr(
         "gxsim.simulation.storage.forecast.BLOCK_BYTES", 8 * 100 * 10
     )  # three rows, or two copies and nine rows
     with patch("gxsim.simulation.storage.forecast.walk", side_effect=walk) as walked:
-        found = forecast_of(planned, 100, 100)
+        found = forecast_plan(planned, 100, 100)
     assert walked.call_count == 1
     assert np.array_equal(found.levels_bytes, np.concatenate([each.levels_bytes for each in alone]))
     assert np.array_equal(found.dates, np.concatenate([each.dates for each in alone], axis=1))
@@ -442,17 +461,22 @@ def test_copies_that_many_rows_share_are_worked_out_once(monkeypatch: pytest.Mon
 def test_rows_that_fill_alike_are_worked_out_once() -> None:
     planned = many_volumes(2, 100)
     with patch("gxsim.simulation.storage.forecast.walk", side_effect=walk) as walked:
-        found = forecast_of(planned.of_rows([0, 1] * 50), 30, 100)
+        found = forecast_plan(planned.select_rows([0, 1] * 50), 30, 100)
     assert [len(call.args[0].rows) for call in walked.call_args_list] == [2]
-    assert np.array_equal(found.dates[:, -2:], forecast_of(planned, 30, 100).dates[:, :2])
+    assert np.array_equal(found.dates[:, -2:], forecast_plan(planned, 30, 100).dates[:, :2])
 
 
 def test_the_plan_of_one_node_has_the_rows_that_the_whole_has_for_it(case: Case, state: ClusterState) -> None:
-    disks = Disks.of(state)
-    around = disks.around(next(place for place in disks.places if place.claim == DATABASE))
-    whole, part = (plan(state, case.model, Draws(Streams(1), 100), disks=planned) for planned in (disks, around))
+    disks = PlanScope.from_state(state)
+    around = disks.narrow_to(next(place for place in disks.locations if place.claim == DATABASE))
+    whole, part = (
+        build_storage_plan(state, case.model, RandomDraws(Streams(1), 100), disks=planned)
+        for planned in (disks, around)
+    )
     there = [[i for i, one in enumerate(planned.rows) if one.node == DISK] for planned in (whole, part)]
-    found = [forecast_of(planned.of_rows(rows), 400, 100) for planned, rows in zip((whole, part), there, strict=True)]
+    found = [
+        forecast_plan(planned.select_rows(rows), 400, 100) for planned, rows in zip((whole, part), there, strict=True)
+    ]
     assert {one.node for one in part.rows} == {DISK, ""}
     assert found[0].rows == found[1].rows
     assert np.array_equal(found[0].dates, found[1].dates, equal_nan=True)

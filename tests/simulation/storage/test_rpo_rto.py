@@ -6,21 +6,21 @@ import math
 import numpy as np
 import pytest
 
-from gxsim.analysis.core.start import started
+from gxsim.analysis.core.initial_state import build_initial_state
 from gxsim.kube.state import ClusterState
 from gxsim.loader.case import Case
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.spec.model import FailureRate, Model
 from gxsim.model.spec.storage import Backup, Store
-from gxsim.simulation.storage.drivers import Draws, Ends
+from gxsim.simulation.storage.growth_drivers import RandomDraws, RangeEnds
 from gxsim.simulation.storage.rpo_rto import (
-    LOSSES,
-    MOST_HOLDERS,
+    MAX_HOLDERS,
+    STORAGE_FAILURES,
+    DoubleDiskFailures,
     Exposure,
-    SecondLosses,
-    exposures,
-    in_force,
-    second_losses,
+    compute_exposures,
+    find_double_disk_failures,
+    index_current_exposures,
 )
 from gxsim.util.rng import Streams
 from tests.support.loading import scenario_case
@@ -39,14 +39,14 @@ def case() -> Case:
 
 @pytest.fixture(scope="module")
 def state(case: Case) -> ClusterState:
-    return started(case, case.placement)[0]
+    return build_initial_state(case, case.placement)[0]
 
 
 def costs(
     state: ClusterState, store: Store, *backups: Backup, sizes: dict[str, float] | None = None, paths: int = 4000
 ) -> dict[str, Exposure]:
-    found = exposures(state, Model(stores=(store,), backups=backups), Draws(Streams(1), paths), sizes)
-    assert [one.loss for one in found] == list(LOSSES if store.replicas else LOSSES[:-1])
+    found = compute_exposures(state, Model(stores=(store,), backups=backups), RandomDraws(Streams(1), paths), sizes)
+    assert [one.loss for one in found] == list(STORAGE_FAILURES if store.replicas else STORAGE_FAILURES[:-1])
     return {one.loss: one for one in found}
 
 
@@ -59,13 +59,13 @@ def test_a_log_that_is_flushed_loses_nothing_but_the_disk(state: ClusterState) -
     found = costs(state, store(), DUMPS)
     assert found["pod crash"].lost_s.max() == 0.0
     assert found["node lost, disk kept"].lost_s.max() == 0.0
-    assert found["disk lost"].everything
+    assert found["disk lost"].is_total_loss
     assert found["disk lost"].how == Like("all data is lost: dump ...same disk")
 
 
 def test_a_deleted_claim_takes_its_data_with_it_but_not_the_dumps_in_another_volume(state: ClusterState) -> None:
     gone = costs(state, store(), DUMPS)["claim deleted"]
-    assert gone.everything
+    assert gone.is_total_loss
     apart = costs(state, store(), dataclasses.replace(DUMPS, reserved_bytes=1))["claim deleted"]
     assert apart.how == Like("...latest dump")
     assert apart.lost_s.max() <= 6 * HOUR_S
@@ -85,7 +85,7 @@ def test_replicas_on_one_node_are_lost_with_its_disk(state: ClusterState) -> Non
     assert costs(state, store(**replicated))["disk lost"].lost_s.max() == 0.0
     alone = {"namespace": "fabric", "workload": "ca-root", "no_backup": True}
     found = costs(state, store(**replicated, **alone))
-    assert found["disk lost"].everything
+    assert found["disk lost"].is_total_loss
     assert found["disk lost"].how == Like("all data is lost: no backup...all members...")
     assert found["node lost, disk kept"].outage_s.min() >= 4 * HOUR_S
     planned = costs(state, store(**replicated, **alone, in_force=False))
@@ -124,7 +124,7 @@ def test_a_lagging_replica_takes_over_for_a_lost_node_but_not_for_a_crash(state:
 
 def test_a_member_of_a_group_that_acknowledges_together_loses_nothing(state: ClusterState) -> None:
     found = costs(state, store(replicas=4, failover_s=(1.0, 2.0), recovery_s=(60.0, 60.0)))
-    assert all(found[loss].lost_s.max() == 0.0 and found[loss].outage_s.max() <= 2.0 for loss in LOSSES[:-1])
+    assert all(found[loss].lost_s.max() == 0.0 and found[loss].outage_s.max() <= 2.0 for loss in STORAGE_FAILURES[:-1])
 
 
 def test_members_that_all_come_back_from_copies_lose_the_age_of_the_youngest(state: ClusterState) -> None:
@@ -132,26 +132,26 @@ def test_members_that_all_come_back_from_copies_lose_the_age_of_the_youngest(sta
     lost = costs(state, store(replicas=4, failover_s=(1.0, 2.0)), away, paths=20_000)["every disk lost"].lost_s
     assert lost.mean() == pytest.approx(6 * HOUR_S / 6, rel=0.03)  # five members; a standard error of 0.6 %
     alone = costs(state, store(replicas=4, failover_s=(1.0, 2.0)), DUMPS)["every disk lost"]
-    assert alone.everything
+    assert alone.is_total_loss
 
 
 def test_a_log_archive_bounds_what_a_lost_disk_costs(state: ClusterState) -> None:
     found = costs(state, store(archive_lag_s=(0.0, 60.0)), DUMPS)["disk lost"]
     assert found.lost_s.max() <= 60.0
-    assert not found.everything
+    assert not found.is_total_loss
 
 
 def test_variants_meet_the_same_moments(state: ClusterState) -> None:
     plain, other = store(persistence="snapshot"), store(persistence="snapshot", name="other", in_force=False)
     model = Model(stores=(plain, other), backups=(DUMPS,))
-    found = exposures(state, model, Draws(Streams(1), 500))
-    assert np.array_equal(found[0].lost_s, found[len(LOSSES) - 1].lost_s)
-    assert in_force(found)["backend-mainnet", "postgres", "pod crash"] is found[0]
+    found = compute_exposures(state, model, RandomDraws(Streams(1), 500))
+    assert np.array_equal(found[0].lost_s, found[len(STORAGE_FAILURES) - 1].lost_s)
+    assert index_current_exposures(found)["backend-mainnet", "postgres", "pod crash"] is found[0]
 
 
 def test_the_ends_of_the_ranges_are_the_best_and_the_worst_case(state: ClusterState) -> None:
     model = Model(stores=(store(persistence="snapshot"),), backups=(dataclasses.replace(DUMPS, copy_s=(60.0, 300.0)),))
-    crash = exposures(state, model, Ends())[0]
+    crash = compute_exposures(state, model, RangeEnds())[0]
     assert crash.lost_s.tolist() == [60.0, 6 * HOUR_S + 300.0]
 
 
@@ -159,14 +159,14 @@ def test_the_ends_of_the_ranges_are_the_best_and_the_worst_case(state: ClusterSt
 
 
 def test_every_stateful_workload_of_the_documented_cluster_has_a_store(case: Case, state: ClusterState) -> None:
-    found = exposures(state, case.model, Ends())
+    found = compute_exposures(state, case.model, RangeEnds())
     stateful = {f"{c.namespace}/{c.name}" for c in case.cluster.workloads if c.claim_templates or c.template.claims}
     assert {f"{one.namespace}/{one.workload}" for one in found if one.store.in_force} == stateful
 
 
 def test_a_second_disk_takes_what_the_first_left_and_both_majorities(case: Case, state: ClusterState) -> None:
-    found = exposures(state, case.model, Draws(Streams(1), 500))
-    losses = {(one.first, one.second): one for one in second_losses(state, case.model, found).listed}
+    found = compute_exposures(state, case.model, RandomDraws(Streams(1), 500))
+    losses = {(one.first, one.second): one for one in find_double_disk_failures(state, case.model, found).listed}
     assert len(losses) == 3
     for one in losses.values():
         assert one.gone_together == ()  # the ledger is on all three
@@ -179,16 +179,16 @@ def test_a_second_disk_takes_what_the_first_left_and_both_majorities(case: Case,
 def test_data_with_two_copies_is_gone_when_both_disks_are(case: Case, state: ClusterState) -> None:
     pair = Store(name="pair", namespace="fabric", workload="peer*-org2", replicas=1, source="test")
     model = dataclasses.replace(case.model, stores=(pair,))
-    losses = second_losses(state, model, exposures(state, model, Ends())).listed
+    losses = find_double_disk_failures(state, model, compute_exposures(state, model, RangeEnds())).listed
     assert [(one.first, one.second, one.gone_together) for one in losses] == [
         ("srv1089624", "srv1092158", ())  # the snapshots away from both
     ]
     nowhere = dataclasses.replace(model, backups=(), stores=(dataclasses.replace(pair, no_backup=True),))
-    losses = second_losses(state, nowhere, exposures(state, nowhere, Ends())).listed
+    losses = find_double_disk_failures(state, nowhere, compute_exposures(state, nowhere, RangeEnds())).listed
     assert losses[0].gone_together == ("fabric/peer*-org2",)
 
 
-def pairs_of(replicas: dict[str, int], nodes: int) -> SecondLosses:
+def pairs_of(replicas: dict[str, int], nodes: int) -> DoubleDiskFailures:
     """Of replicated stores with so many members, on nodes that take one pod each."""
     workloads = tuple(stateful_set(name, 1, template(name, 100, 64)) for name in replicas)
     workloads = tuple(
@@ -202,7 +202,7 @@ def pairs_of(replicas: dict[str, int], nodes: int) -> SecondLosses:
     )
     disk = FailureRate(target="disk", mtbf_s=1e8, mttr_s=(60.0, 120.0), source="test")
     model = Model(stores=stores, failure_rates=(disk,))
-    return second_losses(state, model, exposures(state, model, Ends()))
+    return find_double_disk_failures(state, model, compute_exposures(state, model, RangeEnds()))
 
 
 def test_every_pair_of_few_nodes_is_listed() -> None:
@@ -211,9 +211,9 @@ def test_every_pair_of_few_nodes_is_listed() -> None:
 
 
 def test_of_many_nodes_the_pairs_that_share_data_are_listed_the_worst_first(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("gxsim.simulation.storage.rpo_rto.MOST_NODES", 50)
+    monkeypatch.setattr("gxsim.simulation.storage.rpo_rto.MAX_NODES", 50)
     found = pairs_of({"wide": 50, "three": 3, "two": 2, "one": 1}, 56)
-    assert len(found.listed) == math.comb(MOST_HOLDERS, 2) + 3 + 1
+    assert len(found.listed) == math.comb(MAX_HOLDERS, 2) + 3 + 1
     assert found.listed[0].gone_together == ("default/two",)
     assert found.left_out == math.comb(56, 2) - len(found.listed)
     assert [note.subject for note in found.notes()] == ["second disk failure of 1,491 pairs of nodes"]
@@ -222,8 +222,12 @@ def test_of_many_nodes_the_pairs_that_share_data_are_listed_the_worst_first(monk
 @pytest.mark.slow
 def test_every_redis_of_the_documented_environments_keeps_a_file_that_a_crash_leaves() -> None:
     case = scenario_case("gx/testnet-devnet")
-    state, _ = started(case, case.placement)
-    found = [one for one in exposures(state, case.model, Draws(Streams(1), 200), None) if one.workload == "redis"]
+    state, _ = build_initial_state(case, case.placement)
+    found = [
+        one
+        for one in compute_exposures(state, case.model, RandomDraws(Streams(1), 200), None)
+        if one.workload == "redis"
+    ]
     crashes = {one.namespace: one.lost_s.max() for one in found if one.loss == "pod crash" and one.store.in_force}
     assert crashes["backend-mainnet"] <= 6 * HOUR_S + 30  # --save 21600 1, and the time of the copy
     assert max(crashes["backend-testnet"], crashes["backend-devnet"]) <= HOUR_S + 30  # Redis' own save points
@@ -233,7 +237,7 @@ def test_workloads_that_are_alike_share_their_draws() -> None:
     workloads = tuple(stateful_set(name, 1, template(name, 100, 64)) for name in "ab")
     state = running(Cluster(nodes=(node("one"),), workloads=workloads, storage_classes=(LOCAL_PATH,)))
     stores = tuple(store(namespace="default", workload=name) for name in "ab")
-    today = in_force(exposures(state, Model(stores=stores), Draws(Streams(1), 100)))
+    today = index_current_exposures(compute_exposures(state, Model(stores=stores), RandomDraws(Streams(1), 100)))
     first, second = (today["default", name, "disk lost"] for name in "ab")
     assert first.exposed_s is second.exposed_s
     assert (first.store, second.store) == stores

@@ -8,14 +8,14 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.availability.rates import rates_of
-from gxsim.analysis.availability.structure import Structure, structure_of
-from gxsim.analysis.availability.subjects import SUBJECT_KINDS, Subject
+from gxsim.analysis.availability.rates import resolve_rates
+from gxsim.analysis.availability.structure import ClusterFaultTree, build_fault_tree
+from gxsim.analysis.availability.subjects import SUBJECT_KINDS, AvailabilitySubject
 from gxsim.analysis.core.case import load
-from gxsim.analysis.core.runner import Loss, play
-from gxsim.analysis.outage.loss import horizon_s
+from gxsim.analysis.core.runner import RunSpec, simulate_failures
+from gxsim.analysis.outage.simulated_failure import failure_horizon_s
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.dependencies.states import FAILS
+from gxsim.simulation.dependencies.propagation import FAILS
 from tests.support import builders
 from tests.support.small_runs import Object, app, node, write
 
@@ -41,12 +41,12 @@ def need(source: str, target: str, **fields: object) -> Object:
     return {"from": f"default/{source}", "to": target, "source": "chosen", **fields}
 
 
-def built(folder: Path, objects: list[Object], **model: object) -> Structure:
+def built(folder: Path, objects: list[Object], **model: object) -> ClusterFaultTree:
     case = load(write(folder, objects, [], "1h", **model))
-    return structure_of(case, rates_of(case))
+    return build_fault_tree(case, resolve_rates(case))
 
 
-def parts_of(structure: Structure, *titles: str) -> tuple[int, ...]:
+def parts_of(structure: ClusterFaultTree, *titles: str) -> tuple[int, ...]:
     known = [failure.title for failure in structure.failures]
     return tuple(known.index(title) for title in titles)
 
@@ -112,7 +112,7 @@ CRASH = {"kind": "PodChaos", "action": "container-kill", "selector": {"workloads
 Begins = Mapping[int, float]  # when each part fails, for as long as it was played
 
 
-def repaired_after(structure: Structure, repair_s: float) -> Structure:
+def repaired_after(structure: ClusterFaultTree, repair_s: float) -> ClusterFaultTree:
     """The same formula, to be judged by failures of another length than were played for it."""
     failures = (
         replace(one, duration_s=repair_s, fault=replace(one.fault, duration_s=repair_s)) for one in structure.failures
@@ -120,7 +120,7 @@ def repaired_after(structure: Structure, repair_s: float) -> Structure:
     return replace(structure, failures=tuple(failures))
 
 
-def by_formula(structure: Structure, begins_s: Begins) -> dict[str, float]:
+def by_formula(structure: ClusterFaultTree, begins_s: Begins) -> dict[str, float]:
     system = structure.system
     spans = np.zeros((len(system.effects), 2))
     for row, effect in enumerate(system.effects):
@@ -134,26 +134,28 @@ def by_formula(structure: Structure, begins_s: Begins) -> dict[str, float]:
     return {key: float(length_s) for key, length_s in zip(system.subjects, lengths_s, strict=True) if length_s}
 
 
-def by_simulation(structure: Structure, begins_s: Begins) -> dict[str, float]:
+def by_simulation(structure: ClusterFaultTree, begins_s: Begins) -> dict[str, float]:
     faults = [
-        replace(structure.failures[part].fault, at_s=structure.rest.at_s + at_s) for part, at_s in begins_s.items()
+        replace(structure.failures[part].fault, at_s=structure.steady.at_s + at_s) for part, at_s in begins_s.items()
     ]
-    end_s = max(horizon_s(fault.at_s, fault.duration_s) for fault in faults) + structure.failures[0].starts_s
-    future = next(play(structure.rest.start, (), [Loss(faults=tuple(faults), horizon_s=end_s)]))
-    health, lengths_s = Health(future.timeline, structure.rest.start.case.model), {}
+    end_s = max(failure_horizon_s(fault.at_s, fault.duration_s) for fault in faults) + structure.failures[0].starts_s
+    future = next(simulate_failures(structure.steady.start, (), [RunSpec(faults=tuple(faults), horizon_s=end_s)]))
+    health, lengths_s = Health(future.timeline, structure.steady.start.case.model), {}
     for vertex in (vertex for vertex in health.graph.vertices if vertex.kind in SUBJECT_KINDS):
         steps = health.status(vertex)
-        if length_s := np.diff(steps.times_s.clip(structure.rest.at_s), append=end_s) @ (steps.states == FAILS):
-            key = Subject(SUBJECT_KINDS[vertex.kind], vertex.key).key
+        if length_s := np.diff(steps.times_s.clip(structure.steady.at_s), append=end_s) @ (steps.states == FAILS):
+            key = AvailabilitySubject(SUBJECT_KINDS[vertex.kind], vertex.key).key
             lengths_s[key] = float(length_s)
     return lengths_s
 
 
-def cost_of_overlap(structure: Structure, one: int, other: int, *, offsets: int = 4) -> dict[str, tuple[float, float]]:
+def cost_of_overlap(
+    structure: ClusterFaultTree, one: int, other: int, *, offsets: int = 4
+) -> dict[str, tuple[float, float]]:
     """By formula and by simulation, the mean time that two failures which overlap add to what each takes alone."""
     one_s, other_s = (structure.failures[part].duration_s for part in (one, other))
 
-    def added_s(judge: Callable[[Structure, Begins], dict[str, float]], steps: int, beyond: int) -> Counter[str]:
+    def added_s(judge: Callable[[ClusterFaultTree, Begins], dict[str, float]], steps: int, beyond: int) -> Counter[str]:
         alone_s, sums_s = Counter(judge(structure, {one: 0})) + Counter(judge(structure, {other: 0})), Counter()
         for step in range(-beyond, steps + beyond):
             offset_s = (step + 0.5) / steps * (one_s + other_s) - other_s

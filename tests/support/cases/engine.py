@@ -5,21 +5,21 @@ from typing import Any
 import numpy as np
 
 from gxsim.analysis.scenario.simulate import simulate
-from gxsim.kube.controllers.common.sync_offsets import Phases
+from gxsim.kube.controllers.common.sync_offsets import SyncOffsets
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.timeline import QUANTITIES, Timeline
 from gxsim.loader.case import Case
-from gxsim.loader.objects.objects import cluster
+from gxsim.loader.objects.objects import assemble_cluster
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.spec.fault import Fault, FaultSelector
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.simulator import Simulation
-from gxsim.traffic.loop.run import Loop
-from gxsim.traffic.topology.phases import slots
+from gxsim.traffic.loop.run import EventLoopEngine
+from gxsim.traffic.topology.phases import divide_into_slots
 from gxsim.traffic.topology.routes import plan_traffic
-from gxsim.traffic.vectorized.arrivals import Source
+from gxsim.traffic.vectorized.arrivals import RequestSource
 from gxsim.util.rng import Streams
 from tests.support import builders
 
@@ -51,7 +51,7 @@ def small_cluster(*objects: dict, labels: dict[str, dict[str, str]] | None = Non
         for n in NODES
     ]
     claim = {"metadata": {"name": "data"}, "spec": {"storageClassName": "local-path", "accessModes": ["ReadWriteOnce"]}}
-    return cluster(
+    return assemble_cluster(
         [
             *nodes,
             {
@@ -69,7 +69,7 @@ def small_cluster(*objects: dict, labels: dict[str, dict[str, str]] | None = Non
     )
 
 
-PHASES = Phases(
+PHASES = SyncOffsets(
     monitor_s=2.0,
     pod_gc_s=7.0,
     flush_s=11.0,
@@ -85,7 +85,7 @@ def simulate_faults(
 ) -> tuple[ClusterState, Timeline]:
     state = ClusterState(given or small_cluster())
     framework = Framework(state)
-    start(state, framework)
+    initialize_state(state, framework)
     sim = Simulation(
         state, framework=framework, streams=Streams(1), phases=PHASES, faults=faults, setup=Setup(**options)
     )
@@ -104,12 +104,14 @@ def pods(state: ClusterState, app: str) -> list[int]:
 def player(case: Case, until_s: float):
     timeline = simulate(case).timeline
     plan = plan_traffic(case.model, timeline)
-    edges_s = slots(plan, until_s).edges_s
+    edges_s = divide_into_slots(plan, until_s).edges_s
 
     def play(engine: type, cuts_s: tuple[float, ...] = (), **options: Any):
-        sources = [Source(plan, timeline, number, 0.0, Streams(1)) for number in range(len(case.model.populations))]
+        sources = [
+            RequestSource(plan, timeline, number, 0.0, Streams(1)) for number in range(len(case.model.populations))
+        ]
         moving = engine(plan, sources, Streams(1), edges_s, keep_writes=True, **options)
-        with moving if engine is Loop else np.errstate():
+        with moving if engine is EventLoopEngine else np.errstate():
             for end_s in (*cuts_s, until_s):
                 moving.advance(end_s)
             tally = moving.finish()
@@ -179,12 +181,12 @@ def world() -> ClusterState:
         "spec": {"replicas": 2, "selector": {"matchLabels": labels}, "template": template},
     }
     service = {"kind": "Service", "metadata": {"name": "web", "namespace": "app"}, "spec": {"selector": labels}}
-    return ClusterState(cluster([*nodes, web, service]))
+    return ClusterState(assemble_cluster([*nodes, web, service]))
 
 
 def simulate_degradation(*faults: Fault, until_s: float = 600.0) -> tuple[ClusterState, Timeline]:
     state = world()
     framework = Framework(state)
-    start(state, framework)
+    initialize_state(state, framework)
     sim = Simulation(state, framework=framework, streams=Streams(1), faults=faults)
     return state, sim.run(until_s)

@@ -5,7 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.resources import Resources
+from gxsim.fabric.resources import PeerResources
 from gxsim.model.spec.ledger import Ledger, LedgerCosts
 from tests.support.builders import Object
 from tests.support.cases.dependencies import PROBE, application, need, node, own
@@ -84,12 +84,14 @@ MAINNET = Ledger(
 
 
 def mainnet_channel(
-    has: dict[str, Resources] | Resources | None = None, costs: dict | None = None, **changes
+    has: dict[str, PeerResources] | PeerResources | None = None, costs: dict | None = None, **changes
 ) -> Channel:
     ledger = replace(MAINNET, costs=replace(FREE, **costs or {}), **changes)
-    has = has if isinstance(has, dict) else dict.fromkeys(ledger.peers, has or Resources())
-    return Channel(ledger=ledger, resources={peer: ((-math.inf, has.get(peer, Resources())),) for peer in ledger.peers})
+    has = has if isinstance(has, dict) else dict.fromkeys(ledger.peers, has or PeerResources())
+    return Channel(
+        ledger=ledger, resources={peer: ((-math.inf, has.get(peer, PeerResources())),) for peer in ledger.peers}
+    )
 
 
-def cpus(count: float) -> Resources:
-    return Resources(cpus=count, validators=16)
+def cpus(count: float) -> PeerResources:
+    return PeerResources(cpus=count, validators=16)

@@ -6,12 +6,12 @@ from pathlib import Path
 import yaml
 
 from gxsim.analysis.core.case import load
-from gxsim.analysis.scenario.monitored import monitored_run
-from gxsim.monitoring.base.exporter import Endpoint
-from gxsim.monitoring.base.run import Run
+from gxsim.analysis.scenario.monitored import simulate_for_monitoring
+from gxsim.monitoring.base.exporter import ScrapeEndpoint
+from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
-from gxsim.monitoring.diagnosis.watch import Replica
-from gxsim.monitoring.scraper import scraped
+from gxsim.monitoring.diagnosis.observation import PrometheusReplica
+from gxsim.monitoring.scraper import scrape_run
 from tests.support import builders
 
 NOT_READY = 'kube_node_status_condition{condition="Ready", status="true"} == 0'
@@ -119,12 +119,12 @@ def only(table):
 
 
 def replica_of(run):
-    return Replica(run, scraped(run, monitoring_setup(run.case).prometheuses[0])[0])
+    return PrometheusReplica(run, scrape_run(run, monitoring_setup(run.case).prometheuses[0])[0])
 
 
 def endpoint_of(run, container, **fields):
     pod = next(row for row, name in enumerate(run.state.pod_names) if name.startswith(container))
-    return Endpoint(pod=pod, container=container, **fields)
+    return ScrapeEndpoint(pod=pod, container=container, **fields)
 
 
 def small_workload(kind: str, name: str, **spec: object) -> dict:
@@ -156,7 +156,7 @@ CLUSTER = [
 ]
 
 
-def run_of(folder: Path, objects: list[dict], *faults: dict, horizon: str = "1h") -> Run:
+def run_of(folder: Path, objects: list[dict], *faults: dict, horizon: str = "1h") -> MonitoredRun:
     (folder / "cluster.yaml").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
     spec = {
         "manifests": ["cluster.yaml"],
@@ -164,4 +164,4 @@ def run_of(folder: Path, objects: list[dict], *faults: dict, horizon: str = "1h"
         "faults": [{"name": f"f{n}", **one} for n, one in enumerate(faults)],
     }
     (folder / "scenario.yaml").write_text(yaml.safe_dump(plain("gxsim/v1alpha1", "Scenario", "test", spec=spec)))
-    return monitored_run(load(folder / "scenario.yaml"))
+    return simulate_for_monitoring(load(folder / "scenario.yaml"))

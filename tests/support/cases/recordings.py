@@ -9,21 +9,21 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.conformance.kubernetes.failures_cluster import Recording
-from gxsim.analysis.conformance.kubernetes.failures_replay import Chance, Replayed, Stage
-from gxsim.kube.controllers.common.sync_offsets import Phases
+from gxsim.analysis.conformance.kubernetes.failures_cluster import FailureRecording
+from gxsim.analysis.conformance.kubernetes.failures_replay import FailureReplay, FittedPhases, ReplayResult
+from gxsim.kube.controllers.common.sync_offsets import SyncOffsets
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import ENDPOINTS, NO_OWNER, PENDING, PHASE_FAILED, PHASE_RUNNING, PHASES, ClusterState
 from gxsim.kube.state.timeline import Timeline
-from gxsim.loader.objects.objects import cluster
+from gxsim.loader.objects.objects import assemble_cluster
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet, PodTiming
 from gxsim.model.k8s.metrics import Usage
 from gxsim.model.spec.fault import Fault, FaultSelector
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
-from gxsim.util.units import duration_s, whole
+from gxsim.util.units import duration_s, parse_whole_quantity
 from tests.support.paths import TESTS
 
 TOLERATIONS = [
@@ -97,7 +97,9 @@ class Teller:
     def do_kubelet(self, **given: str) -> Iterator[str]:
         """Parameters of the kubelet; ``memory_available=100Mi`` and other amounts of memory without their suffix."""
         for name, value in given.items():
-            self.kubelet |= {f"{name}_bytes": whole(value)} if value.endswith("i") else {name: float(value)}
+            self.kubelet |= (
+                {f"{name}_bytes": parse_whole_quantity(value)} if value.endswith("i") else {name: float(value)}
+            )
         yield from ()
 
     def do_usage(self, workload: str, memory: str, per_day: str = "0") -> Iterator[str]:
@@ -107,8 +109,8 @@ class Teller:
                 namespace="app",
                 workload=workload,
                 cpu_milli=0,
-                memory_bytes=whole(memory),
-                memory_per_day_bytes=whole(per_day),
+                memory_bytes=parse_whole_quantity(memory),
+                memory_per_day_bytes=parse_whole_quantity(per_day),
                 source="chosen",
             )
         )
@@ -209,11 +211,11 @@ class Teller:
         yield from story(*self.run(until), truth=self.truth)
 
     def run(self, until: str) -> tuple[ClusterState, Timeline]:
-        state = ClusterState(cluster(self.objects))
+        state = ClusterState(assemble_cluster(self.objects))
         framework = Framework(state)
-        start(state, framework)
+        initialize_state(state, framework)
         count = len(state.nodes)
-        phases = Phases(
+        phases = SyncOffsets(
             monitor_s=2.0,
             pod_gc_s=7.0,
             flush_s=11.0,
@@ -338,7 +340,7 @@ def pod_changes(state: ClusterState, timeline: Timeline, *, truth: bool) -> Iter
 
 
 def after_start(timeline: Timeline, quantity: str, row: int) -> list[tuple[float, float]]:
-    times, values = timeline.changes(quantity).of(row)
+    times, values = timeline.changes(quantity).for_row(row)
     return [(t, v) for t, v in zip(times.tolist(), values.tolist(), strict=True) if t > 0]
 
 
@@ -366,11 +368,11 @@ def document(name: str) -> dict:
     return json.loads(gzip.decompress(PATHS[name].read_bytes()))
 
 
-def replayed_with(name: str, *actions: tuple[float, dict]) -> Replayed:
+def replayed_with(name: str, *actions: tuple[float, dict]) -> ReplayResult:
     """The recording *name* with further actions, each at its time in seconds."""
     recorded = document(name)
     recorded["events"] += [
         {"t_ms": 1000 * time_s, "kind": "Action", "name": "operator", "what": "", "action": action}
         for time_s, action in actions
     ]
-    return Stage(Recording(recorded), Chance()).run()
+    return FailureReplay(FailureRecording(recorded), FittedPhases()).run()

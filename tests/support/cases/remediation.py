@@ -7,7 +7,7 @@ from typer.testing import CliRunner
 
 import gxsim
 from gxsim.analysis.advise.resilience import Resilience
-from gxsim.analysis.core.runner import Start
+from gxsim.analysis.core.runner import SimulationStart
 from gxsim.cli import app
 from tests.support import builders
 from tests.support.builders import Object
@@ -81,7 +81,7 @@ def prose(text):
 
 
 def resilience(items, shapes, most=9):
-    return Resilience(Start(gxsim.load(write("case.json", items), shapes)), most)
+    return Resilience(SimulationStart(gxsim.load(write("case.json", items), shapes)), most)
 
 
 def node(name: str, **labels: str) -> Object:

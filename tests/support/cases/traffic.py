@@ -11,7 +11,7 @@ from gxsim.analysis.core.case import load
 from gxsim.analysis.scenario.paths import PathsAnswer
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.loader.case import Case
-from gxsim.traffic.topology.routes import Plan, plan_traffic
+from gxsim.traffic.topology.routes import TrafficPlan, plan_traffic
 from tests.support import builders
 from tests.support.builders import Object
 from tests.support.small_world import HOST, path
@@ -138,7 +138,7 @@ def about(count: float) -> Any:
     return pytest.approx(count, abs=4 * count**0.5)
 
 
-def plan_of(case: Case) -> Plan:
+def plan_of(case: Case) -> TrafficPlan:
     return plan_traffic(case.model, simulate(case).timeline)
 
 

@@ -10,8 +10,8 @@ from gxsim.analysis.scenario.simulate import simulate
 from gxsim.traffic.run import run_traffic
 from gxsim.traffic.topology import endpoints
 from gxsim.traffic.vectorized import tally
-from gxsim.traffic.vectorized.arrivals import Source
-from gxsim.util.kernels.keyed import salt_of, uniform
+from gxsim.traffic.vectorized.arrivals import RequestSource
+from gxsim.util.kernels.keyed import draw_salt, uniform
 from gxsim.util.kernels.upstream import POLICIES
 from gxsim.util.rng import Streams
 from tests.reference import dispatch
@@ -32,7 +32,7 @@ class Pods:
 
     def __init__(self, plan):
         self.plan, self.found, self.known = plan, plan.stops[0].endpoints, {}
-        self.salt = salt_of(Streams(1).take("traffic/picks/default/front"))
+        self.salt = draw_salt(Streams(1).take("traffic/picks/default/front"))
 
     def peers(self, at_s, caller):
         epoch = int(np.searchsorted(self.found.times_s, at_s, side="right")) - 1
@@ -68,10 +68,10 @@ def test_an_upstream_serves_and_fails_the_calls_that_its_twin_does(tmp_path: Pat
     timeline = simulate(case).timeline
     traffic = run_traffic(case.model, timeline, Streams(1), until_s=UNTIL_S)
 
-    source = Source(traffic.plan, timeline, 0, 0.0, Streams(1))
-    sent = source.send(UNTIL_S)
+    source = RequestSource(traffic.plan, timeline, 0, 0.0, Streams(1))
+    sent = source.requests_before(UNTIL_S)
     requests = zip(
-        sent.ident.tolist(), sent.times_s + traffic.plan.user_s[0, 0], source.client(sent.ident), strict=True
+        sent.ident.tolist(), sent.times_s + traffic.plan.user_s[0, 0], source.pick_clients(sent.ident), strict=True
     )
     calls = [dispatch.Call(who, 0, at_s, SERVICE_S, 60.0, (0, int(c) >> 8, int(c) & 255)) for who, at_s, c in requests]
     rules = dispatch.Rules(next_on=next_on, read_timeout_s=0.3)

@@ -9,10 +9,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gxsim.traffic.loop import event_heap as agenda
-from gxsim.traffic.loop.run import Loop
-from gxsim.traffic.loop.structs import Agenda, new_event
-from gxsim.traffic.vectorized.flow import Flow
-from gxsim.util.kernels.histogram import bin_of, bins_of
+from gxsim.traffic.loop.run import EventLoopEngine
+from gxsim.traffic.loop.structs import EventQueue, new_event
+from gxsim.traffic.vectorized.flow import VectorizedEngine
+from gxsim.util.kernels.histogram import bin_index, bin_indices
 from tests.support.cases.engine import player
 from tests.support.small_world import EAST, WEST, network, path, small_world
 
@@ -102,7 +102,7 @@ def played(folder: Path, world: dict, until_s: float):
 @pytest.mark.parametrize("name", WORLDS)
 def test_the_loop_counts_what_the_arrays_do(tmp_path: Path, name: str) -> None:
     play = played(tmp_path, WORLDS[name], 40.0)
-    arrays, loop = play(Flow), play(Loop, (0.3, 20.001))
+    arrays, loop = play(VectorizedEngine), play(EventLoopEngine, (0.3, 20.001))
     assert arrays["sent"].sum() > 3000
     assert list(loop) == list(arrays)
     for figure, wanted in arrays.items():
@@ -113,7 +113,7 @@ def test_the_loop_counts_what_the_arrays_do(tmp_path: Path, name: str) -> None:
 @pytest.mark.parametrize("name", ["links are slow and lossy", "work is resumed", "a shared CPU", "1 of two answers"])
 def test_machine_code_does_what_python_does(tmp_path: Path, name: str) -> None:
     play = played(tmp_path, WORLDS[name], 12.0)
-    python, compiled = play(Loop, compiled=False), play(Loop)
+    python, compiled = play(EventLoopEngine, compiled=False), play(EventLoopEngine)
     for figure, wanted in python.items():
         np.testing.assert_array_equal(compiled[figure], wanted, err_msg=figure)
 
@@ -121,21 +121,21 @@ def test_machine_code_does_what_python_does(tmp_path: Path, name: str) -> None:
 @pytest.mark.slow
 @given(st.lists(st.tuples(st.integers(0, 9), st.none() | st.integers(0, 5))))
 def test_events_come_in_order_of_time_whatever_is_moved_and_removed(steps: list[tuple[int, int | None]]) -> None:
-    listed, events, wanted = Agenda(), [new_event() for _ in range(10)], {}
+    listed, events, wanted = EventQueue(), [new_event() for _ in range(10)], {}
     for number, at_s in steps:
         wanted.pop(number, None)
         if at_s is None:
-            agenda.remove(listed, events[number])
+            agenda.cancel(listed, events[number])
         else:
-            agenda.move(listed, events[number], at_s)
+            agenda.reschedule_event(listed, events[number], at_s)
             wanted[number] = at_s
     found = []
     while listed.first is not None:
         found.append(events.index(listed.first))
-        agenda.remove(listed, listed.first)
+        agenda.cancel(listed, listed.first)
     assert found == sorted(wanted, key=wanted.get)
 
 
 @given(st.floats(0, 1e6))
 def test_one_duration_has_the_bin_that_it_has_in_an_array(duration_s: float) -> None:
-    assert bin_of(duration_s) == bins_of(np.array([duration_s]))[0]
+    assert bin_index(duration_s) == bin_indices(np.array([duration_s]))[0]

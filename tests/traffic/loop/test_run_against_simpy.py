@@ -7,12 +7,12 @@ import numpy as np
 import pytest
 
 from gxsim.analysis.scenario.simulate import simulate
-from gxsim.traffic.loop.run import Loop
+from gxsim.traffic.loop.run import EventLoopEngine
 from gxsim.traffic.topology.routes import plan_traffic
-from gxsim.traffic.vectorized.arrivals import Source
+from gxsim.traffic.vectorized.arrivals import RequestSource
 from gxsim.traffic.vectorized.tally import CAUSES
-from gxsim.util.kernels.histogram import BINS, bins_of
-from gxsim.util.kernels.keyed import exponentials, salt_of, uniforms
+from gxsim.util.kernels.histogram import BINS, bin_indices
+from gxsim.util.kernels.keyed import draw_salt, exponentials, uniforms
 from gxsim.util.rng import Streams
 from tests.reference import users
 from tests.support.small_world import path, small_world
@@ -42,7 +42,7 @@ def world_of(folder: Path, rate: float, **given: Any) -> tuple[Any, Any]:
     )
     streams = Streams(1)
     salts = {
-        name: salt_of(streams.take(f"traffic/{name}"))
+        name: draw_salt(streams.take(f"traffic/{name}"))
         for name in ("service/default/front", "service/default/back", "picks/default/front", "retries")
     }
 
@@ -87,20 +87,20 @@ def test_the_loop_does_what_processes_do(tmp_path: Path, name: str, cuts_s: tupl
     result = simulate(case)
     plan = plan_traffic(case.model, result.timeline)
     streams = Streams(1)
-    source = Source(plan, result.timeline, 0, 0.0, streams)
-    with Loop(plan, [source], streams, np.array([0.0, UNTIL_S])) as loop:
+    source = RequestSource(plan, result.timeline, 0, 0.0, streams)
+    with EventLoopEngine(plan, [source], streams, np.array([0.0, UNTIL_S])) as loop:
         for end_s in (*cuts_s, UNTIL_S):
             loop.advance(end_s)
         tally = loop.finish()
 
-    sent = Source(plan, result.timeline, 0, 0.0, Streams(1)).send(UNTIL_S)
+    sent = RequestSource(plan, result.timeline, 0, 0.0, Streams(1)).requests_before(UNTIL_S)
     outcomes, latencies, attempts = users.run(twin, sent.times_s.tolist(), sent.ident.tolist())
     assert dict(zip(CAUSES, tally.outcomes[0, :, 0].tolist(), strict=True)) == {
         cause: outcomes[cause] for cause in CAUSES
     }
     assert tally.attempts.sum() == attempts
     assert tally.latency_s.sum() == pytest.approx(sum(latencies), rel=1e-9)
-    told = np.bincount(bins_of(np.array(latencies)), minlength=BINS)
+    told = np.bincount(bin_indices(np.array(latencies)), minlength=BINS)
     assert np.abs(tally.histograms.sum(axis=(0, 1)) - told).sum() <= 2  # a latency on the edge of a bin may round over
     assert sum(outcomes.values()) > 1_000
     assert not given.get("attempts") or attempts > len(sent.times_s)

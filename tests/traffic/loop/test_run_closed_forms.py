@@ -11,7 +11,7 @@ from gxsim.analysis.scenario.paths import paths
 from gxsim.errors import ScenarioError
 from gxsim.report.traffic.problems import ProblemKind, find_problems
 from gxsim.traffic.loop import build
-from gxsim.traffic.topology.call_order import names_asked
+from gxsim.traffic.topology.call_order import count_dns_queries
 from gxsim.util.kernels.waiting import mean_wait
 from tests.support.cases.dependencies import application, node
 from tests.support.cases.traffic import scale
@@ -91,7 +91,7 @@ def test_a_name_is_tried_in_the_search_list_as_ndots_says(tmp_path: Path, name: 
     web, service = application("web", "a")
     web["spec"]["template"]["spec"]["dnsConfig"] = config
     template = load(saved(tmp_path, "cluster.json", node("a"), web, service)).cluster.workloads[0].template
-    assert names_asked(name, template, {"shop/db": None}) == queries
+    assert count_dns_queries(name, template, {"shop/db": None}) == queries
 
 
 def test_servers_that_are_held_for_each_other_never_answer(tmp_path: Path) -> None:
@@ -128,7 +128,7 @@ def test_a_call_waits_for_a_connection_no_longer_than_the_pool_says(tmp_path: Pa
 
 @pytest.mark.slow
 def test_a_queue_that_outgrows_the_memory_is_refused(tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.setattr(build, "MOST_CALLS", 1000)
+    monkeypatch.setattr(build, "MAX_CALLS", 1000)
     with pytest.raises(ScenarioError, match=f"the queue at {FRONT} > {BACK} grows without bound"):
         played(tmp_path, [FRONT, BACK], station(BACK, "1s", pool=1), populations=users(rate=20))
 

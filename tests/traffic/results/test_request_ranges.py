@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from gxsim import paths
-from gxsim.simulation.results.ranges import by_figure
-from gxsim.traffic.results.request_ranges import path_figures
+from gxsim.simulation.results.ranges import index_ranges
+from gxsim.traffic.results.request_ranges import path_metrics
 from tests.support.small_world import small_world
 
 
@@ -21,7 +21,7 @@ def test_the_ranges_are_those_of_single_runs_with_their_seeds(tmp_path: Path, mo
     monkeypatch.setattr("joblib.cpu_count", lambda: 1)
     case = small_world(tmp_path, loss=("two", "100s", "200s"))
     answer = paths(case, seed=1, runs=2)
-    ranges, singles = by_figure(answer.tables["ranges"]), [path_figures(paths(case, seed=n).tables) for n in (1, 2)]
+    ranges, singles = index_ranges(answer.tables["ranges"]), [path_metrics(paths(case, seed=n).tables) for n in (1, 2)]
     assert ranges["Phase", "undetected", "lasts"]["low"] < ranges["Phase", "undetected", "lasts"]["high"]
     for figure in singles[0].keys() & singles[1].keys():
         assert [ranges[figure[:3]][end] for end in ("low", "high")] == sorted(one[figure] for one in singles)

@@ -13,8 +13,8 @@ from gxsim.analysis.scenario.simulate import simulate
 from gxsim.loader.case import Case
 from gxsim.report.render import render
 from gxsim.report.traffic.problems import ProblemKind, find_problems
-from gxsim.traffic.capacity import capacity
-from gxsim.traffic.results.saturation import capacity_of
+from gxsim.traffic.capacity import compute_capacity
+from gxsim.traffic.results.saturation import measure_capacity
 from gxsim.traffic.topology.pool_sizes import granted_connections
 from gxsim.traffic.topology.routes import plan_traffic
 from tests.support.answers import grid_rows
@@ -66,7 +66,7 @@ def test_a_full_pool_serves_what_its_saturation_rate_says(tmp_path: Path) -> Non
 def test_a_thread_is_held_for_the_way_to_what_it_calls(tmp_path: Path) -> None:
     case = world(tmp_path, front={"holds": True}, network=network("links"))
     plan = plan_traffic(case.model, simulate(case).timeline)
-    assert capacity(plan).saturation_rate[1] == pytest.approx(4 / (0.005 + 0.006 + 0.005) / 0.5)
+    assert compute_capacity(plan).saturation_rate[1] == pytest.approx(4 / (0.005 + 0.006 + 0.005) / 0.5)
 
 
 def test_an_edge_saturates_in_the_region_with_most_users(tmp_path: Path) -> None:
@@ -84,14 +84,16 @@ def test_a_step_that_is_visited_twice_saturates_at_half_the_rate(tmp_path: Path)
     case = world(tmp_path)
     plan = plan_traffic(case.model, simulate(case).timeline)
     twice = dataclasses.replace(plan.routes[0], stops=(0, 1, 2, 2), callers=(-1, 0, 1, 1))
-    assert capacity(dataclasses.replace(plan, routes=(twice,))).saturation_rate[2] == pytest.approx(400)
+    assert compute_capacity(dataclasses.replace(plan, routes=(twice,))).saturation_rate[2] == pytest.approx(400)
 
 
 def test_users_without_a_stated_rate_offer_what_they_sent(tmp_path: Path) -> None:
     traffic = paths(world(tmp_path)).traffic
     users = tuple(dataclasses.replace(one, rate=0.0) for one in traffic.plan.model.populations)
     plan = dataclasses.replace(traffic.plan, model=dataclasses.replace(traffic.plan.model, populations=users))
-    assert capacity_of(dataclasses.replace(traffic, plan=plan)).rate == pytest.approx(traffic.tally.sent.sum() / 60)
+    assert measure_capacity(dataclasses.replace(traffic, plan=plan)).rate == pytest.approx(
+        traffic.tally.sent.sum() / 60
+    )
 
 
 def test_a_lost_cache_that_is_passed_over_leaves_the_rate_of_the_database(tmp_path: Path) -> None:

@@ -12,10 +12,10 @@ from hypothesis import strategies as st
 
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.traffic.run import run_traffic
-from gxsim.traffic.topology.processors import replica_cores
+from gxsim.traffic.topology.cpu_shares import replica_cores
 from gxsim.traffic.topology.routes import plan_traffic
-from gxsim.util.kernels.shares import beside_threads, fair_shares
-from gxsim.util.kernels.sharing import Sharing
+from gxsim.util.kernels.shares import fair_shares, share_under_stress
+from gxsim.util.kernels.sharing import ProcessorSharingStation
 from gxsim.util.rng import Streams
 from tests.support.builders import dump_yaml
 from tests.support.small_world import small_world
@@ -53,9 +53,9 @@ def test_under_contention_a_share_is_the_request_over_the_sum() -> None:
 
 
 def test_threads_of_one_pod_weigh_the_same() -> None:
-    assert beside_threads(1000.0, 1000.0, 1, stress=3000.0, stressing=3) == 250.0
-    assert beside_threads(1000.0, 1000.0, 1, stress=100.0, stressing=1) == 900.0
-    assert beside_threads(1000.0, 1000.0, 1, stress=0.0, stressing=0) == 1000.0
+    assert share_under_stress(1000.0, 1000.0, 1, stress=3000.0, stressing=3) == 250.0
+    assert share_under_stress(1000.0, 1000.0, 1, stress=100.0, stressing=1) == 900.0
+    assert share_under_stress(1000.0, 1000.0, 1, stress=0.0, stressing=0) == 1000.0
 
 
 # ---- servers that change --------------------------------------------------------------------------------------------
@@ -63,7 +63,7 @@ def test_threads_of_one_pod_weigh_the_same() -> None:
 
 def test_a_visit_takes_longer_while_there_is_less_of_a_processor() -> None:
     """One second of work: 0.4 s at full speed, then half speed for one second, then full speed again."""
-    sharing = Sharing(1.0, [(1.4, 0.5), (2.4, 1.0)])
+    sharing = ProcessorSharingStation(1.0, [(1.4, 0.5), (2.4, 1.0)])
     _, left = sharing.advance(np.array([1.0]), np.array([1.0]), np.array([0]))
     assert left.tolist() == [pytest.approx(2.5)]
 
@@ -94,11 +94,11 @@ def test_changing_servers_agree_with_small_steps_and_cuts_change_no_bit(seed: in
     rng = np.random.default_rng(seed)
     arrivals, services = np.cumsum(rng.exponential(0.3, 20)), rng.exponential(0.4, 20)
     changes = [(1.0, 0.4), (2.5, 2.0), (4.0, 0.7)]
-    who, left = Sharing(1.5, changes.copy()).advance(arrivals, services, np.arange(20))
+    who, left = ProcessorSharingStation(1.5, changes.copy()).advance(arrivals, services, np.arange(20))
     whole = np.empty(20)
     whole[who] = left
     assert whole.tolist() == pytest.approx(stepped(arrivals, services, changes, 1.5), abs=5e-3)
-    cut, pieces = Sharing(1.5, changes.copy()), np.empty(20)
+    cut, pieces = ProcessorSharingStation(1.5, changes.copy()), np.empty(20)
     for begin_s, end_s in ((0.0, 1.0), (1.0, 2.2), (2.2, 4.0), (4.0, np.inf)):
         mine = np.flatnonzero((arrivals >= begin_s) & (arrivals < end_s))
         who, left = cut.advance(arrivals[mine], services[mine], mine, end_s)
@@ -147,7 +147,7 @@ def test_a_pod_without_a_limit_on_a_node_of_unknown_size_has_a_core_per_visit(tm
     result.state.nodes[:] = [dataclasses.replace(n, capacity={}, allocatable={}) for n in result.state.nodes]
     stop = plan_traffic(case.model, result.timeline).stops[1]
     cores = replica_cores(
-        case.model, result.timeline, stop.service.container_in, replicas=stop.endpoints.replicas, threads=3
+        case.model, result.timeline, stop.service.serving_container, replicas=stop.endpoints.replicas, threads=3
     )
     assert cores == ([(0.0, 3.0)], [(0.0, 3.0)])
 

@@ -14,11 +14,11 @@ from gxsim.analysis.scenario.simulate import simulate
 from gxsim.kube.decode.pods import SLEEP
 from gxsim.model.spec.users import HealthCheck
 from gxsim.report.traffic.problems import ProblemKind, find_problems
-from gxsim.simulation.dependencies.failover import _verdicts
-from gxsim.traffic.topology.dns import answers
+from gxsim.simulation.dependencies.entry_failover import _verdicts
+from gxsim.traffic.topology.dns import entry_node_changes
 from gxsim.traffic.topology.endpoints import SILENT
-from gxsim.traffic.topology.keepalive import pinned_at
-from gxsim.traffic.topology.routes import Plan, found_from
+from gxsim.traffic.topology.keepalive import stop_connections
+from gxsim.traffic.topology.routes import TrafficPlan, endpoints_seen_from
 from gxsim.util.rng import Streams
 from tests.support.cases.traffic import ROLLOUT, ZONES, Fields, about, failed, plan_of, world
 from tests.support.small_world import path
@@ -123,11 +123,11 @@ OWN = {"a1": "a1", "a2": "dropped", "b1": "b1", "c1": "dropped"}
 NEAR = {"a1": "a1", "a2": "a1", "b1": "b1", "c1": "a1 b1"}
 
 
-def reached(plan: Plan, step: int) -> dict[str, str]:
+def reached(plan: TrafficPlan, step: int) -> dict[str, str]:
     """The nodes of the pods that a caller on each node finds at the start."""
     nodes = {}
     for node, name in enumerate(plan.node_names):
-        endpoints = found_from(plan, plan.routes[0], step, node)
+        endpoints = endpoints_seen_from(plan, plan.routes[0], step, node)
         assert endpoints.target.shape == plan.stops[plan.routes[0].stops[step]].endpoints.target.shape
         targets = endpoints.target[0, : endpoints.count[0]]
         nodes[name] = " ".join(
@@ -190,7 +190,7 @@ def test_requests_fail_until_the_checks_of_a_load_balancer_do(tmp_path: Path, sl
 def test_a_load_balancer_service_sends_to_nodes_that_have_a_pod(tmp_path: Path) -> None:
     service = {**LOCAL, "type": "LoadBalancer"}
     plan = plan_of(world(tmp_path, faults=[], on=["b1"], service=service, paths=[path("page", ["default/web"])]))
-    assert [plan.node_names[node] for node in answers(plan, 0)[1]] == ["b1"]
+    assert [plan.node_names[node] for node in entry_node_changes(plan, 0)[1]] == ["b1"]
 
 
 @pytest.mark.slow
@@ -215,7 +215,7 @@ IN_TURN = {"connections": 12, "balancing": "roundRobin"}
 
 def test_kept_connections_are_dealt_in_turn_and_stay(tmp_path: Path) -> None:
     plan = plan_of(world(tmp_path, faults=[DRAIN], on=["a1", "a2", "b1"], sleep_s=2, station=IN_TURN))
-    pinned = pinned_at(plan, 1, Streams(1))[True].found
+    pinned = stop_connections(plan, 1, Streams(1))[True].target
     assert [sorted(np.bincount(pinned[epoch, 0], minlength=4)) for epoch in (0, -1)] == [[0, 4, 4, 4], [0, 0, 6, 6]]
 
 

@@ -8,7 +8,7 @@ import pytest
 import gxsim
 from gxsim.analysis.scenario.paths import PathsAnswer
 from gxsim.analysis.snapshot.values import pause
-from gxsim.kube.decode.pods import pre_stop_of
+from gxsim.kube.decode.pods import parse_pre_stop
 from gxsim.model.k8s.pod import PreStop
 from gxsim.report.render import render
 from gxsim.report.traffic.problems import ProblemKind, find_problems
@@ -114,8 +114,8 @@ def test_no_guess_is_named_where_no_pod_stops(tmp_path: Path) -> None:
 )
 def test_what_stands_before_a_sleep_is_read_also_from_a_snapshot(script: str, hook: PreStop) -> None:
     command = ["/bin/sh", "-ec", script]
-    assert pre_stop_of(command) == hook
-    saved = pre_stop_of(pause(command, None))  # type: ignore[arg-type]
+    assert parse_pre_stop(command) == hook
+    saved = parse_pre_stop(pause(command, None))  # type: ignore[arg-type]
     assert saved == PreStop(hook.sleep_s, hook.stops_first, hook.unknown_first and "command")
 
 

@@ -7,15 +7,25 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from gxsim.traffic.vectorized.servers import Servers
-from gxsim.util.kernels.batching import Cutter, Cutting, cut_blocks, polled
-from gxsim.util.kernels.intervals import MANY, at, running_max
-from gxsim.util.kernels.mvcc import unconflicted
-from gxsim.util.kernels.uptime import ALWAYS, UpTime, both, either, in_turn, windows_of, within
+from gxsim.traffic.vectorized.servers import IntermittentServers
+from gxsim.util.kernels.batching import BlockCutterRules, BlockCutterState, cut_blocks, poll_times
+from gxsim.util.kernels.intervals import MIN_SHORTCUT_SIZE, at, running_max
+from gxsim.util.kernels.mvcc import validate_transactions
+from gxsim.util.kernels.uptime import (
+    ALWAYS,
+    UpTime,
+    intersect_windows,
+    round_robin_departures,
+    union_windows,
+    windows_from_steps,
+    within,
+)
 from tests.support.sampling import examples
 
 
-def cut_by_events(arrivals: list[float], sizes: list[int], rules: Cutting, until: float) -> list[tuple[float, int]]:
+def cut_by_events(
+    arrivals: list[float], sizes: list[int], rules: BlockCutterRules, until: float
+) -> list[tuple[float, int]]:
     """Fabric's loop, message by message: (cut at, transactions) of each block. chain.go and blockcutter.go."""
     blocks: list[tuple[float, int]] = []
     pending, pending_bytes, timer, free, commits = 0, 0, np.inf, -np.inf, []
@@ -63,7 +73,7 @@ def cut_by_events(arrivals: list[float], sizes: list[int], rules: Cutting, until
 
 GAPS = st.lists(st.integers(1, 3000), min_size=1, max_size=60)
 RULES = st.builds(
-    Cutting,
+    BlockCutterRules,
     batch_timeout_s=st.sampled_from([0.3, 1.0037]),
     max_message_count=st.integers(1, 12),
     preferred_max_bytes=st.integers(20, 60),
@@ -75,7 +85,7 @@ RULES = st.builds(
 @pytest.mark.slow
 @settings(max_examples=examples(300))
 @given(GAPS, RULES, st.data())
-def test_blocks_are_cut_as_fabric_cuts_them(gaps: list[int], rules: Cutting, data: st.DataObject) -> None:
+def test_blocks_are_cut_as_fabric_cuts_them(gaps: list[int], rules: BlockCutterRules, data: st.DataObject) -> None:
     """By count, by size, by the timer of the first message, and alone when too large."""
     arrivals = np.cumsum(gaps) / 1000 + 1e-5
     sizes = np.array(data.draw(st.lists(st.integers(1, 70), min_size=len(gaps), max_size=len(gaps))))
@@ -93,7 +103,7 @@ def test_the_leader_takes_nothing_while_too_many_blocks_are_in_flight(
     gaps: list[int], count: int, inflight: int
 ) -> None:
     arrivals = np.cumsum(gaps) / 1000 + 1e-5
-    rules = Cutting(
+    rules = BlockCutterRules(
         batch_timeout_s=0.5,
         max_message_count=count,
         preferred_max_bytes=10**9,
@@ -109,12 +119,14 @@ def test_the_leader_takes_nothing_while_too_many_blocks_are_in_flight(
 
 @settings(max_examples=examples(100))
 @given(GAPS, RULES, st.lists(st.floats(0, 1), min_size=1, max_size=4))
-def test_cutting_in_several_spans_changes_nothing(gaps: list[int], rules: Cutting, shares: list[float]) -> None:
+def test_cutting_in_several_spans_changes_nothing(
+    gaps: list[int], rules: BlockCutterRules, shares: list[float]
+) -> None:
     arrivals = np.cumsum(gaps) / 1000 + 1e-5
     sizes = np.full(len(arrivals), 7)
     until = float(arrivals[-1]) + 2.0
     whole, _ = cut_blocks(arrivals, sizes, rules, until)
-    times, cutter, start = [], Cutter(), 0
+    times, cutter, start = [], BlockCutterState(), 0
     for end_s in [*sorted(share * until for share in shares), until]:
         known = int(np.searchsorted(arrivals, end_s, side="right"))
         blocks, cutter = cut_blocks(arrivals[start:known], sizes[start:known], rules, end_s, cutter)
@@ -132,7 +144,7 @@ def test_a_poll_takes_the_oldest_rows_there_are(created: list[float], room: list
         there = [t for t in waiting if t <= poll_s][:batch]
         waiting = waiting[len(there) :]
         expected += [poll_s] * len(there)
-    np.testing.assert_array_equal(polled(created_s, polls_s, np.array(room)), expected)
+    np.testing.assert_array_equal(poll_times(created_s, polls_s, np.array(room)), expected)
 
 
 @pytest.mark.parametrize("servers", [1, 3])
@@ -144,9 +156,11 @@ def test_a_station_serves_in_order(servers: int) -> None:
         start = max(arrival, heapq.heappop(free))
         heapq.heappush(free, start + 0.25)
         expected.append(start + 0.25)
-    np.testing.assert_allclose(in_turn(arrivals, 0.25, servers=servers), expected)
+    np.testing.assert_allclose(round_robin_departures(arrivals, 0.25, servers=servers), expected)
     state = np.full(servers, -np.inf)
-    parts = [in_turn(part, 0.25, servers=servers, free_s=state) for part in np.split(arrivals, [1, 700, 1001])]
+    parts = [
+        round_robin_departures(part, 0.25, servers=servers, free_s=state) for part in np.split(arrivals, [1, 700, 1001])
+    ]
     np.testing.assert_allclose(np.concatenate(parts), expected)
 
 
@@ -156,33 +170,36 @@ WINDOWS = np.array([[-np.inf, 2.0], [5.0, 6.0], [9.0, np.inf]])
 def test_work_goes_on_where_it_was_interrupted() -> None:
     """Two units begun at 1 s: one is done by 2 s, when the server goes; the other from 5 to 6 s."""
     up_time = UpTime(WINDOWS)
-    np.testing.assert_allclose(up_time.clock(up_time.worked(np.array([1.0])) + 1.5), [5.5])
-    worked_s = up_time.worked(np.array([0.5, 3.0, 5.5, 7.0, 10.0]))
-    np.testing.assert_allclose(up_time.clock(worked_s), [0.5, 5.0, 5.5, 9.0, 10.0])
+    np.testing.assert_allclose(up_time.to_clock(up_time.to_uptime(np.array([1.0])) + 1.5), [5.5])
+    worked_s = up_time.to_uptime(np.array([0.5, 3.0, 5.5, 7.0, 10.0]))
+    np.testing.assert_allclose(up_time.to_clock(worked_s), [0.5, 5.0, 5.5, 9.0, 10.0])
 
 
 def test_a_server_that_never_returns_finishes_nothing_more() -> None:
     for up_time in (UpTime(np.array([[-np.inf, 2.0]])), UpTime(np.empty((0, 2)))):
-        assert up_time.clock(up_time.worked(np.array([1.5])) + 1.0) == np.inf
+        assert up_time.to_clock(up_time.to_uptime(np.array([1.5])) + 1.0) == np.inf
 
 
 def test_times_in_one_window_give_what_they_give_among_others() -> None:
     up_time = UpTime(WINDOWS)
     times_s = np.sort(np.concatenate([np.random.default_rng(1).uniform(0, 12, 50), np.arange(12.0), [np.inf]]))
-    for convert in (up_time.worked, up_time.clock, up_time.next_up):
+    for convert in (up_time.to_uptime, up_time.to_clock, up_time.next_up):
         assert [convert(np.array([time_s]))[0] for time_s in times_s] == convert(times_s).tolist()
 
 
 @pytest.mark.slow
-@given(st.lists(st.tuples(st.floats(0, 10), st.floats(0.1, 3)), max_size=5), st.lists(st.floats(0, 15), min_size=1))
+@given(
+    st.lists(st.tuples(st.floats(0, 10), st.floats(0.1, 3)), max_size=5),
+    st.lists(st.floats(0, 15), min_size=1),
+)
 def test_windows_combine_as_conditions_do(spans: list[tuple[float, float]], times: list[float]) -> None:
     edges = np.unique(np.concatenate([[0.0], *([a, a + b] for a, b in spans)]))
     level = np.array([sum(a <= t < a + b for a, b in spans) for t in edges])
-    one, other = windows_of(edges, level > 0), windows_of(edges, level > 1)
+    one, other = windows_from_steps(edges, level > 0), windows_from_steps(edges, level > 1)
     at = np.array(times)
-    np.testing.assert_array_equal(within(at, both(one, WINDOWS)), within(at, one) & within(at, WINDOWS))
-    np.testing.assert_array_equal(within(at, either([one, other])), within(at, one) | within(at, other))
-    np.testing.assert_array_equal(within(at, both(one, ALWAYS)), within(at, one))
+    np.testing.assert_array_equal(within(at, intersect_windows(one, WINDOWS)), within(at, one) & within(at, WINDOWS))
+    np.testing.assert_array_equal(within(at, union_windows([one, other])), within(at, one) | within(at, other))
+    np.testing.assert_array_equal(within(at, intersect_windows(one, ALWAYS)), within(at, one))
 
 
 @given(
@@ -202,7 +219,8 @@ def test_a_transaction_is_void_if_its_key_was_written_since_it_was_endorsed(
             last[k] = commit
     written = np.zeros(3)
     parts = [
-        unconflicted(key[rows], endorsed[rows], committed[rows], written) for rows in (slice(0, cut), slice(cut, None))
+        validate_transactions(key[rows], endorsed[rows], committed[rows], written)
+        for rows in (slice(0, cut), slice(cut, None))
     ]
     assert np.concatenate(parts).tolist() == expected
     assert written.tolist() == [last[0], last[1], last[2]]
@@ -213,13 +231,13 @@ def test_a_few_arrivals_leave_at_the_very_times_that_the_arrays_give(
     windows: np.ndarray, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def departures() -> list[list[float]]:
-        rng, server = np.random.default_rng(2), Servers(windows)
+        rng, server = np.random.default_rng(2), IntermittentServers(windows)
         batches = np.split(np.sort(rng.uniform(-1, 12, 300)), np.sort(rng.integers(0, 300, 90)))
         services = [rng.exponential(0.02, len(batch)) if len(batch) % 2 else 0.01 for batch in batches]
-        return [server.pass_through(*work).tolist() for work in zip(batches, services, strict=True)]
+        return [server.serve(*work).tolist() for work in zip(batches, services, strict=True)]
 
     one_by_one = departures()
-    monkeypatch.setattr("gxsim.traffic.vectorized.servers.FEW", 0)
+    monkeypatch.setattr("gxsim.traffic.vectorized.servers.MAX_SCALAR_ARRIVALS", 0)
     assert departures() == one_by_one
 
 
@@ -231,10 +249,12 @@ TIMES = st.lists(st.sampled_from([-np.inf, 0.0, 1.0, 1.5, 2.0, 3.0, np.inf, np.n
 def test_the_level_of_many_times_is_that_of_each(when_s: list[float]) -> None:
     times_s, levels = np.array([1.0, 2.0]), np.array([10.0, 20.0])
     each = [at(times_s, levels, one) for one in when_s]
-    np.testing.assert_array_equal(at(times_s, levels, np.repeat(when_s, MANY)), np.repeat(each, MANY))
+    np.testing.assert_array_equal(
+        at(times_s, levels, np.repeat(when_s, MIN_SHORTCUT_SIZE)), np.repeat(each, MIN_SHORTCUT_SIZE)
+    )
 
 
 @given(TIMES, st.sampled_from([(-1,), (-1, 8)]))
 def test_the_running_maximum_of_many_values_is_that_of_numpy(values: list[float], shape: tuple[int, ...]) -> None:
-    many = np.repeat(values, MANY).reshape(shape)
+    many = np.repeat(values, MIN_SHORTCUT_SIZE).reshape(shape)
     np.testing.assert_array_equal(running_max(many), np.maximum.accumulate(many))

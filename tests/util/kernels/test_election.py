@@ -3,12 +3,12 @@
 import numpy as np
 import pytest
 
-from gxsim.simulation.raft.group import Group, symmetric
-from gxsim.simulation.raft.profiles import PROFILES, Profile
+from gxsim.simulation.raft.group import RaftCluster, uniform_delays
+from gxsim.simulation.raft.profiles import PROFILES, RaftProfile
 from gxsim.simulation.raft.voter import Role
-from gxsim.util.kernels.batching import Cutting, cut_blocks
+from gxsim.util.kernels.batching import BlockCutterRules, cut_blocks
 from gxsim.util.kernels.commit import commit_latency
-from gxsim.util.kernels.election import Contest, Elections, elections, last_heard
+from gxsim.util.kernels.election import ElectionConfig, Elections, draw_last_heard, simulate_elections
 
 TRIALS = 40_000
 TICK_US, DELAY_US = 100_000, 500
@@ -17,15 +17,15 @@ TICK_US, DELAY_US = 100_000, 500
 def crash(survivors: int, *, pre_vote: bool = True, check_quorum: bool = True, delay_us: int = DELAY_US) -> Elections:
     """Elections of an idle group of equal links after its leader's crash."""
     rng = np.random.default_rng(survivors)
-    contest = Contest(
+    contest = ElectionConfig(
         voters=survivors + 1,
         tick_us=TICK_US,
         delays_us=np.full((survivors, survivors), delay_us),
         pre_vote=pre_vote,
         check_quorum=check_quorum,
     )
-    heard_us = last_heard(contest, np.full(survivors, delay_us), rng, trials=TRIALS)
-    return elections(contest, heard_us, rng.integers(0, TICK_US, heard_us.shape), rng)
+    heard_us = draw_last_heard(contest, np.full(survivors, delay_us), rng, trials=TRIALS)
+    return simulate_elections(contest, heard_us, rng.integers(0, TICK_US, heard_us.shape), rng)
 
 
 @pytest.mark.slow
@@ -61,9 +61,9 @@ def test_a_lease_refuses_the_candidate_that_is_ahead_by_less_than_a_tick() -> No
 def test_a_deaf_leader_believes_for_one_to_two_election_timeouts() -> None:
     rng = np.random.default_rng(1)
     lasted = []
-    group = Group(Profile(tick_s=0.1), symmetric(0.0005, 3), rng)
+    group = RaftCluster(RaftProfile(tick_s=0.1), uniform_delays(0.0005, 3), rng)
     while len(lasted) < 120:
-        while not group.steady():
+        while not group.is_steady():
             list(group.advance(group.now_s + 1.0))
         list(group.advance(group.now_s + rng.uniform(2.0, 3.0)))
         leader, start_s = group.leader, group.now_s
@@ -109,7 +109,7 @@ def test_one_orderer_commits_as_soon_as_it_has_written() -> None:
 def test_a_batch_timer_is_a_renewal_process(rate: float, timeout_s: float) -> None:
     """A block waits for its first transaction, then for the timeout; what came meanwhile is in it."""
     arrivals_s = np.cumsum(np.random.default_rng(3).exponential(1 / rate, 60_000))
-    rules = Cutting(batch_timeout_s=timeout_s, max_message_count=10**6, preferred_max_bytes=10**9)
+    rules = BlockCutterRules(batch_timeout_s=timeout_s, max_message_count=10**6, preferred_max_bytes=10**9)
     blocks, _ = cut_blocks(arrivals_s, np.ones(len(arrivals_s)), rules, arrivals_s[-1])
     intervals_s, sizes = np.diff(blocks.cut_s), blocks.end - blocks.first
     assert intervals_s.mean() == pytest.approx(timeout_s + 1 / rate, abs=3 * intervals_s.std() / np.sqrt(len(sizes)))

@@ -7,9 +7,9 @@ from hypothesis import strategies as st
 from gxsim.util.kernels.pressure import (
     CRITICAL_PRIORITY,
     collected_bytes,
-    condition,
     eviction_order,
-    starved,
+    has_pressure_condition,
+    is_threshold_met,
     threshold,
 )
 
@@ -19,14 +19,18 @@ DISK = 1000.0
 def test_a_threshold_is_met_below_its_share_and_held_until_the_minimum_reclaim_is_there() -> None:
     available = np.array([50.0, 49.0, 149.0, 150.0])
     met = np.array([False, False, True, True])
-    found = starved(available, threshold(0.05, DISK), threshold(0.10, DISK), met)
+    found = is_threshold_met(available, threshold(0.05, DISK), threshold(0.10, DISK), met)
     assert found.tolist() == [False, True, True, False]
 
 
 def test_without_a_minimum_reclaim_the_threshold_alone_counts() -> None:
     available = np.array([99.0, 100.0, 100.0])
     met = np.array([False, False, True])
-    assert starved(available, threshold(0.10, DISK), threshold(0.0, DISK), met).tolist() == [True, False, False]
+    assert is_threshold_met(available, threshold(0.10, DISK), threshold(0.0, DISK), met).tolist() == [
+        True,
+        False,
+        False,
+    ]
 
 
 def test_a_threshold_is_rounded_down_to_whole_bytes() -> None:
@@ -34,9 +38,9 @@ def test_a_threshold_is_rounded_down_to_whole_bytes() -> None:
 
 
 def test_the_condition_outlasts_the_shortage_by_the_transition_period() -> None:
-    assert condition(True, 0.0, 0.0, 300.0)
-    assert condition(False, 100.0, 399.9, 300.0)
-    assert not condition(False, 100.0, 400.0, 300.0)
+    assert has_pressure_condition(True, 0.0, 0.0, 300.0)
+    assert has_pressure_condition(False, 100.0, 399.9, 300.0)
+    assert not has_pressure_condition(False, 100.0, 400.0, 300.0)
 
 
 def test_image_collection_begins_at_85_percent_and_stops_at_80() -> None:

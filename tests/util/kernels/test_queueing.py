@@ -6,7 +6,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from gxsim.traffic.vectorized.compiled_queue import compiled_loop
-from gxsim.util.kernels.disruption import FINISHED, LOST, RESTARTED, RESUMED, Disruption, fifo_disrupted
+from gxsim.util.kernels.disruption import FINISHED, LOST, RESTARTED, RESUMED, StationDisruption, fifo_disrupted
 from gxsim.util.kernels.queueing import (
     bounded_any_order,
     fifo,
@@ -16,7 +16,7 @@ from gxsim.util.kernels.queueing import (
     idle_servers,
 )
 from gxsim.util.kernels.service_times import service_times
-from gxsim.util.kernels.sharing import Sharing
+from gxsim.util.kernels.sharing import ProcessorSharingStation
 from tests.reference import stations
 
 
@@ -88,21 +88,24 @@ def test_services_too_short_to_move_the_clock_keep_their_order() -> None:
     assert starts.tolist() == [1e9, 1e9 + 2, 1e9 + 2]
 
 
-def plans(servers: int) -> dict[str, list[Disruption]]:
+def plans(servers: int) -> dict[str, list[StationDisruption]]:
     """Changes of a station of *servers* by what they try."""
     fewer, crash = max(1, servers - 1), {"time_s": 250.0, "until_s": 300.0, "servers": servers}
     return {
-        "fewer, then more": [Disruption(time_s=200.0, servers=fewer), Disruption(time_s=420.0, servers=servers + 2)],
-        "lost": [Disruption(**crash, work=LOST)],
-        "restarted": [Disruption(**crash, work=RESTARTED)],
-        "resumed": [Disruption(**crash, work=RESUMED)],
+        "fewer, then more": [
+            StationDisruption(time_s=200.0, servers=fewer),
+            StationDisruption(time_s=420.0, servers=servers + 2),
+        ],
+        "lost": [StationDisruption(**crash, work=LOST)],
+        "restarted": [StationDisruption(**crash, work=RESTARTED)],
+        "resumed": [StationDisruption(**crash, work=RESUMED)],
         "all of it": [
-            Disruption(time_s=100.0, servers=servers + 1),
-            Disruption(time_s=250.0, until_s=275.0, servers=servers + 1, work=RESUMED),
-            Disruption(time_s=300.0, servers=fewer),
-            Disruption(time_s=500.0, until_s=520.0, servers=fewer, work=LOST),
-            Disruption(time_s=700.0, until_s=710.0, servers=fewer, work=RESTARTED),
-            Disruption(time_s=720.0, servers=servers),
+            StationDisruption(time_s=100.0, servers=servers + 1),
+            StationDisruption(time_s=250.0, until_s=275.0, servers=servers + 1, work=RESUMED),
+            StationDisruption(time_s=300.0, servers=fewer),
+            StationDisruption(time_s=500.0, until_s=520.0, servers=fewer, work=LOST),
+            StationDisruption(time_s=700.0, until_s=710.0, servers=fewer, work=RESTARTED),
+            StationDisruption(time_s=720.0, servers=servers),
         ],
     }
 
@@ -127,18 +130,18 @@ def test_a_change_that_changes_nothing_changes_nothing(servers: int, times: list
     gaps, services = draws(13, 2000, servers, 0.95)
     arrivals = np.cumsum(gaps)
     starts, _ = fifo(arrivals, services, idle_servers(servers))
-    cuts = [Disruption(time_s=time_s, servers=servers, work=FINISHED) for time_s in sorted(times)]
+    cuts = [StationDisruption(time_s=time_s, servers=servers, work=FINISHED) for time_s in sorted(times)]
     assert np.array_equal(fifo_disrupted(arrivals, services, servers, cuts).starts, starts)
 
 
 def test_a_crash_that_loses_the_queue_serves_only_who_comes_later() -> None:
-    crash = Disruption(time_s=5.0, until_s=10.0, servers=1, work=LOST, keeps_queue=False)
+    crash = StationDisruption(time_s=5.0, until_s=10.0, servers=1, work=LOST, keeps_queue=False)
     visits = fifo_disrupted(np.array([1.0, 2.0, 3.0, 6.0]), np.full(4, 3.0), 1, [crash])
     assert np.array_equal(visits.departures, [4.0, np.nan, np.nan, 13.0], equal_nan=True)
 
 
 def test_a_station_without_servers_keeps_everyone_waiting_until_it_has_some() -> None:
-    plan = [Disruption(time_s=0.5, servers=0), Disruption(time_s=8.0, servers=2)]
+    plan = [StationDisruption(time_s=0.5, servers=0), StationDisruption(time_s=8.0, servers=2)]
     visits = fifo_disrupted(np.array([1.0, 2.0, 9.0]), np.ones(3), 1, plan)
     assert visits.starts.tolist() == [8.0, 8.0, 9.0]
 
@@ -173,20 +176,20 @@ def test_a_bounded_station_in_any_order_and_cut_anywhere_is_the_same(
 def test_processor_sharing_cut_anywhere_is_the_same(seed: int, servers: float, cuts: list[float]) -> None:
     gaps, services = draws(seed, 600, 1, 0.6)
     arrivals, tickets = np.cumsum(gaps), np.arange(600)
-    sharing, departures, begin = Sharing(servers), np.full(600, np.nan), 0
+    sharing, departures, begin = ProcessorSharingStation(servers), np.full(600, np.nan), 0
     for until in [*sorted(cuts), np.inf]:
         past = int(np.searchsorted(arrivals, until))
         who, when = sharing.advance(arrivals[begin:past], services[begin:past], tickets[begin:past], until)
         assert (when < until).all()
         departures[who], begin = when, past
-    who, whole = Sharing(servers).advance(arrivals, services, tickets)
+    who, whole = ProcessorSharingStation(servers).advance(arrivals, services, tickets)
     assert np.array_equal(departures[who], whole)
 
 
 @pytest.mark.parametrize("servers", [1, 1.5, 3])
 def test_processor_sharing_agrees_with_an_event_loop_over_remaining_work(servers: float) -> None:
     gaps, services = draws(17, 1500, servers, 0.8)
-    who, departures = Sharing(servers).advance(np.cumsum(gaps), services, np.arange(1500))
+    who, departures = ProcessorSharingStation(servers).advance(np.cumsum(gaps), services, np.arange(1500))
     # The loop subtracts from everyone's work at every event, the kernel adds to one virtual time: they round apart.
     assert departures == pytest.approx(stations.processor_sharing(gaps, services, servers)[who], abs=1e-8)
 

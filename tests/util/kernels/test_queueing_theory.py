@@ -9,7 +9,7 @@ import pytest
 from gxsim.util.kernels.keyed import uniform
 from gxsim.util.kernels.queueing import IDLE, bounded_any_order, fifo_rows, idle_servers
 from gxsim.util.kernels.service_times import service_times
-from gxsim.util.kernels.sharing import Sharing
+from gxsim.util.kernels.sharing import ProcessorSharingStation
 from gxsim.util.kernels.waiting import erlang_b, erlang_c, mean_wait
 from tests.reference.dispatch import Call, Dispatch, Rules
 from tests.reference.upstream import RANDOM_TWO, Balancer
@@ -223,7 +223,7 @@ def test_processor_sharing_gives_each_size_its_share() -> None:
     for _ in range(30):
         services = service_times(rng, 10_000, 1.0, scv=2.0)
         arrivals = np.cumsum(rng.standard_exponential(10_000) / 0.7)
-        customer, departures = Sharing(1).advance(arrivals, services, np.arange(10_000))
+        customer, departures = ProcessorSharingStation(1).advance(arrivals, services, np.arange(10_000))
         sojourns = departures - arrivals[customer]
         stays.append((sojourns / services[customer])[2000:].mean())
     agrees(np.array(stays), 1 / 0.3)

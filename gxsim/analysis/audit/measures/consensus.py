@@ -3,53 +3,53 @@
 from functools import partial
 from typing import Any
 
-from gxsim.analysis.audit.measure import Measure, Measured, not_measured
+from gxsim.analysis.audit.measure import Measurement, MeasureSpec, not_measured
 from gxsim.analysis.audit.quantities import DURATION, NUMBER
-from gxsim.analysis.audit.subject import Subject
+from gxsim.analysis.audit.subject import AuditSubject
 from gxsim.analysis.scenario.quorum import quorum
-from gxsim.loader.files.fields import unknown_name
+from gxsim.loader.files.fields import suggest_name
 from gxsim.simulation.raft.profiles import PROFILES
 from gxsim.util.units import human_duration
 
 _WITHOUT_GROUPS = not_measured("The input has no consensus group.", lacking="the consensusGroups of a Model")
 
 
-def _groups(subject: Subject) -> dict[str, dict[str, Any]]:
+def _group_rows(subject: AuditSubject) -> dict[str, dict[str, Any]]:
     return {row["group"]: row for row in quorum(subject.case).tables["consensus_groups"].rows()}
 
 
-def _group(subject: Subject, name: str) -> dict[str, Any]:
+def _group_row(subject: AuditSubject, name: str) -> dict[str, Any]:
     """Return the row of the group *name* in the table ``consensus_groups``. Raises ValueError."""
-    groups = subject.once(_groups)
+    groups = subject.cached(_group_rows)
     if name not in groups:
         problem = (
             f"no consensus group with members is named {name!r} (declare others under consensusGroups in the Model)"
         )
-        raise ValueError(f"{problem}; {unknown_name(name, groups)}")
+        raise ValueError(f"{problem}; {suggest_name(name, groups)}")
     return groups[name]
 
 
-def _count(column: str, subject: Subject, name: str) -> Measured:
+def _measure_column(column: str, subject: AuditSubject, name: str) -> Measurement:
     """Measure a *column* of the table ``consensus_groups`` for the group *name*."""
     if not subject.case.model.consensus_groups:
         return _WITHOUT_GROUPS
-    row = _group(subject, name)
+    row = _group_row(subject, name)
     members, nodes = max(row["tolerates_members"], 0), max(row["tolerates_nodes"], 0)
     evidence = f"Quorum is {row['needed']} of {row['members']} and {row['up']} are up, so any {members} can fail"
     evidence += f"; {'only ' if nodes < members else ''}{nodes} of their {row['nodes']} nodes can."
-    return Measured(value=row[column], evidence=evidence, command=subject.command("quorum"))
+    return Measurement(value=row[column], evidence=evidence, command=subject.command("quorum"))
 
 
-def _heartbeat(subject: Subject, name: str) -> Measured:
+def _measure_heartbeat(subject: AuditSubject, name: str) -> Measurement:
     """Measure the heartbeat interval of the group *name*. It is only an input, so the verdict is "depends"."""
     if not subject.case.model.consensus_groups:
         return _WITHOUT_GROUPS
-    row = _group(subject, name)
+    row = _group_row(subject, name)
     if row["heartbeat_s"] is None:
         return not_measured(f"The timers of {name} are unknown.", lacking="the consensusGroups of a Model")
     heartbeat_s, default_s = row["heartbeat_s"], PROFILES[row["protocol"]].tick_s
     default_text = f"default of {row['protocol']} is {human_duration(default_s)}."
-    return Measured(
+    return Measurement(
         value=heartbeat_s,
         evidence=f"The Model sets {human_duration(heartbeat_s)}; the {default_text}"
         if heartbeat_s != default_s
@@ -60,13 +60,13 @@ def _heartbeat(subject: Subject, name: str) -> Measured:
 
 
 MEASURES = {
-    "voters": Measure(NUMBER, ("GROUP",), "Members of the consensus group", partial(_count, "members")),
-    "majority": Measure(NUMBER, ("GROUP",), "Members needed for quorum", partial(_count, "needed")),
-    "spare_members": Measure(
-        NUMBER, ("GROUP",), "Member failures that it always tolerates", partial(_count, "tolerates_members")
+    "voters": MeasureSpec(NUMBER, ("GROUP",), "Members of the consensus group", partial(_measure_column, "members")),
+    "majority": MeasureSpec(NUMBER, ("GROUP",), "Members needed for quorum", partial(_measure_column, "needed")),
+    "spare_members": MeasureSpec(
+        NUMBER, ("GROUP",), "Member failures that it always tolerates", partial(_measure_column, "tolerates_members")
     ),
-    "spare_nodes": Measure(
-        NUMBER, ("GROUP",), "Node failures that it always tolerates", partial(_count, "tolerates_nodes")
+    "spare_nodes": MeasureSpec(
+        NUMBER, ("GROUP",), "Node failures that it always tolerates", partial(_measure_column, "tolerates_nodes")
     ),
-    "heartbeat": Measure(DURATION, ("GROUP",), "Time between two heartbeats of its leader", _heartbeat),
+    "heartbeat": MeasureSpec(DURATION, ("GROUP",), "Time between two heartbeats of its leader", _measure_heartbeat),
 }

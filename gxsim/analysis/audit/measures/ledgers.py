@@ -6,18 +6,26 @@ from functools import partial
 
 from numpy.typing import NDArray
 
-from gxsim.analysis.audit.baseline_run import CALM_S, open_delays, straight
-from gxsim.analysis.audit.lines import entry_lines
-from gxsim.analysis.audit.measure import Measure, Measured, is_chosen, not_measured
-from gxsim.analysis.audit.measures.latency import INSTANT_S, P99, SAMPLED, at_least, calm_health, in_ms, named
+from gxsim.analysis.audit.baseline_run import BASELINE_S, describe_assumed_delays, with_minimum_delays
+from gxsim.analysis.audit.measure import Measurement, MeasureSpec, is_assumed, not_measured
+from gxsim.analysis.audit.measures.latency import (
+    INSTANT_S,
+    P99,
+    SAMPLED_BOUND_FACTOR,
+    baseline_health,
+    format_ms,
+    look_up,
+    lower_bound_range,
+)
 from gxsim.analysis.audit.quantities import DURATION
-from gxsim.analysis.audit.subject import Subject
-from gxsim.analysis.scenario.channels import channels
-from gxsim.analysis.scenario.data_plane import consensus_tables
-from gxsim.fabric.channel import poisson
+from gxsim.analysis.audit.source_lines import entry_lines
+from gxsim.analysis.audit.subject import AuditSubject
+from gxsim.analysis.scenario.channels import build_channels
+from gxsim.analysis.scenario.data_plane import simulate_consensus
+from gxsim.fabric.channel import poisson_arrivals
 from gxsim.fabric.inputs import input_table
 from gxsim.fabric.series import LATENCIES, LedgerSeries, ledger_series
-from gxsim.fabric.sharing import sharing_peers
+from gxsim.fabric.sharing import share_peer_resources
 from gxsim.model.spec.ledger import Ledger, LedgerCosts
 from gxsim.model.spec.model import Model
 from gxsim.model.spec.rates import write_rate
@@ -27,7 +35,7 @@ from gxsim.util.units import human_duration, listed
 
 QUANTILES = {"p50": 0.5, P99: 0.99}
 FASTEST_RATE = 5.0  # commands per second; chosen as enough for a quantile, but too few to queue
-FREE = LedgerCosts(
+ZERO_COSTS = LedgerCosts(
     submit_s=INSTANT_S,
     endorse_s=INSTANT_S,
     order_s=INSTANT_S,
@@ -40,13 +48,13 @@ FREE = LedgerCosts(
 )
 
 
-def _at_its_fastest(model: Model) -> Model:
+def _with_minimum_latency(model: Model) -> Model:
     """Return *model* with minimum delays, instant stages and one block per command. The outbox poll is kept."""
     ledgers = tuple(
         replace(
             ledger,
             rate=FASTEST_RATE,
-            costs=FREE,
+            costs=ZERO_COSTS,
             waits_for_commit=False,
             gateway_limit=0,
             max_message_count=1,
@@ -54,25 +62,25 @@ def _at_its_fastest(model: Model) -> Model:
         )
         for ledger in model.ledgers
     )
-    return replace(model, ledgers=ledgers, network=model.network and straight(model.network))
+    return replace(model, ledgers=ledgers, network=model.network and with_minimum_delays(model.network))
 
 
-def _series(subject: Subject, is_fastest: bool) -> dict[str, LedgerSeries]:
+def _simulate_channels(subject: AuditSubject, is_fastest: bool) -> dict[str, LedgerSeries]:
     """Simulate baseline writes, and return the series of each channel that has orderers, by name.
 
     With *is_fastest*, use the minimum latency that physics allows.
     """
-    case, health, streams = subject.case, subject.once(calm_health), Streams(subject.case.scenario.seed)
+    case, health, streams = subject.case, subject.cached(baseline_health), Streams(subject.case.scenario.seed)
     case.check_names("ledger")
-    case = replace(case, model=_at_its_fastest(case.model)) if is_fastest else case
+    case = replace(case, model=_with_minimum_latency(case.model)) if is_fastest else case
     with case.located():
-        histories, _ = consensus_tables(case, health.timeline, streams, with_answers=False)
-        separate = list(channels(case, health, histories, streams))
+        histories, _ = simulate_consensus(case, health.timeline, streams, with_answers=False)
+        separate = list(build_channels(case, health, histories, streams))
     rates, series = [write_rate(case.model, channel.ledger) for channel in separate], {}
-    for channel, rate in zip(sharing_peers(separate, rates), rates, strict=True):
+    for channel, rate in zip(share_peer_resources(separate, rates), rates, strict=True):
         name = channel.ledger.name
-        sent_s = poisson(rate, CALM_S, streams.take(f"ledger/{name}/commands"))
-        series[name] = ledger_series(channel, sent_s, CALM_S, rng=streams.take(f"ledger/{name}"))
+        sent_s = poisson_arrivals(rate, BASELINE_S, streams.take(f"ledger/{name}/commands"))
+        series[name] = ledger_series(channel, sent_s, BASELINE_S, rng=streams.take(f"ledger/{name}"))
     return series
 
 
@@ -80,82 +88,84 @@ def _quantile(histogram: NDArray, probability: float) -> float | None:
     return float(quantile(histogram, probability)) if histogram.any() else None
 
 
-def _of_channel(measure: Callable[..., Measured], subject: Subject, name: str, *arguments: str) -> Measured:
+def _measure_channel(
+    measure: Callable[..., Measurement], subject: AuditSubject, name: str, *arguments: str
+) -> Measurement:
     """Look up the channel *name* and apply *measure* to it. Raises ValueError for an unknown name."""
     if not (ledgers := subject.case.model.ledgers):
         return not_measured("No Model describes a channel.", lacking="the channel (ledgers of a Model)")
-    return measure(subject, named(name, {ledger.name: ledger for ledger in ledgers}, "channel"), *arguments)
+    return measure(subject, look_up(name, {ledger.name: ledger for ledger in ledgers}, "channel"), *arguments)
 
 
-def _without_writes(ledger: Ledger) -> Measured:
-    why = f"{ledger.name} commits too few writes in {human_duration(CALM_S)} without faults."
+def _without_writes(ledger: Ledger) -> Measurement:
+    why = f"{ledger.name} commits too few writes in {human_duration(BASELINE_S)} without faults."
     return not_measured(why, lacking="writes, and the pods that order and commit them")
 
 
-def _outbox_poll(subject: Subject, ledger: Ledger) -> Measured:
+def _measure_outbox_poll(subject: AuditSubject, ledger: Ledger) -> Measurement:
     """Measure the interval at which the submitters of *ledger* poll the outbox."""
-    waits = f"a command waits {in_ms(ledger.poll_s / 2)} on average"
-    evidence = f"In the Model, the submitters of {ledger.name} poll every {in_ms(ledger.poll_s)}; {waits}."
+    waits = f"a command waits {format_ms(ledger.poll_s / 2)} on average"
+    evidence = f"In the Model, the submitters of {ledger.name} poll every {format_ms(ledger.poll_s)}; {waits}."
     lines = entry_lines(subject, "ledgers", "poll", name=ledger.name)
-    return Measured(value=ledger.poll_s, evidence=evidence, read_from=lines)
+    return Measurement(value=ledger.poll_s, evidence=evidence, read_from=lines)
 
 
-def _block_interval(subject: Subject, ledger: Ledger) -> Measured:
+def _measure_block_interval(subject: AuditSubject, ledger: Ledger) -> Measurement:
     """Measure the median time between two blocks of *ledger* in the baseline."""
-    series = subject.once(_series, False).get(ledger.name)
+    series = subject.cached(_simulate_channels, False).get(ledger.name)
     if series is None or (value_s := _quantile(series.block_intervals, 0.5)) is None:
         return _without_writes(ledger)
     inputs = next(input_table(subject.case.model, [ledger]).rows())
     assumed = "the write rate, which is assumed"
     if inputs["contradicted_by"]:
         assumed += f"; the growth allows {inputs['growth_low_per_s']:.2g}–{inputs['growth_high_per_s']:.2g}/s"
-    return Measured(
+    return Measurement(
         value=value_s,
         evidence=f"A block is cut {human_duration(ledger.batch_timeout_s)} after its first write, or when full. "
         f"Idle channels cut none. The Model sets {inputs['writes_per_s']:.3g} writes/s.",
         command=subject.command("ledger", "-v"),
-        depends_on=assumed if is_chosen(inputs["source"]) else "",
+        depends_on=assumed if is_assumed(inputs["source"]) else "",
     )
 
 
-def _write_latency(subject: Subject, ledger: Ledger, span: str, statistic: str = "p50") -> Measured:
+def _measure_write_latency(subject: AuditSubject, ledger: Ledger, span: str, statistic: str = "p50") -> Measurement:
     """Measure the p50 or p99 of the write latency *span* of *ledger* in the baseline."""
-    named(span, LATENCIES, "latency")
-    probability, network = named(statistic, QUANTILES, "statistic"), subject.case.model.network
-    series = subject.once(_series, False).get(ledger.name)
+    look_up(span, LATENCIES, "latency")
+    probability, network = look_up(statistic, QUANTILES, "statistic"), subject.case.model.network
+    series = subject.cached(_simulate_channels, False).get(ledger.name)
     if series is None or (value_s := _quantile(series.histograms[span], probability)) is None:
         return _without_writes(ledger)
-    least_s = _quantile(subject.once(_series, True)[ledger.name].histograms[span], probability) or 0.0
+    least_s = _quantile(subject.cached(_simulate_channels, True)[ledger.name].histograms[span], probability) or 0.0
     causes = []
     if LATENCIES[span][0] == "created_s":
-        causes.append(f"the {in_ms(ledger.poll_s)} poll interval")
+        causes.append(f"the {format_ms(ledger.poll_s)} poll interval")
     if network is not None:
         causes.append("the speed of light")
-    least = f"The minimum from {listed(causes)} is {in_ms(least_s)} ({statistic})"
-    delays = open_delays(network) if network else "the delays between nodes"
-    return Measured(
+    least = f"The minimum from {listed(causes)} is {format_ms(least_s)} ({statistic})"
+    delays = describe_assumed_delays(network) if network else "the delays between nodes"
+    return Measurement(
         value=value_s,
         evidence=f"{least if causes else 'No delay is known'}; processing time adds to that.",
         command=subject.command("ledger", "-v"),
         depends_on=listed([*filter(None, ("the processing times", "the write rate", delays))]),
-        bounds=at_least(SAMPLED * least_s, value_s),
+        bounds=lower_bound_range(SAMPLED_BOUND_FACTOR * least_s, value_s),
     )
 
 
 MEASURES = {
-    "outbox_poll": Measure(
-        DURATION, ("CHANNEL",), "Polling interval of the outbox", partial(_of_channel, _outbox_poll)
+    "outbox_poll": MeasureSpec(
+        DURATION, ("CHANNEL",), "Polling interval of the outbox", partial(_measure_channel, _measure_outbox_poll)
     ),
-    "block_interval": Measure(
+    "block_interval": MeasureSpec(
         DURATION,
         ("CHANNEL",),
         "Median time between two blocks without any failure",
-        partial(_of_channel, _block_interval),
+        partial(_measure_channel, _measure_block_interval),
     ),
-    "write_latency": Measure(
+    "write_latency": MeasureSpec(
         DURATION,
         ("CHANNEL", "LATENCY", "[STATISTIC]"),
         f"`p50` or `p99` of a write latency without any failure: {', '.join(f'`{name}`' for name in LATENCIES)}",
-        partial(_of_channel, _write_latency),
+        partial(_measure_channel, _measure_write_latency),
     ),
 }

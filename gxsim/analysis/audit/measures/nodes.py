@@ -5,25 +5,25 @@ from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import partial
 
-from gxsim.analysis.audit.lines import object_lines
-from gxsim.analysis.audit.measure import Measure, Measured, not_measured
-from gxsim.analysis.audit.measures.asked_pods import (
+from gxsim.analysis.audit.measure import Measurement, MeasureSpec, not_measured
+from gxsim.analysis.audit.measures.selection import (
     CPU,
     MEMORY,
     REQUESTS,
-    Resource,
-    as_far_as_shown,
+    MeasuredResource,
     check_word,
     matching_pods,
-    named_nodes,
-    node_names,
-    summed,
+    qualify_if_partial_snapshot,
+    require_node_names,
+    require_node_rows,
+    sum_on_nodes,
 )
 from gxsim.analysis.audit.quantities import BYTES, NUMBER, SHARE, TEXT
-from gxsim.analysis.audit.subject import Subject
+from gxsim.analysis.audit.source_lines import object_lines
+from gxsim.analysis.audit.subject import AuditSubject
 from gxsim.util.units import counted, listed
 
-DISK, PODS = Resource("ephemeral-storage", BYTES, 1), Resource("pods", NUMBER, 1)
+DISK, PODS = MeasuredResource("ephemeral-storage", BYTES, 1), MeasuredResource("pods", NUMBER, 1)
 # The field of status.nodeInfo, and a pattern for its version without distribution suffix or code name.
 SOFTWARE = {
     "kubelet": ("kubeletVersion", re.compile(r"[^-+]+")),
@@ -33,7 +33,7 @@ SOFTWARE = {
 }
 
 
-def _count(subject: Subject, patterns: str = "*") -> Measured:
+def _measure_node_count(subject: AuditSubject, patterns: str = "*") -> Measurement:
     """Measure the number of nodes that match *patterns*, Ready or not."""
     nodes = [
         node
@@ -41,12 +41,14 @@ def _count(subject: Subject, patterns: str = "*") -> Measured:
         if any(fnmatchcase(node.name, pattern) for pattern in patterns.split())
     ]
     evidence = f"The input has {counted(len(nodes), 'node')}, {sum(node.ready for node in nodes)} of them Ready."
-    return Measured(value=len(nodes), evidence=evidence, command=subject.command("place"))
+    return Measurement(value=len(nodes), evidence=evidence, command=subject.command("place"))
 
 
-def _capacity(resource: Resource, subject: Subject, patterns: str = "*", *, of_each: bool) -> Measured:
+def _measure_capacity(
+    resource: MeasuredResource, subject: AuditSubject, patterns: str = "*", *, of_each: bool
+) -> Measurement:
     """Measure the capacity of *resource* on the matching nodes: per node, or summed over the Ready ones."""
-    nodes = [subject.placed.state.nodes[row] for row in named_nodes(subject, patterns)]
+    nodes = [subject.placed.state.nodes[row] for row in require_node_rows(subject, patterns)]
     sizes = {
         node.name: (node.capacity or node.allocatable).get(resource.name, 0) / resource.scale
         for node in nodes
@@ -62,19 +64,19 @@ def _capacity(resource: Resource, subject: Subject, patterns: str = "*", *, of_e
     lines = object_lines(subject, "Node", sizes, "status", "capacity", resource.name)
     if of_each:
         evidence += f"{counted(len(sizes), 'node')}."
-        return Measured(value=(smallest, largest), of_each=True, evidence=evidence, command=command, read_from=lines)
+        return Measurement(value=(smallest, largest), of_each=True, evidence=evidence, command=command, read_from=lines)
     used = {pod.node for pod in matching_pods(subject, "*") if pod.kind != "DaemonSet"}
     idle = [name for name in sizes if name not in used]
-    selected = node_names(subject, patterns)
+    selected = require_node_names(subject, patterns)
     if others := [node.name for node in subject.placed.state.nodes if node.name not in selected]:
         evidence += f"{listed([*sizes], 3)}; the statement omits {listed(others, 2)}, which the input also has."
-        return Measured(value=sum(sizes.values()), evidence=evidence, read_from=lines)
+        return Measurement(value=sum(sizes.values()), evidence=evidence, read_from=lines)
     evidence += counted(len(sizes), "Ready node")
     evidence += f"; only DaemonSets run on {listed(idle, 2)}." if idle else "."
-    return Measured(value=sum(sizes.values()), evidence=evidence, command=command, read_from=lines)
+    return Measurement(value=sum(sizes.values()), evidence=evidence, command=command, read_from=lines)
 
 
-def _version(subject: Subject, software: str, numbers: str = "") -> Measured:
+def _measure_version(subject: AuditSubject, software: str, numbers: str = "") -> Measurement:
     """Measure the version of *software* on the nodes. *numbers* limits it to that many dot-separated components."""
     check_word(software, SOFTWARE)
     if numbers and not (numbers.isdecimal() and int(numbers)):
@@ -86,22 +88,24 @@ def _version(subject: Subject, software: str, numbers: str = "") -> Measured:
     if not full_versions or len(full_versions) < len(written):
         return not_measured(f"Not every node of the input has status.nodeInfo.{field}.", lacking=f"the nodes' {field}")
     versions = sorted({".".join(version.split(".")[: int(numbers) if numbers else None]) for version in full_versions})
-    return Measured(
+    return Measurement(
         value=", ".join(versions),
         evidence=f"The {field} of the nodes is {listed(written, 2)}.",
-        read_from=object_lines(subject, "Node", sorted(node_names(subject, "*")), "status", "nodeInfo", field),
+        read_from=object_lines(subject, "Node", sorted(require_node_names(subject, "*")), "status", "nodeInfo", field),
     )
 
 
-def _headroom(resource: Resource, subject: Subject, patterns: str = "*") -> Measured:
+def _measure_headroom(resource: MeasuredResource, subject: AuditSubject, patterns: str = "*") -> Measurement:
     """Measure the fraction of the allocatable *resource* of the matching Ready nodes that no pod requests."""
-    names, pods = node_names(subject, patterns), matching_pods(subject, "*")
+    names, pods = require_node_names(subject, patterns), matching_pods(subject, "*")
     ready = [node for node in subject.placed.state.nodes if node.name in names and node.ready]
     allocatable = sorted(node.allocatable.get(resource.name, 0) / resource.scale for node in ready)
     if not (total := sum(allocatable)):
-        return Measured(value=0.0, evidence=f"No Ready node of {patterns} offers {resource.name}.")
+        return Measurement(value=0.0, evidence=f"No Ready node of {patterns} offers {resource.name}.")
     amounts = [pod.amount(resource, REQUESTS) for pod in pods]
-    requested = as_far_as_shown(subject, "*", summed(subject, pods, amounts, {node.name for node in ready}, ""))
+    requested = qualify_if_partial_snapshot(
+        subject, "*", sum_on_nodes(subject, pods, amounts, {node.name for node in ready}, "")
+    )
     assert isinstance(requested.value, int | float)
     evidence = f"{resource.kind.show(requested.value)} of {resource.kind.show(total)} {resource.name} is requested"
     if sum(allocatable[:-2]):
@@ -118,32 +122,37 @@ def _headroom(resource: Resource, subject: Subject, patterns: str = "*") -> Meas
 
 _NODES, _SIZES = ("[NODES]",), {"cpu": CPU, "memory": MEMORY, "disk": DISK, "pods": PODS}
 MEASURES = {
-    "nodes": Measure(NUMBER, _NODES, "Number of nodes, Ready or not; NODES are names or patterns", _count),
+    "nodes": MeasureSpec(
+        NUMBER, _NODES, "Number of nodes, Ready or not; NODES are names or patterns", _measure_node_count
+    ),
     **{
-        f"node_{word}": Measure(
-            resource.kind, _NODES, f"Capacity of each node: {word}", partial(_capacity, resource, of_each=True)
+        f"node_{word}": MeasureSpec(
+            resource.kind, _NODES, f"Capacity of each node: {word}", partial(_measure_capacity, resource, of_each=True)
         )
         for word, resource in _SIZES.items()
     },
     **{
-        f"total_{word}": Measure(
-            resource.kind, _NODES, f"Capacity of all Ready nodes: {word}", partial(_capacity, resource, of_each=False)
+        f"total_{word}": MeasureSpec(
+            resource.kind,
+            _NODES,
+            f"Capacity of all Ready nodes: {word}",
+            partial(_measure_capacity, resource, of_each=False),
         )
         for word, resource in _SIZES.items()
     },
     **{
-        f"{resource.name}_headroom": Measure(
+        f"{resource.name}_headroom": MeasureSpec(
             SHARE,
             _NODES,
             f"Share of the allocatable {resource.name} of the Ready nodes that no pod requests",
-            partial(_headroom, resource),
+            partial(_measure_headroom, resource),
         )
         for resource in (CPU, MEMORY)
     },
-    "version": Measure(
+    "version": MeasureSpec(
         TEXT,
         ("SOFTWARE", "[NUMBERS]"),
         "Version of the nodes' kubelet, runtime, kernel or os; NUMBERS limits it to that many components",
-        _version,
+        _measure_version,
     ),
 }

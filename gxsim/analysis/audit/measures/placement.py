@@ -9,71 +9,73 @@ from functools import partial
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.audit.lines import workload_lines
-from gxsim.analysis.audit.measure import Measure, Measured
-from gxsim.analysis.audit.measures.asked_pods import (
+from gxsim.analysis.audit.measure import Measurement, MeasureSpec
+from gxsim.analysis.audit.measures.selection import (
     BY_INPUT,
     BY_RULE,
-    AskedPod,
+    DesiredPod,
     allowed_nodes,
-    named_pods,
-    placed_by,
+    placement_source,
     preferred_nodes,
-    unless_input_lacks,
+    qualify_if_pending,
+    require_pods,
 )
 from gxsim.analysis.audit.measures.workloads import without_pods
 from gxsim.analysis.audit.quantities import NAMES, NUMBER, TRUTH
-from gxsim.analysis.audit.subject import Subject
+from gxsim.analysis.audit.source_lines import workload_lines
+from gxsim.analysis.audit.subject import AuditSubject
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.util.units import counted, listed
 
-NodesOf = Callable[[Subject, PodTemplate], NDArray[np.bool_]]
+NodeMaskFunction = Callable[[AuditSubject, PodTemplate], NDArray[np.bool_]]
 
 
-def _chosen_by(subject: Subject, pods: Sequence[AskedPod]) -> str:
+def _assumed_placement_source(subject: AuditSubject, pods: Sequence[DesiredPod]) -> str:
     """Return what placed *pods* where neither the input nor a rule did (the Placement, the scheduler), or ""."""
-    return listed(sorted({placed_by(subject, pod) for pod in pods if pod.node} - {BY_INPUT, BY_RULE}) or [""])
+    return listed(sorted({placement_source(subject, pod) for pod in pods if pod.node} - {BY_INPUT, BY_RULE}) or [""])
 
 
-def _explain(subject: Subject, pod: AskedPod) -> str:
+def _explain_command(subject: AuditSubject, pod: DesiredPod) -> str:
     return subject.command("explain", pod.workload) if pod.node else ""
 
 
-def _nodes_of(subject: Subject, patterns: str) -> Measured:
+def _measure_nodes(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure the nodes on which the pods of the matching workloads run."""
-    pods = named_pods(subject, patterns)
-    names, source = frozenset(pod.node for pod in pods if pod.node), _chosen_by(subject, pods)
+    pods = require_pods(subject, patterns)
+    names, source = frozenset(pod.node for pod in pods if pod.node), _assumed_placement_source(subject, pods)
     evidence = f"{patterns} runs on {listed(sorted(names), 3) if names else 'no node'}"
     evidence += f", as decided by {source}; no scheduling rule requires it." if source else "."
-    measured = Measured(value=names, evidence=evidence, depends_on=source, command=subject.command("place", "-v"))
-    return unless_input_lacks(subject, pods, measured)
+    measured = Measurement(value=names, evidence=evidence, depends_on=source, command=subject.command("place", "-v"))
+    return qualify_if_pending(subject, pods, measured)
 
 
-def _preferred_to_others(subject: Subject, template: PodTemplate) -> NDArray[np.bool_]:
+def _strictly_preferred_nodes(subject: AuditSubject, template: PodTemplate) -> NDArray[np.bool_]:
     """Return a mask of the nodes that *template* prefers to other allowed ones. A pinned pod prefers none."""
     best = preferred_nodes(subject, template)
     return best & bool((allowed_nodes(subject, template) & ~best).any())
 
 
-def _by_rule(node_mask: NodesOf, verb: str, subject: Subject, patterns: str) -> Measured:
+def _measure_affinity_nodes(
+    node_mask: NodeMaskFunction, verb: str, subject: AuditSubject, patterns: str
+) -> Measurement:
     """Measure the nodes that *node_mask* selects for any matching pod. *verb* describes the rule in the evidence."""
-    if not (pods := named_pods(subject, patterns)):
+    if not (pods := require_pods(subject, patterns)):
         return without_pods(patterns)
     state = subject.placed.state
-    rows = np.flatnonzero(np.any([subject.once(node_mask, pod.template) for pod in pods], axis=0)).tolist()
+    rows = np.flatnonzero(np.any([subject.cached(node_mask, pod.template) for pod in pods], axis=0)).tolist()
     names = frozenset(state.nodes[row].name for row in rows)
     which = "every node equally" if len(names) == len(state.nodes) > 1 else listed(sorted(names) or ["no node"], 3)
     evidence = f"The node affinity of {counted(len(pods), 'pod')} {verb} {which}"
     if node_mask is allowed_nodes and len(names) == 1:
         evidence += "; without that node they stay Pending."
     elif not names:
-        evidence += " over any other allowed node." if node_mask is _preferred_to_others else "."
+        evidence += " over any other allowed node." if node_mask is _strictly_preferred_nodes else "."
     else:
         evidence += f"; {sum(pod.node in names for pod in pods)} run there."
-    return Measured(value=names, evidence=evidence, command=_explain(subject, pods[0]))
+    return Measurement(value=names, evidence=evidence, command=_explain_command(subject, pods[0]))
 
 
-def _repels(subject: Subject, template: PodTemplate, other: PodTemplate) -> bool:
+def _has_anti_affinity_to(subject: AuditSubject, template: PodTemplate, other: PodTemplate) -> bool:
     """Return True if a required anti-affinity of *template* keeps *other* off its node, whichever node that is."""
     cluster = subject.case.cluster
     return any(
@@ -84,11 +86,11 @@ def _repels(subject: Subject, template: PodTemplate, other: PodTemplate) -> bool
     )
 
 
-def _kept_apart(subject: Subject, patterns: str) -> Measured:
+def _measure_kept_apart(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure whether required anti-affinity keeps all matching pods on different nodes."""
-    if not (pods := named_pods(subject, patterns)):
+    if not (pods := require_pods(subject, patterns)):
         return without_pods(patterns)
-    alike = dict[object, list[AskedPod]]()
+    alike = dict[object, list[DesiredPod]]()
     for pod in pods:
         alike.setdefault((pod.workload, pod.template.pod_anti_affinity), []).append(pod)
     samples = [pod for group in alike.values() for pod in group[:2]]
@@ -97,50 +99,55 @@ def _kept_apart(subject: Subject, patterns: str) -> Measured:
         for index, first in enumerate(samples)
         for second in samples[:index]
         if not (first.kind == "DaemonSet" and first.workload == second.workload)
-        and not (_repels(subject, first.template, second.template) or _repels(subject, second.template, first.template))
+        and not (
+            _has_anti_affinity_to(subject, first.template, second.template)
+            or _has_anti_affinity_to(subject, second.template, first.template)
+        )
     )
     lines = workload_lines(subject, (pod.workload for pod in pods), "spec", "template", "spec", "affinity")
     if pair := next(together, None):
         names = listed(sorted({pod.workload for pod in pair}))
         evidence = f"No required anti-affinity keeps the pods of {names} on separate nodes."
-        return Measured(value=False, evidence=evidence, read_from=lines)
-    return Measured(
+        return Measurement(value=False, evidence=evidence, read_from=lines)
+    return Measurement(
         value=True, evidence=f"Scheduling rules keep the pods of {patterns} on separate nodes.", read_from=lines
     )
 
 
-def _most_per_node(subject: Subject, patterns: str) -> Measured:
+def _measure_max_per_node(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure the largest number of matching pods on one node."""
-    pods = named_pods(subject, patterns)
+    pods = require_pods(subject, patterns)
     by_node = Counter(pod.node for pod in pods if pod.node)
     evidence = f"{counted(by_node.total(), 'pod')} on {counted(len(by_node), 'node')}"
-    measured = Measured(value=max(by_node.values(), default=0), evidence="", command=subject.command("place", "-v"))
-    measured = unless_input_lacks(subject, pods, measured)
-    if subject.once(_kept_apart, patterns).value:
+    measured = Measurement(value=max(by_node.values(), default=0), evidence="", command=subject.command("place", "-v"))
+    measured = qualify_if_pending(subject, pods, measured)
+    if subject.cached(_measure_kept_apart, patterns).value:
         return replace(measured, evidence=f"{evidence}; scheduling rules keep them on separate nodes.")
-    if not (source := _chosen_by(subject, pods)):
+    if not (source := _assumed_placement_source(subject, pods)):
         return replace(measured, evidence=f"{evidence}; no required anti-affinity keeps them apart.")
     evidence += f", as decided by {source}; no required anti-affinity keeps replacement pods apart."
-    allowed = np.any([subject.once(allowed_nodes, pod.template) for pod in pods], axis=0)
+    allowed = np.any([subject.cached(allowed_nodes, pod.template) for pod in pods], axis=0)
     lower = math.ceil(by_node.total() / max(int(allowed.sum()), len(by_node)))  # even with a perfect spread
     return replace(measured, evidence=evidence, depends_on=source, bounds=(lower, by_node.total()))
 
 
 _PODS = ("PODS",)
 MEASURES = {
-    "nodes_of": Measure(NAMES, _PODS, "The nodes on which these pods run", _nodes_of),
-    "allowed_nodes": Measure(
+    "nodes_of": MeasureSpec(NAMES, _PODS, "The nodes on which these pods run", _measure_nodes),
+    "allowed_nodes": MeasureSpec(
         NAMES,
         _PODS,
         "The nodes that node selector and required node affinity allow for any of these pods",
-        partial(_by_rule, allowed_nodes, "allows"),
+        partial(_measure_affinity_nodes, allowed_nodes, "allows"),
     ),
-    "preferred_nodes": Measure(
+    "preferred_nodes": MeasureSpec(
         NAMES,
         _PODS,
         "The allowed nodes that the preferred node affinity of any of these pods ranks above the others",
-        partial(_by_rule, _preferred_to_others, "prefers"),
+        partial(_measure_affinity_nodes, _strictly_preferred_nodes, "prefers"),
     ),
-    "most_per_node": Measure(NUMBER, _PODS, "Maximum number of these pods on one node", _most_per_node),
-    "kept_apart": Measure(TRUTH, _PODS, "Whether required anti-affinity keeps them on separate nodes", _kept_apart),
+    "most_per_node": MeasureSpec(NUMBER, _PODS, "Maximum number of these pods on one node", _measure_max_per_node),
+    "kept_apart": MeasureSpec(
+        TRUTH, _PODS, "Whether required anti-affinity keeps them on separate nodes", _measure_kept_apart
+    ),
 }

@@ -6,12 +6,12 @@ from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import partial
 
-from gxsim.analysis.audit.measure import Measure, Measured, not_measured
-from gxsim.analysis.audit.measures.asked_pods import BY_SCHEDULER, matching_pods, placed_by, unless_input_lacks
-from gxsim.analysis.audit.measures.start_ups import with_start_ups
+from gxsim.analysis.audit.measure import Measurement, MeasureSpec, not_measured
+from gxsim.analysis.audit.measures.selection import BY_SCHEDULER, matching_pods, placement_source, qualify_if_pending
+from gxsim.analysis.audit.measures.startup_times import qualify_by_startup_time
 from gxsim.analysis.audit.quantities import DURATION, NUMBER, SHARE, TEXT
-from gxsim.analysis.audit.subject import Subject
-from gxsim.analysis.scenario.expectations import Verdict, judge
+from gxsim.analysis.audit.subject import AuditSubject
+from gxsim.analysis.scenario.expectations import ExpectationResult, evaluate_expectations
 from gxsim.analysis.scenario.result import Result
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.errors import ExpectationError
@@ -26,8 +26,14 @@ _WITHOUT_FAULTS = (  # measures that are meaningful in a run without faults
     *("succeeded", "failed", "missed", "without_success", "completed_after"),
     *("p99", "answered", "attempts", "outbox", "projector_lag", "projection_age", "commit_p99"),
 )
-_UNTIL_BACK = ("without", "degraded", "unavailable", "no_endpoint", "quorum_lost")  # these end when a pod serves again
-_ADDING_UP = (
+_RECOVERY_METRICS = (
+    "without",
+    "degraded",
+    "unavailable",
+    "no_endpoint",
+    "quorum_lost",
+)  # these end when a pod serves again
+_CUMULATIVE_METRICS = (
     "restarts",
     "degraded",
     "undetected",
@@ -39,90 +45,98 @@ _ADDING_UP = (
 )  # these grow for as long as the condition lasts
 
 
-def played(subject: Subject) -> Result:
+def simulate_once(subject: AuditSubject) -> Result:
     """Simulate the Scenario of *subject*. Call it through ``cached``."""
     return simulate(subject.case)
 
 
-def played_with_seeds(subject: Subject) -> list[Result]:
+def simulate_with_seeds(subject: AuditSubject) -> list[Result]:
     """Simulate the Scenario with ``SEEDS`` seeds. Run it only once without faults, or with a slow data plane."""
-    scenario, first = subject.case.scenario, subject.once(played)
+    scenario, first = subject.case.scenario, subject.cached(simulate_once)
     offsets = range(1, SEEDS) if scenario.faults and not scenario.data_plane else ()
     return [first, *(simulate(subject.case, seed=scenario.seed + offset) for offset in offsets)]
 
 
-def _played_longer(subject: Subject) -> Result:
+def _simulate_longer(subject: AuditSubject) -> Result:
     """Simulate the Scenario with twice its horizon."""
     scenario = subject.case.scenario
     return simulate(replace(subject.case, scenario=replace(scenario, horizon_s=2 * scenario.horizon_s)))
 
 
-def run_command(subject: Subject, results: Sequence[Result]) -> str:
+def run_command(subject: AuditSubject, results: Sequence[Result]) -> str:
     """Build the ``gxsim run`` command that reproduces *results*. Return "" if the input has no Scenario."""
     if subject.case.document is None:
         return ""
     return subject.command("run", *(("--runs", str(len(results))) if results[1:] else ()))
 
 
-def open_placement(subject: Subject) -> str:
+def describe_assumed_placement(subject: AuditSubject) -> str:
     """Describe the placement as an open input if gxsim chose it and the faults hit nodes. Else return ""."""
     hits_nodes = any(fault.kind != "PodChaos" for fault in subject.case.scenario.faults)
     pods = (pod for pod in matching_pods(subject, "*") if pod.node)
-    is_open = hits_nodes and any(placed_by(subject, pod) == BY_SCHEDULER for pod in pods)
+    is_open = hits_nodes and any(placement_source(subject, pod) == BY_SCHEDULER for pod in pods)
     return "where the pods run, which a snapshot or a Placement provides" if is_open else ""
 
 
-def _observed(name: str, subject: Subject, argument: str = "") -> Measured:
+def _measure_metric(name: str, subject: AuditSubject, argument: str = "") -> Measurement:
     """Measure the expectation metric *name*. The result depends on missing input if that leaves pods Pending."""
-    measured = _of_runs(name, subject, argument)
-    return measured if measured.value is None else unless_input_lacks(subject, matching_pods(subject, "*"), measured)
+    measured = _measure_over_runs(name, subject, argument)
+    return measured if measured.value is None else qualify_if_pending(subject, matching_pods(subject, "*"), measured)
 
 
-def _of_runs(name: str, subject: Subject, argument: str) -> Measured:
+def _measure_over_runs(name: str, subject: AuditSubject, argument: str) -> Measurement:
     """Measure the range of the metric *name* over the seeds, and record what keeps it from being conclusive."""
     kind = _KINDS[expectation.MEASURES[name][1]]
     if not (subject.case.scenario.faults or name in _WITHOUT_FAULTS):
         return not_measured("No failure is simulated.", lacking="a failure: name a Scenario with faults under scenario")
-    results = subject.once(played_with_seeds)
+    results = subject.cached(simulate_with_seeds)
     command = run_command(subject, results)
 
-    def evaluate(result: Result, comparison: str, value: float | str) -> Verdict:
+    def evaluate(result: Result, comparison: str, value: float | str) -> ExpectationResult:
         probe = expectation.Expectation(text="", measure=name, argument=argument, comparison=comparison, value=value)
         try:
-            return judge((probe,), result.tables)[0]
+            return evaluate_expectations((probe,), result.tables)[0]
         except ExpectationError as error:
             raise ValueError(error.cause) from None
 
     verdicts = [evaluate(result, ">=", "" if kind is TEXT else 0.0) for result in results]
     if why := next((verdict.why_unknown for verdict in verdicts if verdict.why_unknown), ""):
         return not_measured(f"The run is inconclusive: {why}.", lacking="the scenario", command=command)
-    evidence, placed = _evidence(name, argument, results), open_placement(subject)
+    evidence, placed = _describe_runs(name, argument, results), describe_assumed_placement(subject)
     if isinstance(verdicts[0].observed, str):
         words = " or ".join(sorted({str(verdict.observed) for verdict in verdicts}))
         variation = "random variation" if len({str(run.observed) for run in verdicts}) > 1 else ""
-        return Measured(
+        return Measurement(
             value=words, evidence=evidence, command=command, depends_on=variation, holding_depends_on=placed
         )
     values = [float(verdict.observed) / (100 if kind is SHARE else 1) for verdict in verdicts]
     low, high = min(values), max(values)
     value = low if low == high else (low, high)
-    measured = Measured(value=value, evidence=evidence, command=command, holding_depends_on=placed)
+    measured = Measurement(value=value, evidence=evidence, command=command, holding_depends_on=placed)
     for comparison, bounds in (("<=", (low, math.inf)), (">=", (0.0, high))):
         for result, verdict in zip(results, verdicts, strict=True):
-            if caveat := _doubt(evaluate(result, comparison, verdict.observed)):
+            if caveat := _describe_uncertainty(evaluate(result, comparison, verdict.observed)):
                 return replace(measured, depends_on=caveat, bounds=bounds)
-    if name in _ADDING_UP and values[0] and evaluate(subject.once(_played_longer), ">=", 0.0).observed != values[0]:
+    if (
+        name in _CUMULATIVE_METRICS
+        and values[0]
+        and evaluate(subject.cached(_simulate_longer), ">=", 0.0).observed != values[0]
+    ):
         return replace(measured, depends_on="the horizon, because the value keeps growing", bounds=(low, math.inf))
-    return with_start_ups(subject, _lost(name, argument, results), measured) if name in _UNTIL_BACK else measured
+    return (
+        qualify_by_startup_time(subject, _failed_workloads(name, argument, results), measured)
+        if name in _RECOVERY_METRICS
+        else measured
+    )
 
 
-def _lost(name: str, argument: str, results: Sequence[Result]) -> list[str]:
+def _failed_workloads(name: str, argument: str, results: Sequence[Result]) -> list[str]:
     """Return the workloads whose failed pods may decide the metric *name*."""
     failed = (workload for result in results for workload in result.tables["pods"].columns["workload"])
     return [workload for workload in failed if name != "without" or fnmatchcase(workload, argument)]
 
 
-def _evidence(name: str, argument: str, results: Sequence[Result]) -> str:
+def _describe_runs(name: str, argument: str, results: Sequence[Result]) -> str:
     """Describe what the metric *name* measures in *results*."""
     scenario = results[0].case.scenario
     where = f"In {len(results)} runs of {scenario.name}" if results[1:] else f"In the run of {scenario.name}"
@@ -139,7 +153,7 @@ def _evidence(name: str, argument: str, results: Sequence[Result]) -> str:
     return f"{where}: {meaning}."
 
 
-def _doubt(verdict: Verdict) -> str:
+def _describe_uncertainty(verdict: ExpectationResult) -> str:
     """Describe what keeps the observed value of *verdict* from being a bound, or return ""."""
     if verdict.may_fail_s:
         first, *others = verdict.may_fail_s
@@ -149,7 +163,7 @@ def _doubt(verdict: Verdict) -> str:
 
 
 MEASURES = {
-    name: Measure(_KINDS[unit], ("NAME",) if takes_name else (), meaning, partial(_observed, name))
+    name: MeasureSpec(_KINDS[unit], ("NAME",) if takes_name else (), meaning, partial(_measure_metric, name))
     for name, (takes_name, unit, meaning) in expectation.MEASURES.items()
-    if name != expectation.OF_SCRAPES  # its table exists only if a Scenario expects it
+    if name != expectation.SCRAPE_METRIC  # its table exists only if a Scenario expects it
 }

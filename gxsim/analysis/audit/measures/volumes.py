@@ -3,51 +3,55 @@
 from collections.abc import Callable
 from functools import partial
 
-from gxsim.analysis.audit.lines import object_lines, workload_lines
-from gxsim.analysis.audit.measure import Measure, Measured, not_measured
-from gxsim.analysis.audit.measures.asked_pods import named_workloads
+from gxsim.analysis.audit.measure import Measurement, MeasureSpec, not_measured
+from gxsim.analysis.audit.measures.selection import require_workloads
 from gxsim.analysis.audit.quantities import BYTES, NAMES, SHARE, TRUTH
-from gxsim.analysis.audit.subject import Subject
-from gxsim.loader.files.fields import unknown_name
+from gxsim.analysis.audit.source_lines import object_lines, workload_lines
+from gxsim.analysis.audit.subject import AuditSubject
+from gxsim.loader.files.fields import suggest_name
 from gxsim.model.k8s.cluster import Claim, StorageClass
-from gxsim.simulation.storage.amounts import decimal
-from gxsim.simulation.storage.figures import NO_DISK_SIZE, counted_claims, disks_bytes
-from gxsim.simulation.storage.volume_locations import AskedClaim, asked_claims, places
+from gxsim.simulation.storage.byte_format import format_decimal_bytes
+from gxsim.simulation.storage.estimates import NO_DISK_SIZE, format_pvc_sizes, total_disk_bytes
+from gxsim.simulation.storage.volume_locations import RequestedPvc, find_volume_locations, requested_pvcs
 from gxsim.util.units import human_bytes, listed
 
 
-def _asked(subject: Subject) -> dict[str, AskedClaim]:
-    return asked_claims(subject.placed.state)
+def _requested_pvcs(subject: AuditSubject) -> dict[str, RequestedPvc]:
+    return requested_pvcs(subject.placed.state)
 
 
-def workloads_of(subject: Subject, patterns: str) -> set[str]:
+def require_pvc_owners(subject: AuditSubject, patterns: str) -> set[str]:
     """Return the workloads that match *patterns*. An unused PVC counts as the workload ``namespace/``.
 
     Raises ValueError if a pattern matches nothing.
     """
-    users = (f"{pvc.namespace}/{pvc.workload}" for pvc in subject.once(_asked).values())
-    return named_workloads(subject, patterns, users)
+    users = (f"{pvc.namespace}/{pvc.workload}" for pvc in subject.cached(_requested_pvcs).values())
+    return require_workloads(subject, patterns, users)
 
 
-def claims_of(subject: Subject, patterns: str, node: str = "") -> dict[str, AskedClaim]:
+def matching_pvcs(subject: AuditSubject, patterns: str, node: str = "") -> dict[str, RequestedPvc]:
     """Return the PVCs that the matching workloads request, by key. With *node*, only those on its disk."""
-    state, workloads = subject.placed.state, workloads_of(subject, patterns)
-    pvcs = {key: pvc for key, pvc in subject.once(_asked).items() if f"{pvc.namespace}/{pvc.workload}" in workloads}
+    state, workloads = subject.placed.state, require_pvc_owners(subject, patterns)
+    pvcs = {
+        key: pvc
+        for key, pvc in subject.cached(_requested_pvcs).items()
+        if f"{pvc.namespace}/{pvc.workload}" in workloads
+    }
     if not node:
         return pvcs
     if node not in (names := [candidate.name for candidate in state.nodes]):
-        raise ValueError(f"no node is named {node!r}; {unknown_name(node, names)}")
-    held = {volume.claim for volume in places(state) if volume.node_name(state) == node}
+        raise ValueError(f"no node is named {node!r}; {suggest_name(node, names)}")
+    held = {volume.claim for volume in find_volume_locations(state) if volume.node_name(state) == node}
     return {key: pvc for key, pvc in pvcs.items() if key in held}
 
 
-def forecast_command(subject: Subject) -> str:
+def forecast_command(subject: AuditSubject) -> str:
     """Build the ``gxsim forecast`` command that lists volumes. Return "" if the Model has no growth."""
     model = subject.case.model
     return subject.command("forecast", "-v") if model.growth or model.host_growth else ""
 
 
-def _without_size(pvcs: dict[str, AskedClaim]) -> Measured | None:
+def _unknown_if_sizeless(pvcs: dict[str, RequestedPvc]) -> Measurement | None:
     """Return an unknown result if any of *pvcs* has no size, otherwise None."""
     keys = sorted(key for key, pvc in pvcs.items() if not pvc.size_bytes)
     return (
@@ -55,79 +59,83 @@ def _without_size(pvcs: dict[str, AskedClaim]) -> Measured | None:
     )
 
 
-def _sum(total_bytes: int) -> str:
+def _format_total(total_bytes: int) -> str:
     """Format a total in binary units, and from one terabyte also in the decimal units in which disks are sold."""
-    return human_bytes(total_bytes) if total_bytes < 1e12 else f"{total_bytes / 2**30:.0f}Gi = {decimal(total_bytes)}"
+    return (
+        human_bytes(total_bytes)
+        if total_bytes < 1e12
+        else f"{total_bytes / 2**30:.0f}Gi = {format_decimal_bytes(total_bytes)}"
+    )
 
 
-def _claimed(subject: Subject, patterns: str, node: str = "") -> Measured:
+def _measure_total_size(subject: AuditSubject, patterns: str, node: str = "") -> Measurement:
     """Measure the total size of the PVCs of the matching workloads. With *node*, count only those on its disk."""
-    pvcs = claims_of(subject, patterns, node)
+    pvcs = matching_pvcs(subject, patterns, node)
     total, where = sum(pvc.size_bytes for pvc in pvcs.values()), f" on {node}" if node else ""
     rejected = sum(key not in subject.placed.state.storage.claims for key in pvcs)
-    evidence = f"The PVCs{where} are {counted_claims([*pvcs.values()])} = {_sum(total)}"
+    evidence = f"The PVCs{where} are {format_pvc_sizes([*pvcs.values()])} = {_format_total(total)}"
     evidence += f"; the cluster has not created {rejected} of them." if rejected else "."
-    return _without_size(pvcs) or Measured(
+    return _unknown_if_sizeless(pvcs) or Measurement(
         value=total,
         evidence=evidence if pvcs else f"No PVC of {patterns} is in the input{where}.",
         command=forecast_command(subject),
     )
 
 
-def _claim_size(subject: Subject, patterns: str) -> Measured:
+def _measure_pvc_size(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure the size of each PVC of the matching workloads."""
-    pvcs = claims_of(subject, patterns)
+    pvcs = matching_pvcs(subject, patterns)
     sizes = [pvc.size_bytes for pvc in pvcs.values()] or [0]
-    return _without_size(pvcs) or Measured(
+    return _unknown_if_sizeless(pvcs) or Measurement(
         value=(min(sizes), max(sizes)),
         of_each=True,
-        evidence=f"The PVCs of {patterns} are {counted_claims([*pvcs.values()]) or 'none'}.",
+        evidence=f"The PVCs of {patterns} are {format_pvc_sizes([*pvcs.values()]) or 'none'}.",
         command=forecast_command(subject),
     )
 
 
-def _of_disks(subject: Subject, patterns: str, *, left: bool) -> Measured:
+def _measure_disk_share(subject: AuditSubject, patterns: str, *, left: bool) -> Measurement:
     """Measure the fraction of all node disks that the matching PVCs request or, with *left*, the remaining bytes."""
-    pvcs, disks = claims_of(subject, patterns), disks_bytes(subject.placed.state)
+    pvcs, disks = matching_pvcs(subject, patterns), total_disk_bytes(subject.placed.state)
     if disks is None:
         return not_measured(f"The sum of the disks is unknown: {NO_DISK_SIZE}.", lacking="the sizes of the disks")
     total = sum(pvc.size_bytes for pvc in pvcs.values())
-    sums = f"{len(pvcs)} PVCs request {_sum(total)} of {decimal(disks)} of disk space"
-    return _without_size(pvcs) or Measured(
+    sums = f"{len(pvcs)} PVCs request {_format_total(total)} of {format_decimal_bytes(disks)} of disk space"
+    return _unknown_if_sizeless(pvcs) or Measurement(
         value=max(disks - total, 0) if left else total / disks,
-        evidence=f"{sums}, which leaves {decimal(max(disks - total, 0))}.",
+        evidence=f"{sums}, which leaves {format_decimal_bytes(max(disks - total, 0))}.",
         command=forecast_command(subject),
     )
 
 
-def _made(subject: Subject, patterns: str) -> list[Claim]:
+def _existing_pvcs(subject: AuditSubject, patterns: str) -> list[Claim]:
     """Return the PVCs of the matching workloads that exist in the cluster."""
     existing = subject.placed.state.storage.claims
-    return [existing[key] for key in claims_of(subject, patterns) if key in existing]
+    return [existing[key] for key in matching_pvcs(subject, patterns) if key in existing]
 
 
-def _unseen(pvcs: list[Claim], patterns: str) -> Measured | None:
+def _unknown_if_assumed(pvcs: list[Claim], patterns: str) -> Measurement | None:
     """Return an unknown result if there are no *pvcs* or any is only assumed to exist, otherwise None."""
     if pvcs and not any(pvc.assumed for pvc in pvcs):
         return None
     return not_measured(f"The input does not show the PVCs of {patterns}.", lacking="the PVCs")
 
 
-def _access_modes(subject: Subject, patterns: str) -> Measured:
+def _measure_access_modes(subject: AuditSubject, patterns: str) -> Measurement:
     """Measure the access modes of the PVCs of the matching workloads."""
-    pvcs = _made(subject, patterns)
+    pvcs = _existing_pvcs(subject, patterns)
     modes = frozenset(mode for pvc in pvcs for mode in pvc.access_modes)
     evidence = f"{len(pvcs)} PVCs request {listed(sorted(modes), 3)}."
     lines = (
         *object_lines(subject, "PersistentVolumeClaim", (pvc.key for pvc in pvcs), "spec", "accessModes"),
-        *workload_lines(subject, _with_templates(subject, patterns), "spec", "volumeClaimTemplates"),
+        *workload_lines(subject, _stateful_sets_with_pvcs(subject, patterns), "spec", "volumeClaimTemplates"),
     )
-    return _unseen(pvcs, patterns) or Measured(value=modes, evidence=evidence, read_from=lines)
+    return _unknown_if_assumed(pvcs, patterns) or Measurement(value=modes, evidence=evidence, read_from=lines)
 
 
-def _with_templates(subject: Subject, patterns: str) -> list[str]:
+def _stateful_sets_with_pvcs(subject: AuditSubject, patterns: str) -> list[str]:
     """Return the matching StatefulSets that have PVCs."""
-    users = {f"{pvc.namespace}/{pvc.workload}" for pvc in claims_of(subject, patterns).values()}
+    users = {f"{pvc.namespace}/{pvc.workload}" for pvc in matching_pvcs(subject, patterns).values()}
     return [
         workload.key
         for workload in subject.case.cluster.workloads
@@ -135,10 +143,12 @@ def _with_templates(subject: Subject, patterns: str) -> list[str]:
     ]
 
 
-def _of_classes(field: str, read: Callable[[StorageClass], str | bool], subject: Subject, patterns: str) -> Measured:
+def _measure_storage_class(
+    field: str, read: Callable[[StorageClass], str | bool], subject: AuditSubject, patterns: str
+) -> Measurement:
     """Measure a *field* of the StorageClasses of the matching PVCs: its values, or for a flag, whether all set it."""
-    state, pvcs = subject.placed.state, _made(subject, patterns)
-    if unseen := _unseen(pvcs, patterns):
+    state, pvcs = subject.placed.state, _existing_pvcs(subject, patterns)
+    if unseen := _unknown_if_assumed(pvcs, patterns):
         return unseen
     classes = {
         storage_class.name: storage_class
@@ -152,8 +162,8 @@ def _of_classes(field: str, read: Callable[[StorageClass], str | bool], subject:
     values = {read(classes[name]) for name in names}
     is_flag = values <= {True, False}
     words = sorted(str(value).lower() if is_flag else str(value) for value in values)
-    local = len({pvc.key for pvc in pvcs} & {volume.claim for volume in places(state)})
-    return Measured(
+    local = len({pvc.key for pvc in pvcs} & {volume.claim for volume in find_volume_locations(state)})
+    return Measurement(
         value=all(values) if is_flag else frozenset(words),
         evidence=f"StorageClass {listed(names, 2)} has {field}: {', '.join(words)}; "
         f"{local} of its {len(pvcs)} PVCs are tied to one node's disk.",
@@ -162,36 +172,41 @@ def _of_classes(field: str, read: Callable[[StorageClass], str | bool], subject:
 
 
 MEASURES = {
-    "claimed": Measure(
+    "claimed": MeasureSpec(
         BYTES,
         ("PODS", "[NODE]"),
         "Total size of the PVCs that these workloads request, admitted or not; with NODE, of those on its disk",
-        _claimed,
+        _measure_total_size,
     ),
-    "claim_size": Measure(BYTES, ("PODS",), "Size of each PVC of these workloads", _claim_size),
-    "claimed_share": Measure(
-        SHARE, ("PODS",), "`claimed`, as a share of the disks of all nodes", partial(_of_disks, left=False)
+    "claim_size": MeasureSpec(BYTES, ("PODS",), "Size of each PVC of these workloads", _measure_pvc_size),
+    "claimed_share": MeasureSpec(
+        SHARE, ("PODS",), "`claimed`, as a share of the disks of all nodes", partial(_measure_disk_share, left=False)
     ),
-    "unclaimed": Measure(
-        BYTES, ("PODS",), "Disk space on all nodes that their PVCs do not request", partial(_of_disks, left=True)
+    "unclaimed": MeasureSpec(
+        BYTES,
+        ("PODS",),
+        "Disk space on all nodes that their PVCs do not request",
+        partial(_measure_disk_share, left=True),
     ),
-    "access_modes": Measure(NAMES, ("PODS",), "Access modes of their PVCs", _access_modes),
-    "provisioner": Measure(
+    "access_modes": MeasureSpec(NAMES, ("PODS",), "Access modes of their PVCs", _measure_access_modes),
+    "provisioner": MeasureSpec(
         NAMES,
         ("PODS",),
         "Provisioners of the StorageClasses of their PVCs",
-        partial(_of_classes, "provisioner", lambda storage_class: storage_class.provisioner),
+        partial(_measure_storage_class, "provisioner", lambda storage_class: storage_class.provisioner),
     ),
-    "reclaim_policy": Measure(
+    "reclaim_policy": MeasureSpec(
         NAMES,
         ("PODS",),
         "Reclaim policies of the StorageClasses of their PVCs",
-        partial(_of_classes, "reclaimPolicy", lambda storage_class: storage_class.reclaim_policy),
+        partial(_measure_storage_class, "reclaimPolicy", lambda storage_class: storage_class.reclaim_policy),
     ),
-    "expandable": Measure(
+    "expandable": MeasureSpec(
         TRUTH,
         ("PODS",),
         "Whether the StorageClasses of all their PVCs allow a volume to be expanded",
-        partial(_of_classes, "allowVolumeExpansion", lambda storage_class: storage_class.allow_volume_expansion),
+        partial(
+            _measure_storage_class, "allowVolumeExpansion", lambda storage_class: storage_class.allow_volume_expansion
+        ),
     ),
 }

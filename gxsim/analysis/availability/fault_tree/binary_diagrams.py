@@ -31,15 +31,15 @@ class BinaryDiagram:
 
 
 @dataclass(frozen=True)
-class Coded:
+class EncodedEvent:
     """An event that holds when the bits *levels*, most significant first, encode one of *codes*."""
 
     levels: range
     codes: frozenset[int]
 
 
-def binary_diagram(
-    manager: Manager, formula: Formula, root: int, *, events: Mapping[int, Coded], most_nodes: int
+def compile_bdd(
+    manager: Manager, formula: Formula, root: int, *, events: Mapping[int, EncodedEvent], max_nodes: int
 ) -> BinaryDiagram | None:
     """Compile the gate *root* to a BDD. Return None if an intermediate diagram exceeds the node limit."""
     bits = max((event.levels.stop for event in events.values()), default=0)
@@ -47,7 +47,7 @@ def binary_diagram(
     manager.declare(*(f"x{level}" for level in range(len(manager.vars), bits)))
     with _deeper_recursion(bits):
         try:
-            return _as_arrays(manager, _Functions(manager, formula, events, most_nodes).of_root(root), bits)
+            return _as_arrays(manager, _BddBuilder(manager, formula, events, max_nodes).build_root(root), bits)
         except _TooManyNodes:
             return None
 
@@ -57,43 +57,43 @@ class _TooManyNodes(Exception):
 
 
 @dataclass
-class _Functions:
+class _BddBuilder:
     """Builds the BDDs of the gates of *formula* in *manager*. Raises _TooManyNodes beyond the node limit."""
 
     manager: Manager
     formula: Formula
-    events: Mapping[int, Coded]
-    most_nodes: int
-    _made: dict[int, Function] = field(default_factory=dict)
+    events: Mapping[int, EncodedEvent]
+    max_nodes: int
+    _built: dict[int, Function] = field(default_factory=dict)
     _first_bits: dict[int, int] = field(default_factory=dict)
 
-    def of_root(self, root: int) -> Function:
+    def build_root(self, root: int) -> Function:
         """Build the BDD of the gate *root*. Inputs are built on demand, so that an oversized root fails early."""
-        self._made = {FALSE: self.manager.false, TRUE: self.manager.true}
+        self._built = {FALSE: self.manager.false, TRUE: self.manager.true}
         if root <= TRUE:
-            return self._made[root]
+            return self._built[root]
         for index in self.formula.below([root]):
             _, number, inputs = self.formula.gates[index]
             bits = map(self._first_bits.__getitem__, inputs)
             self._first_bits[index] = min(bits) if inputs else self.events[number].levels.start
-        return self._make(root)
+        return self._build_gate(root)
 
-    def _of(self, gate: int) -> Function:
+    def _get_or_build(self, gate: int) -> Function:
         """Return the BDD of *gate*, building it and its inputs if necessary."""
-        if gate not in self._made:
+        if gate not in self._built:
             for index in self.formula.below([gate]):
-                if index not in self._made:
-                    self._made[index] = self._make(index)
-        return self._made[gate]
+                if index not in self._built:
+                    self._built[index] = self._build_gate(index)
+        return self._built[gate]
 
-    def _make(self, gate: int) -> Function:
+    def _build_gate(self, gate: int) -> Function:
         kind, number, inputs = self.formula.gates[gate]
         if kind == "event":
-            return _event(self.manager, self.events[number].levels, self.events[number].codes)
+            return _build_event(self.manager, self.events[number].levels, self.events[number].codes)
         if kind == "not":
-            return ~self._of(*inputs)
+            return ~self._get_or_build(*inputs)
         if kind == "xor":
-            self._size(function := self.manager.apply("xor", *map(self._of, inputs)))
+            self._checked_size(function := self.manager.apply("xor", *map(self._get_or_build, inputs)))
             return function
         # Go from the last bit upward, so that each step adds nodes on top of the existing diagram.
         return self._at_least(number, sorted(inputs, key=self._first_bits.__getitem__, reverse=True))
@@ -103,18 +103,18 @@ class _Functions:
         """Build the BDD that is true while at least *threshold* of the gates *inputs* are true."""
         reached = [self.manager.true] + [self.manager.false] * threshold
         size = 1
-        for done, function in enumerate(map(self._of, inputs), 1):
-            if size > _PAIRS_PER_NODE and size * function.dag_size > self.most_nodes * _PAIRS_PER_NODE:
+        for done, function in enumerate(map(self._get_or_build, inputs), 1):
+            if size > _PAIRS_PER_NODE and size * function.dag_size > self.max_nodes * _PAIRS_PER_NODE:
                 raise _TooManyNodes
             needed = range(max(1, threshold - len(inputs) + done), min(done, threshold) + 1)
             for count in reversed(needed):
                 reached[count] = self.manager.ite(function, reached[count - 1], reached[count])
-            size = self._size(reached[needed[len(needed) // 2]])
+            size = self._checked_size(reached[needed[len(needed) // 2]])
         return reached[threshold]
 
-    def _size(self, function: Function) -> int:
+    def _checked_size(self, function: Function) -> int:
         """Return the node count of *function*, or raise _TooManyNodes if it exceeds the limit."""
-        if (size := int(function.dag_size)) > self.most_nodes:
+        if (size := int(function.dag_size)) > self.max_nodes:
             raise _TooManyNodes
         return size
 
@@ -144,7 +144,7 @@ def _deeper_recursion(bits: int) -> Iterator[None]:
         sys.setrecursionlimit(before)
 
 
-def _event(manager: Manager, levels: range, codes: frozenset[int]) -> Function:
+def _build_event(manager: Manager, levels: range, codes: frozenset[int]) -> Function:
     """Build the BDD that is true when the bits *levels* encode one of *codes*."""
     functions = [manager.true if code in codes else manager.false for code in range(1 << len(levels))]
     for level in reversed(levels):

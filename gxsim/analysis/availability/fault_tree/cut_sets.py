@@ -12,11 +12,11 @@ from itertools import combinations, islice
 
 import numpy as np
 
-from gxsim.analysis.availability.fault_tree.diagram import Diagram
+from gxsim.analysis.availability.fault_tree.diagram import DecisionDiagram
 from gxsim.analysis.availability.fault_tree.system import TRUE
 
-MOST_TRIED = 500_000  # candidate sets and their prefixes, per subject and order
-_AT_ONCE = 10_000
+MAX_CANDIDATES = 500_000  # candidate sets and their prefixes, per subject and order
+_BATCH_SIZE = 10_000
 
 Members = tuple[int, ...]
 
@@ -49,39 +49,39 @@ class CutSets:
     def worst(self, count: int) -> list[CutSet]:
         """Return the *count* sets with the highest unavailability. Smaller sets win ties."""
         entries = heapq.nsmallest(
-            count, self.unavailability.items(), lambda entry: (-rounded(entry[1]), len(entry[0]), entry[0])
+            count, self.unavailability.items(), lambda entry: (-round_for_ranking(entry[1]), len(entry[0]), entry[0])
         )
         return [CutSet(*entry) for entry in entries]
 
 
-def rounded(share: float) -> float:
+def round_for_ranking(share: float) -> float:
     """Round *share* to ten digits, so that equal values that were summed in different orders compare equal."""
     return float(f"{share:.9e}")
 
 
-def minimal_cut_sets(diagram: Diagram, order: int) -> CutSets:
+def find_minimal_cut_sets(diagram: DecisionDiagram, order: int) -> CutSets:
     """Find the minimal cut sets of *diagram* that have up to *order* parts."""
-    low = diagram.following([0] * len(diagram.layers)).tolist()
-    moments = [_Moment(diagram, columns, low) for columns in _states_over_time(diagram)]
-    if moments[0].fewest[diagram.root] == 0:
+    low = diagram.next_nodes([0] * len(diagram.layers)).tolist()
+    moments = [_DiagramAtTime(diagram, columns, low) for columns in _states_over_time(diagram)]
+    if moments[0].min_failures[diagram.root] == 0:
         return CutSets({(): 1.0}, order)
     layer_sets: set[Members] = set()
     shares: dict[Members, float] = {}
     for size in range(1, order + 1):
-        paths = (path for moment in moments for path in moment.ways(diagram.root, (), size, layer_sets))
-        candidates = list(islice(paths, MOST_TRIED + 1))
-        if len(candidates) > MOST_TRIED:
+        paths = (path for moment in moments for path in moment.find_paths(diagram.root, (), size, layer_sets))
+        candidates = list(islice(paths, MAX_CANDIDATES + 1))
+        if len(candidates) > MAX_CANDIDATES:
             return CutSets(shares, size - 1)
         new = sorted({members for members in candidates if members})
         layer_sets.update(new)
-        for start in range(0, len(new), _AT_ONCE):
-            batch = new[start : start + _AT_ONCE]
+        for start in range(0, len(new), _BATCH_SIZE):
+            batch = new[start : start + _BATCH_SIZE]
             parts = np.sort(np.array([layer.part for layer in diagram.layers])[np.array(batch)], axis=1)
             shares.update(zip(map(tuple, parts.tolist()), _unavailabilities(diagram, batch), strict=True))
     return CutSets(shares, order)
 
 
-def _states_over_time(diagram: Diagram) -> list[Members]:
+def _states_over_time(diagram: DecisionDiagram) -> list[Members]:
     """Return the distinct combinations of layer columns that occur after all parts fail at the same moment."""
     times = {0.0}
     for layer in diagram.layers:
@@ -93,50 +93,50 @@ def _states_over_time(diagram: Diagram) -> list[Members]:
                 times.add(time_s)
             before = state
     return sorted(
-        {tuple(layer.column_of(layer.states.state_at(time_s)) for layer in diagram.layers) for time_s in times}
+        {tuple(layer.column_for(layer.states.state_at(time_s)) for layer in diagram.layers) for time_s in times}
     )
 
 
-class _Moment:
+class _DiagramAtTime:
     """A diagram reduced to a BDD at one time after the failures.
 
     A node leads to ``low`` if its part is up, and to ``high`` if the part has failed.
     """
 
-    def __init__(self, diagram: Diagram, columns: Members, low: list[int]) -> None:
+    def __init__(self, diagram: DecisionDiagram, columns: Members, low: list[int]) -> None:
         self.low = low
-        self.high: list[int] = diagram.following(columns).tolist()
+        self.high: list[int] = diagram.next_nodes(columns).tolist()
         self.depth: list[int] = diagram.depth.tolist()
-        self.fewest = [np.inf] * diagram.size  # fewest failures that lead from each node to TRUE
-        self.fewest[TRUE] = 0
+        self.min_failures = [np.inf] * diagram.size  # fewest failures that lead from each node to TRUE
+        self.min_failures[TRUE] = 0
         for node in range(diagram.size - 1, TRUE, -1):
-            self.fewest[node] = min(self.fewest[low[node]], self.fewest[self.high[node]] + 1)
+            self.min_failures[node] = min(self.min_failures[low[node]], self.min_failures[self.high[node]] + 1)
 
-    def ways(self, node: int, failed: Members, remaining: int, smaller: set[Members]) -> Iterator[Members]:
+    def find_paths(self, node: int, failed: Members, remaining: int, smaller: set[Members]) -> Iterator[Members]:
         """Yield each set of layers that extends *failed* by *remaining* failures and leads from *node* to TRUE.
 
         Supersets of the cut sets *smaller* are skipped. Every other candidate yields ``()``, so that the caller can
         limit the work.
         """
         subsets = [subset for size in range(len(failed) + 1) for subset in combinations(failed, size)]
-        while node > TRUE and self.fewest[node] <= remaining:
+        while node > TRUE and self.min_failures[node] <= remaining:
             high, layer = self.high[node], self.depth[node]
-            if self.fewest[high] < remaining and high != self.low[node]:
+            if self.min_failures[high] < remaining and high != self.low[node]:
                 if any((*subset, layer) in smaller for subset in subsets):
                     yield ()
                 elif remaining == 1:
                     yield (*failed, layer)
                 else:
                     yield ()
-                    yield from self.ways(high, (*failed, layer), remaining - 1, smaller)
+                    yield from self.find_paths(high, (*failed, layer), remaining - 1, smaller)
             node = self.low[node]
 
 
-def _unavailabilities(diagram: Diagram, sets: list[Members]) -> list[float]:
+def _unavailabilities(diagram: DecisionDiagram, sets: list[Members]) -> list[float]:
     """Return, for each of the equally large layer *sets*, the probability of TRUE if only its parts ever failed."""
     members = np.array(sets)
     layers, depth = diagram.layers, diagram.depth
-    low = diagram.following([0] * len(layers))
+    low = diagram.next_nodes([0] * len(layers))
     widths = np.array([len(layer.columns) for layer in layers])
     first_column = np.cumsum(widths) - widths
     probabilities = np.concatenate([layer.probabilities for layer in layers])

@@ -10,21 +10,21 @@ from numpy.typing import NDArray
 
 from gxsim.analysis.availability.fault_tree.binary_diagrams import (
     BinaryDiagram,
-    Coded,
+    EncodedEvent,
     Manager,
-    binary_diagram,
+    compile_bdd,
     new_manager,
 )
-from gxsim.analysis.availability.fault_tree.part_order import as_given, depth_first, interleaved
-from gxsim.analysis.availability.fault_tree.part_states import PartStates, Shares, states_of
-from gxsim.analysis.availability.fault_tree.system import TRUE, Effect, System
+from gxsim.analysis.availability.fault_tree.part_order import depth_first_order, given_order, interleaved_order
+from gxsim.analysis.availability.fault_tree.part_states import PartStates, StateShares, compute_part_states
+from gxsim.analysis.availability.fault_tree.system import TRUE, FailureEffect, FaultTree
 
 # Part orders to try, each with its share of the node limit. The first share is low, because a bad order is expensive.
-_TRIES = ((as_given, 0.1), (depth_first, 0.5), (as_given, 1.0))
+_ORDER_ATTEMPTS = ((given_order, 0.1), (depth_first_order, 0.5), (given_order, 1.0))
 
 
 @dataclass(frozen=True)
-class Layer:
+class DiagramLayer:
     """The diagram *nodes* that test one part, and their *children* with the shape (nodes, columns).
 
     *mask* has the bits of the effects that the gate depends on. States that differ only in other bits share a column.
@@ -38,21 +38,21 @@ class Layer:
     nodes: slice
     children: NDArray[np.int64]
 
-    def column_of(self, state: int) -> int:
+    def column_for(self, state: int) -> int:
         return self.columns[state & self.mask]
 
-    def by_column(self, shares: Shares) -> NDArray[np.float64]:
+    def sum_by_column(self, shares: StateShares) -> NDArray[np.float64]:
         """Sum the per-state *shares* of time into one value per column."""
-        columns = [self.column_of(state) for state in shares.of_state]
-        return np.bincount(columns, list(shares.of_state.values()), len(self.columns)).astype(np.float64)
+        columns = [self.column_for(state) for state in shares.by_state]
+        return np.bincount(columns, list(shares.by_state.values()), len(self.columns)).astype(np.float64)
 
     @cached_property
     def probabilities(self) -> NDArray[np.float64]:
-        return self.by_column(self.states.shares)
+        return self.sum_by_column(self.states.shares)
 
 
 @dataclass(frozen=True)
-class Diagram:
+class DecisionDiagram:
     """A decision diagram of *size* nodes: FALSE, TRUE, then the nodes of the *layers* from the *root* down.
 
     *is_monotone* is True if no additional effect can turn the gate false.
@@ -60,7 +60,7 @@ class Diagram:
 
     root: int
     size: int
-    layers: list[Layer]
+    layers: list[DiagramLayer]
     is_monotone: bool
 
     @cached_property
@@ -69,7 +69,7 @@ class Diagram:
         counts = [2, *(len(layer.children) for layer in self.layers)]
         return np.repeat([len(self.layers), *range(len(self.layers))], counts)
 
-    def chances(self, probabilities: Sequence[NDArray[np.float64]]) -> NDArray[np.float64]:
+    def node_probabilities(self, probabilities: Sequence[NDArray[np.float64]]) -> NDArray[np.float64]:
         """Return the probability of reaching TRUE from each node, given the column *probabilities* of each layer."""
         down = np.zeros(self.size)
         down[TRUE] = 1.0
@@ -77,7 +77,7 @@ class Diagram:
             down[layer.nodes] = (down[layer.children] * column_probabilities).sum(axis=1)
         return down
 
-    def following(self, columns: Sequence[int]) -> NDArray[np.int64]:
+    def next_nodes(self, columns: Sequence[int]) -> NDArray[np.int64]:
         """Return the child of each node if each layer takes its entry of *columns*.
 
         FALSE and TRUE map to themselves.
@@ -86,19 +86,19 @@ class Diagram:
         return np.concatenate([np.arange(2), *children])
 
 
-def diagrams_of(system: System, roots: Sequence[int], max_nodes: int) -> dict[int, Diagram]:
+def build_diagrams(system: FaultTree, roots: Sequence[int], max_nodes: int) -> dict[int, DecisionDiagram]:
     """Build the diagram of each gate in *roots*. Omit the gates that exceed *max_nodes* in every part order."""
-    system = replace(system, order=system.order or interleaved(system, roots))
-    coding, manager = _Coding(system), new_manager()
-    diagrams: dict[int, Diagram] = {}
+    system = replace(system, order=system.order or interleaved_order(system, roots))
+    coding, manager = _StateEncoding(system), new_manager()
+    diagrams: dict[int, DecisionDiagram] = {}
     too_large = set[int]()
     for gate in sorted(set(roots)):
         if not too_large.isdisjoint(system.formula.below([gate])):
             too_large.add(gate)
             continue
-        for order, share in _TRIES:
-            attempt = _Attempt(coding, gate, order(system, [gate]))
-            if diagram := attempt.diagram(manager, round(max_nodes * share)):
+        for order, share in _ORDER_ATTEMPTS:
+            attempt = _DiagramBuilder(coding, gate, order(system, [gate]))
+            if diagram := attempt.build(manager, round(max_nodes * share)):
                 diagrams[gate] = diagram
                 break
         else:
@@ -106,31 +106,31 @@ def diagrams_of(system: System, roots: Sequence[int], max_nodes: int) -> dict[in
     return diagrams
 
 
-class _Coding:
+class _StateEncoding:
     """The states of each part of *system*, and the bit that each event occupies in the states of its part."""
 
-    def __init__(self, system: System) -> None:
+    def __init__(self, system: FaultTree) -> None:
         self.system, self.bits = system, list[int]()
-        effects = defaultdict[int, list[Effect]](list)
+        effects = defaultdict[int, list[FailureEffect]](list)
         for effect in system.effects:
             self.bits.append(1 << len(effects[effect.part]))
             effects[effect.part].append(effect)
-        self.states = cache(lambda part: states_of(system.parts[part], effects[part]))
+        self.states = cache(lambda part: compute_part_states(system.parts[part], effects[part]))
 
 
-class _Attempt:
+class _DiagramBuilder:
     """Builds the diagram of *gate* for one order of its *parts*.
 
     Each part gets just enough BDD bits to encode the states that the gate distinguishes.
     """
 
-    def __init__(self, coding: _Coding, gate: int, parts: list[int]) -> None:
+    def __init__(self, coding: _StateEncoding, gate: int, parts: list[int]) -> None:
         self._coding, self._gate, self._parts = coding, gate, parts
         events_by_part = defaultdict(list)
-        for event in coding.system.formula.events_of([gate]):
+        for event in coding.system.formula.events_below([gate]):
             events_by_part[coding.system.effects[event].part].append(event)
         self._masks = [sum(coding.bits[event] for event in events_by_part[part]) for part in parts]
-        self._columns, self._levels, self._events = list[dict[int, int]](), list[range](), dict[int, Coded]()
+        self._columns, self._levels, self._events = list[dict[int, int]](), list[range](), dict[int, EncodedEvent]()
         for part, mask in zip(parts, self._masks, strict=True):
             states = sorted(
                 {state & mask for state in coding.states(part).states}, key=lambda state: (state.bit_count(), state)
@@ -140,19 +140,19 @@ class _Attempt:
             self._columns.append({state: column for column, state in enumerate(states)})
             for event in events_by_part[part]:
                 codes = frozenset(code for code, state in enumerate(states) if state & coding.bits[event])
-                self._events[event] = Coded(self._levels[-1], codes)
+                self._events[event] = EncodedEvent(self._levels[-1], codes)
 
-    def diagram(self, manager: Manager, max_nodes: int) -> Diagram | None:
+    def build(self, manager: Manager, max_nodes: int) -> DecisionDiagram | None:
         """Build the diagram, or return None if it exceeds *max_nodes*."""
         formula = self._coding.system.formula
-        binary = binary_diagram(manager, formula, self._gate, events=self._events, most_nodes=max_nodes)
+        binary = compile_bdd(manager, formula, self._gate, events=self._events, max_nodes=max_nodes)
         if binary is None:
             return None
         layers = self._layers(binary)
         is_monotone = not any(formula.gates[gate].kind in ("not", "xor") for gate in formula.below([self._gate]))
-        return Diagram(min(binary.root, 2), layers[-1].nodes.stop if layers else 2, layers, is_monotone)
+        return DecisionDiagram(min(binary.root, 2), layers[-1].nodes.stop if layers else 2, layers, is_monotone)
 
-    def _layers(self, binary: BinaryDiagram) -> list[Layer]:
+    def _layers(self, binary: BinaryDiagram) -> list[DiagramLayer]:
         """Collapse the bits of each part in *binary* into one layer, and renumber the nodes."""
         positions = np.searchsorted([levels.stop for levels in self._levels], binary.level, side="right")
         numbers = np.arange(len(positions))
@@ -164,7 +164,7 @@ class _Attempt:
                 is_reached[children] = True
                 numbers[nodes] = np.arange(size, size + len(nodes))
                 states = self._coding.states(part)
-                layers.append(Layer(part, states, mask, columns, slice(size, size + len(nodes)), children))
+                layers.append(DiagramLayer(part, states, mask, columns, slice(size, size + len(nodes)), children))
                 size += len(nodes)
         for layer in layers:
             layer.children[:] = numbers[layer.children]

@@ -11,26 +11,28 @@ from functools import cached_property
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.availability.fault_tree.cut_sets import CutSets, minimal_cut_sets
-from gxsim.analysis.availability.fault_tree.diagram import Diagram, Layer, diagrams_of
-from gxsim.analysis.availability.fault_tree.system import FALSE, TRUE, System
+from gxsim.analysis.availability.fault_tree.cut_sets import CutSets, find_minimal_cut_sets
+from gxsim.analysis.availability.fault_tree.diagram import DecisionDiagram, DiagramLayer, build_diagrams
+from gxsim.analysis.availability.fault_tree.system import FALSE, TRUE, FaultTree
 from gxsim.errors import GxsimError
 
-MOST_NODES = 200_000
+MAX_DIAGRAM_NODES = 200_000
 
-Pairs = tuple[NDArray[np.int64], NDArray[np.int64], NDArray[np.float64]]  # node before, node after, rate per second
+NodeTransitions = tuple[
+    NDArray[np.int64], NDArray[np.int64], NDArray[np.float64]
+]  # node before, node after, rate per second
 
 
-class TooLarge(GxsimError):
+class DiagramTooLarge(GxsimError):
     """The decision diagram of *subject* exceeds the node limit."""
 
     def __init__(self, subject: str, max_nodes: int) -> None:
         super().__init__(subject, max_nodes)
         self.subject = subject
-        self.most_nodes = max_nodes
+        self.max_nodes = max_nodes
 
     def __str__(self) -> str:
-        return f"the decision diagram of {self.subject} has more than {self.most_nodes:,} nodes"
+        return f"the decision diagram of {self.subject} has more than {self.max_nodes:,} nodes"
 
 
 @dataclass(frozen=True)
@@ -49,13 +51,13 @@ class Importance:
 
 
 @dataclass(frozen=True)
-class Exact:
+class ExactSolution:
     """The exact long-run result for one subject. *importance* is keyed by the index of each part that it depends on."""
 
     unavailability: float
     outages_per_s: float
     importance: Mapping[int, Importance]
-    diagram: Diagram = field(repr=False, compare=False)
+    diagram: DecisionDiagram = field(repr=False, compare=False)
     _order: int = field(repr=False, compare=False)
 
     @property
@@ -66,95 +68,99 @@ class Exact:
     @cached_property
     def cut_sets(self) -> CutSets:
         """The minimal cut sets, computed on first access."""
-        return minimal_cut_sets(self.diagram, self._order)
+        return find_minimal_cut_sets(self.diagram, self._order)
 
 
-def solve(system: System, order: int = 3, *, most_nodes: int = MOST_NODES) -> dict[str, Exact]:
+def solve(system: FaultTree, order: int = 3, *, max_nodes: int = MAX_DIAGRAM_NODES) -> dict[str, ExactSolution]:
     """Solve every subject of *system*, with cut sets of up to *order* parts.
 
     Raise DiagramTooLarge if one is too large.
     """
     results = {}
-    for subject, result in solve_each(system, order, most_nodes=most_nodes).items():
-        if isinstance(result, TooLarge):
+    for subject, result in solve_each(system, order, max_nodes=max_nodes).items():
+        if isinstance(result, DiagramTooLarge):
             raise result
         results[subject] = result
     return results
 
 
-def solve_each(system: System, order: int = 3, *, most_nodes: int = MOST_NODES) -> dict[str, Exact | TooLarge]:
+def solve_each(
+    system: FaultTree, order: int = 3, *, max_nodes: int = MAX_DIAGRAM_NODES
+) -> dict[str, ExactSolution | DiagramTooLarge]:
     """Solve every subject of *system*.
 
     An oversized subject gets a DiagramTooLarge as its result instead of raising it.
     """
-    diagrams = diagrams_of(system, list(system.subjects.values()), most_nodes)
-    solved = {gate: _exact(diagram, order) for gate, diagram in diagrams.items()}
-    return {name: solved.get(gate) or TooLarge(name, most_nodes) for name, gate in system.subjects.items()}
+    diagrams = build_diagrams(system, list(system.subjects.values()), max_nodes)
+    solved = {gate: _solve_diagram(diagram, order) for gate, diagram in diagrams.items()}
+    return {name: solved.get(gate) or DiagramTooLarge(name, max_nodes) for name, gate in system.subjects.items()}
 
 
-def _exact(diagram: Diagram, order: int) -> Exact:
+def _solve_diagram(diagram: DecisionDiagram, order: int) -> ExactSolution:
     """Compute unavailability, outage frequency and importance from *diagram*.
 
     An upward pass gives the probability of TRUE below each node. A downward pass gives the probability of reaching each
     node.
     """
-    down = diagram.chances([layer.probabilities for layer in diagram.layers])
+    down = diagram.node_probabilities([layer.probabilities for layer in diagram.layers])
     unavailability = float(down[diagram.root])
     reach = np.zeros(diagram.size)
     reach[diagram.root] = 1.0
     importance, outages_per_s = {}, 0.0
-    two_way: list[Pairs] = []
+    two_way: list[NodeTransitions] = []
     for layer in diagram.layers:
         here, below = reach[layer.nodes], down[layer.children]
         np.add.at(reach, layer.children, here[:, None] * layer.probabilities)
         excess = (here[:, None] * (below - below[:, :1])).sum(axis=0)  # per state, relative to UP
         importance[layer.part] = _importance(layer, excess, unavailability)
-        for (before, after), per_s in _changes(layer).items():
+        for (before, after), per_s in _transition_rates(layer).items():
             old, new = layer.columns[before], layer.columns[after]
             if not diagram.is_monotone or before & after not in (before, after):
                 two_way.append((layer.children[:, old], layer.children[:, new], here * per_s))
             elif before & after == before:  # effects only begin, so no outage ends
                 outages_per_s += per_s * float(excess[new] - excess[old])
     outages_per_s += _outages_per_s(diagram, two_way, down)
-    return Exact(unavailability, outages_per_s, dict(sorted(importance.items())), diagram, order)
+    return ExactSolution(unavailability, outages_per_s, dict(sorted(importance.items())), diagram, order)
 
 
-def _importance(layer: Layer, excess: NDArray[np.float64], unavailability: float) -> Importance:
+def _importance(layer: DiagramLayer, excess: NDArray[np.float64], unavailability: float) -> Importance:
     """Compute the importance of the layer's part.
 
     The unavailability is linear in the probabilities of the part's states, and *excess* holds the slopes.
     """
     gain = min(float((layer.probabilities * excess).sum()), unavailability)
-    faster = float(((layer.probabilities - layer.by_column(layer.states.faster)) * excess).sum())
+    faster = float(((layer.probabilities - layer.sum_by_column(layer.states.faster)) * excess).sum())
     shares = layer.states.shares
-    aftermath_gain = sum(share * float(excess[layer.column_of(state)]) for state, share in shares.of_aftermath.items())
+    aftermath_gain = sum(
+        share * float(excess[layer.column_for(state)]) for state, share in shares.aftermath_by_state.items()
+    )
     birnbaum = (gain - aftermath_gain) / shares.out if shares.out else 0.0
     return Importance(birnbaum, gain / unavailability if unavailability else 0.0, gain, faster)
 
 
-def _changes(layer: Layer) -> dict[tuple[int, int], float]:
+def _transition_rates(layer: DiagramLayer) -> dict[tuple[int, int], float]:
     """Return the transitions per second between those states of the layer's part that the diagram distinguishes."""
     changes: dict[tuple[int, int], float] = defaultdict(float)
-    for (before, after), per_s in layer.states.shares.changes.items():
+    for (before, after), per_s in layer.states.shares.transitions.items():
         if (before ^ after) & layer.mask:
             changes[before & layer.mask, after & layer.mask] += per_s
     return changes
 
 
-def _outages_per_s(diagram: Diagram, transitions: list[Pairs], down: NDArray[np.float64]) -> float:
+def _outages_per_s(diagram: DecisionDiagram, transitions: list[NodeTransitions], down: NDArray[np.float64]) -> float:
     """Return the rate at which *transitions* start an outage, for transitions that can also end one.
 
     The nodes before and after each transition are followed down the diagram side by side.
     """
     total = 0.0
-    waiting: dict[int, list[Pairs]] = defaultdict(list, {-1: transitions} if transitions else {})
+    waiting: dict[int, list[NodeTransitions]] = defaultdict(list, {-1: transitions} if transitions else {})
     while waiting:
         depth = min(waiting)
         before, after, per_s = (np.concatenate(column) for column in zip(*waiting.pop(depth), strict=True))
         if depth >= 0:
             layer = diagram.layers[depth]
             keys, same = np.unique(before * diagram.size + after, return_inverse=True)
-            before, after = (_step(layer, nodes) for nodes in np.divmod(keys, diagram.size))
+            before, after = (_descend(layer, nodes) for nodes in np.divmod(keys, diagram.size))
             per_s = np.outer(np.bincount(same, per_s), layer.probabilities).ravel()
         total += float((per_s * down[after])[before == FALSE].sum())
         is_open = (before > TRUE) & (after != FALSE) & (before != after)
@@ -167,7 +173,7 @@ def _outages_per_s(diagram: Diagram, transitions: list[Pairs], down: NDArray[np.
     return total
 
 
-def _step(layer: Layer, nodes: NDArray[np.int64]) -> NDArray[np.int64]:
+def _descend(layer: DiagramLayer, nodes: NDArray[np.int64]) -> NDArray[np.int64]:
     """Return the child of each of *nodes* for each column of *layer*, flattened.
 
     Nodes of lower layers map to themselves.

@@ -8,7 +8,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.availability.fault_tree.system import FALSE, Effect, Formula, Part, System
+from gxsim.analysis.availability.fault_tree.system import FALSE, FailureEffect, FaultTree, Formula, RepairablePart
 from gxsim.util.kernels.intervals import runs
 from gxsim.util.rng import Streams
 
@@ -17,10 +17,10 @@ Ints = NDArray[np.int64]
 Flags = NDArray[np.bool_]
 
 YEAR_S = 365 * 86_400.0
-CELLS = 1 << 24  # size limit of an (effects, cases) matrix
+MAX_MATRIX_CELLS = 1 << 24  # size limit of an (effects, cases) matrix
 
 
-class Failures(NamedTuple):
+class FailureHistory(NamedTuple):
     """Sampled failures as columns, one row per failure. The part can fail again from *end_s* on."""
 
     part: Ints
@@ -28,25 +28,25 @@ class Failures(NamedTuple):
     repair_s: Floats
     end_s: Floats
 
-    def rows(self, which: Flags | Ints | slice) -> "Failures":
-        return Failures(self.part[which], self.start_s[which], self.repair_s[which], self.end_s[which])
+    def select(self, which: Flags | Ints | slice) -> "FailureHistory":
+        return FailureHistory(self.part[which], self.start_s[which], self.repair_s[which], self.end_s[which])
 
     @staticmethod
-    def joined(pieces: Sequence["Failures"]) -> "Failures":
-        return Failures(*(np.concatenate(column) for column in zip(*pieces, strict=True)))
+    def concatenate(pieces: Sequence["FailureHistory"]) -> "FailureHistory":
+        return FailureHistory(*(np.concatenate(column) for column in zip(*pieces, strict=True)))
 
 
 @dataclass(frozen=True)
-class Subject:
+class SubjectTree:
     """The fault tree of one subject, reduced to the parts that it depends on, which are sorted by name.
 
     Event i of *formula* is ``effects[i]``. The effects are distinct and sorted by part. *all_effects* also lists, for
     each part, the effects that do not affect this subject, because they delay the part's next failure.
     """
 
-    parts: Sequence[Part]
-    effects: Sequence[Effect]
-    all_effects: Sequence[Sequence[Effect]]
+    parts: Sequence[RepairablePart]
+    effects: Sequence[FailureEffect]
+    all_effects: Sequence[Sequence[FailureEffect]]
     formula: Formula
     gate: int
 
@@ -62,7 +62,7 @@ class Subject:
 
     @cached_property
     def times_s(self) -> Floats:
-        return times_of(self.effects)
+        return effect_times_s(self.effects)
 
     @cached_property
     def keys(self) -> Ints:
@@ -77,7 +77,7 @@ class Subject:
         return busy_times_s(self.last_effects[part], repair_s)
 
     @cached_property
-    def last_effects(self) -> list[list[Effect]]:
+    def last_effects(self) -> list[list[FailureEffect]]:
         """The effects of each part that can be the last to end after a repair."""
         effects_by_part = []
         for effects in self.all_effects:
@@ -92,7 +92,7 @@ class Subject:
         return effects_by_part
 
 
-def busy_times_s(effects: Iterable[Effect], repair_s: Floats) -> Floats:
+def busy_times_s(effects: Iterable[FailureEffect], repair_s: Floats) -> Floats:
     """Return the time from a failure until both the repair and all *effects* have ended, for each repair time."""
     busy_s = repair_s
     for effect in effects:
@@ -101,25 +101,25 @@ def busy_times_s(effects: Iterable[Effect], repair_s: Floats) -> Floats:
     return busy_s
 
 
-def times_of(effects: Iterable[Effect]) -> Floats:
+def effect_times_s(effects: Iterable[FailureEffect]) -> Floats:
     """Return ``from_s``, ``until_s`` and ``after_repair_s`` of *effects* as an array with the shape (3, effects)."""
     return np.array([(effect.from_s, effect.until_s, effect.after_repair_s) for effect in effects], dtype=np.float64).T
 
 
-def subjects_of(system: System) -> dict[int, Subject]:
+def split_by_subject(system: FaultTree) -> dict[int, SubjectTree]:
     """Extract the fault tree of each subject of *system*, keyed by its gate.
 
     Parts with an infinite MTBF are left out.
     """
-    effects_by_part: list[dict[Effect, None]] = [{} for _ in system.parts]
+    effects_by_part: list[dict[FailureEffect, None]] = [{} for _ in system.parts]
     for effect in system.effects:
         effects_by_part[effect.part][effect] = None
     all_effects = [list(effects) for effects in effects_by_part]
-    system = replace(system, parts=list(_named_apart(system.parts)))
-    return {gate: _subject(system, gate, all_effects) for gate in system.subjects.values()}
+    system = replace(system, parts=list(_with_unique_names(system.parts)))
+    return {gate: _extract_subtree(system, gate, all_effects) for gate in system.subjects.values()}
 
 
-def _named_apart(parts: Iterable[Part]) -> Iterator[Part]:
+def _with_unique_names(parts: Iterable[RepairablePart]) -> Iterator[RepairablePart]:
     """Yield *parts* with unique names.
 
     Random draws are keyed by kind and name, so two parts that share both would always fail together.
@@ -133,37 +133,39 @@ def _named_apart(parts: Iterable[Part]) -> Iterator[Part]:
         yield replace(part, name=name)
 
 
-def _subject(system: System, top: int, all_effects: list[list[Effect]]) -> Subject:
+def _extract_subtree(system: FaultTree, top: int, all_effects: list[list[FailureEffect]]) -> SubjectTree:
     """Copy the gate *top* and everything below it into a tree of its own."""
-    used = dict.fromkeys(system.effects[event] for event in system.formula.events_of([top]))
+    used = dict.fromkeys(system.effects[event] for event in system.formula.events_below([top]))
     effects = [effect for effect in used if np.isfinite(system.parts[effect.part].mtbf_s)]
     effects.sort(key=lambda effect: (system.parts[effect.part].name, effect.part))
     parts = {part: index for index, part in enumerate(dict.fromkeys(effect.part for effect in effects))}
     formula = Formula()
     events = {effect: formula.event(index) for index, effect in enumerate(effects)}
-    return Subject(
+    return SubjectTree(
         parts=[system.parts[part] for part in parts],
         effects=[effect._replace(part=parts[effect.part]) for effect in effects],
         all_effects=[all_effects[part] for part in parts],
         formula=formula,
-        gate=formula.copy_of(system.formula, top, lambda event: events.get(system.effects[event], FALSE)),
+        gate=formula.copy_gate(system.formula, top, lambda event: events.get(system.effects[event], FALSE)),
     )
 
 
-def repair_times_s(part: Part, generator: np.random.Generator, count: int) -> Floats:
+def draw_repair_times_s(part: RepairablePart, generator: np.random.Generator, count: int) -> Floats:
     """Draw the durations of the next *count* repairs of *part*."""
     if part.is_exponential:
         return generator.standard_exponential(count) * part.mean_repair_s
     return part.repair_s[0] + (part.repair_s[1] - part.repair_s[0]) * generator.random(count)
 
 
-def outages_of(subject: Subject, failures: Failures, window_s: tuple[float, float]) -> tuple[Floats, Floats]:
+def find_outages(
+    subject: SubjectTree, failures: FailureHistory, window_s: tuple[float, float]
+) -> tuple[Floats, Floats]:
     """Return the start and end times of the outages that *failures* cause, sorted and clipped to *window_s*.
 
     The formula is evaluated once for each distinct set of simultaneous effects.
     """
     first = subject.first_effect
-    row, effect = ranges(first[failures.part], first[failures.part + 1])
+    row, effect = expand_ranges(first[failures.part], first[failures.part + 1])
     from_s, until_s, after_repair_s = subject.times_s
     start_s = failures.start_s[row]
     begin_s = np.maximum(start_s + from_s[effect], window_s[0])
@@ -188,23 +190,23 @@ def outages_of(subject: Subject, failures: Failures, window_s: tuple[float, floa
     return edges_s[starts], edges_s[ends]
 
 
-def _is_down_at(subject: Subject, moments_s: Floats, *, effect: Ints, begin_s: Floats, end_s: Floats) -> Flags:
+def _is_down_at(subject: SubjectTree, moments_s: Floats, *, effect: Ints, begin_s: Floats, end_s: Floats) -> Flags:
     """Return whether the subject is down at each of *moments_s*, if each *effect* holds from *begin_s* to *end_s*."""
     order = np.argsort(moments_s)
     first, last = np.searchsorted(moments_s[order], begin_s), np.searchsorted(moments_s[order], end_s)
     down = np.empty(len(order), dtype=np.bool_)
-    step = max(CELLS // len(subject.effects), 1)
+    step = max(MAX_MATRIX_CELLS // len(subject.effects), 1)
     for low in range(0, len(order), step):
         high = min(low + step, len(order))
         rows = np.flatnonzero((first < high) & (last > low) & (first < last))
-        row, case = ranges(np.maximum(first[rows], low), np.minimum(last[rows], high))
+        row, case = expand_ranges(np.maximum(first[rows], low), np.minimum(last[rows], high))
         events = np.zeros((len(subject.effects), high - low), dtype=np.bool_)
         events[effect[rows[row]], case - low] = True
         down[order[low:high]] = subject.is_down(events)
     return down
 
 
-def ranges(starts: Ints, stops: Ints) -> tuple[Ints, Ints]:
+def expand_ranges(starts: Ints, stops: Ints) -> tuple[Ints, Ints]:
     """Expand the ranges from *starts* to *stops*. Return two arrays: the range index of each number, and the number."""
     counts = stops - starts
     row = np.repeat(np.arange(len(counts)), counts)

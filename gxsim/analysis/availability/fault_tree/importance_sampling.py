@@ -12,30 +12,30 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.analysis.availability.fault_tree.histories import (
-    CELLS,
-    Failures,
+    MAX_MATRIX_CELLS,
+    FailureHistory,
     Flags,
     Floats,
     Ints,
-    Subject,
+    SubjectTree,
     busy_times_s,
-    outages_of,
-    ranges,
-    repair_times_s,
-    times_of,
+    draw_repair_times_s,
+    effect_times_s,
+    expand_ranges,
+    find_outages,
 )
-from gxsim.analysis.availability.fault_tree.system import Effect, Part
+from gxsim.analysis.availability.fault_tree.system import FailureEffect, RepairablePart
 
 Z_975 = 1.96
 REPAIR_CELLS = 64  # bins of the repair time distribution; more are added where effects change order
 LEARNING_CASES = 2048
 LEARNING_ROUNDS = 2
 ROUND_CASES = 16384
-LEAST_EFFECTIVE_CASES = 100  # with fewer, the variance of the weights is unreliable
-MOST_FAILURES = 1 << 21  # drawn around the moments whose outage lengths are measured
+MIN_EFFECTIVE_CASES = 100  # with fewer, the variance of the weights is unreliable
+MAX_FAILURES = 1 << 21  # drawn around the moments whose outage lengths are measured
 
 
-class Phases(NamedTuple):
+class FailurePhases(NamedTuple):
     """Intervals after a part's failure in which no effect begins or ends, for all repair times.
 
     *share* is the fraction of all time spent in each phase. *holds* has the shape (states, effects of the part). No
@@ -51,7 +51,7 @@ class Phases(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Weighed:
+class WeightedEstimate:
     """An importance sampling result: the unavailability, the half-width of its 95% interval, and sampled outages.
 
     *rates* is the frequency per second that each outage in *lengths_s* represents. Both are empty if the outages are
@@ -59,13 +59,13 @@ class Weighed:
     """
 
     unavailability: float
-    half: float
+    half_width: float
     lengths_s: Floats
     rates: Floats
 
     @property
     def interval(self) -> tuple[float, float]:
-        return max(self.unavailability - self.half, 0.0), min(self.unavailability + self.half, 1.0)
+        return max(self.unavailability - self.half_width, 0.0), min(self.unavailability + self.half_width, 1.0)
 
 
 class _Moments(NamedTuple):
@@ -76,22 +76,24 @@ class _Moments(NamedTuple):
     state: Ints
 
 
-def weigh_outages(subject: Subject, generator: np.random.Generator, *, cases: int, precision: float) -> Weighed | None:
+def estimate_by_importance(
+    subject: SubjectTree, generator: np.random.Generator, *, cases: int, precision: float
+) -> WeightedEstimate | None:
     """Estimate the unavailability of *subject* by importance sampling.
 
     Draw moments until the interval is within *precision* of the value, or until about *cases* are drawn. Return None if
     too few moments found the subject down for the interval to be trusted.
     """
-    states = _States(subject)
+    states = _StateSampler(subject)
     if not len(states.share):
         return None
-    ladder = states.ladder()
-    proposals, step = ladder, max(CELLS // len(subject.effects), 1)
+    ladder = states.initial_proposals()
+    proposals, step = ladder, max(MAX_MATRIX_CELLS // len(subject.effects), 1)
     for _ in range(LEARNING_ROUNDS):
         moments = states.draw(generator, proposals, min(LEARNING_CASES, step, cases))
         if moments.weight.any():
             proposals = [(probabilities, share / 2) for probabilities, share in ladder] + [
-                (states.learned(moments), 0.5)
+                (states.learn_proposal(moments), 0.5)
             ]
     step = min(step, ROUND_CASES, cases)
     kept: list[_Moments] = []
@@ -100,41 +102,43 @@ def weigh_outages(subject: Subject, generator: np.random.Generator, *, cases: in
         moments = states.draw(generator, proposals, step)
         total, squares = total + float(moments.weight.sum()), squares + float((moments.weight**2).sum())
         half_width = Z_975 * math.sqrt(max(squares - total**2 / drawn, 0.0) / (drawn - 1) / drawn)
-        if sum(len(batch.case) for batch in kept) < MOST_FAILURES // 8:
+        if sum(len(batch.case) for batch in kept) < MAX_FAILURES // 8:
             kept.append(moments)
-        if total**2 > LEAST_EFFECTIVE_CASES * squares and half_width <= precision * total / drawn:
+        if total**2 > MIN_EFFECTIVE_CASES * squares and half_width <= precision * total / drawn:
             break
-    if not total**2 > LEAST_EFFECTIVE_CASES * squares > 0:
+    if not total**2 > MIN_EFFECTIVE_CASES * squares > 0:
         return None
-    lengths_s, rates = states.outages(
-        generator, _joined(kept), min(max(step // 2, 1), CELLS // 8 // len(subject.parts))
+    lengths_s, rates = states.sample_outages(
+        generator, _concatenate_moments(kept), min(max(step // 2, 1), MAX_MATRIX_CELLS // 8 // len(subject.parts))
     )
-    return Weighed(total / drawn, half_width, lengths_s, rates * total / drawn)
+    return WeightedEstimate(total / drawn, half_width, lengths_s, rates * total / drawn)
 
 
-def _joined(pieces: list[_Moments]) -> _Moments:
+def _concatenate_moments(pieces: list[_Moments]) -> _Moments:
     """Concatenate batches of moments and renumber their cases."""
     firsts = np.cumsum([0, *(len(piece.weight) for piece in pieces)])
     shifted = [piece._replace(case=piece.case + first) for piece, first in zip(pieces, firsts, strict=False)]
     return _Moments(*(np.concatenate(column) for column in zip(*shifted, strict=True)))
 
 
-def phases_of(subject: Subject, index: int) -> Phases:
+def part_phases(subject: SubjectTree, index: int) -> FailurePhases:
     """Return the phases of the part *index* of *subject*."""
     relevant = subject.effects[subject.first_effect[index] : subject.first_effect[index + 1]]
     effects = (tuple(effect._replace(part=0) for effect in group) for group in (relevant, subject.last_effects[index]))
-    return _phases(replace(subject.parts[index], name=""), *effects)
+    return _compute_phases(replace(subject.parts[index], name=""), *effects)
 
 
 @lru_cache(maxsize=256)  # many parts are alike, and many subjects depend on the same effects
-def _phases(part: Part, relevant: tuple[Effect, ...], last: tuple[Effect, ...]) -> Phases:
+def _compute_phases(
+    part: RepairablePart, relevant: tuple[FailureEffect, ...], last: tuple[FailureEffect, ...]
+) -> FailurePhases:
     """Compute the phases of *part* from the effects that are *relevant* to a subject and those that end *last*.
 
     Within one bin of repair times, phase lengths are linear in the repair time, so the shares are exact.
     """
     repair_s, probability = _repair_cells(part, relevant + last)
     busy_s = busy_times_s(last, repair_s)[:, None]
-    from_s, until_s, after_s = times_of(relevant)
+    from_s, until_s, after_s = effect_times_s(relevant)
     end_s = np.minimum(until_s, repair_s[:, None] + after_s)
     edges_s = np.sort(np.minimum(np.hstack([0 * busy_s, busy_s, 0 * busy_s + from_s, end_s]), busy_s))
     cell, phase = np.nonzero(np.diff(edges_s) > 0)
@@ -144,10 +148,10 @@ def _phases(part: Part, relevant: tuple[Effect, ...], last: tuple[Effect, ...]) 
     _, first, state = np.unique(holds.view(f"V{len(from_s)}").ravel(), return_index=True, return_inverse=True)
     time_s = probability[cell] * (high_s - low_s)
     share = time_s / (part.mtbf_s + time_s.sum())
-    return Phases(repair_s[cell], low_s, high_s, share, state[1:], holds[first])
+    return FailurePhases(repair_s[cell], low_s, high_s, share, state[1:], holds[first])
 
 
-def _repair_cells(part: Part, effects: tuple[Effect, ...]) -> tuple[Floats, Floats]:
+def _repair_cells(part: RepairablePart, effects: tuple[FailureEffect, ...]) -> tuple[Floats, Floats]:
     """Split the repair time distribution of *part* into bins. Return the mean and the probability of each bin."""
     (low_s, high_s), mean_s = part.repair_s, part.mean_repair_s
     if mean_s == 0 or (low_s == high_s and not part.is_exponential):
@@ -168,18 +172,18 @@ def _repair_cells(part: Part, effects: tuple[Effect, ...]) -> tuple[Floats, Floa
 Proposals = list[tuple[Floats, float]]  # the probability of each state, and the share of cases drawn from them
 
 
-class _States:
+class _StateSampler:
     """All part states in which some effect holds, sorted by part, with the fraction of time spent in each."""
 
-    def __init__(self, subject: Subject):
+    def __init__(self, subject: SubjectTree):
         self.subject = subject
-        self.phases = [phases_of(subject, index) for index in range(len(subject.parts))]
+        self.phases = [part_phases(subject, index) for index in range(len(subject.parts))]
         shares = [np.bincount(phases.state, phases.share, len(phases.holds))[1:] for phases in self.phases]
         self.first = np.cumsum([0, *map(len, shares)])
         self.part = np.repeat(np.arange(len(shares)), np.diff(self.first))
         self.share = np.concatenate(shares).astype(np.float64)
 
-    def ladder(self) -> Proposals:
+    def initial_proposals(self) -> Proposals:
         """Return the initial proposals: the true probabilities, and ones under which about 1, 2, 4, ... parts have
         failed.
 
@@ -189,11 +193,11 @@ class _States:
         rungs = [self.share]
         for failed in 2 ** np.arange(parts.bit_length() + 1):
             odds = self.share * max(failed / self.share.sum(), 1.0)
-            rungs.append(odds / (1 + self._by_part(odds))[self.part])
+            rungs.append(odds / (1 + self._sum_by_part(odds))[self.part])
             rungs.append(failed / (failed + parts) / np.diff(self.first)[self.part])
         return [(probabilities, 1 / len(rungs)) for probabilities in rungs]
 
-    def learned(self, moments: _Moments) -> Floats:
+    def learn_proposal(self, moments: _Moments) -> Floats:
         """Return state probabilities close to those seen while the subject is down (the cross-entropy method)."""
         seen = np.bincount(moments.state, moments.weight[moments.case], len(self.share)) / moments.weight.sum()
         return 0.9 * seen + 0.1 * self.share
@@ -219,15 +223,15 @@ class _States:
         down = self.subject.is_down(events.T)
         case, state = (np.concatenate(column) for column in zip(*rows, strict=True))
         case, state = (np.cumsum(down) - 1)[case[down[case]]], state[down[case]]
-        true_all_up, true_odds = self._logarithms(self.share)
+        true_all_up, true_odds = self._log_odds(self.share)
         mixture = np.zeros(np.count_nonzero(down))
         for probabilities, share in proposals:
-            all_up, odds = self._logarithms(probabilities)
+            all_up, odds = self._log_odds(probabilities)
             ratio = np.bincount(case, (odds - true_odds)[state], len(mixture)) + (all_up - true_all_up)
             mixture += share * np.exp(np.minimum(ratio, 600.0))
         return _Moments(1 / mixture, case, state)
 
-    def outages(self, generator: np.random.Generator, moments: _Moments, cases: int) -> tuple[Floats, Floats]:
+    def sample_outages(self, generator: np.random.Generator, moments: _Moments, cases: int) -> tuple[Floats, Floats]:
         """Sample the outages around *cases* of the *moments*.
 
         Return their lengths, and their rates at an unavailability of 1.
@@ -242,51 +246,53 @@ class _States:
         pace = np.bincount(moments.case, (np.concatenate(turnover) / self.share)[moments.state], len(moments.weight))
         weight = moments.weight / moments.weight.sum()
         favour = 0.5 + 0.5 * pace / (weight * pace).sum() if pace.any() else np.ones(len(pace))
-        picked = _chosen(weight * favour, (np.arange(cases) + generator.random()) / cases)
-        case, row = ranges(*(np.searchsorted(np.sort(moments.case), picked + side) for side in (0, 1)))
+        picked = _weighted_choice(weight * favour, (np.arange(cases) + generator.random()) / cases)
+        case, row = expand_ranges(*(np.searchsorted(np.sort(moments.case), picked + side) for side in (0, 1)))
         state = moments.state[np.argsort(moments.case, kind="stable")[row]]
         local = np.zeros((len(self.phases), cases), dtype=np.int64)
         local[self.part[state], case] = state - self.first[self.part[state]] + 1
-        lengths_s = _Surroundings(self.subject, generator, phases=self.phases, states=local).outage_lengths_s()
+        lengths_s = _ConditionalHistories(self.subject, generator, phases=self.phases, states=local).outage_lengths_s()
         has_outage = lengths_s > 0
         return lengths_s[has_outage], 1 / (lengths_s[has_outage] * favour[picked[has_outage]] * cases)
 
-    def _by_part(self, probabilities: Floats) -> Floats:
+    def _sum_by_part(self, probabilities: Floats) -> Floats:
         return np.bincount(self.part, probabilities, len(self.phases)).astype(np.float64)
 
-    def _logarithms(self, probabilities: Floats) -> tuple[float, Floats]:
+    def _log_odds(self, probabilities: Floats) -> tuple[float, Floats]:
         """Return the log probability that no effect holds, and the log of the factor by which each state changes it."""
-        log_up = np.log1p(-self._by_part(probabilities))
+        log_up = np.log1p(-self._sum_by_part(probabilities))
         return float(log_up.sum()), np.log(probabilities) - log_up[self.part]
 
 
-def _chosen(weights: Floats, uniforms: Floats) -> Ints:
+def _weighted_choice(weights: Floats, uniforms: Floats) -> Ints:
     """Map each number in *uniforms* to an index, with probabilities proportional to *weights*."""
     sums = np.cumsum(weights)
     return np.searchsorted(sums[:-1], uniforms * sums[-1], side="right")
 
 
-class _Surroundings:
+class _ConditionalHistories:
     """Unbiased failure histories before and after time 0 for many cases.
 
     They are conditioned on the part *states* at time 0, which have the shape (parts, cases).
     """
 
-    def __init__(self, subject: Subject, generator: np.random.Generator, *, phases: list[Phases], states: Ints):
+    def __init__(
+        self, subject: SubjectTree, generator: np.random.Generator, *, phases: list[FailurePhases], states: Ints
+    ):
         self._subject, self._generator = subject, generator
         self._cases: list[Ints] = []
-        self._failures: list[Failures] = []
+        self._failures: list[FailureHistory] = []
         # how far forward and back failures have been drawn
         self._reached_s = np.zeros((len(phases), 2, states.shape[1]))
         for index, part_phases in enumerate(phases):
             for state in np.unique(states[index]):
                 case, rows = np.flatnonzero(states[index] == state), np.flatnonzero(part_phases.state == state)
                 up_share = 1 - part_phases.share.sum() if state == 0 else 0.0
-                picked = _chosen(np.append(part_phases.share[rows], up_share), generator.random(len(case)))
+                picked = _weighted_choice(np.append(part_phases.share[rows], up_share), generator.random(len(case)))
                 case, phase = case[picked < len(rows)], rows[picked[picked < len(rows)]]
                 age_s = generator.uniform(part_phases.from_s[phase], part_phases.until_s[phase])
                 end_s = subject.busy_s(index, part_phases.repair_s[phase]) - age_s
-                self._add(case, Failures(np.full(len(case), index), -age_s, part_phases.repair_s[phase], end_s))
+                self._add(case, FailureHistory(np.full(len(case), index), -age_s, part_phases.repair_s[phase], end_s))
                 self._reached_s[index][:, case] = end_s, age_s
         mtbf_s = np.array([part.mtbf_s for part in subject.parts])
         self._horizon_s = 2 * float(self._reached_s.max(axis=(0, 1)).mean()) or float(mtbf_s.min())
@@ -299,13 +305,13 @@ class _Surroundings:
         while is_open.any():
             if not self._extend(is_open):
                 return 0 * lengths_s
-            case, failures = np.concatenate(self._cases), Failures.joined(self._failures)
-            case, failures = case[is_open[case]], failures.rows(is_open[case])
+            case, failures = np.concatenate(self._cases), FailureHistory.concatenate(self._failures)
+            case, failures = case[is_open[case]], failures.select(is_open[case])
             # Lay the cases out one after another on a single time axis.
             reach_s = 2 * max(self._horizon_s, failures.end_s.max(initial=0), -failures.start_s.min(initial=0))
             zero_s = (2 * np.cumsum(is_open) - 1) * reach_s
             failures = failures._replace(start_s=failures.start_s + zero_s[case], end_s=failures.end_s + zero_s[case])
-            begin_s, end_s = outages_of(self._subject, failures, (0.0, zero_s[-1] + reach_s))
+            begin_s, end_s = find_outages(self._subject, failures, (0.0, zero_s[-1] + reach_s))
             case = np.flatnonzero(is_open)
             outage = np.searchsorted(begin_s, zero_s[case], side="right")
             back_s = zero_s[case] - np.append(0.0, begin_s)[outage]
@@ -322,17 +328,17 @@ class _Surroundings:
             reached_s = self._reached_s[index]
             while (short := (reached_s < self._horizon_s) & is_open).any():
                 is_back, case = np.nonzero(short)
-                repair_s = repair_times_s(part, self._generator, len(case))
+                repair_s = draw_repair_times_s(part, self._generator, len(case))
                 near_s = reached_s[short]
                 far_s = near_s + self._subject.busy_s(index, repair_s)
                 start_s, end_s = np.where(is_back, -far_s, near_s), np.where(is_back, -near_s, far_s)
-                self._add(case, Failures(np.full(len(case), index), start_s, repair_s, end_s))
+                self._add(case, FailureHistory(np.full(len(case), index), start_s, repair_s, end_s))
                 reached_s[short] = far_s + self._generator.exponential(part.mtbf_s, len(case))
                 count += len(case)
-                if count > MOST_FAILURES:
+                if count > MAX_FAILURES:
                     return False
         return True
 
-    def _add(self, case: Ints, failures: Failures) -> None:
+    def _add(self, case: Ints, failures: FailureHistory) -> None:
         self._cases.append(case)
         self._failures.append(failures)

@@ -4,29 +4,29 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
-from gxsim.analysis.availability.fault_tree.system import System
+from gxsim.analysis.availability.fault_tree.system import FaultTree
 
 _START = -1
 
 
-def as_given(system: System, roots: Sequence[int]) -> list[int]:
+def given_order(system: FaultTree, roots: Sequence[int]) -> list[int]:
     """Return the parts that the gates *roots* depend on, in the order of ``system.order``."""
-    parts = {system.effects[event].part for event in system.formula.events_of(roots)}
+    parts = {system.effects[event].part for event in system.formula.events_below(roots)}
     return [part for part in system.order if part in parts]
 
 
-def depth_first(system: System, roots: Sequence[int]) -> list[int]:
+def depth_first_order(system: FaultTree, roots: Sequence[int]) -> list[int]:
     """Return the parts that the gates *roots* depend on, in depth-first order. This suits hand-drawn trees."""
-    return list(dict.fromkeys(_met(system, roots)))
+    return list(dict.fromkeys(_walk_parts(system, roots)))
 
 
-def interleaved(system: System, roots: Sequence[int]) -> list[int]:
+def interleaved_order(system: FaultTree, roots: Sequence[int]) -> list[int]:
     """Return the parts that the gates *roots* depend on, inserting each right after the part visited before it.
 
     A zone is then followed by its nodes, and a node by its pods, whichever subjects they belong to.
     """
     following: dict[int, int | None] = {_START: None}
-    for before, part in pairwise([_START, *_met(system, roots)]):
+    for before, part in pairwise([_START, *_walk_parts(system, roots)]):
         if part not in following:
             following[part], following[before] = following[before], part
     parts = [_START]
@@ -35,7 +35,7 @@ def interleaved(system: System, roots: Sequence[int]) -> list[int]:
     return parts[1:]
 
 
-def _met(system: System, roots: Sequence[int]) -> Iterator[int]:
+def _walk_parts(system: FaultTree, roots: Sequence[int]) -> Iterator[int]:
     """Yield parts in a depth-first walk that visits the inputs of a gate from the most widely shared to the least.
 
     A gate that has already been visited yields its least shared part.
@@ -53,7 +53,7 @@ def _met(system: System, roots: Sequence[int]) -> Iterator[int]:
             yield rarest[gate][1]
 
 
-def _rarest_parts(system: System, roots: Sequence[int]) -> dict[int, tuple[int, int]]:
+def _rarest_parts(system: FaultTree, roots: Sequence[int]) -> dict[int, tuple[int, int]]:
     """Map each gate to its least shared part, as (number of paths from *roots* to the part, part index)."""
     gates = system.formula.gates
     below = system.formula.below(roots)

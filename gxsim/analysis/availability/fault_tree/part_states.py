@@ -11,23 +11,23 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 
-from gxsim.analysis.availability.fault_tree.system import Effect, Part
+from gxsim.analysis.availability.fault_tree.system import FailureEffect, RepairablePart
 
 UP = 0  # no effect holds; in other states, bit i is set while the part's i-th effect holds
 
 
 @dataclass(frozen=True)
-class Shares:
+class StateShares:
     """Long-run statistics of a part: the fraction of time in each state, and the transitions per second between states.
 
     *out* is the fraction of time between a failure and the end of its repair and of all effects except the aftermath.
     *aftermath_by_state* is the fraction of time in each state after that.
     """
 
-    of_state: dict[int, float]
-    changes: dict[tuple[int, int], float]
+    by_state: dict[int, float]
+    transitions: dict[tuple[int, int], float]
     out: float
-    of_aftermath: dict[int, float]
+    aftermath_by_state: dict[int, float]
 
 
 @dataclass(frozen=True)
@@ -38,8 +38,8 @@ class PartStates:
     """
 
     states: list[int]
-    shares: Shares
-    faster: Shares
+    shares: StateShares
+    faster: StateShares
     longest: list[tuple[float, int]]
 
     def state_at(self, time_s: float) -> int:
@@ -47,26 +47,26 @@ class PartStates:
         return self.longest[bisect_right(self.longest, (time_s, math.inf)) - 1][1]
 
 
-def states_of(part: Part, effects: Sequence[Effect]) -> PartStates:
+def compute_part_states(part: RepairablePart, effects: Sequence[FailureEffect]) -> PartStates:
     """Compute the states of *part* and their shares of time. *effects* must be all effects of the part."""
     if math.isinf(part.mtbf_s):
-        never = Shares({UP: 1.0}, {}, 0.0, {})
+        never = StateShares({UP: 1.0}, {}, 0.0, {})
         return PartStates([UP], never, never, [(0.0, UP)])
-    shares = _shares(part, effects)
-    faster = _shares(replace(part, repair_s=(part.repair_s[0] / 2, part.repair_s[1] / 2)), effects)
-    longest = _course(effects, math.inf if part.is_exponential else part.repair_s[1])
-    states = sorted({*shares.of_state, *faster.of_state, *(state for _, state in longest)})
+    shares = _compute_shares(part, effects)
+    faster = _compute_shares(replace(part, repair_s=(part.repair_s[0] / 2, part.repair_s[1] / 2)), effects)
+    longest = _state_sequence(effects, math.inf if part.is_exponential else part.repair_s[1])
+    states = sorted({*shares.by_state, *faster.by_state, *(state for _, state in longest)})
     return PartStates(states, shares, faster, longest)
 
 
-def making_up_for_aftermath(part: Part, effects: Sequence[Effect]) -> Part:
+def compensate_for_aftermath(part: RepairablePart, effects: Sequence[FailureEffect]) -> RepairablePart:
     """Return *part* with its MTBF shortened, so that aftermath *effects* do not lower its failure frequency."""
     acute = [effect for effect in effects if not effect.is_aftermath]
-    longer_s = _course(effects, part.mean_repair_s)[-1][0] - _course(acute, part.mean_repair_s)[-1][0]
+    longer_s = _state_sequence(effects, part.mean_repair_s)[-1][0] - _state_sequence(acute, part.mean_repair_s)[-1][0]
     return replace(part, mtbf_s=part.mtbf_s - longer_s)
 
 
-def _course(effects: Sequence[Effect], repair_s: float) -> list[tuple[float, int]]:
+def _state_sequence(effects: Sequence[FailureEffect], repair_s: float) -> list[tuple[float, int]]:
     """Return (time, new state) for each time after a failure at which the state may change, given one repair time."""
     flips = defaultdict(int, {0.0: 0, repair_s: 0})
     for bit, effect in enumerate(effects):
@@ -78,15 +78,15 @@ def _course(effects: Sequence[Effect], repair_s: float) -> list[tuple[float, int
     return [(time_s, state := state ^ flips[time_s]) for time_s in sorted(flips)]
 
 
-def _shares(part: Part, effects: Sequence[Effect]) -> Shares:
+def _compute_shares(part: RepairablePart, effects: Sequence[FailureEffect]) -> StateShares:
     """Compute the long-run shares by the renewal-reward theorem: mean per cycle over mean cycle length."""
     time_in: dict[int, float] = defaultdict(float)
     transitions: dict[tuple[int, int], float] = defaultdict(float)
     aftermath: dict[int, float] = defaultdict(float)
     acute = sum(1 << bit for bit, effect in enumerate(effects) if not effect.is_aftermath)
     out_s = 0.0
-    for probability, repair_s in _repairs(part, effects):
-        sequence = _course(effects, repair_s)
+    for probability, repair_s in _repair_ranges(part, effects):
+        sequence = _state_sequence(effects, repair_s)
         out_s += probability * sequence[-1][0]
         for (start_s, state), (end_s, _) in pairwise(sequence):
             time_in[state] += probability * (end_s - start_s)
@@ -96,7 +96,7 @@ def _shares(part: Part, effects: Sequence[Effect]) -> Shares:
             transitions[transition] += probability
     time_in[UP] += part.mtbf_s
     cycle_s = part.mtbf_s + out_s
-    return Shares(
+    return StateShares(
         {state: time_s / cycle_s for state, time_s in time_in.items()},
         {transition: count / cycle_s for transition, count in transitions.items() if transition[0] != transition[1]},
         (out_s - sum(aftermath.values())) / cycle_s,
@@ -104,7 +104,7 @@ def _shares(part: Part, effects: Sequence[Effect]) -> Shares:
     )
 
 
-def _repairs(part: Part, effects: Sequence[Effect]) -> Iterator[tuple[float, float]]:
+def _repair_ranges(part: RepairablePart, effects: Sequence[FailureEffect]) -> Iterator[tuple[float, float]]:
     """Yield (probability, mean) for each range of repair times within which effects begin and end in the same order.
 
     Within such a range every duration is linear in the repair time, so using the mean is exact.

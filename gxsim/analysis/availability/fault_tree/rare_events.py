@@ -5,14 +5,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from itertools import combinations
 
-from gxsim.analysis.availability.fault_tree.bounds import AnyOf
+from gxsim.analysis.availability.fault_tree.bounds import UnionEstimator
 from gxsim.analysis.availability.fault_tree.cut_sets import CutSets, Members
-from gxsim.analysis.availability.fault_tree.exact import Exact, Importance, solve_each
-from gxsim.analysis.availability.fault_tree.system import System
+from gxsim.analysis.availability.fault_tree.exact import ExactSolution, Importance, solve_each
+from gxsim.analysis.availability.fault_tree.system import FaultTree
 
 
 @dataclass(frozen=True)
-class Approximation:
+class RareEventApproximation:
     """The minimal cut sets of a subject, and the results if no two of them ever overlap in time.
 
     The sets are exact. Each gets the highest unavailability that it has for any of the smaller gates, which is too low
@@ -23,7 +23,7 @@ class Approximation:
     unavailability: float
     cut_sets: CutSets
     importance: Mapping[int, Importance]
-    any_of: AnyOf
+    any_of: UnionEstimator
 
     @property
     def bounds(self) -> tuple[float, float]:
@@ -31,13 +31,13 @@ class Approximation:
 
 
 def approximate(
-    system: System, subject: str, order: int = 3, *, solved: dict[int, Exact | None] | None = None
-) -> Approximation | None:
+    system: FaultTree, subject: str, order: int = 3, *, solved: dict[int, ExactSolution | None] | None = None
+) -> RareEventApproximation | None:
     """Compute the rare-event approximation of *subject*. Return None unless it is an OR of gates that can be solved.
 
     *solved* caches the results by gate, with None for oversized gates. It is updated in place.
     """
-    terms = _terms(system, system.subjects[subject], order=order, solved={} if solved is None else solved)
+    terms = _solve_or_terms(system, system.subjects[subject], order=order, solved={} if solved is None else solved)
     if not terms:
         return None
     order = min(term.cut_sets.order for term in terms)
@@ -55,30 +55,34 @@ def approximate(
         part: Importance(min(gain / out[part], 1.0), gain / total, gain, gains_if_faster[part])
         for part, gain in sorted(gains.items())
     }
-    return Approximation(total, CutSets(shares, order), importance, AnyOf([term.diagram for term in terms]))
+    return RareEventApproximation(
+        total, CutSets(shares, order), importance, UnionEstimator([term.diagram for term in terms])
+    )
 
 
-def _terms(system: System, top: int, *, order: int, solved: dict[int, Exact | None]) -> list[Exact]:
+def _solve_or_terms(
+    system: FaultTree, top: int, *, order: int, solved: dict[int, ExactSolution | None]
+) -> list[ExactSolution]:
     """Solve the inputs of the OR gate *top*, splitting oversized inputs in turn.
 
     Return [] if one of these is not an OR.
     """
-    gates, terms, too_large = system.formula.gates, dict[int, Exact](), [top]
+    gates, terms, too_large = system.formula.gates, dict[int, ExactSolution](), [top]
     while too_large:
         if any(gates[gate][:2] != ("at_least", 1) for gate in too_large):
             return []
         inputs = sorted({child for gate in too_large for child in gates[gate].inputs})
         new = {str(gate): gate for gate in inputs if gate not in solved}
         for name, result in solve_each(replace(system, subjects=new), order).items():
-            solved[new[name]] = result if isinstance(result, Exact) else None
+            solved[new[name]] = result if isinstance(result, ExactSolution) else None
         terms |= {gate: term for gate in inputs if (term := solved[gate])}
         too_large = [gate for gate in inputs if gate not in terms]
     return list(terms.values())
 
 
-def _worst_terms(terms: list[Exact], order: int) -> dict[Members, Exact]:
+def _worst_terms(terms: list[ExactSolution], order: int) -> dict[Members, ExactSolution]:
     """Map each minimal cut set among those of *terms* to the term that it takes down the longest."""
-    worst: dict[Members, Exact] = {}
+    worst: dict[Members, ExactSolution] = {}
     for term in terms:
         for parts, share in term.cut_sets.unavailability.items():
             if len(parts) <= order and (parts not in worst or share > worst[parts].cut_sets.unavailability[parts]):

@@ -12,26 +12,26 @@ import numpy as np
 
 from gxsim.analysis.availability.fault_tree.histories import (
     YEAR_S,
-    Failures,
+    FailureHistory,
     Flags,
     Floats,
-    Subject,
-    outages_of,
-    repair_times_s,
+    SubjectTree,
+    draw_repair_times_s,
+    find_outages,
 )
 from gxsim.util.rng import Streams, object_key
 
 BATCHES = 32
 T_975 = 2.0395  # Student's t for BATCHES - 1 degrees of freedom
-UNSEEN = -math.log(0.025)  # 97.5% upper bound on the expected number of events if none was seen
+UNSEEN_EVENTS = -math.log(0.025)  # 97.5% upper bound on the expected number of events if none was seen
 WINDOW_EFFECTS = 1 << 16  # about this many effects are in memory at once
-WINDOW_FAILURES_OF_A_PART = 64  # or this many failures per part, if that is more
-KEPT_LENGTHS = 1 << 18
-MOST_EFFECTS_TRIED = 6  # all subsets of a part's effects are tested up to this many effects
+WINDOW_FAILURES_PER_PART = 64  # or this many failures per part, if that is more
+MAX_KEPT_LENGTHS = 1 << 18
+MAX_EFFECTS_TESTED = 6  # all subsets of a part's effects are tested up to this many effects
 
 
 @dataclass(frozen=True)
-class Count:
+class OutageCount:
     """Downtime counted over *duration_s*: per batch and per whole year, with the lengths of the first outages."""
 
     duration_s: float
@@ -49,30 +49,30 @@ class Count:
     def interval(self) -> tuple[float, float]:
         """The 95% interval from Student's t over the batches. The upper end allows for outages too rare to be seen."""
         half = T_975 * float(self.batch_down_s.std(ddof=1)) * math.sqrt(BATCHES) / self.duration_s
-        unseen = UNSEEN * self.longest_busy_s / self.duration_s
+        unseen = UNSEEN_EVENTS * self.longest_busy_s / self.duration_s
         return max(self.unavailability - half, 0.0), min(self.unavailability + half + unseen, 1.0)
 
 
-def failure_rate(subject: Subject) -> float:
+def failure_rate(subject: SubjectTree) -> float:
     """Return the failures per second of all parts of *subject*. This is a slight overestimate."""
     return sum(1 / (part.mtbf_s + part.mean_repair_s) for part in subject.parts)
 
 
-def count_outages(subject: Subject, streams: Streams, duration_s: float) -> Count:
+def count_outages(subject: SubjectTree, streams: Streams, duration_s: float) -> OutageCount:
     """Simulate *subject* for *duration_s* and count its outages and downtime."""
     marks_s = np.linspace(0, duration_s, BATCHES + 1), np.arange(duration_s // YEAR_S + 1) * YEAR_S
     down_s = [np.zeros(len(marks) - 1) for marks in marks_s]
     lengths_s = []
     outages = 0
-    for begin_s, end_s in _outages(subject, streams, duration_s):
+    for begin_s, end_s in _simulate_outages(subject, streams, duration_s):
         for marks, sums in zip(marks_s, down_s, strict=True):
             _add_by_period(sums, marks, begin_s=begin_s, end_s=end_s)
-        lengths_s.append((end_s - begin_s)[: max(KEPT_LENGTHS - outages, 0)].copy())
+        lengths_s.append((end_s - begin_s)[: max(MAX_KEPT_LENGTHS - outages, 0)].copy())
         outages += len(begin_s)
     longest_busy_s = max(
         float(subject.busy_s(index, np.array([part.mean_repair_s]))[0]) for index, part in enumerate(subject.parts)
     )
-    return Count(duration_s, down_s[0], down_s[1], outages, np.concatenate(lengths_s), longest_busy_s)
+    return OutageCount(duration_s, down_s[0], down_s[1], outages, np.concatenate(lengths_s), longest_busy_s)
 
 
 def _add_by_period(sums: Floats, marks_s: Floats, *, begin_s: Floats, end_s: Floats) -> None:
@@ -86,20 +86,22 @@ def _add_by_period(sums: Floats, marks_s: Floats, *, begin_s: Floats, end_s: Flo
         sums[first : first + len(near_s) - 1] += np.diff(total_s[begun] - still_to_come_s)
 
 
-def _outages(subject: Subject, streams: Streams, duration_s: float) -> Iterator[tuple[Floats, Floats]]:
+def _simulate_outages(subject: SubjectTree, streams: Streams, duration_s: float) -> Iterator[tuple[Floats, Floats]]:
     """Yield the start and end times of complete outages, one time window at a time."""
     size = max(
-        WINDOW_EFFECTS * len(subject.parts) / len(subject.effects), WINDOW_FAILURES_OF_A_PART * len(subject.parts)
+        WINDOW_EFFECTS * len(subject.parts) / len(subject.effects), WINDOW_FAILURES_PER_PART * len(subject.parts)
     )
     windows = math.ceil(duration_s * failure_rate(subject) / size)
-    histories = [_History(subject, part, streams) for part in range(len(subject.parts))]
+    histories = [_FailureStream(subject, part, streams) for part in range(len(subject.parts))]
     harmless = _harmless_alone(subject)
-    carried_over: list[Failures] = []
+    carried_over: list[FailureHistory] = []
     open_since_s = np.empty(0)
     for from_s, until_s in itertools.pairwise(np.linspace(0, duration_s, windows + 1).tolist()):
-        failures = Failures.joined(carried_over + [piece for history in histories for piece in history.take(until_s)])
-        carried_over = [failures.rows(np.flatnonzero(failures.end_s > until_s))]
-        begin_s, end_s = outages_of(subject, _that_matter(failures, harmless), (from_s, until_s))
+        failures = FailureHistory.concatenate(
+            carried_over + [piece for history in histories for piece in history.take(until_s)]
+        )
+        carried_over = [failures.select(np.flatnonzero(failures.end_s > until_s))]
+        begin_s, end_s = find_outages(subject, _drop_harmless(failures, harmless), (from_s, until_s))
         if len(open_since_s) and len(begin_s) and begin_s[0] == from_s:
             begin_s[0] = open_since_s[0]
         elif len(open_since_s):
@@ -109,10 +111,10 @@ def _outages(subject: Subject, streams: Streams, duration_s: float) -> Iterator[
         yield begin_s[:complete], end_s[:complete]
 
 
-def _harmless_alone(subject: Subject) -> Flags:
+def _harmless_alone(subject: SubjectTree) -> Flags:
     """Return a mask of the parts whose failure is certain not to take the subject down while all others are up."""
     counts = np.diff(subject.first_effect)
-    tested = np.flatnonzero(counts <= MOST_EFFECTS_TRIED)
+    tested = np.flatnonzero(counts <= MAX_EFFECTS_TESTED)
     columns = np.append(0, np.cumsum(1 << counts[tested]))
     events = np.zeros((len(subject.effects), columns[-1]), dtype=np.bool_)
     for part, column in zip(tested, columns, strict=False):
@@ -124,7 +126,7 @@ def _harmless_alone(subject: Subject) -> Flags:
     return harmless
 
 
-def _that_matter(failures: Failures, harmless: Flags) -> Failures:
+def _drop_harmless(failures: FailureHistory, harmless: Flags) -> FailureHistory:
     """Drop the *failures* that overlap no other failure and whose part is *harmless* alone."""
     if not harmless.any():
         return failures
@@ -132,33 +134,33 @@ def _that_matter(failures: Failures, harmless: Flags) -> Failures:
     overlaps = np.flatnonzero(failures.start_s[order[1:]] < np.maximum.accumulate(failures.end_s[order[:-1]]))
     matters = ~harmless[failures.part]
     matters[order[overlaps]] = matters[order[overlaps + 1]] = True
-    return failures.rows(np.flatnonzero(matters))
+    return failures.select(np.flatnonzero(matters))
 
 
-class _History:
+class _FailureStream:
     """The failures of one part in time order. They do not depend on how time is cut into windows."""
 
-    def __init__(self, subject: Subject, index: int, streams: Streams):
+    def __init__(self, subject: SubjectTree, index: int, streams: Streams):
         self._subject, self._index, self._part = subject, index, subject.parts[index]
         key = object_key("", self._part.kind, self._part.name)
         self._times_up = streams.generator("availability/failures", key)
         self._repairs = streams.generator("availability/repairs", key)
         self._drawn_until_s = 0.0
-        self._waiting: list[Failures] = []
+        self._waiting: list[FailureHistory] = []
 
-    def take(self, until_s: float) -> list[Failures]:
+    def take(self, until_s: float) -> list[FailureHistory]:
         """Return the failures before *until_s* that have not been returned yet, in batches."""
         while self._drawn_until_s < until_s:
             expected = (until_s - self._drawn_until_s) / (self._part.mtbf_s + self._part.mean_repair_s)
             self._waiting.append(self._draw(int(expected + 3 * math.sqrt(expected)) + 2))
         *taken, last = self._waiting
         count = int(np.searchsorted(last.start_s, until_s))
-        self._waiting = [last.rows(slice(count, None))]
-        return [*taken, last.rows(slice(count))]
+        self._waiting = [last.select(slice(count, None))]
+        return [*taken, last.select(slice(count))]
 
-    def _draw(self, count: int) -> Failures:
+    def _draw(self, count: int) -> FailureHistory:
         """Draw the next *count* failures of the part."""
-        repair_s = repair_times_s(self._part, self._repairs, count)
+        repair_s = draw_repair_times_s(self._part, self._repairs, count)
         busy_s = self._subject.busy_s(self._index, repair_s)
         end_s = self._times_up.standard_exponential(count)
         end_s *= self._part.mtbf_s
@@ -166,4 +168,4 @@ class _History:
         end_s[0] += self._drawn_until_s
         np.cumsum(end_s, out=end_s)
         self._drawn_until_s = float(end_s[-1])
-        return Failures(np.full(count, self._index), end_s - busy_s, repair_s, end_s)
+        return FailureHistory(np.full(count, self._index), end_s - busy_s, repair_s, end_s)

@@ -8,28 +8,28 @@ from typing import Literal
 
 import numpy as np
 
-from gxsim.analysis.availability.fault_tree.histories import YEAR_S, Floats, Subject, subjects_of
-from gxsim.analysis.availability.fault_tree.importance_sampling import Weighed, weigh_outages
-from gxsim.analysis.availability.fault_tree.renewal import Count, count_outages, failure_rate
-from gxsim.analysis.availability.fault_tree.system import FALSE, TRUE, System
+from gxsim.analysis.availability.fault_tree.histories import YEAR_S, Floats, SubjectTree, split_by_subject
+from gxsim.analysis.availability.fault_tree.importance_sampling import WeightedEstimate, estimate_by_importance
+from gxsim.analysis.availability.fault_tree.renewal import OutageCount, count_outages, failure_rate
+from gxsim.analysis.availability.fault_tree.system import FALSE, TRUE, FaultTree
 from gxsim.util.rng import Streams
 
 Method = Literal["constant", "renewal Monte Carlo", "importance sampling"]
 Quantiles = dict[float, float | None]
 
 QUANTILES = (0.5, 0.9, 0.99)
-BEYOND_A_QUANTILE = 10  # a quantile is known only if this many samples lie above it
+MIN_SAMPLES_ABOVE_QUANTILE = 10  # a quantile is known only if this many samples lie above it
 EVENTS = 10_000_000
-LEAST_EVENTS = 4096  # per subject, however many subjects there are
+MIN_EVENTS = 4096  # per subject, however many subjects there are
 FIRST_EVENTS = 100_000  # budget of a subject's first count
 FIRST_YEARS = 2000  # length of the first count if the budget allows; enough for yearly quantiles
-MOST_YEARS = 1_000_000  # a float time is still accurate to 4 ms after this long
+MAX_YEARS = 1_000_000  # a float time is still accurate to 4 ms after this long
 ENOUGH_OUTAGES = 1000  # from this many counted outages on, their rate and lengths come from the count
-PARTS_FOR_AN_EVENT = 8  # drawing a moment costs as much as one failure per this many parts
+PARTS_PER_EVENT = 8  # drawing a moment costs as much as one failure per this many parts
 
 
 @dataclass(frozen=True)
-class Estimate:
+class AvailabilityEstimate:
     """The sampled unavailability of a subject, with its 95% interval from *low* to *high*.
 
     If no outage was seen, *unavailability* is 0, *high* is an upper bound and *outages_per_year* is None. *outage_s*
@@ -53,8 +53,8 @@ class Estimate:
 
 
 def estimate(
-    system: System, *, seed: int, precision: float = 0.01, events: int = EVENTS, years: float | None = None
-) -> dict[str, Estimate]:
+    system: FaultTree, *, seed: int, precision: float = 0.01, events: int = EVENTS, years: float | None = None
+) -> dict[str, AvailabilityEstimate]:
     """Estimate the unavailability of each subject of *system* by Monte Carlo.
 
     Sampling of a subject stops when its interval is within *precision* of its value, or when its share of *events* is
@@ -62,49 +62,51 @@ def estimate(
     given, simulate exactly that long and use only the renewal count.
     """
     streams = Streams(seed)
-    subjects = subjects_of(system)
+    subjects = split_by_subject(system)
     parts = sum(len(subject.parts) for subject in subjects.values())
     estimates = {}
     for gate, subject in subjects.items():
         if subject.gate in (FALSE, TRUE):
-            estimates[gate] = _constant(float(subject.gate == TRUE))
+            estimates[gate] = _constant_estimate(float(subject.gate == TRUE))
         elif years is not None:
-            estimates[gate] = _counted(count_outages(subject, streams, years * YEAR_S))
+            estimates[gate] = _estimate_from_count(count_outages(subject, streams, years * YEAR_S))
         else:
-            share = max(events * len(subject.parts) // parts, LEAST_EVENTS)
-            estimates[gate] = _best(subject, streams, precision=precision, events=share)
+            share = max(events * len(subject.parts) // parts, MIN_EVENTS)
+            estimates[gate] = _estimate_subject(subject, streams, precision=precision, events=share)
     return {name: estimates[gate] for name, gate in system.subjects.items()}
 
 
-def _best(subject: Subject, streams: Streams, *, precision: float, events: int) -> Estimate:
+def _estimate_subject(subject: SubjectTree, streams: Streams, *, precision: float, events: int) -> AvailabilityEstimate:
     """Estimate one subject with a short count, then importance sampling, then a long count, stopping when precise
     enough.
 
     The long count is skipped unless it is expected to narrow the interval.
     """
     rate = failure_rate(subject)
-    longest_s = min(events / 2 / rate, MOST_YEARS * YEAR_S)
+    longest_s = min(events / 2 / rate, MAX_YEARS * YEAR_S)
     first_s = min(max(FIRST_EVENTS / rate, FIRST_YEARS * YEAR_S), events / 4 / rate, longest_s)
-    counted = _counted(count_outages(subject, streams, first_s))
+    counted = _estimate_from_count(count_outages(subject, streams, first_s))
     if counted.is_within(precision):
         return counted
-    cases = max(events // 4 // -(-len(subject.parts) // PARTS_FOR_AN_EVENT), LEAST_EVENTS // 4)
-    weighted = weigh_outages(subject, streams.generator("availability/moments"), cases=cases, precision=precision)
-    best = _narrower(counted, weighted)
+    cases = max(events // 4 // -(-len(subject.parts) // PARTS_PER_EVENT), MIN_EVENTS // 4)
+    weighted = estimate_by_importance(
+        subject, streams.generator("availability/moments"), cases=cases, precision=precision
+    )
+    best = _merge_estimates(counted, weighted)
     expected_width = (counted.high - counted.low) * (first_s / longest_s) ** (0.5 if counted.outages_seen else 1.0)
     if best.is_within(precision) or longest_s == first_s or expected_width >= best.high - best.low:
         return best
-    return _narrower(_counted(count_outages(subject, streams, longest_s)), weighted)
+    return _merge_estimates(_estimate_from_count(count_outages(subject, streams, longest_s)), weighted)
 
 
-def _constant(unavailability: float) -> Estimate:
+def _constant_estimate(unavailability: float) -> AvailabilityEstimate:
     minutes: Quantiles = dict.fromkeys(QUANTILES, unavailability * YEAR_S / 60)
-    return Estimate(unavailability, unavailability, unavailability, "constant", 0.0, year_minutes=minutes)
+    return AvailabilityEstimate(unavailability, unavailability, unavailability, "constant", 0.0, year_minutes=minutes)
 
 
-def _counted(count: Count) -> Estimate:
+def _estimate_from_count(count: OutageCount) -> AvailabilityEstimate:
     years = count.duration_s / YEAR_S
-    return Estimate(
+    return AvailabilityEstimate(
         count.unavailability,
         *count.interval,
         method="renewal Monte Carlo",
@@ -116,7 +118,7 @@ def _counted(count: Count) -> Estimate:
     )
 
 
-def _narrower(counted: Estimate, weighted: Weighed | None) -> Estimate:
+def _merge_estimates(counted: AvailabilityEstimate, weighted: WeightedEstimate | None) -> AvailabilityEstimate:
     """Merge two estimates: take from *weighted* whatever it determines better than *counted*."""
     if weighted is None:
         return counted
@@ -141,6 +143,6 @@ def _quantiles(values: Floats, weights: Floats | None = None) -> Quantiles:
             values, sums = values[order], np.cumsum(weights[order])
         for probability in QUANTILES:
             index = int(np.searchsorted(sums, probability * sums[-1]))
-            if len(values) - 1 - index >= BEYOND_A_QUANTILE:
+            if len(values) - 1 - index >= MIN_SAMPLES_ABOVE_QUANTILE:
                 quantiles[probability] = float(values[index])
     return quantiles

@@ -17,7 +17,7 @@ TRUE = 1
 
 
 @dataclass(frozen=True)
-class Part:
+class RepairablePart:
     """A component that fails and is repaired independently of all others.
 
     Its uptime is exponential with the mean *mtbf_s*. Its repair time is uniform between the two values of *repair_s*,
@@ -35,7 +35,7 @@ class Part:
         return (self.repair_s[0] + self.repair_s[1]) / 2
 
 
-class Effect(NamedTuple):
+class FailureEffect(NamedTuple):
     """A basic event: a temporary consequence of the failure of the part with the index *part*.
 
     It begins *from_s* after the failure. It ends *until_s* after the failure or *after_repair_s* after the repair,
@@ -77,7 +77,7 @@ class Formula:
 
     def event(self, index: int) -> int:
         """Return the gate that is true while the effect *index* holds."""
-        return self._shared(Gate("event", int(index)))
+        return self._intern(Gate("event", int(index)))
 
     def any_of(self, gates: Iterable[int]) -> int:
         return self.at_least(1, gates)
@@ -100,28 +100,28 @@ class Formula:
             return distinct[0]
         if count in (1, len(inputs)):
             count, inputs = min(count, len(distinct)), distinct
-        return self._shared(Gate("at_least", count, tuple(inputs)))
+        return self._intern(Gate("at_least", count, tuple(inputs)))
 
-    def negated(self, gate: int) -> int:
+    def negate(self, gate: int) -> int:
         if gate in (FALSE, TRUE):
             return TRUE - gate
         if self.gates[gate].kind == "not":
             return self.gates[gate].inputs[0]
-        return self._shared(Gate("not", 0, (gate,)))
+        return self._intern(Gate("not", 0, (gate,)))
 
     def xor(self, left: int, right: int) -> int:
         left, right = sorted((left, right))
         if left == right:
             return FALSE
         if left in (FALSE, TRUE):
-            return self.negated(right) if left == TRUE else right
-        return self._shared(Gate("xor", 0, (left, right)))
+            return self.negate(right) if left == TRUE else right
+        return self._intern(Gate("xor", 0, (left, right)))
 
-    def without(self, gate: int, events: Container[int]) -> int:
+    def without_events(self, gate: int, events: Container[int]) -> int:
         """Return the gate that *gate* reduces to if *events* never hold."""
-        return self.copy_of(self, gate, lambda event: FALSE if event in events else self.event(event))
+        return self.copy_gate(self, gate, lambda event: FALSE if event in events else self.event(event))
 
-    def copy_of(self, other: "Formula", gate: int, map_event: Callable[[int], int]) -> int:
+    def copy_gate(self, other: "Formula", gate: int, map_event: Callable[[int], int]) -> int:
         """Copy *gate* from the formula *other* into this one, replacing each event by the gate ``map_event(index)``."""
         copies = {FALSE: FALSE, TRUE: TRUE}
         for index in other.below([gate]):
@@ -132,7 +132,7 @@ class Formula:
             elif kind == "at_least":
                 copies[index] = self.at_least(number, inputs)
             elif kind == "not":
-                copies[index] = self.negated(*inputs)
+                copies[index] = self.negate(*inputs)
             elif kind == "xor":
                 copies[index] = self.xor(*inputs)
         return copies[gate]
@@ -144,7 +144,7 @@ class Formula:
             self._below[roots] = tuple(sorted(reachable(roots, lambda gate: self.gates[gate].inputs)))
         return self._below[roots]
 
-    def events_of(self, gates: Iterable[int]) -> list[int]:
+    def events_below(self, gates: Iterable[int]) -> list[int]:
         """Return the indices of the events that *gates* depend on, in ascending order."""
         return sorted(self.gates[gate].number for gate in self.below(gates) if self.gates[gate].kind == "event")
 
@@ -161,7 +161,7 @@ class Formula:
             if kind == "event":
                 values[index] = int.from_bytes(packed[number].tobytes())
             elif kind == "at_least":
-                values[index] = _at_least(number, [values[child] for child in inputs])
+                values[index] = _bitwise_at_least(number, [values[child] for child in inputs])
             elif kind == "not":
                 values[index] = values[inputs[0]] ^ values[TRUE]
             elif kind == "xor":
@@ -169,7 +169,7 @@ class Formula:
         rows = np.frombuffer(b"".join(values[gate].to_bytes(width) for gate in gates), np.uint8)
         return np.unpackbits(rows.reshape(len(gates), width), axis=1, count=events.shape[1]).view(np.bool_)
 
-    def _shared(self, gate: Gate) -> int:
+    def _intern(self, gate: Gate) -> int:
         """Return the index of *gate*, adding it if no equal gate exists."""
         if gate not in self._indices:
             self._indices[gate] = len(self.gates)
@@ -177,7 +177,7 @@ class Formula:
         return self._indices[gate]
 
 
-def _at_least(threshold: int, rows: Sequence[int]) -> int:
+def _bitwise_at_least(threshold: int, rows: Sequence[int]) -> int:
     """Return the bits that are set in at least *threshold* of *rows*."""
     if threshold in (1, len(rows)):
         return reduce(or_ if threshold == 1 else and_, rows)
@@ -189,15 +189,15 @@ def _at_least(threshold: int, rows: Sequence[int]) -> int:
 
 
 @dataclass(frozen=True)
-class System:
+class FaultTree:
     """A fault tree with several top events. Event i of *formula* is ``effects[i]``.
 
     *subjects* maps each name to the gate that is true while that subject is down. *order* optionally lists the parts so
     that those that take down the same replica are adjacent, which keeps decision diagrams small.
     """
 
-    parts: Sequence[Part]
-    effects: Sequence[Effect]
+    parts: Sequence[RepairablePart]
+    effects: Sequence[FailureEffect]
     formula: Formula
     subjects: dict[str, int]
     order: Sequence[int] = ()

@@ -6,10 +6,10 @@ from typing import Annotated, Any, Self, get_args
 
 from msgspec import Meta, Struct, inspect
 
-from gxsim.kube.apiserver.decoding import undecodable
+from gxsim.kube.apiserver.decoding import find_decoding_errors
 from gxsim.kube.apiserver.defaulting import without_nulls
-from gxsim.loader.files.typed_values import typed
-from gxsim.loader.objects.objects import READ_ERRORS, cluster
+from gxsim.loader.files.typed_values import convert_typed
+from gxsim.loader.objects.objects import READ_ERRORS, assemble_cluster
 
 Count = Annotated[int, Meta(ge=1, le=1_000_000, description="a whole number from 1 to 1,000,000")]
 Positive = Annotated[float, Meta(gt=0, description="a number above 0")]
@@ -18,7 +18,7 @@ Share = Annotated[float, Meta(ge=0, le=1, description="a number from 0 to 1")]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Check:
+class ConformanceCheck:
     """One comparison of gxsim with a recorded fact. *detail* says what differed."""
 
     name: str
@@ -27,7 +27,7 @@ class Check:
 
 
 @dataclass(frozen=True, slots=True)
-class Form:
+class RecordingFormat:
     """One file format of a family of recordings.
 
     ``recognises`` tests a parsed document, ``type`` declares its fields, and ``replay`` yields the checks for a
@@ -36,7 +36,7 @@ class Form:
 
     recognises: Callable[[Any], Any]
     type: Any
-    replay: Callable[[Any], Iterable[Check]]
+    replay: Callable[[Any], Iterable[ConformanceCheck]]
     row_type: Any = None
 
     @property
@@ -56,7 +56,7 @@ def _is_numeric(declared: inspect.Type) -> bool:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Family:
+class RecordingFamily:
     """One kind of recording, in one or more formats.
 
     ``bound`` is the minimum fraction of checks that must agree. ``alternative`` is a second way to replay the same
@@ -65,51 +65,51 @@ class Family:
 
     name: str
     bound: float
-    forms: tuple[Form, ...]
-    beside: "Family | None" = None
+    forms: tuple[RecordingFormat, ...]
+    alternative: "RecordingFamily | None" = None
 
     def recognises(self, document: Any) -> bool:
         """Return True if *document* has one of the family's formats."""
         return any(form.recognises(document) for form in self.forms)
 
-    def replay(self, document: Any) -> list[Check]:
+    def replay(self, document: Any) -> list[ConformanceCheck]:
         """Return the checks of a recognized *document*. Raises ScenarioError if a field has the wrong type."""
         form = next(form for form in self.forms if form.recognises(document))
         if isinstance(document, list):
-            document = [_filled(row) for row in document]
-        return list(form.replay(typed(form.type, document, strict=False)))
+            document = [_without_empty_cells(row) for row in document]
+        return list(form.replay(convert_typed(form.type, document, strict=False)))
 
 
-def _filled(row: Any) -> Any:
+def _without_empty_cells(row: Any) -> Any:
     """Drop the empty cells of a table row, so that they count as absent."""
     return {name: cell for name, cell in row.items() if cell != ""} if isinstance(row, dict) else row
 
 
-class Manifest(dict[str, Any]):
+class RawObject(dict[str, Any]):
     """A Kubernetes object exactly as it was sent to the API. Only its kind and metadata are guaranteed."""
 
     @classmethod
     def of(cls, value: Any) -> Self:
         """Wrap *value*. Raises ValueError if it lacks a kind or metadata, or has a null list item."""
-        typed(_Identity, value)
+        convert_typed(_Identity, value)
         if _has_null_item(value):
             raise ValueError("a list has a null item")
         return cls(value)
 
 
-class ReadObject(Manifest):
+class DecodableObject(RawObject):
     """An object whose fields an API server can all decode."""
 
     @classmethod
     def of(cls, value: Any) -> Self:
         """Wrap *value* without its nulls. Raises ValueError if a field cannot be decoded."""
         result = super().of(without_nulls(value))
-        for violation in undecodable(result):
+        for violation in find_decoding_errors(result):
             raise ValueError(str(violation))
         return result
 
 
-class StoredObject(ReadObject):
+class StoredObject(DecodableObject):
     """An object as an API server stored it, which gxsim can load into a cluster."""
 
     @classmethod
@@ -117,7 +117,7 @@ class StoredObject(ReadObject):
         """Wrap *value* without its nulls. Raises ValueError if gxsim cannot load it."""
         result = super().of(value)
         try:
-            cluster([result])
+            assemble_cluster([result])
         except READ_ERRORS as error:
             raise ValueError(f"cannot be read: {error}") from None
         return result
@@ -135,7 +135,7 @@ def _has_null_item(value: Any) -> bool:
     return isinstance(value, dict) and any(map(_has_null_item, value.values()))
 
 
-def at(document: Any, *path: str | int) -> Any:
+def value_at(document: Any, *path: str | int) -> Any:
     """Return the value at *path* in a parsed *document*, or None if there is none."""
     for step in path:
         try:
@@ -145,12 +145,12 @@ def at(document: Any, *path: str | int) -> Any:
     return document
 
 
-def has(document: Any, *names: str) -> bool:
+def has_keys(document: Any, *names: str) -> bool:
     """Return True if *document* is a mapping that has all keys in *names*."""
     return isinstance(document, dict) and set(names) <= document.keys()
 
 
-def first(document: Any) -> Any:
+def first_value(document: Any) -> Any:
     """Return the first item of a list or the first value of a mapping, and None for anything else."""
     if isinstance(document, dict):
         return next(iter(document.values()), None)

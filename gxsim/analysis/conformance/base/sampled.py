@@ -8,14 +8,14 @@ import numpy as np
 from msgspec import Meta, Struct
 from numpy.typing import NDArray
 
-from gxsim.analysis.conformance.base.record import Check, Count, NotNegative, Positive, Share
+from gxsim.analysis.conformance.base.record import ConformanceCheck, Count, NotNegative, Positive, Share
 
-ERRORS = 3.0  # tolerance in standard errors of the difference
-SHARE = 0.02  # means within this relative difference always agree
+MAX_STANDARD_ERRORS = 3.0  # tolerance in standard errors of the difference
+MEAN_TOLERANCE = 0.02  # means within this relative difference always agree
 KS_AT_1_PERCENT = 1.63  # Kolmogorov: sqrt(n m / (n + m)) D exceeds this for 1% of samples from one distribution
 
 
-class Sample(Struct):
+class SampleSummary(Struct):
     """Summary statistics of recorded values. ``quantiles`` are keyed by level, such as ``p50``."""
 
     count: int = 0
@@ -31,7 +31,7 @@ class Proportion(Struct):
     p: Share
 
 
-class LibraryConfig(Struct, kw_only=True):
+class RaftLibraryConfig(Struct, kw_only=True):
     """Settings of the Raft library in a recording made in virtual time."""
 
     nodes: Annotated[int, Meta(ge=1, le=99, description="a whole number from 1 to 99")]
@@ -47,16 +47,16 @@ class LibraryConfig(Struct, kw_only=True):
     persist_ms: NotNegative
 
 
-class OfConfig(Protocol):
+class TrialRow(Protocol):
     """A trial row that names its configuration."""
 
     config: str
 
 
-Row = TypeVar("Row", bound=OfConfig)
+Row = TypeVar("Row", bound=TrialRow)
 
 
-def by_config(rows: Sequence[Row]) -> dict[str, list[Row]]:
+def group_by_config(rows: Sequence[Row]) -> dict[str, list[Row]]:
     """Group trial *rows* by their configuration, in file order."""
     trials: dict[str, list[Row]] = {}
     for row in rows:
@@ -64,12 +64,12 @@ def by_config(rows: Sequence[Row]) -> dict[str, list[Row]]:
     return trials
 
 
-def column(rows: Sequence[OfConfig], name: str) -> NDArray:
+def numeric_column(rows: Sequence[TrialRow], name: str) -> NDArray:
     """Return the values of the column *name* as floats, skipping rows that leave it empty."""
     return np.array([value for row in rows if (value := getattr(row, name)) is not None], float)
 
 
-def same_mean(name: str, values: NDArray, recorded: Sample, *, slack: float = 0.0) -> Check:
+def check_mean(name: str, values: NDArray, recorded: SampleSummary, *, slack: float = 0.0) -> ConformanceCheck:
     """Check that the means agree within three standard errors of their difference or 2%, plus *slack*.
 
     A small sample estimates its own spread poorly, so the larger of the two spreads is used.
@@ -77,11 +77,11 @@ def same_mean(name: str, values: NDArray, recorded: Sample, *, slack: float = 0.
     spread = max(float(values.std()), recorded.sd or 0.0)
     error = math.hypot(recorded.se or 0.0, spread / math.sqrt(len(values)))
     mean, expected = float(values.mean()), recorded.mean
-    allowed = max(ERRORS * error, SHARE * abs(expected)) + slack
+    allowed = max(MAX_STANDARD_ERRORS * error, MEAN_TOLERANCE * abs(expected)) + slack
     return _check(name, abs(mean - expected) <= allowed, f"mean {mean:.4g}, recorded {expected:.4g} +- {allowed:.3g}")
 
 
-def same_share(name: str, holds: NDArray, recorded: float, trials: int) -> Check:
+def check_proportion(name: str, holds: NDArray, recorded: float, trials: int) -> ConformanceCheck:
     """Check that the fraction of True in *holds* agrees with *recorded* within three standard errors.
 
     Each error is computed with one success and one failure added, so that it is never zero.
@@ -89,15 +89,15 @@ def same_share(name: str, holds: NDArray, recorded: float, trials: int) -> Check
     share, count = float(holds.mean()), len(holds)
     smoothed = (share * count + 1) / (count + 2), (recorded * trials + 1) / (trials + 2)
     error = math.sqrt(sum(p * (1 - p) / n for p, n in zip(smoothed, (count, trials), strict=True)))
-    allowed = ERRORS * error
+    allowed = MAX_STANDARD_ERRORS * error
     return _check(
         name, abs(share - recorded) <= allowed, f"share {share:.4f}, recorded {recorded:.4f} +- {allowed:.4f}"
     )
 
 
-def same_distribution(
+def check_quantiles(
     name: str, values: NDArray, probabilities: NDArray, quantiles: Sequence[float], count: int, *, slack: float
-) -> Check:
+) -> ConformanceCheck:
     """Run a Kolmogorov-Smirnov test at the 1% level against the recorded *quantiles* of *count* values.
 
     *slack* is added to the allowed distance. An atom has many probabilities at one value; the nearest one counts.
@@ -110,7 +110,7 @@ def same_distribution(
     return _check(name, distance <= allowed, f"KS distance {distance:.4f}, allowed {allowed:.4f}")
 
 
-def same_sample(name: str, values: NDArray, recorded: NDArray, *, slack: float) -> Check:
+def check_distribution(name: str, values: NDArray, recorded: NDArray, *, slack: float) -> ConformanceCheck:
     """Run a two-sample Kolmogorov-Smirnov test at the 1% level. *slack* is added to the allowed distance."""
     both = np.concatenate([values, recorded])
     shares, recorded_shares = (
@@ -121,11 +121,11 @@ def same_sample(name: str, values: NDArray, recorded: NDArray, *, slack: float) 
     return _check(name, distance <= allowed, f"KS distance {distance:.3f}, allowed {allowed:.3f}")
 
 
-def summary(values: NDArray) -> Sample:
+def summarize_sample(values: NDArray) -> SampleSummary:
     """Compute the count, mean, standard deviation and standard error of *values*."""
     spread = float(values.std(ddof=1)) if len(values) > 1 else 0.0
-    return Sample(len(values), float(values.mean()), spread, spread / math.sqrt(len(values)))
+    return SampleSummary(len(values), float(values.mean()), spread, spread / math.sqrt(len(values)))
 
 
-def _check(name: str, agreed: bool, detail: str) -> Check:
-    return Check(name=name, agreed=agreed, detail="" if agreed else detail)
+def _check(name: str, agreed: bool, detail: str) -> ConformanceCheck:
+    return ConformanceCheck(name=name, agreed=agreed, detail="" if agreed else detail)

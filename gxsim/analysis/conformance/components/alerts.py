@@ -7,11 +7,19 @@ from typing import Literal
 import numpy as np
 from msgspec import Struct
 
-from gxsim.analysis.conformance.base.record import Check, Count, Family, Form, NotNegative, at, has
-from gxsim.model.prometheus.labels import NAME, Labels, labels_of, labels_text
-from gxsim.model.prometheus.prometheus import Rule, RuleGroup
+from gxsim.analysis.conformance.base.record import (
+    ConformanceCheck,
+    Count,
+    NotNegative,
+    RecordingFamily,
+    RecordingFormat,
+    has_keys,
+    value_at,
+)
+from gxsim.model.prometheus.labels import NAME, Labels, format_series, to_labels
+from gxsim.model.prometheus.prometheus import PrometheusRule, RuleGroup
 from gxsim.monitoring.promql.series import Ints, QueryError, Series
-from gxsim.monitoring.promql.store import Store
+from gxsim.monitoring.promql.store import SeriesStore
 
 VERSION = 2
 # The sweeps only name their rule. These are its expression and ``for`` duration from the rules.yml beside them.
@@ -23,7 +31,7 @@ SWEPT_RULES = {
 Transitions = list[tuple[float, str]]
 
 
-class Alert(Struct):
+class RecordedAlert(Struct):
     """The state transitions of one label set, and the values of the rule's left-hand side."""
 
     labels: dict[str, str]
@@ -32,7 +40,7 @@ class Alert(Struct):
     max_value: float | None = None
 
 
-class Samples(Struct):
+class RecordedSeries(Struct):
     """The samples of one time series."""
 
     metric: str
@@ -40,22 +48,22 @@ class Samples(Struct):
     samples: list[tuple[float, float | Literal["stale"]]]
 
 
-class Case(Struct, kw_only=True):
+class EvaluationCase(Struct, kw_only=True):
     """Rule evaluations from 0 to *duration_s*, and the resulting alerts."""
 
     id: str
     eval_interval_s: Count
     duration_s: Count
-    alerts: list[Alert]
+    alerts: list[RecordedAlert]
 
 
-class TypedCase(Case, kw_only=True):
+class ExplicitCase(EvaluationCase, kw_only=True):
     """A case that lists all its samples."""
 
-    series: list[Samples]
+    series: list[RecordedSeries]
 
 
-class SweptCase(Case, kw_only=True):
+class SweptCase(EvaluationCase, kw_only=True):
     """A case with one series that is scraped without gaps."""
 
     rule: Literal["PodCrashLoop", "PostgreSQLDown", "APIErrorRateHigh"]
@@ -67,66 +75,70 @@ class SweptCase(Case, kw_only=True):
     value_changes: list[tuple[float, float]]
 
 
-class Timelines(Struct):
+class RuleRecording(Struct):
     """The cases of one rule."""
 
     rule: str
     expr: str
     for_s: NotNegative
     value_expr: str
-    cases: list[TypedCase]
+    cases: list[ExplicitCase]
 
 
-class Sweep(Struct):
+class TimingSweep(Struct):
     """Cases that differ only in their timing."""
 
     cases: list[SweptCase]
 
 
-def replay_timelines(recording: Timelines) -> Iterator[Check]:
+def replay_timelines(recording: RuleRecording) -> Iterator[ConformanceCheck]:
     """Check the alert states and the expression values of each case."""
-    rule = Rule(name=recording.rule, expr=recording.expr, for_s=recording.for_s)
+    rule = PrometheusRule(name=recording.rule, expr=recording.expr, for_s=recording.for_s)
     for case in recording.cases:
-        yield from _checks(case, rule, recording.value_expr, [_typed(series) for series in case.series])
+        yield from _check_case(case, rule, recording.value_expr, [_to_series(series) for series in case.series])
 
 
-def replay_sweep(recording: Sweep) -> Iterator[Check]:
+def replay_sweep(recording: TimingSweep) -> Iterator[ConformanceCheck]:
     """Check the alert states of each case, and the maximum value if it is recorded."""
     for case in recording.cases:
         expr, for_s = SWEPT_RULES[case.rule]
         times_s = np.arange(case.first_scrape_s, case.last_scrape_s + 1, case.scrape_interval_s)
         changes_s, values = np.array([(-math.inf, math.nan), *case.value_changes]).T
-        labels = labels_of({**case.labels, NAME: case.metric})
-        series = Series.of_samples(labels, times_s * 1000, values[np.searchsorted(changes_s, times_s, "right") - 1])
-        yield from _checks(case, Rule(name=case.rule, expr=expr, for_s=for_s), expr.rsplit(" ", 2)[0], [series])
+        labels = to_labels({**case.labels, NAME: case.metric})
+        series = Series.from_samples(labels, times_s * 1000, values[np.searchsorted(changes_s, times_s, "right") - 1])
+        yield from _check_case(
+            case, PrometheusRule(name=case.rule, expr=expr, for_s=for_s), expr.rsplit(" ", 2)[0], [series]
+        )
 
 
-def _typed(series: Samples) -> Series:
-    return Series.of_samples(
-        labels_of({**series.labels, NAME: series.metric}),
+def _to_series(series: RecordedSeries) -> Series:
+    return Series.from_samples(
+        to_labels({**series.labels, NAME: series.metric}),
         [round(time_s * 1000) for time_s, _ in series.samples],
         [math.nan if value == "stale" else value for _, value in series.samples],
         [value == "stale" for _, value in series.samples],
     )
 
 
-def _checks(case: Case, rule: Rule, value_expr: str, series: Sequence[Series]) -> Iterator[Check]:
+def _check_case(
+    case: EvaluationCase, rule: PrometheusRule, value_expr: str, series: Sequence[Series]
+) -> Iterator[ConformanceCheck]:
     """Evaluate *rule* on *series*, and check its transitions and the values of *value_expr* against *case*."""
-    store = Store()
+    store = SeriesStore()
     store.add(series)
-    recorded = {labels_of(alert.labels): alert.transitions for alert in case.alerts if alert.transitions}
-    actual = _transitions(case, rule, store)
+    recorded = {to_labels(alert.labels): alert.transitions for alert in case.alerts if alert.transitions}
+    actual = _simulate_transitions(case, rule, store)
     detail = "" if actual == recorded else f"transitions {[*actual.values()]}, recorded {[*recorded.values()]}"
-    yield Check(name=f"{case.id} states", agreed=not detail, detail=detail)
+    yield ConformanceCheck(name=f"{case.id} states", agreed=not detail, detail=detail)
     for alert in case.alerts:
         if alert.values is not None or alert.max_value is not None:
             times_ms = np.arange(0, case.duration_s + 1, case.eval_interval_s) * 1000
-            detail = _difference(alert, _values(store, value_expr, labels_of(alert.labels), times_ms))
-            name = f"{case.id} values of {labels_text(labels_of(alert.labels))}"
-            yield Check(name=name, agreed=not detail, detail=detail)
+            detail = _describe_mismatch(alert, _evaluate_values(store, value_expr, to_labels(alert.labels), times_ms))
+            name = f"{case.id} values of {format_series(to_labels(alert.labels))}"
+            yield ConformanceCheck(name=name, agreed=not detail, detail=detail)
 
 
-def _transitions(case: Case, rule: Rule, store: Store) -> dict[Labels, Transitions]:
+def _simulate_transitions(case: EvaluationCase, rule: PrometheusRule, store: SeriesStore) -> dict[Labels, Transitions]:
     """Evaluate *rule*, and return the (time in seconds, state) transitions of each label set."""
     from gxsim.monitoring.rules.manager import evaluate_groups  # lazy import keeps other commands fast
 
@@ -135,28 +147,28 @@ def _transitions(case: Case, rule: Rule, store: Store) -> dict[Labels, Transitio
     for alert in evaluate_groups(groups, store, version=VERSION, lives_ms=[(0, case.duration_s * 1000)]).activations:
         end = "dropped" if alert.firing_ms is None else "resolved"
         states = {alert.pending_ms: "pending", alert.firing_ms: "firing"} | {alert.ended_ms: end}
-        alert_transitions = transitions.setdefault(labels_of({**dict(alert.labels), "alertname": ""}), [])
+        alert_transitions = transitions.setdefault(to_labels({**dict(alert.labels), "alertname": ""}), [])
         alert_transitions += [(time_ms / 1000, state) for time_ms, state in states.items() if time_ms is not None]
     return transitions
 
 
-def _values(store: Store, expression: str, labels: Labels, times_ms: Ints) -> dict[float, float]:
+def _evaluate_values(store: SeriesStore, expression: str, labels: Labels, times_ms: Ints) -> dict[float, float]:
     """Evaluate *expression* at *times_ms*. Return the values of the series with *labels*, by time in seconds."""
-    from gxsim.monitoring.promql.engine import Engine  # lazy import keeps other commands fast
+    from gxsim.monitoring.promql.engine import PromQLEngine  # lazy import keeps other commands fast
 
     try:
-        result = Engine(store, version=VERSION).evaluate(expression, times_ms)
+        result = PromQLEngine(store, version=VERSION).evaluate(expression, times_ms)
     except QueryError:
         return {}
     return {
         time_ms / 1000: value
         for series_labels, values, present in zip(result.labels, result.values, result.present, strict=True)
-        if labels_of({**dict(series_labels), NAME: ""}) == labels
+        if to_labels({**dict(series_labels), NAME: ""}) == labels
         for time_ms, value in zip(times_ms[present].tolist(), values[present].tolist(), strict=True)
     }
 
 
-def _difference(alert: Alert, values: dict[float, float]) -> str:
+def _describe_mismatch(alert: RecordedAlert, values: dict[float, float]) -> str:
     """Describe the first of *values* that differs from the recording, or return "" if all agree."""
     if alert.values is None:
         highest = max(values.values(), default=None)
@@ -174,11 +186,17 @@ def _is_close(actual: float | None, recorded: float | None) -> bool:
     return math.isclose(actual, recorded, rel_tol=1e-9, abs_tol=1e-12) or (math.isnan(actual) and math.isnan(recorded))
 
 
-FAMILY = Family(
+FAMILY = RecordingFamily(
     name="alerts",
     bound=1.0,
     forms=(
-        Form(lambda document: has(document, "rule", "value_expr", "cases"), Timelines, replay_timelines),
-        Form(lambda document: has(at(document, "cases", 0), "value_changes", "alerts"), Sweep, replay_sweep),
+        RecordingFormat(
+            lambda document: has_keys(document, "rule", "value_expr", "cases"), RuleRecording, replay_timelines
+        ),
+        RecordingFormat(
+            lambda document: has_keys(value_at(document, "cases", 0), "value_changes", "alerts"),
+            TimingSweep,
+            replay_sweep,
+        ),
     ),
 )

@@ -8,7 +8,15 @@ from typing import Annotated
 import numpy as np
 from msgspec import Meta, Struct
 
-from gxsim.analysis.conformance.base.record import Check, Family, Form, NotNegative, Positive, at, has
+from gxsim.analysis.conformance.base.record import (
+    ConformanceCheck,
+    NotNegative,
+    Positive,
+    RecordingFamily,
+    RecordingFormat,
+    has_keys,
+    value_at,
+)
 from gxsim.simulation.storage import databases
 from gxsim.simulation.storage.rpo_rto import age_of_last_copy
 
@@ -37,7 +45,7 @@ class CommitLosses(Struct):
     runs: tuple[CommitLoss, ...]
 
 
-class Recovery(Struct):
+class CrashRecovery(Struct):
     """One kill of PostgreSQL under load, and the duration of the crash recovery."""
 
     series: str
@@ -48,8 +56,8 @@ class Recovery(Struct):
     end_checkpoint_s: float
 
 
-class Recoveries(Struct):
-    runs: tuple[Recovery, ...]
+class CrashRecoveries(Struct):
+    runs: tuple[CrashRecovery, ...]
 
 
 class Dump(Struct):
@@ -67,28 +75,28 @@ class Dumps(Struct):
     runs: tuple[Dump, ...]
 
 
-def _commit_losses(recording: CommitLosses) -> Iterator[Check]:
+def _check_commit_losses(recording: CommitLosses) -> Iterator[ConformanceCheck]:
     for number, run in enumerate(recording.runs):
-        yield from _commit_loss(number, run)
+        yield from _check_commit_loss(number, run)
 
 
-def _dumps(recording: Dumps) -> Iterator[Check]:
+def _check_dumps(recording: Dumps) -> Iterator[ConformanceCheck]:
     for run in recording.runs:
-        yield from _dump(run)
+        yield from _check_dump(run)
 
 
-def _commit_loss(number: int, run: CommitLoss) -> list[Check]:
+def _check_commit_loss(number: int, run: CommitLoss) -> list[ConformanceCheck]:
     """Check that a kill loses no more than ``synchronous_commit`` and ``wal_writer_delay`` allow."""
     delay_s = float(run.wal_writer_delay.removesuffix("ms")) / 1000
     limit = databases.asynchronous_loss_s(delay_s) if run.synchronous_commit == "off" else 0.0
     name = f"run {number}, synchronous_commit {run.synchronous_commit}, {run.wal_writer_delay}"
     return [
-        _at_most(f"{name}: loss", run.loss_window_s, limit),
-        _equal(f"{name}: what was lost was acknowledged", run.lost, max(0, run.acked - run.recovered)),
+        _check_at_most(f"{name}: loss", run.loss_window_s, limit),
+        _check_equal(f"{name}: what was lost was acknowledged", run.lost, max(0, run.acked - run.recovered)),
     ]
 
 
-def _recovery(recording: Recoveries) -> list[Check]:
+def _check_recoveries(recording: CrashRecoveries) -> list[ConformanceCheck]:
     """Check each crash recovery time against the model, and that more WAL takes longer on an idle host."""
     runs = recording.runs
     checks = []
@@ -97,31 +105,36 @@ def _recovery(recording: Recoveries) -> list[Check]:
         name = f"run {number}, {run.series}, {run.killed}, {wal / MB:.0f} MB"
         parts_s = run.redo_s + run.end_checkpoint_s
         checks += [
-            _within(f"{name}: to accept", run.to_accept_s, databases.recovery_s(wal)),
-            _within(f"{name}: redo rate", wal / run.redo_s, databases.REDO_RATE_BYTES),
-            _within(f"{name}: beside redo and checkpoint", run.to_accept_s - parts_s, (0.0, databases.START_S[1])),
+            _check_within(f"{name}: to accept", run.to_accept_s, databases.recovery_s(wal)),
+            _check_within(f"{name}: redo rate", wal / run.redo_s, databases.REDO_RATE_BYTES),
+            _check_within(
+                f"{name}: beside redo and checkpoint", run.to_accept_s - parts_s, (0.0, databases.START_S[1])
+            ),
         ]
     idle_runs = sorted((run.wal_since_checkpoint_mb, run.redo_s) for run in runs if run.series == "quiet")
     rising = all(a[1] < b[1] for a, b in pairwise(idle_runs))
-    return [*checks, Check(name="more WAL takes longer on a quiet host", agreed=rising, detail=str(idle_runs))]
+    return [
+        *checks,
+        ConformanceCheck(name="more WAL takes longer on a quiet host", agreed=rising, detail=str(idle_runs)),
+    ]
 
 
-def _dump(run: Dump) -> list[Check]:
+def _check_dump(run: Dump) -> list[ConformanceCheck]:
     """Check the CPU time and size of a dump, and the rate of its restore."""
     name, database = f"{run.gb} GB", run.db_bytes
     expected = float(databases.dump_cpu_s(run.dump_Fc_Z0_bytes))
     tolerated = ((1 - CPU_TOLERANCE) * expected, (1 + CPU_TOLERANCE) * expected)
     return [
-        _within(f"{name}: CPU of pg_dump", run.dump_Fc_default_cpu_s, tolerated),
-        _within(f"{name}: dump over database", run.dump_Fc_default_bytes / database, databases.DUMP_RATIO),
-        _within(f"{name}: restore rate", database / run.restore_j1_s, databases.RESTORE_RATE_BYTES),
+        _check_within(f"{name}: CPU of pg_dump", run.dump_Fc_default_cpu_s, tolerated),
+        _check_within(f"{name}: dump over database", run.dump_Fc_default_bytes / database, databases.DUMP_RATIO),
+        _check_within(f"{name}: restore rate", database / run.restore_j1_s, databases.RESTORE_RATE_BYTES),
     ]
 
 
 # ---- Redis ----------------------------------------------------------------------------------------------------------
 
 
-class Kill(Struct):
+class RedisKill(Struct):
     """One kill of Redis, and the writes that it lost."""
 
     mode: str
@@ -131,64 +144,74 @@ class Kill(Struct):
     bgsave_every_s: Positive | None = None
 
 
-class Trace(Struct):
+class FsyncTrace(Struct):
     """The start and duration of each fsync, and the longest time for which data stayed unsynced."""
 
     fsyncs: Annotated[tuple[tuple[float, float], ...], Meta(min_length=1, description="pairs of times")]
     worst_exposure_s: float
 
 
-class Redis(Struct):
-    kill_runs: tuple[Kill, ...]
-    aof_everysec_fsync_times: tuple[Trace, ...] = ()
+class RedisRecording(Struct):
+    kill_runs: tuple[RedisKill, ...]
+    aof_everysec_fsync_times: tuple[FsyncTrace, ...] = ()
 
 
-def _redis(recording: Redis) -> list[Check]:
+def _check_redis(recording: RedisRecording) -> list[ConformanceCheck]:
     """Check the loss of each kill, and the unsynced time of each fsync trace."""
-    checks = [check for number, run in enumerate(recording.kill_runs) for check in _kill(number, run)]
+    checks = [check for number, run in enumerate(recording.kill_runs) for check in _check_redis_kill(number, run)]
     for number, traced in enumerate(recording.aof_everysec_fsync_times):
         starts, durations = np.array(traced.fsyncs).T
         exposed = float(databases.unsynced_s(starts, durations).max())
         close = abs(exposed - traced.worst_exposure_s) < 1e-3  # the trace has a resolution of 0.1 ms
-        checks.append(Check(name=f"trace {number}: longest unsynced stretch", agreed=close, detail=f"{exposed:.4f} s"))
-        checks.append(_at_most(f"trace {number}: appendfsync everysec", exposed, EVERY_SECOND_S))
+        checks.append(
+            ConformanceCheck(name=f"trace {number}: longest unsynced stretch", agreed=close, detail=f"{exposed:.4f} s")
+        )
+        checks.append(_check_at_most(f"trace {number}: appendfsync everysec", exposed, EVERY_SECOND_S))
     return checks
 
 
-def _kill(number: int, run: Kill) -> list[Check]:
+def _check_redis_kill(number: int, run: RedisKill) -> list[ConformanceCheck]:
     """Check the writes that one kill lost against its persistence mode: AOF, periodic BGSAVE or a save rule."""
     lost_s, mode = run.loss_window_s, run.mode
     name = f"run {number}, {mode}"
     if mode.startswith("aof"):
-        return [_equal(f"{name}: writes lost", run.lost, 0)]
+        return [_check_equal(f"{name}: writes lost", run.lost, 0)]
     if every_s := run.bgsave_every_s:
         ages = age_of_last_copy(np.array([run.ran_s] * 2), every_s, np.array([0.0, LONGEST_SNAPSHOT_S]))
         near = bool((np.abs(ages - lost_s) <= SCHEDULE_S).any())
         detail = f"lost {lost_s:.2f} s, the last copy is {ages[0]:.2f} s old, or {ages[1]:.2f} s if it was not finished"
-        return [Check(name=f"{name} every {every_s:g} s: loss", agreed=near, detail=detail)]
+        return [ConformanceCheck(name=f"{name} every {every_s:g} s: loss", agreed=near, detail=detail)]
     rule = re.search(r"_(\d+)s_\d+$", mode)
     after_s = float(rule[1]) if rule else 0.0
-    return [_at_most(f"{name}: loss", lost_s, databases.save_rule_loss_s(after_s, LONGEST_SNAPSHOT_S))]
+    return [_check_at_most(f"{name}: loss", lost_s, databases.save_rule_loss_s(after_s, LONGEST_SNAPSHOT_S))]
 
 
-def _at_most(name: str, value: float, limit: float) -> Check:
-    return Check(name=name, agreed=value <= limit, detail=f"{value:.4g} with {limit:.4g} at most")
+def _check_at_most(name: str, value: float, limit: float) -> ConformanceCheck:
+    return ConformanceCheck(name=name, agreed=value <= limit, detail=f"{value:.4g} with {limit:.4g} at most")
 
 
-def _within(name: str, value: float, ends: tuple[float, float]) -> Check:
-    return Check(
+def _check_within(name: str, value: float, ends: tuple[float, float]) -> ConformanceCheck:
+    return ConformanceCheck(
         name=name, agreed=ends[0] <= value <= ends[1], detail=f"{value:.4g} against {ends[0]:.4g}–{ends[1]:.4g}"
     )
 
 
-def _equal(name: str, value: float, expected: float) -> Check:
-    return Check(name=name, agreed=value == expected, detail=f"{value:g} instead of {expected:g}")
+def _check_equal(name: str, value: float, expected: float) -> ConformanceCheck:
+    return ConformanceCheck(name=name, agreed=value == expected, detail=f"{value:g} instead of {expected:g}")
 
 
 _FORMS = (
-    Form(lambda document: has(document, "redis", "kill_runs"), Redis, _redis),
-    Form(lambda document: has(at(document, "runs", 0), "synchronous_commit"), CommitLosses, _commit_losses),
-    Form(lambda document: has(at(document, "runs", 0), "wal_since_checkpoint_mb"), Recoveries, _recovery),
-    Form(lambda document: has(at(document, "runs", 0), "dump_Fc_Z0_bytes"), Dumps, _dumps),
+    RecordingFormat(lambda document: has_keys(document, "redis", "kill_runs"), RedisRecording, _check_redis),
+    RecordingFormat(
+        lambda document: has_keys(value_at(document, "runs", 0), "synchronous_commit"),
+        CommitLosses,
+        _check_commit_losses,
+    ),
+    RecordingFormat(
+        lambda document: has_keys(value_at(document, "runs", 0), "wal_since_checkpoint_mb"),
+        CrashRecoveries,
+        _check_recoveries,
+    ),
+    RecordingFormat(lambda document: has_keys(value_at(document, "runs", 0), "dump_Fc_Z0_bytes"), Dumps, _check_dumps),
 )
-FAMILY = Family(name="databases", bound=0.95, forms=_FORMS)
+FAMILY = RecordingFamily(name="databases", bound=0.95, forms=_FORMS)

@@ -6,20 +6,26 @@ from itertools import pairwise
 import numpy as np
 from msgspec import Struct
 
-from gxsim.analysis.conformance.base.record import Check, Family, Form, at, has
-from gxsim.analysis.conformance.base.sampled import same_mean, summary
-from gxsim.analysis.conformance.components.etcd_names import Settings, settings_of
+from gxsim.analysis.conformance.base.record import (
+    ConformanceCheck,
+    RecordingFamily,
+    RecordingFormat,
+    has_keys,
+    value_at,
+)
+from gxsim.analysis.conformance.base.sampled import check_mean, summarize_sample
+from gxsim.analysis.conformance.components.etcd_settings import EtcdSettings, settings_from_name
 from gxsim.util.rng import Streams
 
 STAGES = ("events", "after_kill", "after_restart", "events_since_deaf")
 CAMPAIGNS = ("candidate", "precandidate")
-OFF_TICK = 0.25  # tolerance in ticks; log lines were timestamped on arrival, on a busy machine
+TICK_TOLERANCE = 0.25  # tolerance in ticks; log lines were timestamped on arrival, on a busy machine
 NOISE_MS = 60.0  # a campaign is logged within this time
-FEW = 10  # with fewer pauses, their mean is not tested
-DRAWN = 20_000
+MIN_PAUSES = 10  # with fewer pauses, their mean is not tested
+TIMEOUT_DRAWS = 20_000
 
 
-class Event(Struct):
+class EtcdLogEvent(Struct):
     """A line of a member's log. ``member`` is None for an event of the client."""
 
     event: str
@@ -28,34 +34,34 @@ class Event(Struct):
     term: str = ""
 
 
-class Trial(Struct):
+class LoggedTrial(Struct):
     """The events logged in each stage of one trial."""
 
     config: str
     trial: int
-    events: tuple[Event, ...] | None = None
-    after_kill: tuple[Event, ...] | None = None
-    after_restart: tuple[Event, ...] | None = None
-    events_since_deaf: tuple[Event, ...] | None = None
+    events: tuple[EtcdLogEvent, ...] | None = None
+    after_kill: tuple[EtcdLogEvent, ...] | None = None
+    after_restart: tuple[EtcdLogEvent, ...] | None = None
+    events_since_deaf: tuple[EtcdLogEvent, ...] | None = None
 
 
-def replay(trials: Sequence[Trial]) -> list[Check]:
+def replay(trials: Sequence[LoggedTrial]) -> list[ConformanceCheck]:
     """Check each rule in each trial, and the mean pause between unsuccessful campaigns per configuration."""
-    checks: list[Check] = []
+    checks: list[ConformanceCheck] = []
     pauses: dict[str, list[float]] = {}
     for trial in trials:
-        settings, name = settings_of(trial.config), f"{trial.config} {trial.trial}"
-        checks += _first_campaign(name, trial, settings)
+        settings, name = settings_from_name(trial.config), f"{trial.config} {trial.trial}"
+        checks += _check_first_campaign(name, trial, settings)
         for stage in STAGES:
             events = [event for event in getattr(trial, stage) or () if event.member is not None]
-            ticks = _pauses(events, settings)
+            ticks = _campaign_pauses(events, settings)
             pauses.setdefault(trial.config, []).extend(ticks)
-            checks += (_whole_ticks(name, pause, settings) for pause in ticks)
-            checks += _leaders(name, events)
-    return [*checks, *(check for config, ticks in pauses.items() for check in _mean_pause(config, ticks))]
+            checks += (_check_whole_ticks(name, pause, settings) for pause in ticks)
+            checks += _check_election_safety(name, events)
+    return [*checks, *(check for config, ticks in pauses.items() for check in _check_mean_pause(config, ticks))]
 
 
-def _first_campaign(name: str, trial: Trial, settings: Settings) -> Iterator[Check]:
+def _check_first_campaign(name: str, trial: LoggedTrial, settings: EtcdSettings) -> Iterator[ConformanceCheck]:
     """Check that the first campaign comes E - 2 to 2E - 1 ticks after the leader dies, for an election timeout E.
 
     The lower bound is two ticks short because the first and last ticks are partial.
@@ -64,14 +70,14 @@ def _first_campaign(name: str, trial: Trial, settings: Settings) -> Iterator[Che
     if campaigns:
         low, high = settings.election_ticks - 2, 2 * settings.election_ticks - 1
         ticks = (min(campaigns) - NOISE_MS) / settings.heartbeat_ms, min(campaigns) / settings.heartbeat_ms
-        yield Check(
+        yield ConformanceCheck(
             name=f"{name} first campaign",
             agreed=ticks[0] <= high and ticks[1] >= low,
             detail=f"{ticks[1]:.1f} ticks after the kill, expected {low} to {high}",
         )
 
 
-def _pauses(events: Sequence[Event], settings: Settings) -> list[float]:
+def _campaign_pauses(events: Sequence[EtcdLogEvent], settings: EtcdSettings) -> list[float]:
     """Return the ticks between consecutive campaigns of one kind by one member, with no other event in between."""
     pauses = []
     for member in {event.member for event in events}:
@@ -82,36 +88,40 @@ def _pauses(events: Sequence[Event], settings: Settings) -> list[float]:
     return pauses
 
 
-def _whole_ticks(name: str, pause: float, settings: Settings) -> Check:
+def _check_whole_ticks(name: str, pause: float, settings: EtcdSettings) -> ConformanceCheck:
     """Check that a *pause* is a whole number of ticks from E to 2E - 1, as a randomized election timeout is."""
     low, high = settings.election_ticks, 2 * settings.election_ticks - 1
-    whole = abs(pause - round(pause)) <= OFF_TICK and low <= round(pause) <= high
+    whole = abs(pause - round(pause)) <= TICK_TOLERANCE and low <= round(pause) <= high
     detail = f"{pause:.2f} ticks, expected a whole number {low} to {high}"
-    return Check(name=f"{name} pause", agreed=whole, detail=detail)
+    return ConformanceCheck(name=f"{name} pause", agreed=whole, detail=detail)
 
 
-def _mean_pause(config: str, pauses: Sequence[float]) -> Iterator[Check]:
+def _check_mean_pause(config: str, pauses: Sequence[float]) -> Iterator[ConformanceCheck]:
     """Check that the mean of *pauses* fits uniformly drawn election timeouts."""
-    if len(pauses) >= FEW:
-        ticks = settings_of(config).election_ticks
-        drawn = Streams(0).take(f"validate/{config}/pauses").integers(ticks, 2 * ticks, DRAWN).astype(float)
-        yield same_mean(f"{config} mean pause", drawn, summary(np.array(pauses)))
+    if len(pauses) >= MIN_PAUSES:
+        ticks = settings_from_name(config).election_ticks
+        drawn = Streams(0).take(f"validate/{config}/pauses").integers(ticks, 2 * ticks, TIMEOUT_DRAWS).astype(float)
+        yield check_mean(f"{config} mean pause", drawn, summarize_sample(np.array(pauses)))
 
 
-def _leaders(name: str, events: Sequence[Event]) -> Iterator[Check]:
+def _check_election_safety(name: str, events: Sequence[EtcdLogEvent]) -> Iterator[ConformanceCheck]:
     """Check election safety: each term has at most one leader, which was a candidate in that term."""
     elected = [event for event in events if event.event == "leader"]
     candidacies = {(event.member, event.term) for event in events if event.event == "candidate"}
     if elected:
         terms = {event.term for event in elected}
-        yield Check(
+        yield ConformanceCheck(
             name=f"{name} one leader", agreed=len(terms) == len(elected), detail=f"{len(elected)} in {len(terms)} terms"
         )
         never_candidates = [event.member for event in elected if (event.member, event.term) not in candidacies]
-        yield Check(
+        yield ConformanceCheck(
             name=f"{name} stood", agreed=not never_candidates, detail=f"{never_candidates} led without having stood"
         )
 
 
-_FORM = Form(lambda document: any(has(at(document, 0), "config", stage) for stage in STAGES), tuple[Trial, ...], replay)
-FAMILY = Family(name="etcd_events", bound=0.9, forms=(_FORM,))
+_FORM = RecordingFormat(
+    lambda document: any(has_keys(value_at(document, 0), "config", stage) for stage in STAGES),
+    tuple[LoggedTrial, ...],
+    replay,
+)
+FAMILY = RecordingFamily(name="etcd_events", bound=0.9, forms=(_FORM,))

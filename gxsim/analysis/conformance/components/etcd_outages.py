@@ -8,13 +8,36 @@ import numpy as np
 from msgspec import Struct
 from numpy.typing import NDArray
 
-from gxsim.analysis.conformance.base.record import Check, Family, Form, Positive, Share, at, first, has
-from gxsim.analysis.conformance.base.sampled import Row, Sample, by_config, column, same_mean, same_sample, same_share
-from gxsim.analysis.conformance.components.etcd_names import Config, Members, Settings, settings_in, settings_of
-from gxsim.analysis.conformance.components.raft_partitions import Config as PartitionConfig
-from gxsim.analysis.conformance.components.raft_partitions import Trial, trial
-from gxsim.simulation.raft.group import Group, symmetric
-from gxsim.simulation.raft.profiles import Profile
+from gxsim.analysis.conformance.base.record import (
+    ConformanceCheck,
+    Positive,
+    RecordingFamily,
+    RecordingFormat,
+    Share,
+    first_value,
+    has_keys,
+    value_at,
+)
+from gxsim.analysis.conformance.base.sampled import (
+    Row,
+    SampleSummary,
+    check_distribution,
+    check_mean,
+    check_proportion,
+    group_by_config,
+    numeric_column,
+)
+from gxsim.analysis.conformance.components.etcd_settings import (
+    EtcdSettings,
+    Members,
+    RecordedEtcdConfig,
+    settings_from_config,
+    settings_from_name,
+)
+from gxsim.analysis.conformance.components.raft_partitions import PartitionOutcome, simulate_partition
+from gxsim.analysis.conformance.components.raft_partitions import PartitionSettings as PartitionConfig
+from gxsim.simulation.raft.group import RaftCluster, uniform_delays
+from gxsim.simulation.raft.profiles import RaftProfile
 from gxsim.simulation.raft.voter import Role
 from gxsim.util.rng import Streams
 
@@ -27,18 +50,18 @@ DEAF_TICKS, WATCHED_TICKS = 45, 80  # 4 to 5 election timeouts, then 8
 DeafMode = Literal["deaf_follower", "deaf_leader"]
 
 
-class DeafConfig(Config, kw_only=True):
+class DeafConfig(RecordedEtcdConfig, kw_only=True):
     mode: DeafMode
 
 
-class Deaf(Struct):
+class DeafSummary(Struct):
     """The summary of all trials of one configuration in which a member is deaf for a while."""
 
     config: DeafConfig
     trials: int
     election_won_after_heal_share: Share
-    heal_to_last_election_ms: Sample
-    term_growth_while_deaf: Sample
+    heal_to_last_election_ms: SampleSummary
+    term_growth_while_deaf: SampleSummary
 
 
 class DeafTrial(Struct, kw_only=True):
@@ -52,20 +75,20 @@ class DeafTrial(Struct, kw_only=True):
     heal_to_last_election_ms: float | None = None
 
 
-class Loss(Struct):
-    restart_to_first_write_ms: Sample
-    surviving_leader_stepdown_ms: Sample
+class QuorumLossTimes(Struct):
+    restart_to_first_write_ms: SampleSummary
+    surviving_leader_stepdown_ms: SampleSummary
 
 
-class Lost(Struct):
+class QuorumLossSummary(Struct):
     """The summary of all trials of one configuration in which a majority is killed, with and without the leader."""
 
-    config: Config
-    leader_killed: Loss
-    leader_survived_kill: Loss
+    config: RecordedEtcdConfig
+    leader_killed: QuorumLossTimes
+    leader_survived_kill: QuorumLossTimes
 
 
-class LossTrial(Struct, kw_only=True):
+class QuorumLossTrial(Struct, kw_only=True):
     config: str
     members: Members
     heartbeat_ms: Positive
@@ -80,19 +103,25 @@ class LossTrial(Struct, kw_only=True):
     put: str
 
 
-def _each(check_trials: Callable[[str, list[Row]], Iterator[Check]]) -> Callable[[Sequence[Row]], Iterator[Check]]:
+def _for_each_config(
+    check_trials: Callable[[str, list[Row]], Iterator[ConformanceCheck]],
+) -> Callable[[Sequence[Row]], Iterator[ConformanceCheck]]:
     """Build a replay function that applies *check_trials* to the rows of each configuration."""
     return lambda rows: (
-        check for name, config_rows in by_config(rows).items() for check in check_trials(name, config_rows)
+        check for name, config_rows in group_by_config(rows).items() for check in check_trials(name, config_rows)
     )
 
 
-def _all(check_summary: Callable[[Any], Iterator[Check]]) -> Callable[[Mapping[str, Any]], Iterator[Check]]:
+def _for_each_summary(
+    check_summary: Callable[[Any], Iterator[ConformanceCheck]],
+) -> Callable[[Mapping[str, Any]], Iterator[ConformanceCheck]]:
     """Build a replay function that applies *check_summary* to each configuration of a summary file."""
     return lambda document: (check for recorded in document.values() for check in check_summary(recorded))
 
 
-def deaf_trials(name: str, mode: DeafMode, settings: Settings, one_way_ms: float) -> list[Trial]:
+def simulate_deaf_member(
+    name: str, mode: DeafMode, settings: EtcdSettings, one_way_ms: float
+) -> list[PartitionOutcome]:
     """Simulate trials in which one member of the recorded cluster is deaf for a while and then recovers."""
     config = PartitionConfig(
         scenario=mode,
@@ -107,67 +136,67 @@ def deaf_trials(name: str, mode: DeafMode, settings: Settings, one_way_ms: float
         persist_ms=PERSIST_MS,
     )
     rng = Streams(0).take(f"validate/{name}")
-    return [trial(config, DEAF_TICKS, WATCHED_TICKS, rng) for _ in range(DEAF_TRIALS)]
+    return [simulate_partition(config, DEAF_TICKS, WATCHED_TICKS, rng) for _ in range(DEAF_TRIALS)]
 
 
-def _deaf(recorded: Deaf) -> Iterator[Check]:
+def _check_deaf_summary(recorded: DeafSummary) -> Iterator[ConformanceCheck]:
     """Check a summary: how often the returning member unseats the leader, the time to settle, and the terms gained."""
     config, name = recorded.config, recorded.config.label
-    trials = deaf_trials(name, config.mode, settings_in(config), config.oneway_ms)
+    trials = simulate_deaf_member(name, config.mode, settings_from_config(config), config.oneway_ms)
     unseated = np.array([outcome.elections_after_heal > 0 for outcome in trials])
-    yield same_share(f"{name} unseats", unseated, recorded.election_won_after_heal_share, recorded.trials)
+    yield check_proportion(f"{name} unseats", unseated, recorded.election_won_after_heal_share, recorded.trials)
     settled_ms = np.array([outcome.last_election_ms for outcome in trials])[unseated]
     if recorded.heal_to_last_election_ms.count and len(settled_ms):
-        yield same_mean(f"{name} settles", settled_ms, recorded.heal_to_last_election_ms, slack=NOISE_MS)
+        yield check_mean(f"{name} settles", settled_ms, recorded.heal_to_last_election_ms, slack=NOISE_MS)
     terms = np.array([outcome.terms_gained for outcome in trials])
-    yield same_mean(f"{name} terms", terms, recorded.term_growth_while_deaf, slack=0.1)
+    yield check_mean(f"{name} terms", terms, recorded.term_growth_while_deaf, slack=0.1)
 
 
-def _deaf_trials(name: str, rows: Sequence[DeafTrial]) -> Iterator[Check]:
+def _check_deaf_trials(name: str, rows: Sequence[DeafTrial]) -> Iterator[ConformanceCheck]:
     """Check single trials: how often the returning member unseats the leader, the time to settle, and terms gained."""
     mode: DeafMode = "deaf_leader" if rows[0].deaf_member == "leader" else "deaf_follower"
-    settings = replace(settings_of(name), members=rows[0].members, pre_vote=rows[0].prevote)
-    trials = deaf_trials(f"{name} trials", mode, settings, 0.0)
+    settings = replace(settings_from_name(name), members=rows[0].members, pre_vote=rows[0].prevote)
+    trials = simulate_deaf_member(f"{name} trials", mode, settings, 0.0)
     unseated = np.array([outcome.elections_after_heal > 0 for outcome in trials])
-    won = column(rows, "elections_won_after_heal")
-    yield same_share(f"{name} unseated", unseated, float(np.mean(won > 0)), len(rows))
+    won = numeric_column(rows, "elections_won_after_heal")
+    yield check_proportion(f"{name} unseated", unseated, float(np.mean(won > 0)), len(rows))
     settled_ms, recorded_ms = (
         np.array([outcome.last_election_ms for outcome in trials])[unseated],
-        column(rows, "heal_to_last_election_ms"),
+        numeric_column(rows, "heal_to_last_election_ms"),
     )
     if len(settled_ms) and len(recorded_ms):
-        yield same_sample(f"{name} time to settle", settled_ms, recorded_ms, slack=NOISE_SHARE)
-    grown = column(rows, "highest_term_at_heal") - column(rows, "term_before")
+        yield check_distribution(f"{name} time to settle", settled_ms, recorded_ms, slack=NOISE_SHARE)
+    grown = numeric_column(rows, "highest_term_at_heal") - numeric_column(rows, "term_before")
     gained = np.array([outcome.terms_gained for outcome in trials], float)
-    yield same_sample(f"{name} terms gained", gained, grown, slack=NOISE_SHARE)
+    yield check_distribution(f"{name} terms gained", gained, grown, slack=NOISE_SHARE)
 
 
-def _lost(recorded: Lost) -> Iterator[Check]:
+def _check_quorum_loss_summary(recorded: QuorumLossSummary) -> Iterator[ConformanceCheck]:
     """Check a summary: when a leader without quorum steps down, and the time from a restart to the first write."""
     config = recorded.config
-    profile = Profile(
+    profile = RaftProfile(
         tick_s=config.heartbeat_ms / 1000,
         election_ticks=config.election_ms // config.heartbeat_ms,
         pre_vote=config.prevote,
         persist_s=PERSIST_MS / 1000,
     )
     for case in ("leader_killed", "leader_survived_kill"):
-        recorded_times: Loss = getattr(recorded, case)
+        recorded_times: QuorumLossTimes = getattr(recorded, case)
         name = f"{config.label} {case}"
         rng = Streams(0).take(f"validate/{name}")
-        simulated_ms = losses(profile, config.members, leader_too=case == "leader_killed", rng=rng) * 1000
+        simulated_ms = simulate_quorum_loss(profile, config.members, leader_too=case == "leader_killed", rng=rng) * 1000
         if recorded_times.surviving_leader_stepdown_ms.count:
             stepdown_ms = simulated_ms[~np.isnan(simulated_ms[:, 0]), 0]  # some have not stepped down by the restart
-            yield same_mean(
+            yield check_mean(
                 f"{name} stepdown", stepdown_ms, recorded_times.surviving_leader_stepdown_ms, slack=NOISE_MS
             )
         write_ms = simulated_ms[:, 1] + START_MS
-        yield same_mean(f"{name} first write", write_ms, recorded_times.restart_to_first_write_ms, slack=NOISE_MS)
+        yield check_mean(f"{name} first write", write_ms, recorded_times.restart_to_first_write_ms, slack=NOISE_MS)
 
 
-def _loss_trials(name: str, rows: Sequence[LossTrial]) -> Iterator[Check]:
+def _check_quorum_loss_trials(name: str, rows: Sequence[QuorumLossTrial]) -> Iterator[ConformanceCheck]:
     """Check single trials: the step-down and first-write times, and that only local reads work without quorum."""
-    profile = Profile(
+    profile = RaftProfile(
         tick_s=rows[0].heartbeat_ms / 1000,
         election_ticks=round(rows[0].election_ms / rows[0].heartbeat_ms),
         pre_vote=rows[0].prevote,
@@ -178,26 +207,26 @@ def _loss_trials(name: str, rows: Sequence[LossTrial]) -> Iterator[Check]:
         if not runs:
             continue
         rng = Streams(0).take(f"validate/{name} trials {case}")
-        simulated_ms = losses(profile, rows[0].members, leader_too=is_leader_killed, rng=rng) * 1000
+        simulated_ms = simulate_quorum_loss(profile, rows[0].members, leader_too=is_leader_killed, rng=rng) * 1000
         stepdown_ms, recorded_ms = (
             simulated_ms[~np.isnan(simulated_ms[:, 0]), 0],
-            column(runs, "surviving_leader_stepdown_ms"),
+            numeric_column(runs, "surviving_leader_stepdown_ms"),
         )
         if len(recorded_ms):
-            yield same_sample(f"{name} {case} stepdown", stepdown_ms, recorded_ms, slack=NOISE_SHARE)
-        write_ms, wrote_ms = simulated_ms[:, 1] + START_MS, column(runs, "restart_to_first_write_ms")
-        yield same_sample(f"{name} {case} first write", write_ms, wrote_ms, slack=NOISE_SHARE)
+            yield check_distribution(f"{name} {case} stepdown", stepdown_ms, recorded_ms, slack=NOISE_SHARE)
+        write_ms, wrote_ms = simulated_ms[:, 1] + START_MS, numeric_column(runs, "restart_to_first_write_ms")
+        yield check_distribution(f"{name} {case} first write", write_ms, wrote_ms, slack=NOISE_SHARE)
     for row in rows:
         timed_out = all("deadline exceeded" in answer for answer in (row.linearizable_read, row.put))
         no_writes = row.writes_started_after_kill_that_succeeded == 0
-        yield Check(
+        yield ConformanceCheck(
             name=f"{name} no quorum",
             agreed=timed_out and no_writes and row.serializable_read == "ok",
             detail=f"local read {row.serializable_read}, write {row.put}",
         )
 
 
-def losses(profile: Profile, voters: int, *, leader_too: bool, rng: np.random.Generator) -> NDArray:
+def simulate_quorum_loss(profile: RaftProfile, voters: int, *, leader_too: bool, rng: np.random.Generator) -> NDArray:
     """Simulate killing a majority, with the leader if *leader_too*, and then restarting one member.
 
     Return seconds with the shape (trials, 2): from the kill until a surviving leader steps down (NaN if it does not),
@@ -206,8 +235,8 @@ def losses(profile: Profile, voters: int, *, leader_too: bool, rng: np.random.Ge
     timeout_s = profile.election_timeout_s
     results: list[tuple[float, float]] = []
     while len(results) < LOSS_TRIALS:
-        group = Group(profile, symmetric(LOOPBACK_MS / 1000, voters), rng)
-        while not group.steady():
+        group = RaftCluster(profile, uniform_delays(LOOPBACK_MS / 1000, voters), rng)
+        while not group.is_steady():
             group.run(timeout_s)
         group.run(timeout_s * rng.uniform(2, 3))
         leader, start_s, stepdown_s = group.leader, group.now_s, np.nan
@@ -221,7 +250,7 @@ def losses(profile: Profile, voters: int, *, leader_too: bool, rng: np.random.Ge
         returned_s = group.now_s
         for _ in group.restart(int(rng.choice(killed))):
             pass
-        while not group.writable():
+        while not group.is_writable():
             for _ in group.advance(group.next_s):
                 pass
         results.append((stepdown_s, group.now_s - returned_s))
@@ -229,17 +258,27 @@ def losses(profile: Profile, voters: int, *, leader_too: bool, rng: np.random.Ge
 
 
 _FORMS = (
-    Form(
-        lambda document: has(at(document, 0), "deaf_member", "deaf_ms", "heal_to_last_election_ms"),
+    RecordingFormat(
+        lambda document: has_keys(value_at(document, 0), "deaf_member", "deaf_ms", "heal_to_last_election_ms"),
         tuple[DeafTrial, ...],
-        _each(_deaf_trials),
+        _for_each_config(_check_deaf_trials),
     ),
-    Form(
-        lambda document: has(at(document, 0), "leader_among_killed", "restart_to_first_write_ms", "linearizable_read"),
-        tuple[LossTrial, ...],
-        _each(_loss_trials),
+    RecordingFormat(
+        lambda document: has_keys(
+            value_at(document, 0), "leader_among_killed", "restart_to_first_write_ms", "linearizable_read"
+        ),
+        tuple[QuorumLossTrial, ...],
+        _for_each_config(_check_quorum_loss_trials),
     ),
-    Form(lambda document: has(first(document), "config", "heal_to_last_election_ms"), dict[str, Deaf], _all(_deaf)),
-    Form(lambda document: has(first(document), "leader_killed", "leader_survived_kill"), dict[str, Lost], _all(_lost)),
+    RecordingFormat(
+        lambda document: has_keys(first_value(document), "config", "heal_to_last_election_ms"),
+        dict[str, DeafSummary],
+        _for_each_summary(_check_deaf_summary),
+    ),
+    RecordingFormat(
+        lambda document: has_keys(first_value(document), "leader_killed", "leader_survived_kill"),
+        dict[str, QuorumLossSummary],
+        _for_each_summary(_check_quorum_loss_summary),
+    ),
 )
-FAMILY = Family(name="etcd_outages", bound=0.9, forms=_FORMS)
+FAMILY = RecordingFamily(name="etcd_outages", bound=0.9, forms=_FORMS)

@@ -13,25 +13,27 @@ from msgspec import Meta, Struct
 
 from gxsim.analysis.conformance.base.record import Count
 from gxsim.fabric.channel import Channel
-from gxsim.fabric.fitted import ENVELOPE_BYTES, FITTED, Fitted, work_of
-from gxsim.fabric.resources import ASSUMED_CPUS, GATEWAY_SINCE, Resources
+from gxsim.fabric.peer_costs import ENVELOPE_BYTES, FITTED, FittedCosts, compute_peer_work
+from gxsim.fabric.resources import ASSUMED_CPUS, GATEWAY_SINCE, PeerResources
 from gxsim.model.spec.ledger import CACHED, COUCHDB, GOLEVELDB, SSD, Ledger, LedgerCosts
 
-Figure = Annotated[float, Meta(ge=1e-4, le=1e6, description="a number from 0.0001 to 1,000,000")]
+PositiveValue = Annotated[float, Meta(ge=1e-4, le=1e6, description="a number from 0.0001 to 1,000,000")]
 Amount = Annotated[float, Meta(ge=0, le=1e9, description="a number from 0 to 1,000,000,000")]
 
 ALL, QUERY, COMMIT = "all", "query", "commit"  # phases
 # The three changes from Fabric 1.0 to 1.1, which arXiv 1805.11390 measures one by one.
 PARALLEL, CACHE, BULK = "parallel validation", "identity cache", "bulk reads and writes"
-UNSTATED_BLOCKS = 50, 0.25  # count and timeout of the network in hyperledger/caliper-benchmarks
-UNSTATED_TIMEOUT_S = 2.0  # if only the count is given; BatchTimeout in sampleconfig/configtx.yaml
+DEFAULT_BATCH = 50, 0.25  # count and timeout of the network in hyperledger/caliper-benchmarks
+DEFAULT_TIMEOUT_S = 2.0  # if only the count is given; BatchTimeout in sampleconfig/configtx.yaml
 PREFERRED_BYTES = 2 * 1024**2  # PreferredMaxBytes in the same file
-CARRIED = 0.95  # a network that achieves less of the submitted rate is overloaded; chosen
-MOST_ORGANISATIONS = MOST_PEERS_EACH = 16  # simulated at most; further ones commit the same blocks at the same pace
+OVERLOAD_THRESHOLD = 0.95  # a network that achieves less of the submitted rate is overloaded; chosen
+MAX_ORGANISATIONS = MAX_PEERS_PER_ORGANISATION = (
+    16  # simulated at most; further ones commit the same blocks at the same pace
+)
 FREE_CLIENTS = LedgerCosts(submitters=100, submit_s=0.0, outbox_batch=100_000, project_s=0.0)
 
 
-class Row(Struct, frozen=True, kw_only=True):
+class PublishedMeasurement(Struct, frozen=True, kw_only=True):
     """One published measurement. None or an empty string means that its source does not say."""
 
     fabric_version: str = ""
@@ -41,21 +43,21 @@ class Row(Struct, frozen=True, kw_only=True):
     endorsements: Annotated[int, Meta(ge=0, description="a whole number of at least 0")] | None = None
     state_database: str = ""
     max_message_count: Count | None = None
-    batch_timeout_s: Figure | None = None
-    logical_cpus: Figure | None = None
+    batch_timeout_s: PositiveValue | None = None
+    logical_cpus: PositiveValue | None = None
     machines: Count | None = None
     disk: str = ""
     workload: str = ""
     payload_bytes: Amount | None = None
     keys_written: Amount | None = None
     in_flight: Count | None = None
-    submitted_tps: Figure | None = None
-    achieved_tps: Figure | None = None
-    latency_avg_s: Figure | None = None
-    latency_median_s: Figure | None = None
+    submitted_tps: PositiveValue | None = None
+    achieved_tps: PositiveValue | None = None
+    latency_avg_s: PositiveValue | None = None
+    latency_median_s: PositiveValue | None = None
     note: str = ""
 
-    def noted(self, pattern: str) -> re.Match[str] | None:
+    def search_note(self, pattern: str) -> re.Match[str] | None:
         """Search the note for the regular expression *pattern*, ignoring case."""
         return re.search(pattern, self.note, re.IGNORECASE)
 
@@ -66,7 +68,7 @@ class Row(Struct, frozen=True, kw_only=True):
         return (int(match[1] or match[3]), int(match[2] or 0)) if match else None
 
     @property
-    def lacks(self) -> set[str]:
+    def missing_optimizations(self) -> set[str]:
         """The optimizations of Fabric 1.1 that the measured peers do not have."""
         if self.release != (1, 0) or "all three" in self.fabric_version:
             return set()
@@ -83,13 +85,13 @@ class Row(Struct, frozen=True, kw_only=True):
     def is_overloaded(self) -> bool:
         """Whether the submitted rate exceeded capacity, so that latency grew throughout the run."""
         if self.submitted_tps and self.achieved_tps:
-            return self.achieved_tps < CARRIED * self.submitted_tps
-        return bool(self.submitted_tps and self.noted("above saturation|overloaded"))
+            return self.achieved_tps < OVERLOAD_THRESHOLD * self.submitted_tps
+        return bool(self.submitted_tps and self.search_note("above saturation|overloaded"))
 
     @property
     def is_at_capacity(self) -> bool:
         """Whether the achieved rate is the network's maximum. Otherwise it is only a lower bound."""
-        return not self.submitted_tps or self.is_overloaded or bool(self.noted("higher rate gave"))
+        return not self.submitted_tps or self.is_overloaded or bool(self.search_note("higher rate gave"))
 
     @property
     def latency_s(self) -> float | None:
@@ -98,7 +100,7 @@ class Row(Struct, frozen=True, kw_only=True):
         return (self.latency_avg_s or self.latency_median_s) if is_decided else None
 
 
-def why_left_out(row: Row) -> str:
+def exclusion_reason(row: PublishedMeasurement) -> str:
     """Return the reason why *row* cannot be compared, or "" if it can."""
     changes = {change.strip() for change in row.fabric_version.split("+")[1:]} - {PARALLEL, CACHE, BULK}
     if row.release is None or any(not change.startswith("all three") for change in changes):
@@ -115,7 +117,7 @@ def why_left_out(row: Row) -> str:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Setup:
+class BenchmarkOverheads:
     """Costs of the benchmark setups that gxsim's peers do not have. Times are for one logical CPU."""
 
     open_share: float  # mean fraction of in_flight that a load generator keeps open
@@ -130,7 +132,7 @@ class Setup:
     unbulked_s_per_key: float  # in CouchDB, without bulk reads and writes
 
 
-SETUP = Setup(
+SETUP = BenchmarkOverheads(
     open_share=0.644,
     query_open_share=0.47,
     generator_s=0.00368,
@@ -145,7 +147,7 @@ SETUP = Setup(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Trial:
+class BenchmarkTrial:
     """A channel and its load: the offered ``rate``, and the number of requests kept ``open``. None means no limit."""
 
     channel: Channel
@@ -154,42 +156,44 @@ class Trial:
     open: float | None
 
 
-def trial_of(row: Row, fitted: Fitted = FITTED, setup: Setup = SETUP) -> Trial:
+def build_trial(
+    row: PublishedMeasurement, fitted: FittedCosts = FITTED, setup: BenchmarkOverheads = SETUP
+) -> BenchmarkTrial:
     """Build the channel and the load that the measurement *row* describes.
 
     Several channels are simulated as one whose block combines a block of each. They validate in parallel, and share the
     peer's database and disk.
     """
-    channels = int(match[1]) if (match := row.noted(r"\b([1-9][0-9]{0,3}) channels")) else 1
+    channels = int(match[1]) if (match := row.search_note(r"\b([1-9][0-9]{0,3}) channels")) else 1
     open_share = setup.query_open_share if row.phase == QUERY else setup.open_share
     open_requests = max(1.0, open_share * row.in_flight) if row.in_flight else None
-    ledger, costs = _ledger(row, channels, open_requests), _costs(row, channels, fitted, setup)
+    ledger, costs = _build_ledger(row, channels, open_requests), _peer_costs(row, channels, fitted, setup)
     cpus = row.logical_cpus or ASSUMED_CPUS
-    share = _peer_share(row, ledger, costs, setup)
+    share = _peer_cpu_share(row, ledger, costs, setup)
 
-    def resources(count: float) -> Resources:
-        validators = min(channels, math.ceil(count)) if PARALLEL in row.lacks else math.ceil(count)
-        return Resources(cpus=share * count, validators=validators)
+    def resources(count: float) -> PeerResources:
+        validators = min(channels, math.ceil(count)) if PARALLEL in row.missing_optimizations else math.ceil(count)
+        return PeerResources(cpus=share * count, validators=validators)
 
     by_peer = dict.fromkeys(ledger.peers, resources(cpus))
-    if weak := row.noted(r"\bof the [0-9]+ peers have ([1-9][0-9]{0,3}) v?CPU"):
+    if weak := row.search_note(r"\bof the [0-9]+ peers have ([1-9][0-9]{0,3}) v?CPU"):
         by_peer[ledger.event_peer] = resources(int(weak[1]))
     histories = {peer: ((-math.inf, peer_resources),) for peer, peer_resources in by_peer.items()}
     channel = Channel(ledger=ledger, resources=histories, fitted=costs)
-    return Trial(channel=channel, phase=row.phase, rate=row.submitted_tps, open=open_requests)
+    return BenchmarkTrial(channel=channel, phase=row.phase, rate=row.submitted_tps, open=open_requests)
 
 
-def _ledger(row: Row, channels: int, open_requests: float | None) -> Ledger:
+def _build_ledger(row: PublishedMeasurement, channels: int, open_requests: float | None) -> Ledger:
     """Build the Model's ledger for *row*, scaled to represent *channels* channels."""
     endorsers, policy = _endorsers(row)
-    count, timeout_s, preferred_bytes = _blocks(row)
+    count, timeout_s, preferred_bytes = _batch_settings(row)
     costs = replace(
         FREE_CLIENTS,
         submitters=round(open_requests) if open_requests else FREE_CLIENTS.submitters,
         transaction_bytes=ENVELOPE_BYTES + round(row.payload_bytes or 0),
         order_s=FREE_CLIENTS.order_s / channels,
     )
-    gateway = row.noted(r"gateway limit ([0-9]{1,6})\b")
+    gateway = row.search_note(r"gateway limit ([0-9]{1,6})\b")
     return Ledger(
         name="measured",
         endorsers=endorsers,
@@ -210,42 +214,44 @@ def _ledger(row: Row, channels: int, open_requests: float | None) -> Ledger:
     )
 
 
-def _endorsers(row: Row) -> tuple[dict[str, tuple[str, ...]], str]:
+def _endorsers(row: PublishedMeasurement) -> tuple[dict[str, tuple[str, ...]], str]:
     """Return the peers of each organization, and the endorsement policy.
 
     If no implicit policy of Fabric fits, keep only the organizations that endorse, and require all of them.
     """
     if row.phase != ALL:
         return {"org0": ("peer0.org0",)}, "ANY"
-    count = min(row.organisations or row.endorsements or min(row.peers or 2, 2), MOST_ORGANISATIONS)
-    needed = min(row.endorsements or count // 2 + 1, MOST_ORGANISATIONS)
+    count = min(row.organisations or row.endorsements or min(row.peers or 2, 2), MAX_ORGANISATIONS)
+    needed = min(row.endorsements or count // 2 + 1, MAX_ORGANISATIONS)
     policy = {count // 2 + 1: "MAJORITY", 1: "ANY"}.get(needed, "ALL")
     count = needed if policy == "ALL" else count
-    peers_per_org = min(max(1, (row.peers or count) // max(count, row.organisations or 1)), MOST_PEERS_EACH)
+    peers_per_org = min(max(1, (row.peers or count) // max(count, row.organisations or 1)), MAX_PEERS_PER_ORGANISATION)
     return {f"org{org}": tuple(f"peer{peer}.org{org}" for peer in range(peers_per_org)) for org in range(count)}, policy
 
 
-def _blocks(row: Row) -> tuple[int, float, int]:
+def _batch_settings(row: PublishedMeasurement) -> tuple[int, float, int]:
     """Return the message count, timeout and bytes that cut a block. For a range of counts, use the largest."""
-    count, timeout_s = UNSTATED_BLOCKS
+    count, timeout_s = DEFAULT_BATCH
     if row.max_message_count:
-        count, timeout_s = row.max_message_count, UNSTATED_TIMEOUT_S
-    elif match := row.noted(r"blocks of (?:[0-9]+ to )?([1-9][0-9]{0,5})\b(?! ?[KM]i?B)"):
-        count, timeout_s = int(match[1]), UNSTATED_TIMEOUT_S
-    preferred_bytes = 1024**3 if row.noted("no limit by count or bytes") else PREFERRED_BYTES
-    if match := row.noted(r"(?:preferred|blocks of) ([1-9][0-9]{0,3}) ?([KM])i?B"):
+        count, timeout_s = row.max_message_count, DEFAULT_TIMEOUT_S
+    elif match := row.search_note(r"blocks of (?:[0-9]+ to )?([1-9][0-9]{0,5})\b(?! ?[KM]i?B)"):
+        count, timeout_s = int(match[1]), DEFAULT_TIMEOUT_S
+    preferred_bytes = 1024**3 if row.search_note("no limit by count or bytes") else PREFERRED_BYTES
+    if match := row.search_note(r"(?:preferred|blocks of) ([1-9][0-9]{0,3}) ?([KM])i?B"):
         preferred_bytes = int(match[1]) * (1024**2 if match[2].upper() == "M" else 1024)
         count = row.max_message_count or preferred_bytes
     return count, row.batch_timeout_s or timeout_s, preferred_bytes
 
 
-def _costs(row: Row, channels: int, fitted: Fitted, setup: Setup) -> Fitted:
+def _peer_costs(
+    row: PublishedMeasurement, channels: int, fitted: FittedCosts, setup: BenchmarkOverheads
+) -> FittedCosts:
     """Adjust the *fitted* peer costs to the release and phase of *row*.
 
     A transaction carries the signature of its client and one per endorser.
     """
-    uncached_s = setup.uncached_s if CACHE in row.lacks else 0.0
-    unbulked_s = setup.unbulked_s_per_key if BULK in row.lacks else 0.0
+    uncached_s = setup.uncached_s if CACHE in row.missing_optimizations else 0.0
+    unbulked_s = setup.unbulked_s_per_key if BULK in row.missing_optimizations else 0.0
     costs = replace(
         fitted,
         validate_s=fitted.validate_s + uncached_s,
@@ -260,13 +266,13 @@ def _costs(row: Row, channels: int, fitted: Fitted, setup: Setup) -> Fitted:
     return replace(costs, endorse_s=0.0, endorse_s_per_byte=0.0, validate_s=costs.validate_s + further_s)
 
 
-def _peer_share(row: Row, ledger: Ledger, costs: Fitted, setup: Setup) -> float:
+def _peer_cpu_share(row: PublishedMeasurement, ledger: Ledger, costs: FittedCosts, setup: BenchmarkOverheads) -> float:
     """Return the fraction of its machine's CPUs that the busiest peer gets if processes share them by their work.
 
     A peer's chaincode and CouchDB run on its machine. A client without a gateway asks every organization. A generator
     that sends everything at once tracks no transaction, and is assumed to cost nothing.
     """
-    work, payload_bytes, is_written = work_of(ledger, costs, 1.0), row.payload_bytes or 0, row.phase != QUERY
+    work, payload_bytes, is_written = compute_peer_work(ledger, costs, 1.0), row.payload_bytes or 0, row.phase != QUERY
     peers = (row.peers or len(ledger.peers)) if row.phase == ALL else 1
     neighbours = math.ceil(peers / row.machines) if row.machines else 1
     endorsing_share = 1 / len(ledger.endorsers["org0"])
@@ -274,12 +280,12 @@ def _peer_share(row: Row, ledger: Ledger, costs: Fitted, setup: Setup) -> float:
     organisations = ledger.endorsements if release >= GATEWAY_SINCE else len(ledger.endorsers)
     executions = max(endorsing_share, organisations * neighbours / peers)
     execution_s = work.endorse_s
-    if row.noted(r"(JavaScript|Node(\.js)?) chaincode"):
+    if row.search_note(r"(JavaScript|Node(\.js)?) chaincode"):
         per_byte_s = setup.javascript_1_s_per_byte if release < (2, 0) else setup.javascript_s_per_byte
         execution_s += setup.javascript_s + setup.javascript_s_per_key * row.keys + per_byte_s * payload_bytes
     commit_s = is_written * (work.validate_s + work.commit_s)
     database_s = costs.couchdb_cpus * work.database_s * (is_written or row.keys)
     machine_s = executions * execution_s + neighbours * (commit_s + database_s)
-    if row.machines == 1 and row.phase != COMMIT and not row.noted("sent at once"):
+    if row.machines == 1 and row.phase != COMMIT and not row.search_note("sent at once"):
         machine_s += (1 + is_written) * (setup.generator_s + setup.generator_s_per_byte * payload_bytes)
     return (endorsing_share * work.endorse_s + commit_s) / machine_s

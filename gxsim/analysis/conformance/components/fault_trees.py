@@ -15,33 +15,33 @@ from xml.etree import ElementTree
 from msgspec import Struct
 
 from gxsim.analysis.availability.fault_tree.exact import solve
-from gxsim.analysis.availability.fault_tree.system import Effect, Formula, Part, System
-from gxsim.analysis.conformance.base.record import Check, Family, Form, has
+from gxsim.analysis.availability.fault_tree.system import FailureEffect, FaultTree, Formula, RepairablePart
+from gxsim.analysis.conformance.base.record import ConformanceCheck, RecordingFamily, RecordingFormat, has_keys
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.files import text_of
+from gxsim.loader.files.files import read_text_file
 
 _ROOT = "opsa-mef"
 _PUBLISHED = re.compile(r"\| *([^|\s]+) *\| *(\d+\.?\d*(?:e-\d{1,3})?) *(?=\|)")
 _EVENT = "basic-event"
 
 
-class Tree(Struct):
+class OpenPsaTree(Struct):
     """The XML text of a fault tree, and the published probabilities as printed, by tree name."""
 
     open_psa: str
     published: dict[str, str]
 
 
-def document_of(path: Path) -> dict[str, object] | None:
+def read_open_psa(path: Path) -> dict[str, object] | None:
     """Read the XML file *path* and its README into the fields of an OpenPsaTree. Return None unless it is Open-PSA."""
-    text = text_of(path)
+    text = read_text_file(path)
     if f"<{_ROOT}" not in text:
         return None
     readme = path.with_name("README.md")
-    return {"open_psa": text, "published": dict(_PUBLISHED.findall(text_of(readme))) if readme.is_file() else {}}
+    return {"open_psa": text, "published": dict(_PUBLISHED.findall(read_text_file(readme))) if readme.is_file() else {}}
 
 
-def system_of(text: str) -> System:
+def parse_fault_tree(text: str) -> FaultTree:
     """Parse Open-PSA XML into a fault tree whose only subject is the top event. Raises ScenarioError."""
     try:
         root = ElementTree.fromstring(text)
@@ -50,8 +50,8 @@ def system_of(text: str) -> System:
     trees = root.findall("define-fault-tree")
     if len(trees) != 1:
         raise ScenarioError(_ROOT, f"expected one define-fault-tree, got {len(trees)}")
-    parts = [_part(name, event) for name, event in _defined(root, _EVENT).items()]
-    definitions = _defined(root, "gate")
+    parts = [_event_to_part(name, event) for name, event in _definitions(root, _EVENT).items()]
+    definitions = _definitions(root, "gate")
     references = {
         name: [reference.get("name", "") for reference in gate.iter("gate")] for name, gate in definitions.items()
     }
@@ -63,16 +63,16 @@ def system_of(text: str) -> System:
     try:
         for name in graphlib.TopologicalSorter(references).static_order():
             if name in definitions:
-                gates["gate", name] = _gate(formula, _content(definitions[name]), gates, f"define-gate {name}")
+                gates["gate", name] = _build_gate(formula, _content(definitions[name]), gates, f"define-gate {name}")
     except graphlib.CycleError as error:
         raise ScenarioError("define-fault-tree", f"gates refer to each other: {', '.join(error.args[1])}") from None
     except RecursionError:
         raise ScenarioError("define-fault-tree", "formulas are nested too deeply; give them gates") from None
-    effects = [Effect(index) for index in range(len(parts))]
-    return System(parts, effects, formula, {trees[0].get("name", ""): gates["gate", tops[0]]})
+    effects = [FailureEffect(index) for index in range(len(parts))]
+    return FaultTree(parts, effects, formula, {trees[0].get("name", ""): gates["gate", tops[0]]})
 
 
-def _defined(root: ElementTree.Element, kind: str) -> dict[str, ElementTree.Element]:
+def _definitions(root: ElementTree.Element, kind: str) -> dict[str, ElementTree.Element]:
     """Return the ``define-KIND`` elements below *root* by name. Raises ScenarioError for a duplicate."""
     by_name: dict[str, ElementTree.Element] = {}
     for element in root.iter(f"define-{kind}"):
@@ -89,7 +89,7 @@ def _content(definition: ElementTree.Element) -> ElementTree.Element:
     return content[0]
 
 
-def _part(name: str, definition: ElementTree.Element) -> Part:
+def _event_to_part(name: str, definition: ElementTree.Element) -> RepairablePart:
     """Convert a basic event to a part whose long-run unavailability equals the event's probability."""
     content = _content(definition)
     try:
@@ -98,16 +98,18 @@ def _part(name: str, definition: ElementTree.Element) -> Part:
         probability = math.nan
     if content.tag != "float" or not 0 <= probability <= 1:
         raise ScenarioError(f"define-basic-event {name}", "expected a float with a value from 0 to 1")
-    return Part(name, "event", (1 - probability) / probability if probability else math.inf, (1.0, 1.0))
+    return RepairablePart(name, "event", (1 - probability) / probability if probability else math.inf, (1.0, 1.0))
 
 
-def _gate(formula: Formula, element: ElementTree.Element, gates: dict[tuple[str, str], int], location: str) -> int:
+def _build_gate(
+    formula: Formula, element: ElementTree.Element, gates: dict[tuple[str, str], int], location: str
+) -> int:
     """Add the gate for the XML formula *element* to *formula*, and return it. *location* is used in errors."""
     if element.tag in ("gate", _EVENT):
         if (key := (element.tag, element.get("name", ""))) not in gates:
             raise ScenarioError(location, f"the {key[0]} {key[1]!r} is not defined")
         return gates[key]
-    match element.tag, [_gate(formula, child, gates, location) for child in element]:
+    match element.tag, [_build_gate(formula, child, gates, location) for child in element]:
         case "and", inputs:
             return formula.all_of(inputs)
         case "or", inputs:
@@ -115,22 +117,28 @@ def _gate(formula: Formula, element: ElementTree.Element, gates: dict[tuple[str,
         case "atleast", inputs if re.fullmatch(r"[0-9]{1,9}", element.get("min", "")):
             return formula.at_least(int(element.attrib["min"]), inputs)
         case "not", [operand]:
-            return formula.negated(operand)
+            return formula.negate(operand)
         case "xor", [left, right]:
             return formula.xor(left, right)
     raise ScenarioError(location, f"expected and, or, atleast with min, not of one or xor of two, got {element.tag!r}")
 
 
-def replay(tree: Tree) -> Iterator[Check]:
+def replay(tree: OpenPsaTree) -> Iterator[ConformanceCheck]:
     """Check that the probability of the top event, rounded to the published digits, is the published one."""
-    system = system_of(tree.open_psa)
+    system = parse_fault_tree(tree.open_psa)
     (name,) = system.subjects
     if name not in tree.published:
         raise ScenarioError(name, f"no probability to compare with; write | {name} | NUMBER | in a README.md beside it")
     published = Decimal(tree.published[name])
     computed = solve(system)[name].unavailability
     agreed = Decimal(f"{computed:.{len(published.as_tuple().digits) - 1}e}") == published
-    yield Check(name=name, agreed=agreed, detail=f"published {tree.published[name]}, computed {computed:.9g}")
+    yield ConformanceCheck(
+        name=name, agreed=agreed, detail=f"published {tree.published[name]}, computed {computed:.9g}"
+    )
 
 
-FAMILY = Family(name="fault trees", bound=1.0, forms=(Form(lambda document: has(document, "open_psa"), Tree, replay),))
+FAMILY = RecordingFamily(
+    name="fault trees",
+    bound=1.0,
+    forms=(RecordingFormat(lambda document: has_keys(document, "open_psa"), OpenPsaTree, replay),),
+)

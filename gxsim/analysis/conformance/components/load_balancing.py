@@ -8,17 +8,24 @@ import numpy as np
 from msgspec import Meta, Struct
 from numpy.typing import NDArray
 
-from gxsim.analysis.conformance.base.record import Check, Count, Family, Form, at, has
-from gxsim.analysis.conformance.base.sampled import same_share
-from gxsim.util.kernels.balancing import chain_pick
-from gxsim.util.kernels.upstream import Balancer, meet, new_balancer, peers_of, tried_in_turn
+from gxsim.analysis.conformance.base.record import (
+    ConformanceCheck,
+    Count,
+    RecordingFamily,
+    RecordingFormat,
+    has_keys,
+    value_at,
+)
+from gxsim.analysis.conformance.base.sampled import check_proportion
+from gxsim.util.kernels.balancing import pick_random
+from gxsim.util.kernels.upstream import Balancer, make_peers, new_balancer, set_peers, try_peers
 from gxsim.util.rng import Streams
 
 TRIALS = 100_000  # many times a recording's 10,000, so that the recording's error dominates
 PHASES = 20  # offsets tried between nginx's whole seconds and the recording's clock
 
 
-class Run(Struct):
+class ChainRun(Struct):
     """Connections through an iptables chain. ``picks`` has the backend of each as a digit."""
 
     id: str
@@ -26,14 +33,14 @@ class Run(Struct):
     picks: Annotated[str, Meta(pattern=r"^[0-9]{2,}$", description="a digit for each connection")]
 
 
-class Group(Struct):
+class ConnectionGroup(Struct):
     """The keep-alive connections of one client, and how many went to each backend."""
 
     connections: Count
     conns_per_backend: Annotated[tuple[int, ...], Meta(min_length=1, description="a number for each backend")]
 
 
-class Request(Struct):
+class UpstreamRequest(Struct):
     """A request through nginx: the backends that it tried, and the status that each returned."""
 
     t: float
@@ -42,61 +49,61 @@ class Request(Struct):
     upstream_status: tuple[str, ...]
 
 
-class Requests(Struct):
+class UpstreamSequence(Struct):
     id: str
     upstream: str
-    requests: tuple[Request, ...]
+    requests: tuple[UpstreamRequest, ...]
 
 
-class Balanced(Struct):
+class BalancingRecording(Struct):
     """A recording with any of the three parts: iptables runs, keep-alive groups and nginx sequences."""
 
-    runs: tuple[Run, ...] = ()
-    groups: tuple[Group, ...] = ()
-    sequences: tuple[Requests, ...] = ()
+    runs: tuple[ChainRun, ...] = ()
+    groups: tuple[ConnectionGroup, ...] = ()
+    sequences: tuple[UpstreamSequence, ...] = ()
 
 
-def replay(recording: Balanced) -> list[Check]:
+def replay(recording: BalancingRecording) -> list[ConformanceCheck]:
     """Check the distribution of the iptables chain, the spread of keep-alive connections, and each nginx retry."""
-    checks = [check for run in recording.runs for check in _chain(run)]
-    return [*checks, *_pinned(recording.groups), *map(_nginx, recording.sequences)]
+    checks = [check for run in recording.runs for check in _check_chain(run)]
+    return [*checks, *_check_keep_alive(recording.groups), *map(_check_nginx, recording.sequences)]
 
 
-def _chain(run: Run) -> Iterator[Check]:
+def _check_chain(run: ChainRun) -> Iterator[ConformanceCheck]:
     """Check the share of each backend, and how often a connection goes to the same backend as the previous one."""
     picks = np.array([int(digit) for digit in run.picks])
-    simulated: NDArray = chain_pick(_uniforms(run.id, TRIALS), run.backends)
+    simulated: NDArray = pick_random(_uniforms(run.id, TRIALS), run.backends)
     for backend in range(run.backends):
         share = float((picks == backend).mean())
-        yield same_share(f"{run.id} backend {backend}", np.equal(simulated, backend), share, len(picks))
+        yield check_proportion(f"{run.id} backend {backend}", np.equal(simulated, backend), share, len(picks))
     repeated = float((picks[1:] == picks[:-1]).mean())
-    yield same_share(f"{run.id} same as before", simulated[1:] == simulated[:-1], repeated, len(picks) - 1)
+    yield check_proportion(f"{run.id} same as before", simulated[1:] == simulated[:-1], repeated, len(picks) - 1)
 
 
-def _pinned(groups: Sequence[Group]) -> Iterator[Check]:
+def _check_keep_alive(groups: Sequence[ConnectionGroup]) -> Iterator[ConformanceCheck]:
     """Check, for each number of connections, the share of *groups* that reach every backend."""
     for count, size in sorted(Counter(group.connections for group in groups).items()):
         same = [group.conns_per_backend for group in groups if group.connections == count]
         recorded = float(np.mean([min(connections) > 0 for connections in same]))
         trials = TRIALS // count
-        picks = chain_pick(_uniforms(f"pinned {count}", trials * count).reshape(trials, count), len(same[0]))
+        picks = pick_random(_uniforms(f"pinned {count}", trials * count).reshape(trials, count), len(same[0]))
         reached = np.array([(picks == backend).any(axis=1) for backend in range(len(same[0]))])
         everywhere = np.logical_and.reduce(reached, axis=0)
-        yield same_share(f"{count} connections reach all", everywhere, recorded, size)
+        yield check_proportion(f"{count} connections reach all", everywhere, recorded, size)
 
 
-def _nginx(sequence: Requests) -> Check:
+def _check_nginx(sequence: UpstreamSequence) -> ConformanceCheck:
     """Check that each request tried the same backends in the same order, for some offset of nginx's clock."""
-    differing = min(_differing(sequence, phase / PHASES) for phase in range(PHASES))
+    differing = min(_count_mismatches(sequence, phase / PHASES) for phase in range(PHASES))
     requests = len(sequence.requests)
-    return Check(
+    return ConformanceCheck(
         name=sequence.id,
         agreed=differing == 0,
         detail=f"{differing} of {requests} requests differ" if differing else "",
     )
 
 
-def _differing(sequence: Requests, phase_s: float) -> int:
+def _count_mismatches(sequence: UpstreamSequence, phase_s: float) -> int:
     """Count the requests that try other backends than recorded, with nginx's clock offset by *phase_s*.
 
     The round-robin position of each worker is initialized from its first recorded backend.
@@ -113,10 +120,10 @@ def _differing(sequence: Requests, phase_s: float) -> int:
         number = 0 if "zone" in sequence.upstream else request.worker
         if number not in workers:
             workers[number] = new_balancer(3)
-            meet(workers[number], peers_of(range(3), (1, 1, 1)))
+            set_peers(workers[number], make_peers(range(3), (1, 1, 1)))
             for _ in range(request.tried[0]):
-                tried_in_turn(workers[number], phase_s)
-        count += tried_in_turn(workers[number], request.t + phase_s, failing) != list(request.tried)
+                try_peers(workers[number], phase_s)
+        count += try_peers(workers[number], request.t + phase_s, failing) != list(request.tried)
     return count
 
 
@@ -125,5 +132,9 @@ def _uniforms(name: str, count: int) -> NDArray:
 
 
 _PARTS = (("runs", "picks"), ("groups", "conns_per_backend"), ("sequences", "requests"))
-_FORM = Form(lambda document: any(has(at(document, part, 0), field) for part, field in _PARTS), Balanced, replay)
-FAMILY = Family(name="load_balancing", bound=1.0, forms=(_FORM,))
+_FORM = RecordingFormat(
+    lambda document: any(has_keys(value_at(document, part, 0), field) for part, field in _PARTS),
+    BalancingRecording,
+    replay,
+)
+FAMILY = RecordingFamily(name="load_balancing", bound=1.0, forms=(_FORM,))

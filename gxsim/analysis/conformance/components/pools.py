@@ -11,8 +11,16 @@ import numpy as np
 from msgspec import Struct
 from numpy.typing import NDArray
 
-from gxsim.analysis.conformance.base.record import Check, Count, Family, Form, Positive, at, has
-from gxsim.util.kernels.disruption import RESUMED, Disruption, fifo_disrupted
+from gxsim.analysis.conformance.base.record import (
+    ConformanceCheck,
+    Count,
+    Positive,
+    RecordingFamily,
+    RecordingFormat,
+    has_keys,
+    value_at,
+)
+from gxsim.util.kernels.disruption import RESUMED, StationDisruption, fifo_disrupted
 from gxsim.util.kernels.service_times import service_times
 from gxsim.util.rng import Streams
 
@@ -23,13 +31,13 @@ SLEEPS: dict[str, tuple[float, Callable[[float], float]]] = {
     "exp20ms": (1.0, lambda share: -SLEEP_MS * math.log1p(-share)),
     "fixed20ms": (0.0, lambda share: SLEEP_MS),
 }
-RECORDED = {"p90": 0.90, "p95": 0.95, "p99": 0.99}
-LANES = 10
-FACTOR = 2.5  # the host was crowded, so this tests shapes rather than speeds
+RECORDED_QUANTILES = {"p90": 0.90, "p95": 0.95, "p99": 0.99}
+REPLICATIONS = 10
+TOLERANCE_FACTOR = 2.5  # the host was crowded, so this tests shapes rather than speeds
 FLOOR_MS = 3.0  # what the host's scheduler adds to a near-zero wait
 
 
-class Cell(Struct):
+class PoolRun(Struct):
     """The results of one service under one load."""
 
     service: str
@@ -44,40 +52,42 @@ class Cell(Struct):
     service_p99_ms: float
 
 
-def replay(rows: Sequence[Cell]) -> list[Check]:
+def replay(rows: Sequence[PoolRun]) -> list[ConformanceCheck]:
     """Check the mean wait of each row with a known service against equally long runs from an empty pool."""
-    return [_compared(row) for row in rows if row.service in SLEEPS]
+    return [_check_mean_wait(row) for row in rows if row.service in SLEEPS]
 
 
-def _compared(row: Cell) -> Check:
+def _check_mean_wait(row: PoolRun) -> ConformanceCheck:
     waits_ms = _mean_waits_ms(row)
-    low, high = float(waits_ms.min()) / FACTOR - FLOOR_MS, float(waits_ms.max()) * FACTOR + FLOOR_MS
+    low, high = float(waits_ms.min()) / TOLERANCE_FACTOR - FLOOR_MS, float(waits_ms.max()) * TOLERANCE_FACTOR + FLOOR_MS
     recorded = row.wait_mean_ms
     agreed = low <= recorded <= high
     name = f"{row.service} pool {row.pool} at {row.offered_tps}/s"
-    return Check(name=name, agreed=agreed, detail="" if agreed else f"{recorded} ms is not in {low:.1f} to {high:.1f}")
+    return ConformanceCheck(
+        name=name, agreed=agreed, detail="" if agreed else f"{recorded} ms is not in {low:.1f} to {high:.1f}"
+    )
 
 
-def _mean_waits_ms(row: Cell) -> NDArray:
+def _mean_waits_ms(row: PoolRun) -> NDArray:
     """Simulate independent runs of the recorded length, and return the mean wait of each."""
     pool, rate, lasts_s = row.pool, row.offered_tps, row.duration_s
     rng = Streams(0).take(f"validate/pool/{row.service}/{pool}/{rate}")
     means = []
-    for _ in range(LANES):
+    for _ in range(REPLICATIONS):
         arrivals = np.cumsum(rng.standard_exponential(math.ceil(rate * lasts_s)) / rate)
-        begins_s, lengths_s = stalls(rng, row)
-        stalled_s = lengths_s.sum() * _served(row) / (rate * lasts_s)  # per visit, on average
+        begins_s, lengths_s = draw_stalls(rng, row)
+        stalled_s = lengths_s.sum() * _mean_in_service(row) / (rate * lasts_s)  # per visit, on average
         mean_s = row.service_mean_ms / 1000 - stalled_s
         services = service_times(rng, len(arrivals), mean_s, scv=SLEEPS[row.service][0])
         pauses = [
-            Disruption(time_s=begin_s, until_s=begin_s + length_s, servers=pool, work=RESUMED)
+            StationDisruption(time_s=begin_s, until_s=begin_s + length_s, servers=pool, work=RESUMED)
             for begin_s, length_s in zip(begins_s.tolist(), lengths_s.tolist(), strict=True)
         ]
         means.append(1000 * float((fifo_disrupted(arrivals, services, pool, pauses).begun - arrivals).mean()))
     return np.array(means)
 
 
-def stalls(rng: np.random.Generator, row: Cell) -> tuple[NDArray, NDArray]:
+def draw_stalls(rng: np.random.Generator, row: PoolRun) -> tuple[NDArray, NDArray]:
     """Draw host stalls that match the service times of *row*. Return their starts and lengths in seconds.
 
     A stall extends every visit in service by its length. The rate of stalls beyond some length is therefore the share
@@ -87,10 +97,12 @@ def stalls(rng: np.random.Generator, row: Cell) -> tuple[NDArray, NDArray]:
     """
     sleep = SLEEPS[row.service][1]
     usual_ms = row.service_p50_ms - sleep(0.5)
-    excess_ms = [getattr(row, f"service_{name}_ms") - sleep(share) - usual_ms for name, share in RECORDED.items()]
-    depth = -np.log1p(-np.array(list(RECORDED.values())))
-    first, last_s = 1 - min(RECORDED.values()), row.duration_s
-    count = int(rng.poisson(first * row.offered_tps / _served(row) * last_s))
+    excess_ms = [
+        getattr(row, f"service_{name}_ms") - sleep(share) - usual_ms for name, share in RECORDED_QUANTILES.items()
+    ]
+    depth = -np.log1p(-np.array(list(RECORDED_QUANTILES.values())))
+    first, last_s = 1 - min(RECORDED_QUANTILES.values()), row.duration_s
+    count = int(rng.poisson(first * row.offered_tps / _mean_in_service(row) * last_s))
     drawn = depth[0] + rng.standard_exponential(count)
     slope = max(0.0, (excess_ms[-1] - excess_ms[-2]) / (depth[-1] - depth[-2]))
     lengths_ms = np.interp(drawn, depth, excess_ms) + slope * (drawn - depth[-1]).clip(min=0.0)
@@ -98,10 +110,12 @@ def stalls(rng: np.random.Generator, row: Cell) -> tuple[NDArray, NDArray]:
     return np.sort(rng.random(len(lengths_ms))) * last_s, lengths_ms / 1000
 
 
-def _served(row: Cell) -> float:
+def _mean_in_service(row: PoolRun) -> float:
     """Return the mean number of visits in service."""
     return min(row.offered_tps * row.service_mean_ms / 1000, row.pool)
 
 
-_FORM = Form(lambda document: has(at(document, 0), *Cell.__struct_fields__), tuple[Cell, ...], replay)
-FAMILY = Family(name="pools", bound=0.9, forms=(_FORM,))
+_FORM = RecordingFormat(
+    lambda document: has_keys(value_at(document, 0), *PoolRun.__struct_fields__), tuple[PoolRun, ...], replay
+)
+FAMILY = RecordingFamily(name="pools", bound=0.9, forms=(_FORM,))

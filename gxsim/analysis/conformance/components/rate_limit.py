@@ -6,8 +6,14 @@ from typing import Literal
 import numpy as np
 from msgspec import Struct
 
-from gxsim.analysis.conformance.base.record import Check, Family, Form, at, has
-from gxsim.util.kernels.ratelimit import RateLimit, Zone, limit_requests
+from gxsim.analysis.conformance.base.record import (
+    ConformanceCheck,
+    RecordingFamily,
+    RecordingFormat,
+    has_keys,
+    value_at,
+)
+from gxsim.util.kernels.ratelimit import LimitZone, RateLimit, limit_requests
 
 LIMITS = {
     "none": RateLimit(rate_milli=10_000),
@@ -17,7 +23,7 @@ LIMITS = {
 }
 
 
-class Request(Struct):
+class LimitedRequest(Struct):
     """One request, and nginx's decision on it."""
 
     seq: str
@@ -29,21 +35,25 @@ class Request(Struct):
     delay_ms: int
 
 
-def replay(rows: Sequence[Request]) -> list[Check]:
+def replay(rows: Sequence[LimitedRequest]) -> list[ConformanceCheck]:
     """Check, in nginx's order, whether each request passes, its excess and its delay."""
     limit = LIMITS[rows[0].config]
     addresses = {ip: number for number, ip in enumerate(dict.fromkeys(row.ip for row in rows))}
     keys = np.array([addresses[row.ip] for row in rows])
     clock_ms = np.array([row.ngx_clock_ms for row in rows])
-    decided = limit_requests(limit, clock_ms, keys, Zone.empty(len(addresses)))
+    decided = limit_requests(limit, clock_ms, keys, LimitZone.empty(len(addresses)))
     checks = []
     for number, row in enumerate(rows):
         recorded = (row.limit_req_status != "REJECTED", row.excess_milli, row.delay_ms)
         actual = (bool(decided.accepted[number]), int(decided.excess[number]), int(decided.delay_ms[number]))
         detail = "" if actual == recorded else f"(accepted, excess, delay) {actual}, recorded {recorded}"
-        checks.append(Check(name=f"{row.seq} request {number}", agreed=not detail, detail=detail))
+        checks.append(ConformanceCheck(name=f"{row.seq} request {number}", agreed=not detail, detail=detail))
     return checks
 
 
-_FORM = Form(lambda document: has(at(document, 0), *Request.__struct_fields__), tuple[Request, ...], replay)
-FAMILY = Family(name="rate_limit", bound=1.0, forms=(_FORM,))
+_FORM = RecordingFormat(
+    lambda document: has_keys(value_at(document, 0), *LimitedRequest.__struct_fields__),
+    tuple[LimitedRequest, ...],
+    replay,
+)
+FAMILY = RecordingFamily(name="rate_limit", bound=1.0, forms=(_FORM,))

@@ -10,18 +10,18 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from gxsim.analysis.conformance.base.record import Check, Family, Form, at
+from gxsim.analysis.conformance.base.record import ConformanceCheck, RecordingFamily, RecordingFormat, value_at
 from gxsim.errors import ScenarioError
-from gxsim.kube.apiserver.admission_context import name_of, namespace_of
-from gxsim.kube.apiserver.versions import in_current_version
-from gxsim.kube.decode.pods import pod_template
-from gxsim.kube.netpol.connections import Policies, policies_of
-from gxsim.kube.netpol.peers import End, end_of_template, outside
+from gxsim.kube.apiserver.admission_context import object_name, object_namespace
+from gxsim.kube.apiserver.versions import convert_to_current_version
+from gxsim.kube.decode.pods import decode_pod_template
+from gxsim.kube.netpol.connections import NetworkPolicies, get_network_policies
+from gxsim.kube.netpol.peers import NetworkPeer, external_peer, template_peer
 from gxsim.kube.netpol.ranges import ALL_PORTS, NO_PORTS, Addresses, PortSet
-from gxsim.loader.files.documents import Document, read
-from gxsim.loader.files.files import text_of
+from gxsim.loader.files.documents import Document, read_documents
+from gxsim.loader.files.files import read_text_file
 from gxsim.loader.objects import objects
-from gxsim.loader.objects.ingresses import INGRESS, backends_of
+from gxsim.loader.objects.ingresses import INGRESS, find_backends
 from gxsim.model.k8s.cluster import Cluster, ServicePort
 from gxsim.model.k8s.network_policy import LAST_PORT, PROTOCOLS
 
@@ -29,16 +29,16 @@ EXPECTED, MANIFESTS = "expected.txt", "manifests"
 CONTROLLER = "{ingress-controller}"
 # The lists assume that no pod is in an ipBlock, and their blocks are IPv4. No policy selects the controller by label.
 _IN_NO_BLOCK = "fd00::1"
-_CONTROLLER_END = End(namespace="ingress-controller-ns", address=_IN_NO_BLOCK)
+_CONTROLLER_END = NetworkPeer(namespace="ingress-controller-ns", address=_IN_NO_BLOCK)
 _LINE = re.compile(r"(\S+) => (\S+) : (.+)")
 _PORTS = re.compile(rf"(?:({'|'.join(PROTOCOLS)}) )?(\d{{1,5}})(?:-(\d{{1,5}}))?")
 _OUTSIDE = re.compile(r"([\d.]+-[\d.]+)(\[External\])?")
 
-Connections = dict[tuple[str, str], PortSet]
+PortsByPair = dict[tuple[str, str], PortSet]
 
 
 @dataclass(frozen=True, slots=True)
-class Listed:
+class ConnectivityCase:
     """The *folder* of one case."""
 
     folder: Path
@@ -49,34 +49,36 @@ def is_case(folder: Path) -> bool:
     return (folder / EXPECTED).is_file() and (folder / MANIFESTS).is_dir()
 
 
-def _replay(case: Listed) -> Iterator[Check]:
+def _replay(case: ConnectivityCase) -> Iterator[ConformanceCheck]:
     """Yield a check for each pair of workloads, and for each workload's connections to and from outside."""
     documents = list(
-        {document.identity: document for document in read([case.folder / MANIFESTS]) if document.identity}.values()
+        {
+            document.identity: document for document in read_documents([case.folder / MANIFESTS]) if document.identity
+        }.values()
     )
-    cluster = _cluster(documents)
-    policies, ends = policies_of(cluster), _workloads(cluster, documents)
-    allowed = _allowed(policies, ends) | _through_controller(cluster, documents, ends)
-    simulated, expected = _by_pair(allowed), _by_pair(_listed(case.folder / EXPECTED))
+    cluster = _load_unvalidated(documents)
+    policies, ends = get_network_policies(cluster), _ends_by_workload(cluster, documents)
+    allowed = _allowed_connections(policies, ends) | _ingress_connections(cluster, documents, ends)
+    simulated, expected = _format_by_pair(allowed), _format_by_pair(_read_expected(case.folder / EXPECTED))
     names = [*ends, "outside"]
     for pair in sorted({*simulated, *expected, *((a, b) for a in names for b in names if a != b)}):
         simulated_ports, expected_ports = simulated.get(pair, "none"), expected.get(pair, "none")
         detail = "" if simulated_ports == expected_ports else f"{simulated_ports}, listed {expected_ports}"
-        yield Check(name=" to ".join(pair), agreed=not detail, detail=detail)
+        yield ConformanceCheck(name=" to ".join(pair), agreed=not detail, detail=detail)
 
 
-def _cluster(documents: Sequence[Document]) -> Cluster:
+def _load_unvalidated(documents: Sequence[Document]) -> Cluster:
     """Load *documents* without validation. Many are too minimal for an API server, such as pods without images."""
 
     def raise_error(index: int, error: Exception) -> None:
         raise ScenarioError(documents[index].source, f"cannot be read: {error}")
 
-    return objects.cluster(
-        [(in_current_version(document.value), document.source) for document in documents], raise_error
+    return objects.assemble_cluster(
+        [(convert_to_current_version(document.value), document.source) for document in documents], raise_error
     )
 
 
-def _workloads(cluster: Cluster, documents: Sequence[Document]) -> dict[str, list[End]]:
+def _ends_by_workload(cluster: Cluster, documents: Sequence[Document]) -> dict[str, list[NetworkPeer]]:
     """Return the connection ends of each workload, by its name in the lists.
 
     A pod is listed under its first owner, unless that is a Node.
@@ -84,24 +86,24 @@ def _workloads(cluster: Cluster, documents: Sequence[Document]) -> dict[str, lis
     templates = [(f"{workload.key}[{workload.kind}]", workload.template) for workload in cluster.workloads]
     owners = {}
     for obj in (document.value for document in documents):
-        namespace, owner = namespace_of(obj), at(obj, "metadata", "ownerReferences", 0)
+        namespace, owner = object_namespace(obj), value_at(obj, "metadata", "ownerReferences", 0)
         if obj["kind"] == "Pod" and owner and owner.get("kind") != "Node":
-            owners[namespace, name_of(obj)] = f"{namespace}/{owner.get('name')}[{owner.get('kind') or 'Pod'}]"
+            owners[namespace, object_name(obj)] = f"{namespace}/{owner.get('name')}[{owner.get('kind') or 'Pod'}]"
         elif obj["kind"] == "VirtualMachine":
-            template = pod_template(namespace, at(obj, "spec", "template", "metadata") or {}, {}, None)
-            templates.append((f"{namespace}/{name_of(obj)}[VirtualMachine]", template))
+            template = decode_pod_template(namespace, value_at(obj, "spec", "template", "metadata") or {}, {}, None)
+            templates.append((f"{namespace}/{object_name(obj)}[VirtualMachine]", template))
     for pod in cluster.pods:
         templates.append((owners.get((pod.template.namespace, pod.name), f"{pod.key}[Pod]"), pod.template))
     ends = defaultdict(list)
     for name, template in templates:
-        ends[name].append(replace(end_of_template(template), address=_IN_NO_BLOCK, host_network=False))
+        ends[name].append(replace(template_peer(template), address=_IN_NO_BLOCK, host_network=False))
     return dict(ends)
 
 
-def _allowed(policies: Policies, workloads: dict[str, list[End]]) -> Connections:
+def _allowed_connections(policies: NetworkPolicies, workloads: dict[str, list[NetworkPeer]]) -> PortsByPair:
     """Return the ports that are allowed for any pod of each workload, to other workloads and to outside hosts."""
     named = [(name, end) for name, ends in workloads.items() for end in dict.fromkeys(ends)]
-    named += [(addresses, outside(addresses)) for addresses in policies.address_ranges()]
+    named += [(addresses, external_peer(addresses)) for addresses in policies.address_ranges()]
     ends = [end for _, end in named]
     table, answers = policies.port_matrix(ends, ends)
     result = defaultdict[tuple[str, str], PortSet](PortSet)
@@ -112,29 +114,36 @@ def _allowed(policies: Policies, workloads: dict[str, list[End]]) -> Connections
     return result
 
 
-def _through_controller(cluster: Cluster, documents: Sequence[Document], ends: dict[str, list[End]]) -> Connections:
+def _ingress_connections(
+    cluster: Cluster, documents: Sequence[Document], ends: dict[str, list[NetworkPeer]]
+) -> PortsByPair:
     """Return the ports named by Ingresses and Routes that a controller in an unknown namespace can reach."""
     services, result = (
         {service.key: service for service in cluster.services},
         defaultdict[tuple[str, str], PortSet](PortSet),
     )
-    for key, called in _routed(documents):
+    for key, called in _routed_services(documents):
         if (service := services.get(key)) is None or service.selector is None:
             continue
         for name, end in ((name, end) for name, workload_ends in ends.items() for end in workload_ends):
             if end.namespace == service.namespace and service.selector.matches(dict(end.labels)):
-                numbers = (end.port_of(port) for port in service.ports if _is_called(port, called))
+                numbers = (end.resolve_target_port(port) for port in service.ports if _is_called(port, called))
                 ports = PortSet.union(PortSet.of("TCP", number) for number in numbers if number)
-                result[CONTROLLER, name] |= ports & policies_of(cluster).open_ports(_CONTROLLER_END, end).certain
+                result[CONTROLLER, name] |= (
+                    ports & get_network_policies(cluster).open_ports(_CONTROLLER_END, end).certain
+                )
     return result
 
 
-def _routed(documents: Sequence[Document]) -> Iterator[tuple[str, Any]]:
+def _routed_services(documents: Sequence[Document]) -> Iterator[tuple[str, Any]]:
     """Yield (Service key, port) for each backend of an Ingress or OpenShift Route. The port may be absent."""
-    yield from ((backend.service, backend.port) for backend in backends_of(documents) if backend.kind == INGRESS)
+    yield from ((backend.service, backend.port) for backend in find_backends(documents) if backend.kind == INGRESS)
     for route in (document.value for document in documents if document.kind == "Route"):
-        for backend in (at(route, "spec", "to"), *(at(route, "spec", "alternateBackends") or ())):
-            yield f"{namespace_of(route)}/{at(backend, 'name')}", at(route, "spec", "port", "targetPort")
+        for backend in (value_at(route, "spec", "to"), *(value_at(route, "spec", "alternateBackends") or ())):
+            yield (
+                f"{object_namespace(route)}/{value_at(backend, 'name')}",
+                value_at(route, "spec", "port", "targetPort"),
+            )
 
 
 def _is_called(port: ServicePort, called: Any) -> bool:
@@ -142,18 +151,18 @@ def _is_called(port: ServicePort, called: Any) -> bool:
     return port.protocol == "TCP" and (not called or called in (port.name, port.port, port.target_port))
 
 
-def _listed(path: Path) -> Connections:
+def _read_expected(path: Path) -> PortsByPair:
     """Parse the list of expected connections at *path*. Raises ScenarioError."""
     connections = {}
-    for number, line in enumerate(text_of(path).splitlines(), 1):
+    for number, line in enumerate(read_text_file(path).splitlines(), 1):
         if match := _LINE.fullmatch(line.strip()):
-            connections[match[1], match[2]] = _ports(match[3], f"{path}:{number}")
+            connections[match[1], match[2]] = _parse_ports(match[3], f"{path}:{number}")
         elif "=>" in line:
             raise ScenarioError(f"{path}:{number}", "expected SOURCE => TARGET : PORTS")
     return connections
 
 
-def _ports(text: str, location: str) -> PortSet:
+def _parse_ports(text: str, location: str) -> PortSet:
     """Parse ports such as ``TCP 80,8080-8081,UDP 53``. Raises ScenarioError at *location*."""
     if text == "All Connections":
         return ALL_PORTS
@@ -168,13 +177,13 @@ def _ports(text: str, location: str) -> PortSet:
     return ports
 
 
-def _by_pair(connections: Connections) -> dict[tuple[str, str], str]:
+def _format_by_pair(connections: PortsByPair) -> dict[tuple[str, str], str]:
     """Format the ports of each pair. All outside hosts form one side, with merged address ranges per set of ports."""
     texts, ranges = {}, defaultdict[tuple[str, str], dict[str, list[Addresses]]](dict)
     for (source, target), ports in connections.items():
         if ports and (match := _OUTSIDE.fullmatch(source) or _OUTSIDE.fullmatch(target)):
             pair = ("outside", target) if match.string == source else (source, "outside")
-            ranges[pair].setdefault(str(ports), []).append(Addresses.of(match[1]))
+            ranges[pair].setdefault(str(ports), []).append(Addresses.parse(match[1]))
         elif ports:
             texts[source, target] = str(ports)
     for pair, by_ports in ranges.items():
@@ -186,4 +195,8 @@ def _by_pair(connections: Connections) -> dict[tuple[str, str], str]:
     return texts
 
 
-FAMILY = Family(name="connectivity", bound=1.0, forms=(Form(lambda case: isinstance(case, Listed), Any, _replay),))
+FAMILY = RecordingFamily(
+    name="connectivity",
+    bound=1.0,
+    forms=(RecordingFormat(lambda case: isinstance(case, ConnectivityCase), Any, _replay),),
+)

@@ -6,11 +6,19 @@ from typing import Any
 
 from msgspec import Struct
 
-from gxsim.analysis.conformance.base.record import Check, Family, Form, Manifest, ReadObject, at, has
+from gxsim.analysis.conformance.base.record import (
+    ConformanceCheck,
+    DecodableObject,
+    RawObject,
+    RecordingFamily,
+    RecordingFormat,
+    has_keys,
+    value_at,
+)
 from gxsim.kube.apiserver.admission import admit
-from gxsim.kube.apiserver.admission_context import AdmissionContext, context_of
-from gxsim.kube.apiserver.defaulting import default
-from gxsim.kube.apiserver.kinds import kind_of
+from gxsim.kube.apiserver.admission_context import AdmissionContext, build_admission_context
+from gxsim.kube.apiserver.defaulting import default_and_mutate
+from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.pod_requests import qos_class
 
 Object = dict[str, Any]
@@ -49,42 +57,47 @@ _NEWER_DEFAULT = {
 }
 
 
-class Case(Struct):
+class DefaultingCase(Struct):
     """An object as it was sent, and either the *returned* object or the *message* that rejected it."""
 
     id: str
-    sent: ReadObject
-    returned: Manifest | None = None
+    sent: DecodableObject
+    returned: RawObject | None = None
     condition: str = ""
     message: str = ""
 
 
-class Recording(Struct):
+class DefaultingRecording(Struct):
     """The recorded cases. ``extras`` were recorded with other cluster-scoped objects, as their condition says."""
 
-    clusterObjects: tuple[ReadObject, ...]
-    cases: tuple[Case, ...]
-    extras: tuple[Case, ...] = ()
+    clusterObjects: tuple[DecodableObject, ...]
+    cases: tuple[DefaultingCase, ...]
+    extras: tuple[DefaultingCase, ...] = ()
 
 
-def _replay(recording: Recording) -> Iterator[Check]:
+def _replay(recording: DefaultingRecording) -> Iterator[ConformanceCheck]:
     """Yield one check per object, and one more per pod for its QoS class."""
     for case in (*recording.cases, *recording.extras):
         context = _context(recording.clusterObjects, case.condition)
-        sent = _placed(case.sent)
+        sent = _with_default_namespace(case.sent)
         if case.returned is None:
             rejection = admit(sent, context).refusal
             message = rejection.message if rejection else "accepted"
             yield _check(case.id, [message] if message != case.message else [])
             continue
-        yield _check(case.id, list(_differences(default(sent, context), _without_token(case.returned), sent, "")))
+        yield _check(
+            case.id, list(_differences(default_and_mutate(sent, context), _without_token(case.returned), sent, ""))
+        )
         if case.returned["kind"] == "Pod":
-            actual, expected = qos_class(default(sent, context)["spec"]), at(case.returned, "status", "qosClass")
+            actual, expected = (
+                qos_class(default_and_mutate(sent, context)["spec"]),
+                value_at(case.returned, "status", "qosClass"),
+            )
             yield _check(f"{case.id}: qosClass", [f"{actual} for {expected}"] if actual != expected else [])
 
 
-def _check(name: str, differences: list[str]) -> Check:
-    return Check(name=name, agreed=not differences, detail="; ".join(differences))
+def _check(name: str, differences: list[str]) -> ConformanceCheck:
+    return ConformanceCheck(name=name, agreed=not differences, detail="; ".join(differences))
 
 
 def _context(objects: Sequence[Object], condition: str) -> AdmissionContext:
@@ -95,12 +108,12 @@ def _context(objects: Sequence[Object], condition: str) -> AdmissionContext:
         objects = [*objects, _NEWER_DEFAULT]
     if condition == "no default StorageClass":
         objects = [obj for obj in objects if obj["kind"] != "StorageClass"]
-    return context_of(objects)
+    return build_admission_context(objects)
 
 
-def _placed(sent: Object) -> Object:
+def _with_default_namespace(sent: Object) -> Object:
     """Give a namespaced object the recording's namespace, unless it has one."""
-    kind = kind_of(sent)
+    kind = lookup_kind(sent)
     if kind is None or not kind.namespaced:
         return sent
     return sent | {"metadata": {"namespace": _NAMESPACE} | (sent.get("metadata") or {})}
@@ -148,5 +161,5 @@ def _differences(actual: Any, returned: Any, sent: Any, path: str) -> Iterator[s
         yield f"{path}: got {actual!r}, recorded {returned!r}"
 
 
-_FORM = Form(lambda document: has(document, "clusterObjects", "cases"), Recording, _replay)
-FAMILY = Family(name="defaulting", bound=1.0, forms=(_FORM,))
+_FORM = RecordingFormat(lambda document: has_keys(document, "clusterObjects", "cases"), DefaultingRecording, _replay)
+FAMILY = RecordingFamily(name="defaulting", bound=1.0, forms=(_FORM,))

@@ -3,11 +3,11 @@
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Protocol
 
-from gxsim.analysis.conformance.base.record import at
-from gxsim.analysis.conformance.kubernetes.failures_cluster import WRITE_S, Recording, timing_of
-from gxsim.analysis.conformance.kubernetes.failures_fields import Action, Event
+from gxsim.analysis.conformance.base.record import value_at
+from gxsim.analysis.conformance.kubernetes.failures_cluster import WRITE_S, FailureRecording, timing_from_annotations
+from gxsim.analysis.conformance.kubernetes.failures_fields import OperatorAction, RecordedEvent
 from gxsim.errors import ScenarioError
-from gxsim.kube.apiserver.merge_patch import merged
+from gxsim.kube.apiserver.merge_patch import apply_merge_patch
 from gxsim.kube.controllers.common.deletion import EVICTION_WRITES, delete_pod
 from gxsim.kube.state import PHASE_FAILED
 from gxsim.kube.state import Event as StateEvent
@@ -21,21 +21,21 @@ from gxsim.simulation.simulator import Simulation
 Object = dict[str, Any]
 
 REBOOT = Fault(kind="NodeChaos", action="node-reboot")
-SILENCE = Fault(kind="NodeChaos", action="kubelet-stop")  # how a partitioned node looks to the control plane
+KUBELET_STOP = Fault(kind="NodeChaos", action="kubelet-stop")  # how a partitioned node looks to the control plane
 DRAIN = Fault(kind="NodeChaos", action="node-drain")
 COMPONENTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd")
 QUOTA = "ResourceQuota"
 POLICIES = ("Service", "PodDisruptionBudget")
 
 
-class Manifests:
+class ManifestStore:
     """The latest version of each object of a run, by kind and name."""
 
-    def __init__(self, recording: Recording):
+    def __init__(self, recording: FailureRecording):
         self._objects = {(obj["kind"], obj["metadata"]["name"]): obj for obj in recording.objects()}
         self._earlier_templates: dict[tuple[str, str], Object] = {}
 
-    def write(self, action: Action) -> Object:
+    def write(self, action: OperatorAction) -> Object:
         """Apply an *action* with one of the ``WRITE_VERBS``, and return the resulting object."""
         if action.object is not None:
             self._objects[action.object["kind"], action.object["metadata"]["name"]] = action.object
@@ -43,23 +43,25 @@ class Manifests:
         key = (action.kind, action.name)
         if key not in self._objects:
             raise ScenarioError("", f"the replay has no {action.kind} {action.name}")
-        before, template = self._objects[key], at(self._objects[key], "spec", "template")
+        before, template = self._objects[key], value_at(self._objects[key], "spec", "template")
         if action.verb == "rollout-undo":
             after = {**before, "spec": {**before["spec"], "template": self._earlier_templates.get(key, template)}}
         else:
-            after = merged(before, {"spec": {"replicas": action.replicas}} if action.verb == "scale" else action.patch)
-        if at(after, "spec", "template") != template:
+            after = apply_merge_patch(
+                before, {"spec": {"replicas": action.replicas}} if action.verb == "scale" else action.patch
+            )
+        if value_at(after, "spec", "template") != template:
             self._earlier_templates[key] = template
         self._objects[key] = after
         return dict(after)
 
 
-class Stage(Protocol):
+class ReplayContext(Protocol):
     """The interface through which an action accesses the running replay."""
 
-    recording: Recording
+    recording: FailureRecording
     sim: Simulation
-    manifests: Manifests
+    manifests: ManifestStore
     silent: dict[str, Fault]  # nodes that are down, each with its fault
 
     @property
@@ -75,58 +77,60 @@ class Stage(Protocol):
     def pod(self, name: str) -> int: ...
 
 
-def actions(recording: Recording) -> Iterator[tuple[float, Action]]:
+def timed_actions(recording: FailureRecording) -> Iterator[tuple[float, OperatorAction]]:
     """Yield (time in seconds, action) in recorded order, skipping the actions that gxsim cannot replay."""
     for event in sorted(recording.run.events, key=lambda event: event.t_ms):
         if event.kind == "Action" and event.action is not None:
-            for action in filter(_is_known, _steps(event.action)):
-                yield _begun_s(action, event.t_ms / 1000, recording.run.events), action
+            for action in filter(_is_supported, _flatten(event.action)):
+                yield _effective_time_s(action, event.t_ms / 1000, recording.run.events), action
 
 
-def unknown_actions(recording: Recording) -> list[str]:
+def unsupported_actions(recording: FailureRecording) -> list[str]:
     """Return the descriptions of the recorded actions that gxsim cannot replay."""
     done = [event for event in recording.run.events if event.kind == "Action"]
-    return [event.what for event in done if event.action is None or not all(map(_is_known, _steps(event.action)))]
+    return [event.what for event in done if event.action is None or not all(map(_is_supported, _flatten(event.action)))]
 
 
-def perform(replay: Stage, action: Action) -> None:
+def perform(replay: ReplayContext, action: OperatorAction) -> None:
     """Execute *action* at the current time of the *replay*."""
     VERBS[action.verb](replay, action)
 
 
-def written_objects(recording: Recording) -> list[Object]:
+def written_objects(recording: FailureRecording) -> list[Object]:
     """Return every version of every object of the run."""
-    manifests = Manifests(recording)
-    later = [manifests.write(action) for _, action in actions(recording) if action.verb in WRITING]
+    manifests = ManifestStore(recording)
+    later = [manifests.write(action) for _, action in timed_actions(recording) if action.verb in WRITE_VERBS]
     return [*recording.objects(), *later]
 
 
-def pod_timings(recording: Recording) -> list[PodTiming]:
+def pod_timings(recording: FailureRecording) -> list[PodTiming]:
     """Return the pod timings that the annotations of the run's templates set, most specific first."""
-    specs = [at(obj, "spec", "jobTemplate", "spec") or obj.get("spec") for obj in written_objects(recording)]
-    all_annotations = [at(spec, "template", "metadata", "annotations") or {} for spec in specs]
-    timings = [timing for annotations in all_annotations if (timing := timing_of(annotations)) is not None]
+    specs = [value_at(obj, "spec", "jobTemplate", "spec") or obj.get("spec") for obj in written_objects(recording)]
+    all_annotations = [value_at(spec, "template", "metadata", "annotations") or {} for spec in specs]
+    timings = [
+        timing for annotations in all_annotations if (timing := timing_from_annotations(annotations)) is not None
+    ]
     return sorted(timings, key=lambda timing: -len(timing.annotations))  # the first match applies
 
 
-def will_reboot(recording: Recording, node: str, now_s: float) -> bool:
+def will_reboot(recording: FailureRecording, node: str, now_s: float) -> bool:
     """Return True if the *node* that goes down at *now_s* returns by a reboot, so that its containers have stopped."""
-    later = (action.verb for time_s, action in actions(recording) if time_s > now_s and action.node == node)
+    later = (action.verb for time_s, action in timed_actions(recording) if time_s > now_s and action.node == node)
     return next((verb for verb in later if verb in ("reboot", "kubelet-start")), None) == "reboot"
 
 
-def _steps(action: Action) -> list[Action]:
+def _flatten(action: OperatorAction) -> list[OperatorAction]:
     """Flatten nested ``sequence`` actions."""
-    return [step for part in action.actions for step in _steps(part)] if action.verb == "sequence" else [action]
+    return [step for part in action.actions for step in _flatten(part)] if action.verb == "sequence" else [action]
 
 
-def _is_known(action: Action) -> bool:
+def _is_supported(action: OperatorAction) -> bool:
     kind = action.kind if action.object is None else action.object["kind"]
-    subjects = SUBJECTS.get(action.verb)
+    subjects = SUPPORTED_TARGETS.get(action.verb)
     return action.verb in VERBS and (subjects is None or (kind or action.component) in subjects)
 
 
-def _begun_s(action: Action, time_s: float, events: Sequence[Event]) -> float:
+def _effective_time_s(action: OperatorAction, time_s: float, events: Sequence[RecordedEvent]) -> float:
     """Return when an action that was recorded at *time_s* took effect.
 
     A drain begins when kubectl prints its first line. A Job is applied when it is created, because its back-offs count
@@ -142,10 +146,10 @@ def _begun_s(action: Action, time_s: float, events: Sequence[Event]) -> float:
             ),
             time_s,
         )
-    return _printed_s(events, action.node, time_s) if action.verb == "drain" else time_s
+    return _first_output_s(events, action.node, time_s) if action.verb == "drain" else time_s
 
 
-def _printed_s(events: Sequence[Event], node: str, from_s: float, prefix: str = "") -> float:
+def _first_output_s(events: Sequence[RecordedEvent], node: str, from_s: float, prefix: str = "") -> float:
     """Return when the drain of *node* first printed a line with *prefix* at or after *from_s*, else *from_s*."""
     lines = (event for event in events if (event.kind, event.name) == ("Drain", node) and event.what.startswith(prefix))
     return min((line.t_ms / 1000 for line in lines if line.t_ms / 1000 >= from_s), default=from_s)
@@ -154,13 +158,15 @@ def _printed_s(events: Sequence[Event], node: str, from_s: float, prefix: str = 
 # ---- nodes ----------------------------------------------------------------------------------------------------------
 
 
-def _stop_kubelet(replay: Stage, action: Action) -> None:
+def _stop_kubelet(replay: ReplayContext, action: OperatorAction) -> None:
     """Take the node down: by a reboot if it later returns by one, otherwise by stopping its kubelet."""
-    replay.silent[action.node] = REBOOT if will_reboot(replay.recording, action.node, replay.recorded_s) else SILENCE
+    replay.silent[action.node] = (
+        REBOOT if will_reboot(replay.recording, action.node, replay.recorded_s) else KUBELET_STOP
+    )
     replay.sim.begin(replay.silent[action.node], replay.node(action.node))
 
 
-def _return_node(replay: Stage, action: Action) -> None:
+def _start_kubelet(replay: ReplayContext, action: OperatorAction) -> None:
     """Bring a node back. Its kubelet registers the Node if it is missing (registerWithAPIServer in pkg/kubelet)."""
     state, node = replay.sim.state, replay.node(action.node)
     if action.node in replay.silent:
@@ -169,15 +175,15 @@ def _return_node(replay: Stage, action: Action) -> None:
         state.restore_node(node)
 
 
-def _taint(replay: Stage, action: Action) -> None:
+def _taint(replay: ReplayContext, action: OperatorAction) -> None:
     replay.sim.state.taint(replay.node(action.node), Taint(action.key, action.value, action.effect), replay.now)
 
 
-def _untaint(replay: Stage, action: Action) -> None:
+def _untaint(replay: ReplayContext, action: OperatorAction) -> None:
     replay.sim.state.untaint(replay.node(action.node), action.key, action.effect)
 
 
-def _drain(replay: Stage, action: Action) -> None:
+def _drain(replay: ReplayContext, action: OperatorAction) -> None:
     """Cordon the node now, and time the evictions by kubectl's recorded output, including its throttling."""
     node = replay.node(action.node)
     replay.sim.begin(DRAIN, node)
@@ -185,7 +191,7 @@ def _drain(replay: Stage, action: Action) -> None:
     if drain is None:
         return
     waits_s = (
-        _printed_s(replay.recording.run.events, action.node, replay.recorded_s, "evicting pod") - replay.recorded_s
+        _first_output_s(replay.recording.run.events, action.node, replay.recorded_s, "evicting pod") - replay.recorded_s
     )
     drain.next_try_s = {pod: try_s + waits_s + EVICTION_WRITES * WRITE_S for pod, try_s in drain.next_try_s.items()}
     for pod in drain.next_try_s:
@@ -196,50 +202,50 @@ def _drain(replay: Stage, action: Action) -> None:
         if line := next((line for line in lines if line.t_ms / 1000 >= replay.recorded_s), None):
             drain.next_try_s[pod] = replay.now + line.t_ms / 1000 - replay.recorded_s + EVICTION_WRITES * WRITE_S
     if action.timeoutSeconds:
-        drain.gives_up_s = replay.now + action.timeoutSeconds
+        drain.deadline_s = replay.now + action.timeoutSeconds
 
 
-def _cordon(replay: Stage, action: Action) -> None:
+def _cordon(replay: ReplayContext, action: OperatorAction) -> None:
     replay.sim.state.cordon(replay.node(action.node))
 
 
-def _uncordon(replay: Stage, action: Action) -> None:
+def _uncordon(replay: ReplayContext, action: OperatorAction) -> None:
     replay.sim.state.uncordon(replay.node(action.node))
 
 
-def _label(replay: Stage, action: Action) -> None:
+def _label(replay: ReplayContext, action: OperatorAction) -> None:
     state, node = replay.sim.state, replay.node(action.node)
-    state.relabel(node, merged(dict(state.nodes[node].labels), action.labels))
+    state.relabel(node, apply_merge_patch(dict(state.nodes[node].labels), action.labels))
 
 
 # ---- objects --------------------------------------------------------------------------------------------------------
 
 
-def _write(replay: Stage, action: Action) -> None:
+def _apply(replay: ReplayContext, action: OperatorAction) -> None:
     """Create or update a workload, quota, Service or PDB, as ``kubectl apply`` does in a Scenario."""
     obj, state, admission = replay.manifests.write(action), replay.sim.state, replay.sim.components.admission
     kind, name = obj["kind"], obj["metadata"]["name"]
     if kind == QUOTA:
-        admission.set_quota(replay.recording.namespace, name, at(obj, "spec", "hard") or {})
+        admission.set_quota(replay.recording.namespace, name, value_at(obj, "spec", "hard") or {})
     elif kind in POLICIES:
-        apply_policies(replay.sim.components, replay.recording.applied(obj))
+        apply_policies(replay.sim.components, replay.recording.load_policy(obj))
     elif any((owner.kind, owner.name) == (kind, name) and not owner.deleted for owner in state.owners):
-        update_workload(state, replay.owner(kind, name), replay.recording.created(obj), admission.context)
+        update_workload(state, replay.owner(kind, name), replay.recording.load_workload(obj), admission.context)
     else:
-        replay.sim.create(replay.recording.created(obj))
+        replay.sim.create(replay.recording.load_workload(obj))
 
 
-def _scale(replay: Stage, action: Action) -> None:
+def _scale(replay: ReplayContext, action: OperatorAction) -> None:
     replay.manifests.write(action)
     replay.sim.state.scale(replay.owner(action.kind, action.name), action.replicas)
 
 
-def _undo(replay: Stage, action: Action) -> None:
+def _rollout_undo(replay: ReplayContext, action: OperatorAction) -> None:
     replay.manifests.write(action)
     roll_back(replay.sim.state, replay.owner(action.kind, action.name), replay.now)
 
 
-def _delete(replay: Stage, action: Action) -> None:
+def _delete(replay: ReplayContext, action: OperatorAction) -> None:
     state = replay.sim.state
     if action.kind == "Pod":
         delete_pod(state, replay.pod(action.name), replay.now, action.gracePeriodSeconds)
@@ -248,10 +254,10 @@ def _delete(replay: Stage, action: Action) -> None:
     elif action.kind == "PersistentVolumeClaim":  # reclaim policy Delete: the PV goes with its PVC
         state.storage.release_claim(f"{replay.recording.namespace}/{action.name}")
     else:
-        state.disown(replay.owner(action.kind, action.name))
+        state.delete_owner(replay.owner(action.kind, action.name))
 
 
-def _set_phase(replay: Stage, action: Action) -> None:
+def _set_phase(replay: ReplayContext, action: OperatorAction) -> None:
     """Mark a pod as Failed, as the kubelet does when it evicts one."""
     state, pod = replay.sim.state, replay.pod(action.name)
     state.emit(StateEvent(replay.now, "Pod", state.pod_key(pod), "Evicted", "set to phase Failed"))
@@ -261,31 +267,31 @@ def _set_phase(replay: Stage, action: Action) -> None:
 # ---- the control plane ----------------------------------------------------------------------------------------------
 
 
-def _stop_component(replay: Stage, action: Action) -> None:
+def _stop_component(replay: ReplayContext, action: OperatorAction) -> None:
     replay.sim.components.fail(action.component, replay.now)
 
 
-def _start_component(replay: Stage, action: Action) -> None:
+def _start_component(replay: ReplayContext, action: OperatorAction) -> None:
     """Restart a component. Only a scheduler that got SIGTERM has released its Lease (ReleaseOnCancel)."""
-    earlier = [other for time_s, other in actions(replay.recording) if time_s < replay.recorded_s]
+    earlier = [other for time_s, other in timed_actions(replay.recording) if time_s < replay.recorded_s]
     signals = [other.signal for other in earlier if (other.verb, other.component) == ("stop", action.component)]
     released = action.component == "kube-scheduler" and signals[-1:] == ["SIGTERM"]
     replay.sim.components.repair(action.component, replay.now, released=released)
 
 
-def _nothing(replay: Stage, action: Action) -> None:
+def _no_op(replay: ReplayContext, action: OperatorAction) -> None:
     """Do nothing. The action is only a remark in the recording."""
 
 
-VERBS: dict[str, Callable[[Stage, Action], None]] = {
+VERBS: dict[str, Callable[[ReplayContext, OperatorAction], None]] = {
     "kubelet-stop": _stop_kubelet,
-    "kubelet-start": _return_node,
-    "reboot": _return_node,
+    "kubelet-start": _start_kubelet,
+    "reboot": _start_kubelet,
     "delete": _delete,
     "scale": _scale,
-    "apply": _write,
-    "patch": _write,
-    "rollout-undo": _undo,
+    "apply": _apply,
+    "patch": _apply,
+    "rollout-undo": _rollout_undo,
     "cordon": _cordon,
     "uncordon": _uncordon,
     "drain": _drain,
@@ -295,10 +301,10 @@ VERBS: dict[str, Callable[[Stage, Action], None]] = {
     "stop": _stop_component,
     "start": _start_component,
     "set-phase": _set_phase,
-    "none": _nothing,
+    "none": _no_op,
 }
-WRITING = ("apply", "patch", "scale", "rollout-undo")
-SUBJECTS = {  # the kinds or components that each verb supports
+WRITE_VERBS = ("apply", "patch", "scale", "rollout-undo")
+SUPPORTED_TARGETS = {  # the kinds or components that each verb supports
     "delete": ("Pod", "Node", "PersistentVolumeClaim", *WORKLOADS),
     "apply": (QUOTA, *POLICIES, *WORKLOADS),
     "patch": (QUOTA, *POLICIES, *WORKLOADS),

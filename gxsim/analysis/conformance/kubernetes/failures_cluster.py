@@ -7,11 +7,11 @@ from typing import Any
 
 from msgspec.structs import asdict
 
-from gxsim.analysis.conformance.kubernetes.failures_fields import Event, InitialPod, Pod, Run
+from gxsim.analysis.conformance.kubernetes.failures_fields import InitialPod, RecordedEvent, RecordedPod, RecordedRun
 from gxsim.kube.apiserver.admission_context import AdmissionContext
-from gxsim.kube.apiserver.defaulting import default
-from gxsim.loader.apply.manifests import admitted_template
-from gxsim.loader.files.typed_values import typed
+from gxsim.kube.apiserver.defaulting import default_and_mutate
+from gxsim.loader.apply.manifests import with_admitted_template
+from gxsim.loader.files.typed_values import convert_typed
 from gxsim.loader.objects import objects as load
 from gxsim.model.k8s.cluster import Cluster, Workload
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet, PodTiming
@@ -23,24 +23,24 @@ Object = dict[str, Any]
 CLUSTER_WIDE = ("Node", "StorageClass", "PriorityClass")
 LOCAL, NETWORK = "local-path", "fake-csi"  # the StorageClasses of the recordings
 PROVISIONERS = {LOCAL: "rancher.io/local-path", NETWORK: "driver.longhorn.io"}
-EARLY_S = 0.75  # an API server answers this long before its /readyz is ok
+READYZ_LAG_S = 0.75  # an API server answers this long before its /readyz is ok
 LEASE_BEHIND_S = 0.6  # about three renewals at 2% mean jitter; runs begin 30 s after their kubelets
 MARKING_S = 0.3  # recorded median of how much a pass that marks nodes delays later passes
 CONTROLLERS_START_S = 1.1  # recorded median from the start of the controllers to their first write
 WRITE_S = 0.036  # recorded median between two dependent writes of a pod
-AT_ONCE_S = 0.05  # actions at t = 0 are recorded within this time
+ACTION_LAG_S = 0.05  # actions at t = 0 are recorded within this time
 API_START = ("start", "kube-apiserver")
 TIMINGS = ("sim/start", "sim/ready", "sim/stop", "sim/run")
 EXITS = ("sim/exit", "sim/fail-index", "sim/term-exit")
 
 
-class Recording:
+class FailureRecording:
     """A recorded run: its raw data in ``run``, and its settings converted to gxsim's types."""
 
     def __init__(self, document: Object):
-        self.run = run = typed(Run, document, strict=False)
+        self.run = run = convert_typed(RecordedRun, document, strict=False)
         settings, kubelet = run.effectiveDefaults, run.kubelet
-        toleration_s = int(_first(settings.toleration_seconds))
+        toleration_s = int(_without_remark(settings.toleration_seconds))
         self.context = AdmissionContext(
             not_ready_toleration_s=toleration_s,
             unreachable_toleration_s=toleration_s,
@@ -61,7 +61,7 @@ class Recording:
             large_cluster_size_threshold=settings.large_cluster_size_threshold,
             unhealthy_zone_threshold=settings.unhealthy_zone_threshold,
             provision_s=ControlPlane().provision_s if provision_s is None else provision_s,
-            apiserver_start_s=_start_s(run.events),
+            apiserver_start_s=_apiserver_start_s(run.events),
             job_backoff_keeps_pods=True,  # all recordings of Jobs are of v1.36.2
         )
         self.kubelet = Kubelet(
@@ -80,32 +80,32 @@ class Recording:
     def cluster(self) -> Cluster:
         """Load the initial nodes, StorageClasses and workloads as the API server stored them."""
         objects = [*self._nodes(), *_storage_classes(), *self.objects()]
-        return load.cluster([self._stored(obj) for obj in objects])
+        return load.assemble_cluster([self._as_stored(obj) for obj in objects])
 
-    def created(self, obj: Object) -> Workload:
+    def load_workload(self, obj: Object) -> Workload:
         """Load a workload that is created or updated during the run."""
-        return load.workload(self._stored(obj))
+        return load.parse_workload(self._as_stored(obj))
 
-    def applied(self, obj: Object) -> Cluster:
+    def load_policy(self, obj: Object) -> Cluster:
         """Load a Service or PDB that is written during the run, as a cluster with only that object."""
-        return load.cluster([self._stored(obj)])
+        return load.assemble_cluster([self._as_stored(obj)])
 
-    def _stored(self, obj: Object) -> Object:
+    def _as_stored(self, obj: Object) -> Object:
         """Apply defaulting, and for a workload also pod admission, to *obj*."""
-        stored = default(_named(obj, self.namespace), self.context)
-        return admitted_template(stored, self.context) if stored["kind"] in load.WORKLOADS else stored
+        stored = default_and_mutate(_with_namespace(obj, self.namespace), self.context)
+        return with_admitted_template(stored, self.context) if stored["kind"] in load.WORKLOADS else stored
 
     def placement(self) -> Placement:
         """Return the recorded nodes of the initial pods."""
         placed: list[PlacedPods] = []
-        for deployment, pods in self.initial("ReplicaSet").items():
+        for deployment, pods in self.initial_pods("ReplicaSet").items():
             nodes = tuple(pod.node for pod in pods)
             placed.append(PlacedPods(namespace=self.namespace, deployment=deployment, nodes=nodes))
-        for pods in (*self.initial("StatefulSet").values(), *self.initial("").values()):
+        for pods in (*self.initial_pods("StatefulSet").values(), *self.initial_pods("").values()):
             placed += [PlacedPods(namespace=self.namespace, pod=pod.name, node=pod.node) for pod in pods]
         return Placement(pods=tuple(placed))
 
-    def initial(self, kind: str) -> dict[str, list[InitialPod]]:
+    def initial_pods(self, kind: str) -> dict[str, list[InitialPod]]:
         """Return the initial pods whose owner has *kind*, by workload. An empty *kind* selects bare pods."""
         by_workload: dict[str, list[InitialPod]] = {}
         for pod in self.run.initialState.pods:
@@ -114,17 +114,17 @@ class Recording:
                 by_workload.setdefault(workload_name(pod.owner) or pod.name, []).append(pod)
         return by_workload
 
-    def renewed_s(self, node: str) -> float:
+    def last_renewal_s(self, node: str) -> float:
         """Return when *node* last renewed its Lease before the fault, at most one renewal period before it."""
-        return max(self.run.fault.lastLeaseRenewal_ms.get(node, 0.0) / 1000, AT_ONCE_S - self.kubelet.lease_renew_s)
+        return max(self.run.fault.lastLeaseRenewal_ms.get(node, 0.0) / 1000, ACTION_LAG_S - self.kubelet.lease_renew_s)
 
-    def compared_s(self, node: str) -> float:
+    def last_status_sync_s(self, node: str) -> float:
         """Return when the kubelet of *node* last synced its node status before the fault.
 
         The status and Lease loops start together, but jitter lengthens the Lease's period, so that its renewals fall
         behind.
         """
-        return self.renewed_s(node) - LEASE_BEHIND_S
+        return self.last_renewal_s(node) - LEASE_BEHIND_S
 
     def _nodes(self) -> list[Object]:
         return [
@@ -144,7 +144,7 @@ def workload_name(owner: str | None) -> str:
     return name.rpartition("-")[0] if kind == "ReplicaSet" else name
 
 
-def revisions(pods: Sequence[Pod]) -> dict[str | None, int]:
+def number_revisions(pods: Sequence[RecordedPod]) -> dict[str | None, int]:
     """Number the ReplicaSets of each Deployment from 0, in the order of their first pods. Keyed by owner."""
     owners: dict[str, dict[str | None, int]] = {}
     for pod in sorted(pods, key=lambda pod: -math.inf if pod.initial else pod.created_ms or 0.0):
@@ -154,7 +154,7 @@ def revisions(pods: Sequence[Pod]) -> dict[str | None, int]:
     return {owner: number for earlier in owners.values() for owner, number in earlier.items()}
 
 
-def timing_of(annotations: Mapping[str, str]) -> PodTiming | None:
+def timing_from_annotations(annotations: Mapping[str, str]) -> PodTiming | None:
     """Convert the ``sim/*`` *annotations* of a template to a pod timing, or return None if it has none.
 
     A negative ready time means that the pod never becomes Ready.
@@ -180,7 +180,7 @@ def timing_of(annotations: Mapping[str, str]) -> PodTiming | None:
     )
 
 
-def _named(obj: Object, namespace: str) -> Object:
+def _with_namespace(obj: Object, namespace: str) -> Object:
     metadata = dict(obj["metadata"])
     if obj["kind"] not in CLUSTER_WIDE:
         metadata.setdefault("namespace", namespace)
@@ -199,7 +199,7 @@ def _storage_classes() -> list[Object]:
     ]
 
 
-def _start_s(events: Sequence[Event]) -> float:
+def _apiserver_start_s(events: Sequence[RecordedEvent]) -> float:
     """Return how long the API server took to answer after its last start, or the default if it was not restarted."""
     started = [
         event.t_ms / 1000
@@ -207,14 +207,14 @@ def _start_s(events: Sequence[Event]) -> float:
         if event.action and (event.action.verb, event.action.component) == API_START
     ]
     ready = [event.t_ms / 1000 for event in events if event.kind == "Process" and event.what == "readyz ok"]
-    return max(0.0, ready[-1] - EARLY_S - started[-1]) if started and ready else ControlPlane().apiserver_start_s
+    return max(0.0, ready[-1] - READYZ_LAG_S - started[-1]) if started and ready else ControlPlane().apiserver_start_s
 
 
 def _duration_s(setting: str) -> float:
     """Parse a setting such as ``50s (default)`` into seconds."""
-    return duration_s(_first(setting))
+    return duration_s(_without_remark(setting))
 
 
-def _first(setting: str) -> str:
+def _without_remark(setting: str) -> str:
     """Strip the remark from a setting such as ``300 (default)``."""
     return setting.split()[0]

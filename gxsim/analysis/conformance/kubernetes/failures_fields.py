@@ -15,7 +15,7 @@ Duration = Annotated[str, Meta(pattern=r"^[0-9.]+(ms|s|m|h)( |$)", description="
 Seconds = Annotated[str, Meta(pattern=r"^[0-9]+( |$)", description="whole seconds such as 300")]
 
 
-class Settings(Struct, rename="kebab"):
+class RecordedFlags(Struct, rename="kebab"):
     """The effective flags of the control plane. A remark may follow a value."""
 
     node_monitor_period: Duration
@@ -28,7 +28,7 @@ class Settings(Struct, rename="kebab"):
     toleration_seconds: Seconds = field(name="tolerationSeconds(not-ready/unreachable)")
 
 
-class Kubelet(Struct):
+class RecordedKubelet(Struct):
     """The settings of the fake kubelet that the recording used."""
 
     leaseRenewSeconds: Positive = 10.0
@@ -62,24 +62,24 @@ class InitialJob(Struct):
     status: BatchStatus = field(default_factory=BatchStatus)
 
 
-class Node(Struct):
+class InitialNode(Struct):
     name: str
     labels: dict[str, str] = {}
 
 
 class InitialState(Struct):
     pods: tuple[InitialPod, ...]
-    nodes: tuple[Node, ...]
+    nodes: tuple[InitialNode, ...]
     jobs: tuple[InitialJob, ...] = ()
     cronJobs: tuple[InitialJob, ...] = ()
 
 
-class Fault(Struct):
+class FaultTimes(Struct):
     lastLeaseRenewal_ms: dict[str, float] = {}
     t0UTC: datetime | None = None
 
 
-class Pod(Struct):
+class RecordedPod(Struct):
     """The milestones of one pod, in milliseconds since the fault."""
 
     name: str
@@ -102,7 +102,7 @@ class Pod(Struct):
     endpoint_ms: tuple[tuple[float, str], ...] = ()
 
 
-class Job(Struct):
+class RecordedJob(Struct):
     """The creation time of a Job, and its conditions as (time, condition, reason)."""
 
     name: str
@@ -110,15 +110,15 @@ class Job(Struct):
     conditions_ms: tuple[tuple[float, str, str], ...] = ()
 
 
-class Summary(Struct):
+class RunSummary(Struct):
     """The milestones of all nodes, as (time, description), and of all pods and Jobs."""
 
     nodes: dict[str, tuple[tuple[float, str], ...]]
-    pods: tuple[Pod, ...]
-    jobs: tuple[Job, ...] = ()
+    pods: tuple[RecordedPod, ...]
+    jobs: tuple[RecordedJob, ...] = ()
 
 
-class Action(Struct):
+class OperatorAction(Struct):
     """One action of the operator. The verb determines which other fields apply."""
 
     verb: str
@@ -136,28 +136,28 @@ class Action(Struct):
     value: str = ""
     effect: str = ""
     labels: dict[str, str | None] = {}
-    actions: "tuple[Action, ...]" = ()
+    actions: "tuple[OperatorAction, ...]" = ()
 
 
-class Event(Struct):
+class RecordedEvent(Struct):
     t_ms: float
     kind: str
     name: str
     what: str
-    action: Action | None = None
+    action: OperatorAction | None = None
 
 
-class Run(Struct):
+class RecordedRun(Struct):
     scenario: Text
     variant: str
-    effectiveDefaults: Settings
-    kubelet: Kubelet
+    effectiveDefaults: RecordedFlags
+    kubelet: RecordedKubelet
     nodeCapacity: dict[str, Quantity]
     workloads: tuple[StoredObject, ...]
     initialState: InitialState
-    fault: Fault
+    fault: FaultTimes
     recordedSeconds: Positive
-    summary: Summary
-    events: tuple[Event, ...]
+    summary: RunSummary
+    events: tuple[RecordedEvent, ...]
     namespace: Text = "default"
     runsInSameCluster: int = 1

@@ -3,9 +3,9 @@
 from collections import defaultdict
 from collections.abc import Iterable
 
-from gxsim.analysis.conformance.kubernetes.failures_fields import InitialJob, InitialPod, Run, Summary
+from gxsim.analysis.conformance.kubernetes.failures_fields import InitialJob, InitialPod, RecordedRun, RunSummary
 from gxsim.errors import ScenarioError
-from gxsim.kube.controllers.workloads.cron_job import job_of
+from gxsim.kube.controllers.workloads.cron_job import build_job
 from gxsim.kube.state import NO_OWNER, ClusterState, Event, owner_name
 from gxsim.kube.state.workloads import Jobs, JobStatus
 from gxsim.model.k8s.job import COMPLETE, FAILED, FAILURE_TARGET, SUCCESS_CRITERIA_MET
@@ -17,15 +17,15 @@ Milestones = dict[str, list[float]]
 SUSPENSIONS = {"Suspended": "Suspended=True JobSuspended", "Resumed": "Suspended=False JobResumed"}
 
 
-def restore_jobs(state: ClusterState, run: Run, zero_s: float) -> dict[str, int]:
+def restore_jobs(state: ClusterState, run: RecordedRun, zero_s: float) -> dict[str, int]:
     """Add the initial Jobs and their pods to *state*, and return the rows of the pods by name.
 
     *zero_s* is the simulation time of the recording's time 0.
     """
-    records, began_s = state.records.take(Jobs), began_unix_s(run, zero_s)
+    records, began_s = state.records.get_or_create(Jobs), began_unix_s(run, zero_s)
     for cron_job in run.initialState.cronJobs:
         if cron_job.status.lastScheduleTime is not None:
-            records.scheduled_unix_s[_row(state, f"CronJob/{cron_job.name}")] = (
+            records.scheduled_unix_s[_owner_row(state, f"CronJob/{cron_job.name}")] = (
                 cron_job.status.lastScheduleTime.timestamp()
             )
     for job in run.initialState.jobs:
@@ -34,21 +34,21 @@ def restore_jobs(state: ClusterState, run: Run, zero_s: float) -> dict[str, int]
     return {pod.name: _restore_pod(state, pod, zero_s) for pod in pods}
 
 
-def began_unix_s(run: Run, zero_s: float) -> float:
+def began_unix_s(run: RecordedRun, zero_s: float) -> float:
     """Return the Unix time at which the replay starts, *zero_s* before the recording's time 0. CronJobs use it."""
     return 0.0 if run.fault.t0UTC is None else run.fault.t0UTC.timestamp() - zero_s
 
 
 def replica_group(state: ClusterState, pod: int) -> str:
     """Return the workload name of *pod* as recordings use it. A CronJob's pod belongs to its Job."""
-    return state.owners[state.pod_owner[pod]].name if is_of_job(state, pod) else owner_name(state, pod)
+    return state.owners[state.pod_owner[pod]].name if is_job_pod(state, pod) else owner_name(state, pod)
 
 
-def is_of_job(state: ClusterState, pod: int) -> bool:
+def is_job_pod(state: ClusterState, pod: int) -> bool:
     return state.pod_owner[pod] != NO_OWNER and state.owners[state.pod_owner[pod]].kind == "Job"
 
 
-def recorded_jobs(summary: Summary) -> dict[str, Milestones]:
+def recorded_jobs(summary: RunSummary) -> dict[str, Milestones]:
     """Return the recorded milestones of each Job: its creation, and each condition with its reason."""
     jobs: dict[str, Milestones] = {}
     for job in summary.jobs:
@@ -90,11 +90,11 @@ def _condition(event: Event, reasons: dict[str, str]) -> str:
 def _restore_job(state: ClusterState, job: InitialJob, began_s: float) -> None:
     """Restore the status of an initial *job*, first creating it if a CronJob owns it."""
     if job.owner is None:
-        row = _row(state, f"Job/{job.name}")
+        row = _owner_row(state, f"Job/{job.name}")
     else:
-        row = state.own(job_of(state, _row(state, job.owner), job.name, 0.0))
+        row = state.add_owner(build_job(state, _owner_row(state, job.owner), job.name, 0.0))
     started = job.status.startTime
-    state.records.take(Jobs).statuses[row] = JobStatus(
+    state.records.get_or_create(Jobs).statuses[row] = JobStatus(
         started_s=None if started is None else started.timestamp() - began_s,
         succeeded=job.status.succeeded,
         failed=job.status.failed,
@@ -103,7 +103,7 @@ def _restore_job(state: ClusterState, job: InitialJob, began_s: float) -> None:
 
 def _restore_pod(state: ClusterState, pod: InitialPod, zero_s: float) -> int:
     """Create the running *pod* of a Job on its recorded node, and return its row."""
-    job, index = _row(state, pod.owner or ""), -1 if pod.completionIndex is None else pod.completionIndex
+    job, index = _owner_row(state, pod.owner or ""), -1 if pod.completionIndex is None else pod.completionIndex
     if pod.node not in state.node_index:
         raise ScenarioError("", f"the replay has no node {pod.node}")
     row = state.create(pod.name, state.owners[job].template, owner=job, ordinal=index)
@@ -113,7 +113,7 @@ def _restore_pod(state: ClusterState, pod: InitialPod, zero_s: float) -> int:
     return row
 
 
-def _row(state: ClusterState, reference: str) -> int:
+def _owner_row(state: ClusterState, reference: str) -> int:
     """Return the row of the owner that recordings write as in ``Job/work``. Raises ScenarioError."""
     row = next((i for i, owner in enumerate(state.owners) if f"{owner.kind}/{owner.name}" == reference), None)
     if row is None:

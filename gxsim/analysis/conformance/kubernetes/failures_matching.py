@@ -5,23 +5,25 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from operator import attrgetter
 
-from gxsim.analysis.conformance.kubernetes.failures_milestones import Milestones, PodRun
+from gxsim.analysis.conformance.kubernetes.failures_milestones import Milestones, PodMilestones
 
 TOLERANCE_S, TOLERANCE_SHARE = 0.5, 0.01
 BURST_S = 0.5  # pods created within this time may come in any order
-FATES = ("deletion", "bound")  # milestones that order the pods of one burst
+ORDERING_MILESTONES = ("deletion", "bound")  # milestones that order the pods of one burst
 
-LIKENESSES = (attrgetter("revision", "node"), attrgetter("revision"), attrgetter("group"))
+MATCH_KEYS = (attrgetter("revision", "node"), attrgetter("revision"), attrgetter("group"))
 
-Comparison = tuple[str, str, bool, str]  # object, milestone, whether it agrees, what differed
+MilestoneComparison = tuple[str, str, bool, str]  # object, milestone, whether it agrees, what differed
 
 
-def agrees(simulated_s: float, recorded_s: float) -> bool:
+def is_within_tolerance(simulated_s: float, recorded_s: float) -> bool:
     """Return True if *simulated_s* is within 0.5 s plus 1% of *recorded_s*."""
     return abs(simulated_s - recorded_s) <= TOLERANCE_S + TOLERANCE_SHARE * abs(recorded_s)
 
 
-def compare(name: str, recorded: Milestones, simulated: Milestones, horizon_s: float) -> Iterator[Comparison]:
+def compare_milestones(
+    name: str, recorded: Milestones, simulated: Milestones, horizon_s: float
+) -> Iterator[MilestoneComparison]:
     """Compare the n-th occurrence of each milestone on both sides, up to *horizon_s*.
 
     A milestone that only one side has disagrees, unless it is close to the horizon.
@@ -35,26 +37,28 @@ def compare(name: str, recorded: Milestones, simulated: Milestones, horizon_s: f
             if recorded_s is None or simulated_s is None:
                 only_s = recorded_s if simulated_s is None else simulated_s
                 assert only_s is not None
-                if agrees(only_s, horizon_s):
+                if is_within_tolerance(only_s, horizon_s):
                     continue  # the other side may have it just after the horizon
                 side = "recorded" if simulated_s is None else "gxsim"
                 yield name, milestone, False, f"only {side} has it, at {only_s:.2f} s"
             else:
-                good = agrees(simulated_s, recorded_s)
+                good = is_within_tolerance(simulated_s, recorded_s)
                 yield name, milestone, good, "" if good else f"at {simulated_s:.2f} s, recorded {recorded_s:.2f} s"
 
 
-def pairs(recorded: Sequence[PodRun], simulated: Sequence[PodRun]) -> Iterator[tuple[PodRun | None, PodRun | None]]:
+def match_pods(
+    recorded: Sequence[PodMilestones], simulated: Sequence[PodMilestones]
+) -> Iterator[tuple[PodMilestones | None, PodMilestones | None]]:
     """Yield matching (recorded, simulated) pods, with None where one side has no counterpart.
 
     StatefulSet pods match by name. Others match in order within their workload: first by ReplicaSet and node, then by
     ReplicaSet, then freely.
     """
-    candidates: dict[str, list[PodRun]] = defaultdict(list)
-    for run in in_order(simulated):
+    candidates: dict[str, list[PodMilestones]] = defaultdict(list)
+    for run in sort_pods(simulated):
         candidates[run.group].append(run)
-    unmatched = in_order(recorded)
-    for key in LIKENESSES:
+    unmatched = sort_pods(recorded)
+    for key in MATCH_KEYS:
         waiting, unmatched = unmatched, []
         for run in waiting:
             same = next((other for other in candidates[run.group] if key(other) == key(run)), None)
@@ -67,7 +71,7 @@ def pairs(recorded: Sequence[PodRun], simulated: Sequence[PodRun]) -> Iterator[t
     yield from ((None, run) for runs in candidates.values() for run in runs)
 
 
-def in_order(runs: Sequence[PodRun]) -> list[PodRun]:
+def sort_pods(runs: Sequence[PodMilestones]) -> list[PodMilestones]:
     """Sort pods by creation. Pods of one burst are interchangeable, so sort those by deletion, then by binding."""
     keys: dict[int, tuple[float, ...]] = {}
     burst_s: dict[str, float] = {}  # when the last burst of each group began
@@ -75,5 +79,8 @@ def in_order(runs: Sequence[PodRun]) -> list[PodRun]:
         run = runs[i]
         if run.created_s > burst_s.get(run.group, -math.inf) + BURST_S:
             burst_s[run.group] = run.created_s
-        keys[i] = (burst_s[run.group], *(min(run.milestones.get(what, ()), default=math.inf) for what in FATES))
+        keys[i] = (
+            burst_s[run.group],
+            *(min(run.milestones.get(what, ()), default=math.inf) for what in ORDERING_MILESTONES),
+        )
     return [runs[i] for i in sorted(keys, key=lambda i: keys[i])]

@@ -7,10 +7,10 @@ from typing import Any
 
 import numpy as np
 
-from gxsim.analysis.conformance.kubernetes.failures_cluster import revisions, workload_name
-from gxsim.analysis.conformance.kubernetes.failures_fields import Pod, Summary
-from gxsim.analysis.conformance.kubernetes.failures_jobs import is_of_job, replica_group
-from gxsim.analysis.conformance.kubernetes.failures_replay import START_S, Replayed, revision_of
+from gxsim.analysis.conformance.kubernetes.failures_cluster import number_revisions, workload_name
+from gxsim.analysis.conformance.kubernetes.failures_fields import RecordedPod, RunSummary
+from gxsim.analysis.conformance.kubernetes.failures_jobs import is_job_pod, replica_group
+from gxsim.analysis.conformance.kubernetes.failures_replay import START_S, ReplayResult, revision_number
 from gxsim.kube.state import (
     ENDPOINT_NOT_READY,
     ENDPOINT_READY,
@@ -29,7 +29,7 @@ from gxsim.kube.state import (
 Object = dict[str, Any]
 Milestones = dict[str, list[float]]  # sorted times in seconds of the recording's clock, by milestone
 
-SINGLE = {  # fields of a recorded pod that have a single time
+SINGLE_MILESTONES = {  # fields of a recorded pod that have a single time
     "created_ms": "created",
     "bound_ms": "bound",
     "running_ms": "running",
@@ -37,8 +37,8 @@ SINGLE = {  # fields of a recorded pod that have a single time
     "deletionTimestamp_ms": "deletion",
     "gone_ms": "gone",
 }
-REPEATED = {"notReady_ms": "notReady", "ready_ms": "ready"}
-SHOWN = {
+REPEATED_MILESTONES = {"notReady_ms": "notReady", "ready_ms": "ready"}
+ENDPOINT_NAMES = {
     ENDPOINT_NOT_READY: "notReady",
     ENDPOINT_READY: "ready",
     ENDPOINT_TERMINATING: "notReady terminating",
@@ -46,11 +46,11 @@ SHOWN = {
     NO_ENDPOINT: "removed",
 }
 CONDITIONS = {UNKNOWN: "Ready=Unknown", READY: "Ready=True"}
-DISRUPTED = ("TaintManagerEviction", "DeletionByPodGC", "EvictionByEvictionAPI", "Preempted", "Evicted")
+DISRUPTION_REASONS = ("TaintManagerEviction", "DeletionByPodGC", "EvictionByEvictionAPI", "Preempted", "Evicted")
 
 
 @dataclass(slots=True)
-class PodRun:
+class PodMilestones:
     """The milestones of one pod, recorded or simulated."""
 
     name: str
@@ -68,7 +68,7 @@ class PodRun:
 # ---- recorded -------------------------------------------------------------------------------------------------------
 
 
-def recorded_nodes(summary: Summary) -> dict[str, Milestones]:
+def recorded_nodes(summary: RunSummary) -> dict[str, Milestones]:
     """Return the recorded milestones of each node, by name."""
     result: dict[str, Milestones] = {}
     for node, entries in summary.nodes.items():
@@ -78,20 +78,20 @@ def recorded_nodes(summary: Summary) -> dict[str, Milestones]:
     return result
 
 
-def recorded_pods(summary: Summary) -> list[PodRun]:
+def recorded_pods(summary: RunSummary) -> list[PodMilestones]:
     """Return the recorded milestones of each pod."""
-    numbers = revisions(summary.pods)
+    numbers = number_revisions(summary.pods)
     return [_recorded_pod(pod, numbers.get(pod.owner, 0)) for pod in summary.pods]
 
 
-def _recorded_pod(pod: Pod, revision: int) -> PodRun:
+def _recorded_pod(pod: RecordedPod, revision: int) -> PodMilestones:
     named = (pod.owner or "").startswith("StatefulSet/")
     group = pod.name if named else workload_name(pod.owner) or pod.name
-    run = PodRun(pod.name, group, pod.node or "", pod.initial, revision)
-    for key, name in SINGLE.items():
+    run = PodMilestones(pod.name, group, pod.node or "", pod.initial, revision)
+    for key, name in SINGLE_MILESTONES.items():
         if (time_ms := getattr(pod, key)) is not None:
             run.milestones[name].append(time_ms / 1000)
-    for key, name in REPEATED.items():
+    for key, name in REPEATED_MILESTONES.items():
         run.milestones[name] += [time_ms / 1000 for time_ms in getattr(pod, key)]
     if (pod.owner or "").startswith("Job/"):
         run.revision = pod.completionIndex or 0
@@ -106,7 +106,7 @@ def _recorded_pod(pod: Pod, revision: int) -> PodRun:
 # ---- simulated ------------------------------------------------------------------------------------------------------
 
 
-def simulated_nodes(replayed: Replayed) -> dict[str, Milestones]:
+def simulated_nodes(replayed: ReplayResult) -> dict[str, Milestones]:
     """Return the simulated milestones of each node: Ready conditions, cordons, deletion and taints."""
     timeline = replayed.timeline
     result: dict[str, Milestones] = {node.name: defaultdict(list) for node in replayed.state.nodes}
@@ -129,7 +129,7 @@ def simulated_nodes(replayed: Replayed) -> dict[str, Milestones]:
     return result
 
 
-def simulated_pods(replayed: Replayed) -> list[PodRun]:
+def simulated_pods(replayed: ReplayResult) -> list[PodMilestones]:
     """Return the simulated milestones of each pod. Initial pods get their recorded names."""
     state, recorded = replayed.state, {row: name for name, row in replayed.rows.items()}
     disrupted = _disruptions(replayed.timeline.events)
@@ -139,10 +139,12 @@ def simulated_pods(replayed: Replayed) -> list[PodRun]:
         owner = int(state.pod_owner[pod])
         named = owner != NO_OWNER and state.owners[owner].kind == "StatefulSet"
         group = state.pod_names[pod] if named else replica_group(state, pod)
-        run = PodRun(recorded.get(pod, state.pod_names[pod]), group, node, pod in recorded, revision_of(state, pod))
+        run = PodMilestones(
+            recorded.get(pod, state.pod_names[pod]), group, node, pod in recorded, revision_number(state, pod)
+        )
         for name, time_s in sorted(_pod_milestones(replayed, pod)):
             run.milestones[name].append(time_s)
-        if is_of_job(state, pod):
+        if is_job_pod(state, pod):
             run.revision = 0 if run.initial else max(0, int(state.pod_ordinal[pod]))
             ends_s = [time_s for time_s, phase in _changes(replayed, "pod_phase", pod) if phase > PHASE_RUNNING]
             run.milestones[f"finished {PHASES[state.pod_phase[pod]]}"] += ends_s
@@ -157,11 +159,11 @@ def simulated_pods(replayed: Replayed) -> list[PodRun]:
     return runs
 
 
-def _pod_milestones(replayed: Replayed, pod: int) -> Iterator[tuple[str, float]]:
+def _pod_milestones(replayed: ReplayResult, pod: int) -> Iterator[tuple[str, float]]:
     """Yield (milestone, time) for each change of *pod*. Changes in one kubelet status update count once."""
-    swept = {time_s for time_s, key, reason in _sweeps(replayed) if key == replayed.state.pod_key(pod)}
+    swept = {time_s for time_s, key, reason in _pod_gc_deletions(replayed) if key == replayed.state.pod_key(pod)}
     running: set[float] = set()
-    for quantity, value_is, name in CHANGES:
+    for quantity, value_is, name in COLUMN_MILESTONES:
         for time_s, value in _changes(replayed, quantity, pod):
             if value_is(value):
                 if name == "running":
@@ -181,11 +183,11 @@ def _pod_milestones(replayed: Replayed, pod: int) -> Iterator[tuple[str, float]]
     for time_s, value in _changes(replayed, "pod_endpoint", pod, initial=True):
         if time_s > -START_S:
             added = "added " if before == NO_ENDPOINT and value != NO_ENDPOINT else ""
-            yield f"endpoint {added}{SHOWN[int(value)]}", time_s
+            yield f"endpoint {added}{ENDPOINT_NAMES[int(value)]}", time_s
         before = int(value)
 
 
-CHANGES: tuple[tuple[str, Any, str], ...] = (
+COLUMN_MILESTONES: tuple[tuple[str, Any, str], ...] = (
     ("pod_exists", bool, "created"),
     ("pod_exists", lambda value: not value, "gone"),
     ("pod_node", lambda value: value != PENDING, "bound"),
@@ -194,7 +196,7 @@ CHANGES: tuple[tuple[str, Any, str], ...] = (
 )
 
 
-def _sweeps(replayed: Replayed) -> list[tuple[float, str, str]]:
+def _pod_gc_deletions(replayed: ReplayResult) -> list[tuple[float, str, str]]:
     """Return (time, pod key, reason) for each pod that pod GC deleted. Such pods never report not Ready."""
     return [
         (event.time_s - START_S, event.name, event.reason)
@@ -207,16 +209,16 @@ def _disruptions(events: tuple[Event, ...]) -> dict[str, list[float]]:
     """Return the times at which each pod got the DisruptionTarget condition, by pod key."""
     times_s: dict[str, list[float]] = defaultdict(list)
     for event in events:
-        if event.reason in DISRUPTED and not event.message.startswith("Cancelling"):
+        if event.reason in DISRUPTION_REASONS and not event.message.startswith("Cancelling"):
             times_s[event.name].append(event.time_s)
     return times_s
 
 
-def _changes(replayed: Replayed, quantity: str, row: int, *, initial: bool = False) -> list[tuple[float, float]]:
+def _changes(replayed: ReplayResult, quantity: str, row: int, *, initial: bool = False) -> list[tuple[float, float]]:
     """Return the (time, value) changes of *quantity* for *row* in the recording's time.
 
     The value at the start is included only with *initial*.
     """
-    times, values = replayed.timeline.changes(quantity).of(row)
+    times, values = replayed.timeline.changes(quantity).for_row(row)
     pairs = list(zip((times - START_S).tolist(), values.tolist(), strict=True))
     return pairs if initial else [pair for pair in pairs if pair[0] > -START_S]

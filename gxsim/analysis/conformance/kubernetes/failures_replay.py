@@ -7,18 +7,23 @@ from typing import Any, TypeVar
 
 import numpy as np
 
-from gxsim.analysis.conformance.kubernetes.failures_actions import Manifests, actions, perform, pod_timings
-from gxsim.analysis.conformance.kubernetes.failures_cluster import WRITE_S, Recording, revisions, workload_name
-from gxsim.analysis.conformance.kubernetes.failures_fields import Action, Pod
+from gxsim.analysis.conformance.kubernetes.failures_actions import ManifestStore, perform, pod_timings, timed_actions
+from gxsim.analysis.conformance.kubernetes.failures_cluster import (
+    WRITE_S,
+    FailureRecording,
+    number_revisions,
+    workload_name,
+)
+from gxsim.analysis.conformance.kubernetes.failures_fields import OperatorAction, RecordedPod
 from gxsim.analysis.conformance.kubernetes.failures_jobs import began_unix_s, replica_group, restore_jobs
 from gxsim.errors import ScenarioError
-from gxsim.kube.controllers.common.sync_offsets import Phases
-from gxsim.kube.controllers.disruption.pdb import live_budgets
+from gxsim.kube.controllers.common.sync_offsets import SyncOffsets
+from gxsim.kube.controllers.disruption.pdb import pdbs_with_current_status
 from gxsim.kube.scheduler import Decision, Framework
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState, owner_name
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.spec.fault import Fault
-from gxsim.simulation.bootstrap.initial_state import start
+from gxsim.simulation.bootstrap.initial_state import initialize_state
 from gxsim.simulation.engine.setup import Setup
 from gxsim.simulation.simulator import Simulation
 from gxsim.util.rng import Streams
@@ -31,7 +36,7 @@ START_S = 10.0  # simulation time of the recording's time 0; some actions preced
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Chance:
+class FittedPhases:
     """The values that a recording cannot show: phases of periodic loops, in the recording's time, and race outcomes."""
 
     monitor_s: float = 0.0  # phase of the node monitor
@@ -47,7 +52,7 @@ class Chance:
 
 
 @dataclass(slots=True, kw_only=True)
-class Replayed:
+class ReplayResult:
     """The result of a finished replay."""
 
     state: ClusterState
@@ -55,16 +60,16 @@ class Replayed:
     rows: dict[str, int]  # rows of the initial pods, by recorded name
 
 
-class Stage:
+class FailureReplay:
     """A simulation of *recording* with the *fitted* phases, which maps recorded names to rows of its state."""
 
-    def __init__(self, recording: Recording, fitted: Chance):
+    def __init__(self, recording: FailureRecording, fitted: FittedPhases):
         self.recording = recording
         state = ClusterState(replace(recording.cluster(), taken_unix_s=began_unix_s(recording.run, START_S)))
-        framework = self._framework = AsRecorded(state, recording)
-        start(state, framework, recording.placement())
+        framework = self._framework = RecordedTieScheduler(state, recording)
+        initialize_state(state, framework, recording.placement())
         self.rows = _initial_rows(state, recording) | restore_jobs(state, recording.run, START_S)
-        self.manifests = Manifests(recording)
+        self.manifests = ManifestStore(recording)
         self.silent: dict[str, Fault] = {}
         framework.begin(self.rows)
         self.sim = Simulation(
@@ -83,14 +88,14 @@ class Stage:
             phases=_phases(state, recording, fitted, framework.new_uid),
         )
 
-    def run(self) -> Replayed:
+    def run(self) -> ReplayResult:
         """Perform every recorded action at its time, and simulate until the end of the recording."""
-        for time_s, action in actions(self.recording):
+        for time_s, action in timed_actions(self.recording):
             self.sim.at(START_S + time_s, self._operator_action(action))
         timeline = self.sim.run(START_S + self.recording.horizon_s)
-        return Replayed(state=self.sim.state, timeline=timeline, rows=self.rows)
+        return ReplayResult(state=self.sim.state, timeline=timeline, rows=self.rows)
 
-    def _operator_action(self, action: Action) -> Any:
+    def _operator_action(self, action: OperatorAction) -> Any:
         return lambda sim: perform(self, action)
 
     @property
@@ -104,12 +109,12 @@ class Stage:
 
     def node(self, name: str) -> int:
         row = self.sim.state.node_index.get(name)
-        return _found(row, f"node {name}")
+        return _require(row, f"node {name}")
 
     def owner(self, kind: str, name: str) -> int:
         owners = self.sim.state.owners
         rows = [i for i, owner in enumerate(owners) if (owner.kind, owner.name) == (kind, name) and not owner.deleted]
-        return _found(next(iter(rows), None), f"{kind} {name}")
+        return _require(next(iter(rows), None), f"{kind} {name}")
 
     def pod(self, name: str) -> int:
         """Return the row that currently represents the recorded pod *name*.
@@ -118,9 +123,9 @@ class Stage:
         """
         state = self.sim.state
         named = [pod for pod in np.flatnonzero(state.pod_exists).tolist() if state.pod_names[pod] == name]
-        if rows := named or self._framework.rows_of(name):
+        if rows := named or self._framework.rows_for(name):
             return rows[-1]
-        recorded = _found(
+        recorded = _require(
             next((candidate for candidate in self.recording.run.summary.pods if candidate.name == name), None),
             f"pod {name}",
         )
@@ -131,25 +136,25 @@ class Stage:
         nearest = sorted(
             rows, key=lambda pod: (bool(state.pod_node[pod] != node), abs(state.pod_created_s[pod] - created_s))
         )
-        return _found(next(iter(nearest), None), f"pod of {workload}")
+        return _require(next(iter(nearest), None), f"pod of {workload}")
 
 
-def _found(value: T | None, name: str) -> T:
+def _require(value: T | None, name: str) -> T:
     """Return *value*, or raise ScenarioError that the replay has no *name* if it is None."""
     if value is None:
         raise ScenarioError("", f"the replay has no {name}")
     return value
 
 
-class AsRecorded(Framework):
+class RecordedTieScheduler(Framework):
     """A scheduler that breaks ties by picking the node that the recording has for a pod of the same workload."""
 
-    def __init__(self, state: ClusterState, recording: Recording):
-        super().__init__(state, budgets=lambda: live_budgets(state))
-        self._expected: dict[str, list[Pod]] = defaultdict(list)  # recorded pods without a row yet, by workload
-        self._recorded: dict[int, Pod] = {}  # the recorded pod that each row represents
+    def __init__(self, state: ClusterState, recording: FailureRecording):
+        super().__init__(state, budgets=lambda: pdbs_with_current_status(state))
+        self._expected: dict[str, list[RecordedPod]] = defaultdict(list)  # recorded pods without a row yet, by workload
+        self._recorded: dict[int, RecordedPod] = {}  # the recorded pod that each row represents
         self._summary = recording.run.summary.pods
-        self._revisions = revisions(self._summary)
+        self._revisions = number_revisions(self._summary)
         self._is_shared = recording.run.runsInSameCluster > 1
         self._started = False
 
@@ -158,11 +163,11 @@ class AsRecorded(Framework):
         self._started = True
         for pod in sorted(self._summary, key=lambda pod: pod.bound_ms or 0.0):  # in scheduling order
             if pod.initial:
-                self._recorded[_found(rows.get(pod.name), f"pod {pod.name} at the start")] = pod
+                self._recorded[_require(rows.get(pod.name), f"pod {pod.name} at the start")] = pod
             elif pod.node:
                 self._expected[workload_name(pod.owner) or pod.name].append(pod)
 
-    def rows_of(self, name: str) -> list[int]:
+    def rows_for(self, name: str) -> list[int]:
         """Return the rows that have represented the recorded pod *name*, oldest first."""
         return sorted(row for row, recorded in self._recorded.items() if recorded.name == name)
 
@@ -174,7 +179,7 @@ class AsRecorded(Framework):
         recorded = self._recorded.get(pod)
         return f"{NEVER_MS if recorded is None else _replaced_ms(recorded, self._summary):020.3f}"
 
-    def decide_runs(self, pods: Iterable[int]) -> Iterator[list[Decision]]:
+    def decide_batches(self, pods: Iterable[int]) -> Iterator[list[Decision]]:
         """Schedule *pods* one at a time, because each tie may be broken differently than by name."""
         return ([self.decide(pod)] for pod in pods)
 
@@ -185,16 +190,16 @@ class AsRecorded(Framework):
         if decision.node == PENDING:
             self._nominate_as_recorded(pod, decision)
             return decision
-        best = {self.state.nodes[node].name: node for node in self._equals(pod)}
+        best = {self.state.nodes[node].name: node for node in self._tied_nodes(pod)}
         expected = self._expected[replica_group(self.state, pod)]
-        recorded = next((recorded for recorded in self._alike(pod) if recorded.node in best), None)
+        recorded = next((recorded for recorded in self._recorded_candidates(pod) if recorded.node in best), None)
         if recorded is not None:
             expected.remove(recorded)
             self._recorded[pod] = recorded
             decision.node = best[recorded.node or ""]
         return decision
 
-    def _equals(self, pod: int) -> Sequence[int]:
+    def _tied_nodes(self, pod: int) -> Sequence[int]:
         """Return the nodes that tie for *pod*.
 
         In a shared cluster, ignore load scores, which include unrecorded pods.
@@ -206,9 +211,9 @@ class AsRecorded(Framework):
         total = np.where(explanation.feasible, sum(known), -1)
         return [*explanation.best, *np.flatnonzero(total == total.max()).tolist()]
 
-    def _alike(self, pod: int) -> list[Pod]:
+    def _recorded_candidates(self, pod: int) -> list[RecordedPod]:
         """Return the unmatched recorded pods with the ReplicaSet and index of *pod*, preferring those with its name."""
-        revision = revision_of(self.state, pod)
+        revision = revision_number(self.state, pod)
         expected = self._expected[replica_group(self.state, pod)]
         expected = [recorded for recorded in expected if recorded.name == self.state.pod_names[pod]] or expected
         expected = [
@@ -221,7 +226,7 @@ class AsRecorded(Framework):
         nomination = decision.nomination
         if nomination is None or len(nomination.tied) < 2:
             return
-        nodes = [self.state.node_index.get(recorded.node or "") for recorded in self._alike(pod)]
+        nodes = [self.state.node_index.get(recorded.node or "") for recorded in self._recorded_candidates(pod)]
         for other, node in self.nominated.items():
             if other != pod and node in nodes and self.state.pod_owner[other] == self.state.pod_owner[pod]:
                 nodes.remove(node)
@@ -231,7 +236,7 @@ class AsRecorded(Framework):
             decision.nomination = replace(nomination, node=chosen.node, victims=chosen.victims)
 
 
-def _replaced_ms(pod: Pod, pods: Sequence[Pod]) -> float:
+def _replaced_ms(pod: RecordedPod, pods: Sequence[RecordedPod]) -> float:
     """Return when its controller chose to replace *pod*: its deletion, or the creation of a DaemonSet surge pod."""
     times_ms = [pod.deletionTimestamp_ms]
     if (pod.owner or "").startswith("DaemonSet/"):
@@ -240,7 +245,7 @@ def _replaced_ms(pod: Pod, pods: Sequence[Pod]) -> float:
     return min((time_ms for time_ms in times_ms if time_ms is not None), default=NEVER_MS)
 
 
-def revision_of(state: ClusterState, pod: int) -> int:
+def revision_number(state: ClusterState, pod: int) -> int:
     """Return how many ReplicaSets of the same Deployment had pods before that of *pod*, or 0 for other pods."""
     owner = int(state.pod_owner[pod])
     if owner == NO_OWNER or state.owners[owner].kind != "ReplicaSet" or state.owners[owner].parent == NO_OWNER:
@@ -249,7 +254,7 @@ def revision_of(state: ClusterState, pod: int) -> int:
     return sum(state.owners[row].parent == state.owners[owner].parent for row in earlier)
 
 
-def _initial_rows(state: ClusterState, recording: Recording) -> dict[str, int]:
+def _initial_rows(state: ClusterState, recording: FailureRecording) -> dict[str, int]:
     """Map the recorded name of each initial pod to its row, matching by workload and node."""
     rows_by_workload_and_node: dict[tuple[str, str], list[int]] = defaultdict(list)
     for row in range(len(state.pod_names)):
@@ -257,23 +262,25 @@ def _initial_rows(state: ClusterState, recording: Recording) -> dict[str, int]:
         rows_by_workload_and_node[owner_name(state, row), node].append(row)
     rows: dict[str, int] = {}
     for kind in ("StatefulSet", "ReplicaSet", "DaemonSet", ""):
-        for workload, recorded in recording.initial(kind).items():
+        for workload, recorded in recording.initial_pods(kind).items():
             for pod in recorded:
                 candidates = rows_by_workload_and_node[workload, pod.node]
-                rows[pod.name] = _found(candidates.pop(0) if candidates else None, f"pod {pod.name} on {pod.node}")
+                rows[pod.name] = _require(candidates.pop(0) if candidates else None, f"pod {pod.name} on {pod.node}")
     return rows
 
 
-def _phases(state: ClusterState, recording: Recording, fitted: Chance, new_uid: Callable[[int], str]) -> Phases:
+def _phases(
+    state: ClusterState, recording: FailureRecording, fitted: FittedPhases, new_uid: Callable[[int], str]
+) -> SyncOffsets:
     """Convert the *fitted* phases from the recording's time to the simulation's."""
     control_plane, names = recording.control_plane, [node.name for node in state.nodes]
-    return Phases(
+    return SyncOffsets(
         monitor_s=(START_S + fitted.monitor_s) % control_plane.node_monitor_period_s,
         pod_gc_s=(START_S + fitted.pod_gc_s) % control_plane.pod_gc_period_s,
         flush_s=0.0,
         quota_s=0.0,
-        leases_s=np.array([START_S + recording.renewed_s(node.name) for node in state.nodes]),
-        status_s=np.array([START_S + fitted.status_s.get(name, recording.compared_s(name)) for name in names]),
+        leases_s=np.array([START_S + recording.last_renewal_s(node.name) for node in state.nodes]),
+        status_s=np.array([START_S + fitted.status_s.get(name, recording.last_status_sync_s(name)) for name in names]),
         reconcile_s=np.array([START_S + fitted.reconcile_s.get(name, np.nan) for name in names]),
         watch_jitter=fitted.watch_jitter,
         component_start_s=fitted.component_start_s,

@@ -5,30 +5,38 @@ from typing import Literal
 
 from msgspec import Struct
 
-from gxsim.analysis.conformance.base.record import Check, Family, Form, ReadObject, has
+from gxsim.analysis.conformance.base.record import (
+    ConformanceCheck,
+    DecodableObject,
+    RecordingFamily,
+    RecordingFormat,
+    has_keys,
+)
 from gxsim.analysis.conformance.kubernetes import service_endpoints
 from gxsim.analysis.conformance.kubernetes.service_endpoints import Port
 from gxsim.errors import ScenarioError
-from gxsim.kube.netpol.connections import policies_of
-from gxsim.kube.netpol.peers import end_of_input_pod, outside
-from gxsim.loader.apply.manifests import cluster_of
+from gxsim.kube.netpol.connections import get_network_policies
+from gxsim.kube.netpol.peers import external_peer, input_pod_peer
+from gxsim.loader.apply.manifests import build_cluster
 from gxsim.loader.files.documents import Document
 from gxsim.model.k8s.network_policy import EGRESS, INGRESS
 
 Query = tuple[str, str, Port, Literal["TCP", "UDP", "SCTP"], bool, bool, bool]
 
 
-class _Recording(Struct):
-    objects: list[ReadObject]
+class _PolicyRecording(Struct):
+    objects: list[DecodableObject]
     queries: list[Query]
     externals: list[str] = []
 
 
-def _replay(recording: _Recording) -> Iterator[Check]:
+def _replay(recording: _PolicyRecording) -> Iterator[ConformanceCheck]:
     """Yield a check for each query: the ingress verdict, the egress verdict, and the cell of the combined matrix."""
-    cluster = cluster_of((Document(dict(obj), "objects") for obj in recording.objects), strict=True)
-    policies = policies_of(cluster)
-    ends = {pod.key: end_of_input_pod(pod) for pod in cluster.pods} | {ip: outside(ip) for ip in recording.externals}
+    cluster = build_cluster((Document(dict(obj), "objects") for obj in recording.objects), strict=True)
+    policies = get_network_policies(cluster)
+    ends = {pod.key: input_pod_peer(pod) for pod in cluster.pods} | {
+        ip: external_peer(ip) for ip in recording.externals
+    }
     rows = {name: row for row, name in enumerate(ends)}
     table, answers = policies.port_matrix([*ends.values()], [*ends.values()])
     by_pair = {}
@@ -40,11 +48,14 @@ def _replay(recording: _Recording) -> Iterator[Check]:
             by_pair[source, target] = *sides, answers[table[rows[source], rows[target]]]
         actual = [ports.allow(port, protocol) for ports in by_pair[source, target]]
         detail = "" if actual == recorded else f"ingress, egress, allowed: {actual}, recorded {recorded}"
-        yield Check(name=f"{source} to {target} {protocol} {port}", agreed=not detail, detail=detail)
+        yield ConformanceCheck(name=f"{source} to {target} {protocol} {port}", agreed=not detail, detail=detail)
 
 
-FAMILY = Family(
+FAMILY = RecordingFamily(
     name="network policy",
     bound=1.0,
-    forms=(Form(lambda document: has(document, "objects", "queries"), _Recording, _replay), service_endpoints.FORM),
+    forms=(
+        RecordingFormat(lambda document: has_keys(document, "objects", "queries"), _PolicyRecording, _replay),
+        service_endpoints.FORM,
+    ),
 )

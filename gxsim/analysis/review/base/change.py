@@ -13,32 +13,32 @@ import numpy as np
 
 from gxsim.analysis.core.parallel import Nodes
 from gxsim.analysis.core.reschedule import Rescheduling, simulate_rescheduling
-from gxsim.analysis.edits.keep_placement import place_sides, restarted_from
-from gxsim.analysis.edits.rolled_out import RolledOut
-from gxsim.analysis.edits.rollouts import effects, still_waiting
+from gxsim.analysis.edits.keep_placement import place_sides, roll_out_templates
+from gxsim.analysis.edits.rollout_result import RolloutResult
+from gxsim.analysis.edits.rollouts import build_still_waiting_rows, summarise_rollout
 from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.review.base.edits import Edit, Edits, at_path
-from gxsim.analysis.review.base.selectable import Selectable
-from gxsim.analysis.review.findings import Key, key_of
-from gxsim.analysis.review.source.sides import Sides
-from gxsim.kube.apiserver.pod_references import lacking_objects
+from gxsim.analysis.review.base.edits import ObjectEdit, ObjectEdits, at_path
+from gxsim.analysis.review.base.selectable_pods import SelectablePods
+from gxsim.analysis.review.findings import Key, parse_key
+from gxsim.analysis.review.source.sides import ChangeInputs
+from gxsim.kube.apiserver.pod_references import find_absent_references
 from gxsim.kube.apiserver.pod_security_enforcement import pod_security_denial
 from gxsim.kube.kubelet.image_pulls import Images
-from gxsim.kube.state import NO_OWNER, PENDING, Owner, root_of, roots
-from gxsim.loader.apply.immutable_fields import RefusedUpdate, left_out_objects, refused_updates
+from gxsim.kube.state import NO_OWNER, PENDING, Owner, pod_top_owner, pod_top_owners
+from gxsim.loader.apply.immutable_fields import RejectedUpdate, find_left_out_objects, find_rejected_updates
 from gxsim.loader.objects.objects import WORKLOADS
 from gxsim.loader.objects.precedence import identity_of
 from gxsim.model.k8s.cluster import Cluster
-from gxsim.model.k8s.never_ready import idle_liveness_probes, why_never_ready
+from gxsim.model.k8s.never_ready import find_broken_liveness_probes, why_never_ready
 from gxsim.model.k8s.pod import PodAffinityTerm, PodTemplate, TopologySpreadConstraint
-from gxsim.simulation.dependencies.workloads import TO_AN_END
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.faults.operations import RESTARTED_AT
 from gxsim.simulation.reasons import brief_text
 
 # Template fields that do not affect scheduling or runtime behaviour. Labels matter only if something selects them.
 INERT_FIELDS = ("labels", "annotations", "manifest", "written", "saved_needs")
-OF_CONTAINERS = ("containers", "init_containers", "requests", "limits", "scored_requests")
-OF_NODES = (
+CONTAINER_FIELDS = ("containers", "init_containers", "requests", "limits", "scored_requests")
+NODE_SELECTION_FIELDS = (
     "node_selector",
     "node_affinity",
     "preferred_node_terms",
@@ -47,11 +47,11 @@ OF_NODES = (
     "topology_spread_constraints",
 )
 # Node labels in these domains have an effect even if no selector names them.
-READ_LABELS = ("kubernetes.io", "k8s.io", "k3s.io", "gxsim")
-SETTINGS = ("configMap", "secret", "projected", "downwardAPI")  # volume types
+WELL_KNOWN_LABEL_DOMAINS = ("kubernetes.io", "k8s.io", "k3s.io", "gxsim")
+CONFIG_VOLUME_TYPES = ("configMap", "secret", "projected", "downwardAPI")  # volume types
 
 
-class Side:
+class ClusterView:
     """A placed cluster with its top-level workloads indexed by key.
 
     ``pending`` records how many pods each node failure simulated so far leaves Pending.
@@ -64,18 +64,18 @@ class Side:
         self.pending: dict[Nodes, int] = {}
         self._pending_workloads: dict[Nodes, Counter[Key]] = {}
 
-    def lose(self, nodes: Nodes) -> Rescheduling:
+    def fail_nodes(self, nodes: Nodes) -> Rescheduling:
         """Reschedule the pods of the failed *nodes* (row indices) on a copy, and record which stay Pending."""
         rescheduling = simulate_rescheduling(self.state, nodes, self.placed.framework.profile)
         self.pending[nodes] = len(rescheduling.pending)
-        owners = (root_of(rescheduling.state, decision.pod) for decision in rescheduling.pending)
+        owners = (pod_top_owner(rescheduling.state, decision.pod) for decision in rescheduling.pending)
         self._pending_workloads[nodes] = Counter(self.state.owners[row].full_key for row in owners if row != NO_OWNER)
         return rescheduling
 
-    def pending_without(self, nodes: Nodes) -> Counter[Key]:
+    def pending_after_failure(self, nodes: Nodes) -> Counter[Key]:
         """Count the pods of each workload that stay Pending if *nodes* fail."""
         if nodes not in self._pending_workloads:
-            self.lose(nodes)
+            self.fail_nodes(nodes)
         return self._pending_workloads[nodes]
 
     @cached_property
@@ -83,7 +83,7 @@ class Side:
         """The row indices of each workload's scheduled pods."""
         state, pods = self.state, {key: list[int]() for key in self.workloads}
         rows = np.flatnonzero(state.pod_active & (state.pod_node != PENDING))
-        for pod, root in zip(rows.tolist(), roots(state)[rows].tolist(), strict=True):
+        for pod, root in zip(rows.tolist(), pod_top_owners(state)[rows].tolist(), strict=True):
             if root != NO_OWNER:
                 pods.setdefault(state.owners[root].full_key, []).append(pod)
         return pods
@@ -99,30 +99,30 @@ class Side:
         """The total requests of scheduled pods per resource, excluding surplus pods."""
         templates = (self.state.templates[row] for row in self.state.pod_template[self.surplus].tolist())
         return self.state.requested.sum(axis=0) - sum(
-            self.state.requests_of(template, template.requests) for template in templates
+            self.state.request_vector(template, template.requests) for template in templates
         )
 
     @cached_property
-    def selectable(self) -> Selectable:
+    def selectable(self) -> SelectablePods:
         """The pods that selectors can match."""
-        return Selectable(self.state)
+        return SelectablePods(self.state)
 
     @cached_property
-    def in_namespace(self) -> dict[str, list[Owner]]:
+    def workloads_by_namespace(self) -> dict[str, list[Owner]]:
         """The workloads of each namespace."""
         owners: dict[str, list[Owner]] = {}
         for owner in self.workloads.values():
             owners.setdefault(owner.namespace, []).append(owner)
         return owners
 
-    def workloads_of(self, pods: Collection[int]) -> tuple[Key, ...]:
+    def owning_workloads(self, pods: Collection[int]) -> tuple[Key, ...]:
         """Return the distinct top-level workloads that own *pods* (row indices)."""
         rows = dict.fromkeys(self._roots[list(pods)].tolist())
         return tuple(self.state.owners[row].full_key for row in rows if row != NO_OWNER)
 
     @cached_property
     def _roots(self) -> np.ndarray:
-        return roots(self.state)
+        return pod_top_owners(self.state)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -133,15 +133,15 @@ class Change:
     the workloads in *replaced*, whose templates change. *predecessors* maps each renamed workload to its old key.
     """
 
-    sides: Sides
-    edits: Edits
-    refused: dict[Key, RefusedUpdate]
+    sides: ChangeInputs
+    edits: ObjectEdits
+    refused: dict[Key, RejectedUpdate]
     replaced: tuple[Key, ...]
-    rollout: RolledOut
-    restart: RolledOut
-    old: Side
-    new: Side
-    restarted: Side
+    rollout: RolloutResult
+    restart: RolloutResult
+    old: ClusterView
+    new: ClusterView
+    restarted: ClusterView
     predecessors: dict[Key, Key]
     expired: tuple[Key, ...] = ()  # edited Jobs that their TTL is assumed to have deleted
 
@@ -155,12 +155,12 @@ class Change:
         return self.rollout is self.restart
 
     @cached_property
-    def has_other_model(self) -> bool:
+    def changes_model(self) -> bool:
         """Whether the Model changes, either as written or through the control-plane nodes inferred from the input."""
         return _models_differ(self.sides)
 
     @cached_property
-    def has_other_nodes(self) -> bool:
+    def changes_nodes(self) -> bool:
         """Whether nodes are added, removed or edited, ignoring labels that nothing selects."""
         changed_labels = set[str]()
         for old, new in (edit for key, edit in self.edits.items() if key[0] == "Node"):
@@ -168,8 +168,8 @@ class Change:
                 return True
             before, after = (document.value["metadata"].get("labels") or {} for document in (old, new))
             changed_labels |= {key for key in {*before, *after} if before.get(key) != after.get(key)}
-        rules = _node_rules(self.old) + _node_rules(self.new) if changed_labels else ""
-        return any(key.partition("/")[0].endswith(READ_LABELS) or key in rules for key in changed_labels)
+        rules = _node_selection_text(self.old) + _node_selection_text(self.new) if changed_labels else ""
+        return any(key.partition("/")[0].endswith(WELL_KNOWN_LABEL_DOMAINS) or key in rules for key in changed_labels)
 
     def is_only_restarted(self, key: Key) -> bool:
         """Return True if the workload's template changes only in fields that have no simulated effect."""
@@ -178,16 +178,18 @@ class Change:
     def is_harmless(self, key: Key) -> bool:
         """Return True if the workload's edit affects neither the scheduling nor the behaviour of its pods."""
         selected = _selected_labels(self.old.state.cluster) | _selected_labels(self.new.state.cluster)
-        old, new = (_essence(side.workloads[key].workload.template, selected) for side in (self.old, self.new))
-        return old == new and _same_but_for_template(self.old, self.new, key)
+        old, new = (
+            _significant_fields(side.workloads[key].workload.template, selected) for side in (self.old, self.new)
+        )
+        return old == new and _is_equal_except_template(self.old, self.new, key)
 
     @cached_property
-    def waiting(self) -> dict[Key, tuple[str, str]]:
+    def workloads_without_pods(self) -> dict[Key, tuple[str, str]]:
         """The status and reason of each affected workload that wants pods but runs none on either side."""
-        podless = [key for key in self.touched if key in self.old.workloads and key[0] != "CronJob"]
+        podless = [key for key in self.affected_workloads if key in self.old.workloads and key[0] != "CronJob"]
         podless = [key for key in podless if not (self.old.pods[key] or self.new.pods[key])]
-        rows = still_waiting(self.old.placed, self.new.placed) if podless else ()
-        reasons = {key_of(row["workload"]): brief_text(row["why"]) for row in rows}
+        rows = build_still_waiting_rows(self.old.placed, self.new.placed) if podless else ()
+        reasons = {parse_key(row["workload"]): brief_text(row["why"]) for row in rows}
         rejections = {brief_text(row["why"]) for row in self.new.placed.refused().rows()} if reasons else set()
         waiting = {
             key: ("no node fits its pods, before or after the change", "") for key in podless if key[0] == "DaemonSet"
@@ -197,17 +199,17 @@ class Change:
             waiting[key] = f"its pods are {status} before and after the change", why
         return waiting
 
-    def keeps_rules(self, key: Key) -> bool:
+    def keeps_scheduling_rules(self, key: Key) -> bool:
         """Return True if the workload has at least as many pods as before, and only their containers change."""
         if not (key in self.old.workloads and key in self.new.workloads):
             return False
         before, after = (side.workloads[key].workload.template for side in (self.old, self.new))
-        old, new = (_essence(template, {*before.labels, *after.labels}) for template in (before, after))
-        is_same = all(old[name] == new[name] for name in old if name not in OF_CONTAINERS)
+        old, new = (_significant_fields(template, {*before.labels, *after.labels}) for template in (before, after))
+        is_same = all(old[name] == new[name] for name in old if name not in CONTAINER_FIELDS)
         return is_same and len(self.new.pods[key]) >= len(self.old.pods[key])
 
     @cached_property
-    def touched(self) -> list[Key]:
+    def affected_workloads(self) -> list[Key]:
         """The new side's workloads that an edit may affect: those in its namespace, or all if it is cluster-scoped."""
         if self.is_restart:
             return []
@@ -215,42 +217,46 @@ class Change:
         return [key for key in self.new.workloads if not namespaces or "" in namespaces or key[1] in namespaces]
 
 
-class Applied(NamedTuple):
+class SimulatedChange(NamedTuple):
     """A change that is already simulated, and the updates that the API server rejected on the way."""
 
     before: Placed
-    rollout: RolledOut
-    rejected: Mapping[Key, RefusedUpdate]
+    rollout: RolloutResult
+    rejected: Mapping[Key, RejectedUpdate]
 
 
-def played_change(sides: Sides, applied: Applied | None = None) -> Change:
+def simulate_change(sides: ChangeInputs, applied: SimulatedChange | None = None) -> Change:
     """Roll out the change between *sides* and its baseline restart.
 
     If the rollout is already simulated, pass it as *applied*. Raises ScenarioError if neither side has nodes.
     """
-    objects, edits = (sides.old.objects, sides.new.objects), Edits(sides)
-    left_out, updates = left_out_objects(*objects, sides.new.cluster.notes), refused_updates(*objects)
+    objects, edits = (sides.old.objects, sides.new.objects), ObjectEdits(sides)
+    left_out, updates = find_left_out_objects(*objects, sides.new.cluster.notes), find_rejected_updates(*objects)
     if applied:
         left_out |= {key: update for key, update in applied.rejected.items() if key not in updates}
     expired = tuple(key for key in updates if _has_expired(key, edits))
     rejected = left_out | {key: update for key, update in updates.items() if key not in expired}
     before, rollout = (applied.before, applied.rollout) if applied else place_sides(sides.old, sides.new, rejected)
-    old, new = Side(before), Side(rollout.placed)
+    old, new = ClusterView(before), ClusterView(rollout.placed)
     if rollout.is_given:
-        rollout = replace(effects(before, None, rollout.placed), is_given=True)
+        rollout = replace(summarise_rollout(before, None, rollout.placed), is_given=True)
     templates = {} if rollout.is_given else dict(_restarted_templates(old, new))
     only_restarted = {key for key, template in templates.items() if template is new.workloads[key].workload.template}
-    is_plain_restart = edits and all(key in only_restarted and _same_but_for_template(old, new, key) for key in edits)
+    is_plain_restart = edits and all(
+        key in only_restarted and _is_equal_except_template(old, new, key) for key in edits
+    )
     if is_plain_restart and not rejected and not _models_differ(sides):
         restart = rollout
     elif templates:
         edits_only_templates = edits.keys() == templates.keys() and not rejected
-        restart = restarted_from(before, templates, rollout.start if edits_only_templates else None)
+        restart = roll_out_templates(before, templates, rollout.start if edits_only_templates else None)
     else:
-        restart = RolledOut(placed=before)
-    restarted = next((side for side in (old, new) if side.placed is restart.placed), None) or Side(restart.placed)
-    predecessors = dict(_predecessors(old, new, edits))
-    edits |= {key: Edit(edits[before].old, edits[key].new) for key, before in predecessors.items()}
+        restart = RolloutResult(placed=before)
+    restarted = next((side for side in (old, new) if side.placed is restart.placed), None) or ClusterView(
+        restart.placed
+    )
+    predecessors = dict(_find_predecessors(old, new, edits))
+    edits |= {key: ObjectEdit(edits[before].old, edits[key].new) for key, before in predecessors.items()}
     return Change(
         predecessors=predecessors,
         expired=expired,
@@ -266,7 +272,7 @@ def played_change(sides: Sides, applied: Applied | None = None) -> Change:
     )
 
 
-def _has_expired(key: Key, edits: Edits) -> bool:
+def _has_expired(key: Key, edits: ObjectEdits) -> bool:
     """Return True if *key* is a Job that its TTL has presumably deleted, because no snapshot shows it."""
     old = edits[key].old if key[0] == "Job" and key in edits else None
     if old is None or at_path(old.value, ("spec", "ttlSecondsAfterFinished")) is None:
@@ -277,7 +283,7 @@ def _has_expired(key: Key, edits: Edits) -> bool:
     return not at_path(old.value, ("spec", "suspend")) and all(identity and identity[1:] != key for identity in live)
 
 
-def _predecessors(old: Side, new: Side, edits: Edits) -> Iterator[tuple[Key, Key]]:
+def _find_predecessors(old: ClusterView, new: ClusterView, edits: ObjectEdits) -> Iterator[tuple[Key, Key]]:
     """Yield (new key, old key) for each added workload that replaces a removed one.
 
     Workloads are matched by name, pod labels or Service. Jobs are also matched by image name, because Jobs with a
@@ -287,9 +293,9 @@ def _predecessors(old: Side, new: Side, edits: Edits) -> Iterator[tuple[Key, Key
     added = [key for key in edits if key in new.workloads and key not in old.workloads]
     for key in added:
         scores = {
-            old_key: _likeness(old, old_key, new, key)
+            old_key: _similarity(old, old_key, new, key)
             for old_key in removed
-            if old_key[1] == key[1] and (old_key[0] in TO_AN_END) == (key[0] in TO_AN_END)
+            if old_key[1] == key[1] and (old_key[0] in BATCH_KINDS) == (key[0] in BATCH_KINDS)
         }
         best = max(scores, key=scores.__getitem__, default=None)
         if best is not None and any(scores[best]):
@@ -297,17 +303,17 @@ def _predecessors(old: Side, new: Side, edits: Edits) -> Iterator[tuple[Key, Key
             yield key, best
 
 
-def _likeness(old: Side, before: Key, new: Side, key: Key) -> tuple[bool, ...]:
+def _similarity(old: ClusterView, before: Key, new: ClusterView, key: Key) -> tuple[bool, ...]:
     """List the signs that the new workload *key* replaces the old workload *before*, strongest first."""
     selector, labels = old.workloads[before].workload.selector, new.workloads[key].workload.template.labels
-    has_service = not _services_of(old, before).isdisjoint(_services_of(new, key))
-    is_same_job = before[0] == key[0] == "Job" and _images_of(old, before) == _images_of(new, key)
+    has_service = not _selecting_services(old, before).isdisjoint(_selecting_services(new, key))
+    is_same_job = before[0] == key[0] == "Job" and _container_images(old, before) == _container_images(new, key)
     has_same_stem = is_same_job and _stem(before[2]) == _stem(key[2])
     is_selected = selector is not None and selector.matches(labels)
     return before[2] == key[2], has_same_stem, is_selected, has_service, is_same_job
 
 
-def _images_of(side: Side, key: Key) -> list[tuple[str, str]]:
+def _container_images(side: ClusterView, key: Key) -> list[tuple[str, str]]:
     return [(container.name, container.image_name) for container in side.workloads[key].workload.template.containers]
 
 
@@ -316,7 +322,7 @@ def _stem(name: str) -> list[str]:
     return [part for part in name.split("-") if part.isalpha()]
 
 
-def _services_of(side: Side, key: Key) -> set[str]:
+def _selecting_services(side: ClusterView, key: Key) -> set[str]:
     labels, services = side.workloads[key].workload.template.labels, side.state.cluster.services
     return {
         service.name
@@ -329,16 +335,16 @@ def _without_labels(manifest: Any) -> Any:
     return {**manifest, "metadata": {**manifest["metadata"], "labels": None}}
 
 
-def _node_rules(side: Side) -> str:
+def _node_selection_text(side: ClusterView) -> str:
     """Serialise everything that can refer to a node label, so that label keys can be searched in it."""
     state, case = side.state, side.placed.case
     templates = {*state.templates, *(owner.template for owner in side.workloads.values())}
-    pod_rules = {repr([getattr(template, name) for name in OF_NODES]) for template in templates}
+    pod_rules = {repr([getattr(template, name) for name in NODE_SELECTION_FIELDS]) for template in templates}
     volume_affinities = {volume.node_affinity for volume in state.storage.volumes.values()}
     return repr((pod_rules, volume_affinities, state.cluster.storage_classes, case.profile, case.model))
 
 
-def _models_differ(sides: Sides) -> bool:
+def _models_differ(sides: ChangeInputs) -> bool:
     """Compare the Models of both sides, ignoring where their dependencies are declared."""
     models = (side.model for side in (sides.old, sides.new))
     old, new = (
@@ -347,7 +353,7 @@ def _models_differ(sides: Sides) -> bool:
     return old != new
 
 
-def _same_but_for_template(old: Side, new: Side, key: Key) -> bool:
+def _is_equal_except_template(old: ClusterView, new: ClusterView, key: Key) -> bool:
     before, after = old.workloads[key].workload, new.workloads[key].workload
     ignored_fields = {
         name: getattr(before, name) for name in ("template", "labels", "source", "update_revision", "current_revision")
@@ -355,7 +361,7 @@ def _same_but_for_template(old: Side, new: Side, key: Key) -> bool:
     return key[0] in WORKLOADS and replace(after, **ignored_fields) == before
 
 
-def _restarted_templates(old: Side, new: Side) -> Iterator[tuple[Key, PodTemplate]]:
+def _restarted_templates(old: ClusterView, new: ClusterView) -> Iterator[tuple[Key, PodTemplate]]:
     """Yield the template for the baseline restart of each workload whose pods the change replaces.
 
     This is the old template with a restart annotation. If the new template is equivalent it is used instead, so that
@@ -366,22 +372,26 @@ def _restarted_templates(old: Side, new: Side) -> Iterator[tuple[Key, PodTemplat
         for key, owner in new.workloads.items()
         if key in old.workloads and owner.kind not in ("Job", "CronJob")
     }
-    pairs = {key: (before, after) for key, (before, after) in pairs.items() if not before.is_written_like(after)}
+    pairs = {key: (before, after) for key, (before, after) in pairs.items() if not before.is_same_revision(after)}
     selected = _selected_labels(old.state.cluster) | _selected_labels(new.state.cluster) if pairs else set()
     for key, (before, after) in pairs.items():
         has_same_defects = _defects(before, old.state.cluster) == _defects(after, new.state.cluster)
         has_same_local_images = _never_pulled(before, old) == _never_pulled(after, new)
-        if has_same_defects and has_same_local_images and _essence(before, selected) == _essence(after, selected):
+        if (
+            has_same_defects
+            and has_same_local_images
+            and _significant_fields(before, selected) == _significant_fields(after, selected)
+        ):
             yield key, after
         else:
             yield key, replace(before, annotations={**before.annotations, RESTARTED_AT: "now"})
 
 
-def _never_pulled(template: PodTemplate, side: Side) -> list[tuple[str, str]]:
+def _never_pulled(template: PodTemplate, side: ClusterView) -> list[tuple[str, str]]:
     """List the (image, pull policy) pairs that are never pulled, so that the tag decides whether a pod starts."""
     return [
         (container.image, container.image_pull_policy)
-        for container in side.state.records.take(Images).never_pulled(template)
+        for container in side.state.records.get_or_create(Images).never_pulled(template)
     ]
 
 
@@ -391,8 +401,15 @@ def _defects(template: PodTemplate, cluster: Cluster) -> tuple[object, ...]:
     Missing Secrets are ignored, because repositories seldom contain them.
     """
     spec = template.manifest.get("spec") or {}
-    missing = {required for required in lacking_objects(cluster, template) if required.key or required.kind != "Secret"}
-    return why_never_ready(spec), idle_liveness_probes(spec), missing, pod_security_denial(cluster, template) is None
+    missing = {
+        required for required in find_absent_references(cluster, template) if required.key or required.kind != "Secret"
+    }
+    return (
+        why_never_ready(spec),
+        find_broken_liveness_probes(spec),
+        missing,
+        pod_security_denial(cluster, template) is None,
+    )
 
 
 def _selected_labels(cluster: Cluster) -> set[str]:
@@ -408,7 +425,7 @@ def _selected_labels(cluster: Cluster) -> set[str]:
     return keys | {requirement.key for selector in selectors if selector for requirement in selector.requirements}
 
 
-def _essence(template: PodTemplate, selected: Collection[str]) -> dict[str, Any]:
+def _significant_fields(template: PodTemplate, selected: Collection[str]) -> dict[str, Any]:
     """Return the template fields that affect scheduling or behaviour, keeping only the *selected* label keys."""
     values = {field.name: getattr(template, field.name) for field in fields(template) if field.name not in INERT_FIELDS}
     for name in ("containers", "init_containers"):
@@ -416,6 +433,6 @@ def _essence(template: PodTemplate, selected: Collection[str]) -> dict[str, Any]
             replace(container, image=container.image_name, image_pull_policy="") for container in values[name]
         ]
     return values | {
-        "volumes": [volume for volume in template.volumes if volume.keys().isdisjoint(SETTINGS)],
+        "volumes": [volume for volume in template.volumes if volume.keys().isdisjoint(CONFIG_VOLUME_TYPES)],
         "labels": {key: value for key, value in template.labels.items() if key in selected},
     }

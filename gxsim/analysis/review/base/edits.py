@@ -5,30 +5,30 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from gxsim.analysis.review.findings import FieldPath, Finding, Key
-from gxsim.analysis.review.source.sides import Sides
+from gxsim.analysis.review.source.sides import ChangeInputs
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.objects import WORKLOADS
 from gxsim.loader.objects.precedence import identity_of
 
 # Edits of these kinds affect the pods of other objects, so the first one is blamed if a finding has no cause.
-FAR_REACHING = ("Node", "ResourceQuota", "LimitRange", "PriorityClass", "PersistentVolume", "StorageClass")
-LESSER_FIELDS = ("metadata", "image", "env", "status")  # blamed only if nothing else differs
+WIDE_IMPACT_KINDS = ("Node", "ResourceQuota", "LimitRange", "PriorityClass", "PersistentVolume", "StorageClass")
+MINOR_FIELDS = ("metadata", "image", "env", "status")  # blamed only if nothing else differs
 
 
-class Edit(NamedTuple):
+class ObjectEdit(NamedTuple):
     """The old and new document of one object; None on the side that lacks it."""
 
     old: Document | None
     new: Document | None
 
 
-class Edits(dict[Key, Edit]):
+class ObjectEdits(dict[Key, ObjectEdit]):
     """The objects whose documents differ between *sides*. A manifest takes precedence over a snapshot's copy."""
 
-    def __init__(self, sides: Sides):
+    def __init__(self, sides: ChangeInputs):
         old, new = _by_key(sides.old.objects), _by_key(sides.new.objects)
         keys = sorted(key for key in old | new if old.get(key) is not new.get(key))
-        pairs = ((key, Edit(old.get(key), new.get(key))) for key in keys)
+        pairs = ((key, ObjectEdit(old.get(key), new.get(key))) for key in keys)
         super().__init__(
             (key, edit) for key, edit in pairs if not (edit.old and edit.new and edit.old.value == edit.new.value)
         )
@@ -42,16 +42,16 @@ class Edits(dict[Key, Edit]):
         """Return True if the change removes the object *key*."""
         return key in self and self[key].new is None
 
-    def located(self, findings: Sequence[Finding]) -> list[Finding]:
+    def locate_findings(self, findings: Sequence[Finding]) -> list[Finding]:
         """Fill in the cause, file and line of *findings*.
 
         A finding without an edited cause inherits that of another finding about the same workload.
         """
         known = [finding for finding in findings if finding.cause in self]
         by_workload = {key: finding for finding in reversed(known) for key in finding.workloads}
-        return [self._located(finding, by_workload, known) for finding in findings]
+        return [self._locate(finding, by_workload, known) for finding in findings]
 
-    def _located(self, finding: Finding, by_workload: dict[Key, Finding], known: Sequence[Finding]) -> Finding:
+    def _locate(self, finding: Finding, by_workload: dict[Key, Finding], known: Sequence[Finding]) -> Finding:
         """Locate one finding. *known* are those with an edited cause, which *by_workload* indexes."""
         if finding.file:
             return finding
@@ -61,7 +61,7 @@ class Edits(dict[Key, Edit]):
             if related and related[0].file:
                 return replace(finding, cause=related[0].cause, file=related[0].file, line=related[0].line)
             cause, path = next(((other.cause, other.path) for other in related), (self.first(finding.workloads), ()))
-        wide_impact_edits = [key for kind in FAR_REACHING for key in self if key[0] == kind]
+        wide_impact_edits = [key for kind in WIDE_IMPACT_KINDS for key in self if key[0] == kind]
         cause = cause or min(
             wide_impact_edits, key=lambda key: key[0] == "Node" and self[key].old is None, default=None
         )
@@ -109,4 +109,4 @@ def differing_path(old: Any, new: Any) -> FieldPath:
     elif isinstance(old, list) and isinstance(new, list):
         steps = [index for index, (before, after) in enumerate(zip(old, new, strict=False)) if before != after]
     paths = [(step, *differing_path(at_path(old, (step,)), at_path(new, (step,)))) for step in steps]
-    return min(paths, key=lambda path: any(step in LESSER_FIELDS for step in path), default=())
+    return min(paths, key=lambda path: any(step in MINOR_FIELDS for step in path), default=())

@@ -8,27 +8,27 @@ from pathlib import Path
 from typing import TypeVar, cast
 
 from gxsim.analysis.core.failures import node_failures
-from gxsim.analysis.core.runner import Start
-from gxsim.analysis.headroom.peak import autoscaled
-from gxsim.analysis.outage.failure_sweep import Budget, FailureSweep
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.headroom.peak import find_autoscaled_workloads
+from gxsim.analysis.outage.failure_sweep import FailureSweep, SimulationLimit
 from gxsim.analysis.placement.place import Placed
-from gxsim.analysis.placement.restarts import Restarts, judge_restarts
-from gxsim.analysis.rbac.authorizer import Grant, permissions_of
-from gxsim.analysis.rbac.escalation import Escalation
-from gxsim.analysis.rbac.pod_groups import SHIPPED_LABELS, SYSTEM_NAMESPACE, Place, PodGroup, pod_groups
-from gxsim.analysis.rbac.pod_security import Failed, failures_by_workload
+from gxsim.analysis.placement.restarts import RestartChecks, check_restarts
+from gxsim.analysis.rbac.authorizer import Grant, load_permissions
+from gxsim.analysis.rbac.escalation import EscalationGraph
+from gxsim.analysis.rbac.pod_groups import SYSTEM_LABELS, SYSTEM_NAMESPACE, ObjectField, WorkloadPods, group_pods
+from gxsim.analysis.rbac.pod_security import FailedCheck, failures_by_workload
 from gxsim.analysis.rbac.privileges import is_shipped, makes_account_admin
-from gxsim.analysis.review.base.change import Side
+from gxsim.analysis.review.base.change import ClusterView
 from gxsim.analysis.review.base.edits import at_path
 from gxsim.analysis.review.findings import Finding, Key
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import READY, Owner
-from gxsim.loader.control_plane.releases import release_of
+from gxsim.loader.control_plane.releases import detect_release
 from gxsim.loader.files.documents import Document
-from gxsim.model.k8s.cluster import WITH_REPLICAS
-from gxsim.model.k8s.hpa import Autoscaler
-from gxsim.model.k8s.rbac import ACCOUNT, Subject
+from gxsim.model.k8s.cluster import SCALABLE_KINDS
+from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
+from gxsim.model.k8s.rbac import ACCOUNT, RbacSubject
 from gxsim.simulation.dependencies.graph import Vertex
 from gxsim.simulation.dependencies.outages import Outage, find_outages
 from gxsim.simulation.dependencies.single_points import SinglePoints
@@ -36,9 +36,9 @@ from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 
 T = TypeVar("T")
 # kubernetes.io/docs/concepts/configuration/secret, "ServiceAccount token Secrets"
-TOKEN_TYPE, TOKEN_OF = "kubernetes.io/service-account-token", "kubernetes.io/service-account.name"
+TOKEN_TYPE, TOKEN_ACCOUNT_ANNOTATION = "kubernetes.io/service-account-token", "kubernetes.io/service-account.name"
 NO_TOKEN_SECRETS_SINCE = 24  # minor release that enables LegacyServiceAccountTokenNoAutoGeneration
-SIMULATIONS = Budget(pod_runs=2_000, minimum=0, maximum=12)  # keeps check within seconds
+SIMULATIONS = SimulationLimit(pod_runs=2_000, minimum=0, maximum=12)  # keeps check within seconds
 
 
 class Inspection:
@@ -52,10 +52,10 @@ class Inspection:
         self.placed, self.state, self.case, self.cluster = placed, placed.state, placed.case, placed.case.cluster
         ordered = sorted(objects, key=lambda document: not document.is_live)
         self.documents = {identity[1:]: document for document in ordered if (identity := document.identity)}
-        self.permissions = permissions_of(self.cluster)
-        self.own_grants = self.permissions.own_grants
-        self.minor = release_of(self.case.model, self.cluster.nodes).release.minor
-        self._lines: dict[Place, tuple[str, int | None]] = {}
+        self.permissions = load_permissions(self.cluster)
+        self.own_grants = self.permissions.direct_grants
+        self.minor = detect_release(self.case.model, self.cluster.nodes).release.minor
+        self._lines: dict[ObjectField, tuple[str, int | None]] = {}
         self._computed: dict[object, object] = {}
 
     @cached_property
@@ -67,14 +67,16 @@ class Inspection:
         }
 
     @cached_property
-    def side(self) -> Side:
+    def side(self) -> ClusterView:
         """The cluster in the form that the rules shared with ``diff`` take."""
-        return Side(self.placed)
+        return ClusterView(self.placed)
 
     @cached_property
-    def autoscalers(self) -> dict[Key, Autoscaler]:
+    def autoscalers(self) -> dict[Key, HorizontalPodAutoscaler]:
         """The HPA of each workload that has one."""
-        return {self.state.owners[row].full_key: autoscaler for row, autoscaler in autoscaled(self.state)}
+        return {
+            self.state.owners[row].full_key: autoscaler for row, autoscaler in find_autoscaled_workloads(self.state)
+        }
 
     @cached_property
     def single_points(self) -> SinglePoints:
@@ -90,14 +92,14 @@ class Inspection:
         return {
             key: owner
             for key, owner in self.side.workloads.items()
-            if (owner.replicas or owner.kind not in WITH_REPLICAS)
+            if (owner.replicas or owner.kind not in SCALABLE_KINDS)
             and not (owner.workload.finished or (owner.workload.cron or owner.workload).suspend)
         }
 
     @cached_property
     def sweep(self) -> FailureSweep:
         """The failure simulator for this cluster. It requires nodes."""
-        return FailureSweep(Start(self.case, state=self.state))
+        return FailureSweep(SimulationStart(self.case, state=self.state))
 
     @cached_property
     def current_outages(self) -> list[Outage]:
@@ -126,31 +128,33 @@ class Inspection:
         return {name: down - already_down for name, down in outages.items()}
 
     @cached_property
-    def groups(self) -> list[PodGroup]:
-        return pod_groups(self.state, self.accounts)
+    def groups(self) -> list[WorkloadPods]:
+        return group_pods(self.state, self.accounts)
 
     @cached_property
-    def escalation(self) -> Escalation:
-        return Escalation(
+    def escalation(self) -> EscalationGraph:
+        return EscalationGraph(
             cluster=self.cluster,
             permissions=self.permissions,
             groups=self.groups,
-            servers={self.state.nodes[row].name for row in control_plane_roles(self.state, self.case.model).nodes},
+            control_plane_nodes={
+                self.state.nodes[row].name for row in control_plane_roles(self.state, self.case.model).nodes
+            },
             token_secrets=dict(self._token_secrets()),
             has_old_tokens=self.minor < NO_TOKEN_SECRETS_SINCE,
             secrets={key[1:] for key in self.documents if key[0] == "Secret"},
             possible_nodes=self.possible_nodes,
-            scheduled_among=self._scheduled_among(),
+            scheduled_among=self._eligible_nodes_of_simulated_pods(),
         )
 
     @cached_property
-    def possible_nodes(self) -> dict[PodGroup, frozenset[str]]:
+    def possible_nodes(self) -> dict[WorkloadPods, frozenset[str]]:
         """The eligible nodes of CronJobs and of pod groups that have no scheduled pod."""
         return self._allowed_nodes(
             [group for group in self.groups if not group.nodes or group.workload[0] == "CronJob"]
         )
 
-    def _scheduled_among(self) -> dict[PodGroup, frozenset[str]]:
+    def _eligible_nodes_of_simulated_pods(self) -> dict[WorkloadPods, frozenset[str]]:
         """Return the eligible nodes of the groups whose pods gxsim placed.
 
         Bare pods with a nodeName are skipped: gxsim set that name, so it is not a constraint.
@@ -160,7 +164,7 @@ class Inspection:
             [group for group in placed if not (group.source[0] == "Pod" and group.template.node_name)]
         )
 
-    def _allowed_nodes(self, groups: Sequence[PodGroup]) -> dict[PodGroup, frozenset[str]]:
+    def _allowed_nodes(self, groups: Sequence[WorkloadPods]) -> dict[WorkloadPods, frozenset[str]]:
         """Return the names of the nodes that each group's selectors, node affinity and tolerations allow."""
         nodes, by_rules = self.cluster.nodes, dict[object, frozenset[str]]()
         for template, rules in ((group.template, group.node_rules) for group in groups):
@@ -173,25 +177,25 @@ class Inspection:
         return {group: by_rules[group.node_rules] for group in groups}
 
     @cached_property
-    def users(self) -> Mapping[Subject, list[PodGroup]]:
+    def account_users(self) -> Mapping[RbacSubject, list[WorkloadPods]]:
         """The pod groups that use each ServiceAccount, one per workload. Groups that mount the token come first."""
-        users = defaultdict[Subject, dict[Key, PodGroup]](dict)
+        users = defaultdict[RbacSubject, dict[Key, WorkloadPods]](dict)
         for group in sorted(self.groups, key=lambda group: not group.has_token):
             if group.account:
                 users[group.account].setdefault(group.workload, group)
         return {account: [*groups.values()] for account, groups in users.items()}
 
     @cached_property
-    def failures(self) -> list[list[Failed]]:
+    def pod_security_failures(self) -> list[list[FailedCheck]]:
         """The Pod Security violations, with one list per workload."""
         return failures_by_workload(self.cluster, self.groups, self.minor)
 
     @cached_property
-    def restarts(self) -> Restarts:
+    def restarts(self) -> RestartChecks:
         """Whether each running pod could be recreated, and what would block it."""
-        return judge_restarts(self.case, self.state, of_placement=True)
+        return check_restarts(self.case, self.state, include_placement=True)
 
-    def is_shipped(self, grant: Grant) -> bool:
+    def is_system_grant(self, grant: Grant) -> bool:
         """Return True if *grant* ships with Kubernetes or its distribution.
 
         The signs are its names, the labels of its binding, or a binding named after the system workloads that alone use
@@ -201,10 +205,10 @@ class Inspection:
         document = self.documents.get(binding.full_key)
         labels = (at_path(document.value, ("metadata", "labels")) if document else None) or {}
         if is_shipped(grant) or (
-            subject.namespace == SYSTEM_NAMESPACE and any(label in labels for label in SHIPPED_LABELS)
+            subject.namespace == SYSTEM_NAMESPACE and any(label in labels for label in SYSTEM_LABELS)
         ):
             return True
-        users = self.users.get(subject, ())
+        users = self.account_users.get(subject, ())
         if not users or subject.name == "default" or not all(group.is_shipped for group in users):
             return False
         is_named_after_user = any(
@@ -212,16 +216,16 @@ class Inspection:
         )
         return subject.namespace != SYSTEM_NAMESPACE or (is_named_after_user and not makes_account_admin(grant))
 
-    def located(self, finding: Finding, places: Iterable[Place]) -> Finding:
+    def with_location(self, finding: Finding, places: Iterable[ObjectField]) -> Finding:
         """Return *finding* with the file and line of the first of *places* that is in the input."""
         file, line = self.locate(places)
         return replace(finding, file=file, line=line)
 
-    def at_cause(self, finding: Finding) -> Finding:
+    def with_cause_location(self, finding: Finding) -> Finding:
         """Return *finding* with the file and line of the field that causes it."""
-        return self.located(finding, [Place(finding.cause, finding.path)] if finding.cause else [])
+        return self.with_location(finding, [ObjectField(finding.cause, finding.path)] if finding.cause else [])
 
-    def locate(self, places: Iterable[Place]) -> tuple[str, int | None]:
+    def locate(self, places: Iterable[ObjectField]) -> tuple[str, int | None]:
         """Return the file and line of the first of *places* whose object is in the input, or ("", None)."""
         place = next((place for place in places if place.key in self.documents), None)
         if place is None:
@@ -237,19 +241,19 @@ class Inspection:
             return source, None
         return self.case.file_names.get(file, file) if Path(file).is_absolute() else file, int(line)
 
-    def once(self, function: Callable[["Inspection"], T]) -> T:
+    def cached(self, function: Callable[["Inspection"], T]) -> T:
         """Return ``function(self)``, computed on the first call only."""
         if function not in self._computed:
             self._computed[function] = function(self)
         return cast(T, self._computed[function])
 
-    def _token_secrets(self) -> Iterator[tuple[tuple[str, str], Subject]]:
+    def _token_secrets(self) -> Iterator[tuple[tuple[str, str], RbacSubject]]:
         """Yield ((namespace, name), ServiceAccount) for token Secrets in the input or listed by a ServiceAccount."""
         for (kind, namespace, name), document in self.documents.items():
             if kind == "Secret" and document.value.get("type") == TOKEN_TYPE:
-                if account := at_path(document.value, ("metadata", "annotations", TOKEN_OF)):
-                    yield (namespace, name), Subject(ACCOUNT, str(account), namespace)
+                if account := at_path(document.value, ("metadata", "annotations", TOKEN_ACCOUNT_ANNOTATION)):
+                    yield (namespace, name), RbacSubject(ACCOUNT, str(account), namespace)
             elif kind == ACCOUNT and isinstance(secrets := document.value.get("secrets"), list):
                 names = (str(at_path(secret, ("name",))) for secret in secrets)
                 token_names = (secret for secret in names if secret.startswith(f"{name}-token"))
-                yield from (((namespace, secret), Subject(ACCOUNT, name, namespace)) for secret in token_names)
+                yield from (((namespace, secret), RbacSubject(ACCOUNT, name, namespace)) for secret in token_names)

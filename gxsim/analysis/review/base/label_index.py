@@ -7,19 +7,19 @@ from functools import cached_property
 from itertools import chain, islice
 from typing import NamedTuple
 
-from gxsim.analysis.review.findings import Key, name_of
-from gxsim.kube.state.label_index import LabelIndex, headings_of_pod
+from gxsim.analysis.review.findings import Key, qualified_name
+from gxsim.kube.state.label_index import LabelIndex, pod_index_keys
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import LabelSelector, Requirement
 
 Namespaces = Collection[str] | None  # None means all namespaces
 ANYWHERE = "*"  # wildcard namespace in the index
 NAME_LABELS = ("app.kubernetes.io/name", "app", "k8s-app", "name")  # labels that commonly name the application
-SHORTEST_WORD = 3  # Shorter words that differ tell siblings apart, as in zone-a and zone-b.
+MIN_TYPO_WORD_LENGTH = 3  # Shorter words that differ tell siblings apart, as in zone-a and zone-b.
 _SEPARATORS = re.compile(r"[-_./]")
 
 
-class Member(NamedTuple):
+class LabelledObject(NamedTuple):
     """An object that a selector can match, or the pods of a workload that share *labels* and *template*."""
 
     key: Key
@@ -27,29 +27,29 @@ class Member(NamedTuple):
     template: PodTemplate | None = None
 
 
-class Near(NamedTuple):
+class NearMiss(NamedTuple):
     """An object that almost matches a selector. If no requirement is *unmet*, it is in another namespace."""
 
-    member: Member
+    member: LabelledObject
     unmet: tuple[Requirement, ...]
 
     @property
     def is_typo(self) -> bool:
         """Whether a misspelt label explains every unmet requirement."""
-        return bool(self.unmet) and all(_other_spelling(requirement, self.member.labels) for requirement in self.unmet)
+        return bool(self.unmet) and all(_misspelt_label(requirement, self.member.labels) for requirement in self.unmet)
 
     def __str__(self) -> str:
-        name, labels = name_of(self.member.key), self.member.labels
+        name, labels = qualified_name(self.member.key), self.member.labels
         if not self.unmet:
             return f"{name} has these labels, in another namespace"
-        keys = [_other_spelling(requirement, labels) or requirement.key for requirement in self.unmet]
+        keys = [_misspelt_label(requirement, labels) or requirement.key for requirement in self.unmet]
         label_text = " and ".join(f"{key}={labels[key]}" if key in labels else f"no label {key}" for key in keys)
         if self.member.template and self.member.key[0] != "Pod" and not labels.keys() >= {*keys}:
             return f"the pods of {name} have {label_text}"  # the workload itself often has the label that they lack
         return f"{name} has {label_text}"
 
 
-class Spellings:
+class TypoIndex:
     """An index of *words* for finding typos. Lookup time does not grow with the number of words."""
 
     def __init__(self, words: Iterable[str]):
@@ -58,7 +58,7 @@ class Spellings:
             for variant in _variants(word):
                 self._words[variant].append(word)
 
-    def like(self, word: str) -> list[str]:
+    def similar_to(self, word: str) -> list[str]:
         """Return the indexed words that differ from *word* by a typo, sorted."""
         others = {other for variant in _variants(word) for other in self._words.get(variant, ())}
         return sorted(other for other in others if is_misspelt(word, other))
@@ -71,23 +71,23 @@ def is_misspelt(word: str, other: str) -> bool:
     """
     if word == other or _variants(word).isdisjoint(_variants(other)):
         return False
-    if _plain(word) == _plain(other):
+    if _normalise(word) == _normalise(other):
         return True
     parts, others = ({*_SEPARATORS.split(re.sub(r"\d", "", text))} for text in (word, other))
-    return max(map(len, parts ^ others), default=0) >= SHORTEST_WORD
+    return max(map(len, parts ^ others), default=0) >= MIN_TYPO_WORD_LENGTH
 
 
-def _plain(word: str) -> str:
+def _normalise(word: str) -> str:
     return _SEPARATORS.sub("", word.lower())
 
 
 def _variants(word: str) -> set[str]:
     """Return the normalised *word* and every variant of it with one character deleted."""
-    plain = _plain(word)
+    plain = _normalise(word)
     return {plain, *(plain[:at] + plain[at + 1 :] for at in range(len(plain)))}
 
 
-def _other_spelling(wanted: Requirement, labels: Mapping[str, str]) -> str:
+def _misspelt_label(wanted: Requirement, labels: Mapping[str, str]) -> str:
     """Return the key of the label that the requirement *wanted* misspells, or an empty string."""
     if wanted.operator != "In":
         return ""
@@ -97,7 +97,7 @@ def _other_spelling(wanted: Requirement, labels: Mapping[str, str]) -> str:
     return next((key for key in keys if is_misspelt(key, wanted.key) or {key, wanted.key} <= {*NAME_LABELS}), "")
 
 
-def selector_text(selector: LabelSelector | None) -> str:
+def format_selector(selector: LabelSelector | None) -> str:
     """Format *selector* in the syntax of ``kubectl -l``."""
 
     def text(requirement: Requirement) -> str:
@@ -110,20 +110,20 @@ def selector_text(selector: LabelSelector | None) -> str:
     return "no labelSelector" if selector is None else ",".join(map(text, selector.requirements)) or "{}"
 
 
-class Labelled:
+class SelectorIndex:
     """Objects indexed by label, so that a selector is tested only against likely matches."""
 
-    def __init__(self, members: Iterable[Member]):
+    def __init__(self, members: Iterable[LabelledObject]):
         self.members, self._index = [*members], LabelIndex()
         for number, member in enumerate(self.members):
-            self._index.file(
-                number, {*headings_of_pod(member.key[1], member.labels), *headings_of_pod(ANYWHERE, member.labels)}
+            self._index.add(
+                number, {*pod_index_keys(member.key[1], member.labels), *pod_index_keys(ANYWHERE, member.labels)}
             )
 
-    def matching(self, selector: LabelSelector, namespaces: Namespaces) -> Iterator[Member]:
+    def matching(self, selector: LabelSelector, namespaces: Namespaces) -> Iterator[LabelledObject]:
         """Yield the members in *namespaces* that *selector* matches."""
         scope = next(iter(namespaces)) if namespaces is not None and len(namespaces) == 1 else ANYWHERE
-        numbers = chain.from_iterable(self._index.filled(self._index.headings_of_selector(scope, selector)))
+        numbers = chain.from_iterable(self._index.nonempty_buckets(self._index.selector_keys(scope, selector)))
         members = (self.members[number] for number in numbers)
         return (
             member
@@ -131,7 +131,9 @@ class Labelled:
             if (namespaces is None or member.key[1] in namespaces) and selector.matches(member.labels)
         )
 
-    def nearest(self, selector: LabelSelector, namespaces: Namespaces, likely: Sequence[Member] = ()) -> Near | None:
+    def nearest(
+        self, selector: LabelSelector, namespaces: Namespaces, likely: Sequence[LabelledObject] = ()
+    ) -> NearMiss | None:
         """Return the nearest miss of a *selector* that matches nothing in *namespaces*, or None.
 
         The order of preference is a member with a misspelt label, one of the *likely* members, a match in another
@@ -141,20 +143,20 @@ class Labelled:
         for respelt in self._respelt(selector):
             candidates += islice(self.matching(respelt, namespaces), 1)
         candidates += islice(self.matching(selector, None), 1)
-        for remaining in filter(None, _less_one(selector)):
+        for remaining in filter(None, _leave_one_out(selector)):
             candidates += islice(self.matching(LabelSelector(remaining), namespaces), 1)
         misses = [
-            Near(member, tuple(wanted for wanted in selector.requirements if not wanted.matches(member.labels)))
+            NearMiss(member, tuple(wanted for wanted in selector.requirements if not wanted.matches(member.labels)))
             for member in candidates
         ]
         return min(misses, key=lambda miss: not miss.is_typo, default=None)
 
     def _respelt(self, selector: LabelSelector) -> Iterator[LabelSelector]:
         """Yield variants of *selector* in which one label has a similar spelling that some member uses."""
-        for wanted, rest in zip(selector.requirements, _less_one(selector), strict=True):
+        for wanted, rest in zip(selector.requirements, _leave_one_out(selector), strict=True):
             for value in wanted.values if wanted.operator == "In" else ():
-                labels = [(wanted.key, other) for other in self._spellings.like(value)]
-                labels += [(key, value) for key in self._keys.get(value, ()) if _other_spelling(wanted, {key: value})]
+                labels = [(wanted.key, other) for other in self._spellings.similar_to(value)]
+                labels += [(key, value) for key in self._keys.get(value, ()) if _misspelt_label(wanted, {key: value})]
                 yield from (LabelSelector((*rest, Requirement(key, "In", (other,)))) for key, other in labels)
 
     @cached_property
@@ -166,11 +168,11 @@ class Labelled:
         return keys
 
     @cached_property
-    def _spellings(self) -> Spellings:
-        return Spellings(self._keys)
+    def _spellings(self) -> TypoIndex:
+        return TypoIndex(self._keys)
 
 
-def _less_one(selector: LabelSelector) -> list[tuple[Requirement, ...]]:
+def _leave_one_out(selector: LabelSelector) -> list[tuple[Requirement, ...]]:
     """Return the selector's requirements with each one left out in turn."""
     requirements = selector.requirements
     return [requirements[:index] + requirements[index + 1 :] for index in range(len(requirements))]

@@ -6,31 +6,37 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.connectivity.one_connection import ALLOWED, DENIED, Connection, Written, connection_of
-from gxsim.analysis.connectivity.open_ports import Connections
-from gxsim.analysis.connectivity.peers import OUTSIDE, Parties, Party
-from gxsim.analysis.outage.ingress_paths import is_shut, routed_ports
-from gxsim.analysis.review.base.change import Side
+from gxsim.analysis.connectivity.connection import (
+    ALLOWED,
+    DENIED,
+    ConnectionResult,
+    SourceLocations,
+    evaluate_connection,
+)
+from gxsim.analysis.connectivity.open_ports import ConnectionEvaluator
+from gxsim.analysis.connectivity.peers import OUTSIDE, ConnectionPeer, ConnectionPeers
+from gxsim.analysis.outage.ingress_paths import is_namespace_isolated, routed_ports
+from gxsim.analysis.review.base.change import ClusterView
 from gxsim.analysis.review.findings import Key
 from gxsim.kube.netpol.connections import PortSet
-from gxsim.kube.state import workload_of
+from gxsim.kube.state import pod_workload_key
 from gxsim.loader.files.documents import Document
-from gxsim.loader.objects.ingresses import backends_of
+from gxsim.loader.objects.ingresses import find_backends
 from gxsim.model.k8s.network_policy import NetworkPolicy
-from gxsim.simulation.dependencies.build import graph_of
-from gxsim.simulation.dependencies.entry_points import EXPOSED, Entries
-from gxsim.simulation.dependencies.graph import HOSTS, SERVICE, DenialMessage, Graph, Vertex, service_vertex
-from gxsim.simulation.dependencies.health import Health, health_at_rest
+from gxsim.simulation.dependencies.build import get_graph
+from gxsim.simulation.dependencies.entry_points import EXPOSED, EntryPointFinder
+from gxsim.simulation.dependencies.graph import HOST_KINDS, SERVICE, DenialMessage, Graph, Vertex, service_vertex
+from gxsim.simulation.dependencies.health import Health, steady_state_health
 
-LOOKUPS = PortSet.of("UDP", 53)
-UNKNOWN_CONTROLLER = Party(Vertex("", "", "the ingress controller"), OUTSIDE.ends)
+DNS_PORTS = PortSet.of("UDP", 53)
+UNKNOWN_CONTROLLER = ConnectionPeer(Vertex("", "", "the ingress controller"), OUTSIDE.ends)
 
 
 class EntryCall(NamedTuple):
     """A connection that brings requests from outside to a Service."""
 
-    source: Party
-    target: Party
+    source: ConnectionPeer
+    target: ConnectionPeer
     ports: PortSet | None
     purpose: str
 
@@ -42,53 +48,58 @@ class EntryDenial(NamedTuple):
     why: DenialMessage
 
 
-class NetworkSide:
+class ClusterNetwork:
     """The connections that the policies of one cluster allow.
 
     *chosen* names the pods whose node gxsim chose; see ``ConnectionPeers``.
     """
 
-    def __init__(self, side: Side, chosen: Container[str] = ()):
-        self.case, self.state, self.parties = side.placed.case, side.state, Parties(side.state, chosen)
-        self.policies, self.connections = self.parties.policies, Connections(self.parties)
+    def __init__(self, side: ClusterView, chosen: Container[str] = ()):
+        self.case, self.state, self.parties = side.placed.case, side.state, ConnectionPeers(side.state, chosen)
+        self.policies, self.connections = self.parties.policies, ConnectionEvaluator(self.parties)
 
     @cached_property
     def graph(self) -> Graph:
         """The dependency graph."""
-        return graph_of(self.state, self.case.model)
+        return get_graph(self.state, self.case.model)
 
     @cached_property
     def health(self) -> Health:
         """The health of all objects without any fault."""
-        return health_at_rest(self.state, self.case.model)
+        return steady_state_health(self.state, self.case.model)
 
     @cached_property
     def members_without_dns(self) -> set[str]:
         """The workloads whose pods are consensus members and cannot resolve each other's names."""
-        links = self.health.own.voter_links.values()
-        return {workload_of(self.state, pod) for group_links in links for pod in group_links.without_dns}
+        links = self.health.intrinsic.voter_links.values()
+        return {pod_workload_key(self.state, pod) for group_links in links for pod in group_links.dns_denials}
 
-    def party(self, vertex: Vertex) -> Party:
+    def party(self, vertex: Vertex) -> ConnectionPeer:
         """Return the workload or Service *vertex*; anything else is outside the pod network."""
-        return self.parties.workloads.get(vertex) or self.parties.services.get(vertex) or Party(vertex, OUTSIDE.ends)
+        return (
+            self.parties.workloads.get(vertex)
+            or self.parties.services.get(vertex)
+            or ConnectionPeer(vertex, OUTSIDE.ends)
+        )
 
-    def workloads_without_dns(self) -> list[Party]:
+    def workloads_without_dns(self) -> list[ConnectionPeer]:
         """List the workloads whose DNS lookups a policy denies."""
         workloads = list(self.parties.workloads.values())
-        return [workloads[row] for row in np.flatnonzero(self.connections.refused_by_dns(workloads)).tolist()]
+        return [workloads[row] for row in np.flatnonzero(self.connections.dns_denied(workloads)).tolist()]
 
-    def needs_dns(self, party: Party) -> bool:
+    def needs_dns(self, party: ConnectionPeer) -> bool:
         """Return True if the workload calls a Service, a host or its peers by name."""
         removed = (dependency for dependency in self.graph.restrictions.removed if dependency.source == party.vertex)
         calls = any(
-            dependency.target.kind in (SERVICE, *HOSTS) for dependency in (*self.graph.needs(party.vertex), *removed)
+            dependency.target.kind in (SERVICE, *HOST_KINDS)
+            for dependency in (*self.graph.direct_dependencies(party.vertex), *removed)
         )
         return calls or party.key in self.members_without_dns
 
     def entry_calls(self, objects: Sequence[Document]) -> Iterator[EntryCall]:
         """Yield the calls of ingress controllers to their backends, and those of clients to exposed Services."""
-        routes = backends_of(objects)
-        for entry in Entries(self.state, self.graph, routes).found() if routes else ():
+        routes = find_backends(objects)
+        for entry in EntryPointFinder(self.state, self.graph, routes).find_all() if routes else ():
             if entry.route is None:
                 continue
             target, purpose = self.party(service_vertex(entry.service)), f"the backend of {entry.why}"
@@ -103,9 +114,9 @@ class NetworkSide:
         """Return why policies deny *call*. Admitting only some outside addresses is assumed to be deliberate."""
         source, target = call.source.vertex.name, call.target.vertex.name
         if call.source is UNKNOWN_CONTROLLER:
-            party = self.own(call.target)
+            party = self.resolve(call.target)
             why = DenialMessage("no rule", f"admits another namespace or an address to {target}")
-            return EntryDenial(DENIED, why) if party and is_shut(self.policies, party) else None
+            return EntryDenial(DENIED, why) if party and is_namespace_isolated(self.policies, party) else None
         connection = self.connection(call.source, call.target, call.ports)
         if connection is None or connection.verdict == ALLOWED:
             return None
@@ -114,7 +125,7 @@ class NetworkSide:
         why = DenialMessage(source, f"may not reach {target}", connection.why)
         return None if call.source is OUTSIDE else EntryDenial(connection.verdict, why)
 
-    def own(self, party: Party) -> Party | None:
+    def resolve(self, party: ConnectionPeer) -> ConnectionPeer | None:
         """Return this cluster's version of *party*, which may come from the other side; None if it is missing here."""
         if party.vertex == self.connections.dns.vertex:
             return self.connections.dns
@@ -122,21 +133,25 @@ class NetworkSide:
             return party
         return self.parties.workloads.get(party.vertex) or self.parties.services.get(party.vertex)
 
-    def connection(self, source: Party, target: Party, asked: PortSet | None) -> Connection | None:
+    def connection(
+        self, source: ConnectionPeer, target: ConnectionPeer, asked: PortSet | None
+    ) -> ConnectionResult | None:
         """Evaluate the connection from *source* to *target* on the ports *asked* (None for any).
 
         Returns None if this cluster lacks either end or its pods.
         """
-        local_source, local_target = self.own(source), self.own(target)
+        local_source, local_target = self.resolve(source), self.resolve(target)
         if not (local_source and local_target and local_source.ends and local_target.ends):
             return None
-        return connection_of(self.connections, self._written, source=local_source, target=local_target, asked=asked)
+        return evaluate_connection(
+            self.connections, self._written, source=local_source, target=local_target, asked=asked
+        )
 
     @cached_property
-    def _written(self) -> Written:
-        return Written(self.case)
+    def _written(self) -> SourceLocations:
+        return SourceLocations(self.case)
 
 
-def key_of_policy(policy: NetworkPolicy) -> Key:
+def policy_key(policy: NetworkPolicy) -> Key:
     """Return the kind, namespace and name of *policy*."""
     return policy.kind, policy.namespace, policy.name

@@ -8,13 +8,13 @@ from math import ceil, floor
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.review.base.change import Side
+from gxsim.analysis.review.base.change import ClusterView
 from gxsim.analysis.review.findings import Key
-from gxsim.kube.controllers.admission.admission import Admission, Refused
+from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.controllers.common.names import HASH_LABEL
-from gxsim.kube.controllers.workloads.deployment import bounds, resolve
-from gxsim.kube.scheduler import Framework, Profile, trial_state
+from gxsim.kube.controllers.workloads.deployment import resolve_fenceposts, resolve_int_or_percent
+from gxsim.kube.scheduler import Framework, SchedulerProfile, trial_state
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.volume_nodes import volume_nodes
@@ -22,7 +22,7 @@ from gxsim.loader.nodes.cloned_nodes import CORDON
 from gxsim.model.k8s.denial import POD_SECURITY, Denial
 from gxsim.model.k8s.node import Taint
 from gxsim.model.k8s.pod import NODE_CONDITIONS, PodTemplate, Toleration
-from gxsim.simulation.dependencies.build import zone_of
+from gxsim.simulation.dependencies.build import node_zone
 
 FINE, SMALLER_SURGE, NO_SURGE, STUCK, NOT_REPLACED = range(5)  # how a quota affects a workload, from best to worst
 EFFECTS = {
@@ -33,12 +33,12 @@ EFFECTS = {
 }
 
 
-def workload_size(side: Side, key: Key) -> int:
+def workload_size(side: ClusterView, key: Key) -> int:
     """Return the desired number of pods: the replica count, or the scheduled pods of a DaemonSet."""
     return len(side.pods[key]) if key[0] == "DaemonSet" else side.workloads[key].replicas
 
 
-def rollout_bounds(side: Side, key: Key, size: int | None = None) -> tuple[int, int]:
+def rollout_bounds(side: ClusterView, key: Key, size: int | None = None) -> tuple[int, int]:
     """Return (maxSurge, maxUnavailable) in pods for a rollout of the workload.
 
     *size* replaces the workload's current number of pods.
@@ -47,13 +47,13 @@ def rollout_bounds(side: Side, key: Key, size: int | None = None) -> tuple[int, 
     if key[0] == "StatefulSet":
         if not side.placed.case.model.control_plane.max_unavailable_stateful_set:
             return 0, min(size, 1)
-        return 0, min(size, max(1, resolve(workload.max_unavailable, size, floor)))
+        return 0, min(size, max(1, resolve_int_or_percent(workload.max_unavailable, size, floor)))
     if key[0] not in ("Deployment", "DaemonSet") or workload.update_strategy != "RollingUpdate":
         return 0, size if workload.update_strategy == "Recreate" else min(size, 1)
     if key[0] == "Deployment":
-        return bounds(size, workload.max_surge, workload.max_unavailable)
-    surge = resolve(workload.max_surge, size, ceil)
-    return surge, 0 if surge else min(size, max(1, resolve(workload.max_unavailable, size, ceil)))
+        return resolve_fenceposts(size, workload.max_surge, workload.max_unavailable)
+    surge = resolve_int_or_percent(workload.max_surge, size, ceil)
+    return surge, 0 if surge else min(size, max(1, resolve_int_or_percent(workload.max_unavailable, size, ceil)))
 
 
 def rollout_effect(spare_pods: int, surge: int, unavailable: int) -> int:
@@ -75,60 +75,60 @@ SELECTOR, TAINTS, SIZE, VOLUME = (
 )
 
 
-class Nodes:
+class NodeFilter:
     """Finds the nodes that could host a pod if they were empty. Results are boolean masks over the nodes."""
 
-    def __init__(self, side: Side):
+    def __init__(self, side: ClusterView):
         self.side, self.state = side, side.state
         self._selected: dict[object, np.ndarray] = {}
         self._tolerated: dict[tuple[Toleration, ...], np.ndarray] = {}
 
     @cached_property
-    def areas(self) -> dict[str, np.ndarray]:
+    def domains(self) -> dict[str, np.ndarray]:
         """Arrays with the ``node`` name and the ``zone`` of each node. The zone is empty if unknown."""
         nodes = self.state.nodes
-        zones = [zone_of(node) for node in nodes]
+        zones = [node_zone(node) for node in nodes]
         return {"node": np.array([node.name for node in nodes]), "zone": np.array(zones)}
 
     def names(self, level: str, nodes: np.ndarray) -> set[str]:
         """Return the distinct node or zone names of the nodes in the mask *nodes*."""
-        return set(self.areas[level][nodes].tolist()) - {""}
+        return set(self.domains[level][nodes].tolist()) - {""}
 
-    def is_one(self, level: str, nodes: np.ndarray) -> bool:
+    def is_single_domain(self, level: str, nodes: np.ndarray) -> bool:
         """Return True if the mask *nodes* selects exactly one node or one zone, depending on *level*."""
-        names = self.areas[level][nodes]
+        names = self.domains[level][nodes]
         return bool(len(names) and names[0] and names[-1] == names[0] and (names == names[0]).all())
 
-    def of_template(self, template: PodTemplate) -> dict[str, np.ndarray]:
+    def filter_template(self, template: PodTemplate) -> dict[str, np.ndarray]:
         """Return a mask of the nodes that pass each filter for *template*: selector, taints and size."""
         state, selection = self.state, (template.node_name, *template.node_selector.items(), template.node_affinity)
         if selection not in self._selected:
-            self._selected[selection] = self._among([*allowed_nodes(template, state.nodes)])
+            self._selected[selection] = self._mask([*allowed_nodes(template, state.nodes)])
         if template.tolerations not in self._tolerated:
             refusals = (first_untolerated(taints, template.tolerations) for taints in self._taints)
             self._tolerated[template.tolerations] = np.array([rejection is None for rejection in refusals])
-        fits = self._among(range(len(state.nodes)))
+        fits = self._mask(range(len(state.nodes)))
         for name, amount in template.requests.items():
             column = state.resource_index.get(name)
             fits &= amount <= (0 if column is None else state.allocatable[:, column])
         tolerated = self._tolerated[template.tolerations] | bool(template.node_name)
         return {SELECTOR: self._selected[selection], TAINTS: tolerated, SIZE: fits}
 
-    def of_pods(self, key: Key, template: PodTemplate) -> list[dict[str, np.ndarray]]:
+    def filter_replacements(self, key: Key, template: PodTemplate) -> list[dict[str, np.ndarray]]:
         """Return the filter masks for the replacement pods of a workload, including the location of their volumes.
 
         There is one entry per distinct set of PVCs.
         """
-        state, masks = self.state, self.of_template(template)
-        pod_claims = (state.templates[state.pod_template[pod]].lasting_claims for pod in self.side.pods[key])
-        claims = dict.fromkeys(pod_claims) or ({template.lasting_claims: None} if key[0] == "CronJob" else {})
-        return [masks | {VOLUME: self._reached(key[1], names)} for names in claims]
+        state, masks = self.state, self.filter_template(template)
+        pod_claims = (state.templates[state.pod_template[pod]].persistent_claims for pod in self.side.pods[key])
+        claims = dict.fromkeys(pod_claims) or ({template.persistent_claims: None} if key[0] == "CronJob" else {})
+        return [masks | {VOLUME: self._nodes_reaching(key[1], names)} for names in claims]
 
-    def stranded(self, key: Key, template: PodTemplate) -> list[int]:
+    def unschedulable_replacements(self, key: Key, template: PodTemplate) -> list[int]:
         """Return the workload's pods whose replacement from *template* would fit on no node."""
-        state, eligible = self.state, nodes_left(self.of_template(template))
-        claims = {pod: state.templates[state.pod_template[pod]].lasting_claims for pod in self.side.pods[key]}
-        return [pod for pod, names in claims.items() if not (eligible & self._reached(key[1], names)).any()]
+        state, eligible = self.state, combine_filters(self.filter_template(template))
+        claims = {pod: state.templates[state.pod_template[pod]].persistent_claims for pod in self.side.pods[key]}
+        return [pod for pod, names in claims.items() if not (eligible & self._nodes_reaching(key[1], names)).any()]
 
     @cached_property
     def _taints(self) -> list[list[Taint]]:
@@ -140,82 +140,82 @@ class Nodes:
             by_node.append([*taints, cordon] if node.unschedulable else taints)
         return by_node
 
-    def _among(self, rows: Sequence[int]) -> np.ndarray:
+    def _mask(self, rows: Sequence[int]) -> np.ndarray:
         """Convert distinct node row indices to a mask."""
         nodes = np.zeros(len(self.state.nodes), bool)
         nodes[slice(None) if len(rows) == len(nodes) else rows] = True
         return nodes
 
-    def _reached(self, namespace: str, claims: Sequence[str]) -> np.ndarray:
+    def _nodes_reaching(self, namespace: str, claims: Sequence[str]) -> np.ndarray:
         """Return a mask of the nodes that can reach the volumes of all these PVCs."""
         storage, nodes = self.state.storage, np.ones(len(self.state.nodes), bool)
         for claim in filter(None, (storage.claims.get(f"{namespace}/{name}") for name in claims)):
             if (volume := storage.volumes.get(claim.volume)) and volume.node_affinity:
-                nodes &= self._among(volume_nodes(self.state, volume))
+                nodes &= self._mask(volume_nodes(self.state, volume))
         return nodes
 
 
-def nodes_left(masks: dict[str, np.ndarray]) -> np.ndarray:
+def combine_filters(masks: dict[str, np.ndarray]) -> np.ndarray:
     """Return a mask of the nodes that pass every filter."""
     return np.logical_and.reduce([*masks.values()])
 
 
-def narrowest_cause(masks: dict[str, np.ndarray]) -> str:
+def narrowest_filter(masks: dict[str, np.ndarray]) -> str:
     """Return the name of the filter that the fewest nodes pass."""
     return min(masks, key=lambda name: masks[name].sum())
 
 
-class Places:
+class FreeSlots:
     """Counts how many more pods of a template fit, considering only requests, node selection and taints."""
 
     def __init__(self, state: ClusterState):
         self.state, self.free = state, np.maximum(state.allocatable - state.requested, 0)
-        self._framework = Framework(state, Profile(scores={}))
+        self._framework = Framework(state, SchedulerProfile(scores={}))
         self._allowed = dict[Hashable, NDArray[np.bool_]]()
-        self._places = dict[Hashable, tuple[NDArray[np.int64], int]]()
+        self._slots = dict[Hashable, tuple[NDArray[np.int64], int]]()
 
-    def of(self, template: PodTemplate) -> tuple[NDArray[np.int64], int]:
+    def count(self, template: PodTemplate) -> tuple[NDArray[np.int64], int]:
         """Return how many more pods of *template* fit on each node, and the total."""
         rules = (template.node_name, *template.node_selector.items(), template.node_affinity, template.tolerations)
         key = (rules, *template.requests.items())
         if rules not in self._allowed:
             self._allowed[rules] = self._framework.eligible(template)
-        if key not in self._places:
+        if key not in self._slots:
             known = {name: amount for name, amount in template.requests.items() if name in self.state.resource_index}
-            requests = self.state.requests_of(template, known)
+            requests = self.state.request_vector(template, known)
             slots = (self.free[:, requests > 0] // requests[requests > 0]).min(axis=1) * self._allowed[rules]
-            self._places[key] = slots, int(slots.sum())
-        return self._places[key]
+            self._slots[key] = slots, int(slots.sum())
+        return self._slots[key]
 
 
-class Surges:
+class SurgeCheck:
     """Predicts whether the first surge pod of a Deployment's next rollout can be scheduled."""
 
-    def __init__(self, side: Side):
-        self.side, self._places = side, Places(side.state)
+    def __init__(self, side: ClusterView):
+        self.side, self._free_slots = side, FreeSlots(side.state)
 
     @cached_property
     def _framework(self) -> Framework:
         return Framework(trial_state(self.side.state), self.side.placed.framework.profile)
 
-    def is_needed(self, key: Key) -> bool:
+    def needs_surge(self, key: Key) -> bool:
         """Return True if the rollout of *key* must surge, because it may take no pod down first."""
         if key[0] != "Deployment" or not self.side.pods.get(key):
             return False
         surge, unavailable = rollout_bounds(self.side, key)
         return surge > 0 and not unavailable
 
-    def nodes_with_room(self, key: Key) -> int:
+    def count_nodes_with_capacity(self, key: Key) -> int:
         """Count the nodes that fit one more pod of *key*, considering only requests, node selection and taints."""
-        return int(np.count_nonzero(self._places.of(self.side.workloads[key].template)[0]))
+        return int(np.count_nonzero(self._free_slots.count(self.side.workloads[key].template)[0]))
 
     def may_be_stuck(self, key: Key) -> bool:
         """Return False if so many nodes have capacity that the scheduler need not be asked."""
-        return self.nodes_with_room(key) <= max(FEW_NODES, len(self.side.pods[key]))
+        return self.count_nodes_with_capacity(key) <= max(FEW_NODES, len(self.side.pods[key]))
 
     def is_stuck(self, key: Key) -> bool:
         """Return True if the rollout needs a surge pod and that pod stays Pending even with preemption."""
-        if not self.is_needed(key):
+        if not self.needs_surge(key):
             return False
         framework, template = self._framework, self.side.workloads[key].template
         if template.scheduling_gates or template.scheduler_name != framework.profile.scheduler_name:
@@ -238,6 +238,6 @@ def next_pod_denial(state: ClusterState, admission: Admission, owner: int) -> De
     """
     try:
         admission.check_pod(state, state.owners[owner].name, state.owners[owner].template, now=0.0, owner=owner)
-    except Refused as rejection:
+    except AdmissionError as rejection:
         return None if rejection.denial.rule == POD_SECURITY else rejection.denial
     return None

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from enum import StrEnum
 from typing import Any, NamedTuple
 
-from gxsim.analysis.review.base.edits import Edits, at_path, pod_spec_path
+from gxsim.analysis.review.base.edits import ObjectEdits, at_path, pod_spec_path
 from gxsim.analysis.review.findings import FieldPath, Key
 from gxsim.loader.files.documents import Document
 
@@ -46,7 +46,7 @@ class ObjectChange(NamedTuple):
     line: int | None = None
 
 
-def list_object_changes(edits: Edits) -> list[ObjectChange]:
+def list_object_changes(edits: ObjectEdits) -> list[ObjectChange]:
     """Describe *edits*, leaving out objects that a controller owns and fields that the API server maintains."""
     changes: list[ObjectChange] = []
     for key, (old, new) in edits.items():

@@ -8,22 +8,22 @@ import numpy as np
 from gxsim.analysis.review.base.edits import at_path
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.kube.controllers.admission.admission import Admission
-from gxsim.kube.controllers.admission.count_quotas import counting, counts_as, one_too_many
+from gxsim.kube.controllers.admission.count_quotas import check_count_quota, counts_as, quotas_limiting
 from gxsim.kube.state import NO_OWNER, Owner
 from gxsim.model.k8s.denial import Denial
 
-PODS, SETS, JOBS = "count/pods", "count/replicasets.apps", "count/jobs.batch"
+PODS, REPLICA_SETS, JOBS = "count/pods", "count/replicasets.apps", "count/jobs.batch"
 REVISIONS = "count/controllerrevisions.apps"
 # By workload kind, the quota resource and the kind of the object that each rollout or run creates.
-MADE = {
-    "Deployment": (SETS, "ReplicaSet"),
+CREATED_PER_ROLLOUT = {
+    "Deployment": (REPLICA_SETS, "ReplicaSet"),
     "StatefulSet": (REVISIONS, "ControllerRevision"),
     "DaemonSet": (REVISIONS, "ControllerRevision"),
     "CronJob": (JOBS, "Job"),
 }
 
 
-class Room(NamedTuple):
+class QuotaHeadroom(NamedTuple):
     """How many objects are *present*, how many *more* a quota admits, and the *denial* of the one after that."""
 
     present: int
@@ -36,39 +36,39 @@ class ObjectCounts:
 
     def __init__(self, inspection: Inspection, admission: Admission):
         self.inspection, self.quotas, state = inspection, admission.quotas, inspection.state
-        self._all, self._passing = Counter[tuple[str, str]](), Counter[tuple[str, str]]()
-        self._own = Counter[int]()  # by the workload's row index
+        self._total, self._transient = Counter[tuple[str, str]](), Counter[tuple[str, str]]()
+        self._retained = Counter[int]()  # by the workload's row index
         for row, owner in enumerate(state.owners):
             if counts_as(owner, "ReplicaSet") or counts_as(owner, "Job"):
-                key = owner.namespace, JOBS if owner.kind == "Job" else SETS
-                self._all[key] += 1
-                self._passing[key] += _passes(owner)
-                self._own[owner.parent] += not _passes(owner)
+                key = owner.namespace, JOBS if owner.kind == "Job" else REPLICA_SETS
+                self._total[key] += 1
+                self._transient[key] += _is_transient_job(owner)
+                self._retained[owner.parent] += not _is_transient_job(owner)
             elif owner.kind in ("StatefulSet", "DaemonSet") and not owner.deleted:
-                self._all[owner.namespace, REVISIONS] += 1
-                self._own[row] = 1
+                self._total[owner.namespace, REVISIONS] += 1
+                self._retained[row] = 1
         revisions = Counter((key[1], REVISIONS) for key in inspection.documents if key[0] == "ControllerRevision")
-        self._all |= revisions
+        self._total |= revisions
         for pod in np.flatnonzero(state.pod_exists).tolist():
             key = state.templates[state.pod_template[pod]].namespace, PODS
-            self._all[key] += 1
-            self._passing[key] += bool(state.pod_terminating[pod])
+            self._total[key] += 1
+            self._transient[key] += bool(state.pod_terminating[pod])
 
-    def room(self, namespace: str, resource: str) -> Room | None:
+    def headroom(self, namespace: str, resource: str) -> QuotaHeadroom | None:
         """Return the headroom for the quota *resource* in *namespace*, or None if no quota limits it.
 
         The quota's status is used too, because it counts objects that a snapshot leaves out.
         """
-        if not (quotas := counting(self.quotas.get(namespace, {}).values(), resource)):
+        if not (quotas := quotas_limiting(self.quotas.get(namespace, {}).values(), resource)):
             return None
         used = (self._field(("ResourceQuota", namespace, quota.name), "status", "used", resource) for quota in quotas)
         shown = [int(text) for text in map(str, used) if text.isdecimal() and resource != PODS]
-        present = max([self._all[namespace, resource], *shown]) - self._passing[namespace, resource]
+        present = max([self._total[namespace, resource], *shown]) - self._transient[namespace, resource]
         more = max(0, min(int(quota.hard[resource].value) for quota in quotas) - present)
-        denial = one_too_many(quotas, resource, present + more)
-        return Room(present, more, denial) if denial else None
+        denial = check_count_quota(quotas, resource, present + more)
+        return QuotaHeadroom(present, more, denial) if denial else None
 
-    def still_kept(self, row: int) -> int:
+    def remaining_history(self, row: int) -> int:
         """Return how many more objects the workload in *row* will retain before its history limit is reached."""
         owner = self.inspection.state.owners[row]
         if cron := owner.workload.cron:
@@ -77,14 +77,14 @@ class ObjectCounts:
             limit = self._field(owner.full_key, "spec", "revisionHistoryLimit")
             default = self.inspection.case.model.control_plane.revision_history_limit
             kept = 1 + (limit if isinstance(limit, int) else default)
-        return max(0, kept - self._own[row])
+        return max(0, kept - self._retained[row])
 
     def _field(self, key: tuple[str, str, str], *path: str) -> object:
         document = self.inspection.documents.get(key)
         return at_path(document.value, path) if document else None
 
 
-def _passes(owner: Owner) -> bool:
+def _is_transient_job(owner: Owner) -> bool:
     """Return True if *owner* is a Job that may be deleted before the next run of a CronJob."""
     workload = owner.workload
     is_active_run = owner.parent != NO_OWNER and not workload.finished

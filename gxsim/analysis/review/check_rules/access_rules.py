@@ -6,47 +6,47 @@ from itertools import groupby
 
 from gxsim.analysis.rbac.add_ons import AddOn, classify_add_on
 from gxsim.analysis.rbac.authorizer import Grant
-from gxsim.analysis.rbac.escalation import Path, Step
-from gxsim.analysis.rbac.pod_groups import Place, PodGroup
+from gxsim.analysis.rbac.escalation import EscalationPath, EscalationStep
+from gxsim.analysis.rbac.pod_groups import ObjectField, WorkloadPods
 from gxsim.analysis.rbac.privileges import (
     BIND,
     EVERYTHING,
-    POWERS,
+    PRIVILEGES,
     SECRETS,
     WILDCARD,
-    Holder,
-    Holding,
+    GrantIndex,
+    HeldPrivilege,
+    describe_privilege,
+    describe_scope,
+    grant_fields,
     is_broad,
-    phrase_of,
-    places_of,
-    scope_of,
 )
 from gxsim.analysis.review.base.edits import at_path
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.findings import ERROR, INFO, WARNING, Finding
 from gxsim.model.base.notes import ASSUMED, UNKNOWN, Note
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.model.k8s.rbac import ACCOUNT, ACCOUNTS, BUILT_IN, Binding, Subject
+from gxsim.model.k8s.rbac import ACCOUNT, ACCOUNTS, BUILT_IN, Binding, RbacSubject
 from gxsim.util.units import counted, listed
 
-OPEN_GRANT, ESCALATION, POWER = "open-grant", "escalation", "power"
+OPEN_GRANT, ESCALATION, PRIVILEGE = "open-grant", "escalation", "power"
 BY_PLACEMENT = "This path depends on the simulated placement"
-_PLACE = (
+_LOCATION_COLUMNS = (
     Column("file", str, "File of the object that allows it; empty for built-in objects", "File"),
     Column("line", int, "Line in that file", "Line"),
     Column("shipped", bool, "Whether it ships with Kubernetes or its distribution, and is not reported", "Shipped"),
 )
-POWER_ROWS = TableSchema(
+PRIVILEGES_TABLE = TableSchema(
     "powers",
     "Risky RBAC permissions, one row per rule or binding",
     (
         Column("subject", str, "Kind, namespace and name of the ServiceAccount, user or group", "Subject"),
-        Column("power", str, f"One of {', '.join(power.name for power in POWERS)}", "Permission"),
+        Column("power", str, f"One of {', '.join(power.name for power in PRIVILEGES)}", "Permission"),
         Column("scope", str, "Namespace and resource names that it is limited to", "Scope"),
         Column("binding", str, "Binding that grants it", "Binding"),
         Column("role", str, "Role of that binding", "Role"),
         Column("workloads", str, "Workloads that use the ServiceAccount", "Workloads"),
-        *_PLACE,
+        *_LOCATION_COLUMNS,
     ),
     given_by=("gxsim check",),
 )
@@ -59,7 +59,7 @@ PATH_STEPS = TableSchema(
         Column("step", int, "Step number, from 1", "Step"),
         Column("how", str, "What allows this step", "How"),
         Column("by_placement", bool, "Whether the path depends on the simulated placement"),
-        *_PLACE,
+        *_LOCATION_COLUMNS,
     ),
     given_by=("gxsim check",),
 )
@@ -67,17 +67,17 @@ PATH_STEPS = TableSchema(
 
 def open_grant_findings(inspection: Inspection) -> Iterator[Finding]:
     """Report roles bound to all users, all ServiceAccounts or a default ServiceAccount."""
-    for subject, grants in _own_grants(inspection):
-        if is_open(subject):
+    for subject, grants in _user_grants(inspection):
+        if is_implicit_subject(subject):
             yield from grant_findings(inspection, subject, grants)
 
 
-def power_findings(inspection: Inspection) -> Iterator[Finding]:
+def privilege_findings(inspection: Inspection) -> Iterator[Finding]:
     """Report the risky permissions of specific subjects, worst first. Those expected of an add-on are only info."""
-    subjects = [(subject, grants) for subject, grants in _own_grants(inspection) if not is_open(subject)]
-    worst = {subject: min(map(_damage, Holder(grants).holdings()), default=()) for subject, grants in subjects}
+    subjects = [(subject, grants) for subject, grants in _user_grants(inspection) if not is_implicit_subject(subject)]
+    worst = {subject: min(map(_risk_rank, GrantIndex(grants).privileges()), default=()) for subject, grants in subjects}
     for subject, grants in sorted(subjects, key=lambda pair: worst[pair[0]]):
-        add_ons = {classify_add_on(group) for group in inspection.users.get(subject, ())}
+        add_ons = {classify_add_on(group) for group in inspection.account_users.get(subject, ())}
         needs_access = bool(add_ons) and all(add_on and add_on.needs_api_access for add_on in add_ons)
         for finding in grant_findings(inspection, subject, grants):
             is_cluster_admin = finding.severity == ERROR
@@ -88,57 +88,60 @@ def power_findings(inspection: Inspection) -> Iterator[Finding]:
 def escalation_findings(inspection: Inspection) -> Iterator[Finding]:
     """Report the user's workloads that can escalate to cluster-admin, shortest path first."""
     paths = (path for path in inspection.escalation.paths.values() if not path.group.is_shipped)
-    for path in sorted(paths, key=lambda path: len(path.sentences)):
-        finding = inspection.located(path_finding(path), _telling_places(path))
+    for path in sorted(paths, key=lambda path: len(path.visible_steps)):
+        finding = inspection.with_location(escalation_finding(path), _path_locations(path))
         add_on = classify_add_on(path.group)
-        uses_token = isinstance(path.sentences[0].target, Subject)
+        uses_token = isinstance(path.visible_steps[0].target, RbacSubject)
         is_expected = add_on and (add_on.needs_api_access if uses_token else add_on.needs_host_access)
         yield replace(finding, severity=INFO) if is_expected else finding
 
 
-def is_open(subject: Subject) -> bool:
+def is_implicit_subject(subject: RbacSubject) -> bool:
     """Return True if callers get the permissions of *subject* implicitly: a broad group or a default ServiceAccount."""
     return is_broad(subject) or (subject.kind, subject.name) == (ACCOUNT, "default")
 
 
-def _own_grants(inspection: Inspection) -> Iterator[tuple[Subject, list[Grant]]]:
+def _user_grants(inspection: Inspection) -> Iterator[tuple[RbacSubject, list[Grant]]]:
     """Yield each subject with its grants, excluding those that ship with the cluster."""
     for subject, grants in inspection.own_grants.items():
-        yield subject, [grant for grant in grants if not inspection.is_shipped(grant)]
+        yield subject, [grant for grant in grants if not inspection.is_system_grant(grant)]
 
 
-def _damage(holding: Holding) -> tuple[bool, int]:
+def _risk_rank(holding: HeldPrivilege) -> tuple[bool, int]:
     """Return a sort key that puts cluster-wide and riskier privileges first."""
-    return bool(holding.grant.namespace) or holding.power is WILDCARD, POWERS.index(holding.power)
+    return bool(holding.grant.namespace) or holding.privilege is WILDCARD, PRIVILEGES.index(holding.privilege)
 
 
-def grant_findings(inspection: Inspection, subject: Subject, grants: Sequence[Grant]) -> Iterator[Finding]:
+def grant_findings(inspection: Inspection, subject: RbacSubject, grants: Sequence[Grant]) -> Iterator[Finding]:
     """Report each risky permission that *grants* give to *subject*, and any other role of an implicit subject."""
-    holdings = Holder(grants).holdings()
-    for privilege_holdings in by_power(holdings):
-        yield inspection.located(
-            power_finding(inspection, subject, privilege_holdings), _places(subject, privilege_holdings[0].grant)
+    holdings = GrantIndex(grants).privileges()
+    for privilege_holdings in group_by_privilege(holdings):
+        yield inspection.with_location(
+            privilege_finding(inspection, subject, privilege_holdings),
+            _grant_locations(subject, privilege_holdings[0].grant),
         )
     risky_bindings = {holding.grant.binding for holding in holdings}
-    for binding, grant in {grant.binding: grant for grant in grants if is_open(subject)}.items():
+    for binding, grant in {grant.binding: grant for grant in grants if is_implicit_subject(subject)}.items():
         if binding not in risky_bindings and not binding.name.startswith(("system:", "kubeadm:")):
-            yield inspection.located(open_finding(inspection, subject, grant), _places(subject, grant))
+            yield inspection.with_location(
+                implicit_grant_finding(inspection, subject, grant), _grant_locations(subject, grant)
+            )
 
 
-def _places(subject: Subject, grant: Grant) -> Sequence[Place]:
+def _grant_locations(subject: RbacSubject, grant: Grant) -> Sequence[ObjectField]:
     """List the locations of *grant*, with the binding first for an implicit subject and the rule first otherwise."""
-    return places_of(grant)[:: -1 if is_open(subject) else 1]
+    return grant_fields(grant)[:: -1 if is_implicit_subject(subject) else 1]
 
 
-def by_power(holdings: Iterable[Holding]) -> Iterator[list[Holding]]:
+def group_by_privilege(holdings: Iterable[HeldPrivilege]) -> Iterator[list[HeldPrivilege]]:
     """Group *holdings*, which must be sorted by privilege, into one list each, widest scope first."""
-    for _, group in groupby(holdings, key=lambda holding: holding.power):
+    for _, group in groupby(holdings, key=lambda holding: holding.privilege):
         yield sorted(
             group, key=lambda holding: (bool(holding.grant.rule.resource_names), bool(holding.grant.namespace))
         )
 
 
-def power_finding(inspection: Inspection, subject: Subject, *privileges: Sequence[Holding]) -> Finding:
+def privilege_finding(inspection: Inspection, subject: RbacSubject, *privileges: Sequence[HeldPrivilege]) -> Finding:
     """Build the finding on the risky permissions of *subject*, given as one list per privilege, worst first.
 
     It is an error if a ServiceAccount is cluster-admin, or if all users or all ServiceAccounts hold the privilege.
@@ -146,27 +149,27 @@ def power_finding(inspection: Inspection, subject: Subject, *privileges: Sequenc
     privilege, grant = privileges[0][0]
     is_admin = privilege is EVERYTHING and not grant.namespace and (subject.kind == ACCOUNT or is_broad(subject))
     is_held_by_all = is_broad(subject) and not subject.name.startswith(f"{ACCOUNTS}:") and privilege is not WILDCARD
-    phrase = listed([*map(phrase_of, privileges)])
+    phrase = listed([*map(describe_privilege, privileges)])
     finding = _finding(
         inspection, subject, phrase, grant=grant, severity=ERROR if is_admin or is_held_by_all else WARNING
     )
     return replace(finding, problem="is cluster-admin" if is_admin else f"can {privilege.words}")
 
 
-def open_finding(inspection: Inspection, subject: Subject, grant: Grant) -> Finding:
+def implicit_grant_finding(inspection: Inspection, subject: RbacSubject, grant: Grant) -> Finding:
     """Build the warning that an implicit *subject* is bound to a role without risky permissions."""
     phrase = f"has {grant.binding.role} in {grant.namespace or 'all namespaces'}"
     return _finding(inspection, subject, phrase, grant=grant, severity=WARNING)
 
 
-def _finding(inspection: Inspection, subject: Subject, phrase: str, *, grant: Grant, severity: str) -> Finding:
+def _finding(inspection: Inspection, subject: RbacSubject, phrase: str, *, grant: Grant, severity: str) -> Finding:
     return Finding(
         object=subject.key,
-        rule=OPEN_GRANT if is_open(subject) else POWER,
+        rule=OPEN_GRANT if is_implicit_subject(subject) else PRIVILEGE,
         severity=severity,
         before="",
         after=phrase,
-        message=f"{described(inspection, subject)} {phrase} through {grant.binding}",
+        message=f"{describe_subject(inspection, subject)} {phrase} through {grant.binding}",
         problem=phrase,
         fix=f"Narrow {grant.binding.role}, or remove {subject.key} from {grant.binding}",
         summary=f"{subject} {phrase}",
@@ -174,11 +177,11 @@ def _finding(inspection: Inspection, subject: Subject, phrase: str, *, grant: Gr
     )
 
 
-def described(inspection: Inspection, subject: Subject) -> str:
+def describe_subject(inspection: Inspection, subject: RbacSubject) -> str:
     """Describe *subject* for a message: by its kind, or a ServiceAccount by the workloads that use it."""
     if subject.kind != ACCOUNT:
         return f"the {subject.kind.lower()}"
-    users = inspection.users.get(subject, [])
+    users = inspection.account_users.get(subject, [])
     if not users:
         return "the unused ServiceAccount"
     unmounted = "" if users[0].has_token else " (token not mounted)"
@@ -187,9 +190,9 @@ def described(inspection: Inspection, subject: Subject) -> str:
     )
 
 
-def path_finding(path: Path) -> Finding:
+def escalation_finding(path: EscalationPath) -> Finding:
     """Build the error that a compromised pod reaches cluster-admin along *path*."""
-    steps = [step.sentence for step in path.sentences]
+    steps = [step.sentence for step in path.visible_steps]
     reaches = f"reaches cluster-admin in {counted(len(steps), 'step')}"
     caveat = f". {BY_PLACEMENT}" if path.by_placement else ""
     return Finding(
@@ -205,42 +208,44 @@ def path_finding(path: Path) -> Finding:
     )
 
 
-def _telling_places(path: Path) -> Iterator[Place]:
+def _path_locations(path: EscalationPath) -> Iterator[ObjectField]:
     """Yield the locations of the steps of *path*. A pod's use of its own token is least informative and comes last."""
-    steps: list[Step] = path.sentences
-    steps = [*steps[1:], steps[0]] if isinstance(steps[0].target, Subject) else steps
+    steps: list[EscalationStep] = path.visible_steps
+    steps = [*steps[1:], steps[0]] if isinstance(steps[0].target, RbacSubject) else steps
     return (place for step in steps for place in step.places)
 
 
-def powers_table(inspection: Inspection) -> Table:
+def privileges_table(inspection: Inspection) -> Table:
     """Build the table ``powers``, with the user's own grants first."""
     rows = []
     for subject, grants in inspection.own_grants.items():
-        workloads = ", ".join(group.name for group in inspection.users.get(subject, ()))
-        for holding in Holder(grant for grant in grants if grant.binding.source != BUILT_IN).holdings():
-            grant, (file, line) = holding.grant, inspection.locate(places_of(holding.grant))
+        workloads = ", ".join(group.name for group in inspection.account_users.get(subject, ()))
+        for holding in GrantIndex(grant for grant in grants if grant.binding.source != BUILT_IN).privileges():
+            grant, (file, line) = holding.grant, inspection.locate(grant_fields(holding.grant))
             rows.append(
-                {"subject": str(subject), "power": holding.power.name, "scope": scope_of([holding])}
+                {"subject": str(subject), "power": holding.privilege.name, "scope": describe_scope([holding])}
                 | {"binding": str(grant.binding), "role": grant.binding.role, "workloads": workloads}
-                | {"file": file, "line": line, "shipped": inspection.is_shipped(grant)}
+                | {"file": file, "line": line, "shipped": inspection.is_system_grant(grant)}
             )
     distinct = {tuple(row.values()): row for row in rows}  # the rules of a built-in role have the line of its binding
-    return POWER_ROWS.table(sorted(distinct.values(), key=lambda row: bool(row["shipped"])))
+    return PRIVILEGES_TABLE.table(sorted(distinct.values(), key=lambda row: bool(row["shipped"])))
 
 
 def paths_table(inspection: Inspection) -> Table:
     """Build the table ``escalation_paths``, with the user's own workloads and the shortest paths first."""
-    paths = sorted(inspection.escalation.paths.values(), key=lambda path: (path.group.is_shipped, len(path.sentences)))
+    paths = sorted(
+        inspection.escalation.paths.values(), key=lambda path: (path.group.is_shipped, len(path.visible_steps))
+    )
     return PATH_STEPS.table(
         {"workload": path.group.name, "kind": path.group.workload[0], "step": number, "how": step.sentence}
         | dict(zip(("file", "line"), inspection.locate(step.places), strict=True))
         | {"by_placement": path.by_placement, "shipped": path.group.is_shipped}
         for path in paths
-        for number, step in enumerate(path.sentences, 1)
+        for number, step in enumerate(path.visible_steps, 1)
     )
 
 
-def unknown_access(inspection: Inspection) -> Iterator[str]:
+def describe_access_gaps(inspection: Inspection) -> Iterator[str]:
     """Yield a sentence for each gap in the input that could hide permissions or escalation paths."""
     permissions, paths = inspection.permissions, inspection.escalation.paths
     if permissions.missing:
@@ -269,7 +274,7 @@ def _assumed_tokens(inspection: Inspection) -> list[str]:
     pairs = (
         (holder, holder.account)
         for holder in groups
-        if isinstance(holder, PodGroup) and holder.has_token and holder.account
+        if isinstance(holder, WorkloadPods) and holder.has_token and holder.account
     )
     return sorted(
         {
@@ -283,7 +288,7 @@ def _assumed_tokens(inspection: Inspection) -> list[str]:
 
 def _notes_on_absent(inspection: Inspection, grants: Iterable[Grant]) -> Iterator[Note]:
     """Yield notes on bindable roles that the input lacks, and on local PVs without a path."""
-    names = {name for grant in Holder(grants).may(*BIND.actions) for name in grant.rule.resource_names}
+    names = {name for grant in GrantIndex(grants).may(*BIND.actions) for name in grant.rule.resource_names}
     if absent := sorted(names - {name for _, _, name in inspection.permissions.roles}):
         reason = "can be bound but is not in the input; it grants nothing"
         yield Note(category=ASSUMED, subject=f"role {listed(absent, 3)}", reason=reason)
@@ -301,7 +306,7 @@ def _lacks_role(inspection: Inspection, binding: Binding) -> bool:
 def access_notes(inspection: Inspection) -> Iterator[Note]:
     """Yield the assumptions behind the RBAC and escalation findings."""
     permissions, escalation = inspection.permissions, inspection.escalation
-    grants = [grant for _, grants in _own_grants(inspection) for grant in grants]
+    grants = [grant for _, grants in _user_grants(inspection) for grant in grants]
     yield from permissions.notes_on(grants)
     if permissions.missing:
         reason = "only built-in roles and bindings are checked"
@@ -310,7 +315,10 @@ def access_notes(inspection: Inspection) -> Iterator[Note]:
         reason = "assumed true unless the pod template sets it"
         yield Note(category=UNKNOWN, subject="automountServiceAccountToken", reason=reason, missing=(ACCOUNT,))
     yield from _notes_on_absent(inspection, grants)
-    if any(holding.power is SECRETS for holding in Holder(grants).holdings()) and not escalation.has_old_tokens:
+    if (
+        any(holding.privilege is SECRETS for holding in GrantIndex(grants).privileges())
+        and not escalation.has_old_tokens
+    ):
         reason = "none beyond the input; a manual or pre-1.24 token could allow escalation"
         yield Note(category=ASSUMED, subject="ServiceAccount token Secrets", reason=reason)
     named = {place.key for path in escalation.paths.values() for step in path.steps for place in step.places}

@@ -4,28 +4,30 @@ from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 
-from gxsim.analysis.rbac.pod_groups import Place
-from gxsim.analysis.review.base.change import Change, Side
+from gxsim.analysis.rbac.pod_groups import ObjectField
+from gxsim.analysis.review.base.change import Change, ClusterView
 from gxsim.analysis.review.base.inspection import Inspection
-from gxsim.analysis.review.findings import ERROR, WARNING, Finding, key_of
-from gxsim.simulation.dependencies.build import graph_of
+from gxsim.analysis.review.findings import ERROR, WARNING, Finding, parse_key
+from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import SERVICE
-from gxsim.simulation.dependencies.separate_databases import SeparateDatabases, separate_databases
+from gxsim.simulation.dependencies.separate_databases import SeparateDatabases, find_separate_databases
 
 RULE = "separate-databases"
-SELECTOR = ("spec", "selector")
+SELECTOR_PATH = ("spec", "selector")
 
 
 def database_findings(inspection: Inspection) -> Iterator[Finding]:
     """Report each Service that selects several unreplicated databases, at its selector."""
-    for finding in map(_finding, _of(inspection.side)):
-        yield inspection.located(finding, [Place(key_of(f"{SERVICE} {finding.object}"), SELECTOR)])
+    for finding in map(_finding, _find_separate_databases(inspection.side)):
+        yield inspection.with_location(finding, [ObjectField(parse_key(f"{SERVICE} {finding.object}"), SELECTOR_PATH)])
 
 
 def new_database_findings(change: Change) -> Iterator[Finding]:
     """Report Services that select more unreplicated databases than before, at the edited Service or replica count."""
-    current = _of(change.new)
-    before = {previous.service: len(previous.pods) for previous in _of(change.old)} if current else {}
+    current = _find_separate_databases(change.new)
+    before = (
+        {previous.service: len(previous.pods) for previous in _find_separate_databases(change.old)} if current else {}
+    )
     for databases in current:
         count = before.get(databases.service, 0)
         if len(databases.pods) > count:
@@ -34,9 +36,9 @@ def new_database_findings(change: Change) -> Iterator[Finding]:
             yield replace(finding, cause=edited[0], path=("spec", "replicas")) if edited else finding
 
 
-def _of(side: Side) -> list[SeparateDatabases]:
+def _find_separate_databases(side: ClusterView) -> list[SeparateDatabases]:
     model = side.placed.case.model
-    return separate_databases(side.state, model, partial(graph_of, side.state, model))
+    return find_separate_databases(side.state, model, partial(get_graph, side.state, model))
 
 
 def _finding(databases: SeparateDatabases) -> Finding:
@@ -54,8 +56,8 @@ def _finding(databases: SeparateDatabases) -> Finding:
         if databases.is_stated
         else f"Replicate the databases behind {databases.service}, or declare their replicas in a Model",
         summary=databases.summary,
-        cause=key_of(f"{SERVICE} {databases.service}"),
-        path=SELECTOR,
+        cause=parse_key(f"{SERVICE} {databases.service}"),
+        path=SELECTOR_PATH,
         weight=float(databases.is_called),
-        workloads=tuple(key_of(f"{workload.kind} {workload.key}") for workload in databases.workloads),
+        workloads=tuple(parse_key(f"{workload.kind} {workload.key}") for workload in databases.workloads),
     )

@@ -7,28 +7,28 @@ from functools import cached_property
 
 import numpy as np
 
-from gxsim.analysis.core.input_summary import apart_at_start
+from gxsim.analysis.core.input_summary import find_split_groups
 from gxsim.analysis.core.reschedule import belongs_to_node, pending_reason
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.placement.restarts import workload_key
-from gxsim.analysis.placement.unschedulable import new_node, who_refuses
-from gxsim.analysis.rbac.pod_groups import Place
+from gxsim.analysis.placement.unschedulable import explain_denial, explain_node_autoscaling
+from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.inspection import Inspection
-from gxsim.analysis.review.check_rules.single_point_rules import at_stake
-from gxsim.analysis.review.findings import ERROR, NO_ENDPOINT, NOT_READY, WARNING, Finding, Key, name_of
-from gxsim.kube.apiserver.pod_references import lacking_objects, missing_configuration
+from gxsim.analysis.review.check_rules.single_point_rules import describe_impact
+from gxsim.analysis.review.findings import ERROR, NO_ENDPOINT, NOT_READY, WARNING, Finding, Key, qualified_name
+from gxsim.kube.apiserver.pod_references import find_absent_references, missing_configuration
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
 from gxsim.kube.kubelet.image_pulls import Images
 from gxsim.kube.scheduler import Framework
 from gxsim.kube.state import PENDING, READY, ClusterState, top_owner
 from gxsim.kube.state.columns import NOT_CREATED
-from gxsim.model.k8s.cluster import WITH_REPLICAS
-from gxsim.model.k8s.denial import POD_SECURITY, QUOTA_UNSTATED
+from gxsim.model.k8s.cluster import SCALABLE_KINDS
+from gxsim.model.k8s.denial import POD_SECURITY, QUOTA_UNSPECIFIED
 from gxsim.model.k8s.pod import BACK_OFF, Pod, PodTemplate
-from gxsim.simulation.bootstrap.snapshot import is_looping
+from gxsim.simulation.bootstrap.snapshot import is_crash_looping
 from gxsim.simulation.dependencies.graph import Vertex
 from gxsim.simulation.dependencies.outages import Outage, OutageKind
-from gxsim.simulation.dependencies.workloads import TO_AN_END
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS
 from gxsim.simulation.reasons import brief_text
 from gxsim.util.units import counted
 
@@ -68,7 +68,7 @@ def health_findings(inspection: Inspection) -> Iterator[Finding]:
                     effect=Verdict.DEGRADED,
                     root_cause=problem.root_cause or workload,
                 )
-                yield inspection.located(finding, [Place(workload)])
+                yield inspection.with_location(finding, [ObjectField(workload)])
 
 
 def _failed_nodes(state: ClusterState) -> list[int]:
@@ -84,7 +84,7 @@ def _node_findings(inspection: Inspection) -> Iterator[Finding]:
         severity = WARNING if all(belongs_to_node(state, pod) for pod in pods.tolist()) else ERROR
         text = f"NotReady, with {counted(len(pods), 'pod')}"
         finding = Finding.on(key, NODE_NOT_READY, severity, text, effect=Verdict.DEGRADED, root_cause=key)
-        yield inspection.located(finding, [Place(key)])
+        yield inspection.with_location(finding, [ObjectField(key)])
 
 
 def _outage_findings(inspection: Inspection, problems: dict[Key, dict[_Problem, int]]) -> Iterator[Finding]:
@@ -94,11 +94,11 @@ def _outage_findings(inspection: Inspection, problems: dict[Key, dict[_Problem, 
     health = inspection.sweep.baseline
     outages = inspection.current_outages
     down = {outage.vertex for outage in outages}
-    split_by_policy = {group.source for group in apart_at_start(health) if group.fails}
+    split_by_policy = {group.source for group in find_split_groups(health) if group.fails}
     for outage in outages:
         is_reported = outage.kind in (OutageKind.SERVICE, OutageKind.QUORUM) and outage.vertex not in split_by_policy
         if outage.is_direct and is_reported:
-            dependents = [above for above in health.graph.above([outage.vertex]) if above in down]
+            dependents = [above for above in health.graph.with_dependents([outage.vertex]) if above in down]
             dependents = [vertex for vertex in dependents if vertex != outage.vertex]
             yield from _explain_outage(inspection, outage, dependents, problems)
 
@@ -108,14 +108,14 @@ def _explain_outage(
 ) -> Iterator[Finding]:
     """Yield the finding on *outage*, unless the selector rules explain it or the input does not show the pods."""
     health, state, vertex = inspection.sweep.baseline, inspection.state, outage.vertex
-    members = (workload_key(health.timeline.state, pod) for pod in health.own.pods(vertex))
+    members = (workload_key(health.timeline.state, pod) for pod in health.intrinsic.pods(vertex))
     workloads: list[Key] = list(dict.fromkeys((*members, *health.graph.backends.get(vertex, ()))))
     causes = [(workload, problem) for workload in workloads for problem in problems.get(workload, ())]
     if causes:
         workload, problem = min(causes, key=lambda cause: cause[1].is_transient)
         why, root_cause, is_error = problem.why, problem.root_cause or workload, not problem.is_transient
     elif workloads and all(_is_scaled_to_zero(inspection, workload) for workload in workloads):
-        why, root_cause, is_error = f"{name_of(workloads[0])} is scaled to zero", workloads[0], bool(dependents)
+        why, root_cause, is_error = f"{qualified_name(workloads[0])} is scaled to zero", workloads[0], bool(dependents)
     elif outage.kind is OutageKind.QUORUM and not workloads and _failed_nodes(state):
         why, root_cause, is_error = "member nodes are NotReady", None, True
     else:
@@ -123,11 +123,11 @@ def _explain_outage(
     rule, text = NO_ENDPOINT, "Service is down"
     summary = f"Service {vertex.key} is down"
     if outage.kind is OutageKind.QUORUM:
-        votes = health.own.votes(vertex)
+        votes = health.intrinsic.votes(vertex)
         rule, text = NO_QUORUM, f"quorum lost, {votes.up[0]} of {votes.members} members up"
         summary = f"{vertex.key} has lost quorum"
     brief = f"{text} ({why})"
-    if affected := at_stake(inspection.single_points, dependents):
+    if affected := describe_impact(inspection.single_points, dependents):
         text += f", which takes down {affected}"
     finding = Finding.on(
         vertex,
@@ -136,19 +136,19 @@ def _explain_outage(
         text,
         summary=summary,
         problem=brief,
-        fix=f"Restore the pods of {name_of(workloads[0])}" if workloads else "",
+        fix=f"Restore the pods of {qualified_name(workloads[0])}" if workloads else "",
         why=why,
         workloads=tuple(workloads),
         weight=len(dependents),
         effect=Verdict.PERMANENT_OUTAGE if outage.is_permanent else Verdict.OUTAGE,
         root_cause=root_cause,
     )
-    yield inspection.located(finding, map(Place, (*workloads, vertex)))
+    yield inspection.with_location(finding, map(ObjectField, (*workloads, vertex)))
 
 
 def _is_scaled_to_zero(inspection: Inspection, workload: Key) -> bool:
     owner = inspection.side.workloads.get(workload)
-    return owner is not None and owner.kind in WITH_REPLICAS and not owner.replicas
+    return owner is not None and owner.kind in SCALABLE_KINDS and not owner.replicas
 
 
 def _find_problems(inspection: Inspection) -> dict[Key, dict[_Problem, int]]:
@@ -160,7 +160,7 @@ def _find_problems(inspection: Inspection) -> dict[Key, dict[_Problem, int]]:
     for pod in np.flatnonzero(is_unready).tolist():
         if problem := diagnoser.diagnose(pod):
             workload = workload_key(state, pod)
-            if problem.severity and workload[0] in TO_AN_END:  # Jobs queue and retry by design
+            if problem.severity and workload[0] in BATCH_KINDS:  # Jobs queue and retry by design
                 problem = replace(problem, severity=WARNING)
             problems[workload][problem] += 1
     for workload, problem in (*_rejections(inspection), *_template_problems(inspection)):
@@ -174,10 +174,10 @@ def _rejections(inspection: Inspection) -> Iterator[tuple[Key, _Problem]]:
     state = inspection.state
     events = {(event.kind, event.name): event for event in state.events if event.reason in NOT_CREATED}
     for row, owner in enumerate(state.owners):
-        if event := events.get((owner.kind, name_of(owner.full_key))):
+        if event := events.get((owner.kind, qualified_name(owner.full_key))):
             denial = event.denial
-            problem = _Problem(status="are rejected", why=str(who_refuses(denial)) if denial else event.message)
-            if denial and (denial.exceeded_quota or denial.rule == QUOTA_UNSTATED):
+            problem = _Problem(status="are rejected", why=str(explain_denial(denial)) if denial else event.message)
+            if denial and (denial.exceeded_quota or denial.rule == QUOTA_UNSPECIFIED):
                 problem = replace(
                     problem, severity=None, root_cause=("ResourceQuota", owner.namespace, denial.rule_name)
                 )
@@ -197,7 +197,7 @@ def _template_problems(inspection: Inspection) -> Iterator[tuple[Key, _Problem]]
 def _why_template_fails(inspection: Inspection, template: PodTemplate) -> str:
     if missing := missing_configuration(inspection.cluster, template):
         return missing.message
-    for required in lacking_objects(inspection.cluster, template):
+    for required in find_absent_references(inspection.cluster, template):
         document = inspection.documents.get(required[:3])
         if required.kind == "ConfigMap" and required.key and document and not document.is_live:
             return required.message
@@ -233,7 +233,7 @@ class _PodDiagnoser:
 
     def _diagnose_by_status(self, pod: Pod) -> _Problem | None:
         """Diagnose a pod from its status alone, for lack of nodes."""
-        if is_looping(self._state, pod):
+        if is_crash_looping(self._state, pod):
             return _Problem(status="not Ready", why=BACK_OFF)
         if pod.waiting and pod.waiting not in STARTING:
             return _Problem(status="not Ready", why=pod.waiting)
@@ -247,16 +247,16 @@ class _PodDiagnoser:
             return _Problem(status="Pending", why="pods are being scheduled", severity=None, is_transient=True)
         document = inspection.documents.get(workload_key(state, pod))
         is_guessed = bool(document and document.is_live and inspection.cluster.lacks("Pod", template.namespace))
-        may_resolve = is_guessed or bool(template.scheduling_gates or new_node(state, pod))
+        may_resolve = is_guessed or bool(template.scheduling_gates or explain_node_autoscaling(state, pod))
         severity = WARNING if may_resolve or template.priority < 0 else ERROR  # placeholder pods are meant to wait
         return _Problem(status="Pending", why=brief_text(reason), severity=severity, is_transient=may_resolve)
 
     def _diagnose_bound(self, pod: int, node: int) -> _Problem:
         state = self._state
         template, reported = state.templates[state.pod_template[pod]], self._reported.get(state.pod_key(pod))
-        if reported and is_looping(state, reported):
+        if reported and is_crash_looping(state, reported):
             return _Problem(status="not Ready", why=BACK_OFF)
-        if image := state.records.take(Images).unpullable(state, template, node):
+        if image := state.records.get_or_create(Images).unpullable(state, template, node):
             return _Problem(status="not Ready", why=image.why, severity=None)  # reported by image_rules
         if not state.pod_running[pod] and template.claims and self._volumes.take(pod) is not None:
             return _Problem(status="not Ready", why="volume is attached to another node")

@@ -6,32 +6,34 @@ from dataclasses import replace
 
 import numpy as np
 
-from gxsim.analysis.placement.admission_denials import in_template
+from gxsim.analysis.placement.admission_denials import locate_in_pod_spec
 from gxsim.analysis.placement.restarts import workload_key
-from gxsim.analysis.rbac.pod_groups import Place
+from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.check_rules.restart_rules import RULE
-from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, name_of
+from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.kube.kubelet.image_pulls import Images
-from gxsim.kube.state import PENDING, kind_of
+from gxsim.kube.state import PENDING, pod_workload_kind
 from gxsim.util.units import counted, listed
 
 
 def image_findings(inspection: Inspection) -> Iterator[Finding]:
     """Report workloads whose pods cannot start on their node, or could start on no other node."""
     state, pods_by_workload = inspection.state, defaultdict[Key, list[int]](list)
-    images = state.records.take(Images)
+    images = state.records.get_or_create(Images)
     unpulled = np.array([bool(images.never_pulled(template)) for template in state.templates], bool)
     for pod in np.flatnonzero(state.pod_active & (state.pod_node != PENDING) & unpulled[state.pod_template]).tolist():
         pods_by_workload[workload_key(state, pod)].append(pod)
     for workload, pods in sorted(pods_by_workload.items()):
-        if finding := _not_starting(inspection, workload, pods) or _without_other_node(inspection, workload, pods):
-            yield inspection.located(finding, [in_template(workload, "containers"), Place(workload)])
+        if finding := _missing_image_finding(inspection, workload, pods) or _no_failover_finding(
+            inspection, workload, pods
+        ):
+            yield inspection.with_location(finding, [locate_in_pod_spec(workload, "containers"), ObjectField(workload)])
 
 
-def _not_starting(inspection: Inspection, workload: Key, pods: list[int]) -> Finding | None:
+def _missing_image_finding(inspection: Inspection, workload: Key, pods: list[int]) -> Finding | None:
     """Return an error if any of *pods* is on a node that lacks its image."""
-    state, images = inspection.state, inspection.state.records.take(Images)
+    state, images = inspection.state, inspection.state.records.get_or_create(Images)
     obstacles = {
         pod: obstacle
         for pod in pods
@@ -48,19 +50,19 @@ def _not_starting(inspection: Inspection, workload: Key, pods: list[int]) -> Fin
     )
 
 
-def _without_other_node(inspection: Inspection, workload: Key, pods: list[int]) -> Finding | None:
+def _no_failover_finding(inspection: Inspection, workload: Key, pods: list[int]) -> Finding | None:
     """Return a warning if no other node has the image. DaemonSet and static pods never move and are exempt."""
-    state, images = inspection.state, inspection.state.records.take(Images)
+    state, images = inspection.state, inspection.state.records.get_or_create(Images)
     template, current_nodes = state.templates[state.pod_template[pods[-1]]], set(state.pod_node[pods].tolist())
     others = [node for node in range(len(state.nodes)) if node not in current_nodes]
-    if not others or kind_of(state, pods[0]) == "DaemonSet" or state.pod_static[pods[0]]:
+    if not others or pod_workload_kind(state, pods[0]) == "DaemonSet" or state.pod_static[pods[0]]:
         return None
     obstacles = [images.unpullable(state, template, node) for node in others]
     if not (obstacles[0] and all(obstacles)):
         return None
     image, nodes = obstacles[0].image, listed(sorted(state.nodes[node].name for node in current_nodes), 3)
     is_known = all(images.is_known(state, node, image) for node in others)
-    why = "no registry has it" if images.entry_of(image) else "imagePullPolicy is Never"
+    why = "no registry has it" if images.find_local_image(image) else "imagePullPolicy is Never"
     reason = f"the image is {'only' if is_known else 'only known to be'} on {nodes}"
     effect = f"{counted(len(pods), 'pod')} cannot be rescheduled"
     finding = _finding(workload, WARNING, effect, f"{reason} ({image}; {why})")
@@ -69,15 +71,15 @@ def _without_other_node(inspection: Inspection, workload: Key, pods: list[int]) 
 
 def _finding(workload: Key, severity: str, what: str, reason: str) -> Finding:
     return Finding(
-        object=name_of(workload),
+        object=qualified_name(workload),
         rule=RULE,
         severity=severity,
         before="",
         after=reason,
         message=f"{what}: {reason}",
-        summary=f"{name_of(workload)}: {what}",
-        fix=f"Push the image of {name_of(workload)} to a registry, and allow pulling it",
+        summary=f"{qualified_name(workload)}: {what}",
+        fix=f"Push the image of {qualified_name(workload)} to a registry, and allow pulling it",
         cause=workload,
-        path=in_template(workload, "containers").path,
+        path=locate_in_pod_spec(workload, "containers").path,
         workloads=(workload,),
     )

@@ -10,31 +10,39 @@ from functools import cached_property
 from itertools import takewhile
 from typing import NamedTuple
 
-from gxsim.analysis.rbac.pod_groups import Place
-from gxsim.analysis.review.base.label_index import Labelled, Member, Spellings
-from gxsim.analysis.review.check_rules.selections import (
-    BLIND,
-    LEFTOVER,
-    Miss,
-    Selections,
-    Verdict,
-    Verdicts,
-    missed_port,
+from gxsim.analysis.rbac.pod_groups import ObjectField
+from gxsim.analysis.review.base.label_index import LabelledObject, SelectorIndex, TypoIndex
+from gxsim.analysis.review.check_rules.selector_checker import (
+    HARMLESS,
+    UNMONITORED,
+    SelectorChecker,
+    SelectorMiss,
+    SelectorResult,
+    SelectorResults,
+    describe_missing_port,
 )
 from gxsim.analysis.review.findings import ALERT, Finding
 from gxsim.errors import ScenarioError
 from gxsim.model.base.notes import UNKNOWN, Note
 from gxsim.model.prometheus.labels import Matcher
-from gxsim.model.prometheus.prometheus import IdleObject, MonitorSelection, Prometheus, Rule
+from gxsim.model.prometheus.prometheus import IdleObject, MonitorSelection, Prometheus, PrometheusRule
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
-from gxsim.monitoring.config.operator_selection import labels_in
+from gxsim.monitoring.config.operator_selection import object_labels
 from gxsim.monitoring.config.rule_files import PROMETHEUS_RULE
 from gxsim.monitoring.config.stock_jobs import job_labels, jobs_named_in
-from gxsim.monitoring.diagnosis.not_firing import missed_parts
+from gxsim.monitoring.diagnosis.not_firing import absence_operands
 from gxsim.monitoring.promql.series import QueryError
-from gxsim.monitoring.promql.syntax import Binary, Call, Expression, Selector, children, parse, selectors
+from gxsim.monitoring.promql.syntax import (
+    Binary,
+    Expression,
+    FunctionCall,
+    VectorSelector,
+    children,
+    find_selectors,
+    parse,
+)
 
-OF_KUBERNETES = ("kube_", "container_", "kubelet_")  # prefixes of metrics whose labels name objects
+KUBERNETES_METRIC_PREFIXES = ("kube_", "container_", "kubelet_")  # prefixes of metrics whose labels name objects
 KINDS = {  # by metric label
     "deployment": "Deployment",
     "statefulset": "StatefulSet",
@@ -47,11 +55,11 @@ KINDS = {  # by metric label
     "container": "Pod",
 }
 # Sample name suffixes for pods that do not exist yet.
-POD_ENDS = {"Deployment": "-5d8f7c9b6d-x2x4z", "StatefulSet": "-0", "CronJob": "-29000000-x2x4z", "Pod": ""}
+POD_NAME_SUFFIXES = {"Deployment": "-5d8f7c9b6d-x2x4z", "StatefulSet": "-0", "CronJob": "-29000000-x2x4z", "Pod": ""}
 _LITERAL = re.compile(r"[\w-]*(?![*?{])")
 
 
-def monitoring_verdicts(checker: Selections) -> Verdicts:
+def check_monitoring(checker: SelectorChecker) -> SelectorResults:
     """Check the selectors of ServiceMonitors and PodMonitors, and the label matchers of alerting rules."""
     try:
         setup = monitoring_setup(checker.inspection.case)
@@ -59,22 +67,28 @@ def monitoring_verdicts(checker: Selections) -> Verdicts:
         yield Note(category=UNKNOWN, subject="selectors of monitors and alerts", reason=str(error))
         return
     documents = checker.inspection.documents
-    services = Labelled(Member(key, labels_in(document)) for key, document in documents.items() if key[0] == "Service")
+    services = SelectorIndex(
+        LabelledObject(key, object_labels(document)) for key, document in documents.items() if key[0] == "Service"
+    )
     has_ruler = any(key[0] == "ThanosRuler" for key in documents)  # which loads rules, too
     yield from (
-        _of_object(checker, ignored) for ignored in setup.idle if not (has_ruler and ignored.key[0] == PROMETHEUS_RULE)
+        _ignored_object_finding(checker, ignored)
+        for ignored in setup.idle
+        if not (has_ruler and ignored.key[0] == PROMETHEUS_RULE)
     )
     for monitor in setup.monitors:
         is_pod_monitor = monitor.key[0] == "PodMonitor"
         yield from (
-            _of_pod_monitor(checker, monitor) if is_pod_monitor else _of_service_monitor(checker, monitor, services)
+            _check_pod_monitor(checker, monitor)
+            if is_pod_monitor
+            else _check_service_monitor(checker, monitor, services)
         )
-    names = _Names(checker)
+    names = _ObjectNames(checker)
     for prometheus in setup.prometheuses:
-        yield from _of_rules(names, prometheus)
+        yield from _check_alerting_rules(names, prometheus)
 
 
-def _at(checker: Selections, finding: Finding, source: str) -> Finding:
+def _with_source(checker: SelectorChecker, finding: Finding, source: str) -> Finding:
     """Return *finding* located at *source*, which is ``file:line``."""
     file, line = checker.inspection.locate_source(source)
     return replace(finding, file=file, line=line)
@@ -83,51 +97,55 @@ def _at(checker: Selections, finding: Finding, source: str) -> Finding:
 # ---- monitors -------------------------------------------------------------------------------------------------------
 
 
-def _of_object(checker: Selections, ignored: IdleObject) -> Finding:
+def _ignored_object_finding(checker: SelectorChecker, ignored: IdleObject) -> Finding:
     """Report a monitor or PrometheusRule that has no effect, for example because no Prometheus selects it."""
     finding = checker.finding(
-        Place(ignored.key), f"the {ignored.key[0]} {ignored.effect}", f": {ignored.reason}", BLIND
+        ObjectField(ignored.key), f"the {ignored.key[0]} {ignored.effect}", f": {ignored.reason}", UNMONITORED
     )
-    return _at(checker, finding, ignored.source)
+    return _with_source(checker, finding, ignored.source)
 
 
-def _of_service_monitor(checker: Selections, monitor: MonitorSelection, services: Labelled) -> Verdicts:
-    place, namespaces = Place(monitor.key, ("spec", "selector")), monitor.namespaces or None
+def _check_service_monitor(
+    checker: SelectorChecker, monitor: MonitorSelection, services: SelectorIndex
+) -> SelectorResults:
+    place, namespaces = ObjectField(monitor.key, ("spec", "selector")), monitor.namespaces or None
     if any(services.matching(monitor.selector, namespaces)):
         return
     near, what = services.nearest(monitor.selector, namespaces), "ServiceMonitor selects no Service"
     is_typo = bool(near and near.is_typo)
-    doubt = "" if is_typo else checker.why_more(monitor.key[1], namespaces, "Services")
+    doubt = "" if is_typo else checker.explain_incomplete_input(monitor.key[1], namespaces, "Services")
     if not is_typo and any(checker.cluster.lacks("Service", namespace) for namespace in namespaces or [""]):
         doubt = "the snapshot lacks the Services"
     if doubt:
-        yield checker.unknown(place, "no Service in the input matches", doubt)
+        yield checker.inconclusive_note(place, "no Service in the input matches", doubt)
     else:
-        details = f" ({Miss(monitor.selector, near)}): it has no targets"
-        yield checker.finding(place, what, details, BLIND if is_typo else LEFTOVER)
+        details = f" ({SelectorMiss(monitor.selector, near)}): it has no targets"
+        yield checker.finding(place, what, details, UNMONITORED if is_typo else HARMLESS)
 
 
-def _of_pod_monitor(checker: Selections, monitor: MonitorSelection) -> Verdicts:
+def _check_pod_monitor(checker: SelectorChecker, monitor: MonitorSelection) -> SelectorResults:
     key, namespaces = monitor.key, monitor.namespaces or None
-    if miss := checker.missed(key, monitor.selector, namespaces, checker.pods.named(key)):
-        weight = BLIND if miss.is_mistake else LEFTOVER
-        yield checker.idle(Place(key, ("spec", "selector")), "PodMonitor", miss, "it has no targets", weight)
+    if miss := checker.find_pod_miss(key, monitor.selector, namespaces, checker.pods.with_same_name(key)):
+        weight = UNMONITORED if miss.is_mistake else HARMLESS
+        yield checker.report_unmatched(
+            ObjectField(key, ("spec", "selector")), "PodMonitor", miss, "it has no targets", weight
+        )
         return
     members = [*checker.pods.selected(monitor.selector, namespaces)]
     for index, name in enumerate(monitor.ports):
-        if name and (missed := missed_port(members, name, "")):
-            place = Place(key, ("spec", "podMetricsEndpoints", index, "port"))
+        if name and (missed := describe_missing_port(members, name, "")):
+            place = ObjectField(key, ("spec", "podMetricsEndpoints", index, "port"))
             what = f"PodMonitor port {name} matches no container port"
-            if doubt := checker.why_more_ports(members):
-                yield checker.unknown(place, what, doubt)
+            if doubt := checker.explain_injected_ports(members):
+                yield checker.inconclusive_note(place, what, doubt)
             else:
-                yield checker.finding(place, what, f" ({missed}): that endpoint has no targets", BLIND)
+                yield checker.finding(place, what, f" ({missed}): that endpoint has no targets", UNMONITORED)
 
 
 # ---- alerting rules -------------------------------------------------------------------------------------------------
 
 
-class Unmatched(NamedTuple):
+class UnmatchedMatcher(NamedTuple):
     """A label *matcher* that matches no object of the kind *noun*.
 
     *near* is the name that it misspells, and *doubt* says why the cluster may still have a match. Both may be empty.
@@ -139,7 +157,7 @@ class Unmatched(NamedTuple):
     doubt: str
 
 
-class _Values:
+class _LabelValues:
     """The known values of one metric label."""
 
     def __init__(self, values: Iterable[str] = ()):
@@ -147,20 +165,20 @@ class _Values:
 
     def has(self, matcher: Matcher) -> bool:
         """Return True if *matcher* matches any value. Only values with its literal prefix are tested."""
-        start = _beginning(matcher)
+        start = _literal_prefix(matcher)
         later = (self._values[at] for at in range(bisect_left(self._values, start), len(self._values)))
         return any(map(matcher.matches, takewhile(lambda value: value.startswith(start), later)))
 
     def misspelt(self, matcher: Matcher) -> str:
         """Return the value that *matcher* misspells, or an empty string."""
-        return next(iter(self._spellings.like(_beginning(matcher).rstrip("-"))), "")
+        return next(iter(self._spellings.similar_to(_literal_prefix(matcher).rstrip("-"))), "")
 
     @cached_property
-    def _spellings(self) -> Spellings:
-        return Spellings(self._values)
+    def _spellings(self) -> TypoIndex:
+        return TypoIndex(self._values)
 
 
-def _beginning(matcher: Matcher) -> str:
+def _literal_prefix(matcher: Matcher) -> str:
     """Return the literal prefix of every value that *matcher* matches."""
     if matcher.operator == "=":
         return matcher.value
@@ -168,28 +186,28 @@ def _beginning(matcher: Matcher) -> str:
     return literal.group() if literal else ""
 
 
-class _Names:
+class _ObjectNames:
     """The object names that metric labels can have in the cluster."""
 
-    def __init__(self, checker: Selections):
-        self.selections = checker
-        self.namespaces = _Values(checker.cluster.namespaces)
+    def __init__(self, checker: SelectorChecker):
+        self.checker = checker
+        self.namespaces = _LabelValues(checker.cluster.namespaces)
 
-    def of(self, label: str, namespace: str) -> _Values:
+    def label_values(self, label: str, namespace: str) -> _LabelValues:
         """Return the values of *label* in *namespace*, or in all namespaces if that is empty."""
-        return self._by_label.get((label, namespace)) or _Values()
+        return self._by_label.get((label, namespace)) or _LabelValues()
 
     @cached_property
-    def _by_label(self) -> Mapping[tuple[str, str], _Values]:
+    def _by_label(self) -> Mapping[tuple[str, str], _LabelValues]:
         names = defaultdict[tuple[str, str], list[str]](list)
         for label, namespace, name in self._all():
             names[label, namespace].append(name)
             names[label, ""].append(name)
-        return {key: _Values(values) for key, values in names.items()}
+        return {key: _LabelValues(values) for key, values in names.items()}
 
     def _all(self) -> Iterator[tuple[str, str, str]]:
         """Yield (label, namespace, name) for every object, pod and container, including pods that do not exist yet."""
-        inspection, pods = self.selections.inspection, self.selections.pods
+        inspection, pods = self.checker.inspection, self.checker.pods
         yield from ((kind.lower(), namespace, name) for kind, namespace, name in (*inspection.documents, *pods.first))
         yield from (
             ("persistentvolumeclaim", pvc.namespace, pvc.name) for pvc in inspection.state.storage.claims.values()
@@ -203,7 +221,7 @@ class _Names:
                 )
                 yield from (("container", namespace, container) for container in (kind.lower(), "config-reloader"))
             else:
-                yield "pod", namespace, name + POD_ENDS.get(kind, "-x2x4z")
+                yield "pod", namespace, name + POD_NAME_SUFFIXES.get(kind, "-x2x4z")
                 yield from (
                     ("container", namespace, container.name)
                     for container in (*template.containers, *template.init_containers)
@@ -211,11 +229,13 @@ class _Names:
         yield from (("pod", key[1], name) for key, names in pods.pods.items() for name in names)
 
 
-def _jobs(checker: Selections, prometheus: Prometheus) -> _Values | None:
+def _job_label_values(checker: SelectorChecker, prometheus: Prometheus) -> _LabelValues | None:
     """Return all values that the label ``job`` can have, or None if they are unknown."""
     copies = []
     for job in prometheus.jobs:
-        if job.unfollowed or (job.honor_labels and re.search("federate|push", job.metrics_path + job.job_name)):
+        if job.unsupported_setting or (
+            job.honor_labels and re.search("federate|push", job.metrics_path + job.job_name)
+        ):
             return None
         relabelings = (*job.relabelings, *job.metric_relabelings)
         is_known = job.job_name.startswith("serviceMonitor/")
@@ -232,15 +252,17 @@ def _jobs(checker: Selections, prometheus: Prometheus) -> _Values | None:
                 copies.append(relabeling)
     if not prometheus.has_all_jobs:
         return None
-    return _Values((*job_labels(prometheus.jobs), *prometheus.service_jobs, *(_metadata(checker) if copies else ())))
+    return _LabelValues(
+        (*job_labels(prometheus.jobs), *prometheus.service_jobs, *(_metadata(checker) if copies else ()))
+    )
 
 
-def _metadata(checker: Selections) -> Iterator[str]:
+def _metadata(checker: SelectorChecker) -> Iterator[str]:
     """Yield the text that relabeling can copy into a label: object and container names, labels and annotations."""
     for key, document in checker.inspection.documents.items():
         yield from key[1:]
         if key[0] == "Service":
-            yield from labels_in(document).values()
+            yield from object_labels(document).values()
             yield from map(str, (document.value["metadata"].get("annotations") or {}).values())
     for _, labels, template in checker.pods.members:
         yield from labels.values()
@@ -249,11 +271,11 @@ def _metadata(checker: Selections) -> Iterator[str]:
         )
 
 
-def _of_rules(names: _Names, prometheus: Prometheus) -> Verdicts:
+def _check_alerting_rules(names: _ObjectNames, prometheus: Prometheus) -> SelectorResults:
     """Check the label matchers of each alerting rule that *prometheus* loads."""
     rules = [rule for group in prometheus.groups for rule in group.rules]
     recorded = {"ALERTS", *(rule.name for rule in rules if not rule.is_alert)}
-    jobs = _jobs(names.selections, prometheus)
+    jobs = _job_label_values(names.checker, prometheus)
     if jobs is None and any(jobs_named_in(prometheus.groups)):
         reason = f"the input does not show all job labels of Prometheus {prometheus.name}"
         yield Note(category=UNKNOWN, subject="jobs in alerting rules", reason=reason)
@@ -261,34 +283,36 @@ def _of_rules(names: _Names, prometheus: Prometheus) -> Verdicts:
         for alert in (rule for rule in group.rules if rule.is_alert):
             with suppress(QueryError):
                 expression, seen = parse(alert.expr), set[Matcher]()
-                for selector in selectors(expression):
+                for selector in find_selectors(expression):
                     if selector.name in recorded:
                         continue
-                    for miss in _unmatched(names, jobs, selector):
+                    for miss in _find_unmatched(names, jobs, selector):
                         if miss.matcher not in seen:
                             seen.add(miss.matcher)
                             effect = _effect(expression, selector)
-                            yield _on_alert(names.selections, alert, miss, effect=effect, namespace=group.namespace)
+                            yield _alert_result(names.checker, alert, miss, effect=effect, namespace=group.namespace)
 
 
-def _unmatched(names: _Names, jobs: _Values | None, selector: Selector) -> Iterator[Unmatched]:
+def _find_unmatched(
+    names: _ObjectNames, jobs: _LabelValues | None, selector: VectorSelector
+) -> Iterator[UnmatchedMatcher]:
     """Yield the label matchers of *selector* that name no known job, namespace or object."""
-    checker = names.selections
+    checker = names.checker
     if any(matcher.name == "cluster" for matcher in selector.matchers):  # it may be about another cluster
         return
     name_matchers = [
         matcher for matcher in selector.matchers if matcher.operator in ("=", "=~") and not matcher.matches("")
     ]
     name_matchers = [matcher for matcher in name_matchers if "{{" not in matcher.value and "${" not in matcher.value]
-    is_kubernetes_metric = selector.name.startswith(OF_KUBERNETES)
+    is_kubernetes_metric = selector.name.startswith(KUBERNETES_METRIC_PREFIXES)
     for matcher in (matcher for matcher in name_matchers if matcher.name == "job" and jobs and not jobs.has(matcher)):
-        yield Unmatched(matcher, "job", jobs.misspelt(matcher) if jobs else "", "")
+        yield UnmatchedMatcher(matcher, "job", jobs.misspelt(matcher) if jobs else "", "")
     for matcher in (
         matcher for matcher in name_matchers if matcher.name == "namespace" and not names.namespaces.has(matcher)
     ):
         near = names.namespaces.misspelt(matcher)
         is_known = near or (checker.has_all_namespaces and (is_kubernetes_metric or selector.name == "up"))
-        yield Unmatched(matcher, "namespace", near, "" if is_known else "the input may lack it")
+        yield UnmatchedMatcher(matcher, "namespace", near, "" if is_known else "the input may lack it")
         return
     namespace = next((matcher.value for matcher in name_matchers if matcher[:2] == ("namespace", "=")), "")
     for matcher in (
@@ -296,41 +320,51 @@ def _unmatched(names: _Names, jobs: _Values | None, selector: Selector) -> Itera
         for matcher in name_matchers
         if is_kubernetes_metric and matcher.name in KINDS and matcher.value != "POD"
     ):
-        if not (values := names.of(matcher.name, namespace)).has(matcher):
-            near = (names.of("workload", namespace) if matcher.name == "pod" else values).misspelt(matcher)
-            doubt = "" if near else checker.why_more(namespace, [namespace] if namespace else None, "objects")
+        if not (values := names.label_values(matcher.name, namespace)).has(matcher):
+            near = (names.label_values("workload", namespace) if matcher.name == "pod" else values).misspelt(matcher)
+            doubt = (
+                ""
+                if near
+                else checker.explain_incomplete_input(namespace, [namespace] if namespace else None, "objects")
+            )
             if checker.cluster.lacks(KINDS[matcher.name], namespace):
                 doubt = "the snapshot lacks that kind"
-            elif matcher.name == "container" and not near and not checker.shows_all([namespace]):
+            elif matcher.name == "container" and not near and not checker.has_all_pods([namespace]):
                 doubt = "a webhook may add it"
-            yield Unmatched(matcher, matcher.name if KINDS[matcher.name] == "Pod" else KINDS[matcher.name], near, doubt)
+            yield UnmatchedMatcher(
+                matcher, matcher.name if KINDS[matcher.name] == "Pod" else KINDS[matcher.name], near, doubt
+            )
 
 
-def _effect(expression: Expression, selector: Selector) -> str:
+def _effect(expression: Expression, selector: VectorSelector) -> str:
     """Describe what happens to an alert's *expression* if *selector* returns no series."""
-    if _needs(expression, selector):
+    if _requires_series(expression, selector):
         return "it never fires"
-    if any(selector in selectors(part) for part in missed_parts(expression)):
+    if any(selector in find_selectors(part) for part in absence_operands(expression)):
         return "it always treats these series as absent"
     return "that part of the expression never matches"
 
 
-def _needs(part: Expression, selector: Selector) -> bool:
+def _requires_series(part: Expression, selector: VectorSelector) -> bool:
     """Return True if the expression *part* is empty whenever *selector* returns no series."""
-    if isinstance(part, Call) and part.function in ("absent", "absent_over_time", "scalar", "vector"):
+    if isinstance(part, FunctionCall) and part.function in ("absent", "absent_over_time", "scalar", "vector"):
         return False
     if isinstance(part, Binary) and part.operator in ("or", "unless"):
-        return _needs(part.left, selector) and (part.operator == "unless" or _needs(part.right, selector))
-    return part == selector or any(_needs(child, selector) for child in children(part))
+        return _requires_series(part.left, selector) and (
+            part.operator == "unless" or _requires_series(part.right, selector)
+        )
+    return part == selector or any(_requires_series(child, selector) for child in children(part))
 
 
-def _on_alert(checker: Selections, rule: Rule, miss: Unmatched, *, effect: str, namespace: str) -> Verdict:
+def _alert_result(
+    checker: SelectorChecker, rule: PrometheusRule, miss: UnmatchedMatcher, *, effect: str, namespace: str
+) -> SelectorResult:
     """Build the finding on an unmatched matcher, or a note if the input may lack the object."""
     matcher, noun, near, doubt = miss
     if doubt:
         reason = f"no {noun} in the input has {matcher}; {doubt}"
         return Note(category=UNKNOWN, subject=f"selector of alert {rule.name}", reason=reason, source=rule.source)
     details = f" ({matcher}; did you mean {near}?): {effect}" if near else f" ({matcher}): {effect}"
-    place, weight = Place(("Alert", namespace, rule.name)), BLIND if near else LEFTOVER
+    place, weight = ObjectField(("Alert", namespace, rule.name)), UNMONITORED if near else HARMLESS
     finding = checker.finding(place, f"alert matches no {noun}", details, weight, rule=ALERT)
-    return _at(checker, replace(finding, cause=None), rule.source)
+    return _with_source(checker, replace(finding, cause=None), rule.source)

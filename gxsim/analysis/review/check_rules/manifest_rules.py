@@ -8,14 +8,14 @@ from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.placement.place import Placed
 from gxsim.analysis.review.base.edits import at_path
 from gxsim.analysis.review.base.inspection import Inspection
-from gxsim.analysis.review.findings import ERROR, NOT_JUDGED, WARNING, FieldPath, Finding, Key, name_of
-from gxsim.kube.apiserver.decoding import readable
-from gxsim.kube.apiserver.field_errors import Violation
-from gxsim.kube.apiserver.pod_security_enforcement import enforced_in
-from gxsim.kube.apiserver.versions import in_current_version, successor
-from gxsim.loader.apply.immutable_fields import RefusedUpdate, left_out_objects
-from gxsim.loader.control_plane.releases import UNNAMED, release_of
-from gxsim.loader.files.documents import Document, steps
+from gxsim.analysis.review.findings import ERROR, NOT_JUDGED, WARNING, FieldPath, Finding, Key, qualified_name
+from gxsim.kube.apiserver.decoding import drop_unknown_fields
+from gxsim.kube.apiserver.field_errors import FieldError
+from gxsim.kube.apiserver.pod_security_enforcement import enforced_standard
+from gxsim.kube.apiserver.versions import convert_to_current_version, current_api_version
+from gxsim.loader.apply.immutable_fields import RejectedUpdate, find_left_out_objects
+from gxsim.loader.control_plane.releases import DEFAULT_RELEASE, detect_release
+from gxsim.loader.files.documents import Document, split_path
 from gxsim.loader.render.placeholders import missing_variables
 from gxsim.util.units import listed
 
@@ -57,33 +57,33 @@ REMOVED_IN = {
 
 def manifest_findings(inspection: Inspection) -> Iterator[Finding]:
     """Report invalid objects, removed apiVersions and unknown fields. Live objects were accepted already."""
-    rejected = inspection.once(find_rejected)
+    rejected = inspection.cached(find_rejected)
     for key, update in rejected.items():
         if variables := missing_variables([update.document], inspection.case.notes, ()):
             text = f"not checked, {listed(sorted(variables))} unset"
             fix = f"Set {listed(sorted(variables))} with --set-var"
-            yield inspection.at_cause(
+            yield inspection.with_cause_location(
                 Finding.on(key, NOT_JUDGED, WARNING, text, fix=fix, root_cause=frozenset(variables))
             )
         else:
-            yield inspection.at_cause(rejection_finding(key, update))
+            yield inspection.with_cause_location(rejection_finding(key, update))
     for key, document in inspection.documents.items():
         if not document.is_live and key not in rejected and key[0] != "Node":
             version = document.value["apiVersion"]
             for finding in api_version_findings(inspection.placed, key, version, before="", is_in_use=True):
-                yield inspection.at_cause(replace(finding, root_cause=(key[0], version)))
+                yield inspection.with_cause_location(replace(finding, root_cause=(key[0], version)))
             for field in unknown_fields(document).values():
-                yield inspection.at_cause(unknown_field_finding(key, field))
+                yield inspection.with_cause_location(unknown_field_finding(key, field))
 
 
-def find_rejected(inspection: Inspection) -> dict[Key, RefusedUpdate]:
+def find_rejected(inspection: Inspection) -> dict[Key, RejectedUpdate]:
     """Return the manifests that the loader left out because the API server rejects them."""
     case = inspection.case
     live = [document for document in case.objects if document.is_live]
     manifests = [document for document in case.objects if not document.is_live]
     return {
         key: update
-        for key, update in left_out_objects(live, manifests, case.notes).items()
+        for key, update in find_left_out_objects(live, manifests, case.notes).items()
         if key[0] != "Pod" or update.field_path or not _is_left_out_otherwise(inspection, key, update.document)
     }
 
@@ -93,15 +93,15 @@ def _is_left_out_otherwise(inspection: Inspection, key: Key, pod: Document) -> b
     node = at_path(pod.value, ("spec", "nodeName"))
     if isinstance(node, str) and node and node not in inspection.state.node_index:
         return True
-    return bool(enforced_in(inspection.cluster, key[1]).violations(pod.value, inspection.minor))
+    return bool(enforced_standard(inspection.cluster, key[1]).violations(pod.value, inspection.minor))
 
 
-def rejection_finding(key: Key, update: RefusedUpdate) -> Finding:
+def rejection_finding(key: Key, update: RejectedUpdate) -> Finding:
     """Return the error for an object that cannot be created or changed."""
     subject = "the update of " if update.exists else ""
     is_in_spec = len(update.field_path) > 1 and update.field_path[0] == "spec"
     return Finding(
-        object=name_of(key),
+        object=qualified_name(key),
         rule=RULE,
         severity=ERROR,
         before="accepted" if update.exists else "",
@@ -120,13 +120,13 @@ def _finding(
     key: Key, severity: str, states: tuple[str, str], text: str, *, summary: str, path: FieldPath, fix: str
 ) -> Finding:
     return Finding(
-        object=name_of(key),
+        object=qualified_name(key),
         rule=RULE,
         severity=severity,
         before=states[0],
         after=states[1],
         message=text,
-        summary=f"{key[0]} {name_of(key)} {summary}",
+        summary=f"{key[0]} {qualified_name(key)} {summary}",
         problem=summary,
         fix=fix,
         cause=key,
@@ -137,13 +137,16 @@ def _finding(
 
 def api_version_findings(placed: Placed, key: Key, version: str, *, before: str, is_in_use: bool) -> Iterator[Finding]:
     """Report a removed or unknown apiVersion. An unnamed release is assumed recent unless the version is in use."""
-    minor, current = REMOVED_IN.get(f"{version} {key[0]}", REMOVED_IN.get(version)), successor(version, key[0])
+    minor, current = (
+        REMOVED_IN.get(f"{version} {key[0]}", REMOVED_IN.get(version)),
+        current_api_version(version, key[0]),
+    )
     instead = f"; use {current}" if current != version else ""
     if minor:
-        cluster = release_of(placed.case.model, placed.state.nodes)
+        cluster = detect_release(placed.case.model, placed.state.nodes)
         if cluster.release.minor < minor:
             return
-        severity = WARNING if cluster is UNNAMED and is_in_use else ERROR
+        severity = WARNING if cluster is DEFAULT_RELEASE and is_in_use else ERROR
         text = f"Kubernetes 1.{minor} and later reject {version} {key[0]}{instead} ({cluster.reason})"
         summary = f"uses {version}, removed in 1.{minor}"
     elif instead:
@@ -151,24 +154,28 @@ def api_version_findings(placed: Placed, key: Key, version: str, *, before: str,
         text = f"the API server likely rejects the unknown {version} {key[0]}{instead}"
     else:
         return
-    fix = f"Migrate {name_of(key)} to {current}" if instead else f"Remove or replace {key[0]} {name_of(key)}"
+    fix = (
+        f"Migrate {qualified_name(key)} to {current}"
+        if instead
+        else f"Remove or replace {key[0]} {qualified_name(key)}"
+    )
     yield _finding(key, severity, (before, version), text, summary=summary, path=("apiVersion",), fix=fix)
 
 
-def unknown_fields(document: Document) -> dict[str, Violation]:
+def unknown_fields(document: Document) -> dict[str, FieldError]:
     """Return the unknown fields by their paths without list indexes, which reordering would change."""
     return {
         re.sub(r"\[\d+\]", "", violation.path): violation
-        for violation in readable(in_current_version(document.value))[1]
+        for violation in drop_unknown_fields(convert_to_current_version(document.value))[1]
     }
 
 
-def unknown_field_finding(key: Key, field: Violation) -> Finding:
+def unknown_field_finding(key: Key, field: FieldError) -> Finding:
     """Build the warning on an unknown field.
 
     kubectl rejects it, because ``--validate=strict`` is the default (AddValidateFlags in pkg/cmd/util/helpers.go).
     """
-    path, hint = tuple(steps(field.path)), f" ({field.hint})" if field.hint else ""
+    path, hint = tuple(split_path(field.path)), f" ({field.hint})" if field.hint else ""
     text = f"kubectl apply rejects the unknown field {field.path}, and other tools may drop it{hint}"
     return _finding(
         key,
@@ -177,5 +184,5 @@ def unknown_field_finding(key: Key, field: Violation) -> Finding:
         text,
         summary=f"has unknown field {path[-1]}",
         path=path,
-        fix=f"Correct or remove {path[-1]} in {name_of(key)}",
+        fix=f"Correct or remove {path[-1]} in {qualified_name(key)}",
     )

@@ -3,47 +3,47 @@
 from collections import defaultdict
 from collections.abc import Iterator
 
-from gxsim.analysis.connectivity.one_connection import DENIED
-from gxsim.analysis.connectivity.peers import OUTSIDE, Party
-from gxsim.analysis.core.input_summary import apart_at_start
+from gxsim.analysis.connectivity.connection import DENIED
+from gxsim.analysis.connectivity.peers import OUTSIDE, ConnectionPeer
+from gxsim.analysis.core.input_summary import find_split_groups
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.rbac.pod_groups import Place
+from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.inspection import Inspection
-from gxsim.analysis.review.base.network import LOOKUPS, NetworkSide, key_of_policy
-from gxsim.analysis.review.check_rules.single_point_rules import at_stake
-from gxsim.analysis.review.findings import CUT, ERROR, WARNING, Finding
+from gxsim.analysis.review.base.network import DNS_PORTS, ClusterNetwork, policy_key
+from gxsim.analysis.review.check_rules.single_point_rules import describe_impact
+from gxsim.analysis.review.findings import CONNECTION, ERROR, WARNING, Finding
 from gxsim.model.k8s.network_policy import EGRESS, INGRESS
 from gxsim.model.spec.dependencies import TELEMETRY
+from gxsim.simulation.dependencies.denied_dependencies import find_denied_declared
 from gxsim.simulation.dependencies.graph import DNS, GROUP, Dependency, Graph, Vertex
-from gxsim.simulation.dependencies.health import health_at_rest
-from gxsim.simulation.dependencies.refused_needs import refused_and_stated
-from gxsim.simulation.dependencies.states import FAILS, failing_by_policies, failing_without
+from gxsim.simulation.dependencies.health import steady_state_health
+from gxsim.simulation.dependencies.propagation import FAILS, find_down_by_policy, propagate_failure
 
 
-def refused_need_findings(inspection: Inspection) -> Iterator[Finding]:
+def denied_dependency_findings(inspection: Inspection) -> Iterator[Finding]:
     """Report denied dependencies and their impact, with one finding per policy and caller."""
     graph = inspection.single_points.graph
     groups = defaultdict[tuple[Vertex, str], list[Dependency]](list)
-    for dependency, denial in refused_and_stated(graph):
-        groups[denial.policy, _object(graph, dependency)].append(dependency)
-    failing = set(failing_by_policies(graph)) if groups else set()
+    for dependency, denial in find_denied_declared(graph):
+        groups[denial.policy, _finding_object(graph, dependency)].append(dependency)
+    failing = set(find_down_by_policy(graph)) if groups else set()
     for (policy, name), dependencies in groups.items():
-        denied = [dependency for dependency in dependencies if graph.restrictions.refused[dependency].state == FAILS]
+        denied = [dependency for dependency in dependencies if graph.restrictions.denied[dependency].state == FAILS]
         down = [
             vertex
-            for vertex in graph.above(dependency.source for dependency in denied if dependency.source in failing)
+            for vertex in graph.with_dependents(
+                dependency.source for dependency in denied if dependency.source in failing
+            )
             if vertex in failing
         ]
         is_required = any(
             dependency.is_certain and dependency.kind != TELEMETRY and not dependency.group for dependency in denied
         )
-        reasons = [
-            *dict.fromkeys(graph.restrictions.refused[dependency].why for dependency in (*denied, *dependencies))
-        ]
-        impact = at_stake(inspection.single_points, down)
+        reasons = [*dict.fromkeys(graph.restrictions.denied[dependency].why for dependency in (*denied, *dependencies))]
+        impact = describe_impact(inspection.single_points, down)
         finding = Finding(
             object=name,
-            rule=CUT,
+            rule=CONNECTION,
             severity=ERROR if down or is_required else WARNING,
             before="",
             after="denied" if denied else "denied in part",
@@ -58,26 +58,26 @@ def refused_need_findings(inspection: Inspection) -> Iterator[Finding]:
             effect=Verdict.PERMANENT_OUTAGE if down else Verdict.DEGRADED,
             weight=len(down),
         )
-        yield inspection.located(finding, [Place(policy)])
+        yield inspection.with_location(finding, [ObjectField(policy)])
 
 
-def apart_group_findings(inspection: Inspection) -> Iterator[Finding]:
+def partitioned_group_findings(inspection: Inspection) -> Iterator[Finding]:
     """Report consensus groups that a policy partitions. It is an error if no majority remains."""
     graph = inspection.single_points.graph
-    if not (inspection.cluster.network_policies and graph.of_kind(GROUP)):
+    if not (inspection.cluster.network_policies and graph.vertices_by_kind(GROUP)):
         return
-    health = health_at_rest(inspection.state, inspection.case.model)
-    for group, why, fails in apart_at_start(health):
-        verdicts = (link.refusal.verdict for link in health.own.voter_links[group].refused())
+    health = steady_state_health(inspection.state, inspection.case.model)
+    for group, why, fails in find_split_groups(health):
+        verdicts = (link.denial.verdict for link in health.intrinsic.voter_links[group].denied_connections())
         policies = [
             Vertex(policy.kind, policy.namespace, policy.name) for verdict in verdicts for policy in verdict.policies
         ]
-        states = failing_without(graph, [group]) if fails else {}
+        states = propagate_failure(graph, [group]) if fails else {}
         down = [vertex for vertex, state in states.items() if state == FAILS and vertex != group]
-        impact = at_stake(inspection.single_points, down)
+        impact = describe_impact(inspection.single_points, down)
         finding = Finding(
             object=group.key,
-            rule=CUT,
+            rule=CONNECTION,
             severity=ERROR if fails else WARNING,
             before="",
             after="no majority" if fails else "fewer members",
@@ -88,10 +88,10 @@ def apart_group_findings(inspection: Inspection) -> Iterator[Finding]:
             effect=Verdict.PERMANENT_OUTAGE,
             weight=len(down),
         )
-        yield inspection.located(finding, map(Place, policies))
+        yield inspection.with_location(finding, map(ObjectField, policies))
 
 
-def _object(graph: Graph, dependency: Dependency) -> str:
+def _finding_object(graph: Graph, dependency: Dependency) -> str:
     """Return the name of the calling workload or Service, or of the target if the caller is outside the cluster."""
     return (dependency.source if dependency.source in graph.workloads else dependency.caller or dependency.target).key
 
@@ -104,16 +104,18 @@ def network_findings(inspection: Inspection) -> Iterator[Finding]:
     """Report denied ingress traffic and DNS lookups. ``denied_dependency_findings`` covers declared dependencies."""
     if not inspection.cluster.network_policies:
         return
-    network = NetworkSide(inspection.side)
+    network = ClusterNetwork(inspection.side)
 
-    def finding(party: Party, direction: str, severity: str, text: str) -> Finding:
+    def finding(party: ConnectionPeer, direction: str, severity: str, text: str) -> Finding:
         selecting = (policy for end in party.ends for policy in network.policies.selecting(end, direction))
-        cause = next(map(key_of_policy, selecting), party.vertex)
+        cause = next(map(policy_key, selecting), party.vertex)
         fields = {"cause": cause, "root_cause": (cause, direction), "effect": Verdict.PERMANENT_OUTAGE}
         problem = "DNS lookups are denied" if direction == EGRESS else "ingress traffic is denied"
         summary = f"{party.vertex.key}: {problem}"
-        return inspection.at_cause(
-            Finding.on(party.vertex, CUT, severity, text, after="denied", problem=problem, summary=summary, **fields)
+        return inspection.with_cause_location(
+            Finding.on(
+                party.vertex, CONNECTION, severity, text, after="denied", problem=problem, summary=summary, **fields
+            )
         )
 
     for call in network.entry_calls(inspection.case.objects):
@@ -121,10 +123,10 @@ def network_findings(inspection: Inspection) -> Iterator[Finding]:
             # A NodePort often serves only a proxy in the cluster, so closing it to clients may be deliberate.
             is_node_port = call.source is OUTSIDE and call.target.service and call.target.service.type == "NodePort"
             yield finding(call.target, INGRESS, WARNING if is_node_port else ERROR, f"{denial.why} ({call.purpose})")
-    reported = {dependency.source for dependency, _ in refused_and_stated(network.graph) if dependency.target == DNS}
+    reported = {dependency.source for dependency, _ in find_denied_declared(network.graph) if dependency.target == DNS}
     for party in network.workloads_without_dns():
         if party.vertex in reported or party.key in network.members_without_dns:
             continue
-        if lookup := network.connection(party, network.connections.dns, LOOKUPS):
+        if lookup := network.connection(party, network.connections.dns, DNS_PORTS):
             severity = ERROR if network.needs_dns(party) else WARNING
             yield finding(party, EGRESS, severity, f"pods cannot reach DNS: {lookup.why}")

@@ -4,14 +4,14 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from gxsim.analysis.core.reschedule import losses
+from gxsim.analysis.core.reschedule import choose_node_sets
 from gxsim.analysis.core.reschedule_precheck import ReschedulePrecheck
-from gxsim.analysis.rbac.pod_groups import Place
+from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.inspection import Inspection
-from gxsim.analysis.review.check_rules.single_point_rules import at_stake, reported_nodes
+from gxsim.analysis.review.check_rules.single_point_rules import describe_impact, reported_nodes
 from gxsim.analysis.review.findings import CLUSTER, WARNING, Finding
 from gxsim.kube.scheduler import Decision
-from gxsim.kube.state import READY, ClusterState, workload_of
+from gxsim.kube.state import READY, ClusterState, pod_workload_key
 from gxsim.kube.state.columns import ORIGIN_SCHEDULER
 from gxsim.model.k8s.fit_error import CAPACITY_CONSTRAINTS, Constraint
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, SERVICE
@@ -21,7 +21,7 @@ NODE_LOSS, CAPACITY = "node-loss", "capacity"
 MAX_NAMED = 3
 
 
-def node_loss_findings(inspection: Inspection) -> Iterator[Finding]:
+def node_failure_findings(inspection: Inspection) -> Iterator[Finding]:
     """Warn of nodes that take Services down and have no ``single-point`` finding, as with single replicas.
 
     Services count only on nodes whose pods the input places.
@@ -32,7 +32,7 @@ def node_loss_findings(inspection: Inspection) -> Iterator[Finding]:
         is_occupied = state.node_index[name] in occupied
         down = [vertex for vertex in outages if vertex == CONTROL_PLANE or (is_occupied and vertex.kind == SERVICE)]
         if down and name not in reported:
-            key, affected = ("Node", "", name), at_stake(inspection.single_points, down)
+            key, affected = ("Node", "", name), describe_impact(inspection.single_points, down)
             impact = "the control plane" if CONTROL_PLANE in down else counted(len(down), "Service")
             finding = Finding.on(
                 key,
@@ -47,7 +47,7 @@ def node_loss_findings(inspection: Inspection) -> Iterator[Finding]:
                 failed_node=name,
                 weight=len(down),
             )
-            yield inspection.located(finding, [Place(key)])
+            yield inspection.with_location(finding, [ObjectField(key)])
 
 
 def spare_capacity_findings(inspection: Inspection) -> Iterator[Finding]:
@@ -57,11 +57,11 @@ def spare_capacity_findings(inspection: Inspection) -> Iterator[Finding]:
     state = inspection.state
     precheck = ReschedulePrecheck(state, inspection.case.profile)
     shortages: dict[str, list[tuple[str, Decision]]] = {}
-    for (node,) in losses(state, 1):
+    for (node,) in choose_node_sets(state, 1):
         if state.node_ready[node] == READY and not precheck.all_pods_fit((node,)):
-            after = inspection.side.lose((node,))
+            after = inspection.side.fail_nodes((node,))
             if pending := [decision for decision in after.pending if _lacks_capacity(after.state, decision)]:
-                shortages[state.nodes[node].name] = [(workload_of(after.state, d.pod), d) for d in pending]
+                shortages[state.nodes[node].name] = [(pod_workload_key(after.state, d.pod), d) for d in pending]
     if not shortages:
         return
     worst = max(shortages, key=lambda name: len(shortages[name]))
@@ -80,7 +80,7 @@ def spare_capacity_findings(inspection: Inspection) -> Iterator[Finding]:
         summary=summary,
         why=listed(_shortages(shortages[worst][0][1])),
     )
-    yield inspection.located(finding, [Place(("Node", "", worst))])
+    yield inspection.with_location(finding, [ObjectField(("Node", "", worst))])
 
 
 def _shortages(decision: Decision) -> list[str]:

@@ -3,13 +3,13 @@
 from collections.abc import Iterator
 
 from gxsim.analysis.rbac.add_ons import classify_add_on
-from gxsim.analysis.rbac.pod_groups import Place
-from gxsim.analysis.rbac.pod_security import Failed
+from gxsim.analysis.rbac.pod_groups import ObjectField
+from gxsim.analysis.rbac.pod_security import FailedCheck
 from gxsim.analysis.review.base.inspection import Inspection
-from gxsim.analysis.review.findings import ERROR, INFO, WARNING, Finding, Key, name_of
+from gxsim.analysis.review.findings import ERROR, INFO, WARNING, Finding, Key, qualified_name
 from gxsim.kube.apiserver.pod_security import PodViolation
 from gxsim.kube.apiserver.pod_security_checks import BASELINE
-from gxsim.kube.apiserver.pod_security_enforcement import enforced_in
+from gxsim.kube.apiserver.pod_security_enforcement import enforced_standard
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.k8s.snapshot_header import WITH_SECURITY_CONTEXTS
 from gxsim.util.units import listed
@@ -33,19 +33,19 @@ VIOLATIONS = TableSchema(
 )
 
 
-def standard_findings(inspection: Inspection) -> Iterator[Finding]:
+def pod_security_findings(inspection: Inspection) -> Iterator[Finding]:
     """Report an error for each workload whose new pods are rejected, and warn of others that violate baseline."""
-    for failures in inspection.failures:
+    for failures in inspection.pod_security_failures:
         group = failures[0].group
-        if rejected := [failure for failure in failures if failure.is_refused]:
-            standard = enforced_in(inspection.cluster, group.namespace)
+        if rejected := [failure for failure in failures if failure.is_rejected]:
+            standard = enforced_standard(inspection.cluster, group.namespace)
             effect = "cannot restart" if group.pods else "cannot start"
-            yield _located(inspection, rejected, ERROR, f"{effect} under the {standard.level} level")
+            yield _workload_finding(inspection, rejected, ERROR, f"{effect} under the {standard.level} level")
         elif not group.is_shipped and (
             baseline_failures := [failure for failure in failures if failure.violation.level == BASELINE]
         ):
             add_on = classify_add_on(group)
-            yield _located(
+            yield _workload_finding(
                 inspection,
                 baseline_failures,
                 INFO if add_on and add_on.needs_host_access else WARNING,
@@ -53,40 +53,40 @@ def standard_findings(inspection: Inspection) -> Iterator[Finding]:
             )
 
 
-def refused_pod_findings(inspection: Inspection) -> Iterator[Finding]:
+def rejected_pod_findings(inspection: Inspection) -> Iterator[Finding]:
     """Report each bare pod manifest that was left out of the cluster because Pod Security rejects it."""
     admitted = {pod.key for pod in inspection.cluster.pods}
     for key, document in inspection.documents.items():
-        if key[0] == "Pod" and not document.is_live and name_of(key) not in admitted:
-            standard = enforced_in(inspection.cluster, key[1])
+        if key[0] == "Pod" and not document.is_live and qualified_name(key) not in admitted:
+            standard = enforced_standard(inspection.cluster, key[1])
             if violations := standard.violations(document.value, inspection.minor):
                 finding = _finding(key, violations, ERROR, f"cannot start under the {standard.level} level")
-                yield inspection.located(finding, [Place(key, violations[0].fixes[0].steps)])
+                yield inspection.with_location(finding, [ObjectField(key, violations[0].fixes[0].steps)])
 
 
-def _located(inspection: Inspection, failures: list[Failed], severity: str, what: str) -> Finding:
+def _workload_finding(inspection: Inspection, failures: list[FailedCheck], severity: str, what: str) -> Finding:
     workload = failures[0].group.workload
     finding = _finding(workload, [failure.violation for failure in failures], severity, what)
-    return inspection.located(finding, [failures[0].place, Place(workload)])
+    return inspection.with_location(finding, [failures[0].place, ObjectField(workload)])
 
 
 def _finding(key: Key, violations: list[PodViolation], severity: str, what: str) -> Finding:
     reasons = listed([violation.reason for violation in violations])
     return Finding(
-        object=name_of(key),
+        object=qualified_name(key),
         rule=RULE,
         severity=severity,
         before="",
         after=reasons,
         message=f"pods {what}: {reasons} (see {violations[0].path})",
         problem=f"pods {what}",
-        summary=f"the pods of {name_of(key)} {what}",
+        summary=f"the pods of {qualified_name(key)} {what}",
         cause=key,
         root_cause=key if severity == ERROR else None,
     )
 
 
-def unknown_standards(inspection: Inspection) -> Iterator[str]:
+def describe_pod_security_gaps(inspection: Inspection) -> Iterator[str]:
     """Yield a sentence for each gap in the snapshot that hides Pod Security levels or the fields they check."""
     if inspection.cluster.lacks("Namespace"):
         yield "Pod Security levels are unknown (no Namespaces in the snapshot)"
@@ -99,13 +99,13 @@ def unknown_standards(inspection: Inspection) -> Iterator[str]:
 
 def violations_table(inspection: Inspection) -> Table:
     """Build the table ``pod_security``: rejections first, then the user's workloads, baseline before restricted."""
-    failures = [failed for workload_failures in inspection.failures for failed in workload_failures]
+    failures = [failed for workload_failures in inspection.pod_security_failures for failed in workload_failures]
     failures.sort(
-        key=lambda failure: (not failure.is_refused, failure.group.is_shipped, failure.violation.level != BASELINE)
+        key=lambda failure: (not failure.is_rejected, failure.group.is_shipped, failure.violation.level != BASELINE)
     )
     return VIOLATIONS.table(
         {"workload": failure.group.name, "kind": failure.group.workload[0], "level": failure.violation.level}
-        | {"refused": failure.is_refused, "reason": failure.violation.reason, "field": str(failure.violation.fixes[0])}
+        | {"refused": failure.is_rejected, "reason": failure.violation.reason, "field": str(failure.violation.fixes[0])}
         | dict(zip(("file", "line"), inspection.locate([failure.place]), strict=True))
         | {"shipped": failure.group.is_shipped}
         for failure in failures

@@ -8,20 +8,20 @@ from dataclasses import replace
 from math import inf
 
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.placement.increments import pod_makers
-from gxsim.analysis.placement.unschedulable import who_refuses
-from gxsim.analysis.rbac.pod_groups import Place
+from gxsim.analysis.placement.increments import find_pod_creators
+from gxsim.analysis.placement.unschedulable import explain_denial
+from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.base.next_pod import EFFECTS, FINE, NO_SURGE, STUCK, rollout_bounds, rollout_effect
-from gxsim.analysis.review.base.object_counts import MADE, PODS, ObjectCounts
-from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, name_of
+from gxsim.analysis.review.base.object_counts import CREATED_PER_ROLLOUT, PODS, ObjectCounts
+from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.kube.controllers.admission.admission import Admission
-from gxsim.kube.controllers.volume.ephemeral_claims import claim_from, lacking_claims
+from gxsim.kube.controllers.volume.ephemeral_claims import claim_from_template, missing_ephemeral_claims
 from gxsim.kube.controllers.workloads.missing_pods import missing_pods, next_pod
 from gxsim.kube.state import NO_OWNER, PENDING, ClusterState
-from gxsim.kube.state.names import pods_by_root
-from gxsim.model.k8s.cluster import WITH_REPLICAS, Claim
-from gxsim.model.k8s.denial import QUOTA_UNSTATED, Denial
+from gxsim.kube.state.ownership import pods_by_top_owner
+from gxsim.model.k8s.cluster import SCALABLE_KINDS, Claim
+from gxsim.model.k8s.denial import QUOTA_UNSPECIFIED, Denial
 from gxsim.util.units import counted, listed
 
 RULE, QUOTA = "quota", "ResourceQuota"
@@ -32,7 +32,7 @@ def quota_findings(inspection: Inspection) -> Iterator[Finding]:
     if not inspection.cluster.quotas:
         return
     state = inspection.state.copy()
-    admission, makers, workload_pods = Admission(state), pod_makers(state), pods_by_root(state)
+    admission, makers, workload_pods = Admission(state), find_pod_creators(state), pods_by_top_owner(state)
     counts = ObjectCounts(inspection, admission)
     jobs = (row for row, owner in enumerate(state.owners) if owner.kind in ("Job", "CronJob"))
     busy = {state.owners[row].namespace for row in jobs if state.pod_active[workload_pods.get(row, [])].any()}
@@ -41,28 +41,32 @@ def quota_findings(inspection: Inspection) -> Iterator[Finding]:
             continue
         pods = [pod for pod in workload_pods[row] if state.pod_active[pod]]
         is_active_cron_job = bool(owner.workload.cron and not owner.workload.cron.suspend)
-        if not (wanted := 1 if is_active_cron_job else _wanted(state, row, pods)):
+        if not (wanted := 1 if is_active_cron_job else _desired_pods(state, row, pods)):
             continue
-        yield from _too_few_objects(inspection, counts, row)
+        yield from _object_count_findings(inspection, counts, row)
         if is_active_cron_job and owner.namespace in busy:  # running Job pods will free their share
             continue
-        pods = [pod for pod in pods if state.pod_node[pod] != PENDING or not lacking_claims(state, pod)]
-        spare_pods, denial = admission.room(state, makers[row], now=inf, claims=_next_claims(state, row, len(pods)))
-        if (pod_count_headroom := counts.room(owner.namespace, PODS)) and (
+        pods = [pod for pod in pods if state.pod_node[pod] != PENDING or not missing_ephemeral_claims(state, pod)]
+        spare_pods, denial = admission.quota_headroom(
+            state, makers[row], now=inf, claims=_next_claims(state, row, len(pods))
+        )
+        if (pod_count_headroom := counts.headroom(owner.namespace, PODS)) and (
             denial is None or pod_count_headroom.more < spare_pods
         ):
             _, spare_pods, denial = pod_count_headroom
         # The restart rule reports running pods that could not be recreated.
-        if denial and (denial.exceeded_quota or (denial.rule == QUOTA_UNSTATED and len(pods) < wanted)):
-            yield from _too_small(inspection, owner.full_key, denial, wanted=wanted, max_pods=len(pods) + spare_pods)
+        if denial and (denial.exceeded_quota or (denial.rule == QUOTA_UNSPECIFIED and len(pods) < wanted)):
+            yield from _pod_quota_findings(
+                inspection, owner.full_key, denial, wanted=wanted, max_pods=len(pods) + spare_pods
+            )
 
 
-def _wanted(state: ClusterState, row: int, pods: Sequence[int]) -> int:
+def _desired_pods(state: ClusterState, row: int, pods: Sequence[int]) -> int:
     """Return the desired pod count of the workload in *row*, whose current pods are *pods*; 0 for Jobs."""
     owner = state.owners[row]
     if owner.kind == "DaemonSet":
         return len(pods) + sum(1 for _ in missing_pods(state, row, pods))
-    return owner.replicas if owner.kind in WITH_REPLICAS else 0
+    return owner.replicas if owner.kind in SCALABLE_KINDS else 0
 
 
 def _next_claims(state: ClusterState, row: int, pods: int) -> tuple[Claim, ...]:
@@ -70,17 +74,17 @@ def _next_claims(state: ClusterState, row: int, pods: int) -> tuple[Claim, ...]:
     owner, workload = state.owners[row], state.owners[row].workload
     persistent = next_pod(state, row, workload.first_ordinal + pods).claims if workload.claim_templates else ()
     return *persistent, *(
-        claim_from(state, volume, owner.namespace, volume.name) for volume in owner.template.ephemeral_volumes
+        claim_from_template(state, volume, owner.namespace, volume.name) for volume in owner.template.ephemeral_volumes
     )
 
 
-def _too_few_objects(inspection: Inspection, counts: ObjectCounts, row: int) -> Iterator[Finding]:
+def _object_count_findings(inspection: Inspection, counts: ObjectCounts, row: int) -> Iterator[Finding]:
     """Report an object-count quota that blocks the next or a later rollout or run of the workload in *row*."""
     key = inspection.state.owners[row].full_key
-    if key[0] not in MADE:
+    if key[0] not in CREATED_PER_ROLLOUT:
         return
-    resource, kind = MADE[key[0]]
-    headroom, kept = counts.room(key[1], resource), counts.still_kept(row)
+    resource, kind = CREATED_PER_ROLLOUT[key[0]]
+    headroom, kept = counts.headroom(key[1], resource), counts.remaining_history(row)
     if headroom is None or headroom.more > kept:
         return
     what, field = ("run", "successfulJobsHistoryLimit") if kind == "Job" else ("rollout", "revisionHistoryLimit")
@@ -111,26 +115,30 @@ def _finding(
     share = f"{limit} of {counted(needed, noun)}"
     why = f"ResourceQuota {denial.rule_name} admits {share}, limited by {listed(denial.resources)}"
     unlocated = Finding(
-        object=name_of(key),
+        object=qualified_name(key),
         rule=RULE,
         severity=severity,
         before="",
         after=share,
-        message=f"{text}{clause} ({why if denial.exceeded_quota else who_refuses(denial)})",
-        summary=f"{name_of(key)}: {text} under ResourceQuota {denial.rule_name}",
+        message=f"{text}{clause} ({why if denial.exceeded_quota else explain_denial(denial)})",
+        summary=f"{qualified_name(key)}: {text} under ResourceQuota {denial.rule_name}",
         problem=text,
-        fix=f"Raise {listed(denial.resources)} in ResourceQuota {name_of(quota)}"
+        fix=f"Raise {listed(denial.resources)} in ResourceQuota {qualified_name(quota)}"
         if denial.exceeded_quota
-        else f"Set the requests and limits that ResourceQuota {denial.rule_name} requires in {name_of(key)}",
+        else f"Set the requests and limits that ResourceQuota {denial.rule_name} requires in {qualified_name(key)}",
         cause=quota,
         root_cause=quota,
         workloads=(key,),
         weight=needed - limit,
     )
-    return inspection.located(unlocated, [Place(quota, ("spec", "hard", *denial.resources[:1])), Place(key)])
+    return inspection.with_location(
+        unlocated, [ObjectField(quota, ("spec", "hard", *denial.resources[:1])), ObjectField(key)]
+    )
 
 
-def _too_small(inspection: Inspection, key: Key, denial: Denial, *, wanted: int, max_pods: int) -> Iterator[Finding]:
+def _pod_quota_findings(
+    inspection: Inspection, key: Key, denial: Denial, *, wanted: int, max_pods: int
+) -> Iterator[Finding]:
     """Report the effects of a quota that admits at most *max_pods* pods of a workload that wants *wanted*."""
 
     def finding(severity: str, text: str, needed: int, clause: str = "") -> Finding:
@@ -148,5 +156,5 @@ def _too_small(inspection: Inspection, key: Key, denial: Denial, *, wanted: int,
         slower = ", so it takes pods down first" if effect == NO_SURGE else ", so it is slower"
         clause = " because maxUnavailable is 0" if effect == STUCK else slower
         yield finding(ERROR if effect == STUCK else WARNING, EFFECTS[effect], wanted + surge, clause)
-    if (autoscaler := inspection.autoscalers.get(key)) and max_pods < autoscaler.most:
-        yield finding(WARNING, f"HPA {autoscaler.name} cannot reach maxReplicas", autoscaler.most)
+    if (autoscaler := inspection.autoscalers.get(key)) and max_pods < autoscaler.max_replicas:
+        yield finding(WARNING, f"HPA {autoscaler.name} cannot reach maxReplicas", autoscaler.max_replicas)

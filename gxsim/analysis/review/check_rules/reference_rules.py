@@ -5,10 +5,10 @@ from typing import NamedTuple
 
 from gxsim.analysis.review.base.edits import at_path, pod_spec_path
 from gxsim.analysis.review.base.inspection import Inspection
-from gxsim.analysis.review.findings import WARNING, FieldPath, Finding, Key, name_of
+from gxsim.analysis.review.findings import WARNING, FieldPath, Finding, Key, qualified_name
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
-from gxsim.kube.apiserver.kinds import kind_of
-from gxsim.loader.apply.immutable_fields import CLAIM
+from gxsim.kube.apiserver.kinds import lookup_kind
+from gxsim.loader.apply.immutable_fields import PVC_KIND
 from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document
 from gxsim.loader.files.fields import nearest_name
@@ -28,16 +28,16 @@ WITHOUT_CLASS = {
 WITHOUT_TARGET = ("selector", "the HPA likely scales nothing")
 
 
-class Reference(NamedTuple):
+class ObjectReference(NamedTuple):
     """A field at *path* that names the object *target*."""
 
     target: Key
     path: FieldPath
 
 
-def references(document: Document | None, namespace: str) -> Iterator[Reference]:
+def find_references(document: Document | None, namespace: str) -> Iterator[ObjectReference]:
     """Yield the classes and the HPA target that *document* refers to."""
-    if document is None or kind_of(value := document.value) is None:
+    if document is None or lookup_kind(value := document.value) is None:
         return
     kind, fields = value["kind"], list[tuple[str, FieldPath]]()
     if pod := pod_spec_path(kind):
@@ -48,7 +48,7 @@ def references(document: Document | None, namespace: str) -> Iterator[Reference]
         ):
             count = len(items) if isinstance(items := at_path(value, group), list) else 0
             fields += [("StorageClass", (*group, index, *claim, "spec", "storageClassName")) for index in range(count)]
-    elif kind == CLAIM and not at_path(value, ("spec", "volumeName")):
+    elif kind == PVC_KIND and not at_path(value, ("spec", "volumeName")):
         fields = [("StorageClass", ("spec", "storageClassName"))]
     elif kind == "Ingress":
         fields = [("IngressClass", ("spec", "ingressClassName"))]
@@ -56,7 +56,7 @@ def references(document: Document | None, namespace: str) -> Iterator[Reference]
         fields = [(str(at_path(value, ("spec", "scaleTargetRef", "kind"))), ("spec", "scaleTargetRef", "name"))]
     for target, path in fields:
         if name := at_path(value, path):
-            yield Reference((target, namespace if kind == AUTOSCALER else "", str(name)), path)
+            yield ObjectReference((target, namespace if kind == AUTOSCALER else "", str(name)), path)
 
 
 def reference_findings(inspection: Inspection) -> Iterator[Finding]:
@@ -65,9 +65,9 @@ def reference_findings(inspection: Inspection) -> Iterator[Finding]:
     for key, document in inspection.documents.items():
         if document.is_live and pod_spec_path(key[0]):
             continue
-        for reference in references(document, key[1]):
+        for reference in find_references(document, key[1]):
             if is_undefined(reference.target, defined) and (finding := missing_target_finding(key, reference, defined)):
-                yield inspection.at_cause(finding)
+                yield inspection.with_cause_location(finding)
 
 
 def defined_objects(*cases: Case) -> set[Key]:
@@ -82,7 +82,7 @@ def is_undefined(target: Key, defined: Collection[Key]) -> bool:
     return not (target[0] == PRIORITY and target[2] in SYSTEM_PRIORITIES) and target not in defined
 
 
-def missing_target_finding(key: Key, reference: Reference, defined: Collection[Key]) -> Finding | None:
+def missing_target_finding(key: Key, reference: ObjectReference, defined: Collection[Key]) -> Finding | None:
     """Return a warning if the input defines other objects of the target's kind, as it then likely has them all."""
     kind, namespace, name = reference.target
     if not (others := sorted(other[2] for other in defined if other[:2] == (kind, namespace))):
@@ -96,9 +96,9 @@ def missing_target_finding(key: Key, reference: Reference, defined: Collection[K
         WARNING,
         f"{effect} ({kind} {name} is not in the input; {hint})",
         problem=f"{kind} {name} not found",
-        fix=f"Create {kind} {name}, or correct the name in {name_of(key)}",
+        fix=f"Create {kind} {name}, or correct the name in {qualified_name(key)}",
         after=f"no {kind} {name}",
-        summary=f"{name_of(key)} refers to unknown {kind} {name}",
+        summary=f"{qualified_name(key)} refers to unknown {kind} {name}",
         path=reference.path,
         root_cause=reference.target,
     )

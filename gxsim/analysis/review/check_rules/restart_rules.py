@@ -7,19 +7,19 @@ from functools import cached_property
 import numpy as np
 
 from gxsim.analysis.placement.replacement_fit import KUBELET
-from gxsim.analysis.placement.restart_tables import field_of
-from gxsim.analysis.placement.restarts import ADMISSION, CONTROLLER, SCHEDULER, VOLUME, Obstacle, workload_key
-from gxsim.analysis.rbac.pod_groups import Place
+from gxsim.analysis.placement.restart_tables import format_object_field
+from gxsim.analysis.placement.restarts import ADMISSION, CONTROLLER, SCHEDULER, VOLUME, RestartObstacle, workload_key
+from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.inspection import Inspection
-from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, name_of
-from gxsim.kube.state import ORIGIN_PLACEMENT, roots
-from gxsim.kube.state.selection import ever, member_rows
+from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, qualified_name
+from gxsim.kube.state import ORIGIN_PLACEMENT, pod_top_owners
+from gxsim.kube.state.selection import all_member_pods, service_member_periods
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.denial import POD_SECURITY
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.names import is_in_namespace
 from gxsim.model.k8s.webhook import WEBHOOK_KINDS
-from gxsim.simulation.dependencies.stores import has_several, stores
+from gxsim.simulation.dependencies.quorum_stores import find_quorum_stores, is_replicated
 from gxsim.simulation.raft.members import member_pods
 from gxsim.util.units import counted, listed
 
@@ -31,7 +31,7 @@ NOTHING_RUNS = Note(
     subject="pod restarts",
     reason="not checked, because the input has no running pods",
 )
-OF_PLACEMENT = Note(
+PLACEMENT_NOTE = Note(
     category=ASSUMED,
     subject="pods of the Placement",
     reason="they are running, and the Secrets and other objects that they need exist",
@@ -40,28 +40,31 @@ OF_PLACEMENT = Note(
 
 def restart_findings(inspection: Inspection) -> Iterator[Finding]:
     """Report one finding per workload and obstacle, except for rejections that the pod-security rule reports."""
-    state, pods_by_obstacle = inspection.state, defaultdict[tuple[Key, str, Place, bool], list[int]](list)
+    state, pods_by_obstacle = inspection.state, defaultdict[tuple[Key, str, ObjectField, bool], list[int]](list)
     obstacles = inspection.restarts.obstacles
     insecure = {
-        failure.group.workload for failures in inspection.failures for failure in failures if failure.is_refused
+        failure.group.workload
+        for failures in inspection.pod_security_failures
+        for failure in failures
+        if failure.is_rejected
     }
     for pod, obstacle in sorted(obstacles.items()):
         workload = workload_key(state, pod)
         if not (obstacle.denial and obstacle.denial.rule == POD_SECURITY and workload in insecure):
             pods_by_obstacle[workload, obstacle.stage, obstacle.place, obstacle.stops].append(pod)
-    impacts = _Damages(inspection)
+    impacts = _RestartImpact(inspection)
     findings = (_finding(inspection, key[0], pods, impacts) for key, pods in pods_by_obstacle.items())
     yield from sorted(findings, key=lambda finding: (-finding.weight, finding.object))
 
 
-def _finding(inspection: Inspection, workload: Key, pods: list[int], impacts: "_Damages") -> Finding:
+def _finding(inspection: Inspection, workload: Key, pods: list[int], impacts: "_RestartImpact") -> Finding:
     """Build the finding on *pods* of one workload that share an obstacle."""
     obstacle, state = inspection.restarts.obstacles[pods[0]], inspection.state
-    weight, impact = impacts.of(pods)
+    weight, impact = impacts.assess(pods)
     subject = counted(len(pods), "running pod") if pods[1:] else f"pod {state.pod_names[pods[0]]}"
     count, is_bare = counted(len(pods), "pod"), obstacle.stage == CONTROLLER
-    name, field = name_of(workload), field_of(obstacle.place)
-    problem = f"cannot restart ({_in_short(obstacle)})" if obstacle.stops else "may not restart"
+    name, field = qualified_name(workload), format_object_field(obstacle.place)
+    problem = f"cannot restart ({_obstacle_summary(obstacle)})" if obstacle.stops else "may not restart"
     finding = Finding(
         object=name,
         rule=RULE,
@@ -77,13 +80,13 @@ def _finding(inspection: Inspection, workload: Key, pods: list[int], impacts: "_
         root_cause=None if obstacle.place.key == workload else obstacle.place.key,
         workloads=(workload,),
         weight=weight + len(pods) / (len(pods) + 1),
-        obstacle=_in_short(obstacle) if obstacle.stops else "",
+        obstacle=_obstacle_summary(obstacle) if obstacle.stops else "",
     )
-    pod_place = Place(("Pod", workload[1], state.pod_names[pods[0]]))
-    return inspection.located(finding, [obstacle.place, Place(workload), pod_place])
+    pod_place = ObjectField(("Pod", workload[1], state.pod_names[pods[0]]))
+    return inspection.with_location(finding, [obstacle.place, ObjectField(workload), pod_place])
 
 
-def _in_short(obstacle: Obstacle) -> str:
+def _obstacle_summary(obstacle: RestartObstacle) -> str:
     if obstacle.denial and obstacle.denial.exceeded_quota:
         return "quota full"
     if obstacle.constraint is Constraint.PVC_NOT_FOUND:
@@ -91,19 +94,19 @@ def _in_short(obstacle: Obstacle) -> str:
     return BY_STAGE[obstacle.stage]
 
 
-def _effect(obstacle: Obstacle) -> str:
+def _effect(obstacle: RestartObstacle) -> str:
     if obstacle.stage == CONTROLLER:
         return "would not be recreated"
     return "could not be recreated" if obstacle.stops else "may not restart as before"
 
 
-class _Damages:
+class _RestartImpact:
     """Estimates the impact on Services and quorums of pods that are not replaced."""
 
     def __init__(self, inspection: Inspection):
         self.state, self.model = inspection.state, inspection.case.model
 
-    def of(self, pods: Sequence[int]) -> tuple[float, str]:
+    def assess(self, pods: Sequence[int]) -> tuple[float, str]:
         """Return the ranking weight of losing *pods*, and a bracketed remark on the impact (empty if there is none)."""
         counts = Counter(service for pod in pods for service in self._services.get(pod, ()))
         emptied_services = sorted((count, name) for (name, ready), count in counts.items() if count == ready)
@@ -121,8 +124,8 @@ class _Damages:
     def _services(self) -> dict[int, list[tuple[str, int]]]:
         """The Services of each ready pod, with their number of ready endpoints."""
         services = defaultdict[int, list[tuple[str, int]]](list)
-        for name, periods in member_rows(self.state, self.state.cluster.services).items():
-            ready = [pod for pod in ever(periods) if self.state.pod_ready[pod]]
+        for name, periods in service_member_periods(self.state, self.state.cluster.services).items():
+            ready = [pod for pod in all_member_pods(periods) if self.state.pod_ready[pod]]
             for pod in ready:
                 services[pod].append((name, len(ready)))
         return services
@@ -131,14 +134,19 @@ class _Damages:
     def _quorums(self) -> dict[int, str]:
         """The name of the consensus group or datastore in which each pod votes."""
         state = self.state
-        voters = {owner: store.name for store in stores(state) if has_several(state, store) for owner in store.voters}
-        names = {pod: voters[root] for pod, root in enumerate(roots(state).tolist()) if root in voters}
+        voters = {
+            owner: store.name
+            for store in find_quorum_stores(state)
+            if is_replicated(state, store)
+            for owner in store.voters
+        }
+        names = {pod: voters[root] for pod, root in enumerate(pod_top_owners(state).tolist()) if root in voters}
         for group in (group for group in self.model.consensus_groups if group.namespace):
             names |= dict.fromkeys(np.flatnonzero(member_pods(state, group)).tolist(), group.name)
         return names
 
 
-def unknown_restarts(inspection: Inspection, namespace: str) -> Iterator[str]:
+def describe_restart_gaps(inspection: Inspection, namespace: str) -> Iterator[str]:
     """Yield a sentence on running pods that need objects missing from the input. An empty *namespace* means all."""
     state, restarts = inspection.state, inspection.restarts
     running = [pod for pod in restarts.running if is_in_namespace(state.pod_key(pod), namespace)]
@@ -152,7 +160,7 @@ def unknown_restarts(inspection: Inspection, namespace: str) -> Iterator[str]:
         yield f"Restarts of {pods} are unchecked ({missing} not in the input)"
 
 
-def unknown_on_absent_nodes(inspection: Inspection) -> Iterator[str]:
+def describe_missing_nodes(inspection: Inspection) -> Iterator[str]:
     """Yield a sentence on pods bound to nodes that the input lacks."""
     if pods := inspection.cluster.pods_of_absent_nodes:
         nodes = listed(sorted({pod.node_name for pod in pods}), 2)
@@ -167,8 +175,8 @@ def restart_notes(inspection: Inspection) -> Iterator[Note]:
             yield NOTHING_RUNS
         return
     if (inspection.state.pod_origin[inspection.restarts.running] == ORIGIN_PLACEMENT).any():
-        yield OF_PLACEMENT
-    kinds = [f"{kind}s" for kind in cluster.lacking("ResourceQuota", "LimitRange")]
+        yield PLACEMENT_NOTE
+    kinds = [f"{kind}s" for kind in cluster.missing_kinds("ResourceQuota", "LimitRange")]
     if all(map(cluster.lacks, WEBHOOK_KINDS)):
         kinds.append("admission webhooks")
     if kinds:

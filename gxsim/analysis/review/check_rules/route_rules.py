@@ -5,16 +5,16 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.review.base.change import Side
+from gxsim.analysis.review.base.change import ClusterView
 from gxsim.analysis.review.base.edits import at_path
 from gxsim.analysis.review.base.inspection import Inspection
-from gxsim.analysis.review.check_rules.selections import Selections
-from gxsim.analysis.review.findings import ERROR, NO_ENDPOINT, WARNING, FieldPath, Finding, Key, name_of
+from gxsim.analysis.review.check_rules.selector_checker import SelectorChecker
+from gxsim.analysis.review.findings import ERROR, NO_ENDPOINT, WARNING, FieldPath, Finding, Key, qualified_name
 from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
-from gxsim.kube.apiserver.versions import in_current_version
+from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.loader.case import Case
 from gxsim.loader.files.fields import nearest_name
-from gxsim.loader.objects.endpoints import KINDS, written_endpoints
+from gxsim.loader.objects.endpoints import KINDS, parse_endpoints
 from gxsim.loader.objects.ingresses import ACTION_PORT
 from gxsim.loader.objects.precedence import identity_of
 from gxsim.model.k8s.cluster import Service
@@ -29,7 +29,7 @@ BACKENDS = {
 Services = Mapping[Key, Service]
 
 
-class Link(NamedTuple):
+class BackendLink(NamedTuple):
     """A backend of a *route*: a *service* and its *port*, which is a number, a name or None for any."""
 
     route: Key
@@ -39,33 +39,35 @@ class Link(NamedTuple):
 
 def route_findings(inspection: Inspection) -> Iterator[Finding]:
     """Report backends that name a missing Service or port, and Services that lack a selector by mistake."""
-    services, links = index_services(inspection.side), find_links(inspection.case)
+    services, links = index_services(inspection.side), find_route_backends(inspection.case)
     live = (key for key, document in inspection.documents.items() if document.is_live)
     exported = {namespace for kind, namespace, _ in live if kind == SERVICE} | set(inspection.cluster.shown_namespaces)
     for link, path in links.items():
         if is_resolved(link, services):
             continue
-        is_complete = link.service[1] in exported and inspection.cluster.lists(SERVICE, link.service[1])
-        may_exist = inspection.once(Selections).why_more(link.route[1], [link.service[1]], "Services")
+        is_complete = link.service[1] in exported and inspection.cluster.has_exported(SERVICE, link.service[1])
+        may_exist = inspection.cached(SelectorChecker).explain_incomplete_input(
+            link.route[1], [link.service[1]], "Services"
+        )
         if link.service in services or is_complete or not (may_exist or inspection.cluster.lacks(SERVICE)):
             finding = broken_route_finding(link, path, services, absence="does not exist" if is_complete else "")
-            yield inspection.at_cause(replace(finding, root_cause=(link.service, link.port)))
+            yield inspection.with_cause_location(replace(finding, root_cause=(link.service, link.port)))
 
-    written = find_written_endpoints(inspection.case)
+    written = find_manual_endpoints(inspection.case)
     expected = {link.service for link in links} | {(SERVICE, *key[1:]) for key in inspection.side.workloads}
     for key, service in services.items():
         is_manifest = key in inspection.documents and not inspection.documents[key].is_live
         has_endpoints = service.selector is not None or service.type == EXTERNAL_NAME or key in written
         if is_manifest and key in expected and not has_endpoints:
             text = "the Service has no selector, and no manifest defines its endpoints"
-            fix = f"Add a selector to Service {name_of(key)}"
+            fix = f"Add a selector to Service {qualified_name(key)}"
             finding = Finding.on(key, NO_ENDPOINT, WARNING, text, problem="Service has no selector", fix=fix)
-            yield inspection.at_cause(finding)
+            yield inspection.with_cause_location(finding)
 
 
-def broken_route_finding(link: Link, path: FieldPath, services: Services, *, absence: str) -> Finding:
+def broken_route_finding(link: BackendLink, path: FieldPath, services: Services, *, absence: str) -> Finding:
     """Return the finding on a backend that does not resolve. *absence* is given if its Service surely is missing."""
-    service, exists = name_of(link.service), link.service in services
+    service, exists = qualified_name(link.service), link.service in services
     problem = f"has no port {link.port}" if exists else absence
     is_certain = bool(problem)
     if not is_certain:
@@ -77,27 +79,27 @@ def broken_route_finding(link: Link, path: FieldPath, services: Services, *, abs
         ERROR if is_certain else WARNING,
         f"requests through the {link.route[0]} {'fail' if is_certain else 'likely fail'} (Service {service} {problem})",
         after=f"no port {link.port}" if exists else f"no Service {service}",
-        summary=f"{link.route[0]} {name_of(link.route)} has no backend",
+        summary=f"{link.route[0]} {qualified_name(link.route)} has no backend",
         problem=f"backend has no port {link.port}" if exists else f"backend {link.service[2]} not found",
-        fix=f"Point {link.route[0]} {name_of(link.route)} at an existing Service and port",
+        fix=f"Point {link.route[0]} {qualified_name(link.route)} at an existing Service and port",
         path=path,
         effect=Verdict.PERMANENT_OUTAGE,
     )
 
 
-def index_services(side: Side) -> Services:
+def index_services(side: ClusterView) -> Services:
     """Index the Services by their keys."""
     return {(SERVICE, service.namespace, service.name): service for service in side.state.cluster.services}
 
 
-def find_written_endpoints(case: Case) -> dict[Key, Key]:
+def find_manual_endpoints(case: Case) -> dict[Key, Key]:
     """Map each Service with manually defined endpoints to the manifest that defines them.
 
     Live endpoints are ignored, because they follow the selector.
     """
     manifests = {}
     for document in (document for document in case.objects if document.kind in KINDS and not document.is_live):
-        if (identity := identity_of(document)) and (written := written_endpoints(document.value)) and written.addresses:
+        if (identity := identity_of(document)) and (written := parse_endpoints(document.value)) and written.addresses:
             manifests[SERVICE, identity[2] or DEFAULT_NAMESPACE, written.service[1]] = identity[1:]
     return manifests
 
@@ -112,15 +114,15 @@ def _paths(value: Any, pattern: list[str]) -> Iterator[FieldPath]:
         yield from ((step, *rest) for rest in _paths(at_path(value, (step,)), pattern[1:]))
 
 
-def find_links(case: Case) -> dict[Link, FieldPath]:
+def find_route_backends(case: Case) -> dict[BackendLink, FieldPath]:
     """Map each Service backend of the routes in *case* to its field path."""
     routes = {
         key[1:]: document.value
         for document in case.objects
         if document.kind in BACKENDS and (key := identity_of(document))
     }
-    links = dict[Link, FieldPath]()
-    for route, value in ((route, in_current_version(value)) for route, value in routes.items()):
+    links = dict[BackendLink, FieldPath]()
+    for route, value in ((route, convert_to_current_version(value)) for route, value in routes.items()):
         for path in (path for pattern in BACKENDS[route[0]] for path in _paths(value, pattern.split("."))):
             backend = at_path(value, path)
             if not at_path(backend, ("name",)) or backend.get("kind", SERVICE) != SERVICE or backend.get("group"):
@@ -129,11 +131,11 @@ def find_links(case: Case) -> dict[Link, FieldPath]:
             port = (port.get("number") or port.get("name")) if isinstance(port, dict) else port
             if port != ACTION_PORT and backend.get("weight") != 0:
                 service = SERVICE, str(backend.get("namespace") or route[1] or DEFAULT_NAMESPACE), str(backend["name"])
-                links.setdefault(Link(route, service, port if isinstance(port, int | str) else None), path)
+                links.setdefault(BackendLink(route, service, port if isinstance(port, int | str) else None), path)
     return links
 
 
-def is_resolved(link: Link, services: Services) -> bool:
+def is_resolved(link: BackendLink, services: Services) -> bool:
     """Return True if the Service of *link* exists and has its port."""
     if (service := services.get(link.service)) is None:
         return False

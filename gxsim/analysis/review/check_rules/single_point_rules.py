@@ -5,13 +5,14 @@ The effects come from the ready pods and the dependency graph. ``gxsim lose`` an
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from gxsim.analysis.rbac.pod_groups import Place
+from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.analysis.review.base.inspection import Inspection
-from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, name_of
+from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.kube.state.columns import ORIGIN_SCHEDULER
 from gxsim.kube.state.selection import ONLY_WITH_SERVICE
 from gxsim.kube.state.volume_nodes import disk_nodes, pinning_volumes
 from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.simulation.dependencies.denied_dependencies import find_denied_declared
 from gxsim.simulation.dependencies.graph import (
     CHANNEL,
     CONTROL_PLANE,
@@ -28,10 +29,9 @@ from gxsim.simulation.dependencies.graph import (
     Graph,
     Vertex,
 )
-from gxsim.simulation.dependencies.refused_needs import refused_and_stated
+from gxsim.simulation.dependencies.propagation import FAILS, MAY_FAIL, STATES, find_down_by_policy
 from gxsim.simulation.dependencies.single_points import SinglePoint, SinglePoints
-from gxsim.simulation.dependencies.states import FAILS, MAY_FAIL, STATES, failing_by_policies
-from gxsim.simulation.dependencies.workloads import POD, TO_AN_END
+from gxsim.simulation.dependencies.workloads import BATCH_KINDS, POD
 from gxsim.util.kernels.quorum import majority
 from gxsim.util.units import counted, listed
 
@@ -41,7 +41,7 @@ NOUNS = {CONTROL_PLANE.kind: "", GROUP: "the quorum of", DNS.kind: "", PATH: "pa
 NOUNS |= {ENTRY: "requests from", WEBHOOK: "webhook"}
 FAILURES = {POD: "pod failure", VOLUME: "PVC failure", GROUP: "one member failure", ZONE: "zone failure"}
 # Assumed weights: of the control plane, a quorum or DNS, and of an object that only may fail.
-OF_ALL, OF_DOUBT = 10.0, 0.5
+CRITICAL_WEIGHT, UNCERTAIN_WEIGHT = 10.0, 0.5
 SINGLE_POINTS = TableSchema(
     "single_points",
     "What each single point of failure takes down; for a node or zone, only what no single pod or node in it does",
@@ -62,49 +62,58 @@ SINGLE_POINTS = TableSchema(
 
 def single_point_findings(inspection: Inspection) -> Iterator[Finding]:
     """Report each single failure that takes down more than the failed pod's own Services."""
-    return (_finding(inspection, point) for point in _reported(inspection.single_points))
+    return (_finding(inspection, point) for point in _reportable_points(inspection.single_points))
 
 
 def single_points_table(inspection: Inspection) -> Table:
     """Build the table ``single_points``, with one row per failure and affected object."""
     points = inspection.single_points
     return SINGLE_POINTS.table(
-        {"object": _object(points, point), "lost": point.lost.title, "failing": vertex.title, "state": STATES[state]}
-        for point in _reported(points)
+        {
+            "object": _finding_object(points, point),
+            "lost": point.lost.title,
+            "failing": vertex.title,
+            "state": STATES[state],
+        }
+        for point in _reportable_points(points)
         for state, vertices in ((FAILS, (*point.hit, *point.fails)), (MAY_FAIL, point.may_fail))
-        for vertex in _named(points, vertices)
+        for vertex in _reportable(points, vertices)
     )
 
 
-def _reported(points: SinglePoints) -> Iterator[SinglePoint]:
+def _reportable_points(points: SinglePoints) -> Iterator[SinglePoint]:
     """Yield the single points worth a finding. Nodes and zones are skipped if the input lacks some nodes."""
     unknown = (NODE, ZONE) if points.state.cluster.pods_of_absent_nodes else ()
-    judged = (point for point in points.found if point.lost.kind not in unknown)
-    return (point for point in judged if not _is_lone(points, point) and _stakes(points, point))
+    judged = (point for point in points.points if point.lost.kind not in unknown)
+    return (point for point in judged if not _is_isolated_pod(points, point) and _affected(points, point))
 
 
 def reported_nodes(inspection: Inspection) -> set[str]:
     """Return the names of the nodes that have a finding of this rule."""
-    return {point.lost.name for point in _reported(inspection.single_points) if point.lost.kind == NODE}
+    return {point.lost.name for point in _reportable_points(inspection.single_points) if point.lost.kind == NODE}
 
 
-def lone_replicas(inspection: Inspection) -> list[str]:
+def find_single_replicas(inspection: Inspection) -> list[str]:
     """List the workloads that have one ready pod and no known dependants."""
     points = inspection.single_points
-    lone = (point for point in points.found if _is_lone(points, point) and not points.state.pod_static[point.pods[0]])
+    lone = (
+        point
+        for point in points.points
+        if _is_isolated_pod(points, point) and not points.state.pod_static[point.pods[0]]
+    )
     workloads = (vertex for point in lone for vertex in point.hit if vertex in points.graph.workloads)
-    needed = _needed_in_vain(points.graph)
+    needed = _already_unreachable(points.graph)
     return sorted(vertex.key for vertex in workloads if vertex.kind not in ONLY_WITH_SERVICE and vertex not in needed)
 
 
-def _needed_in_vain(graph: Graph) -> set[Vertex]:
+def _already_unreachable(graph: Graph) -> set[Vertex]:
     """Return the dependencies whose failure changes nothing, because a policy already denies or breaks the caller."""
-    dependencies = [dependency for dependency, _ in refused_and_stated(graph)]
+    dependencies = [dependency for dependency, _ in find_denied_declared(graph)]
     dependencies += [
         dependency
-        for vertex in failing_by_policies(graph)
+        for vertex in find_down_by_policy(graph)
         if vertex.kind != SERVICE
-        for dependency in graph.needs(vertex)
+        for dependency in graph.direct_dependencies(vertex)
     ]
     return {
         vertex
@@ -113,13 +122,13 @@ def _needed_in_vain(graph: Graph) -> set[Vertex]:
     }
 
 
-def at_stake(points: SinglePoints, vertices: Iterable[Vertex]) -> str:
+def describe_impact(points: SinglePoints, vertices: Iterable[Vertex]) -> str:
     """List the reportable *vertices* in words, such as ``path buy and shop/web``; empty if there are none."""
-    named = _named(points, vertices)
-    return _listed(named) if named else ""
+    named = _reportable(points, vertices)
+    return _format_vertices(named) if named else ""
 
 
-def unknown_without_nodes(inspection: Inspection) -> Iterator[str]:
+def describe_node_gaps(inspection: Inspection) -> Iterator[str]:
     """Yield a sentence on the checks that are skipped because the input lacks some or all nodes."""
     if not inspection.cluster.nodes and inspection.state.pod_active.any():
         yield "Node failures and DaemonSets are unchecked (no nodes in the input)"
@@ -127,33 +136,33 @@ def unknown_without_nodes(inspection: Inspection) -> Iterator[str]:
         yield "Node and zone failures are unchecked (the input lacks some nodes)"
 
 
-def _is_lone(points: SinglePoints, point: SinglePoint) -> bool:
+def _is_isolated_pod(points: SinglePoints, point: SinglePoint) -> bool:
     """Return True if *point* is a pod whose failure affects only its own workload and Services."""
     has_quorum = any(vertex.kind == GROUP for vertex in point.hit)
-    return point.lost.kind == POD and not (has_quorum or _named(points, (*point.fails, *point.may_fail)))
+    return point.lost.kind == POD and not (has_quorum or _reportable(points, (*point.fails, *point.may_fail)))
 
 
-def _stakes(points: SinglePoints, point: SinglePoint) -> list[Vertex]:
+def _affected(points: SinglePoints, point: SinglePoint) -> list[Vertex]:
     """List what goes down or may go down with *point*, except workloads that merely lose their own pods."""
     hit = (vertex for vertex in point.hit if vertex not in points.graph.workloads)
-    return _named(points, (*hit, *point.fails, *point.may_fail))
+    return _reportable(points, (*hit, *point.fails, *point.may_fail))
 
 
-def _named(points: SinglePoints, vertices: Iterable[Vertex]) -> list[Vertex]:
+def _reportable(points: SinglePoints, vertices: Iterable[Vertex]) -> list[Vertex]:
     """Select the *vertices* worth naming, most important first. A workload is represented by its Services."""
     graph, kinds = points.graph, [*NOUNS, SERVICE]
     reportable = [
         vertex
         for vertex in vertices
-        if vertex.kind in kinds or (vertex in graph.workloads and not graph.selecting(vertex))
+        if vertex.kind in kinds or (vertex in graph.workloads and not graph.services_selecting(vertex))
     ]
-    reportable = [vertex for vertex in reportable if vertex.kind not in TO_AN_END]
+    reportable = [vertex for vertex in reportable if vertex.kind not in BATCH_KINDS]
     return sorted(
         reportable, key=lambda vertex: (kinds.index(vertex.kind) if vertex.kind in kinds else len(kinds), vertex.key)
     )
 
 
-def _listed(vertices: Sequence[Vertex]) -> str:
+def _format_vertices(vertices: Sequence[Vertex]) -> str:
     """List *vertices* in words. A quorum stands for the Service of the same name."""
     groups = {vertex.key for vertex in vertices if vertex.kind == GROUP}
     named = (vertex for vertex in vertices if vertex.kind != SERVICE or vertex.key not in groups)
@@ -161,7 +170,7 @@ def _listed(vertices: Sequence[Vertex]) -> str:
 
 
 def _weight(vertices: Iterable[Vertex]) -> float:
-    return sum(OF_ALL if vertex.kind in (CONTROL_PLANE.kind, GROUP, DNS.kind) else 1.0 for vertex in vertices)
+    return sum(CRITICAL_WEIGHT if vertex.kind in (CONTROL_PLANE.kind, GROUP, DNS.kind) else 1.0 for vertex in vertices)
 
 
 def _finding(inspection: Inspection, point: SinglePoint) -> Finding:
@@ -171,21 +180,21 @@ def _finding(inspection: Inspection, point: SinglePoint) -> Finding:
     simulated placement.
     """
     points, failed = inspection.single_points, point.lost
-    fails, may_fail = _named(points, (*point.hit, *point.fails)), _named(points, point.may_fail)
+    fails, may_fail = _reportable(points, (*point.hit, *point.fails)), _reportable(points, point.may_fail)
     workloads = tuple(dict.fromkeys(_key(points.workloads[pod]) for pod in point.pods))
-    name = _object(points, point)
+    name = _finding_object(points, point)
     if failed.kind == POD and points.workloads[point.pods[0]] in point.hit:  # the outage of its own Services is implied
         fails = [vertex for vertex in fails if vertex not in point.hit or vertex.kind == GROUP]
     fails = [vertex for vertex in fails if vertex.kind == GROUP or _key(vertex) not in workloads]
     effects = []
     if fails or point.further_paths:
-        effects.append(f"takes down {_stopped(points, point, fails)}")
+        effects.append(f"takes down {_describe_outages(points, point, fails)}")
     if may_fail:
-        effects.append(f"may take down {_listed(may_fail)}")
-    effect, is_simulated = ", and ".join(effects), _is_by_chance(inspection, point)
+        effects.append(f"may take down {_format_vertices(may_fail)}")
+    effect, is_simulated = ", and ".join(effects), _depends_on_simulated_placement(inspection, point)
     remarks = ["simulated placement"] if is_simulated else []
     remarks += _remarks(inspection, point)
-    message = f"losing {_what(points, point)} {effect}"
+    message = f"losing {_describe_failure(points, point)} {effect}"
     has_quorum = failed.kind != ZONE and any(points.voters.get(vertex, 0) > 1 for vertex in point.hit)
     cause = workloads[0] if failed.kind in (POD, GROUP) else _cause(inspection, point)
     impact = _impact(inspection, point, fails, may_fail)
@@ -196,16 +205,16 @@ def _finding(inspection: Inspection, point: SinglePoint) -> Finding:
         before="",
         after=effect,
         message=f"{message} ({'; '.join(remarks)})" if remarks else message,
-        summary=f"losing {_short(point, name)} {impact}",
+        summary=f"losing {_failure_label(point, name)} {impact}",
         problem=f"{FAILURES.get(failed.kind, 'failure')} {impact}",
         fix=_fix(inspection, point, cause, fails),
         failed_node=failed.name if failed.kind == NODE else "",
         cause=cause,
         workloads=workloads,
-        weight=_weight({*fails, *_services_down(inspection, point)}) + OF_DOUBT * len(may_fail),
+        weight=_weight({*fails, *_services_down(inspection, point)}) + UNCERTAIN_WEIGHT * len(may_fail),
     )
     field = ("spec", "replicas") if failed.kind in (POD, GROUP) else ()
-    return inspection.located(finding, [Place(cause, field), *map(Place, workloads)])
+    return inspection.with_location(finding, [ObjectField(cause, field), *map(ObjectField, workloads)])
 
 
 def _impact(inspection: Inspection, point: SinglePoint, fails: Sequence[Vertex], may_fail: Sequence[Vertex]) -> str:
@@ -231,7 +240,7 @@ def _impact(inspection: Inspection, point: SinglePoint, fails: Sequence[Vertex],
 
 def _fix(inspection: Inspection, point: SinglePoint, cause: Key, fails: Sequence[Vertex]) -> str:
     """Suggest redundancy without advising more replicas for a workload that would not replicate its data."""
-    name, state = name_of(cause), inspection.state
+    name, state = qualified_name(cause), inspection.state
     if CONTROL_PLANE in fails:
         return f"Run three control-plane nodes{' in separate zones' if point.lost.kind == ZONE else ''}"
     if point.lost.kind == VOLUME:
@@ -263,20 +272,20 @@ def _has_all_dns_replicas(points: SinglePoints, point: SinglePoint) -> bool:
     return point.lost.kind == NODE and len(points.state.nodes) > 1 and DNS in point.fails
 
 
-def _stopped(points: SinglePoints, point: SinglePoint, fails: Sequence[Vertex]) -> str:
+def _describe_outages(points: SinglePoints, point: SinglePoint, fails: Sequence[Vertex]) -> str:
     """List the objects in *fails* in words.
 
     If a node or zone also takes down paths that one of its pods does, all its paths are named first.
     """
     if not point.further_paths:
-        return _listed(fails)
-    paths = _named(points, (*point.further_paths, *(vertex for vertex in fails if vertex.kind == PATH)))
-    requests = "all requests" if set(points.graph.of_kind(PATH)) <= set(paths) else _listed(paths)
+        return _format_vertices(fails)
+    paths = _reportable(points, (*point.further_paths, *(vertex for vertex in fails if vertex.kind == PATH)))
+    requests = "all requests" if set(points.graph.vertices_by_kind(PATH)) <= set(paths) else _format_vertices(paths)
     others = [vertex for vertex in fails if vertex.kind != PATH]
-    return f"{requests}, as well as {_listed(others)}" if others else requests
+    return f"{requests}, as well as {_format_vertices(others)}" if others else requests
 
 
-def _object(points: SinglePoints, point: SinglePoint) -> str:
+def _finding_object(points: SinglePoints, point: SinglePoint) -> str:
     return points.workloads[point.pods[0]].key if point.lost.kind == POD else point.lost.key
 
 
@@ -289,13 +298,13 @@ def _cause(inspection: Inspection, point: SinglePoint) -> Key:
     points, failed = inspection.single_points, point.lost
     if failed.kind == VOLUME:
         return "PersistentVolumeClaim", failed.namespace, failed.name
-    for subject in _named(points, point.hit):
+    for subject in _reportable(points, point.hit):
         if pods := [pod for pod in points.members.get(subject, ((), 0))[0] if pod in point.pods]:
             return _key(points.workloads[pods[0]])
     return _key(points.nodes_in(failed)[0])
 
 
-def _what(points: SinglePoints, point: SinglePoint) -> str:
+def _describe_failure(points: SinglePoints, point: SinglePoint) -> str:
     """Describe the failure from the viewpoint of the finding's object, such as ``its only pod``."""
     failed = point.lost
     if failed.kind == GROUP:
@@ -311,7 +320,7 @@ def _what(points: SinglePoints, point: SinglePoint) -> str:
     return "its only ready pod" if has_more else "its only pod"
 
 
-def _short(point: SinglePoint, name: str) -> str:
+def _failure_label(point: SinglePoint, name: str) -> str:
     """Describe the failure for a summary, such as ``one pod of shop/web``."""
     return {POD: f"one pod of {name}", GROUP: f"one member of {name}", NODE: name}.get(
         point.lost.kind, f"{point.lost.kind.lower()} {name}"
@@ -333,7 +342,7 @@ def _remarks(inspection: Inspection, point: SinglePoint) -> Iterator[str]:
         yield f"plus {counted(point.further, 'Service')} with a single point of failure in this zone"
 
 
-def _is_by_chance(inspection: Inspection, point: SinglePoint) -> bool:
+def _depends_on_simulated_placement(inspection: Inspection, point: SinglePoint) -> bool:
     """Return True if the impact of a node or zone failure depends on pods that gxsim placed."""
     points, state = inspection.single_points, inspection.state
     subjects = [points.members[vertex].pods for vertex in point.hit if vertex in points.members]

@@ -2,22 +2,22 @@
 
 from collections.abc import Iterator
 
-from gxsim.analysis.placement.unschedulable import new_node, who_refuses
+from gxsim.analysis.placement.unschedulable import explain_denial, explain_node_autoscaling
 from gxsim.analysis.review.base.edits import pod_spec_path
 from gxsim.analysis.review.base.inspection import Inspection
 from gxsim.analysis.review.base.next_pod import (
-    Nodes,
-    Surges,
+    NodeFilter,
+    SurgeCheck,
+    combine_filters,
     describe_stuck_rollout,
-    narrowest_cause,
+    narrowest_filter,
     next_pod_denial,
-    nodes_left,
 )
 from gxsim.analysis.review.findings import ERROR, NOT_READY, WARNING, Finding
 from gxsim.kube.controllers.admission.admission import Admission
-from gxsim.loader.objects.node_autoscalers import autoscaler_of
-from gxsim.model.k8s.cluster import WITH_REPLICAS
-from gxsim.model.k8s.never_ready import idle_liveness_probes
+from gxsim.loader.objects.node_autoscalers import detect_node_autoscaler
+from gxsim.model.k8s.cluster import SCALABLE_KINDS
+from gxsim.model.k8s.never_ready import find_broken_liveness_probes
 
 PINNED, STRATEGY, PROBE = "pinned", "strategy", "probe"
 
@@ -27,12 +27,12 @@ def workload_findings(inspection: Inspection) -> Iterator[Finding]:
     findings = [*_ineffective_probes(inspection), *_rejected_cron_jobs(inspection)]
     if inspection.has_all_nodes:
         findings += [*_pinned_workloads(inspection), *_stuck_rollouts(inspection)]
-    return map(inspection.at_cause, findings)
+    return map(inspection.with_cause_location, findings)
 
 
 def _ineffective_probes(inspection: Inspection) -> Iterator[Finding]:
     for key, owner in inspection.active_workloads.items():
-        for why in idle_liveness_probes(owner.workload.template.manifest.get("spec") or {}):
+        for why in find_broken_liveness_probes(owner.workload.template.manifest.get("spec") or {}):
             path = *pod_spec_path(key[0]), "containers"
             yield Finding.on(key, PROBE, ERROR, "livenessProbe has no effect", why=why, path=path)
 
@@ -44,19 +44,19 @@ def _rejected_cron_jobs(inspection: Inspection) -> Iterator[Finding]:
     for row, owner in enumerate(state.owners):
         is_scheduled = owner.kind == "CronJob" and owner.full_key in inspection.active_workloads
         if is_scheduled and (denial := next_pod_denial(state, admission, row)):
-            yield Finding.on(owner.full_key, NOT_READY, ERROR, "the next pod is rejected", why=who_refuses(denial))
+            yield Finding.on(owner.full_key, NOT_READY, ERROR, "the next pod is rejected", why=explain_denial(denial))
 
 
 def _pinned_workloads(inspection: Inspection) -> Iterator[Finding]:
     """Report CronJobs that fit on no node, and workloads that their template confines to one node."""
-    nodes = Nodes(inspection.side)
+    nodes = NodeFilter(inspection.side)
     for key, owner in inspection.active_workloads.items():
-        masks = nodes.of_template(owner.workload.template)
-        eligible, why = nodes_left(masks), narrowest_cause(masks)
+        masks = nodes.filter_template(owner.workload.template)
+        eligible, why = combine_filters(masks), narrowest_filter(masks)
         if key[0] == "CronJob" and not eligible.any():
-            severity = WARNING if autoscaler_of(inspection.cluster) else ERROR
+            severity = WARNING if detect_node_autoscaler(inspection.cluster) else ERROR
             yield Finding.on(key, PINNED, severity, "no node fits the next pod", why=why)
-        elif key[0] in WITH_REPLICAS and eligible.sum() == 1 < len(eligible) and not owner.workload.operator_owner:
+        elif key[0] in SCALABLE_KINDS and eligible.sum() == 1 < len(eligible) and not owner.workload.operator_owner:
             [name] = nodes.names("node", eligible)
             text = f"pinned to {name}"
             yield Finding.on(key, PINNED, WARNING, text, why=why, root_cause=(PINNED, name, why))
@@ -64,13 +64,15 @@ def _pinned_workloads(inspection: Inspection) -> Iterator[Finding]:
 
 def _stuck_rollouts(inspection: Inspection) -> Iterator[Finding]:
     """Warn of Deployments whose next rollout needs a surge pod that fits on no node."""
-    side, surges = inspection.side, Surges(inspection.side)
+    side, surges = inspection.side, SurgeCheck(inspection.side)
     for key, owner in inspection.active_workloads.items():
         is_complete = len(side.pods[key]) == owner.replicas  # otherwise its Pending pods are the finding
-        if is_complete and surges.is_needed(key) and surges.may_be_stuck(key) and surges.is_stuck(key):
-            effect, detail = describe_stuck_rollout(has_node_autoscaler=bool(new_node(side.state, side.pods[key][-1])))
+        if is_complete and surges.needs_surge(key) and surges.may_be_stuck(key) and surges.is_stuck(key):
+            effect, detail = describe_stuck_rollout(
+                has_node_autoscaler=bool(explain_node_autoscaling(side.state, side.pods[key][-1]))
+            )
             text = f"{effect} ({detail})"
-            root_cause = None if surges.nodes_with_room(key) else STRATEGY  # full nodes are one cause
+            root_cause = None if surges.count_nodes_with_capacity(key) else STRATEGY  # full nodes are one cause
             yield Finding.on(
                 key,
                 STRATEGY,

@@ -5,7 +5,7 @@ This cheap test is separate from ``permission``, which is slow to import.
 
 from typing import Any
 
-from gxsim.analysis.review.base.edits import Edits, at_path, pod_spec_path
+from gxsim.analysis.review.base.edits import ObjectEdits, at_path, pod_spec_path
 from gxsim.loader.files.documents import Document
 from gxsim.model.k8s.rbac import ACCOUNT, RBAC_KINDS
 
@@ -15,11 +15,11 @@ POD_FIELDS = (
     *("serviceAccountName", "serviceAccount", "automountServiceAccountToken", "securityContext", "hostPID"),
     *("hostUsers", "volumes", "nodeName", "nodeSelector", "affinity", "tolerations", "runtimeClassName"),
 )
-SET_FIELDS = ("volumeClaimTemplates", "replicas", "ordinals")  # the last two determine the pod names
+STATEFUL_SET_FIELDS = ("volumeClaimTemplates", "replicas", "ordinals")  # the last two determine the pod names
 CONTAINER_FIELDS = ("securityContext", "volumeMounts", "envFrom", "restartPolicy")
 
 
-def concerns_access(edits: Edits) -> bool:
+def can_affect_access(edits: ObjectEdits) -> bool:
     """Return True if *edits* touch RBAC, ServiceAccounts, Secrets, security contexts, volumes or node selection."""
     return any(
         kind in PATH_KINDS or (pod_spec_path(kind) and _access_fields(kind, old) != _access_fields(kind, new))
@@ -37,7 +37,7 @@ def _access_fields(kind: str, document: Document | None) -> list[Any]:
         for container in _items(spec, group):
             secrets = (at_path(variable, ("valueFrom", "secretKeyRef")) for variable in _items(container, "env"))
             fields += [group, *(at_path(container, (name,)) for name in CONTAINER_FIELDS), *filter(None, secrets)]
-    stateful_set_fields = SET_FIELDS if kind == "StatefulSet" else ()
+    stateful_set_fields = STATEFUL_SET_FIELDS if kind == "StatefulSet" else ()
     return [*fields, *(at_path(document.value, ("spec", name)) for name in stateful_set_fields)]
 
 

@@ -6,20 +6,20 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.core.reschedule import belongs_to_node, losses, pods_on
-from gxsim.analysis.headroom.free_capacity import RoomsAfterLosses, Search, room
+from gxsim.analysis.core.reschedule import belongs_to_node, choose_node_sets, pods_on_nodes
+from gxsim.analysis.headroom.free_capacity import CapacityAfterFailures, SearchOptions, count_capacity
 from gxsim.analysis.headroom.requested_increment import median_pod
-from gxsim.analysis.placement.increments import OnePod
+from gxsim.analysis.placement.increments import PodIncrement
 from gxsim.analysis.placement.resource_measures import REQUESTS
-from gxsim.analysis.review.base.change import Change, Side
+from gxsim.analysis.review.base.change import Change, ClusterView
 from gxsim.analysis.review.findings import CLUSTER, WARNING, Finding, Key
 from gxsim.kube.state import CPU, MEMORY
 from gxsim.model.base.table import Table
-from gxsim.model.k8s.cluster import WITH_REPLICAS
+from gxsim.model.k8s.cluster import SCALABLE_KINDS
 from gxsim.util.units import counted, human_bytes, human_cpu, listed
 
 
-def crowded_nodes(survival: Table) -> list[str]:
+def nodes_with_more_pending(survival: Table) -> list[str]:
     """List the nodes whose failure leaves more pods Pending than before, according to the table ``survival``."""
     return [row["node_lost"] for row in survival.rows() if (row["new_pending"] or 0) > (row["old_pending"] or 0)]
 
@@ -28,7 +28,7 @@ def capacity_findings(change: Change, survival: Table) -> Iterator[Finding]:
     """Warn if total requests grow, or if a node failure leaves more pods Pending than before."""
     if change.is_restart:
         return
-    increases = _more_requested(change)
+    increases = _request_increases(change)
     old, new = (max(filter(None, survival.columns[f"{side}_pending"]), default=0) for side in ("old", "new"))
     parts = [f"total requests grow: {listed(increases)}"] if increases else []
     if new > old + max(0, len(change.new.surplus) - len(change.restarted.surplus)):
@@ -44,22 +44,22 @@ def capacity_findings(change: Change, survival: Table) -> Iterator[Finding]:
             message=text,
             summary=parts[-1],
             # otherwise a node would be blamed
-            cause=_grown_workload(change) if increases and change.has_other_nodes else None,
+            cause=_grown_workload(change) if increases and change.changes_nodes else None,
         )
 
 
 def _grown_workload(change: Change) -> Key | None:
     """Return the first edited workload whose pods request more CPU or memory in total, or None."""
 
-    def requested(side: Side, key: Key) -> np.ndarray:
+    def requested(side: ClusterView, key: Key) -> np.ndarray:
         return side.state.template_requests[side.state.pod_template[side.pods.get(key, [])]][:, [CPU, MEMORY]].sum(0)
 
     return next((key for key in change.edits if any(requested(change.new, key) > requested(change.old, key))), None)
 
 
-def _more_requested(change: Change) -> list[str]:
+def _request_increases(change: Change) -> list[str]:
     """Describe the growth of total CPU and memory requests, such as ``+2 CPU``; empty if neither grows."""
-    totals = [side.requested + _of_waiting(change, side) for side in (change.restarted, change.new)]
+    totals = [side.requested + _unscheduled_requests(change, side) for side in (change.restarted, change.new)]
     totals[1] = totals[1] - _daemons_on_added_nodes(change)
     amounts = ((CPU, "CPU", human_cpu), (MEMORY, "memory", human_bytes))
     return [f"+{text(totals[1][i] - totals[0][i])} {name}" for i, name, text in amounts if totals[1][i] > totals[0][i]]
@@ -70,19 +70,19 @@ def _daemons_on_added_nodes(change: Change) -> np.ndarray | int:
     state = change.new.state
     added = [row for name, row in state.node_index.items() if name not in change.old.state.node_index]
     templates = (
-        state.templates[state.pod_template[pod]] for pod in pods_on(state, added) if belongs_to_node(state, pod)
+        state.templates[state.pod_template[pod]] for pod in pods_on_nodes(state, added) if belongs_to_node(state, pod)
     )
-    return sum(state.requests_of(template, template.requests) for template in templates)
+    return sum(state.request_vector(template, template.requests) for template in templates)
 
 
-def _of_waiting(change: Change, side: Side) -> np.ndarray | int:
+def _unscheduled_requests(change: Change, side: ClusterView) -> np.ndarray | int:
     """Sum the requests, per resource, of the replicas of workloads that run no pod on either side."""
-    owners = (side.workloads[key] for key in change.waiting if key[0] in WITH_REPLICAS)
+    owners = (side.workloads[key] for key in change.workloads_without_pods if key[0] in SCALABLE_KINDS)
     templates = ((owner.replicas, owner.workload.template) for owner in owners)
-    return sum(replicas * side.state.requests_of(template, template.requests) for replicas, template in templates)
+    return sum(replicas * side.state.request_vector(template, template.requests) for replicas, template in templates)
 
 
-class Rooms(NamedTuple):
+class HeadroomChange(NamedTuple):
     """How many more pods of one *size* fit before and after a change, each as (with all nodes, at N-1)."""
 
     size: str
@@ -90,7 +90,7 @@ class Rooms(NamedTuple):
     new: tuple[int, int]
 
     @property
-    def gain(self) -> str:
+    def increase_text(self) -> str:
         """A sentence on the increase in headroom; empty if neither value grows or one of them shrinks."""
         if self.new == self.old or any(map(lt, self.new, self.old)):
             return ""
@@ -98,24 +98,28 @@ class Rooms(NamedTuple):
         return f"Headroom for pods {self.size} grows: {changes[0]} (N-1: {changes[1]})"
 
 
-def rooms_of(change: Change) -> Rooms | None:
+def compare_headroom(change: Change) -> HeadroomChange | None:
     """Measure the headroom on both sides, in pods of the old side's median size.
 
     Returns None unless the change adds requests or pods, or edits nodes.
     """
     if change.is_restart:
         return None
-    if not (_more_requested(change) or change.has_other_nodes or _pods(change.new) > _pods(change.restarted)):
+    if not (
+        _request_increases(change)
+        or change.changes_nodes
+        or _active_pod_count(change.new) > _active_pod_count(change.restarted)
+    ):
         return None
     pod = median_pod(change.old.state, change.new.state)
-    return Rooms(pod.size, *(_headroom(side, pod) for side in (change.restarted, change.new)))
+    return HeadroomChange(pod.size, *(_headroom(side, pod) for side in (change.restarted, change.new)))
 
 
-def _pods(side: Side) -> int:
+def _active_pod_count(side: ClusterView) -> int:
     return int(side.state.pod_active.sum()) - len(side.surplus)
 
 
-def headroom_findings(headroom: Rooms) -> Iterator[Finding]:
+def headroom_findings(headroom: HeadroomChange) -> Iterator[Finding]:
     """Warn if fewer pods fit after the change, with all nodes or at N-1."""
     size, old, new = headroom
     if new[0] < old[0] or new[1] < old[1]:
@@ -131,9 +135,12 @@ def headroom_findings(headroom: Rooms) -> Iterator[Finding]:
         )
 
 
-def _headroom(side: Side, pod: OnePod) -> tuple[int, int]:
+def _headroom(side: ClusterView, pod: PodIncrement) -> tuple[int, int]:
     """Return how many copies of *pod* fit with all nodes, and after the worst single node failure."""
-    state, search = side.state, Search(profile=side.placed.framework.profile)
-    now, after_failures = room(state, pod, REQUESTS, search).fits, RoomsAfterLosses(state, pod, [REQUESTS], search)
-    after = (after_failures.after(side.lose(failed_nodes))[0].fits for failed_nodes in losses(state, 1))
+    state, search = side.state, SearchOptions(profile=side.placed.framework.profile)
+    now, after_failures = (
+        count_capacity(state, pod, REQUESTS, search).fits,
+        CapacityAfterFailures(state, pod, [REQUESTS], search),
+    )
+    after = (after_failures.after(side.fail_nodes(failed_nodes))[0].fits for failed_nodes in choose_node_sets(state, 1))
     return now, min(now, min(after, default=0))

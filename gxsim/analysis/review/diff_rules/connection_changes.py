@@ -5,49 +5,49 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.connectivity.open_ports import alike_pairs
-from gxsim.analysis.connectivity.peers import OUTSIDE, Party, ShortNames, party_outside
-from gxsim.analysis.review.base.network import NetworkSide
+from gxsim.analysis.connectivity.open_ports import uniform_blocks
+from gxsim.analysis.connectivity.peers import OUTSIDE, ConnectionPeer, PeerAbbreviator, external_peer
+from gxsim.analysis.review.base.network import ClusterNetwork
 from gxsim.analysis.review.diff_rules.connection_table import CLOSES, CONNECTION_CHANGES, OPENS
-from gxsim.analysis.review.diff_rules.network_sides import Cause, NetworkSides
-from gxsim.analysis.review.findings import name_of
+from gxsim.analysis.review.diff_rules.network_change import EditLocation, NetworkChange
+from gxsim.analysis.review.findings import qualified_name
 from gxsim.kube.netpol.connections import OpenPorts, PortSet
 from gxsim.kube.netpol.ranges import ALL_PORTS, NO_PORTS
 from gxsim.model.base.table import Joined, Table
 from gxsim.model.k8s.network_policy import EGRESS, INGRESS
 
-MOST_CAUSES = 500  # rows for which the causing edit is looked up
+MAX_CAUSES = 500  # rows for which the causing edit is looked up
 
 
-class Block(NamedTuple):
+class ConnectionChange(NamedTuple):
     """Ports that the change opens or closes from every one of *sources* to every one of *targets*.
 
     Unless it *is_certain*, this holds only for some of their pods or addresses.
     """
 
     opens: bool
-    sources: list[Party]
-    targets: list[Party]
+    sources: list[ConnectionPeer]
+    targets: list[ConnectionPeer]
     ports: PortSet
     is_certain: bool
 
-    def cause(self, sides: NetworkSides) -> Cause:
+    def cause(self, sides: NetworkChange) -> EditLocation:
         """Return the edit responsible for the first source and target."""
-        return sides.cause(self.sources[0], self.targets[0], self.ports, opens=self.opens)
+        return sides.find_cause(self.sources[0], self.targets[0], self.ports, opens=self.opens)
 
 
-def common_workloads(sides: NetworkSides) -> list[Party]:
+def common_workloads(sides: NetworkChange) -> list[ConnectionPeer]:
     """List the workloads of the new side that also exist on the old side."""
     return [party for vertex, party in sides.new.parties.workloads.items() if vertex in sides.old.parties.workloads]
 
 
-def changed_blocks(sides: NetworkSides) -> list[Block]:
+def find_connection_changes(sides: NetworkChange) -> list[ConnectionChange]:
     """List all connections that the change opens, then all that it closes.
 
     External hosts are represented by one host for any address, plus one per added or removed ipBlock range.
     """
     workloads = common_workloads(sides)
-    hosts = [OUTSIDE, *map(party_outside, sorted(_cidrs(sides.old) ^ _cidrs(sides.new)))]
+    hosts = [OUTSIDE, *map(external_peer, sorted(_cidrs(sides.old) ^ _cidrs(sides.new)))]
     parties = [*workloads, *hosts]
     old_parties = [*(sides.old.parties.workloads[workload.vertex] for workload in workloads), *hosts]
     old, new = sides.old.connections.matrix(old_parties, old_parties), sides.new.connections.matrix(parties, parties)
@@ -58,7 +58,7 @@ def changed_blocks(sides: NetworkSides) -> list[Block]:
     blocks = []
     for opens in (True, False):
         numbers: dict[tuple[PortSet, bool], int] = {}
-        differences = (_gain(*(pair if opens else pair[::-1])) for pair in pairs)
+        differences = (_newly_open_ports(*(pair if opens else pair[::-1])) for pair in pairs)
         codes = np.array(
             [numbers.setdefault(opened, len(numbers)) if opened[0] else -1 for opened in differences], np.int32
         )[pair_codes]
@@ -66,18 +66,20 @@ def changed_blocks(sides: NetworkSides) -> list[Block]:
         for lines in (codes[first_host:], codes.T[first_host:]):  # do not repeat for each range what holds for any host
             lines[1:][lines[1:] == lines[0]] = -1
         changes = list(numbers)
-        for rows, columns, code in alike_pairs(codes):
-            blocks.append(Block(opens, [parties[at] for at in rows], [parties[at] for at in columns], *changes[code]))
+        for rows, columns, code in uniform_blocks(codes):
+            blocks.append(
+                ConnectionChange(opens, [parties[at] for at in rows], [parties[at] for at in columns], *changes[code])
+            )
     return blocks
 
 
-def _gain(before: OpenPorts, after: OpenPorts) -> tuple[PortSet, bool]:
+def _newly_open_ports(before: OpenPorts, after: OpenPorts) -> tuple[PortSet, bool]:
     """Return the ports that are more open *after* than *before*, and whether all go from denied to surely allowed."""
     ports = (after.possible - before.possible) | (after.certain - before.certain)
     return ports, ports - (after.certain - before.possible) == NO_PORTS
 
 
-def _cidrs(side: NetworkSide) -> set[str]:
+def _cidrs(side: ClusterNetwork) -> set[str]:
     """Return the CIDRs in the ipBlocks of the enforced policies, except those for all addresses."""
     rules = (
         rule
@@ -89,26 +91,26 @@ def _cidrs(side: NetworkSide) -> set[str]:
     return {cidr for block in blocks for cidr in (block.cidr, *block.excepted) if not cidr.endswith("/0")}
 
 
-def ports_text(ports: PortSet) -> str:
+def format_ports(ports: PortSet) -> str:
     """Format *ports* in the shortest way, such as ``TCP 80``, ``all ports`` or ``all but TCP 80``."""
     return "all ports" if ports == ALL_PORTS else min(str(ports), f"all but {ALL_PORTS - ports}", key=len)
 
 
-def changes_table(sides: NetworkSides, blocks: Sequence[Block]) -> Table:
+def changes_table(sides: NetworkChange, blocks: Sequence[ConnectionChange]) -> Table:
     """Build the table ``connection_changes``."""
-    names = ShortNames(list(sides.new.parties.workloads.values()))
+    names = PeerAbbreviator(list(sides.new.parties.workloads.values()))
 
-    def rows(blocks: Iterable[Block]) -> Iterator[dict[str, object]]:
+    def rows(blocks: Iterable[ConnectionChange]) -> Iterator[dict[str, object]]:
         for number, block in enumerate(blocks):
-            key, file, line = block.cause(sides) if number < MOST_CAUSES else Cause()
+            key, file, line = block.cause(sides) if number < MAX_CAUSES else EditLocation()
             yield {
                 "change": OPENS if block.opens else CLOSES,
-                "from": Joined(tuple(names.of(block.sources))),
-                "to": Joined(tuple(names.of(block.targets))),
-                "ports": ports_text(block.ports),
+                "from": Joined(tuple(names.abbreviate(block.sources))),
+                "to": Joined(tuple(names.abbreviate(block.targets))),
+                "ports": format_ports(block.ports),
                 "is_certain": block.is_certain,
                 "pairs": len(block.sources) * len(block.targets),
-                "cause": f"{key[0]} {name_of(key)}" if key else "",
+                "cause": f"{key[0]} {qualified_name(key)}" if key else "",
                 "file": file,
                 "line": line,
             }

@@ -23,7 +23,7 @@ CONNECTION_CHANGES = TableSchema(
 )
 
 
-def changes_in(table: Table, namespaces: Iterable[str]) -> Table:
+def filter_by_namespace(table: Table, namespaces: Iterable[str]) -> Table:
     """Return the rows of *table* that have a source or target in one of *namespaces*."""
     wanted = {"*", *namespaces}
     return table.schema.table(

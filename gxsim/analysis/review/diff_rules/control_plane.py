@@ -3,22 +3,22 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from gxsim.analysis.core.control_plane_losses import ControlPlaneLosses
+from gxsim.analysis.core.control_plane_failures import ControlPlaneFailures
 from gxsim.analysis.core.failures import FailureKey, failures_by_key
 from gxsim.analysis.core.runner import with_leader
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.edits.rollouts import loses_control_plane
 from gxsim.analysis.outage.outages import CONTROL_PLANE
-from gxsim.analysis.review.base.change import Change, Side
-from gxsim.analysis.review.diff_rules.loss_areas import NODE, ZONE, label_with_leader
+from gxsim.analysis.review.base.change import Change, ClusterView
+from gxsim.analysis.review.diff_rules.failure_domains import NODE, ZONE, label_with_leader
 from gxsim.analysis.review.findings import ERROR, Finding, Key
 from gxsim.simulation.raft.control_plane_roles import control_plane_roles
 from gxsim.util.units import counted
 
-STOPPED = "until repaired"
+UNTIL_REPAIRED = "until repaired"
 
 
-def leader_of(side: Side) -> str:
+def control_plane_leader(side: ClusterView) -> str:
     """Return the node whose controller manager and scheduler lead; empty if the control plane is external."""
     control_plane = side.placed.case.model.control_plane
     control_plane_nodes = [
@@ -27,7 +27,7 @@ def leader_of(side: Side) -> str:
     return with_leader(control_plane, control_plane_nodes).leader or next(iter(control_plane_nodes), "")
 
 
-def servers_of(side: Side) -> list[str]:
+def control_plane_node_names(side: ClusterView) -> list[str]:
     """List the names of the nodes that run kube-apiserver or etcd."""
     roles = control_plane_roles(side.state, side.placed.case.model)
     return [side.state.nodes[node].name for node in dict.fromkeys((*roles.api_servers, *roles.etcd))]
@@ -35,9 +35,9 @@ def servers_of(side: Side) -> list[str]:
 
 def control_plane_findings(change: Change) -> Iterator[Finding]:
     """Report an error if the change removes the control plane, or makes one node or zone critical to it."""
-    if not change.has_other_model and all(kind != "Node" for kind, *_ in change.edits):
+    if not change.changes_model and all(kind != "Node" for kind, *_ in change.edits):
         return
-    before, after = servers_of(change.old), servers_of(change.new)
+    before, after = control_plane_node_names(change.old), control_plane_node_names(change.new)
     nodes = [("Node", "", name) for name in (*(name for name in before if name not in after), *after)]
     cause = change.edits.first(nodes)
     if loses_control_plane(change.old.placed, change.new.placed):
@@ -48,26 +48,26 @@ def control_plane_findings(change: Change) -> Iterator[Finding]:
             _finding(NODE, cause, f"{text} (was {counted(len(before), 'node')})", text), effect=Verdict.PERMANENT_OUTAGE
         )
         return
-    old, new = _stopping(change.old), _stopping(change.new)
+    old, new = _critical_domains(change.old), _critical_domains(change.new)
     for kind in (NODE, ZONE):
         if kind in old:
             return
         if kind in new:
             domain, why = new[kind]
-            message = f"losing {label_with_leader(domain, leader_of(change.new))} now takes it down {STOPPED} ({why})"
+            message = f"losing {label_with_leader(domain, control_plane_leader(change.new))} now takes it down {UNTIL_REPAIRED} ({why})"
             yield _finding(kind, cause, message, f"losing {domain.label} takes down the control plane")
             return
 
 
-def _stopping(side: Side) -> dict[str, tuple[FailureKey, str]]:
+def _critical_domains(side: ClusterView) -> dict[str, tuple[FailureKey, str]]:
     """Find the first node and the first zone whose failure takes down the control plane, each with the reason.
 
     The result is keyed by failure kind. The leader's node and zone are tried first.
     """
-    control_plane_nodes, domains = {*servers_of(side)}, failures_by_key(side.state)
+    control_plane_nodes, domains = {*control_plane_node_names(side)}, failures_by_key(side.state)
     if not control_plane_nodes:
         return {}
-    failures, leader = ControlPlaneLosses(side.state, side.placed.case.model), leader_of(side)
+    failures, leader = ControlPlaneFailures(side.state, side.placed.case.model), control_plane_leader(side)
     critical = dict[str, tuple[FailureKey, str]]()
     for domain in sorted(domains, key=lambda domain: side.state.node_index.get(leader) not in domains[domain].nodes):
         failed_nodes = tuple(
@@ -84,7 +84,7 @@ def _finding(kind: str, cause: Key | None, message: str, summary: str) -> Findin
         rule=f"{kind}-loss",
         severity=ERROR,
         before="none",
-        after=STOPPED,
+        after=UNTIL_REPAIRED,
         message=message,
         summary=summary,
         fix=f"Keep at least three control-plane nodes{' in separate zones' if kind == ZONE else ''}",

@@ -3,14 +3,14 @@
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from gxsim.analysis.review.base.change import Change, Side
+from gxsim.analysis.review.base.change import Change, ClusterView
 from gxsim.analysis.review.findings import CLUSTER, WARNING, Finding, Key
 from gxsim.kube.state import CPU, MEMORY
-from gxsim.loader.nodes.prices import PRICE, Price, checked_price, money, per_month
+from gxsim.loader.nodes.prices import PRICE, Price, checked_price, format_money, monthly_cost
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.util.units import listed
 
-LEAST_PER_MONTH = 0.005  # smaller amounts would print as 0.00
+MIN_MONTHLY_INCREASE = 0.005  # smaller amounts would print as 0.00
 
 
 def cost_findings(change: Change) -> tuple[list[Finding], list[Note]]:
@@ -24,45 +24,45 @@ def cost_findings(change: Change) -> tuple[list[Finding], list[Note]]:
     added, removed = Counter(new.items()) - Counter(old.items()), Counter(old.items()) - Counter(new.items())
     if added or removed:
         used = [price for _, price in (*added, *removed)]
-        findings = [*_dearer_nodes(old, new, added=dict(added.keys()), removed=dict(removed.keys()))]
+        findings = [*_node_cost_findings(old, new, added=dict(added.keys()), removed=dict(removed.keys()))]
     else:
-        used, findings = [*new.values()], [*_dearer_requests(change, new.values())]
+        used, findings = [*new.values()], [*_request_cost_findings(change, new.values())]
     return findings, [*_notes(used, is_reported=bool(findings))]
 
 
-def _prices(side: Side) -> dict[str, Price | None]:
+def _prices(side: ClusterView) -> dict[str, Price | None]:
     return {node.name: checked_price(node) for node in side.state.nodes}
 
 
 def _money(amount: float | None, prices: Iterable[Price | None]) -> str:
-    return money(amount, next((price.currency for price in prices if price), ""))
+    return format_money(amount, next((price.currency for price in prices if price), ""))
 
 
 Prices = dict[str, Price | None]
 
 
-def _dearer_nodes(old: Prices, new: Prices, *, added: Prices, removed: Prices) -> Iterator[Finding]:
+def _node_cost_findings(old: Prices, new: Prices, *, added: Prices, removed: Prices) -> Iterator[Finding]:
     """Warn if the *added* nodes cost more per month than the *removed* ones, provided all their prices are known."""
-    if per_month([*added.values(), *removed.values()]) is None:
+    if monthly_cost([*added.values(), *removed.values()]) is None:
         return
-    increase = (per_month(added.values()) or 0.0) - (per_month(removed.values()) or 0.0)
-    if increase >= LEAST_PER_MONTH:
-        before, after = (_money(per_month(side.values()), added.values()) for side in (old, new))
+    increase = (monthly_cost(added.values()) or 0.0) - (monthly_cost(removed.values()) or 0.0)
+    if increase >= MIN_MONTHLY_INCREASE:
+        before, after = (_money(monthly_cost(side.values()), added.values()) for side in (old, new))
         text = f"node cost rises by {_money(increase, added.values())} a month"
         total = "" if "unknown" in (before, after) else f" ({before} → {after})"
         yield _finding(text, total, (before, after), cause=("Node", "", min(added)))
 
 
-def _dearer_requests(change: Change, prices: Iterable[Price | None]) -> Iterator[Finding]:
+def _request_cost_findings(change: Change, prices: Iterable[Price | None]) -> Iterator[Finding]:
     """Warn if requests cost more: the price of all nodes times the mean requested share of CPU and memory."""
     prices = [*prices]
-    if not (total := per_month(prices)):
+    if not (total := monthly_cost(prices)):
         return
     allocatable = change.new.state.allocatable[:, [CPU, MEMORY]].sum(axis=0).clip(1)
     old, new = (
         total * float((side.requested[[CPU, MEMORY]] / allocatable).mean()) for side in (change.restarted, change.new)
     )
-    if new - old >= LEAST_PER_MONTH:
+    if new - old >= MIN_MONTHLY_INCREASE:
         text = f"the cost of requests rises by {_money(new - old, prices)} a month"
         yield _finding(text, f" (all nodes cost {_money(total, prices)})", (_money(old, prices), _money(new, prices)))
 
@@ -86,6 +86,6 @@ def _notes(prices: list[Price | None], *, is_reported: bool) -> Iterator[Note]:
     if is_reported and dates:
         reason = f"on-demand list prices of {listed(dates)}; override with {PRICE}"
         yield Note(category=ASSUMED, subject="cost", reason=reason, first=True)
-    elif any(prices) and per_month(prices) is None:
+    elif any(prices) and monthly_cost(prices) is None:
         reason = f"not compared; annotate all nodes with {PRICE} in one currency"
         yield Note(category=ASSUMED, subject="cost", reason=reason, first=True)

@@ -10,12 +10,12 @@ from pathlib import Path
 from gxsim.analysis.review.base.change import Change
 from gxsim.analysis.review.base.edits import differing_path
 from gxsim.analysis.review.check_rules.manifest_rules import api_version_findings, unknown_field_finding, unknown_fields
-from gxsim.analysis.review.findings import WARNING, Finding, Key, name_of
-from gxsim.analysis.review.source.sides import Sides
+from gxsim.analysis.review.findings import WARNING, Finding, Key, qualified_name
+from gxsim.analysis.review.source.sides import ChangeInputs
 from gxsim.loader.case import Case
-from gxsim.loader.files.documents import Document, subject_of
+from gxsim.loader.files.documents import Document, describe_document
 from gxsim.loader.objects.precedence import identity_of
-from gxsim.loader.render.placeholders import ABOUT_STAND_INS
+from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from gxsim.model.base.notes import LEFT_OUT, NO_EFFECT, Note, NoteCode
 
 
@@ -35,7 +35,7 @@ def schema_findings(change: Change) -> Iterator[Finding]:
             )
 
 
-def duplicate_findings(sides: Sides) -> Iterator[Finding]:
+def duplicate_findings(sides: ChangeInputs) -> Iterator[Finding]:
     """Warn of each new or edited definition that a later, different definition of the same object overrides."""
     subjects = {note.subject for note in sides.new.notes if note.code is NoteCode.DUPLICATE}
     if not subjects:
@@ -46,18 +46,18 @@ def duplicate_findings(sides: Sides) -> Iterator[Finding]:
         for document in (
             definition
             for definition in overridden
-            if definition.value not in known and subject_of(definition) in subjects
+            if definition.value not in known and describe_document(definition) in subjects
         ):
             file, line = sides.locate(document, differing_path(last.value, document.value))
             other = ":".join(map(str, filter(None, sides.locate(last, ()))))
             yield Finding(
-                object=name_of(key),
+                object=qualified_name(key),
                 rule="duplicate",
                 severity=WARNING,
                 before="",
                 after=f"overridden by {other}",
                 message=f"the {key[0]} is defined twice, and {other} overrides this edit",
-                summary=f"{key[0]} {name_of(key)} is defined twice, in {file} and {other}",
+                summary=f"{key[0]} {qualified_name(key)} is defined twice, in {file} and {other}",
                 cause=key,
                 file=file,
                 line=line,
@@ -74,12 +74,12 @@ def _definitions(case: Case) -> dict[Key, list[Document]]:
 
 def notes_on_ignored(old: Iterable[Note], new: Sequence[Note]) -> list[Note]:
     """Return the *new* notes on skipped or ineffective input that the *old* side lacks, marked to be shown first."""
-    known = {_meaning(note) for note in old if note.category in (LEFT_OUT, NO_EFFECT)}
-    added = (note for note in new if note.category in (LEFT_OUT, NO_EFFECT) and _meaning(note) not in known)
-    return [replace(note, about=ABOUT_STAND_INS, first=True) for note in added]
+    known = {_comparison_key(note) for note in old if note.category in (LEFT_OUT, NO_EFFECT)}
+    added = (note for note in new if note.category in (LEFT_OUT, NO_EFFECT) and _comparison_key(note) not in known)
+    return [replace(note, about=ABOUT_PLACEHOLDERS, first=True) for note in added]
 
 
-def _meaning(note: Note) -> tuple[str, tuple[bytes, ...]]:
+def _comparison_key(note: Note) -> tuple[str, tuple[bytes, ...]]:
     """Return a key for comparing *note* between sides: its text without folders and lines, and skipped content."""
     text = f"{note.subject}: {note.reason}"
     for file in note.files:

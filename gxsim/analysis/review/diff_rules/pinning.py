@@ -5,54 +5,59 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from gxsim.analysis.review.base.change import Change
-from gxsim.analysis.review.base.next_pod import SELECTOR, TAINTS, VOLUME, Nodes, narrowest_cause, nodes_left
-from gxsim.analysis.review.diff_rules.workload import Pair, new_jobs, pairs
-from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, key_of
+from gxsim.analysis.review.base.next_pod import SELECTOR, TAINTS, VOLUME, NodeFilter, combine_filters, narrowest_filter
+from gxsim.analysis.review.diff_rules.workload import WorkloadChange, existing_workloads, new_jobs
+from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, parse_key
 from gxsim.util.units import counted, listed
 
-MOST_NAMED = 3
+MAX_NAMED = 3
 # Kinds whose edits can take nodes away from a workload that is not edited itself.
-NODES, VOLUMES = ("Node", "LimitRange"), ("PersistentVolume", "PersistentVolumeClaim")
+NODE_KINDS, VOLUME_KINDS = ("Node", "LimitRange"), ("PersistentVolume", "PersistentVolumeClaim")
 
 
 def pinning_findings(change: Change) -> Iterator[Finding]:
     """Report workloads newly restricted to one zone, one node or none, and DaemonSets that leave nodes."""
-    old, new = Nodes(change.old), Nodes(change.new)
-    affects_all = any(kind in (*NODES, *VOLUMES) for kind, *_ in change.edits)
-    unready = {key_of(row["workload"]) for row in change.rollout.unready}
-    unready -= {key_of(row["workload"]) for row in change.restart.unready}
-    for pair in (pair for pair in pairs(change) if affects_all or pair.key in change.edits):
+    old, new = NodeFilter(change.old), NodeFilter(change.new)
+    affects_all = any(kind in (*NODE_KINDS, *VOLUME_KINDS) for kind, *_ in change.edits)
+    unready = {parse_key(row["workload"]) for row in change.rollout.unready}
+    unready -= {parse_key(row["workload"]) for row in change.restart.unready}
+    for pair in (pair for pair in existing_workloads(change) if affects_all or pair.key in change.edits):
         if pair.key[0] == "DaemonSet":
-            yield from _uncovered(pair, old, new)
+            yield from _daemon_set_findings(pair, old, new)
         elif pair.key[0] != "Job":
-            yield from _pinned(pair, old, new, is_unready=pair.key in unready and pair.key[0] != "CronJob")
+            yield from _pinned_findings(pair, old, new, is_unready=pair.key in unready and pair.key[0] != "CronJob")
     for pair in new_jobs(change):
-        masks = new.of_template(pair.templates[1])
-        if not nodes_left(masks).any():
-            why = narrowest_cause(masks)
+        masks = new.filter_template(pair.templates[1])
+        if not combine_filters(masks).any():
+            why = narrowest_filter(masks)
             yield pair.finding("pinned", ERROR, ("", "none"), "no node fits its pods", detail=why, path=())
 
 
-def _pinned(pair: Pair, old: Nodes, new: Nodes, *, is_unready: bool) -> Iterator[Finding]:
+def _pinned_findings(pair: WorkloadChange, old: NodeFilter, new: NodeFilter, *, is_unready: bool) -> Iterator[Finding]:
     """Report a workload whose replacement pods newly fit on no node, on one node only, or in one zone only."""
-    before, after = old.of_pods(pair.old_key, pair.templates[0]), new.of_pods(pair.key, pair.templates[1])
+    before, after = (
+        old.filter_replacements(pair.old_key, pair.templates[0]),
+        new.filter_replacements(pair.key, pair.templates[1]),
+    )
     eligible_before, eligible_after = (
-        [nodes for nodes in map(nodes_left, before) if nodes.any()],
-        [*map(nodes_left, after)],
+        [nodes for nodes in map(combine_filters, before) if nodes.any()],
+        [*map(combine_filters, after)],
     )
     stranded = [masks for masks, nodes in zip(after, eligible_after, strict=True) if not nodes.any()]
     if eligible_before and len(stranded) > len(before) - len(eligible_before):
         if not is_unready:  # otherwise the rollout rule reports it
             why, cause = _cause(pair, before, stranded[0])
             states = counted(int(eligible_before[0].sum()), "node"), "none"
-            text = _stranded(pair, new)
+            text = _describe_unschedulable(pair, new)
             detail = f"{why}; was {states[0]}"
             yield pair.finding("pinned", ERROR, states, text, detail=detail, path=(), cause=cause)
         return
-    for level in (level for level in new.areas if not new.is_one(level, new.areas[level] != "")):
-        unpinned = [nodes for nodes in eligible_before if not old.is_one(level, nodes)]
+    for level in (level for level in new.domains if not new.is_single_domain(level, new.domains[level] != "")):
+        unpinned = [nodes for nodes in eligible_before if not old.is_single_domain(level, nodes)]
         pinned = [
-            (masks, nodes) for masks, nodes in zip(after, eligible_after, strict=True) if new.is_one(level, nodes)
+            (masks, nodes)
+            for masks, nodes in zip(after, eligible_after, strict=True)
+            if new.is_single_domain(level, nodes)
         ]
         if (
             len(pinned) > len(eligible_before) - len(unpinned)
@@ -60,7 +65,8 @@ def _pinned(pair: Pair, old: Nodes, new: Nodes, *, is_unready: bool) -> Iterator
             and old.names(level, unpinned[0])
         ):
             masks, nodes = next(
-                (candidate for candidate in pinned if not _was_tied(candidate[1], old, new, eligible_before)), pinned[0]
+                (candidate for candidate in pinned if not _was_pinned(candidate[1], old, new, eligible_before)),
+                pinned[0],
             )
             (why, cause), name = _cause(pair, before, masks), min(new.names(level, nodes))
             states = counted(len(old.names(level, unpinned[0])), level), name
@@ -76,38 +82,40 @@ def _pinned(pair: Pair, old: Nodes, new: Nodes, *, is_unready: bool) -> Iterator
             return
 
 
-def _stranded(pair: Pair, new: Nodes) -> str:
+def _describe_unschedulable(pair: WorkloadChange, new: NodeFilter) -> str:
     """Say that no node fits the replacement pods. Only those of a StatefulSet are named, as they keep their names."""
     if pair.key[0] == "CronJob":
         return "no node fits the next pod"
     if pair.key[0] != "StatefulSet":
         return "no node fits a replacement pod"
-    names = sorted(new.state.pod_names[pod] for pod in new.stranded(pair.key, pair.templates[1]))
-    return f"{listed(names, MOST_NAMED)} cannot be rescheduled once deleted"
+    names = sorted(new.state.pod_names[pod] for pod in new.unschedulable_replacements(pair.key, pair.templates[1]))
+    return f"{listed(names, MAX_NAMED)} cannot be rescheduled once deleted"
 
 
-def _was_tied(nodes: np.ndarray, old: Nodes, new: Nodes, eligible_before: Sequence[np.ndarray]) -> bool:
+def _was_pinned(nodes: np.ndarray, old: NodeFilter, new: NodeFilter, eligible_before: Sequence[np.ndarray]) -> bool:
     """Return True if some pods were already restricted to exactly these *nodes* before the change."""
     return any(old.names("node", eligible) == new.names("node", nodes) for eligible in eligible_before)
 
 
-def _cause(pair: Pair, before: Sequence[dict[str, np.ndarray]], after: dict[str, np.ndarray]) -> tuple[str, Key | None]:
+def _cause(
+    pair: WorkloadChange, before: Sequence[dict[str, np.ndarray]], after: dict[str, np.ndarray]
+) -> tuple[str, Key | None]:
     """Return the filter whose eligible nodes shrink the most, and the edited object behind it."""
     why = min(after, key=lambda cause: after[cause].sum() / max(1, *(masks[cause].sum() for masks in before)))
-    edits, kinds = pair.change.edits, VOLUMES if why == VOLUME else NODES
+    edits, kinds = pair.change.edits, VOLUME_KINDS if why == VOLUME else NODE_KINDS
     others = (key for key in edits if key[0] in kinds and key[1] in ("", pair.key[1]))
     if after[why].all():
         why = "the other nodes are removed"
     return "nodeName" if why == SELECTOR and pair.templates[1].node_name else why, edits.first((pair.key, *others))
 
 
-def _uncovered(pair: Pair, old: Nodes, new: Nodes) -> Iterator[Finding]:
+def _daemon_set_findings(pair: WorkloadChange, old: NodeFilter, new: NodeFilter) -> Iterator[Finding]:
     """Report a DaemonSet that no longer runs on some nodes that remain in the cluster."""
     nodes_before, nodes_after = (
         {side.state.nodes[row].name for row in side.state.pod_node[side.pods[key]]} for side, key in pair.sides
     )
-    masks = new.of_template(pair.templates[1])
-    wanted = new.names("node", masks[SELECTOR] & (masks[TAINTS] | np.isin(new.areas["node"], [*nodes_after])))
+    masks = new.filter_template(pair.templates[1])
+    wanted = new.names("node", masks[SELECTOR] & (masks[TAINTS] | np.isin(new.domains["node"], [*nodes_after])))
     if any(name in new.state.node_index and name not in wanted for name in nodes_before):
         count = len(wanted)
         states = counted(len(nodes_before), "node"), counted(count, "node")

@@ -4,15 +4,24 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from gxsim.analysis.review.base.change import Change, Side
+from gxsim.analysis.review.base.change import Change, ClusterView
 from gxsim.analysis.review.base.edits import at_path
-from gxsim.analysis.review.findings import ERROR, WARNING, FieldPath, Finding, Key, name_of
-from gxsim.kube.apiserver.pod_security import AUDIT, ENFORCE, MODES, PREFIX, WARN, PodViolation, Standard, standard_of
+from gxsim.analysis.review.findings import ERROR, WARNING, FieldPath, Finding, Key, qualified_name
+from gxsim.kube.apiserver.pod_security import (
+    AUDIT,
+    ENFORCE,
+    MODES,
+    PREFIX,
+    WARN,
+    PodSecurityStandard,
+    PodViolation,
+    standard_from_labels,
+)
 from gxsim.kube.apiserver.pod_security_checks import BASELINE
 from gxsim.kube.apiserver.pod_security_enforcement import remaining_violations
-from gxsim.kube.controllers.admission.observed_mutations import admitted
-from gxsim.loader.apply.pod_security import Before, template_path, with_pod_security
-from gxsim.loader.control_plane.releases import release_of
+from gxsim.kube.controllers.admission.observed_admission import apply_observed_mutations
+from gxsim.loader.apply.pod_security import ClusterBeforeEdit, template_path, with_pod_security
+from gxsim.loader.control_plane.releases import detect_release
 from gxsim.loader.objects.objects import WORKLOADS
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.pod import PodTemplate
@@ -20,27 +29,27 @@ from gxsim.model.k8s.pod_security import NamespaceSecurity
 from gxsim.util.units import counted, listed
 
 RULE = "pod-security"
-MOST_FIXES = 4  # per message; a container without a securityContext needs this many
+MAX_FIXES = 4  # per message; a container without a securityContext needs this many
 UNLABELLED = ""  # a pseudo-mode that applies baseline to namespaces without an enforce label
 EFFECTS = {WARN: "kubectl prints a warning", AUDIT: "the audit log records it", UNLABELLED: "no level is enforced"}
 
 
 @dataclass(frozen=True)
-class Judge:
+class PodSecurityView:
     """Evaluates Pod Security on one *side*. *cluster* includes what the running pods reveal about admission."""
 
-    side: Side
+    side: ClusterView
     cluster: Cluster
 
     def labels(self, namespace: str) -> Mapping[str, str]:
         return self.cluster.namespaces.get(namespace) or {}
 
-    def standard(self, namespace: str, mode: str) -> Standard:
+    def standard(self, namespace: str, mode: str) -> PodSecurityStandard:
         """Return the standard that the labels of *namespace* set for *mode*, or privileged if they set none."""
         labels = self.labels(namespace)
         if mode == UNLABELLED:
-            return Standard() if f"{PREFIX}{ENFORCE}" in labels else Standard(BASELINE)
-        return standard_of(labels, mode) if f"{PREFIX}{mode}" in labels else Standard()
+            return PodSecurityStandard() if f"{PREFIX}{ENFORCE}" in labels else PodSecurityStandard(BASELINE)
+        return standard_from_labels(labels, mode) if f"{PREFIX}{mode}" in labels else PodSecurityStandard()
 
     @cached_property
     def templates(self) -> dict[Key, PodTemplate]:
@@ -48,7 +57,7 @@ class Judge:
         state = self.side.state
         owners = ((row, owner) for row, owner in enumerate(state.owners) if not owner.workload.finished)
         templates = {
-            owner.full_key: admitted(state, row, owner.workload.template)
+            owner.full_key: apply_observed_mutations(state, row, owner.workload.template)
             for row, owner in owners
             if self.side.workloads.get(owner.full_key) is owner
         }
@@ -57,10 +66,10 @@ class Judge:
 
     @cached_property
     def _server(self) -> NamespaceSecurity:
-        release = release_of(self.side.placed.case.model, self.cluster.nodes).release
+        release = detect_release(self.side.placed.case.model, self.cluster.nodes).release
         return NamespaceSecurity(server_minor=release.minor)
 
-    def violations(self, key: Key, standard: Standard, *, is_enforced: bool) -> list[PodViolation]:
+    def violations(self, key: Key, standard: PodSecurityStandard, *, is_enforced: bool) -> list[PodViolation]:
         """List how the next pod of *key* violates *standard*.
 
         The effects of webhooks and exemptions are known only if the standard is enforced.
@@ -74,24 +83,28 @@ def pod_security_findings(change: Change) -> Iterator[Finding]:
     if not any(kind in ("Namespace", "Pod", *WORKLOADS) for kind, _, _ in change.edits):
         return
     old, new = change.sides.old, change.sides.new
-    after = with_pod_security(change.new.state.cluster, new.model, new.objects, Before(old.cluster, old.objects))
-    views = Judge(change.old, change.old.state.cluster), Judge(change.new, after)
+    after = with_pod_security(
+        change.new.state.cluster, new.model, new.objects, ClusterBeforeEdit(old.cluster, old.objects)
+    )
+    views = PodSecurityView(change.old, change.old.state.cluster), PodSecurityView(change.new, after)
     namespaces = (key[2] for key in change.edits if key[0] == "Namespace" and key not in change.refused)
     relabelled = [name for name in namespaces if _is_relabelled(name, *views)]
     for namespace in relabelled:
         if not change.edits.removes(("Namespace", "", namespace)):
-            yield from _lowered(change, namespace, *views)
+            yield from _lowered_level_findings(change, namespace, *views)
     for key in views[1].templates:
         if key in change.edits or (key[1] in relabelled and key[0] != "Pod"):
-            findings = (_violating(change, key, mode, *views) for mode in (*MODES, UNLABELLED))
+            findings = (_violation_finding(change, key, mode, *views) for mode in (*MODES, UNLABELLED))
             yield from [finding for finding in findings if finding][:1]
 
 
-def _is_relabelled(namespace: str, old: Judge, new: Judge) -> bool:
+def _is_relabelled(namespace: str, old: PodSecurityView, new: PodSecurityView) -> bool:
     return any(old.standard(namespace, mode) != new.standard(namespace, mode) for mode in MODES)
 
 
-def _lowered(change: Change, namespace: str, old: Judge, new: Judge) -> Iterator[Finding]:
+def _lowered_level_findings(
+    change: Change, namespace: str, old: PodSecurityView, new: PodSecurityView
+) -> Iterator[Finding]:
     """Warn of the first mode in which *namespace* has a lower level than before."""
     for mode in MODES:
         before, after = old.standard(namespace, mode), new.standard(namespace, mode)
@@ -100,11 +113,13 @@ def _lowered(change: Change, namespace: str, old: Judge, new: Judge) -> Iterator
             text, detail = "the Pod Security level is lowered", f"({mode}: {before.level} → {level})"
             finding = _finding(("Namespace", "", namespace), WARNING, (before.level, level), text, detail)
             finding = replace(finding, fix=f"Keep {PREFIX}{mode}: {before.level} on namespace {namespace}")
-            yield _at(change, finding, ("Namespace", "", namespace), ("metadata", "labels", f"{PREFIX}{mode}"))
+            yield _located(change, finding, ("Namespace", "", namespace), ("metadata", "labels", f"{PREFIX}{mode}"))
             return
 
 
-def _violating(change: Change, key: Key, mode: str, old: Judge, new: Judge) -> Finding | None:
+def _violation_finding(
+    change: Change, key: Key, mode: str, old: PodSecurityView, new: PodSecurityView
+) -> Finding | None:
     """Return a finding if the pods of *key* newly fail a check of the standard for *mode*.
 
     Pods that were already rejected are not reported. The namespace label is blamed unless the template has new
@@ -116,10 +131,10 @@ def _violating(change: Change, key: Key, mode: str, old: Judge, new: Judge) -> F
     if not violations:
         return None
     known = old.violations(old_key, standard if mode == UNLABELLED else before, is_enforced=is_enforced)
-    added = _beyond(violations, known)
+    added = _new_violations(violations, known)
     if not added or (is_enforced and known):
         return None
-    template_violations = _beyond(added, old.violations(old_key, standard, is_enforced=is_enforced))
+    template_violations = _new_violations(added, old.violations(old_key, standard, is_enforced=is_enforced))
     path = template_path(key[0])
     details = _details(template_violations or added, path)
     if is_enforced:
@@ -132,12 +147,12 @@ def _violating(change: Change, key: Key, mode: str, old: Judge, new: Judge) -> F
         text, detail = f"pods violate Pod Security {standard.level}", f"({details}); {EFFECTS[mode]}"
         finding = _finding(key, WARNING, ("", listed([violation.reason for violation in added])), text, detail)
     if template_violations and key in change.edits:
-        return _at(change, finding, key, (*path, *template_violations[0].fixes[0].steps))
+        return _located(change, finding, key, (*path, *template_violations[0].fixes[0].steps))
     label = f"{PREFIX}{mode}{'-version' if before.level == standard.level else ''}"
-    return _at(change, finding, ("Namespace", "", namespace), ("metadata", "labels", label))
+    return _located(change, finding, ("Namespace", "", namespace), ("metadata", "labels", label))
 
 
-def _beyond(violations: Sequence[PodViolation], known: Sequence[PodViolation]) -> list[PodViolation]:
+def _new_violations(violations: Sequence[PodViolation], known: Sequence[PodViolation]) -> list[PodViolation]:
     """Return the *violations* that have a fault which the *known* ones lack, ignoring positions in lists."""
 
     def faults(violation: PodViolation) -> list[tuple[str, str]]:
@@ -154,24 +169,24 @@ def _beyond(violations: Sequence[PodViolation], known: Sequence[PodViolation]) -
 def _details(violations: Sequence[PodViolation], template: Sequence[str]) -> str:
     """List the offending fields with their fixes. *template* is the path of the pod template; empty for a bare pod."""
     fixes = [fix for violation in violations for fix in violation.fixes]
-    more = [f"and {counted(len(fixes) - MOST_FIXES, 'more field')}"] if fixes[MOST_FIXES:] else []
-    return f"{'in the pod template, ' if template else ''}{'; '.join([*map(str, fixes[:MOST_FIXES]), *more])}"
+    more = [f"and {counted(len(fixes) - MAX_FIXES, 'more field')}"] if fixes[MAX_FIXES:] else []
+    return f"{'in the pod template, ' if template else ''}{'; '.join([*map(str, fixes[:MAX_FIXES]), *more])}"
 
 
 def _finding(key: Key, severity: str, states: tuple[str, str], text: str, detail: str) -> Finding:
     return Finding(
-        object=name_of(key),
+        object=qualified_name(key),
         rule=RULE,
         severity=severity,
         before=states[0],
         after=states[1],
         message=f"{text} {detail}",
-        summary=f"{name_of(key)}: {text}",
+        summary=f"{qualified_name(key)}: {text}",
         workloads=() if key[0] == "Namespace" else (key,),
     )
 
 
-def _at(change: Change, finding: Finding, cause: Key, path: FieldPath) -> Finding:
+def _located(change: Change, finding: Finding, cause: Key, path: FieldPath) -> Finding:
     """Locate *finding* at the field *path* of its *cause*, or at the nearest parent that exists."""
     document = change.edits[cause].new if cause in change.edits else None
     if document is None:

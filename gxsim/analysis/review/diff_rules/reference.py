@@ -8,26 +8,26 @@ from gxsim.analysis.review.base.change import Change
 from gxsim.analysis.review.check_rules.reference_rules import (
     PRIORITY,
     WITHOUT_CLASS,
-    Reference,
+    ObjectReference,
     defined_objects,
+    find_references,
     is_undefined,
     missing_target_finding,
-    references,
 )
-from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, name_of
+from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
-from gxsim.kube.apiserver.pod_references import lacking_objects
+from gxsim.kube.apiserver.pod_references import find_absent_references
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.precedence import identity_of
 
 
-def _users(documents: Sequence[Document]) -> dict[Key, Key]:
+def _referrers(documents: Sequence[Document]) -> dict[Key, Key]:
     """Map each object that *documents* refer to, to one object that refers to it."""
     keys = ((document, identity[1:]) for document in documents if (identity := identity_of(document)))
-    return {reference.target: key for document, key in keys for reference in references(document, key[1])}
+    return {reference.target: key for document, key in keys for reference in find_references(document, key[1])}
 
 
-class References:
+class ReferenceChanges:
     """The references that a *change* adds and removes, and whether the input defines their targets."""
 
     def __init__(self, change: Change):
@@ -41,18 +41,19 @@ class References:
     @cached_property
     def in_use(self) -> set[Key]:
         """The objects that the old side refers to, which are therefore assumed to exist."""
-        return set(_users(self.change.sides.old.objects))
+        return set(_referrers(self.change.sides.old.objects))
 
     def lacks(self, target: Key) -> bool:
         """Return True if *target* is neither built in nor defined on either side."""
         return is_undefined(target, self.defined)
 
-    def edited(self) -> Iterator[tuple[Key, list[Reference], list[Reference]]]:
+    def edited(self) -> Iterator[tuple[Key, list[ObjectReference], list[ObjectReference]]]:
         """Yield (key, removed references, added references) for each edited object that remains."""
         for key, edit in self.change.edits.items():
             if edit.new and key not in self.change.refused:
                 old, new = (
-                    {reference.target: reference for reference in references(document, key[1])} for document in edit
+                    {reference.target: reference for reference in find_references(document, key[1])}
+                    for document in edit
                 )
                 yield (
                     key,
@@ -76,7 +77,7 @@ class References:
                 yield from filter(
                     None, (self._likely_missing(key, reference) for reference in added if self.lacks(reference.target))
                 )
-                yield from self._priority(key, removed, added)
+                yield from self._priority_findings(key, removed, added)
 
         yield from self._removed_classes()
 
@@ -84,7 +85,7 @@ class References:
         """Report removed classes that are still in use. A removed PriorityClass is reported per workload instead."""
         edits = self.change.edits
         gone = [key for key in edits if key[0] in WITHOUT_CLASS and key[0] != PRIORITY and edits.removes(key)]
-        users = _users(self.change.sides.new.objects) if gone else {}
+        users = _referrers(self.change.sides.new.objects) if gone else {}
         for key in (key for key in gone if key in users):
             yield Finding(
                 object=key[2],
@@ -92,17 +93,19 @@ class References:
                 severity=ERROR if key[0] == "RuntimeClass" else WARNING,  # no pod is admitted without it
                 before=f"a {key[0]}",
                 after="none",
-                message=f"the {key[0]} is removed, but {users[key][0]} {name_of(users[key])} still uses it",
+                message=f"the {key[0]} is removed, but {users[key][0]} {qualified_name(users[key])} still uses it",
                 summary=f"{key[0]} {key[2]} is removed",
                 cause=key,
             )
 
-    def _likely_missing(self, key: Key, reference: Reference) -> Finding | None:
+    def _likely_missing(self, key: Key, reference: ObjectReference) -> Finding | None:
         """Return a warning on an undefined target, unless the old side already referred to it."""
         finding = None if reference.target in self.in_use else missing_target_finding(key, reference, self.defined)
         return replace(finding, workloads=(key,)) if finding and key in self.change.new.workloads else finding
 
-    def _priority(self, key: Key, removed: Sequence[Reference], added: Sequence[Reference]) -> Iterator[Finding]:
+    def _priority_findings(
+        self, key: Key, removed: Sequence[ObjectReference], added: Sequence[ObjectReference]
+    ) -> Iterator[Finding]:
         """Report a PriorityClass that is replaced or dropped when the value of the old or new class is unknown."""
         old, new = (
             next((reference for reference in group if reference.target[0] == PRIORITY), None)
@@ -119,19 +122,19 @@ class References:
         had_priority = before not in unknown and workload is not None and workload.workload.template.priority > 0
         why = f"the input lacks the value of {' and '.join(unknown)}"
         yield Finding(
-            object=name_of(key),
+            object=qualified_name(key),
             rule="priority",
             severity=ERROR if had_priority else WARNING,
             before=before,
             after=after,
             message=f"PriorityClass {before} → {after} may lower its priority ({why})",
-            summary=f"{name_of(key)}: PriorityClass {before} → {after}",
+            summary=f"{qualified_name(key)}: PriorityClass {before} → {after}",
             cause=key,
             path=old.path,
             workloads=(key,),
         )
 
-    def lacking(self, findings: Sequence[Finding]) -> Iterator[str]:
+    def missing_objects(self, findings: Sequence[Finding]) -> Iterator[str]:
         """Yield the missing objects that an edit's effect depends on, unless *findings* already name them."""
         reported_fields = {(finding.cause, finding.path) for finding in findings}
         reported_workloads = {
@@ -145,13 +148,13 @@ class References:
             ]
             if key not in reported_workloads:
                 targets += self._required(key)
-            yield from (f"{target[0]} {name_of(target)}" for target in targets)
+            yield from (f"{target[0]} {qualified_name(target)}" for target in targets)
 
     def _required(self, key: Key) -> list[Key]:
         """List the missing ServiceAccounts, ConfigMaps and Secrets that the pods of *key* need on only one side."""
         change, required_by_side = self.change, list[set[Key]]()
         for side, side_key in ((change.old, change.old_key(key)), (change.new, key)):
             owner = side.workloads.get(side_key)
-            lacking = lacking_objects(change.new.state.cluster, owner.workload.template) if owner else ()
+            lacking = find_absent_references(change.new.state.cluster, owner.workload.template) if owner else ()
             required_by_side.append({required[:3] for required in lacking if not required.key})
         return sorted(target for target in required_by_side[0] ^ required_by_side[1] if self.lacks(target))

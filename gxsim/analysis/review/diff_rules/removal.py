@@ -5,21 +5,21 @@ from dataclasses import replace
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.review.base.change import Change
-from gxsim.analysis.review.diff_rules.workload import Pair, pairs
-from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, name_of
-from gxsim.kube.apiserver.pod_references import ACCOUNT, lacking_objects
-from gxsim.loader.apply.immutable_fields import CLAIM, remade_objects
+from gxsim.analysis.review.diff_rules.workload import WorkloadChange, existing_workloads
+from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, qualified_name
+from gxsim.kube.apiserver.pod_references import ACCOUNT, find_absent_references
+from gxsim.loader.apply.immutable_fields import PVC_KIND, find_recreated_objects
 from gxsim.util.units import counted, listed
 
-MADE_ANEW = "recreated"
+RECREATED = "recreated"
 
 
 def removal_findings(change: Change) -> Iterator[Finding]:
     """Report removed, replaced and recreated objects, and the remaining workloads that need them."""
-    for pair in pairs(change):
-        yield from _claims(pair)
-    for key in change.touched:
-        yield from _required(change, key)
+    for pair in existing_workloads(change):
+        yield from _removed_pvc_findings(pair)
+    for key in change.affected_workloads:
+        yield from _missing_object_findings(change, key)
     new_keys = {old: new for new, old in change.predecessors.items()}
     for key in filter(change.edits.removes, change.edits):
         if key in new_keys:
@@ -28,34 +28,36 @@ def removal_findings(change: Change) -> Iterator[Finding]:
         elif key in change.old.workloads and key not in change.new.workloads:
             pods = counted(len(change.old.pods[key]), "pod")
             yield _removed(key, pods, f"the {key[0]} is removed, with {pods}")
-        elif key[0] == "Service" and all(service.key != name_of(key) for service in change.new.state.cluster.services):
+        elif key[0] == "Service" and all(
+            service.key != qualified_name(key) for service in change.new.state.cluster.services
+        ):
             yield _removed(key, "a Service", "the Service is removed")
         elif key[0] == "Namespace" and (
-            names := sorted(owner.name for owner in change.new.in_namespace.get(key[2], ()))
+            names := sorted(owner.name for owner in change.new.workloads_by_namespace.get(key[2], ()))
         ):
             text = f"the Namespace is removed, so pruning deletes {listed(names, 3)}"
             yield replace(_removed(key, counted(len(names), "workload"), text, ERROR), effect=Verdict.PERMANENT_OUTAGE)
-    for key, tool in remade_objects(change.sides.old.objects, change.sides.new.objects):
-        loss = "its data may be lost" if key[0] == CLAIM else "all its pods stop at once"
+    for key, tool in find_recreated_objects(change.sides.old.objects, change.sides.new.objects):
+        loss = "its data may be lost" if key[0] == PVC_KIND else "all its pods stop at once"
         text = f"{tool} deletes the {key[0]} to apply this change, so {loss}"
         yield replace(
             _removed(key, "", text, ERROR),
-            after=MADE_ANEW,
-            fix=f"Revert the change to the immutable field of {name_of(key)}, or plan a migration",
-            effect=Verdict.DATA_LOSS if key[0] == CLAIM else Verdict.OUTAGE,
-            summary=f"{tool} deletes {key[0]} {name_of(key)}",
+            after=RECREATED,
+            fix=f"Revert the change to the immutable field of {qualified_name(key)}, or plan a migration",
+            effect=Verdict.DATA_LOSS if key[0] == PVC_KIND else Verdict.OUTAGE,
+            summary=f"{tool} deletes {key[0]} {qualified_name(key)}",
         )
 
 
 def _removed(key: Key, before: str, text: str, severity: str = WARNING) -> Finding:
     return Finding(
-        object=name_of(key),
+        object=qualified_name(key),
         rule="removed",
         severity=severity,
         before=before,
         after="none",
         message=text,
-        summary=f"{key[0]} {name_of(key)} is removed",
+        summary=f"{key[0]} {qualified_name(key)} is removed",
         cause=key,
     )
 
@@ -66,40 +68,42 @@ def _replaced(change: Change, key: Key, replacement: Key) -> Finding:
     A renamed StatefulSet starts with empty volumes, because its name is part of its PVC names.
     """
     loses_data = bool(change.old.workloads[key].workload.claim_templates)
-    summary = f"{replacement[0]} {name_of(replacement)} replaces {key[0]} {name_of(key)}"
+    summary = f"{replacement[0]} {qualified_name(replacement)} replaces {key[0]} {qualified_name(key)}"
     text = f"replaces {key[0]} {key[2]}{' and starts with empty volumes' if loses_data else ''}"
     finding = _removed(replacement, f"{key[0]} {key[2]}", text, ERROR if loses_data else WARNING)
-    finding = replace(finding, fix=f"Confirm that nothing still refers to {name_of(key)}")
+    finding = replace(finding, fix=f"Confirm that nothing still refers to {qualified_name(key)}")
     if loses_data:
         finding = replace(finding, effect=Verdict.DATA_LOSS, fix=f"Keep the name {key[2]}, or migrate its PVCs first")
     return replace(finding, after=f"{replacement[0]} {replacement[2]}", summary=summary, path=("metadata", "name"))
 
 
-def _claims(pair: Pair) -> Iterator[Finding]:
+def _removed_pvc_findings(pair: WorkloadChange) -> Iterator[Finding]:
     """Report removed PVCs that the workload still mounts.
 
     A PVC that is being deleted keeps new pods Pending (PreFilter of the scheduler's VolumeBinding plugin).
     """
-    for key in (("PersistentVolumeClaim", pair.key[1], name) for name in pair.templates[1].lasting_claims):
+    for key in (("PersistentVolumeClaim", pair.key[1], name) for name in pair.templates[1].persistent_claims):
         if pair.change.edits.removes(key):
             text = "new pods stay Pending"
             detail = f"{key[0]} {key[2]} is removed"
             finding = pair.finding("removed", ERROR, (key[2], "none"), text, detail=detail, path=(), cause=key)
-            yield replace(finding, fix=f"Keep PVC {name_of(key)}, or remove the volume from {pair.name}")
+            yield replace(finding, fix=f"Keep PVC {qualified_name(key)}, or remove the volume from {pair.name}")
 
 
-def _required(change: Change, key: Key) -> Iterator[Finding]:
+def _missing_object_findings(change: Change, key: Key) -> Iterator[Finding]:
     """Report ServiceAccounts, ConfigMaps, Secrets and keys that the pods of a workload newly lack.
 
     An object that was never in the input may still exist, and a Secret may now be managed elsewhere, so those are no
     errors.
     """
     template, old = change.new.workloads[key].workload.template, change.old.workloads.get(change.old_key(key))
-    lacking = dict.fromkeys(lacking_objects(change.new.state.cluster, template))
-    known = {*lacking_objects(change.old.state.cluster, old.workload.template)} if old and lacking else set()
+    lacking = dict.fromkeys(find_absent_references(change.new.state.cluster, template))
+    known = {*find_absent_references(change.old.state.cluster, old.workload.template)} if old and lacking else set()
     for required in (required for required in lacking if required not in known):
         source, is_secret = required[:3], required.kind == "Secret"
-        is_removed = source in change.edits and required not in lacking_objects(change.old.state.cluster, template)
+        is_removed = source in change.edits and required not in find_absent_references(
+            change.old.state.cluster, template
+        )
         is_sure = bool(required.key) or is_removed
         if is_secret and not is_sure:
             continue
@@ -110,14 +114,14 @@ def _required(change: Change, key: Key) -> Iterator[Finding]:
             fate += " unless it is created elsewhere"
         text = f"new pods {fate} ({what} is {'removed' if is_removed else 'not in the input'})"
         yield Finding(
-            object=name_of(key),
+            object=qualified_name(key),
             rule="removed" if is_removed else "not-ready",
             severity=ERROR if is_error else WARNING,
             before="",
             after=f"no {what}",
             message=text,
-            summary=f"{name_of(key)} lacks {what}",
-            fix=f"Provide {what}, or remove the reference from {name_of(key)}",
+            summary=f"{qualified_name(key)} lacks {what}",
+            fix=f"Provide {what}, or remove the reference from {qualified_name(key)}",
             cause=source if is_removed else key,
             workloads=(key,),
         )

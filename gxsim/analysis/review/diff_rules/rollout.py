@@ -8,17 +8,17 @@ from math import inf
 
 from gxsim.analysis.core.verdict import Verdict
 from gxsim.analysis.drain.blockers import OUT_OF_MEMORY
-from gxsim.analysis.edits.rolled_out import Interruption
-from gxsim.analysis.edits.rollouts import drain_harm
+from gxsim.analysis.edits.rollout_result import Interruption
+from gxsim.analysis.edits.rollouts import describe_drain_side_effect
 from gxsim.analysis.placement.unschedulable import FARGATE_SCHEDULER
-from gxsim.analysis.review.base.change import Change, Side
+from gxsim.analysis.review.base.change import Change, ClusterView
 from gxsim.analysis.review.check_rules.manifest_rules import rejection_finding
 from gxsim.analysis.review.diff_rules.surge import surge_findings
-from gxsim.analysis.review.diff_rules.workload import Pair
-from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, key_of, name_of
+from gxsim.analysis.review.diff_rules.workload import WorkloadChange
+from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, parse_key, qualified_name
 from gxsim.kube.kubelet.image_pulls import Images
-from gxsim.kube.state import PENDING, workload_of
-from gxsim.kube.state.selection import selected
+from gxsim.kube.state import PENDING, pod_workload_key
+from gxsim.kube.state.selection import service_pod_mask
 from gxsim.model.k8s.fit_error import NODE_AFFINITY_CONSTRAINTS, Constraint
 from gxsim.simulation.dependencies.graph import SERVICE
 from gxsim.simulation.reasons import Reason, brief_text
@@ -32,7 +32,7 @@ def rollout_findings(change: Change, known: Sequence[Finding] = ()) -> Iterator[
 
     Unready pods are left out if a *known* finding on Pod Security, or on a CronJob's quota or nodes, explains them.
     """
-    yield from _stuck_anyway(change)
+    yield from _baseline_stall_findings(change)
     if change.is_restart:
         return
     explained = {
@@ -48,11 +48,18 @@ def rollout_findings(change: Change, known: Sequence[Finding] = ()) -> Iterator[
         if finding.rule == "pod-security" and finding.after == "refused"
         for key in finding.workloads
     }
-    unready = (finding for finding in _unready(change) if finding.workloads[0] not in insecure)
+    unready = (finding for finding in _unready_findings(change) if finding.workloads[0] not in insecure)
     yield from (
         finding for finding in unready if finding.workloads[0][0] != "CronJob" or finding.workloads[0] not in explained
     )
-    for rule in (_interrupted, _lesser, _drains, _stopped, _other_schedulers, surge_findings):
+    for rule in (
+        _outage_findings,
+        _preempted_and_held_findings,
+        _node_removal_findings,
+        _paused_findings,
+        _unknown_scheduler_findings,
+        surge_findings,
+    ):
         yield from rule(change)
 
 
@@ -60,7 +67,7 @@ def _finding(
     key: Key, rule: str, severity: str, states: tuple[str, str], text: str, summary: str, why: Reason | str = ""
 ) -> Finding:
     return Finding(
-        object=name_of(key),
+        object=qualified_name(key),
         rule=rule,
         severity=severity,
         before=states[0],
@@ -70,7 +77,7 @@ def _finding(
         why=why,
         workloads=(key,),
         effect=Verdict.DEGRADED,
-        fix=_unready_fix(name_of(key), why) if rule == "not-ready" else "",
+        fix=_unready_fix(qualified_name(key), why) if rule == "not-ready" else "",
     )
 
 
@@ -86,7 +93,7 @@ def _unready_fix(name: str, why: Reason | str) -> str:
     return f"Relax the scheduling constraints of {name}, or add a node that meets them"
 
 
-def _stuck_anyway(change: Change) -> Iterator[Finding]:
+def _baseline_stall_findings(change: Change) -> Iterator[Finding]:
     """Report rollouts that stall just as a restart would, where nodes lack their images.
 
     It is an error if more nodes lack them than before, and otherwise a warning.
@@ -94,40 +101,40 @@ def _stuck_anyway(change: Change) -> Iterator[Finding]:
     baseline = {row["workload"]: row["unready"] for row in change.restart.unready}
     for row in change.rollout.unready:
         if row["stuck"] and row["workload"] in baseline and row["unready"] <= baseline[row["workload"]]:
-            key, why = key_of(row["workload"]), row["why"]
+            key, why = parse_key(row["workload"]), row["why"]
             old, new = (_nodes_with_images(side, key) for side in (change.old, change.new))
             if new < old.intersection(change.new.state.node_index):
-                text, summary = "the rollout stalls", f"the rollout of {name_of(key)} stalls"
+                text, summary = "the rollout stalls", f"the rollout of {qualified_name(key)} stalls"
                 yield _finding(key, "not-ready", ERROR, ("stuck", "no image"), text, summary, why)
                 continue
             if len(new) == len(change.new.state.nodes):  # not caused by an image; the verdict covers such restarts
                 continue
             text = "the change will not roll out, because any restart stalls"
             yield _finding(
-                key, "not-ready", WARNING, ("stuck", "stuck"), text, f"{name_of(key)} will not roll out", why
+                key, "not-ready", WARNING, ("stuck", "stuck"), text, f"{qualified_name(key)} will not roll out", why
             )
 
 
-def _nodes_with_images(side: Side, key: Key) -> set[str]:
+def _nodes_with_images(side: ClusterView, key: Key) -> set[str]:
     """Return the names of the nodes that have or can pull all images of the workload *key*."""
     state, template = side.state, side.workloads[key].workload.template
-    images = state.records.take(Images)
+    images = state.records.get_or_create(Images)
     return {node.name for row, node in enumerate(state.nodes) if not images.unpullable(state, template, row)}
 
 
-def _unready(change: Change) -> Iterator[Finding]:
+def _unready_findings(change: Change) -> Iterator[Finding]:
     """Report workloads with more unready pods after the rollout than after a restart or before the change."""
     baseline = {row["workload"]: row for row in change.restart.unready}
     state = change.old.state
     pending = (state.pod_active & (state.pod_node == PENDING)).nonzero()[0].tolist()
-    waiting = Counter(workload_of(state, pod) for pod in pending)
+    waiting = Counter(pod_workload_key(state, pod) for pod in pending)
     for row in change.rollout.unready:
-        key, old = key_of(row["workload"]), baseline.get(row["workload"])
+        key, old = parse_key(row["workload"]), baseline.get(row["workload"])
         if (old and row["unready"] <= old["unready"]) or (
-            not row["stuck"] and 0 < row["unready"] <= waiting[name_of(key)]
+            not row["stuck"] and 0 < row["unready"] <= waiting[qualified_name(key)]
         ):
             continue
-        count, pending_before = row["unready"], 0 if row["stuck"] else waiting[name_of(key)]
+        count, pending_before = row["unready"], 0 if row["stuck"] else waiting[qualified_name(key)]
         noun = "new pod" if change.rollout.rolled_out and not pending_before else "pod"
         pods = "new pods are rejected"
         if count:
@@ -135,7 +142,7 @@ def _unready(change: Change) -> Iterator[Finding]:
         text = f"the rollout stalls: {pods}" if row["stuck"] else pods
         if pending_before:
             text += f" (was {pending_before})"
-        summary = f"the rollout of {name_of(key)} stalls" if row["stuck"] else f"{name_of(key)}: {pods}"
+        summary = f"the rollout of {qualified_name(key)} stalls" if row["stuck"] else f"{qualified_name(key)}: {pods}"
         yield _finding(
             key,
             "not-ready",
@@ -147,7 +154,7 @@ def _unready(change: Change) -> Iterator[Finding]:
         )
 
 
-def _interrupted(change: Change) -> Iterator[Finding]:
+def _outage_findings(change: Change) -> Iterator[Finding]:
     """Yield the outages that last longer than in a plain restart of the same pods."""
     restart_s = {outage.vertex: outage.downtime_s for outage in change.restart.interruptions}
     baseline_s = {outage.vertex: outage.downtime_s for outage in change.rollout.baseline_interruptions} | restart_s
@@ -158,9 +165,11 @@ def _interrupted(change: Change) -> Iterator[Finding]:
         before = human_duration(baseline_s[outage.vertex]) if outage.vertex in baseline_s else ""
         when = " in a restart" if outage.vertex in restart_s else ""
         pods = (
-            selected(change.old.state, services[outage.name]).nonzero()[0].tolist() if outage.name in services else []
+            service_pod_mask(change.old.state, services[outage.name]).nonzero()[0].tolist()
+            if outage.name in services
+            else []
         )
-        text = _describe(outage)
+        text = _describe_outage(outage)
         yield Finding(
             object=outage.name,
             rule="no-endpoint" if outage.vertex.kind == SERVICE else "drain",
@@ -172,14 +181,14 @@ def _interrupted(change: Change) -> Iterator[Finding]:
             fix=f"Keep a ready pod behind {outage.name} throughout the change"
             if outage.is_direct
             else f"Keep the dependencies of {outage.name} available",
-            cause=key_of(f"Service {outage.name}"),
-            workloads=change.old.workloads_of(pods),
+            cause=parse_key(f"Service {outage.name}"),
+            workloads=change.old.owning_workloads(pods),
             weight=outage.downtime_s if outage.is_direct else 0.0,
             effect=Verdict.PERMANENT_OUTAGE if outage.is_permanent else Verdict.OUTAGE,
         )
 
 
-def _describe(outage: Interruption) -> str:
+def _describe_outage(outage: Interruption) -> str:
     missing = "goes down" if outage.vertex.kind == SERVICE else "loses quorum"
     if outage.is_permanent:
         return f"{missing} permanently" if outage.is_direct else "loses a dependency permanently"
@@ -190,26 +199,26 @@ def _describe(outage: Interruption) -> str:
     return f"{problem} for {human_duration(outage.observed_s)} {phase}"
 
 
-def _lesser(change: Change) -> Iterator[Finding]:
+def _preempted_and_held_findings(change: Change) -> Iterator[Finding]:
     """Warn of preempted pods, and of rollouts that do not reach all pods."""
     baseline = {row["workload"]: row["pods"] for row in change.restart.preempted}
     for row in (row for row in change.rollout.preempted if row["pods"] > baseline.get(row["workload"], 0)):
-        key, text = key_of(row["workload"]), f"{counted(row['pods'], 'pod')} preempted"
+        key, text = parse_key(row["workload"]), f"{counted(row['pods'], 'pod')} preempted"
         states = str(baseline.get(row["workload"], 0)), str(row["pods"])
-        yield _finding(key, "preempted", WARNING, states, text, f"{name_of(key)}: {text}")
+        yield _finding(key, "preempted", WARNING, states, text, f"{qualified_name(key)}: {text}")
     held = {row["workload"] for row in change.restart.held}
     for row in (row for row in change.rollout.held if row["workload"] not in held):
-        key, text = key_of(row["workload"]), f"not all pods get the new template ({row['why']})"
-        yield _finding(key, "held", WARNING, ("", "held"), text, f"{name_of(key)} does not roll out to all pods")
+        key, text = parse_key(row["workload"]), f"not all pods get the new template ({row['why']})"
+        yield _finding(key, "held", WARNING, ("", "held"), text, f"{qualified_name(key)} does not roll out to all pods")
 
 
-def _edited(change: Change) -> Iterator[Pair]:
-    return (Pair(change, key) for key in change.edits if key in change.new.workloads)
+def _edited(change: Change) -> Iterator[WorkloadChange]:
+    return (WorkloadChange(change, key) for key in change.edits if key in change.new.workloads)
 
 
-def _stopped(change: Change) -> Iterator[Finding]:
+def _paused_findings(change: Change) -> Iterator[Finding]:
     """Warn of workloads that the change pauses or suspends."""
-    held = {key_of(row["workload"]) for row in change.rollout.held}
+    held = {parse_key(row["workload"]) for row in change.rollout.held}
     for pair in _edited(change):
         old, new = pair.old.workload, pair.new.workload
         if new.paused and not old.paused and pair.key not in held:
@@ -222,7 +231,7 @@ def _stopped(change: Change) -> Iterator[Finding]:
             yield pair.finding("held", WARNING, ("", "suspended"), text, detail=detail, path=("spec", "suspend"))
 
 
-def _other_schedulers(change: Change) -> Iterator[Finding]:
+def _unknown_scheduler_findings(change: Change) -> Iterator[Finding]:
     """Warn of pods that newly name a scheduler for which the input shows no evidence."""
     profile = change.sides.new.profile
     known = {profile.scheduler_name, *profile.other_names, FARGATE_SCHEDULER}
@@ -231,7 +240,7 @@ def _other_schedulers(change: Change) -> Iterator[Finding]:
         if (new != old or pair.is_new) and new not in known and not _has_placed(change, new):
             text = f"new pods stay Pending unless scheduler {new} is running"
             states = "" if pair.is_new else old, new
-            yield pair.finding("not-ready", WARNING, states, text, path=pair.in_pod("schedulerName"))
+            yield pair.finding("not-ready", WARNING, states, text, path=pair.pod_field_path("schedulerName"))
 
 
 def _has_placed(change: Change, scheduler: str) -> bool:
@@ -239,7 +248,7 @@ def _has_placed(change: Change, scheduler: str) -> bool:
     return any(pod.node_name and pod.template.scheduler_name == scheduler for pod in change.sides.old.cluster.pods)
 
 
-def _drains(change: Change) -> Iterator[Finding]:
+def _node_removal_findings(change: Change) -> Iterator[Finding]:
     """Report each removed node, and the worst obstacle to draining it."""
     verdicts = {obstacle: verdict for step in change.rollout.removals for obstacle, verdict in step.obstacles.items()}
     ordered = sorted(verdicts, key=lambda obstacle: (obstacle.node, -verdicts[obstacle]))
@@ -247,7 +256,7 @@ def _drains(change: Change) -> Iterator[Finding]:
         key, verdict = ("Node", "", name), verdicts[worst]
         count = sum(verdicts[obstacle] == verdict for obstacle in others)
         more = f" (and {count} more)" if count else ""
-        text, summary = drain_harm(worst._asdict()) + more, f"draining {name} disrupts {worst.pod}"
+        text, summary = describe_drain_side_effect(worst._asdict()) + more, f"draining {name} disrupts {worst.pod}"
         if worst.blocks:
             text = f"the drain is blocked by {worst.pod}{more}: {brief_text(worst.why)}"
             summary = f"the drain of {name} is blocked"

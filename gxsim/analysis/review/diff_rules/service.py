@@ -4,46 +4,46 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from gxsim.analysis.core.verdict import Verdict
-from gxsim.analysis.review.base.change import Change, Side
+from gxsim.analysis.review.base.change import Change, ClusterView
 from gxsim.analysis.review.check_rules.route_rules import (
     BACKENDS,
     EXTERNAL_NAME,
     SERVICE,
     Services,
     broken_route_finding,
-    find_links,
-    find_written_endpoints,
+    find_manual_endpoints,
+    find_route_backends,
     index_services,
     is_resolved,
 )
-from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, name_of
+from gxsim.analysis.review.findings import ERROR, WARNING, Finding, Key, qualified_name
 from gxsim.model.k8s.cluster import Service, ServicePort
-from gxsim.model.k8s.target_ports import declares, port_text, undeclared_ports
+from gxsim.model.k8s.target_ports import find_undeclared_ports, format_port, has_target_port
 
 
 def service_findings(change: Change) -> Iterator[Finding]:
     """Report Services and routes whose requests no longer reach pods, even though the pods may be Ready."""
     namespaces = {key[1] for key in change.edits}
     old, new = (index_services(side) for side in (change.old, change.new))
-    manual_endpoints = find_written_endpoints(change.sides.old), find_written_endpoints(change.sides.new)
+    manual_endpoints = find_manual_endpoints(change.sides.old), find_manual_endpoints(change.sides.new)
     reported = {gap.name for gap in change.rollout.interrupted}
     for key in (key for key in new if key in old and key[1] in namespaces and key not in change.refused):
         if new[key].selector is not None and new[key].type != EXTERNAL_NAME:
-            yield from _target_ports(change, key, old[key], new[key])
-        elif name_of(key) not in reported:
-            yield from _unserved(change, key, (old[key], new[key]), manual_endpoints)
+            yield from _changed_port_findings(change, key, old[key], new[key])
+        elif qualified_name(key) not in reported:
+            yield from _lost_endpoint_findings(change, key, (old[key], new[key]), manual_endpoints)
     for key in (key for key in new if key[1] in namespaces and key not in change.refused):
-        yield from _new_target_ports(change, key, old.get(key), new[key])
+        yield from _new_port_findings(change, key, old.get(key), new[key])
     if any(key[0] in (SERVICE, *BACKENDS) for key in change.edits):
-        yield from _routes(change, old, new)
+        yield from _route_findings(change, old, new)
 
 
-def _selected(side: Side, service: Service) -> list[Key]:
-    owners = side.in_namespace.get(service.namespace, ())
+def _selected_workloads(side: ClusterView, service: Service) -> list[Key]:
+    owners = side.workloads_by_namespace.get(service.namespace, ())
     return [owner.full_key for owner in owners if service.selects(owner.workload.template)]
 
 
-def _unserved(
+def _lost_endpoint_findings(
     change: Change,
     key: Key,
     services: tuple[Service, Service],
@@ -60,9 +60,9 @@ def _unserved(
     cause, severity = key, ERROR
     if new.type == EXTERNAL_NAME:
         path, what = ("spec", "type"), f"now an alias of {new.external_name}"
-        staying = _selected(change.new, old)
+        staying = _selected_workloads(change.new, old)
         severity = ERROR if staying else WARNING
-        text = f"{what} ({EXTERNAL_NAME})" + (f", so {name_of(staying[0])} gets no traffic" if staying else "")
+        text = f"{what} ({EXTERNAL_NAME})" + (f", so {qualified_name(staying[0])} gets no traffic" if staying else "")
     elif key in manual_endpoints[1]:
         return
     elif old.selector is not None:
@@ -77,85 +77,85 @@ def _unserved(
     else:
         return
     yield Finding(
-        object=name_of(key),
+        object=qualified_name(key),
         rule="no-endpoint",
         severity=severity,
         before="endpoints",
         after="none",
         message=text,
-        summary=f"Service {name_of(key)} is {what}",
+        summary=f"Service {qualified_name(key)} is {what}",
         cause=cause,
         path=path if cause == key else (),
         effect=Verdict.PERMANENT_OUTAGE,
     )
 
 
-def _declares(side: Side, workloads: list[Key], port: ServicePort) -> bool:
-    return any(declares(side.workloads[key].workload.template, port) for key in workloads)
+def _declares_port(side: ClusterView, workloads: list[Key], port: ServicePort) -> bool:
+    return any(has_target_port(side.workloads[key].workload.template, port) for key in workloads)
 
 
 def _is_same_port(old: ServicePort, new: ServicePort) -> bool:
     return old.name == new.name or (old.port, old.protocol) == (new.port, new.protocol)
 
 
-def _target_ports(change: Change, key: Key, old: Service, new: Service) -> Iterator[Finding]:
+def _changed_port_findings(change: Change, key: Key, old: Service, new: Service) -> Iterator[Finding]:
     """Warn of an existing targetPort that is no longer a containerPort. The pods may still listen on it."""
     ports = [(index, port) for index, port in enumerate(new.ports) if isinstance(port.target_port, int)]
-    workloads = _selected(change.new, new) if ports else []
+    workloads = _selected_workloads(change.new, new) if ports else []
     for index, port in ports if workloads else ():
         old_ports = sorted(
             (service_port for service_port in old.ports if _is_same_port(service_port, port)),
             key=lambda service_port: service_port.name != port.name,
         )
-        if not old_ports or _declares(change.new, workloads, port):
+        if not old_ports or _declares_port(change.new, workloads, port):
             continue
-        if _declares(change.old, _selected(change.old, old), old_ports[0]):
+        if _declares_port(change.old, _selected_workloads(change.old, old), old_ports[0]):
             before, after = (
-                port_text(service_port.target_port, service_port.protocol) for service_port in (old_ports[0], port)
+                format_port(service_port.target_port, service_port.protocol) for service_port in (old_ports[0], port)
             )
             is_edited = before != after
-            what = f"targetPort {after} is not a containerPort of {name_of(workloads[0])}"
+            what = f"targetPort {after} is not a containerPort of {qualified_name(workloads[0])}"
             yield Finding(
-                object=name_of(key),
+                object=qualified_name(key),
                 rule="no-endpoint",
                 severity=WARNING,
                 before=f"containerPort {before}",
                 after=f"no containerPort {after}",
                 message=f"requests to port {port.port} likely fail ({what})",
-                summary=f"Service {name_of(key)}: {what}",
+                summary=f"Service {qualified_name(key)}: {what}",
                 cause=key if is_edited else change.edits.first((*workloads, key)),
                 path=("spec", "ports", index) if is_edited else (),
             )
 
 
-def _new_target_ports(change: Change, key: Key, old: Service | None, new: Service) -> Iterator[Finding]:
+def _new_port_findings(change: Change, key: Key, old: Service | None, new: Service) -> Iterator[Finding]:
     """Warn of an undeclared targetPort that is new, or that selected no pod before."""
-    before = old.ports if old and _selected(change.old, old) else ()
-    workloads = _selected(change.new, new)
-    for undeclared in undeclared_ports(
+    before = old.ports if old and _selected_workloads(change.old, old) else ()
+    workloads = _selected_workloads(change.new, new)
+    for undeclared in find_undeclared_ports(
         new, [change.new.workloads[workload].workload.template for workload in workloads]
     ):
         if not any(_is_same_port(port, undeclared.port) for port in before):
             is_edited = old is None or old.ports != new.ports
             yield Finding(
-                object=name_of(key),
+                object=qualified_name(key),
                 rule="no-endpoint",
                 severity=WARNING,
                 before="",
-                after=f"no containerPort {port_text(undeclared.port.target_port, undeclared.port.protocol)}",
-                message=f"requests to port {undeclared.port.port} likely fail (it {undeclared.what})",
-                summary=f"Service {name_of(key)} {undeclared.what}",
+                after=f"no containerPort {format_port(undeclared.port.target_port, undeclared.port.protocol)}",
+                message=f"requests to port {undeclared.port.port} likely fail (it {undeclared.problem})",
+                summary=f"Service {qualified_name(key)} {undeclared.problem}",
                 cause=key if is_edited else change.edits.first((*workloads, key)),
                 path=("spec", "ports", undeclared.position) if is_edited else (),
             )
 
 
-def _routes(change: Change, old: Services, new: Services) -> Iterator[Finding]:
+def _route_findings(change: Change, old: Services, new: Services) -> Iterator[Finding]:
     """Report backends that newly fail to resolve, and the removal of the last route to a Service.
 
     A Service that was never in the input may exist. Naming it is an error only if it replaces one that the input has.
     """
-    before, after = find_links(change.sides.old), find_links(change.sides.new)
+    before, after = find_route_backends(change.sides.old), find_route_backends(change.sides.new)
     elsewhere = {backend.service for backend in before if backend.service not in old}
     dropped = [backend for backend in before if backend not in after and is_resolved(backend, old)]
     replacing = {backend.route[::2] for backend in dropped}  # by kind and name, as the namespace may be what changes
@@ -178,12 +178,12 @@ def _routes(change: Change, old: Services, new: Services) -> Iterator[Finding]:
     }
     for route in filter(change.edits.removes, unrouted):
         yield Finding(
-            object=name_of(route),
+            object=qualified_name(route),
             rule="removed",
             severity=WARNING,
-            before=f"a route to {name_of(unrouted[route])}",
+            before=f"a route to {qualified_name(unrouted[route])}",
             after="none",
-            message=f"the {route[0]} is removed, and no other route reaches Service {name_of(unrouted[route])}",
-            summary=f"{route[0]} {name_of(route)} is removed",
+            message=f"the {route[0]} is removed, and no other route reaches Service {qualified_name(unrouted[route])}",
+            summary=f"{route[0]} {qualified_name(route)} is removed",
             cause=route,
         )

@@ -5,49 +5,49 @@ from collections.abc import Collection
 
 import numpy as np
 
-from gxsim.analysis.core.reschedule import MOST_LOSSES
-from gxsim.analysis.review.base.change import Side
-from gxsim.analysis.review.base.next_pod import Places
+from gxsim.analysis.core.reschedule import MAX_NODE_SETS
+from gxsim.analysis.review.base.change import ClusterView
+from gxsim.analysis.review.base.next_pod import FreeSlots
 from gxsim.analysis.review.findings import Key
 from gxsim.kube.state import PODS
 
 
-def newly_stranded(old: Side, new: Side, crowded: Collection[str]) -> dict[str, set[Key]]:
+def find_newly_stranded(old: ClusterView, new: ClusterView, crowded: Collection[str]) -> dict[str, set[Key]]:
     """Map each node name to the workloads that its failure strands on the *new* side but not on the *old*.
 
     A workload is stranded if at least half of its pods stay Pending. Only the *crowded* nodes and those whose pods have
     the fewest alternatives are tested.
     """
     stranded = {}
-    for node in dict.fromkeys([*_tight_nodes(old, new)[:MOST_LOSSES], *crowded]):
+    for node in dict.fromkeys([*_tight_nodes(old, new)[:MAX_NODE_SETS], *crowded]):
         if (workloads := _stranded(new, node)) and (workloads := workloads - _stranded(old, node)):
             stranded[node] = workloads
     return stranded
 
 
-def _stranded(side: Side, node: str) -> set[Key]:
+def _stranded(side: ClusterView, node: str) -> set[Key]:
     """Return the workloads of which at least half the pods stay Pending if *node* fails."""
     if node not in side.state.node_index:
         return set()
-    pending = side.pending_without((side.state.node_index[node],))
+    pending = side.pending_after_failure((side.state.node_index[node],))
     return {key for key, pods in pending.items() if 2 * pods >= len(side.pods.get(key, ()))}
 
 
-def _tight_nodes(old: Side, new: Side) -> list[str]:
+def _tight_nodes(old: ClusterView, new: ClusterView) -> list[str]:
     """List the nodes whose failure is most likely to strand a workload, tightest first.
 
     Such a node has at least half of a workload that has fewer free slots than before, and fewer on other nodes than
     this node has pods.
     """
-    state, before, after = new.state, Places(old.state), Places(new.state)
+    state, before, after = new.state, FreeSlots(old.state), FreeSlots(new.state)
     fewest, pods_on = defaultdict[int, float](lambda: np.inf), state.requested[:, PODS].tolist()
     max_pods = max(pods_on, default=0)
     for key, pods in new.pods.items():
         if not pods or key[0] == "DaemonSet":
             continue
         template = state.templates[state.pod_template[pods[-1]]]
-        slots, total = after.of(template)
-        if total - slots.max() >= max_pods or total >= before.of(template)[1]:
+        slots, total = after.count(template)
+        if total - slots.max() >= max_pods or total >= before.count(template)[1]:
             continue
         for node, count in Counter(state.pod_node[pods].tolist()).items():
             if 2 * count >= len(pods) and total - slots[node] < pods_on[node]:

@@ -4,30 +4,30 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from gxsim.analysis.headroom.free_capacity import is_plain
-from gxsim.analysis.placement.unschedulable import new_node
+from gxsim.analysis.placement.unschedulable import explain_node_autoscaling
 from gxsim.analysis.review.base.change import Change
-from gxsim.analysis.review.base.next_pod import FEW_NODES, Surges, describe_stuck_rollout, rollout_bounds
-from gxsim.analysis.review.diff_rules.workload import Pair
-from gxsim.analysis.review.findings import CLUSTER, ERROR, WARNING, Finding, Key, key_of, name_of
+from gxsim.analysis.review.base.next_pod import FEW_NODES, SurgeCheck, describe_stuck_rollout, rollout_bounds
+from gxsim.analysis.review.diff_rules.workload import WorkloadChange
+from gxsim.analysis.review.findings import CLUSTER, ERROR, WARNING, Finding, Key, parse_key, qualified_name
 from gxsim.util.units import listed
 
-MOST_NAMED = 3  # if more unedited workloads stall, they share one finding
+MAX_NAMED = 3  # if more unedited workloads stall, they share one finding
 
 
 def surge_findings(change: Change) -> Iterator[Finding]:
     """Report the Deployments whose next rollout stalls for lack of capacity, and did not before the change."""
     if change.is_restart:
         return
-    old, new, restarted = Surges(change.old), Surges(change.new), Surges(change.restarted)
-    unready = {key_of(row["workload"]) for row in change.rollout.unready}  # reported by the rollout rule
-    candidates = (key for key in change.new.workloads if new.is_needed(key) and _may_be_stuck(change, old, new, key))
+    old, new, restarted = SurgeCheck(change.old), SurgeCheck(change.new), SurgeCheck(change.restarted)
+    unready = {parse_key(row["workload"]) for row in change.rollout.unready}  # reported by the rollout rule
+    candidates = (key for key in change.new.workloads if new.needs_surge(key) and _may_be_stuck(change, old, new, key))
     stuck = [key for key in candidates if key not in unready and new.is_stuck(key)]
     stuck = [key for key in stuck if not (old.is_stuck(key) or restarted.is_stuck(key))]
-    crowded = [key for key in stuck if not (change.has_other_nodes or _is_edited(change, key))]
-    shared = set(crowded if crowded[MOST_NAMED:] else ())
+    crowded = [key for key in stuck if not (change.changes_nodes or _is_edited(change, key))]
+    shared = set(crowded if crowded[MAX_NAMED:] else ())
     yield from (_finding(change, key) for key in stuck if key not in shared)
     if shared:
-        summary = f"the next rollouts of {listed([*map(name_of, crowded)], MOST_NAMED)} stall"
+        summary = f"the next rollouts of {listed([*map(qualified_name, crowded)], MAX_NAMED)} stall"
         yield Finding(
             object=CLUSTER,
             rule="strategy",
@@ -48,14 +48,16 @@ def _is_edited(change: Change, key: Key) -> bool:
     return old != new or (key in change.replaced and not change.is_only_restarted(key))
 
 
-def _may_be_stuck(change: Change, old: Surges, new: Surges, key: Key) -> bool:
+def _may_be_stuck(change: Change, old: SurgeCheck, new: SurgeCheck, key: Key) -> bool:
     """Return True if the scheduler must be asked about *key*. In a large cluster, few workloads need that."""
     if key in change.edits or key not in change.old.workloads:
         return True
-    nodes = new.nodes_with_room(key)
+    nodes = new.count_nodes_with_capacity(key)
     if is_plain(change.new.workloads[key].template):
-        return nodes <= FEW_NODES and (len(change.new.state.nodes) <= FEW_NODES or nodes < old.nodes_with_room(key))
-    return nodes <= FEW_NODES or change.has_other_nodes
+        return nodes <= FEW_NODES and (
+            len(change.new.state.nodes) <= FEW_NODES or nodes < old.count_nodes_with_capacity(key)
+        )
+    return nodes <= FEW_NODES or change.changes_nodes
 
 
 def _finding(change: Change, key: Key) -> Finding:
@@ -63,9 +65,9 @@ def _finding(change: Change, key: Key) -> Finding:
 
     It is an error if the workload or the nodes are edited, unless the workload is new or an autoscaler may add a node.
     """
-    pair, is_edited = Pair(change, key), _is_edited(change, key)
-    has_node_autoscaler = bool(new_node(change.new.state, change.new.pods[key][-1]))
-    is_error = (is_edited or change.has_other_nodes) and not pair.is_new and not has_node_autoscaler
+    pair, is_edited = WorkloadChange(change, key), _is_edited(change, key)
+    has_node_autoscaler = bool(explain_node_autoscaling(change.new.state, change.new.pods[key][-1]))
+    is_error = (is_edited or change.changes_nodes) and not pair.is_new and not has_node_autoscaler
     text, detail = describe_stuck_rollout(has_node_autoscaler=has_node_autoscaler)
     finding = pair.finding(
         "strategy", ERROR if is_error else WARNING, ("goes on", "stuck"), text, detail=detail, path=()

@@ -8,10 +8,10 @@ from typing import Any
 
 from msgspec import inspect
 
-from gxsim.analysis.review.base.edits import Edit, at_path, pod_spec_path
+from gxsim.analysis.review.base.edits import ObjectEdit, at_path, pod_spec_path
 from gxsim.kube.apiserver.defaulting import default_fields
-from gxsim.kube.apiserver.kinds import kind_of
-from gxsim.kube.apiserver.versions import in_current_version
+from gxsim.kube.apiserver.kinds import lookup_kind
+from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.kube.decode import structs as kubernetes
 from gxsim.loader.objects.objects import READ_ERRORS
 
@@ -19,14 +19,14 @@ from gxsim.loader.objects.objects import READ_ERRORS
 READ_ELSEWHERE = ("serviceAccountName", "serviceAccount", "runtimeClassName", "overhead", "resources", "containerPort")
 
 
-def edited_unread_fields(edit: Edit, *, replaces_pods: bool) -> list[str]:
+def edited_unread_fields(edit: ObjectEdit, *, replaces_pods: bool) -> list[str]:
     """List the names of the unread fields that differ in *edit*, ignoring defaults and the order of named items.
 
     A live object has fields that its manifest lacks, and a snapshot omits others. A manifest is therefore compared with
     a live object only if it *replaces_pods*, and only in the fields that it sets.
     """
     old, new = edit
-    if not (old and new) or kind_of(new.value) is None:
+    if not (old and new) or lookup_kind(new.value) is None:
         return []
     is_mixed = old.is_live != new.is_live
     if is_mixed and not (old.is_live and replaces_pods):
@@ -34,7 +34,7 @@ def edited_unread_fields(edit: Edit, *, replaces_pods: bool) -> list[str]:
     if at_path(new.value, ("metadata", "ownerReferences")):  # the edit is that of its owner
         return []
     with suppress(*READ_ERRORS):  # the loader reports malformed objects
-        written = [in_current_version(document.value) for document in (old, new)]
+        written = [convert_to_current_version(document.value) for document in (old, new)]
         differing = partial(_differing, ignores_removed=is_mixed)
         return sorted(differing(*written) & differing(*map(default_fields, written)))
     return []
@@ -53,39 +53,39 @@ def _differing(old: dict[str, Any], new: dict[str, Any], *, ignores_removed: boo
         }
     fields = {
         ((path[0], renamed[path[1]], *path[2:]) if path[2:] and path[1] in renamed else path, text)
-        for path, text in _unread_of(old)
+        for path, text in _unread_fields(old)
     }
-    changed = _unread_of(new) - fields if ignores_removed else _unread_of(new) ^ fields
+    changed = _unread_fields(new) - fields if ignores_removed else _unread_fields(new) ^ fields
     return {path[-1] for path, _ in changed}
 
 
-def _unread_of(obj: dict[str, Any]) -> set[tuple[tuple[str, ...], str]]:
+def _unread_fields(obj: dict[str, Any]) -> set[tuple[tuple[str, ...], str]]:
     """Return (path, JSON text) for each unread field in the pod spec or Service spec of *obj*."""
     is_service = obj["kind"] == "Service"
     if not (path := ("spec",) if is_service else pod_spec_path(obj["kind"])):
         return set()
     spec = at_path(obj, path)
-    return set(_unread(spec, _type_of(kubernetes.ServiceSpec if is_service else kubernetes.PodSpec), ()))
+    return set(_walk_unread(spec, _type_info(kubernetes.ServiceSpec if is_service else kubernetes.PodSpec), ()))
 
 
 @cache
-def _type_of(struct: type) -> inspect.Type:
+def _type_info(struct: type) -> inspect.Type:
     return inspect.type_info(struct)
 
 
-def _unread(value: Any, schema: inspect.Type, path: tuple[str, ...]) -> Iterator[tuple[tuple[str, ...], str]]:
+def _walk_unread(value: Any, schema: inspect.Type, path: tuple[str, ...]) -> Iterator[tuple[tuple[str, ...], str]]:
     """Yield (path, JSON text) for each field of *value* that the msgspec type *schema* does not declare."""
     if isinstance(schema, inspect.UnionType):
         for variant in schema.types:
-            yield from _unread(value, variant, path)
+            yield from _walk_unread(value, variant, path)
     elif isinstance(schema, inspect.ListType) and isinstance(value, list):
         for element in value:
-            yield from _unread(element, schema.item_type, (*path, str(at_path(element, ("name",)))))
+            yield from _walk_unread(element, schema.item_type, (*path, str(at_path(element, ("name",)))))
     elif isinstance(schema, inspect.StructType) and isinstance(value, dict):
         types = {field.encode_name: field.type for field in schema.fields}
         for name, inner in value.items():
             if name in types:
-                yield from _unread(inner, types[name], (*path, name))
+                yield from _walk_unread(inner, types[name], (*path, name))
             elif name not in READ_ELSEWHERE and inner not in ("", [], {}):
                 parts = inner if isinstance(inner, list) and isinstance(inner[0], dict) else [inner]
                 yield from (((*path, str(name)), json.dumps(part, sort_keys=True, default=str)) for part in parts)

@@ -4,18 +4,18 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from math import inf
 
-from gxsim.analysis.review.base.change import Change, Side
+from gxsim.analysis.review.base.change import Change, ClusterView
 from gxsim.analysis.review.base.edits import at_path, pod_spec_path
 from gxsim.analysis.review.base.next_pod import rollout_bounds, workload_size
-from gxsim.analysis.review.findings import ERROR, WARNING, FieldPath, Finding, Key, name_of
+from gxsim.analysis.review.findings import ERROR, WARNING, FieldPath, Finding, Key, qualified_name
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
-from gxsim.kube.controllers.admission.new_defaults import defaults_of, with_defaults
+from gxsim.kube.controllers.admission.new_defaults import defaulting_context, with_defaults
 from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
 from gxsim.loader.objects.hpa import KIND as AUTOSCALER
-from gxsim.model.k8s.cluster import WITH_REPLICAS
-from gxsim.model.k8s.hpa import Autoscaler
-from gxsim.model.k8s.never_ready import idle_liveness_probes
+from gxsim.model.k8s.cluster import SCALABLE_KINDS
+from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
+from gxsim.model.k8s.never_ready import find_broken_liveness_probes
 from gxsim.model.k8s.pod import Container, Probe
 from gxsim.util.units import human_bytes, human_cpu, human_duration, listed
 
@@ -23,21 +23,21 @@ PROBES = {"readiness_probe": "readinessProbe", "liveness_probe": "livenessProbe"
 RESOURCES = {"cpu": ("CPU", human_cpu), "memory": ("memory", human_bytes)}
 
 
-class Pair:
+class WorkloadChange:
     """One workload before and after a *change*. If it ``is_new``, ``old`` is the same object as ``new``."""
 
     def __init__(self, change: Change, key: Key):
-        self.change, self.key, self.name = change, key, name_of(key)
+        self.change, self.key, self.name = change, key, qualified_name(key)
         self.old_key = change.old_key(key)
         self.new, self.is_new = change.new.workloads[key], self.old_key not in change.old.workloads
         self.old = change.old.workloads.get(self.old_key, self.new)
         self.sides = (change.old, self.old_key), (change.new, key)
         template, cluster = self.new.workload.template, change.new.state.cluster
         if cluster.has_new_defaults:  # new pods get the defaults of edited LimitRanges and classes
-            template = with_defaults(template, template, defaults_of(cluster))
+            template = with_defaults(template, template, defaulting_context(cluster))
         self.templates = self.old.workload.template, template
 
-    def in_pod(self, *path: str | int) -> FieldPath:
+    def pod_field_path(self, *path: str | int) -> FieldPath:
         """Return the full path of a field in the workload's pod spec."""
         return (*pod_spec_path(self.key[0]), *path)
 
@@ -67,35 +67,49 @@ class Pair:
         )
 
 
-def pairs(change: Change) -> Iterator[Pair]:
+def existing_workloads(change: Change) -> Iterator[WorkloadChange]:
     """Yield the workloads that exist on both sides and that the change may affect."""
-    return (Pair(change, key) for key in change.touched if change.old_key(key) in change.old.workloads)
+    return (
+        WorkloadChange(change, key) for key in change.affected_workloads if change.old_key(key) in change.old.workloads
+    )
 
 
-def new_jobs(change: Change) -> Iterator[Pair]:
+def new_jobs(change: Change) -> Iterator[WorkloadChange]:
     """Yield the new CronJobs and suspended Jobs, whose pods the rollout may not create."""
-    added = (Pair(change, key) for key in change.touched if change.old_key(key) not in change.old.workloads)
+    added = (
+        WorkloadChange(change, key)
+        for key in change.affected_workloads
+        if change.old_key(key) not in change.old.workloads
+    )
     return (pair for pair in added if pair.key[0] == "CronJob" or pair.new.workload.suspend)
 
 
 def workload_findings(change: Change) -> Iterator[Finding]:
     """Apply the rules of this module to each existing workload."""
-    for pair in pairs(change):
-        for rule in (_replicas, _replicas_beside_autoscaler, _strategy, _requests, _priority, _probes, _toleration):
+    for pair in existing_workloads(change):
+        for rule in (
+            _replica_findings,
+            _hpa_conflict_findings,
+            _strategy_findings,
+            _request_findings,
+            _priority_findings,
+            _probe_findings,
+            _toleration_findings,
+        ):
             yield from rule(pair)
 
 
-def _autoscaler(side: Side, key: Key) -> Autoscaler | None:
+def _find_hpa(side: ClusterView, key: Key) -> HorizontalPodAutoscaler | None:
     return next((hpa for hpa in side.state.cluster.autoscalers if hpa.target == key), None)
 
 
-def _replicas(pair: Pair) -> Iterator[Finding]:
+def _replica_findings(pair: WorkloadChange) -> Iterator[Finding]:
     """Report fewer replicas, a lower HPA range or a removed HPA."""
-    if pair.key[0] not in WITH_REPLICAS or pair.old_key[0] not in WITH_REPLICAS:
+    if pair.key[0] not in SCALABLE_KINDS or pair.old_key[0] not in SCALABLE_KINDS:
         return
-    hpas = [_autoscaler(*side) for side in pair.sides]
+    hpas = [_find_hpa(*side) for side in pair.sides]
     old, new = (
-        min(hpa.least, owner.replicas) if hpa else owner.replicas
+        min(hpa.min_replicas, owner.replicas) if hpa else owner.replicas
         for hpa, owner in zip(hpas, (pair.old, pair.new), strict=True)
     )
     if new < old:
@@ -105,24 +119,24 @@ def _replicas(pair: Pair) -> Iterator[Finding]:
         yield pair.finding(
             "replicas", ERROR if new < 2 else WARNING, (str(old), str(new)), text, path=path, cause=cause
         )
-    elif hpas[0] and hpas[1] and (max_replicas := hpas[1].most) < hpas[0].most:
-        states, cause = (str(hpas[0].most), str(max_replicas)), (AUTOSCALER, pair.key[1], hpas[1].name)
+    elif hpas[0] and hpas[1] and (max_replicas := hpas[1].max_replicas) < hpas[0].max_replicas:
+        states, cause = (str(hpas[0].max_replicas), str(max_replicas)), (AUTOSCALER, pair.key[1], hpas[1].name)
         text, path = f"{states[0]} → {max_replicas} maximum replicas", ("spec", "maxReplicas")
         yield pair.finding("replicas", WARNING, states, text, path=path, cause=cause)
-    elif hpas[0] and not hpas[1] and new < hpas[0].most:
-        states, cause = (str(hpas[0].most), str(new)), (AUTOSCALER, pair.key[1], hpas[0].name)
+    elif hpas[0] and not hpas[1] and new < hpas[0].max_replicas:
+        states, cause = (str(hpas[0].max_replicas), str(new)), (AUTOSCALER, pair.key[1], hpas[0].name)
         how = "is removed" if pair.change.edits.removes(cause) else "no longer scales it"
         text = f"{states[0]} → {new} maximum replicas"
         detail = f"HPA {cause[2]} {how}"
         yield pair.finding("replicas", WARNING, states, text, detail=detail, path=(), cause=cause)
 
 
-def _replicas_beside_autoscaler(pair: Pair) -> Iterator[Finding]:
+def _hpa_conflict_findings(pair: WorkloadChange) -> Iterator[Finding]:
     """Warn if the manifest sets fewer replicas than the HPA maintains, so that each apply scales down.
 
     Source: kubernetes.io, "Horizontal Pod Autoscaling", on migrating Deployments and StatefulSets.
     """
-    hpa, edit, path = _autoscaler(*pair.sides[1]), pair.change.edits.get(pair.key), ("spec", "replicas")
+    hpa, edit, path = _find_hpa(*pair.sides[1]), pair.change.edits.get(pair.key), ("spec", "replicas")
     if hpa and edit and edit.old and edit.new:
         old, new, running = at_path(edit.old.value, path), at_path(edit.new.value, path), pair.new.replicas
         if isinstance(new, int) and 0 < new < min(running, old if isinstance(old, int) else inf):
@@ -131,7 +145,7 @@ def _replicas_beside_autoscaler(pair: Pair) -> Iterator[Finding]:
             yield replace(finding, fix=f"Remove spec.replicas from {pair.name}, so that the HPA owns it")
 
 
-def _strategy(pair: Pair) -> Iterator[Finding]:
+def _strategy_findings(pair: WorkloadChange) -> Iterator[Finding]:
     """Report an update strategy that may take more pods down at once than before."""
     replicas = workload_size(pair.change.new, pair.key)
     old, new = (rollout_bounds(*side, replicas)[1] for side in pair.sides)
@@ -150,7 +164,7 @@ def _strategy(pair: Pair) -> Iterator[Finding]:
         yield replace(finding, fix=f"Keep the previous update strategy of {pair.name}")
 
 
-def _requests(pair: Pair) -> Iterator[Finding]:
+def _request_findings(pair: WorkloadChange) -> Iterator[Finding]:
     """Report changed resource requests. Removing the CPU or memory request is an error."""
     old, new = (template.requests for template in pair.templates)
     names = [name for name in {**old, **new} if name != "pods" and old.get(name, 0) != new.get(name, 0)]
@@ -168,7 +182,7 @@ def _requests(pair: Pair) -> Iterator[Finding]:
         for before, after in zip(*(t.containers for t in pair.templates), strict=False)
     )
     index = next((index for index, differs in enumerate(changed) if differs), None)
-    path = pair.in_pod() if index is None else pair.in_pod("containers", index, "resources")
+    path = pair.pod_field_path() if index is None else pair.pod_field_path("containers", index, "resources")
     edits = pair.change.edits
     cause = edits.first((pair.key, *(key for key in edits if key[:2] == ("LimitRange", pair.key[1]))))
     states, path = (amounts(old), amounts(new)), path if cause == pair.key else ()
@@ -180,19 +194,19 @@ def _amount(name: str, amount: int) -> str:
     return f"{written(amount) if amount else 'no'} {title}"
 
 
-def _is_renamed(pair: Pair) -> bool:
+def _changes_priority_class(pair: WorkloadChange) -> bool:
     """Return True if the pods named a PriorityClass before, and now name another or none."""
     old, new = (template.priority_class_name for template in pair.templates)
     return old not in ("", new)
 
 
-def _has_unknown_priority(pair: Pair) -> bool:
+def _has_unknown_priority(pair: WorkloadChange) -> bool:
     """Return True if the input lacks the PriorityClass of either side. ``reference`` reports that case."""
     known = {priority_class.name for side, _ in pair.sides for priority_class in side.state.cluster.priority_classes}
     return any(template.priority_class_name not in ("", *known, *SYSTEM_PRIORITIES) for template in pair.templates)
 
 
-def _priority(pair: Pair) -> Iterator[Finding]:
+def _priority_findings(pair: WorkloadChange) -> Iterator[Finding]:
     """Report a lower priority, or the removal of the PriorityClass that the pods name."""
     old, new = pair.templates
     class_key = ("PriorityClass", "", new.priority_class_name)
@@ -201,11 +215,11 @@ def _priority(pair: Pair) -> Iterator[Finding]:
         text = "new pods are rejected"
         detail = f"PriorityClass {class_key[2]} is removed"
         yield pair.finding("priority", ERROR, (class_key[2], "none"), text, detail=detail, path=(), cause=class_key)
-    elif new.priority < old.priority and not (_is_renamed(pair) and _has_unknown_priority(pair)):
+    elif new.priority < old.priority and not (_changes_priority_class(pair) and _has_unknown_priority(pair)):
         classes = [("PriorityClass", "", template.priority_class_name) for template in (new, old)]
         is_workload_edit = pair.key in pair.change.edits and classes[0] != classes[1]
         cause = None if is_workload_edit else pair.change.edits.first(classes)
-        path = () if cause else pair.in_pod("priorityClassName")
+        path = () if cause else pair.pod_field_path("priorityClassName")
         text = f"priority {old.priority} → {new.priority}"
         detail = "pods are preempted and evicted sooner"
         yield pair.finding(
@@ -213,11 +227,11 @@ def _priority(pair: Pair) -> Iterator[Finding]:
         )
 
 
-def _notices_s(probe: Probe) -> float:
+def _detection_time_s(probe: Probe) -> float:
     return probe.period_s * probe.failure_threshold
 
 
-def _same_containers(pair: Pair) -> Iterator[tuple[FieldPath, Container, Container]]:
+def _matching_containers(pair: WorkloadChange) -> Iterator[tuple[FieldPath, Container, Container]]:
     """Yield (path, old, new) for each container on both sides. A renamed one is matched by its position."""
     for field, group in (("containers", "containers"), ("init_containers", "initContainers")):
         old, new = (getattr(template, field) for template in pair.templates)
@@ -225,20 +239,25 @@ def _same_containers(pair: Pair) -> Iterator[tuple[FieldPath, Container, Contain
         for index, container in enumerate(new):
             renamed = next((container for container in old[index : index + 1] if container.name not in names), None)
             if before := by_name.get(container.name, renamed):
-                yield pair.in_pod(group, index), before, container
+                yield pair.pod_field_path(group, index), before, container
 
 
-def _probes(pair: Pair) -> Iterator[Finding]:
+def _probe_findings(pair: WorkloadChange) -> Iterator[Finding]:
     """Report probes that are removed, lose their effect or detect failures later."""
-    containers = [*_same_containers(pair)]
+    containers = [*_matching_containers(pair)]
     ineffective_before, ineffective_after = (
-        idle_liveness_probes(template.manifest.get("spec") or {}) for template in pair.templates
+        find_broken_liveness_probes(template.manifest.get("spec") or {}) for template in pair.templates
     )
     for why in (why for why in ineffective_after if why not in ineffective_before):
         text = "the livenessProbe no longer has any effect"
         detail = why
         yield pair.finding(
-            "probe", ERROR, ("livenessProbe", "without effect"), text, detail=detail, path=pair.in_pod("containers")
+            "probe",
+            ERROR,
+            ("livenessProbe", "without effect"),
+            text,
+            detail=detail,
+            path=pair.pod_field_path("containers"),
         )
     for place, before, container in containers:
         for field, name in PROBES.items():
@@ -246,18 +265,18 @@ def _probes(pair: Pair) -> Iterator[Finding]:
             path, suffix = (*place, name), f" of {container.name}" if containers[1:] else ""
             if old and not new:
                 yield pair.finding("probe", ERROR, (name, "none"), f"the {name}{suffix} is removed", path=path)
-            elif old and field != "startup_probe" and _notices_s(new) > _notices_s(old):
-                times = human_duration(_notices_s(old)), human_duration(_notices_s(new))
+            elif old and field != "startup_probe" and _detection_time_s(new) > _detection_time_s(old):
+                times = human_duration(_detection_time_s(old)), human_duration(_detection_time_s(new))
                 text = f"the {name}{suffix} detects a failure after {times[1]}"
                 detail = f"was {times[0]}"
                 yield pair.finding("probe", WARNING, times, text, detail=detail, path=path)
 
 
-def _toleration(pair: Pair) -> Iterator[Finding]:
+def _toleration_findings(pair: WorkloadChange) -> Iterator[Finding]:
     """Warn if pods tolerate an unreachable node for longer than before."""
     old, new = (toleration_s(template.tolerations, [UNREACHABLE]) for template in pair.templates)
     if new > old and pair.key[0] != "DaemonSet":
         times = human_duration(old), "forever" if new == inf else human_duration(new)
         text = f"pods stay on a failed node {times[1] if new == inf else f'for {times[1]}'}"
         detail = f"was {times[0]}"
-        yield pair.finding("toleration", WARNING, times, text, detail=detail, path=pair.in_pod("tolerations"))
+        yield pair.finding("toleration", WARNING, times, text, detail=detail, path=pair.pod_field_path("tolerations"))

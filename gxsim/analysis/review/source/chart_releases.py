@@ -8,24 +8,24 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from gxsim.analysis.review.source.sources import Sources
+from gxsim.analysis.review.source.source_lines import RenderedSources
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.apiserver.default_values import DEFAULT_NAMESPACE
 from gxsim.loader.files.documents import Document, value_at
-from gxsim.loader.render.placeholders import ABOUT_STAND_INS, doubt
+from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS, prominent_assumption
 from gxsim.loader.render.rendering import ChartRelease, Rendering
 from gxsim.model.base.notes import ASSUMED, Note
-from gxsim.model.k8s.cluster import REPLACING_PODS
+from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
 
-_GIVEN = re.compile(r"(?:([^=]+)=)?([a-z0-9](?:[a-z0-9-]*[a-z0-9])?)(?:/([a-z0-9](?:[a-z0-9.-]*[a-z0-9])?))?")
-RUNNING = (*REPLACING_PODS, "CronJob")
+_RELEASE_PATTERN = re.compile(r"(?:([^=]+)=)?([a-z0-9](?:[a-z0-9-]*[a-z0-9])?)(?:/([a-z0-9](?:[a-z0-9.-]*[a-z0-9])?))?")
+WORKLOAD_KINDS = (*POD_REPLACING_KINDS, "CronJob")
 # Annotations that Helm sets (helm pkg/action/validate.go), and labels that charts set
 # (helm.sh/docs/chart_best_practices/labels).
 _NAME, _NAMESPACE = "meta.helm.sh/release-name", "meta.helm.sh/release-namespace"
 _CHART, _INSTANCE = "helm.sh/chart", "app.kubernetes.io/instance"
 
 
-class Releases(NamedTuple):
+class ReleaseOptions(NamedTuple):
     """The releases that the user has *given*, the default *namespace* of others, and the cluster's *api_versions*."""
 
     given: Sequence[ChartRelease] = ()
@@ -33,14 +33,14 @@ class Releases(NamedTuple):
     api_versions: frozenset[str] = frozenset()
 
 
-def chart_release(text: str) -> ChartRelease:
+def parse_release(text: str) -> ChartRelease:
     """Parse ``[CHART=]NAMESPACE[/NAME]``. Raises ScenarioError if *text* is malformed."""
-    if match := _GIVEN.fullmatch(text):
+    if match := _RELEASE_PATTERN.fullmatch(text):
         return ChartRelease(*match.groups(""))
     raise ScenarioError(Argument("release", text), "expected [CHART=]NAMESPACE[/NAME], such as shop/api or api=shop")
 
 
-def check_releases(given: Sequence[ChartRelease], sources: Sources) -> None:
+def check_releases(given: Sequence[ChartRelease], sources: RenderedSources) -> None:
     """Raise ScenarioError if a *given* release matches no chart, or has a name and matches several."""
     charts = [[rendering for rendering in side if rendering.chart] for side in sources]
     for release in given:
@@ -56,19 +56,19 @@ def check_releases(given: Sequence[ChartRelease], sources: Sources) -> None:
             raise ScenarioError(where, f"matches {max(counts)} charts; name the folder of one: FOLDER=NAMESPACE/NAME")
 
 
-def settle_releases(sources: Sources, live: Sequence[Document], namespace: str) -> list[Note]:
+def resolve_releases(sources: RenderedSources, live: Sequence[Document], namespace: str) -> list[Note]:
     """Choose the release of each chart in *sources*, re-render it if needed, and return notes on the choices.
 
     The release is the one that the *live* objects show, or else one in *namespace*.
     """
     sides, notes = defaultdict[object, list[Rendering]](list), list[Note]()
     for rendering in (rendering for side in sources for rendering in side if rendering.chart and rendering.objects):
-        sides[rendering.place].append(rendering)
+        sides[rendering.match_key].append(rendering)
     for charts in sides.values():
         chart, named = charts[0], charts[0].named or ChartRelease()
         if named.name:
             continue
-        shown, wanted = _shown_releases(chart, live), named.namespace or namespace
+        shown, wanted = _live_releases(chart, live), named.namespace or namespace
         fitting = {release for release in shown if release[0] == wanted}
         shown = fitting if fitting or named.namespace else shown
         release_namespace, name = min(shown) if len(shown) == 1 else (wanted, "")
@@ -85,58 +85,64 @@ def settle_releases(sources: Sources, live: Sequence[Document], namespace: str) 
         elif shown:
             names = sorted("/".join(filter(None, release)) for release in shown)
             reason += f", though the snapshot has {' and '.join(names)}"
-        is_doubtful = len(shown) > 1 or bool(live and not shown and not named.namespace and _movable(chart))
+        is_doubtful = len(shown) > 1 or bool(live and not shown and not named.namespace and _release_workloads(chart))
         notes.append(_note(f"chart {chart.chart}", f"{reason}; override with --release", first=is_doubtful))
     return notes
 
 
-def _shown_releases(chart: Rendering, live: Sequence[Document]) -> set[tuple[str, str]]:
+def _live_releases(chart: Rendering, live: Sequence[Document]) -> set[tuple[str, str]]:
     """Return (namespace, name) of each *live* release that may belong to *chart*. The name is empty if unknown."""
     workloads = [
-        workload for workload in live if workload.kind in RUNNING and not metadata_of(workload, "ownerReferences")
+        workload
+        for workload in live
+        if workload.kind in WORKLOAD_KINDS and not metadata_value(workload, "ownerReferences")
     ]
     label = re.compile(rf"{re.escape(chart.chart)}-v?\d+\.\d.*")
-    if labelled := [workload for workload in workloads if label.fullmatch(metadata_of(workload, "labels", _CHART))]:
-        return {_release_of(workload, metadata_of(workload, "labels", _INSTANCE)) for workload in labelled}
+    if labelled := [workload for workload in workloads if label.fullmatch(metadata_value(workload, "labels", _CHART))]:
+        return {_helm_release(workload, metadata_value(workload, "labels", _INSTANCE)) for workload in labelled}
     releases_by_workload = [
         {
-            _release_of(workload)
+            _helm_release(workload)
             for workload in workloads
             if workload.kind == kind
-            and metadata_of(workload, "name") in (name, f"{metadata_of(workload, 'annotations', _NAME)}-{name}")
+            and metadata_value(workload, "name") in (name, f"{metadata_value(workload, 'annotations', _NAME)}-{name}")
         }
-        for kind, name in _movable(chart)
+        for kind, name in _release_workloads(chart)
     ]
     return set.intersection(*releases_by_workload) if releases_by_workload else set()
 
 
-def _movable(chart: Rendering) -> list[tuple[str, str]]:
+def _release_workloads(chart: Rendering) -> list[tuple[str, str]]:
     """List (kind, name) of the workloads of *chart* that are in its release namespace."""
     release_namespaces = ("", chart.namespace or DEFAULT_NAMESPACE)
     identities = (rendered.identity for rendered in chart.objects)
-    return [(kind, name) for kind, namespace, name in identities if kind in RUNNING and namespace in release_namespaces]
+    return [
+        (kind, name)
+        for kind, namespace, name in identities
+        if kind in WORKLOAD_KINDS and namespace in release_namespaces
+    ]
 
 
-def _release_of(live: Document, name: str = "") -> tuple[str, str]:
+def _helm_release(live: Document, name: str = "") -> tuple[str, str]:
     """Return the (namespace, name) in the Helm annotations of *live*, defaulting to its namespace and *name*."""
-    namespace = metadata_of(live, "annotations", _NAMESPACE) or metadata_of(live, "namespace")
-    return namespace, metadata_of(live, "annotations", _NAME) or name
+    namespace = metadata_value(live, "annotations", _NAMESPACE) or metadata_value(live, "namespace")
+    return namespace, metadata_value(live, "annotations", _NAME) or name
 
 
-def metadata_of(document: Document, *path: str) -> str:
+def metadata_value(document: Document, *path: str) -> str:
     """Return the value at *path* below the metadata of *document*, or an empty string."""
     return value_at(document.value, ("metadata", *path))
 
 
 def _note(subject: str, reason: str, *, first: bool) -> Note:
-    about = ABOUT_STAND_INS if first else ""
+    about = ABOUT_PLACEHOLDERS if first else ""
     return Note(category=ASSUMED, subject=subject, reason=reason, about=about, first=first)
 
 
 _SUBJECT = "manifests without a namespace"
 
 
-def namespace_of_manifests(documents: Sequence[Document], asked: str) -> tuple[str, Note] | None:
+def infer_namespace(documents: Sequence[Document], asked: str) -> tuple[str, Note] | None:
     """Choose the namespace for manifests that name none, with a note on why; None means ``default``.
 
     It is the namespace in which the snapshot runs their workloads, and *asked* chooses among several. If the snapshot
@@ -154,7 +160,7 @@ def namespace_of_manifests(documents: Sequence[Document], asked: str) -> tuple[s
     elif (
         unnamed
         and asked
-        and not any(metadata_of(document, "namespace") == asked for document in documents if not document.is_live)
+        and not any(metadata_value(document, "namespace") == asked for document in documents if not document.is_live)
     ):
         return asked, Note(category=ASSUMED, subject=_SUBJECT, reason=f"applied in {asked}, as requested")
     return None
@@ -165,18 +171,20 @@ def notes_on_namespaces(documents: Sequence[Document]) -> Iterator[Note]:
     for workload, others in _without_namespace(documents):
         if others and DEFAULT_NAMESPACE not in others:
             reason = f"no namespace, so counted in default and again in {' and '.join(sorted(others))} of the snapshot"
-            yield doubt(f"{workload.kind} {metadata_of(workload, 'name')}", f"{reason}; set metadata.namespace")
+            yield prominent_assumption(
+                f"{workload.kind} {metadata_value(workload, 'name')}", f"{reason}; set metadata.namespace"
+            )
 
 
 def _without_namespace(documents: Sequence[Document]) -> Iterator[tuple[Document, set[str]]]:
     """Yield each workload manifest without a namespace, with the namespaces in which the snapshot has that workload."""
     workloads, running = (
-        [document for document in documents if document.kind in RUNNING],
+        [document for document in documents if document.kind in WORKLOAD_KINDS],
         defaultdict[object, set[str]](set),
     )
     for document in (document for document in workloads if document.is_live):
-        running[document.kind, metadata_of(document, "name")].add(metadata_of(document, "namespace"))
+        running[document.kind, metadata_value(document, "name")].add(metadata_value(document, "namespace"))
     for document in (
-        document for document in workloads if not document.is_live and not metadata_of(document, "namespace")
+        document for document in workloads if not document.is_live and not metadata_value(document, "namespace")
     ):
-        yield document, running[document.kind, metadata_of(document, "name")]
+        yield document, running[document.kind, metadata_value(document, "name")]

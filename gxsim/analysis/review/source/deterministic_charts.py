@@ -8,10 +8,10 @@ from typing import Any
 from gxsim.loader.render.rendering import Rendering
 
 _CLOCK = re.compile(rb"\{\{[^}]*\bnow\b")
-KEPT = ("schedule",)  # fields in which a placeholder would be invalid
+UNTOUCHED_FIELDS = ("schedule",)  # fields in which a placeholder would be invalid
 
 
-def fix_chance(renderings: Sequence[Rendering]) -> None:
+def make_deterministic(renderings: Sequence[Rendering]) -> None:
     """Render each chart again, and replace in place every string that differs. Equal strings stay equal."""
     charts = [rendering for rendering in renderings if rendering.objects and rendering.runs_helm]
     if any(file.is_file() and _CLOCK.search(file.read_bytes()) for rendering in charts for file in rendering.files):
@@ -22,17 +22,19 @@ def fix_chance(renderings: Sequence[Rendering]) -> None:
         for name, other in ((first.identity[2], second.identity[2]) for first, second in pairs):
             if name != other:
                 parts = zip(name.split("-"), other.split("-"), strict=False)
-                replacements.setdefault(name, "-".join(a if a == b else _text(len(replacements)) for a, b in parts))
+                replacements.setdefault(
+                    name, "-".join(a if a == b else _placeholder(len(replacements)) for a, b in parts)
+                )
         for first, second in pairs:
-            first.value = _steady(first.value, second.value, replacements)
+            first.value = _replace_differences(first.value, second.value, replacements)
 
 
-def _text(number: int) -> str:
+def _placeholder(number: int) -> str:
     """Return a placeholder that is valid as a name, as a label value and as Base64."""
     return f"same{number:04d}"
 
 
-def _steady(first: Any, second: Any, replacements: dict[str, str]) -> Any:
+def _replace_differences(first: Any, second: Any, replacements: dict[str, str]) -> Any:
     """Return *first* with each string that differs in *second* replaced.
 
     New placeholders are added to *replacements*.
@@ -41,8 +43,12 @@ def _steady(first: Any, second: Any, replacements: dict[str, str]) -> Any:
         return first
     if isinstance(first, dict):
         return {
-            key: value if key in KEPT else _steady(value, second.get(key), replacements) for key, value in first.items()
+            key: value if key in UNTOUCHED_FIELDS else _replace_differences(value, second.get(key), replacements)
+            for key, value in first.items()
         }
     if isinstance(first, list):
-        return [*(_steady(*pair, replacements) for pair in zip(first, second, strict=False)), *first[len(second) :]]
-    return replacements.setdefault(first, _text(len(replacements))) if isinstance(first, str) else first
+        return [
+            *(_replace_differences(*pair, replacements) for pair in zip(first, second, strict=False)),
+            *first[len(second) :],
+        ]
+    return replacements.setdefault(first, _placeholder(len(replacements))) if isinstance(first, str) else first

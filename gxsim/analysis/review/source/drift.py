@@ -6,22 +6,22 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from gxsim.analysis.edits.edited import edited_cluster
-from gxsim.analysis.review.findings import Key, key_of, name_of
-from gxsim.kube.apiserver.kinds import kind_of
-from gxsim.kube.apiserver.merge import LAST_APPLIED, last_applied, merged
+from gxsim.analysis.edits.rebuild import build_edited_cluster
+from gxsim.analysis.review.findings import Key, parse_key, qualified_name
+from gxsim.kube.apiserver.kinds import lookup_kind
+from gxsim.kube.apiserver.merge import LAST_APPLIED, last_applied, three_way_merge
 from gxsim.kube.apiserver.redaction import has_redactions, keep_redactions
-from gxsim.kube.apiserver.versions import in_current_version
+from gxsim.kube.apiserver.versions import convert_to_current_version
 from gxsim.loader.case import Case
 from gxsim.loader.files.documents import Document
 from gxsim.loader.objects.objects import READ_ERRORS, WORKLOADS
 from gxsim.loader.objects.precedence import identity_of, snapshot_files
-from gxsim.loader.scenario_apply_checks import leaves_as_it_is
+from gxsim.loader.scenario_apply_checks import is_no_op
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, Note, NoteCode
-from gxsim.model.k8s.cluster import REPLACING_PODS
+from gxsim.model.k8s.cluster import POD_REPLACING_KINDS
 
 # Kinds that count as drift if only the snapshot has them. The cluster creates most other kinds by itself.
-WRITTEN_KINDS = (*REPLACING_PODS, "CronJob", "PodDisruptionBudget", "HorizontalPodAutoscaler")
+USER_MANAGED_KINDS = (*POD_REPLACING_KINDS, "CronJob", "PodDisruptionBudget", "HorizontalPodAutoscaler")
 SECRET_KINDS = ("Secret", "ConfigMap")  # a snapshot may omit their contents, and a repository may encrypt them
 
 
@@ -33,7 +33,7 @@ class Drift(NamedTuple):
     only_in_snapshot: tuple[str, ...] = ()
 
 
-def beside_snapshot(old: Case, new: Case) -> tuple[Case, Case, Drift]:
+def reconcile_with_snapshot(old: Case, new: Case) -> tuple[Case, Case, Drift]:
     """Return both sides and the drift between their shared snapshot and the old manifests.
 
     Objects and fields that the change removes from the manifests are pruned from the new side's snapshot, and notes
@@ -50,15 +50,15 @@ def beside_snapshot(old: Case, new: Case) -> tuple[Case, Case, Drift]:
     if not before:
         return old, new, Drift()
     live = _by_key(document for document in new.objects if document.is_live or document.file in files)
-    drift = _drift(old, before, live)
+    drift = _find_drift(old, before, live)
     drifted = {*drift.different, *drift.only_in_manifests}
     old, new = (
         replace(
-            side, notes=tuple(note for note in side.notes if not (note.subject in drifted and _is_of_manifest(note)))
+            side, notes=tuple(note for note in side.notes if not (note.subject in drifted and _is_manifest_note(note)))
         )
         for side in (old, new)
     )
-    return old, _without_what_is_gone(new, before, after, live), drift
+    return old, _prune(new, before, after, live), drift
 
 
 def align_redactions(case: Case, other: Case) -> Case:
@@ -75,11 +75,11 @@ def align_redactions(case: Case, other: Case) -> Case:
     if not aligned:
         return case
     documents = tuple(aligned.get(document, document) for document in case.objects)
-    cluster = edited_cluster(case.cluster, case.objects, documents, model=case.model)
+    cluster = build_edited_cluster(case.cluster, case.objects, documents, model=case.model)
     return replace(case, objects=documents, cluster=cluster)
 
 
-def without_repetitions(notes: Sequence[Note], case: Case) -> tuple[Note, ...]:
+def drop_duplicate_notes(notes: Sequence[Note], case: Case) -> tuple[Note, ...]:
     """Drop the notes that a manifest duplicates an object of the snapshot, which is expected."""
     repeated = [note for note in notes if note.code is NoteCode.DUPLICATE]
     files = snapshot_files(case.objects) if repeated else set()
@@ -92,20 +92,20 @@ def _by_key(documents: Iterable[Document]) -> dict[Key, Document]:
 
 
 def _subject(key: Key) -> str:
-    return f"{key[0]} {name_of(key)}"
+    return f"{key[0]} {qualified_name(key)}"
 
 
-def _is_of_manifest(note: Note) -> bool:
+def _is_manifest_note(note: Note) -> bool:
     return note.code in (NoteCode.MANIFEST_ADDS, NoteCode.MANIFEST_CHANGES)
 
 
-def _drift(case: Case, manifests: dict[Key, Document], live: dict[Key, Document]) -> Drift:
+def _find_drift(case: Case, manifests: dict[Key, Document], live: dict[Key, Document]) -> Drift:
     """Compare *manifests* with the *live* objects.
 
     For kinds and namespaces that the snapshot lacks, only workloads are compared, through their pods.
     """
     cluster, left_out = case.cluster, {note.source for note in case.notes if note.category == LEFT_OUT}
-    rolled_out = {key_of(note.subject): note.code for note in case.notes if _is_of_manifest(note)}
+    rolled_out = {parse_key(note.subject): note.code for note in case.notes if _is_manifest_note(note)}
     different, missing, kinds = (
         list[Key](),
         list[Key](),
@@ -113,10 +113,10 @@ def _drift(case: Case, manifests: dict[Key, Document], live: dict[Key, Document]
     )  # finished Jobs are deleted
     for key, document in sorted(manifests.items()):
         kind, namespace, _ = key
-        if kind_of(in_current_version(document.value)) is None:
+        if lookup_kind(convert_to_current_version(document.value)) is None:
             continue
         if key in live:
-            if kind not in SECRET_KINDS and not leaves_as_it_is(document.value, live[key].value):
+            if kind not in SECRET_KINDS and not is_no_op(document.value, live[key].value):
                 different.append(key)
         elif key in rolled_out:
             (missing if rolled_out[key] is NoteCode.MANIFEST_ADDS else different).append(key)
@@ -125,7 +125,7 @@ def _drift(case: Case, manifests: dict[Key, Document], live: dict[Key, Document]
             if is_covered:
                 missing.append(key)
     namespaces = {namespace for kind, namespace, _ in manifests if kind in WORKLOADS}
-    running = (key for key in live if key[0] in WRITTEN_KINDS and key[1] in namespaces and key not in manifests)
+    running = (key for key in live if key[0] in USER_MANAGED_KINDS and key[1] in namespaces and key not in manifests)
     unowned = sorted(key for key in running if not _owners(live[key]))
     return Drift(*(tuple(map(_subject, keys)) for keys in (different, missing, unowned)))
 
@@ -136,9 +136,7 @@ def _owners(document: Document) -> set[Key]:
     return {(owner.get("kind"), metadata.get("namespace") or "", owner.get("name")) for owner in owners}
 
 
-def _without_what_is_gone(
-    case: Case, before: dict[Key, Document], after: dict[Key, Document], live: dict[Key, Document]
-) -> Case:
+def _prune(case: Case, before: dict[Key, Document], after: dict[Key, Document], live: dict[Key, Document]) -> Case:
     """Prune from the snapshot of *case* the objects and fields that the manifests had *before* but not *after*."""
     gone = (before.keys() - after.keys()) & live.keys()
     replaced: dict[Document, Document | None] = {
@@ -147,31 +145,31 @@ def _without_what_is_gone(
         if key in gone or (key[0] != "Pod" and _owners(document) & gone)  # pods are deleted during the simulation
     }
     for key in before.keys() & after.keys() & live.keys():
-        if before[key].value != after[key].value and kind_of(live[key].value):
+        if before[key].value != after[key].value and lookup_kind(live[key].value):
             with suppress(*READ_ERRORS):  # the loader reports malformed objects
                 # Only the old manifest can show that a redacted credential changes.
                 is_redacted = has_redactions(live[key].value)
                 if is_redacted or _loses_fields(live[key].value, before[key].value, after[key].value):
-                    replaced[live[key]] = live[key].with_value(_as_applied(live[key].value, before[key].value))
+                    replaced[live[key]] = live[key].with_value(_with_last_applied(live[key].value, before[key].value))
     if not replaced:
         return case
     documents = tuple(filter(None, (replaced.get(document, document) for document in case.objects)))
     edited = {_subject(key) for key, document in live.items() if document in replaced}
     notes = (*(note for note in case.notes if note.subject not in edited or note.first), *_notes_on_deleted(gone))
-    cluster = edited_cluster(case.cluster, case.objects, documents, model=case.model)
+    cluster = build_edited_cluster(case.cluster, case.objects, documents, model=case.model)
     return replace(case, objects=documents, cluster=cluster, notes=notes)
 
 
 def _loses_fields(live: dict[str, Any], old: dict[str, Any], new: dict[str, Any]) -> bool:
     """Return True if applying *new* to *live* gives a different result once *old* is recorded as last applied."""
-    results = (merged(base, in_current_version(new)) for base in (live, _as_applied(live, old)))
+    results = (three_way_merge(base, convert_to_current_version(new)) for base in (live, _with_last_applied(live, old)))
     first, second = ({**result, "metadata": result["metadata"].get("labels")} for result in results)
     return first != second
 
 
-def _as_applied(live: dict[str, Any], manifest: dict[str, Any]) -> dict[str, Any]:
+def _with_last_applied(live: dict[str, Any], manifest: dict[str, Any]) -> dict[str, Any]:
     """Return *live* with *manifest* merged into its last-applied-configuration annotation."""
-    last = merged({"metadata": {}} | (last_applied(live) or {}), in_current_version(manifest))
+    last = three_way_merge({"metadata": {}} | (last_applied(live) or {}), convert_to_current_version(manifest))
     annotations = {**(live["metadata"].get("annotations") or {}), LAST_APPLIED: json.dumps(last, default=str)}
     return {**live, "metadata": {**live["metadata"], "annotations": annotations}}
 

@@ -12,18 +12,18 @@ from pathlib import Path
 from gxsim.loader.files.files import KUSTOMIZATIONS, SUFFIXES, has_manifests
 from gxsim.loader.render.subcharts import CHART
 
-SIMILAR = 0.5  # share of equal lines; the default of git diff --find-renames
-SIMILAR_BY_NAME = 0.25  # share of equal words, for files with the same name
+MIN_LINE_SIMILARITY = 0.5  # share of equal lines; the default of git diff --find-renames
+MIN_WORD_SIMILARITY = 0.25  # share of equal words, for files with the same name
 _RENDERED = (*KUSTOMIZATIONS, CHART)
 
 
-def origins_of(name: Path, *, old: Path, new: Path, gone: Mapping[Path, Path | None]) -> dict[Path, Path]:
+def find_origins(name: Path, *, old: Path, new: Path, gone: Mapping[Path, Path | None]) -> dict[Path, Path]:
     """Map the paths in the tree *old* that became *name*, or a part of it, to their paths in the tree *new*.
 
     *gone* maps the files that only *old* has to their new name according to git, if any. Git's rename detection is not
     enough: it misses short edited files, and may pick a file of another environment that has the new content.
     """
-    candidates = [file for file in gone if _counts(file) and (old / file).is_file()]
+    candidates = [file for file in gone if _is_input_file(file) and (old / file).is_file()]
 
     @cache
     def parts(file: Path, *, words: bool) -> Counter[bytes]:
@@ -49,9 +49,9 @@ def origins_of(name: Path, *, old: Path, new: Path, gone: Mapping[Path, Path | N
             )
 
         same_name = [path for path in candidates if path.name == file.name]
-        similar = [path for path in same_name if similarity(path, file, words=True) >= SIMILAR_BY_NAME]
+        similar = [path for path in same_name if similarity(path, file, words=True) >= MIN_WORD_SIMILARITY]
         similar += [path for path in candidates if gone[path] == file]
-        similar = similar or [path for path in candidates if similarity(path, file, words=False) >= SIMILAR]
+        similar = similar or [path for path in candidates if similarity(path, file, words=False) >= MIN_LINE_SIMILARITY]
         return max(similar, key=fit, default=None)
 
     if not candidates:
@@ -67,18 +67,18 @@ def origins_of(name: Path, *, old: Path, new: Path, gone: Mapping[Path, Path | N
         heads = [(before, file) for file in files if file.name in _RENDERED and (before := origin(file))]
         if heads := [pair for pair in heads if pair[0].name in _RENDERED][:1]:
             subfolders.clear()
-        pairs = heads or [(before, file) for file in files if _counts(file) and (before := origin(file))]
-        origins.update(pair for move in pairs if (pair := _with_folders(*move, name=name, old=old, new=new)))
+        pairs = heads or [(before, file) for file in files if _is_input_file(file) and (before := origin(file))]
+        origins.update(pair for move in pairs if (pair := _widen_to_folders(*move, name=name, old=old, new=new)))
     return {
         before: after for before, after in origins.items() if not any(parent in origins for parent in before.parents)
     }
 
 
-def _counts(file: Path) -> bool:
+def _is_input_file(file: Path) -> bool:
     return file.suffix in SUFFIXES or file.name in _RENDERED
 
 
-def _with_folders(before: Path, after: Path, *, name: Path, old: Path, new: Path) -> tuple[Path, Path] | None:
+def _widen_to_folders(before: Path, after: Path, *, name: Path, old: Path, new: Path) -> tuple[Path, Path] | None:
     """Widen the move of the file *before* to the largest folders that moved with it, up to *name*.
 
     Returns None if the file was part of a chart that stayed in place.

@@ -14,11 +14,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
-from gxsim.analysis.review.source.moved_paths import origins_of
+from gxsim.analysis.review.source.moved_paths import find_origins
 from gxsim.errors import Argument, ScenarioError
 from gxsim.loader.files.files import has_manifests
 
-NOTHING = '{"apiVersion": "v1", "kind": "List", "items": []}'
+EMPTY_LIST = '{"apiVersion": "v1", "kind": "List", "items": []}'
 SUBMODULE = "160000 "  # file mode of a submodule in the index (gitformat-index)
 
 
@@ -29,7 +29,7 @@ class Commit(NamedTuple):
     made: datetime
 
 
-def commit_of(folder: Path, name: str = "HEAD") -> Commit | None:
+def find_commit(folder: Path, name: str = "HEAD") -> Commit | None:
     """Return the commit *name* of the repository around *folder*; None if it is unknown or git is not installed."""
     arguments = ("log", "-1", "--no-show-signature", "--format=%H %cI", "--end-of-options", name, "--")
     output = _git("-C", str(folder), *arguments).stdout.split() if shutil.which("git") else []
@@ -65,7 +65,7 @@ class BaseTree(NamedTuple):
     moved: dict[Path, Path]
     added: list[Path]
 
-    def name_of(self, file: str) -> str | None:
+    def relative_name(self, file: str) -> str | None:
         """Return the repository-relative path of a *file* in either tree, or None if it is in neither."""
         path = Path(file).resolve()
         return next((path.relative_to(top).as_posix() for top in (self.folder, self.top) if top in path.parents), None)
@@ -91,7 +91,7 @@ class BaseTree(NamedTuple):
 
 
 @contextmanager
-def base_tree(base: str, paths: Sequence[Path]) -> Iterator[BaseTree]:
+def checkout_base(base: str, paths: Sequence[Path]) -> Iterator[BaseTree]:
     """Check out the merge base of *base* and HEAD for the duration of the context, with *paths* as the inputs.
 
     Raises ScenarioError outside a repository, or if the clone lacks the commit.
@@ -105,9 +105,9 @@ def base_tree(base: str, paths: Sequence[Path]) -> Iterator[BaseTree]:
         folder, index = Path(temporary).resolve() / "base", Path(temporary) / "index"
         _check_out(top, commit, folder, index=index, inputs=[path.resolve() for path in paths], where=where)
         tree, empty = BaseTree(top, folder, [], [], [], commit, {}, []), Path(temporary) / "nothing.json"
-        empty.write_text(NOTHING)
+        empty.write_text(EMPTY_LIST)
         for path in paths:
-            _add(tree, path, paths)
+            _add_input(tree, path, paths)
         yield tree._replace(old=tree.old or [empty], new=tree.new or [empty])
 
 
@@ -141,11 +141,11 @@ def _submodules(top: Path, index: Path | None = None) -> dict[str, str]:
     return {name: fields.split()[1] for fields, _, name in links}
 
 
-def on_each_side(tree: BaseTree, paths: Sequence[Path]) -> BaseTree:
+def with_inputs(tree: BaseTree, paths: Sequence[Path]) -> BaseTree:
     """Return a copy of *tree* with *paths* as its inputs."""
     other = tree._replace(old=[], new=[], shared=[], moved={}, added=[])
     for path in paths:
-        _add(other, path, paths)
+        _add_input(other, path, paths)
     return other
 
 
@@ -156,7 +156,7 @@ def share_ignored(tree: BaseTree, folder: Path, files: Sequence[Path]) -> list[P
         return []
     shared = []
     for file in files:
-        name, copy = tree.name_of(str(file)), tree.old_path(file)
+        name, copy = tree.relative_name(str(file)), tree.old_path(file)
         if not name or not copy or os.path.lexists(copy) or tree.folder not in copy.resolve().parents:
             continue
         if _is_ignored(tree, name):
@@ -170,13 +170,13 @@ def _is_ignored(tree: BaseTree, name: str) -> bool:
     return not _git("-C", str(tree.top), "check-ignore", "--quiet", "--", name).returncode
 
 
-def _add(tree: BaseTree, path: Path, inputs: Sequence[Path]) -> None:
+def _add_input(tree: BaseTree, path: Path, inputs: Sequence[Path]) -> None:
     """Add *path*, one of *inputs*, to the sides of *tree* that have it. An untracked path is added to both."""
-    name = "." if path.resolve() == tree.top else tree.name_of(str(path))
-    old = _as_it_was(tree, path)
+    name = "." if path.resolve() == tree.top else tree.relative_name(str(path))
+    old = _resolve_in_old_tree(tree, path)
     is_new = has_manifests(path) and not (old and has_manifests(old))
     if name is not None and is_new and (origins := _origins(tree, name)):
-        others = [other for input_path in inputs if (other := _as_it_was(tree, input_path))]
+        others = [other for input_path in inputs if (other := _resolve_in_old_tree(tree, input_path))]
         for origin, part in origins.items():
             if not any((tree.folder / origin).is_relative_to(other) for other in (*others, *tree.old) if other != old):
                 tree.old.append(tree.folder / origin)
@@ -198,7 +198,7 @@ def _add(tree: BaseTree, path: Path, inputs: Sequence[Path]) -> None:
         tree.new.append(path)
 
 
-def _as_it_was(tree: BaseTree, path: Path) -> Path | None:
+def _resolve_in_old_tree(tree: BaseTree, path: Path) -> Path | None:
     """Resolve *path* in the old tree, where symlinks may have pointed elsewhere; None if it did not exist."""
     for whole in (path.absolute(), path.resolve()):
         if whole.is_relative_to(tree.top):
@@ -217,7 +217,7 @@ def _origins(tree: BaseTree, name: str) -> dict[Path, Path]:
         gone[file] = Path(next(fields)) if status.startswith("R") else None
     if not gone or _is_ignored(tree, name):
         return {}
-    return origins_of(Path(name), old=tree.folder, new=tree.top, gone=gone)
+    return find_origins(Path(name), old=tree.folder, new=tree.top, gone=gone)
 
 
 def _merge_base(base: str) -> str:

@@ -8,12 +8,12 @@ from textwrap import shorten
 
 from gxsim.analysis.review.source.repository import BaseTree
 from gxsim.errors import ScenarioError
-from gxsim.loader.render.placeholders import doubt
+from gxsim.loader.render.placeholders import prominent_assumption
 from gxsim.loader.render.rendering import MISSING_TOOL
 from gxsim.model.base.notes import Note
 
-MOST_TRIED = 8  # files tried singly per error; each attempt renders the old side
-MOST_NAMED = 5
+MAX_SINGLE_ATTEMPTS = 8  # files tried singly per error; each attempt renders the old side
+MAX_NAMED = 5
 
 
 def repair_base(tree: BaseTree, files: Mapping[Path, Path], read_old: Callable[[], object]) -> list[Note]:
@@ -38,7 +38,7 @@ def repair_base(tree: BaseTree, files: Mapping[Path, Path], read_old: Callable[[
     while problem and edited and MISSING_TOOL not in problem:
         ranks = {file: _suspicion(name_of(file), problem) for file in edited}
         suspects = sorted(edited, key=ranks.__getitem__, reverse=True)
-        groups = [[file] for file in suspects[:MOST_TRIED]] + [
+        groups = [[file] for file in suspects[:MAX_SINGLE_ATTEMPTS]] + [
             [file for file in suspects if any(ranks[file])],
             suspects,
         ]
@@ -54,11 +54,11 @@ def repair_base(tree: BaseTree, files: Mapping[Path, Path], read_old: Callable[[
         edited = {file: content for file, content in edited.items() if file not in group}
     if problem or not replaced:
         return []
-    names = ", ".join(map(name_of, replaced[:MOST_NAMED]))
-    if len(replaced) > MOST_NAMED:
-        names += f" and {len(replaced) - MOST_NAMED} more"
+    names = ", ".join(map(name_of, replaced[:MAX_NAMED]))
+    if len(replaced) > MAX_NAMED:
+        names += f" and {len(replaced) - MAX_NAMED} more"
     cause = shorten(re.split(r" Use --debug|; if a value", first_problem)[0], 200, placeholder=" …")  # drop the advice
-    return [doubt(names, f"not checked, because the old version cannot be read ({cause})")]
+    return [prominent_assumption(names, f"not checked, because the old version cannot be read ({cause})")]
 
 
 def _suspicion(name: str, problem: str) -> tuple[bool, bool, bool]:

@@ -5,19 +5,19 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from gxsim.analysis.review.source.sources import Sources
+from gxsim.analysis.review.source.source_lines import RenderedSources
 from gxsim.errors import ScenarioError
-from gxsim.loader.files.documents import read
-from gxsim.loader.render.placeholders import ABOUT_STAND_INS
+from gxsim.loader.files.documents import read_documents
+from gxsim.loader.render.placeholders import ABOUT_PLACEHOLDERS
 from gxsim.loader.render.subcharts import CHART, VALUES
 from gxsim.model.base.notes import NO_EFFECT, Note
 
-_OF_HELM = {"templates", "crds", "charts"}  # subfolders of a chart
+_CHART_FOLDERS = {"templates", "crds", "charts"}  # subfolders of a chart
 
 
-def notes_on_unused_values(sources: Sources, tops: Sequence[tuple[Path, Path]] = ()) -> Iterator[Note]:
+def notes_on_unused_values(sources: RenderedSources, tops: Sequence[tuple[Path, Path]] = ()) -> Iterator[Note]:
     """Note each edited, unused values file in the input folders of the charts and in the (old, new) *tops*."""
-    pairs = [(old, new) for old in sources.old for new in sources.new if old.chart and old.place == new.place]
+    pairs = [(old, new) for old in sources.old for new in sources.new if old.chart and old.match_key == new.match_key]
     if not pairs:
         return
     charts = {rendering.folder.resolve() for side in sources for rendering in side if rendering.chart}
@@ -43,7 +43,12 @@ def notes_on_unused_values(sources: Sources, tops: Sequence[tuple[Path, Path]] =
                 shown = os.path.relpath(file)
                 reason = "changed but unused; pass it with --values"
                 yield Note(
-                    category=NO_EFFECT, subject=shown, reason=reason, about=ABOUT_STAND_INS, files=(shown,), first=True
+                    category=NO_EFFECT,
+                    subject=shown,
+                    reason=reason,
+                    about=ABOUT_PLACEHOLDERS,
+                    files=(shown,),
+                    first=True,
                 )
 
 
@@ -56,7 +61,7 @@ def _yaml_files(top: Path, charts: set[Path]) -> Iterator[Path]:
         subfolders[:] = sorted(
             folder
             for folder in subfolders
-            if not folder.startswith(".") and not (CHART in files and folder in _OF_HELM)
+            if not folder.startswith(".") and not (CHART in files and folder in _CHART_FOLDERS)
         )
         yield from (Path(name, file).relative_to(top) for file in sorted(files) if file.endswith((".yaml", ".yml")))
 
@@ -64,5 +69,7 @@ def _yaml_files(top: Path, charts: set[Path]) -> Iterator[Path]:
 def _keys(file: Path) -> set[str]:
     """Return the top-level keys of a YAML file; none if it cannot be read."""
     with suppress(ScenarioError):
-        return {key for document in read([file]) if isinstance(document.value, dict) for key in document.value}
+        return {
+            key for document in read_documents([file]) if isinstance(document.value, dict) for key in document.value
+        }
     return set()

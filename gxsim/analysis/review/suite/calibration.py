@@ -9,7 +9,7 @@ ROUNDS = 300
 NODES = 1500
 
 
-def calibration_s() -> float:
+def time_calibration_s() -> float:
     """Time the fixed workload in seconds. Like pod placement, it consists of small numpy calls and dict lookups."""
     started_s = time.perf_counter()
     taken = np.zeros((NODES, 4), np.int64, order="F")
@@ -25,12 +25,12 @@ def calibration_s() -> float:
     return time.perf_counter() - started_s
 
 
-def ratio(work: Callable[[], object], repeats: int) -> float:
+def relative_duration(work: Callable[[], object], repeats: int) -> float:
     """Return the fastest of *repeats* runs of *work*, divided by the fastest calibration run in between."""
-    fastest_s, loop_s = float("inf"), calibration_s()
+    fastest_s, loop_s = float("inf"), time_calibration_s()
     for _ in range(repeats):
         started_s = time.perf_counter()
         work()
         fastest_s = min(fastest_s, time.perf_counter() - started_s)
-        loop_s = min(loop_s, calibration_s())
+        loop_s = min(loop_s, time_calibration_s())
     return fastest_s / loop_s

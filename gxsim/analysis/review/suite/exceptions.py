@@ -7,8 +7,8 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 
 from gxsim.analysis.review.findings import RULES
-from gxsim.analysis.review.source.repository import commit_of
-from gxsim.loader.files.fields import unknown_name
+from gxsim.analysis.review.source.repository import find_commit
+from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.fields import spec
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.base.table import Column, Table, TableSchema
@@ -39,7 +39,7 @@ class Accepted:
 
     def __post_init__(self) -> None:
         if not any(fnmatchcase(rule, self.rule) for rule in RULES):
-            raise ValueError(f"rule: unknown rule {self.rule!r}; {unknown_name(self.rule, list(RULES))}")
+            raise ValueError(f"rule: unknown rule {self.rule!r}; {suggest_name(self.rule, list(RULES))}")
         if not self.reason.strip():
             raise ValueError("reason: is empty; say why the finding is accepted")
         try:
@@ -57,20 +57,20 @@ class Accepted:
         return fnmatchcase(rule, self.rule) and fnmatchcase(name if parts[1:] else name.rpartition("/")[2], pattern)
 
 
-class Exceptions:
+class ExceptionTracker:
     """Matches findings against the *accepted* entries of a suite in *folder*, and tracks which are used.
 
     Expiry is judged by the date of the HEAD commit, so that a later rerun gives the same result.
     """
 
     def __init__(self, accepted: Sequence[Accepted], folder: Path):
-        commit = commit_of(folder) if accepted else None
+        commit = find_commit(folder) if accepted else None
         self.accepted, self.day = accepted, commit.made.date() if commit else date.today()
         self._used = set[Accepted]()
         reason = "expiry uses today's date, because there is no git commit"
         self.notes = [Note(category=ASSUMED, subject="exceptions", reason=reason)] if accepted and not commit else []
 
-    def accepting(self, name: str, rule: str) -> Accepted | None:
+    def find(self, name: str, rule: str) -> Accepted | None:
         """Return the first unexpired exception that matches the object *name* and *rule*, or None.
 
         All matches count as used.

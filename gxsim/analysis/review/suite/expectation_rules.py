@@ -5,11 +5,19 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from gxsim.analysis.headroom.requested_increment import median_pod
-from gxsim.analysis.review.diff_rules.loss import OTHER_NODE_S, Losses
-from gxsim.analysis.review.findings import ACCEPTED, ERROR, Finding, Key, key_of
-from gxsim.analysis.review.suite.exceptions import Exceptions
-from gxsim.analysis.review.suite.expectations import OF_SERVICES, RULE, UNAVAILABLE, Observed, Observer, badness, ranked
-from gxsim.analysis.review.suite.suite import Policy
+from gxsim.analysis.review.diff_rules.failures import NODE_TIMING_TOLERANCE_S, FailureSimulations
+from gxsim.analysis.review.findings import ACCEPTED, ERROR, Finding, Key, parse_key
+from gxsim.analysis.review.suite.exceptions import ExceptionTracker
+from gxsim.analysis.review.suite.expectations import (
+    RULE,
+    SERVICE_METRICS,
+    UNAVAILABLE,
+    ExpectationEvaluator,
+    Observation,
+    badness,
+    rank_observations,
+)
+from gxsim.analysis.review.suite.suite import SuiteFile
 from gxsim.model.base.notes import NO_EFFECT, Note
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.expectation import Expectation
@@ -34,7 +42,7 @@ EXPECTED = TableSchema(
 )
 
 
-class Judged(NamedTuple):
+class ExpectationResults(NamedTuple):
     """The findings on a suite's expectations, the table ``expected``, and related notes."""
 
     findings: list[Finding]
@@ -42,31 +50,35 @@ class Judged(NamedTuple):
     notes: list[Note]
 
 
-def judge_change(
-    policy: Policy, simulations: tuple[Losses, Losses], affected: Collection[Key], *, has_effect: bool
-) -> Judged:
+def check_expectations(
+    policy: SuiteFile,
+    simulations: tuple[FailureSimulations, FailureSimulations],
+    affected: Collection[Key],
+    *,
+    has_effect: bool,
+) -> ExpectationResults:
     """Evaluate the expectations of *policy* before and after a change. One without effect is not measured.
 
     Failures of the *affected* workloads are simulated first. Raises ScenarioError for an expectation that matches
     nothing on either side.
     """
     typical = median_pod(*(simulator.side.state for simulator in simulations))  # one size for both sides
-    old, new = (Observer(side, first=affected, typical=typical) for side in simulations)
-    results = Judged([], EXPECTED.table(()), [])
+    old, new = (ExpectationEvaluator(side, first=affected, typical=typical) for side in simulations)
+    results = ExpectationResults([], EXPECTED.table(()), [])
     for position, expectation in enumerate(policy.suite.expectations):
-        if not (new.objects(expectation) or old.objects(expectation)):
-            raise policy.document.error(("spec", "expect", position), new.why_no_object(expectation))
+        if not (new.matching_objects(expectation) or old.matching_objects(expectation)):
+            raise policy.document.error(("spec", "expect", position), new.explain_no_match(expectation))
     if not has_effect:
         return results
     rows = []
     for expectation in policy.suite.expectations:
-        now, failing = ranked(expectation, new.observe(expectation))
-        findings = [*_broken(expectation, dict(failing), old.observe(expectation))] if failing else []
-        name, observed = next(iter(failing or now), ("", Observed(0.0, "nothing matches any more")))
+        now, failing = rank_observations(expectation, new.observe(expectation))
+        findings = [*_regression_findings(expectation, dict(failing), old.observe(expectation))] if failing else []
+        name, observed = next(iter(failing or now), ("", Observation(0.0, "nothing matches any more")))
         if failing:
             verdict = BROKEN if findings else AS_BEFORE
         else:
-            verdict = HOLDS if new.objects(expectation) else NO_OBJECT
+            verdict = HOLDS if new.matching_objects(expectation) else NO_OBJECT
         rows.append({"expectation": expectation.text, "verdict": verdict, "object": name, "observed": observed.text})
         results.findings.extend(findings)
     reason = "only gxsim bench checks them"
@@ -78,9 +90,11 @@ def judge_change(
     return results._replace(expected=EXPECTED.table(rows), notes=[*new.notes, *case_notes])
 
 
-def _broken(expectation: Expectation, failing: dict[str, Observed], before: dict[str, Observed]) -> Iterator[Finding]:
+def _regression_findings(
+    expectation: Expectation, failing: dict[str, Observation], before: dict[str, Observation]
+) -> Iterator[Finding]:
     """Report the *failing* objects that met the expectation *before*, or that now miss it by more."""
-    tolerance = OTHER_NODE_S if expectation.measure == UNAVAILABLE else 0.0
+    tolerance = NODE_TIMING_TOLERANCE_S if expectation.measure == UNAVAILABLE else 0.0
     for name, now in failing.items():
         old = before.get(name)
         has_failed = old is not None and not expectation.holds(old.value)
@@ -94,13 +108,13 @@ def _broken(expectation: Expectation, failing: dict[str, Observed], before: dict
             after=now.text,
             message=f"{expectation.text} fails: {now.text} ({f'was {old.text}' if old else 'new'})",
             summary=f"expectation {expectation.text} fails" + (f" for {name}" if expectation.argument else ""),
-            cause=key_of(f"Service {name}") if expectation.measure in OF_SERVICES else None,
+            cause=parse_key(f"Service {name}") if expectation.measure in SERVICE_METRICS else None,
             workloads=now.workloads,
         )
 
 
-def with_exceptions(finding: Finding, exceptions: Exceptions) -> Finding:
+def apply_exceptions(finding: Finding, exceptions: ExceptionTracker) -> Finding:
     """Return *finding*, marked as accepted if one of *exceptions* matches it."""
-    if exception := exceptions.accepting(finding.object, finding.rule):
+    if exception := exceptions.find(finding.object, finding.rule):
         return replace(finding, severity=ACCEPTED, reason=exception.reason, last_day=exception.last_day)
     return finding

@@ -7,18 +7,24 @@ from math import inf
 from typing import NamedTuple
 
 from gxsim.analysis.core.failures import FailureKey
-from gxsim.analysis.core.input_summary import unready_services
-from gxsim.analysis.core.reschedule import MOST_LOSSES
-from gxsim.analysis.headroom.quality import FIGURES, Quality, quality, quorum_tolerance
-from gxsim.analysis.placement.increments import OnePod
-from gxsim.analysis.review.diff_rules.loss import BUDGET, SMALL_PODS, Losses, Subject
-from gxsim.analysis.review.diff_rules.loss_areas import NODE
+from gxsim.analysis.core.input_summary import find_unready_services
+from gxsim.analysis.core.reschedule import MAX_NODE_SETS
+from gxsim.analysis.headroom.quality import METRICS as FIGURES
+from gxsim.analysis.headroom.quality import PlacementQuality, measure_quality, quorum_tolerance
+from gxsim.analysis.placement.increments import PodIncrement
+from gxsim.analysis.review.diff_rules.failure_domains import NODE
+from gxsim.analysis.review.diff_rules.failures import (
+    SIMULATION_BUDGET,
+    SMALL_CLUSTER_PODS,
+    FailureSimulations,
+    OutageKey,
+)
 from gxsim.analysis.review.findings import CLUSTER, Key
-from gxsim.analysis.survive.score import Score, score_of, score_text
-from gxsim.loader.files.fields import unknown_name
+from gxsim.analysis.survive.score import Score, compute_score, format_score
+from gxsim.loader.files.fields import suggest_name
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.spec.expectation import Expectation
-from gxsim.simulation.dependencies.build import graph_of
+from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.graph import Graph, service_vertex
 from gxsim.simulation.dependencies.outages import OutageKind
 from gxsim.util.progress import SIMULATE, step
@@ -27,8 +33,8 @@ from gxsim.util.units import counted, human_duration
 RULE = "expectation"
 UNAVAILABLE, TOLERATES = "unavailable", "tolerates_nodes"
 SCORE, SERVICE_SCORE = "score", "service_score"
-OF_SERVICES = (UNAVAILABLE, SERVICE_SCORE)
-MEASURES = {
+SERVICE_METRICS = (UNAVAILABLE, SERVICE_SCORE)
+METRICS = {
     UNAVAILABLE: (True, "duration", "longest downtime of a matching Service after one node fails"),
     TOLERATES: (True, "count", "node failures that a matching consensus group always tolerates"),
     SCORE: (False, "percent", "the score of gxsim survive"),
@@ -37,7 +43,7 @@ MEASURES = {
 }
 
 
-class Observed(NamedTuple):
+class Observation(NamedTuple):
     """The *value* of a metric for one object, and its *text*. *workloads* own the object's pods."""
 
     value: float
@@ -45,12 +51,12 @@ class Observed(NamedTuple):
     workloads: tuple[Key, ...] = ()
 
 
-Named = tuple[str, Observed]
+NamedObservation = tuple[str, Observation]
 
 
 def read_expectation(text: str) -> Expectation:
     """Parse an entry of ``expect``. Raises ValueError if it is malformed."""
-    return Expectation.parse(text, MEASURES)
+    return Expectation.parse(text, METRICS)
 
 
 def badness(expectation: Expectation, value: float) -> float:
@@ -60,13 +66,15 @@ def badness(expectation: Expectation, value: float) -> float:
     return value if "<" in expectation.comparison else -value
 
 
-def ranked(expectation: Expectation, observed: Mapping[str, Observed]) -> tuple[list[Named], list[Named]]:
+def rank_observations(
+    expectation: Expectation, observed: Mapping[str, Observation]
+) -> tuple[list[NamedObservation], list[NamedObservation]]:
     """Return all *observed* objects sorted worst first, and those of them that violate *expectation*."""
     ordered = sorted(observed.items(), key=lambda entry: -badness(expectation, entry[1].value))
     return ordered, [(name, observation) for name, observation in ordered if not expectation.holds(observation.value)]
 
 
-class Observer:
+class ExpectationEvaluator:
     """Measures expectations on one cluster, computing each value once.
 
     If there are more node failures than the limit, those of the workloads in *first* are simulated, and ``notes`` says
@@ -75,41 +83,47 @@ class Observer:
 
     def __init__(
         self,
-        simulations: Losses,
+        simulations: FailureSimulations,
         *,
         first: Collection[Key] = (),
-        known: Quality | None = None,
-        typical: OnePod | None = None,
-        most: int | None = None,
+        known: PlacementQuality | None = None,
+        typical: PodIncrement | None = None,
+        max_failures: int | None = None,
     ):
-        self.losses, self.state, self.model = simulations, simulations.side.state, simulations.side.placed.case.model
+        self.simulations, self.state, self.model = (
+            simulations,
+            simulations.side.state,
+            simulations.side.placed.case.model,
+        )
         self.first, self.known, self.pods = first, known, int(self.state.pod_active.sum())
-        self.most = BUDGET.limit(self.state) if most is None else max(1, most)
+        self.max_failures = SIMULATION_BUDGET.limit(self.state) if max_failures is None else max(1, max_failures)
         self.typical, self.notes = typical, list[Note]()
 
-    def objects(self, expectation: Expectation) -> list[str]:
+    def matching_objects(self, expectation: Expectation) -> list[str]:
         """List the names of the objects that *expectation* matches."""
         return [name for name in self._names(expectation) if fnmatchcase(name, expectation.argument or name)]
 
-    def why_no_object(self, expectation: Expectation) -> str:
+    def explain_no_match(self, expectation: Expectation) -> str:
         """Explain why *expectation* matches nothing, suggesting the nearest name."""
         if expectation.measure in (SCORE, SERVICE_SCORE) and self.score.why_none:
             return f"there is no score: {self.score.why_none}"
-        noun = "Service" if expectation.measure in OF_SERVICES else "consensus group"
-        return f"no {noun} matches; {unknown_name(expectation.argument, self._names(expectation))}"
+        noun = "Service" if expectation.measure in SERVICE_METRICS else "consensus group"
+        return f"no {noun} matches; {suggest_name(expectation.argument, self._names(expectation))}"
 
-    def observe(self, expectation: Expectation) -> dict[str, Observed]:
+    def observe(self, expectation: Expectation) -> dict[str, Observation]:
         """Measure the metric of *expectation* for each object that it matches."""
-        names = self.objects(expectation)
+        names = self.matching_objects(expectation)
         if expectation.measure == UNAVAILABLE:
             return dict(self._outages(names, expectation))
         if expectation.measure == TOLERATES:
-            return {name: Observed(self._tolerances[name], str(self._tolerances[name])) for name in names}
+            return {name: Observation(self._tolerances[name], str(self._tolerances[name])) for name in names}
         if expectation.measure in (SCORE, SERVICE_SCORE):
             return {name: self._scores[name] for name in names}
-        self.known = self.known or quality(self.losses.side.placed, self.typical, most_losses=MOST_LOSSES)
-        value = self.known.figures[expectation.measure]
-        return {CLUSTER: Observed(value, f"{value:.1f}%" if "percent" in expectation.measure else f"{value:g}")}
+        self.known = self.known or measure_quality(
+            self.simulations.side.placed, self.typical, max_failures=MAX_NODE_SETS
+        )
+        value = self.known.metrics[expectation.measure]
+        return {CLUSTER: Observation(value, f"{value:.1f}%" if "percent" in expectation.measure else f"{value:g}")}
 
     def _names(self, expectation: Expectation) -> list[str]:
         if expectation.measure == UNAVAILABLE:
@@ -121,15 +135,15 @@ class Observer:
     @cached_property
     def score(self) -> Score:
         """The score of ``gxsim survive``, computed regardless of the size of the cluster."""
-        return score_of(self.losses.start)
+        return compute_score(self.simulations.start)
 
     @cached_property
-    def _scores(self) -> dict[str, Observed]:
+    def _scores(self) -> dict[str, Observation]:
         """The score of each Service and of the cluster; empty if there is no score."""
 
-        def observed(percent: float, outages: int, workloads: tuple[Key, ...] = ()) -> Observed:
+        def observed(percent: float, outages: int, workloads: tuple[Key, ...] = ()) -> Observation:
             counts = f"{counted(outages, 'outage')} in {self.score.failures} failures"
-            return Observed(percent, f"{score_text(percent)} ({counts})", workloads)
+            return Observation(percent, f"{format_score(percent)} ({counts})", workloads)
 
         if self.score.percent is None:
             return {}
@@ -144,38 +158,41 @@ class Observer:
 
     @cached_property
     def _graph(self) -> Graph:
-        return graph_of(self.state, self.model)
+        return get_graph(self.state, self.model)
 
-    def _outages(self, services: list[str], expectation: Expectation) -> Iterator[tuple[str, Observed]]:
+    def _outages(self, services: list[str], expectation: Expectation) -> Iterator[tuple[str, Observation]]:
         """Yield each of *services* with its longest downtime after a single node failure."""
-        domains, down = self._nodes_to_lose(services), set(unready_services(self.state))
+        domains, down = self._nodes_to_fail(services), set(find_unready_services(self.state))
         with step(SIMULATE, "losses") as progress:
-            for done, domain in enumerate(domains[: self.most]):
-                progress.advance(done, len(domains[: self.most]))
-                self.losses.play(domain)
-        if domains[self.most :]:
-            reason = f"only {self.most} of {len(domains)} relevant node failures are simulated"
+            for done, domain in enumerate(domains[: self.max_failures]):
+                progress.advance(done, len(domains[: self.max_failures]))
+                self.simulations.simulate(domain)
+        if domains[self.max_failures :]:
+            reason = f"only {self.max_failures} of {len(domains)} relevant node failures are simulated"
             self.notes.append(Note(category=ASSUMED, subject=expectation.text, reason=reason, first=True))
         for name in services:
             if name in down:
-                yield name, Observed(inf, "down even without a failure", self._workloads(name))
-            elif outage := self.losses.worst.get((Subject(OutageKind.SERVICE, name), NODE)):
-                duration = "until repaired" if outage.lasts_s == inf else human_duration(outage.lasts_s)
-                yield name, Observed(outage.lasts_s, f"{duration} without {outage.area.name}", outage.workloads)
+                yield name, Observation(inf, "down even without a failure", self._workloads(name))
+            elif outage := self.simulations.worst.get((OutageKey(OutageKind.SERVICE, name), NODE)):
+                duration = "until repaired" if outage.duration_s == inf else human_duration(outage.duration_s)
+                yield name, Observation(outage.duration_s, f"{duration} without {outage.domain.name}", outage.workloads)
             else:
-                yield name, Observed(0.0, "no outage")
+                yield name, Observation(0.0, "no outage")
 
     def _workloads(self, service: str) -> tuple[Key, ...]:
         return tuple(self._graph.backends.get(service_vertex(service), ()))
 
-    def _nodes_to_lose(self, services: list[str]) -> list[FailureKey]:
+    def _nodes_to_fail(self, services: list[str]) -> list[FailureKey]:
         """List the nodes whose failure may take down *services*, most likely first.
 
         These run all pods, or half the voters, of a workload that the Services depend on. In a small cluster all nodes
         count.
         """
-        needed = {vertex for name in services for vertex in self._graph.below(service_vertex(name))}
-        shares, priority_shares = self.losses.shares(needed), self.losses.shares(needed.intersection(self.first))
-        domains = self.losses.areas if self.pods <= SMALL_PODS and services else shares
+        needed = {vertex for name in services for vertex in self._graph.serving_closure(service_vertex(name))}
+        shares, priority_shares = (
+            self.simulations.max_shares(needed),
+            self.simulations.max_shares(needed.intersection(self.first)),
+        )
+        domains = self.simulations.domains if self.pods <= SMALL_CLUSTER_PODS and services else shares
         nodes = (domain for domain in domains if domain.kind == NODE)
         return sorted(nodes, key=lambda domain: (-priority_shares.get(domain, 0.0), -shares.get(domain, 0.0), domain))

@@ -11,22 +11,22 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
-from gxsim.analysis.core.case import case_of
-from gxsim.analysis.edits.edited import edited_cluster
-from gxsim.analysis.edits.edits import edits, nodes_as_documents
-from gxsim.analysis.edits.keep_placement import rolled_out_from
-from gxsim.analysis.headroom.quality import CLOCK_FIGURES, DISTANCE_FIGURES, FIGURES, HIGHER
+from gxsim.analysis.core.case import resolve_case
+from gxsim.analysis.edits.edits import nodes_as_documents, parse_edits
+from gxsim.analysis.edits.keep_placement import roll_out_change
+from gxsim.analysis.edits.rebuild import build_edited_cluster
+from gxsim.analysis.headroom.quality import HIGHER, METRICS, OPTIMALITY_METRICS, SIMULATED_METRICS
 from gxsim.analysis.placement.place import place_case
-from gxsim.analysis.review.source.chart_releases import Releases, chart_release
-from gxsim.analysis.review.source.sides import rendered_case
+from gxsim.analysis.review.source.chart_releases import ReleaseOptions, parse_release
+from gxsim.analysis.review.source.sides import load_rendered_case
 from gxsim.analysis.review.suite.exceptions import Accepted
 from gxsim.analysis.review.suite.expectations import SCORE, read_expectation
 from gxsim.errors import Argument, ScenarioError
-from gxsim.loader.apply.storage_classes import NO_CLASS, as_part_of_cluster, with_storage_classes
+from gxsim.loader.apply.storage_classes import NO_CLASS, assume_platform_classes, with_storage_classes
 from gxsim.loader.case import Case
 from gxsim.loader.files.csv_tables import read_table
-from gxsim.loader.files.documents import Document, read, read_one, value_at
-from gxsim.loader.files.fields import read_fields, unknown_name
+from gxsim.loader.files.documents import Document, read_documents, read_one, value_at
+from gxsim.loader.files.fields import read_fields, suggest_name
 from gxsim.loader.files.files import nearest_file
 from gxsim.loader.files.size_limits import check_growth
 from gxsim.loader.files.typed_values import read_typed
@@ -47,7 +47,7 @@ FORMER_NAMES: dict[str, str] = {}  # old metric name to current name; stored fil
 
 QUOTED_OR_COMMENT = re.compile(r"""(?<!\w)("(?:[^"\\\n]|\\.)*"|'[^'\n]*')|(?<!\S)#.*""")
 KIND = "BenchSuite"
-ALL_FIGURES = {**FIGURES, **CLOCK_FIGURES, **DISTANCE_FIGURES, SCORE: (HIGHER, "score, in percent")}
+ALL_FIGURES = {**METRICS, **SIMULATED_METRICS, **OPTIMALITY_METRICS, SCORE: (HIGHER, "score, in percent")}
 TOLERATED = (*ALL_FIGURES, "quorum", "moved")  # the metrics that a tolerance may name
 GPU, GPU_MODEL = "alibabacloud.com/gpu-milli", "alibabacloud.com/gpu-card-model"
 NODE_COLUMNS = ("sn", "cpu_milli", "memory_mib", "gpu")
@@ -75,7 +75,7 @@ class BenchCase:
     values: tuple[str, ...] = spec((), doc="Values files for the Helm charts in files")
     releases: tuple[str, ...] = spec((), doc="Release names of those charts, as for gxsim diff --release")
 
-    def absent(self, folder: Path) -> str:
+    def first_missing_file(self, folder: Path) -> str:
         """Return the first file of the case that does not exist in *folder*, or an empty string."""
         paths = (*self.files, *self.values, *(path for path in (self.trace_nodes, self.trace_pods) if path))
         return next((path for path in paths if not (folder / path).exists()), "")
@@ -98,7 +98,7 @@ class BenchSuite:
         return [*map(read_expectation, self.expect)]
 
 
-class Policy(NamedTuple):
+class SuiteFile(NamedTuple):
     """A *suite* used for its expectations and exceptions, with its *document* for error locations."""
 
     suite: BenchSuite
@@ -114,7 +114,9 @@ def is_suite(path: Path) -> bool:
 def has_policy(path: Path) -> bool:
     """Return True if the suite at *path* has expectations or exceptions, valid or not."""
     return any(
-        value_at(document.value, ("spec", name)) for document in read([path]) for name in ("expect", "exceptions")
+        value_at(document.value, ("spec", name))
+        for document in read_documents([path])
+        for name in ("expect", "exceptions")
     )
 
 
@@ -126,10 +128,10 @@ def has_kind(path: Path, kind: str) -> bool:
     return bool(re.search(rf"""\bkind["']?\s*:\s*["']?{kind}\b""", text))
 
 
-def read_policy(path: str | Path) -> Policy:
+def read_suite_file(path: str | Path) -> SuiteFile:
     """Read the suite at *path* along with its document. Raises ScenarioError if it is invalid."""
     document = read_one(path)
-    return Policy(suite_of(document), document)
+    return SuiteFile(parse_suite(document), document)
 
 
 class _Metadata(Struct):
@@ -138,10 +140,10 @@ class _Metadata(Struct):
 
 def read_suite(path: str | Path) -> BenchSuite:
     """Read the suite at *path*. Raises ScenarioError with the file, line and field of any problem."""
-    return suite_of(read_one(path))
+    return parse_suite(read_one(path))
 
 
-def suite_of(document: Document) -> BenchSuite:
+def parse_suite(document: Document) -> BenchSuite:
     """Decode and validate the suite in *document*. Raises ScenarioError if it is invalid."""
     check_header(document, KIND)
     suite: BenchSuite = read_fields(BenchSuite, document, ("spec",))
@@ -174,7 +176,7 @@ class BenchCaseError(ScenarioError):
 
 
 @contextmanager
-def located_cases(document: Document, suite: BenchSuite) -> Iterator[None]:
+def locate_case_errors(document: Document, suite: BenchSuite) -> Iterator[None]:
     """Give each BenchCaseError the file and line of its field in *document*."""
     try:
         yield
@@ -183,15 +185,15 @@ def located_cases(document: Document, suite: BenchSuite) -> Iterator[None]:
         raise document.error(("spec", "cases", index, error.field), error.problem) from None
 
 
-def with_present_names(metrics: Mapping[str, float]) -> dict[str, float]:
+def with_current_names(metrics: Mapping[str, float]) -> dict[str, float]:
     """Rename the keys of *metrics*, from a baseline, history or tolerance, to the current metric names."""
     return {FORMER_NAMES.get(name, name): value for name, value in metrics.items()}
 
 
 def _check_tolerance(document: Document, tolerance: Mapping[str, float], path: tuple[str | int, ...]) -> None:
-    for metric in with_present_names(tolerance):
+    for metric in with_current_names(tolerance):
         if metric not in TOLERATED:
-            raise document.error((*path, metric), f"unknown metric; {unknown_name(metric, TOLERATED)}")
+            raise document.error((*path, metric), f"unknown metric; {suggest_name(metric, TOLERATED)}")
 
 
 def _check_expectations(document: Document, texts: Sequence[str], path: tuple[str | int, ...]) -> None:
@@ -208,32 +210,32 @@ def load_case(case: BenchCase, folder: Path) -> Case:
     Raises ScenarioError for invalid input.
     """
     if case.trace_nodes:
-        cluster = _trace(folder / case.trace_nodes, folder / case.trace_pods)
+        cluster = _load_trace(folder / case.trace_nodes, folder / case.trace_pods)
         return Case(scenario=Scenario(name=case.name, manifests=()), cluster=cluster, model=Model())
-    loaded = _with_note_on_classes(_rendered(case, folder))
+    loaded = _with_note_on_classes(_render_case(case, folder))
     if case.remove_nodes:
         try:
             loaded = _without_nodes(loaded, case.remove_nodes)
         except ScenarioError as error:
             raise BenchCaseError.at(case, "removeNodes", error.problem) from None
-    cluster = in_order(loaded.cluster)
+    cluster = sort_cluster(loaded.cluster)
     if case.grow > 1:
         try:
             check_growth(cluster, case.grow, "grow")
         except ScenarioError as error:
             raise BenchCaseError.at(case, "grow", error.problem) from None
-        cluster = grown(cluster, case.grow)
+        cluster = grow_cluster(cluster, case.grow)
     return replace(loaded, cluster=cluster, placement=loaded.placement if case.grow == 1 else None)
 
 
-def _rendered(case: BenchCase, folder: Path) -> Case:
+def _render_case(case: BenchCase, folder: Path) -> Case:
     """Load the files of *case*, rendering kustomizations and charts. Messages name its fields instead of options."""
     paths, values = ([folder / name for name in names] for names in (case.files, case.values))
     if missing := next((file for file in values if not file.is_file()), None):
         raise BenchCaseError.at(case, "values", f"there is no file {missing}{nearest_file(missing)}")
     try:
-        releases = Releases([*map(chart_release, case.releases)])
-        loaded = rendered_case(paths, partial(case_of, node_shapes=case.node_shapes), values, releases)
+        releases = ReleaseOptions([*map(parse_release, case.releases)])
+        loaded = load_rendered_case(paths, partial(resolve_case, node_shapes=case.node_shapes), values, releases)
     except ScenarioError as error:
         where = error.args[0]
         if isinstance(where, Argument) and (field := {"values": "values", "release": "releases"}.get(where.name)):
@@ -251,7 +253,7 @@ def _with_note_on_classes(case: Case) -> Case:
 
     They are not added, because stored baselines were measured without them.
     """
-    with as_part_of_cluster():
+    with assume_platform_classes():
         assumed = with_storage_classes(case.cluster)[0].storage_classes
     defined = {storage_class.name for storage_class in case.cluster.storage_classes}
     names = sorted({storage_class.name for storage_class in assumed} - defined)
@@ -265,15 +267,15 @@ def _with_note_on_classes(case: Case) -> Case:
 def _without_nodes(case: Case, names: Sequence[str]) -> Case:
     """Remove nodes as ``gxsim whatif --remove-node`` does. If no pod is bound yet, all are placed from scratch."""
     before = after = [*case.objects, *nodes_as_documents(case.cluster.nodes)]
-    for edit in edits({"remove_node": names}):
+    for edit in parse_edits({"remove_node": names}):
         after = edit.apply(after)
-    cluster = edited_cluster(case.cluster, before, after, model=case.model)
+    cluster = build_edited_cluster(case.cluster, before, after, model=case.model)
     if any(pod.node_name for pod in case.cluster.pods):
-        return rolled_out_from(place_case(case), cluster).placed.case
+        return roll_out_change(place_case(case), cluster).placed.case
     return replace(case, cluster=cluster, placement=None)
 
 
-def in_order(cluster: Cluster) -> Cluster:
+def sort_cluster(cluster: Cluster) -> Cluster:
     """Sort the workloads and pods of *cluster* by name, so that the order of files has no effect."""
     workloads = tuple(
         sorted(cluster.workloads, key=lambda workload: (workload.namespace, workload.kind, workload.name))
@@ -282,7 +284,7 @@ def in_order(cluster: Cluster) -> Cluster:
     return replace(cluster, workloads=workloads, pods=pods)
 
 
-def grown(cluster: Cluster, factor: int) -> Cluster:
+def grow_cluster(cluster: Cluster, factor: int) -> Cluster:
     """Multiply the nodes and replicas of *cluster* by *factor*, and drop its quotas. DaemonSets follow the nodes."""
     nodes = [_copy(node, number) for number in range(factor) for node in cluster.nodes]
     workloads = tuple(replace(workload, replicas=workload.replicas * factor) for workload in cluster.workloads)
@@ -299,7 +301,7 @@ def _copy(node: Node, number: int) -> Node:
 # ---- traces ---------------------------------------------------------------------------------------------------------
 
 
-def _trace(nodes: Path, pods: Path) -> Cluster:
+def _load_trace(nodes: Path, pods: Path) -> Cluster:
     """Load a trace in Alibaba's openb format. The GPUs of a node form one pool, counted in thousandths."""
     return Cluster(nodes=_trace_nodes(read_table(nodes, NODE_COLUMNS)), pods=_trace_pods(read_table(pods, POD_COLUMNS)))
 

@@ -5,13 +5,13 @@ from typing import Any
 
 from gxsim.kube.apiserver.cron import schedule_problem, time_zone_problem
 from gxsim.kube.apiserver.field_errors import (
-    Violations,
+    FieldErrors,
     invalid,
-    named,
     not_negative,
     not_supported,
     one_of,
     required,
+    required_one_of,
 )
 from gxsim.kube.apiserver.kind_defaults import JOB_LABELS
 from gxsim.kube.apiserver.validation.metadata import matches
@@ -28,27 +28,27 @@ _COUNTS = (
     "backoffLimitPerIndex",
     "maxFailedIndexes",
 )
-_MOST_INDEXES = 100_000
+_MAX_INDEXED_PARALLELISM = 100_000
 _ACTIONS = ("Count", "FailIndex", "FailJob", "Ignore")
 
 
-def job_violations(obj: Object) -> Violations:
+def job_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a Job."""
     spec = obj.get("spec") or {}
     labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels") or {}
     if spec.get("manualSelector"):
         if spec.get("selector") is None:
             yield required("spec.selector")
-    elif spec.get("selector") and not matches(spec["selector"], _own_labels(labels)):
+    elif spec.get("selector") and not matches(spec["selector"], _generated_labels(labels)):
         yield invalid("spec.selector", spec["selector"], "`selector` not auto-generated")
     yield from _job_spec_violations("spec", spec)
 
 
-def _own_labels(labels: Object) -> Object:
+def _generated_labels(labels: Object) -> Object:
     return {key: value for key, value in labels.items() if key in JOB_LABELS}
 
 
-def cron_job_violations(obj: Object) -> Violations:
+def cron_job_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a CronJob."""
     spec = obj.get("spec") or {}
     schedule, zone = spec.get("schedule") or "", spec.get("timeZone")
@@ -65,7 +65,7 @@ def cron_job_violations(obj: Object) -> Violations:
         if problem:
             yield invalid("spec.timeZone", zone, problem)
     yield from not_negative("spec.startingDeadlineSeconds", spec.get("startingDeadlineSeconds"))
-    yield from named("spec.concurrencyPolicy", spec.get("concurrencyPolicy"), ("Allow", "Forbid", "Replace"))
+    yield from required_one_of("spec.concurrencyPolicy", spec.get("concurrencyPolicy"), ("Allow", "Forbid", "Replace"))
     for field in ("successfulJobsHistoryLimit", "failedJobsHistoryLimit"):
         yield from not_negative(f"spec.{field}", spec.get(field))
     job_spec = (spec.get("jobTemplate") or {}).get("spec") or {}
@@ -74,7 +74,7 @@ def cron_job_violations(obj: Object) -> Violations:
     yield from _job_spec_violations("spec.jobTemplate.spec", job_spec)
 
 
-def _job_spec_violations(path: str, spec: Object) -> Violations:
+def _job_spec_violations(path: str, spec: Object) -> FieldErrors:
     for field in _COUNTS:
         yield from not_negative(f"{path}.{field}", spec.get(field))
     yield from _index_violations(path, spec)
@@ -99,14 +99,14 @@ def _job_spec_violations(path: str, spec: Object) -> Violations:
         yield invalid(field_path, restart, 'only "Never" is supported when podFailurePolicy is specified')
 
 
-def _index_violations(path: str, spec: Object) -> Violations:
+def _index_violations(path: str, spec: Object) -> FieldErrors:
     mode = spec.get("completionMode")
     yield from one_of(f"{path}.completionMode", mode, ("NonIndexed", "Indexed"))
     if mode == "Indexed":
         if spec.get("completions") is None:
             yield required(f"{path}.completions", "when completion mode is Indexed")
-        if (spec.get("parallelism") or 0) > _MOST_INDEXES:
-            detail = f"must be less than or equal to {_MOST_INDEXES} when completion mode is Indexed"
+        if (spec.get("parallelism") or 0) > _MAX_INDEXED_PARALLELISM:
+            detail = f"must be less than or equal to {_MAX_INDEXED_PARALLELISM} when completion mode is Indexed"
             yield invalid(f"{path}.parallelism", spec["parallelism"], detail)
     elif mode == "NonIndexed":
         for field in ("backoffLimitPerIndex", "maxFailedIndexes"):
@@ -118,11 +118,11 @@ def _index_violations(path: str, spec: Object) -> Violations:
         yield required(f"{path}.backoffLimitPerIndex", "when maxFailedIndexes is specified")
 
 
-def _failure_rule_violations(path: str, rule: Object) -> Violations:
-    yield from named(f"{path}.action", rule.get("action"), _ACTIONS)
+def _failure_rule_violations(path: str, rule: Object) -> FieldErrors:
+    yield from required_one_of(f"{path}.action", rule.get("action"), _ACTIONS)
     codes, conditions = rule.get("onExitCodes"), rule.get("onPodConditions")
     if codes is not None:
-        yield from named(f"{path}.onExitCodes.operator", codes.get("operator"), ("In", "NotIn"))
+        yield from required_one_of(f"{path}.onExitCodes.operator", codes.get("operator"), ("In", "NotIn"))
         if not codes.get("values"):
             yield invalid(f"{path}.onExitCodes.values", codes.get("values"), "at least one value is required")
         if codes.get("operator") == "In" and 0 in (codes.get("values") or ()):

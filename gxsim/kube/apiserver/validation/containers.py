@@ -4,17 +4,17 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from gxsim.kube.apiserver.field_errors import (
-    Violations,
+    FieldErrors,
     duplicate,
     each_invalid,
     forbidden,
     invalid,
-    named,
     not_found,
     not_negative,
     not_supported,
     one_of,
     required,
+    required_one_of,
 )
 from gxsim.kube.apiserver.syntax import config_key, dns_label, port_name, port_number, variable_name
 from gxsim.kube.apiserver.validation.resources import container_resource_violations
@@ -48,7 +48,7 @@ _RESOURCE_FIELDS = tuple(
 )
 
 
-def containers_violations(path: str, spec: Object) -> Violations:
+def containers_violations(path: str, spec: Object) -> FieldErrors:
     """Yield the validation errors of a pod spec's containers and init containers."""
     containers, init_containers = spec.get("containers") or [], spec.get("initContainers") or []
     volumes = [volume.get("name") for volume in spec.get("volumes") or ()]
@@ -72,7 +72,7 @@ def containers_violations(path: str, spec: Object) -> Violations:
                     yield forbidden(f"{field_path}.{field}", detail)
 
 
-def _name_violations(path: str, name: str, seen: set[str]) -> Violations:
+def _name_violations(path: str, name: str, seen: set[str]) -> FieldErrors:
     if not name:
         yield required(f"{path}.name")
     elif name in seen:
@@ -84,17 +84,17 @@ def _name_violations(path: str, name: str, seen: set[str]) -> Violations:
 
 def _container_violations(
     path: str, container: Object, spec: Object, *, volumes: Sequence[str], claims: list[str]
-) -> Violations:
+) -> FieldErrors:
     if not container.get("image"):
         yield required(f"{path}.image")
-    yield from named(f"{path}.imagePullPolicy", container.get("imagePullPolicy"), _PULL_POLICIES)
+    yield from required_one_of(f"{path}.imagePullPolicy", container.get("imagePullPolicy"), _PULL_POLICIES)
     yield from one_of(f"{path}.restartPolicy", container.get("restartPolicy"), _RESTART_POLICIES)
     yield from one_of(f"{path}.terminationMessagePolicy", container.get("terminationMessagePolicy"), _MESSAGE_POLICIES)
     yield from _port_violations(f"{path}.ports", container.get("ports") or (), host=bool(spec.get("hostNetwork")))
     for index, variable in enumerate(container.get("env") or ()):
         yield from _variable_violations(f"{path}.env[{index}]", variable)
     for index, source in enumerate(container.get("envFrom") or ()):
-        yield from _bulk_source_violations(f"{path}.envFrom[{index}]", source)
+        yield from _env_from_violations(f"{path}.envFrom[{index}]", source)
     yield from _mount_violations(f"{path}.volumeMounts", container.get("volumeMounts") or (), volumes)
     for field in _PROBES:
         if container.get(field) is not None:
@@ -107,7 +107,7 @@ def _container_violations(
     yield from container_security_violations(path, container, spec)
 
 
-def _port_violations(path: str, ports: Sequence[Object], *, host: bool) -> Violations:
+def _port_violations(path: str, ports: Sequence[Object], *, host: bool) -> FieldErrors:
     names: set[str] = set()
     for index, port in enumerate(ports):
         field_path, name = f"{path}[{index}]", port.get("name")
@@ -128,10 +128,10 @@ def _port_violations(path: str, ports: Sequence[Object], *, host: bool) -> Viola
         if host and host_number and number != host_number:
             detail = "must match `containerPort` when `hostNetwork` is true"
             yield invalid(f"{field_path}.hostPort", host_number, detail)
-        yield from named(f"{field_path}.protocol", port.get("protocol"), PROTOCOLS)
+        yield from required_one_of(f"{field_path}.protocol", port.get("protocol"), PROTOCOLS)
 
 
-def _host_port_violations(path: str, containers: Sequence[Object]) -> Violations:
+def _host_port_violations(path: str, containers: Sequence[Object]) -> FieldErrors:
     taken: set[str] = set()
     for index, container in enumerate(containers):
         for position, port in enumerate(container.get("ports") or ()):
@@ -143,7 +143,7 @@ def _host_port_violations(path: str, containers: Sequence[Object]) -> Violations
             taken.add(key)
 
 
-def _variable_violations(path: str, variable: Object) -> Violations:
+def _variable_violations(path: str, variable: Object) -> FieldErrors:
     name = variable.get("name") or ""
     if not name:
         yield required(f"{path}.name")
@@ -164,7 +164,7 @@ def _variable_violations(path: str, variable: Object) -> Violations:
         yield invalid(f"{path}.valueFrom", "", "may not have more than one field specified at a time")
 
 
-def _source_violations(path: str, kind: str, source: Object) -> Violations:
+def _source_violations(path: str, kind: str, source: Object) -> FieldErrors:
     if kind == "fieldRef":
         yield from field_path_violations(path, source.get("fieldPath") or "")
     elif kind == "resourceFieldRef":
@@ -177,7 +177,7 @@ def _source_violations(path: str, kind: str, source: Object) -> Violations:
         yield from key_reference_violations(path, source)
 
 
-def key_reference_violations(path: str, source: Object) -> Violations:
+def key_reference_violations(path: str, source: Object) -> FieldErrors:
     """Yield the validation errors of a reference to a ConfigMap or Secret key."""
     if not source.get("name"):
         yield required(f"{path}.name")
@@ -187,7 +187,7 @@ def key_reference_violations(path: str, source: Object) -> Violations:
         yield from each_invalid(f"{path}.key", source["key"], config_key(source["key"]))
 
 
-def field_path_violations(path: str, field: str) -> Violations:
+def field_path_violations(path: str, field: str) -> FieldErrors:
     """Yield an error if the downward API does not support the pod *field*."""
     subscripted = field.endswith("']") and field.startswith(("metadata.annotations['", "metadata.labels['"))
     if not field:
@@ -199,7 +199,7 @@ def field_path_violations(path: str, field: str) -> Violations:
         yield invalid(f"{path}.fieldPath", field, detail)
 
 
-def _bulk_source_violations(path: str, source: Object) -> Violations:
+def _env_from_violations(path: str, source: Object) -> FieldErrors:
     sources = [field for field in ("configMapRef", "secretRef") if source.get(field) is not None]
     if source.get("prefix"):
         yield from each_invalid(f"{path}.prefix", source["prefix"], variable_name(source["prefix"]))
@@ -212,7 +212,7 @@ def _bulk_source_violations(path: str, source: Object) -> Violations:
         yield invalid(path, "", "may not have more than one field specified at a time")
 
 
-def _mount_violations(path: str, mounts: Sequence[Object], volumes: Sequence[str]) -> Violations:
+def _mount_violations(path: str, mounts: Sequence[Object], volumes: Sequence[str]) -> FieldErrors:
     mount_paths: set[str] = set()
     for index, mount in enumerate(mounts):
         field_path, name, target = f"{path}[{index}]", mount.get("name") or "", mount.get("mountPath") or ""
@@ -234,7 +234,7 @@ def _mount_violations(path: str, mounts: Sequence[Object], volumes: Sequence[str
             )
 
 
-def relative_path_violations(path: str, value: str) -> Violations:
+def relative_path_violations(path: str, value: str) -> FieldErrors:
     """Yield an error if *value* is an absolute path or contains ``..``."""
     if value.startswith("/"):
         yield invalid(path, value, "must be a relative path")
@@ -242,7 +242,7 @@ def relative_path_violations(path: str, value: str) -> Violations:
         yield invalid(path, value, "must not contain '..'")
 
 
-def _probe_violations(path: str, probe: Object, kind: str) -> Violations:
+def _probe_violations(path: str, probe: Object, kind: str) -> FieldErrors:
     yield from _handler_violations(path, probe, _HANDLERS)
     for field in _PROBE_NUMBERS:
         yield from not_negative(f"{path}.{field}", probe.get(field))
@@ -257,7 +257,7 @@ def _probe_violations(path: str, probe: Object, kind: str) -> Violations:
         yield invalid(f"{path}.successThreshold", probe.get("successThreshold"), "must be 1")
 
 
-def _handler_violations(path: str, handler: Object, kinds: Sequence[str]) -> Violations:
+def _handler_violations(path: str, handler: Object, kinds: Sequence[str]) -> FieldErrors:
     types = [kind for kind in kinds if handler.get(kind) is not None]
     if not types:
         yield required(path, "must specify a handler type")
@@ -270,12 +270,12 @@ def _handler_violations(path: str, handler: Object, kinds: Sequence[str]) -> Vio
         if kind == "httpGet":
             if not action.get("path"):
                 yield required(f"{field_path}.path")
-            yield from named(f"{field_path}.scheme", action.get("scheme"), ("HTTP", "HTTPS"))
+            yield from required_one_of(f"{field_path}.scheme", action.get("scheme"), ("HTTP", "HTTPS"))
         if kind in ("httpGet", "tcpSocket", "grpc"):
             yield from target_port_violations(f"{field_path}.port", action.get("port"))
 
 
-def target_port_violations(path: str, port: int | str | None) -> Violations:
+def target_port_violations(path: str, port: int | str | None) -> FieldErrors:
     """Yield the validation errors of a port number or name."""
     if isinstance(port, str):
         yield from each_invalid(path, port, port_name(port))

@@ -4,15 +4,15 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from gxsim.kube.apiserver.field_errors import (
-    Violation,
-    Violations,
+    FieldError,
+    FieldErrors,
     each_invalid,
     forbidden,
     invalid,
     required,
     too_long,
 )
-from gxsim.kube.apiserver.kinds import kind_of
+from gxsim.kube.apiserver.kinds import lookup_kind
 from gxsim.kube.apiserver.syntax import dns_label, dns_subdomain, label_value, path_segment, qualified_name
 from gxsim.model.k8s.selectors import LABEL_OPERATORS, Requirement
 
@@ -33,7 +33,7 @@ _NAME_SYNTAX: dict[str, Callable[[str], list[str]]] = {
 }
 
 
-def metadata_violations(obj: Object) -> Violations:
+def metadata_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of an object's name, namespace, labels and annotations."""
     metadata = obj.get("metadata") or {}
     kind, name = str(obj.get("kind")), metadata.get("name") or ""
@@ -44,21 +44,21 @@ def metadata_violations(obj: Object) -> Violations:
         yield from each_invalid("metadata.name", name, problems)
     elif not metadata.get("generateName"):
         yield required("metadata.name", "name or generateName is required")
-    declared, namespace = kind_of(obj), metadata.get("namespace")
+    declared, namespace = lookup_kind(obj), metadata.get("namespace")
     if namespace and declared and declared.namespaced:
         yield from each_invalid("metadata.namespace", namespace, dns_label(namespace))
     yield from label_violations("metadata.labels", metadata.get("labels"))
     yield from annotation_violations("metadata.annotations", metadata.get("annotations"))
 
 
-def label_violations(path: str, labels: Object | None) -> Violations:
+def label_violations(path: str, labels: Object | None) -> FieldErrors:
     """Yield the validation errors of a label map, all reported at the map's *path*."""
     for key, value in (labels or {}).items():
         yield from each_invalid(path, key, qualified_name(key))
         yield from each_invalid(path, value, label_value(value or ""))
 
 
-def annotation_violations(path: str, annotations: Object | None) -> Violations:
+def annotation_violations(path: str, annotations: Object | None) -> FieldErrors:
     """Yield the validation errors of an annotation map."""
     for key in annotations or {}:
         yield from each_invalid(path, key, qualified_name(key.lower()))
@@ -66,7 +66,7 @@ def annotation_violations(path: str, annotations: Object | None) -> Violations:
         yield too_long(path, _ANNOTATIONS_LIMIT_BYTES)
 
 
-def selector_violations(path: str, selector: Object | None) -> Violations:
+def selector_violations(path: str, selector: Object | None) -> FieldErrors:
     """Yield the validation errors of a label selector."""
     if not selector:
         return
@@ -75,7 +75,7 @@ def selector_violations(path: str, selector: Object | None) -> Violations:
         yield from _expression_violations(f"{path}.matchExpressions[{index}]", term)
 
 
-def _expression_violations(path: str, term: Object) -> Violations:
+def _expression_violations(path: str, term: Object) -> FieldErrors:
     operator, values = term.get("operator"), term.get("values") or []
     if operator in ("In", "NotIn"):
         if not values:
@@ -100,6 +100,6 @@ def matches(selector: Object, labels: Object) -> bool:
     return all(term.operator in LABEL_OPERATORS and term.matches(labels) for term in terms)
 
 
-def subdomain_violations(path: str, value: str | None) -> list[Violation]:
+def subdomain_violations(path: str, value: str | None) -> list[FieldError]:
     """Return the errors if *value* is set and is not an RFC 1123 subdomain."""
     return list(each_invalid(path, value, dns_subdomain(value))) if value else []

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from gxsim.kube.apiserver.field_errors import (
-    Violations,
+    FieldErrors,
     each_invalid,
     forbidden,
     invalid,
@@ -16,8 +16,8 @@ from gxsim.kube.apiserver.field_errors import (
 from gxsim.kube.apiserver.syntax import (
     dns_label,
     dns_subdomain,
-    is_address,
-    network,
+    is_ip_address,
+    parse_cidr,
     port_name,
     port_number,
     wildcard_subdomain,
@@ -35,7 +35,7 @@ _PATH_ENDINGS = ("/..", "/.")
 _NETWORK_TEXT = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 
 
-def network_policy_violations(obj: Object) -> Violations:
+def network_policy_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a NetworkPolicy."""
     spec = obj.get("spec") or {}
     yield from selector_violations("spec.podSelector", spec.get("podSelector"))
@@ -54,7 +54,7 @@ def network_policy_violations(obj: Object) -> Violations:
         yield from one_of(f"spec.policyTypes[{index}]", name, _POLICY_TYPES)
 
 
-def ingress_violations(obj: Object) -> Violations:
+def ingress_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of an Ingress."""
     spec = obj.get("spec") or {}
     backend, rules = spec.get("defaultBackend"), spec.get("rules") or []
@@ -74,7 +74,7 @@ def ingress_violations(obj: Object) -> Violations:
     yield from subdomain_violations("spec.ingressClassName", spec.get("ingressClassName"))
 
 
-def _policy_port_violations(path: str, port: Object) -> Violations:
+def _policy_port_violations(path: str, port: Object) -> FieldErrors:
     yield from one_of(f"{path}.protocol", port.get("protocol"), _PROTOCOLS)
     number, end = port.get("port"), port.get("endPort")
     if number is not None:
@@ -91,7 +91,7 @@ def _policy_port_violations(path: str, port: Object) -> Violations:
         yield from each_invalid(f"{path}.endPort", end, port_number(end))
 
 
-def _peer_violations(path: str, peer: Object) -> Violations:
+def _peer_violations(path: str, peer: Object) -> FieldErrors:
     selected = [field for field in ("podSelector", "namespaceSelector") if peer.get(field) is not None]
     for field in selected:
         yield from selector_violations(f"{path}.{field}", peer[field])
@@ -104,33 +104,33 @@ def _peer_violations(path: str, peer: Object) -> Violations:
         yield forbidden(path, "may not specify both ipBlock and another peer")
 
 
-def _block_violations(path: str, block: Object) -> Violations:
+def _block_violations(path: str, block: Object) -> FieldErrors:
     text = block.get("cidr") or ""
     if not text:
         yield required(f"{path}.cidr")
         return
-    outer = network(text)
+    outer = parse_cidr(text)
     if outer is None:
         yield invalid(f"{path}.cidr", text, _NETWORK_TEXT)
         return
     for index, part in enumerate(block.get("except") or ()):
-        inner = network(part)
+        inner = parse_cidr(part)
         if inner is None:
             yield invalid(f"{path}.except[{index}]", part, _NETWORK_TEXT)
-        elif not _strictly_inside(inner, outer):
+        elif not _is_strict_subnet(inner, outer):
             yield invalid(f"{path}.except[{index}]", part, "must be a strict subset of `cidr`")
 
 
-def _strictly_inside(
+def _is_strict_subnet(
     inner: ipaddress.IPv4Network | ipaddress.IPv6Network, outer: ipaddress.IPv4Network | ipaddress.IPv6Network
 ) -> bool:
     return inner.version == outer.version and inner.prefixlen > outer.prefixlen and inner.network_address in outer
 
 
-def _host_violations(path: str, host: str) -> Violations:
+def _host_violations(path: str, host: str) -> FieldErrors:
     if not host:
         return
-    if is_address(host):
+    if is_ip_address(host):
         yield invalid(path, host, "must be a DNS name, not an IP address")
     elif "*" in host:
         yield from each_invalid(path, host, wildcard_subdomain(host))
@@ -138,7 +138,7 @@ def _host_violations(path: str, host: str) -> Violations:
         yield from each_invalid(path, host, dns_subdomain(host))
 
 
-def _paths_violations(path: str, entries: Sequence[Object]) -> Violations:
+def _paths_violations(path: str, entries: Sequence[Object]) -> FieldErrors:
     if not entries:
         yield required(path)
     for index, entry in enumerate(entries):
@@ -155,7 +155,7 @@ def _paths_violations(path: str, entries: Sequence[Object]) -> Violations:
         yield from _backend_violations(f"{field_path}.backend", entry.get("backend") or {})
 
 
-def _path_violations(path: str, value: str) -> Violations:
+def _path_violations(path: str, value: str) -> FieldErrors:
     if not value.startswith("/"):
         yield invalid(path, value, "must be an absolute path")
     for sequence in _PATH_SEQUENCES:
@@ -166,7 +166,7 @@ def _path_violations(path: str, value: str) -> Violations:
             yield invalid(path, value, f"cannot end with '{ending}'")
 
 
-def _backend_violations(path: str, backend: Object) -> Violations:
+def _backend_violations(path: str, backend: Object) -> FieldErrors:
     service, resource = backend.get("service"), backend.get("resource")
     if service is not None and resource is not None:
         yield invalid(path, "", "cannot set both resource and service backends")
@@ -180,7 +180,7 @@ def _backend_violations(path: str, backend: Object) -> Violations:
         yield invalid(path, "", "resource or service backend is required")
 
 
-def _backend_port_violations(path: str, port: Object) -> Violations:
+def _backend_port_violations(path: str, port: Object) -> FieldErrors:
     name, number = port.get("name"), port.get("number")
     if name and number:
         yield invalid(path, "", "cannot set both port name & port number")

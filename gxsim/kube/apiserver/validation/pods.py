@@ -4,16 +4,16 @@ from collections.abc import Mapping
 from typing import Any
 
 from gxsim.kube.apiserver.field_errors import (
-    Violations,
+    FieldErrors,
     duplicate,
     each_invalid,
     invalid,
-    named,
     not_negative,
     one_of,
     required,
+    required_one_of,
 )
-from gxsim.kube.apiserver.syntax import dns_label, is_address, qualified_name
+from gxsim.kube.apiserver.syntax import dns_label, is_ip_address, qualified_name
 from gxsim.kube.apiserver.validation.containers import containers_violations
 from gxsim.kube.apiserver.validation.metadata import annotation_violations, label_violations, subdomain_violations
 from gxsim.kube.apiserver.validation.resources import pod_resource_violations
@@ -25,15 +25,15 @@ Object = Mapping[str, Any]
 
 _RESTART = ("Always", "OnFailure", "Never")
 _DNS = ("ClusterFirstWithHostNet", "ClusterFirst", "Default", "None")
-_LONGEST_DEADLINE_S = 2**31 - 1
+_MAX_DEADLINE_S = 2**31 - 1
 
 
-def pod_violations(obj: Object) -> Violations:
+def pod_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a Pod."""
     yield from pod_spec_violations("spec", obj.get("spec") or {})
 
 
-def template_violations(path: str, template: Object) -> Violations:
+def template_violations(path: str, template: Object) -> FieldErrors:
     """Yield the validation errors of a pod template."""
     metadata = template.get("metadata") or {}
     # The API server omits "metadata" from these two paths.
@@ -42,31 +42,31 @@ def template_violations(path: str, template: Object) -> Violations:
     yield from pod_spec_violations(f"{path}.spec", template.get("spec") or {})
 
 
-def pod_spec_violations(path: str, spec: Object) -> Violations:
+def pod_spec_violations(path: str, spec: Object) -> FieldErrors:
     """Yield the validation errors of a pod spec."""
     yield from volumes_violations(path, spec)
     yield from containers_violations(path, spec)
     if spec.get("resources"):
         yield from pod_resource_violations(f"{path}.resources", spec)
-    yield from named(f"{path}.restartPolicy", spec.get("restartPolicy"), _RESTART)
+    yield from required_one_of(f"{path}.restartPolicy", spec.get("restartPolicy"), _RESTART)
     yield from _dns_violations(path, spec)
     yield from scheduling_violations(path, spec)
     yield from pod_security_violations(path, spec)
     yield from _naming_violations(path, spec)
     yield from not_negative(f"{path}.terminationGracePeriodSeconds", spec.get("terminationGracePeriodSeconds"))
     deadline = spec.get("activeDeadlineSeconds")
-    if deadline is not None and not 1 <= deadline <= _LONGEST_DEADLINE_S:
-        detail = f"must be between 1 and {_LONGEST_DEADLINE_S}, inclusive"
+    if deadline is not None and not 1 <= deadline <= _MAX_DEADLINE_S:
+        detail = f"must be between 1 and {_MAX_DEADLINE_S}, inclusive"
         yield invalid(f"{path}.activeDeadlineSeconds", deadline, detail)
     yield from one_of(f"{path}.preemptionPolicy", spec.get("preemptionPolicy"), ("PreemptLowerPriority", "Never"))
     if spec.get("os") is not None:
-        yield from named(f"{path}.os.name", spec["os"].get("name"), ("linux", "windows"))
+        yield from required_one_of(f"{path}.os.name", spec["os"].get("name"), ("linux", "windows"))
     yield from _gate_violations(path, spec)
 
 
-def _dns_violations(path: str, spec: Object) -> Violations:
+def _dns_violations(path: str, spec: Object) -> FieldErrors:
     policy = spec.get("dnsPolicy")
-    yield from named(f"{path}.dnsPolicy", policy, _DNS)
+    yield from required_one_of(f"{path}.dnsPolicy", policy, _DNS)
     config = spec.get("dnsConfig")
     if policy == "None":
         if config is None:
@@ -76,7 +76,7 @@ def _dns_violations(path: str, spec: Object) -> Violations:
             yield required(f"{path}.dnsConfig.nameservers", detail)
 
 
-def _naming_violations(path: str, spec: Object) -> Violations:
+def _naming_violations(path: str, spec: Object) -> FieldErrors:
     for field in ("hostname", "subdomain"):
         if spec.get(field):
             yield from each_invalid(f"{path}.{field}", spec[field], dns_label(spec[field]))
@@ -86,12 +86,12 @@ def _naming_violations(path: str, spec: Object) -> Violations:
         yield from each_invalid(f"{path}.schedulerName", spec["schedulerName"], qualified_name(spec["schedulerName"]))
     for index, alias in enumerate(spec.get("hostAliases") or ()):
         field_path = f"{path}.hostAliases[{index}]"
-        if not is_address(alias.get("ip") or ""):
+        if not is_ip_address(alias.get("ip") or ""):
             detail = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
             yield invalid(f"{field_path}.ip", alias.get("ip") or "", detail)
 
 
-def _gate_violations(path: str, spec: Object) -> Violations:
+def _gate_violations(path: str, spec: Object) -> FieldErrors:
     seen: set[str] = set()
     for index, gate in enumerate(spec.get("schedulingGates") or ()):
         name = gate.get("name") or ""

@@ -5,7 +5,7 @@ from typing import Any
 
 from gxsim.kube.apiserver.admission_context import SYSTEM_PRIORITIES
 from gxsim.kube.apiserver.field_errors import (
-    Violations,
+    FieldErrors,
     duplicate,
     each_invalid,
     forbidden,
@@ -22,7 +22,7 @@ from gxsim.kube.apiserver.validation.resources import QUOTA_RESOURCES, amount_vi
 Object = Mapping[str, Any]
 
 _RBAC_GROUP = "rbac.authorization.k8s.io"
-_LARGEST_USER_PRIORITY = 1_000_000_000
+_MAX_USER_PRIORITY = 1_000_000_000
 _DATA_LIMIT_BYTES = 1024 * 1024
 _EXISTS_ONLY = ("Terminating", "NotTerminating", "BestEffort", "NotBestEffort", "CrossNamespacePodAffinity")
 _SCOPES = (*_EXISTS_ONLY, "PriorityClass", "VolumeAttributesClass")
@@ -51,7 +51,7 @@ _LIMIT_ORDER = (
 _LIMIT_TYPES = ("Pod", "Container", "PersistentVolumeClaim")
 
 
-def quota_violations(obj: Object) -> Violations:
+def quota_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a ResourceQuota."""
     spec = obj.get("spec") or {}
     hard = read_resources(spec.get("hard"))
@@ -71,7 +71,7 @@ def quota_violations(obj: Object) -> Violations:
         yield invalid(path, terms, "conflicting scopes")
 
 
-def _scope_violations(path: str, reported_value: Any, scopes: set[str], limited_resources: Any) -> Violations:
+def _scope_violations(path: str, reported_value: Any, scopes: set[str], limited_resources: Any) -> FieldErrors:
     for scope in sorted(scopes):
         if scope not in _SCOPES:
             yield invalid(path, reported_value, "unsupported scope")
@@ -81,7 +81,7 @@ def _scope_violations(path: str, reported_value: Any, scopes: set[str], limited_
         yield invalid(path, reported_value, "conflicting scopes")
 
 
-def _scope_term_violations(path: str, term: Object, limited_resources: Any) -> Violations:
+def _scope_term_violations(path: str, term: Object, limited_resources: Any) -> FieldErrors:
     scope, operator, values = term.get("scopeName") or "", term.get("operator"), term.get("values") or []
     if scope not in _SCOPES:
         yield invalid(f"{path}.scopeName", scope, "unsupported scope")
@@ -107,7 +107,7 @@ def _is_quota_standard(name: str) -> bool:
     return name in QUOTA_RESOURCES or name.startswith("count/")
 
 
-def limit_range_violations(obj: Object) -> Violations:
+def limit_range_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a LimitRange."""
     seen: set[str] = set()
     for index, limit in enumerate((obj.get("spec") or {}).get("limits") or ()):
@@ -127,7 +127,7 @@ def limit_range_violations(obj: Object) -> Violations:
         yield from _ordered_violations(path, limit)
 
 
-def _ordered_violations(path: str, limit: Object) -> Violations:
+def _ordered_violations(path: str, limit: Object) -> FieldErrors:
     """Yield the errors of a LimitRange item whose amounts violate min <= defaultRequest <= default <= max."""
     amounts = {field: read_resources(limit.get(field)) for field in ("min", "defaultRequest", "default", "max")}
     for low, high, blamed, text in _LIMIT_ORDER:
@@ -142,7 +142,7 @@ def _ordered_violations(path: str, limit: Object) -> Violations:
             yield invalid(f"{path}.maxLimitRequestRatio[{name}]", str(ratio), detail)
 
 
-def priority_class_violations(obj: Object) -> Violations:
+def priority_class_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a PriorityClass."""
     name, value = (obj.get("metadata") or {}).get("name") or "", obj.get("value") or 0
     if name.startswith("system-"):
@@ -151,13 +151,13 @@ def priority_class_violations(obj: Object) -> Violations:
             cause = expected if name in SYSTEM_PRIORITIES else f"{name} is not a known system priority class"
             detail = "priority class names with 'system-' prefix are reserved for system use only"
             yield forbidden("metadata.name", f"{detail}. error: {cause}")
-    elif value > _LARGEST_USER_PRIORITY:
-        detail = f"maximum allowed value of a user defined priority is {_LARGEST_USER_PRIORITY}"
+    elif value > _MAX_USER_PRIORITY:
+        detail = f"maximum allowed value of a user defined priority is {_MAX_USER_PRIORITY}"
         yield forbidden("value", detail)
     yield from one_of("preemptionPolicy", obj.get("preemptionPolicy"), ("PreemptLowerPriority", "Never"))
 
 
-def config_map_violations(obj: Object) -> Violations:
+def config_map_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a ConfigMap."""
     text, binary = obj.get("data") or {}, obj.get("binaryData") or {}
     for field, values in (("data", text), ("binaryData", binary)):
@@ -169,7 +169,7 @@ def config_map_violations(obj: Object) -> Violations:
         yield too_long("", _DATA_LIMIT_BYTES)
 
 
-def secret_violations(obj: Object) -> Violations:
+def secret_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a Secret."""
     data = (obj.get("data") or {}) | (obj.get("stringData") or {})
     for key in data:
@@ -187,7 +187,7 @@ def secret_violations(obj: Object) -> Violations:
         yield required(f"metadata.annotations[{account}]")
 
 
-def role_violations(obj: Object) -> Violations:
+def role_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a Role or ClusterRole."""
     for index, rule in enumerate(obj.get("rules") or ()):
         path, urls = f"rules[{index}]", rule.get("nonResourceURLs") or []
@@ -207,7 +207,7 @@ def role_violations(obj: Object) -> Violations:
             yield required(f"{path}.resources", "resource rules must supply at least one resource")
 
 
-def binding_violations(obj: Object) -> Violations:
+def binding_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a RoleBinding or ClusterRoleBinding."""
     cluster, role = obj.get("kind") == "ClusterRoleBinding", obj.get("roleRef") or {}
     if role.get("apiGroup") != _RBAC_GROUP:
@@ -223,7 +223,7 @@ def binding_violations(obj: Object) -> Violations:
         yield from _subject_violations(f"subjects[{index}]", subject, cluster=cluster)
 
 
-def _subject_violations(path: str, subject: Object, *, cluster: bool) -> Violations:
+def _subject_violations(path: str, subject: Object, *, cluster: bool) -> FieldErrors:
     kind, name, group = subject.get("kind"), subject.get("name") or "", subject.get("apiGroup") or ""
     if not name:
         yield required(f"{path}.name")

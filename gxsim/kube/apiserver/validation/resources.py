@@ -5,7 +5,7 @@ from fractions import Fraction
 from typing import Any
 
 from gxsim.kube.apiserver.field_errors import (
-    Violations,
+    FieldErrors,
     each_invalid,
     forbidden,
     invalid,
@@ -45,7 +45,7 @@ _STANDARD = QUOTA_RESOURCES | {"storage"}
 _HUGE_PAGES = "hugepages-"
 
 
-def container_resource_violations(path: str, resources: Object, claims: list[str]) -> Violations:
+def container_resource_violations(path: str, resources: Object, claims: list[str]) -> FieldErrors:
     """Yield the validation errors of a container's resources. *claims* names the pod's resource claims."""
     limits, requests = (read_resources(resources.get(part)) for part in ("limits", "requests"))
     for part, amounts in (("limits", limits), ("requests", requests)):
@@ -62,7 +62,7 @@ def container_resource_violations(path: str, resources: Object, claims: list[str
             yield not_found(f"{path}.claims[{index}]", claim.get("name"), detail)
 
 
-def all_resource_violations(pod_spec: Object) -> Violations:
+def all_resource_violations(pod_spec: Object) -> FieldErrors:
     """Yield the validation errors of the resources of all containers in a pod."""
     claims = [str(claim.get("name")) for claim in pod_spec.get("resourceClaims") or ()]
     for group in ("initContainers", "containers"):
@@ -71,7 +71,7 @@ def all_resource_violations(pod_spec: Object) -> Violations:
             yield from container_resource_violations(path, container.get("resources") or {}, claims)
 
 
-def pod_resource_violations(path: str, pod_spec: Object) -> Violations:
+def pod_resource_violations(path: str, pod_spec: Object) -> FieldErrors:
     """Yield the validation errors of pod-level resources."""
     resources = pod_spec.get("resources") or {}
     limits, requests = (read_resources(resources.get(part)) for part in ("limits", "requests"))
@@ -94,51 +94,51 @@ def pod_resource_violations(path: str, pod_spec: Object) -> Violations:
                     yield invalid(f"{path}.{group}[{index}][{name}].limits", str(limit), detail)
 
 
-def amount_violations(path: str, name: str, quantity: Quantity) -> Violations:
+def amount_violations(path: str, name: str, quantity: Quantity) -> FieldErrors:
     """Yield an error if *quantity* is negative, or is fractional for a resource that must be an integer."""
     if quantity.value < 0:
         yield invalid(path, str(quantity), "must be greater than or equal to 0")
-    if _is_counted(name) and (quantity.value * 1000) % 1000:
+    if _is_integer_resource(name) and (quantity.value * 1000) % 1000:
         yield invalid(path, str(quantity), "must be an integer")
 
 
-def resource_name_violations(path: str, name: str) -> Violations:
+def resource_name_violations(path: str, name: str) -> FieldErrors:
     """Yield the errors if *name* is neither a standard resource nor fully qualified."""
     yield from each_invalid(path, name, qualified_name(name))
     if "/" not in name and name not in _STANDARD and not name.startswith((_HUGE_PAGES, f"requests.{_HUGE_PAGES}")):
         yield invalid(path, name, "must be a standard resource type or fully qualified")
 
 
-def _name_violations(path: str, name: str) -> Violations:
+def _name_violations(path: str, name: str) -> FieldErrors:
     yield from resource_name_violations(path, name)
     if "/" not in name and name not in _COMPUTE and not name.startswith(_HUGE_PAGES):
         yield invalid(path, name, "must be a standard resource for containers")
 
 
-def _request_violations(path: str, name: str, request: Quantity, limits: Quantities) -> Violations:
+def _request_violations(path: str, name: str, request: Quantity, limits: Quantities) -> FieldErrors:
     limit = limits.get(name)
     if limit is None:
-        if not _may_overcommit(name):
+        if not _can_overcommit(name):
             yield required(f"{path}.limits", "Limit must be set for non overcommitable resources")
-    elif not _may_overcommit(name):
+    elif not _can_overcommit(name):
         if request.value != limit.value:
             yield invalid(f"{path}.requests", str(request), f"must be equal to {name} limit of {limit}")
     elif request.value > limit.value:
         yield invalid(f"{path}.requests", str(request), f"must be less than or equal to {name} limit of {limit}")
 
 
-def _huge_page_violations(path: str, limits: Quantities, requests: Quantities) -> Violations:
+def _huge_page_violations(path: str, limits: Quantities, requests: Quantities) -> FieldErrors:
     names = limits.keys() | requests.keys()
     if any(name.startswith(_HUGE_PAGES) for name in names) and not names & {"cpu", "memory"}:
         yield forbidden(path, "HugePages require cpu or memory")
     for part, amounts in (("limits", limits), ("requests", requests)):
         for name, quantity in amounts.items():
-            if name.startswith(_HUGE_PAGES) and not _whole_pages(name, quantity.value):
+            if name.startswith(_HUGE_PAGES) and not _is_page_multiple(name, quantity.value):
                 detail = f"{quantity} is not positive integer multiple of {name}"
                 yield invalid(f"{path}.{part}[{name}]", str(quantity), detail)
 
 
-def _whole_pages(name: str, amount_bytes: Fraction) -> bool:
+def _is_page_multiple(name: str, amount_bytes: Fraction) -> bool:
     try:
         page_bytes = parse_quantity(name.removeprefix(_HUGE_PAGES))
     except ValueError:
@@ -146,9 +146,9 @@ def _whole_pages(name: str, amount_bytes: Fraction) -> bool:
     return page_bytes > 0 and amount_bytes % page_bytes == 0
 
 
-def _is_counted(name: str) -> bool:
+def _is_integer_resource(name: str) -> bool:
     return name in _COUNTED or name.startswith("count/") or is_extended(name)
 
 
-def _may_overcommit(name: str) -> bool:
+def _can_overcommit(name: str) -> bool:
     return not is_extended(name) and not name.startswith(_HUGE_PAGES)

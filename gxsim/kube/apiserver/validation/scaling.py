@@ -3,9 +3,9 @@
 from collections.abc import Mapping
 from typing import Any
 
-from gxsim.kube.apiserver.field_errors import Violations, forbidden, invalid, one_of, required
+from gxsim.kube.apiserver.field_errors import FieldErrors, forbidden, invalid, one_of, required
 from gxsim.kube.apiserver.validation.metadata import selector_violations
-from gxsim.kube.apiserver.validation.workloads import at_most_all_violations, count_or_percent_violations
+from gxsim.kube.apiserver.validation.workloads import count_or_percent_violations, max_percent_violations
 from gxsim.util.units import parse_quantity
 
 Object = Mapping[str, Any]
@@ -18,11 +18,11 @@ _METRIC_FIELDS = {
     "Resource": "resource",
     "ContainerResource": "containerResource",
 }
-_LONGEST_WINDOW_S = 3600
-_LONGEST_PERIOD_S = 1800
+_MAX_WINDOW_S = 3600
+_MAX_PERIOD_S = 1800
 
 
-def autoscaler_violations(obj: Object) -> Violations:
+def hpa_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of an HPA."""
     spec = obj.get("spec") or {}
     min_replicas, max_replicas = spec.get("minReplicas"), spec.get("maxReplicas") or 0
@@ -49,7 +49,7 @@ def autoscaler_violations(obj: Object) -> Violations:
             yield from _scaling_violations(f"spec.behavior.{direction}", rules)
 
 
-def budget_violations(obj: Object) -> Violations:
+def pdb_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a PDB."""
     spec = obj.get("spec") or {}
     min_available, max_unavailable = spec.get("minAvailable"), spec.get("maxUnavailable")
@@ -57,13 +57,13 @@ def budget_violations(obj: Object) -> Violations:
         yield invalid("spec", dict(spec), "minAvailable and maxUnavailable cannot be both set")
     for field, value in (("minAvailable", min_available), ("maxUnavailable", max_unavailable)):
         yield from count_or_percent_violations(f"spec.{field}", value)
-        yield from at_most_all_violations(f"spec.{field}", value)
+        yield from max_percent_violations(f"spec.{field}", value)
     yield from selector_violations("spec.selector", spec.get("selector"))
     eviction = spec.get("unhealthyPodEvictionPolicy")
     yield from one_of("spec.unhealthyPodEvictionPolicy", eviction, ("AlwaysAllow", "IfHealthyBudget"))
 
 
-def _metric_violations(path: str, metric: Object) -> Violations:
+def _metric_violations(path: str, metric: Object) -> FieldErrors:
     kind = metric.get("type") or ""
     if not kind:
         yield required(f"{path}.type", "must specify a metric source type")
@@ -82,7 +82,7 @@ def _metric_violations(path: str, metric: Object) -> Violations:
                 yield forbidden(f"{path}.{_METRIC_FIELDS[other]}", detail)
 
 
-def _source_violations(path: str, kind: str, source: Object) -> Violations:
+def _source_violations(path: str, kind: str, source: Object) -> FieldErrors:
     target = source.get("target") or {}
     usage, average, value = (target.get(field) for field in ("averageUtilization", "averageValue", "value"))
     yield from _target_violations(f"{path}.target", target)
@@ -112,7 +112,7 @@ def _source_violations(path: str, kind: str, source: Object) -> Violations:
         yield forbidden(f"{path}.target.value", detail)
 
 
-def _target_violations(path: str, target: Object) -> Violations:
+def _target_violations(path: str, target: Object) -> FieldErrors:
     kind, usage = target.get("type") or "", target.get("averageUtilization")
     if not kind:
         yield required(f"{path}.type", "must specify a metric target type")
@@ -125,12 +125,12 @@ def _target_violations(path: str, target: Object) -> Violations:
         yield invalid(f"{path}.averageUtilization", usage, "must be greater than 0")
 
 
-def _scaling_violations(path: str, rules: Object) -> Violations:
+def _scaling_violations(path: str, rules: Object) -> FieldErrors:
     window = rules.get("stabilizationWindowSeconds")
     if window is not None and window < 0:
         yield invalid(f"{path}.stabilizationWindowSeconds", window, "must be greater than or equal to zero")
-    if window is not None and window > _LONGEST_WINDOW_S:
-        detail = f"must be less than or equal to {_LONGEST_WINDOW_S}"
+    if window is not None and window > _MAX_WINDOW_S:
+        detail = f"must be less than or equal to {_MAX_WINDOW_S}"
         yield invalid(f"{path}.stabilizationWindowSeconds", window, detail)
     yield from one_of(f"{path}.selectPolicy", rules.get("selectPolicy"), ("Disabled", "Max", "Min"))
     if not rules.get("policies"):
@@ -141,6 +141,6 @@ def _scaling_violations(path: str, rules: Object) -> Violations:
         for field in ("value", "periodSeconds"):
             if (policy.get(field) or 0) <= 0:
                 yield invalid(f"{field_path}.{field}", policy.get(field) or 0, "must be greater than zero")
-        if (policy.get("periodSeconds") or 0) > _LONGEST_PERIOD_S:
-            detail = f"must be less than or equal to {_LONGEST_PERIOD_S}"
+        if (policy.get("periodSeconds") or 0) > _MAX_PERIOD_S:
+            detail = f"must be less than or equal to {_MAX_PERIOD_S}"
             yield invalid(f"{field_path}.periodSeconds", policy["periodSeconds"], detail)

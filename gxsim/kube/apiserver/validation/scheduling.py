@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from gxsim.kube.apiserver.field_errors import (
-    Violations,
+    FieldErrors,
     duplicate,
     each_invalid,
     forbidden,
@@ -26,7 +26,7 @@ _UNSATISFIABLE = ("DoNotSchedule", "ScheduleAnyway")
 _INCLUSION = ("Honor", "Ignore")
 
 
-def scheduling_violations(path: str, spec: Object) -> Violations:
+def scheduling_violations(path: str, spec: Object) -> FieldErrors:
     """Yield the validation errors of a pod spec's scheduling fields."""
     yield from label_violations(f"{path}.nodeSelector", spec.get("nodeSelector"))
     if spec.get("nodeName"):
@@ -40,7 +40,7 @@ def scheduling_violations(path: str, spec: Object) -> Violations:
     yield from _spread_violations(f"{path}.topologySpreadConstraints", spec.get("topologySpreadConstraints") or ())
 
 
-def node_selector_violations(path: str, selector: Object) -> Violations:
+def node_selector_violations(path: str, selector: Object) -> FieldErrors:
     """Yield the validation errors of a required node affinity."""
     terms = selector.get("nodeSelectorTerms") or []
     if not terms:
@@ -49,7 +49,7 @@ def node_selector_violations(path: str, selector: Object) -> Violations:
         yield from _node_term_violations(f"{path}.nodeSelectorTerms[{index}]", term)
 
 
-def _node_affinity_violations(path: str, affinity: Object) -> Violations:
+def _node_affinity_violations(path: str, affinity: Object) -> FieldErrors:
     if affinity.get(_REQUIRED) is not None:
         yield from node_selector_violations(f"{path}.{_REQUIRED}", affinity[_REQUIRED])
     for index, preferred in enumerate(affinity.get(_PREFERRED) or ()):
@@ -58,7 +58,7 @@ def _node_affinity_violations(path: str, affinity: Object) -> Violations:
         yield from _node_term_violations(f"{field_path}.preference", preferred.get("preference") or {})
 
 
-def _node_term_violations(path: str, term: Object) -> Violations:
+def _node_term_violations(path: str, term: Object) -> FieldErrors:
     for index, expression in enumerate(term.get("matchExpressions") or ()):
         yield from _node_expression_violations(f"{path}.matchExpressions[{index}]", expression)
     for index, field in enumerate(term.get("matchFields") or ()):
@@ -72,7 +72,7 @@ def _node_term_violations(path: str, term: Object) -> Violations:
             yield invalid(f"{field_path}.key", field.get("key") or "", "not a valid field selector key")
 
 
-def _node_expression_violations(path: str, expression: Object) -> Violations:
+def _node_expression_violations(path: str, expression: Object) -> FieldErrors:
     operator, values = expression.get("operator"), expression.get("values") or []
     if operator in ("In", "NotIn"):
         if not values:
@@ -90,7 +90,7 @@ def _node_expression_violations(path: str, expression: Object) -> Violations:
     yield from each_invalid(f"{path}.key", key, qualified_name(key))
 
 
-def _pod_affinity_violations(path: str, affinity: Object) -> Violations:
+def _pod_affinity_violations(path: str, affinity: Object) -> FieldErrors:
     for index, term in enumerate(affinity.get(_REQUIRED) or ()):
         yield from _pod_term_violations(f"{path}.{_REQUIRED}[{index}]", term)
     for index, preferred in enumerate(affinity.get(_PREFERRED) or ()):
@@ -99,7 +99,7 @@ def _pod_affinity_violations(path: str, affinity: Object) -> Violations:
         yield from _pod_term_violations(f"{field_path}.podAffinityTerm", preferred.get("podAffinityTerm") or {})
 
 
-def _pod_term_violations(path: str, term: Object) -> Violations:
+def _pod_term_violations(path: str, term: Object) -> FieldErrors:
     yield from selector_violations(f"{path}.labelSelector", term.get("labelSelector"))
     yield from selector_violations(f"{path}.namespaceSelector", term.get("namespaceSelector"))
     for index, name in enumerate(term.get("namespaces") or ()):
@@ -111,13 +111,13 @@ def _pod_term_violations(path: str, term: Object) -> Violations:
     yield from each_invalid(f"{path}.topologyKey", key, qualified_name(key))
 
 
-def _weight_violations(path: str, preferred: Object) -> Violations:
+def _weight_violations(path: str, preferred: Object) -> FieldErrors:
     weight = preferred.get("weight") or 0
     if not 1 <= weight <= 100:
         yield invalid(f"{path}.weight", weight, "must be in the range 1-100")
 
 
-def _label_key_violations(path: str, term: Object, fields: Sequence[str]) -> Violations:
+def _label_key_violations(path: str, term: Object, fields: Sequence[str]) -> FieldErrors:
     selector = term.get("labelSelector")
     for field in fields:
         keys = term.get(field) or ()
@@ -133,7 +133,7 @@ def _label_key_violations(path: str, term: Object, fields: Sequence[str]) -> Vio
             yield invalid(f"{path}.matchLabelKeys[{index}]", key, detail)
 
 
-def _toleration_violations(path: str, toleration: Object) -> Violations:
+def _toleration_violations(path: str, toleration: Object) -> FieldErrors:
     key, operator = toleration.get("key") or "", toleration.get("operator") or ""
     value, effect = toleration.get("value") or "", toleration.get("effect") or ""
     if key:
@@ -158,7 +158,7 @@ def _toleration_violations(path: str, toleration: Object) -> Violations:
         yield from one_of(f"{path}.effect", effect, _EFFECTS)
 
 
-def _spread_violations(path: str, constraints: Sequence[Object]) -> Violations:
+def _spread_violations(path: str, constraints: Sequence[Object]) -> FieldErrors:
     seen: list[tuple[Any, Any]] = [(entry.get("topologyKey"), entry.get("whenUnsatisfiable")) for entry in constraints]
     for index, constraint in enumerate(constraints):
         field_path, action = f"{path}[{index}]", constraint.get("whenUnsatisfiable")

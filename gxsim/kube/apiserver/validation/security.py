@@ -3,11 +3,11 @@
 from collections.abc import Mapping
 from typing import Any
 
-from gxsim.kube.apiserver.field_errors import Violations, forbidden, invalid, named, one_of, required
+from gxsim.kube.apiserver.field_errors import FieldErrors, forbidden, invalid, one_of, required, required_one_of
 
 Object = Mapping[str, Any]
 
-_LARGEST_ID = 2**31 - 1
+_MAX_ID = 2**31 - 1
 _SECCOMP_TYPES = ("Localhost", "RuntimeDefault", "Unconfined")
 _LINUX_ONLY = (
     "appArmorProfile",
@@ -28,7 +28,7 @@ _LINUX_ONLY = (
 )
 
 
-def pod_security_violations(path: str, spec: Object) -> Violations:
+def pod_security_violations(path: str, spec: Object) -> FieldErrors:
     """Yield the validation errors of a pod's security context."""
     context = spec.get("securityContext") or {}
     yield from _shared_violations(f"{path}.securityContext", context, spec)
@@ -41,7 +41,7 @@ def pod_security_violations(path: str, spec: Object) -> Violations:
         yield invalid(f"{path}.shareProcessNamespace", True, "ShareProcessNamespace and HostPID cannot both be enabled")
 
 
-def container_security_violations(path: str, container: Object, spec: Object) -> Violations:
+def container_security_violations(path: str, container: Object, spec: Object) -> FieldErrors:
     """Yield the validation errors of the security context of the container at *path*."""
     context = container.get("securityContext") or {}
     field_path = f"{path}.securityContext"
@@ -58,13 +58,13 @@ def container_security_violations(path: str, container: Object, spec: Object) ->
         yield invalid(f"{field_path}.procMount", "Unmasked", "`hostUsers` must be false to use `Unmasked`")
 
 
-def _shared_violations(path: str, context: Object, spec: Object) -> Violations:
+def _shared_violations(path: str, context: Object, spec: Object) -> FieldErrors:
     """Yield the errors in the security context fields that pods and containers have in common."""
     for field in ("runAsUser", "runAsGroup"):
         yield from _id_violations(f"{path}.{field}", context.get(field))
     profile = context.get("seccompProfile")
     if profile is not None:
-        yield from named(f"{path}.seccompProfile.type", profile.get("type"), _SECCOMP_TYPES)
+        yield from required_one_of(f"{path}.seccompProfile.type", profile.get("type"), _SECCOMP_TYPES)
         local, field = profile.get("localhostProfile"), f"{path}.seccompProfile.localhostProfile"
         if profile.get("type") == "Localhost" and not local:
             yield required(field, "must be set when seccomp type is Localhost")
@@ -76,6 +76,6 @@ def _shared_violations(path: str, context: Object, spec: Object) -> Violations:
                 yield forbidden(f"{path}.{field}", "cannot be set for a windows pod")
 
 
-def _id_violations(path: str, value: int | None) -> Violations:
-    if value is not None and not 0 <= value <= _LARGEST_ID:
-        yield invalid(path, value, f"must be between 0 and {_LARGEST_ID}, inclusive")
+def _id_violations(path: str, value: int | None) -> FieldErrors:
+    if value is not None and not 0 <= value <= _MAX_ID:
+        yield invalid(path, value, f"must be between 0 and {_MAX_ID}, inclusive")

@@ -4,16 +4,16 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 from gxsim.kube.apiserver.field_errors import (
-    Violations,
+    FieldErrors,
     duplicate,
     each_invalid,
     forbidden,
     invalid,
-    named,
     one_of,
     required,
+    required_one_of,
 )
-from gxsim.kube.apiserver.syntax import dns_label, dns_subdomain, is_address, network, port_number
+from gxsim.kube.apiserver.syntax import dns_label, dns_subdomain, is_ip_address, parse_cidr, port_number
 from gxsim.kube.apiserver.validation.containers import PROTOCOLS, target_port_violations
 from gxsim.kube.apiserver.validation.metadata import label_violations
 
@@ -22,12 +22,12 @@ Object = Mapping[str, Any]
 _TYPES = ("ClusterIP", "ExternalName", "LoadBalancer", "NodePort")
 _TRAFFIC = ("Cluster", "Local")
 _FAMILIES = ("IPv4", "IPv6")
-_LONGEST_AFFINITY_S = 86_400
+_MAX_AFFINITY_S = 86_400
 _ADDRESS_TEXT = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
 _NETWORK_TEXT = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 
 
-def service_violations(obj: Object) -> Violations:
+def service_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a Service that do not depend on API server flags."""
     spec = obj.get("spec") or {}
     kind, ports = spec.get("type"), spec.get("ports") or []
@@ -39,7 +39,7 @@ def service_violations(obj: Object) -> Violations:
     yield from _port_violations(ports, str(kind))
     yield from label_violations("spec.selector", spec.get("selector"))
     yield from _affinity_violations(spec)
-    yield from named("spec.type", kind, _TYPES)
+    yield from required_one_of("spec.type", kind, _TYPES)
     yield from _address_violations(spec)
     yield from _traffic_violations(spec)
     yield from _balancer_violations(spec)
@@ -47,7 +47,7 @@ def service_violations(obj: Object) -> Violations:
 
 def service_configuration_violations(
     obj: Object, families: Sequence[str] | None, node_ports: tuple[int, int] | None
-) -> Violations:
+) -> FieldErrors:
     """Yield the errors of a Service outside the cluster's IP *families* or *node_ports* range."""
     spec = obj.get("spec") or {}
     if families is not None:
@@ -68,7 +68,7 @@ def service_configuration_violations(
             yield invalid(f"spec.ports[{index}].nodePort", node_port, detail)
 
 
-def taken_node_port_violations(obj: Object, taken: Collection[int]) -> Violations:
+def taken_node_port_violations(obj: Object, taken: Collection[int]) -> FieldErrors:
     """Yield an error for each node port of a new Service that is already *taken*, in any protocol.
 
     Source: initNodePorts in kubernetes pkg/registry/core/service/storage/alloc.go.
@@ -78,7 +78,7 @@ def taken_node_port_violations(obj: Object, taken: Collection[int]) -> Violation
             yield invalid(f"spec.ports[{index}].nodePort", port["nodePort"], "provided port is already allocated")
 
 
-def _external_name_violations(spec: Object) -> Violations:
+def _external_name_violations(spec: Object) -> FieldErrors:
     for field, named_as in (
         ("clusterIP", "clusterIPs"),
         ("ipFamilies", "ipFamilies"),
@@ -93,7 +93,7 @@ def _external_name_violations(spec: Object) -> Violations:
         yield from each_invalid("spec.externalName", name, dns_subdomain(name))
 
 
-def _port_violations(ports: Sequence[Object], kind: str) -> Violations:
+def _port_violations(ports: Sequence[Object], kind: str) -> FieldErrors:
     names: set[str] = set()
     for index, port in enumerate(ports):
         path, name, number = f"spec.ports[{index}]", port.get("name"), port.get("port") or 0
@@ -105,7 +105,7 @@ def _port_violations(ports: Sequence[Object], kind: str) -> Violations:
                 yield duplicate(f"{path}.name", name)
             names.add(name)
         yield from each_invalid(f"{path}.port", number, port_number(number))
-        yield from named(f"{path}.protocol", port.get("protocol"), PROTOCOLS)
+        yield from required_one_of(f"{path}.protocol", port.get("protocol"), PROTOCOLS)
         yield from target_port_violations(f"{path}.targetPort", port.get("targetPort"))
         node_port = port.get("nodePort") or 0
         if node_port and kind == "ClusterIP":
@@ -113,7 +113,7 @@ def _port_violations(ports: Sequence[Object], kind: str) -> Violations:
     yield from _repeated_port_violations(ports)
 
 
-def _repeated_port_violations(ports: Sequence[Object]) -> Violations:
+def _repeated_port_violations(ports: Sequence[Object]) -> FieldErrors:
     service_ports: set[tuple[Any, Any]] = set()
     node_ports: set[tuple[Any, Any]] = set()
     for index, port in enumerate(ports):
@@ -127,9 +127,9 @@ def _repeated_port_violations(ports: Sequence[Object]) -> Violations:
         node_ports.add(node_port)
 
 
-def _affinity_violations(spec: Object) -> Violations:
+def _affinity_violations(spec: Object) -> FieldErrors:
     affinity, config = spec.get("sessionAffinity"), spec.get("sessionAffinityConfig")
-    yield from named("spec.sessionAffinity", affinity, ("ClientIP", "None"))
+    yield from required_one_of("spec.sessionAffinity", affinity, ("ClientIP", "None"))
     if affinity == "None" and config is not None:
         detail = "must not be set when session affinity is None"
         yield forbidden("spec.sessionAffinityConfig", detail)
@@ -138,19 +138,19 @@ def _affinity_violations(spec: Object) -> Violations:
         if seconds is None:
             detail = "when session affinity type is ClientIP"
             yield required("spec.sessionAffinityConfig", detail)
-        elif not 0 < seconds <= _LONGEST_AFFINITY_S:
-            detail = f"must be greater than 0 and less than {_LONGEST_AFFINITY_S}"
+        elif not 0 < seconds <= _MAX_AFFINITY_S:
+            detail = f"must be greater than 0 and less than {_MAX_AFFINITY_S}"
             yield invalid("spec.sessionAffinityConfig.clientIP.timeoutSeconds", seconds, detail)
 
 
-def _address_violations(spec: Object) -> Violations:
+def _address_violations(spec: Object) -> FieldErrors:
     kind, address = spec.get("type"), spec.get("clusterIP")
     if address == "None" and kind in ("LoadBalancer", "NodePort"):
         yield invalid("spec.clusterIPs[0]", "None", f"may not be set to 'None' for {kind} services")
-    elif address and address != "None" and not is_address(address):
+    elif address and address != "None" and not is_ip_address(address):
         yield invalid("spec.clusterIPs[0]", address, _ADDRESS_TEXT)
     for index, external in enumerate(spec.get("externalIPs") or ()):
-        if not is_address(external):
+        if not is_ip_address(external):
             yield invalid(f"spec.externalIPs[{index}]", external, _ADDRESS_TEXT)
     policy = spec.get("ipFamilyPolicy")
     yield from one_of("spec.ipFamilyPolicy", policy, ("SingleStack", "PreferDualStack", "RequireDualStack"))
@@ -158,7 +158,7 @@ def _address_violations(spec: Object) -> Violations:
         yield from one_of(f"spec.ipFamilies[{index}]", family, _FAMILIES)
 
 
-def _traffic_violations(spec: Object) -> Violations:
+def _traffic_violations(spec: Object) -> FieldErrors:
     external, internal = spec.get("externalTrafficPolicy"), spec.get("internalTrafficPolicy")
     exposed = spec.get("type") in ("NodePort", "LoadBalancer") or spec.get("externalIPs")
     if external is not None and not exposed:
@@ -172,11 +172,11 @@ def _traffic_violations(spec: Object) -> Violations:
         yield invalid("spec.healthCheckNodePort", spec["healthCheckNodePort"], detail)
 
 
-def _balancer_violations(spec: Object) -> Violations:
+def _balancer_violations(spec: Object) -> FieldErrors:
     balanced = spec.get("type") == "LoadBalancer"
     for field in ("loadBalancerSourceRanges", "allocateLoadBalancerNodePorts", "loadBalancerClass"):
         if spec.get(field) is not None and not balanced:
             yield forbidden(f"spec.{field}", "may only be used when `type` is 'LoadBalancer'")
     for index, source in enumerate(spec.get("loadBalancerSourceRanges") or ()):
-        if balanced and network(source.strip()) is None:
+        if balanced and parse_cidr(source.strip()) is None:
             yield invalid(f"spec.loadBalancerSourceRanges[{index}]", source, _NETWORK_TEXT)

@@ -4,14 +4,14 @@ from collections.abc import Mapping
 from typing import Any
 
 from gxsim.kube.apiserver.field_errors import (
-    Violations,
+    FieldErrors,
     each_invalid,
     forbidden,
     invalid,
-    named,
     not_supported,
     one_of,
     required,
+    required_one_of,
 )
 from gxsim.kube.apiserver.pod_requests import read_resources
 from gxsim.kube.apiserver.syntax import qualified_name
@@ -50,12 +50,12 @@ _NOT_A_SOURCE = frozenset(
 )
 
 
-def claim_violations(obj: Object) -> Violations:
+def claim_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a PVC."""
     yield from claim_spec_violations("spec", obj.get("spec") or {})
 
 
-def claim_spec_violations(path: str, spec: Object) -> Violations:
+def claim_spec_violations(path: str, spec: Object) -> FieldErrors:
     """Yield the validation errors of the spec of a PVC or PVC template."""
     if not spec.get("accessModes"):
         yield required(f"{path}.accessModes", "at least 1 access mode is required")
@@ -70,7 +70,7 @@ def claim_spec_violations(path: str, spec: Object) -> Violations:
     yield from one_of(f"{path}.volumeMode", spec.get("volumeMode"), _VOLUME_MODES)
 
 
-def volume_violations(obj: Object) -> Violations:
+def volume_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a PV."""
     spec = obj.get("spec") or {}
     if not spec.get("accessModes"):
@@ -102,7 +102,7 @@ def volume_violations(obj: Object) -> Violations:
         yield from node_selector_violations("spec.nodeAffinity.required", node_selector)
 
 
-def host_path_violations(path: str, source: Object) -> Violations:
+def host_path_violations(path: str, source: Object) -> FieldErrors:
     """Yield the validation errors of a hostPath source."""
     value = source.get("path") or ""
     if not value:
@@ -112,7 +112,7 @@ def host_path_violations(path: str, source: Object) -> Violations:
     yield from one_of(f"{path}.type", source.get("type"), _HOST_PATH_TYPES)
 
 
-def storage_class_violations(obj: Object) -> Violations:
+def storage_class_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a StorageClass."""
     provisioner = obj.get("provisioner") or ""
     if not provisioner:
@@ -123,10 +123,10 @@ def storage_class_violations(obj: Object) -> Violations:
         if not key:
             yield invalid("parameters", key, "field can not be empty.")
     yield from one_of("reclaimPolicy", obj.get("reclaimPolicy"), ("Delete", "Retain"))
-    yield from named("volumeBindingMode", obj.get("volumeBindingMode"), _BINDING_MODES)
+    yield from required_one_of("volumeBindingMode", obj.get("volumeBindingMode"), _BINDING_MODES)
 
 
-def _access_mode_violations(path: str, spec: Object) -> Violations:
+def _access_mode_violations(path: str, spec: Object) -> FieldErrors:
     modes = spec.get("accessModes") or []
     for mode in modes:
         if mode not in _ACCESS_MODES:
@@ -135,7 +135,7 @@ def _access_mode_violations(path: str, spec: Object) -> Violations:
         yield forbidden(f"{path}.accessModes", "may not use ReadWriteOncePod with other access modes")
 
 
-def _source_violations(spec: Object) -> Violations:
+def _source_violations(spec: Object) -> FieldErrors:
     host_path, local = spec.get("hostPath"), spec.get("local")
     if host_path is not None:
         yield from host_path_violations("spec.hostPath", host_path)

@@ -5,7 +5,7 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import Any
 
-from gxsim.kube.apiserver.field_errors import FORBIDDEN, Violation, Violations, forbidden, invalid, shown
+from gxsim.kube.apiserver.field_errors import FORBIDDEN, FieldError, FieldErrors, forbidden, format_field_value, invalid
 from gxsim.util.units import parse_quantity
 
 Object = Mapping[str, Any]
@@ -36,18 +36,18 @@ _JOB_PLACEMENT = ("nodeSelector", "affinity", "tolerations", "schedulingGates")
 _IMMUTABLE = "field is immutable"
 
 
-def update_violations(old: Object, new: Object) -> Violations:
+def update_violations(old: Object, new: Object) -> FieldErrors:
     """Yield the errors of updating *old* to *new*. Both must already be defaulted."""
     rule = _RULES.get(str(new.get("kind")))
     if rule is not None:
         yield from rule(old, new)
 
 
-def _selector(old: Object, new: Object) -> Violations:
-    yield from _unchanged(old["spec"], new["spec"], "spec.", "selector")
+def _validate_selector_update(old: Object, new: Object) -> FieldErrors:
+    yield from _require_unchanged(old["spec"], new["spec"], "spec.", "selector")
 
 
-def _stateful_set(old: Object, new: Object) -> Violations:
+def _validate_stateful_set_update(old: Object, new: Object) -> FieldErrors:
     fixed = sorted((old["spec"].keys() | new["spec"].keys()) - set(_STATEFUL_SET_MUTABLE))
     changed = [name for name in fixed if old["spec"].get(name) != new["spec"].get(name)]
     if changed:
@@ -57,16 +57,16 @@ def _stateful_set(old: Object, new: Object) -> Violations:
         yield replace(error, hint=f"the manifest changes {', '.join(changed)}")
 
 
-def _job(old: Object, new: Object) -> Violations:
+def _validate_job_update(old: Object, new: Object) -> FieldErrors:
     before, after = old["spec"], new["spec"]
-    yield from _unchanged(before, after, "spec.", *_JOB_IMMUTABLE)
+    yield from _require_unchanged(before, after, "spec.", *_JOB_IMMUTABLE)
     mutable = _JOB_PLACEMENT if before.get("suspend") else ()
     specs = [_without((spec.get("template") or {}).get("spec") or {}, mutable) for spec in (before, after)]
     if specs[0] != specs[1]:
         yield invalid("spec.template.spec", specs[1], _IMMUTABLE)
 
 
-def _service(old: Object, new: Object) -> Violations:
+def _validate_service_update(old: Object, new: Object) -> FieldErrors:
     before, after = old["spec"], new["spec"]
     if "ExternalName" in (before.get("type"), after.get("type")):
         return
@@ -76,31 +76,31 @@ def _service(old: Object, new: Object) -> Violations:
         yield invalid("spec.clusterIPs[0]", addresses, "may not change once set")
 
 
-def _claim(old: Object, new: Object) -> Violations:
+def _validate_pvc_update(old: Object, new: Object) -> FieldErrors:
     if old["spec"] != new["spec"]:
         bound = (old.get("status") or {}).get("phase") == "Bound"
         free = ("resources", "volumeAttributesClassName") if bound else ()
         if _without(old["spec"], free) != _without(new["spec"], free):
             yield forbidden("spec", _CLAIM_TEXT)
         capacity = (old.get("status") or {}).get("capacity") or {}
-        if _asked(new) < min(_asked(old), parse_quantity(capacity.get("storage", 0))):
+        if _requested_storage(new) < min(_requested_storage(old), parse_quantity(capacity.get("storage", 0))):
             yield forbidden("spec.resources.requests.storage", "field can not be less than status.capacity")
 
 
-def resize_violations(old: Object, new: Object, storage_class: Object) -> Violations:
+def resize_violations(old: Object, new: Object, storage_class: Object) -> FieldErrors:
     """Yield an error if a PVC grows although its *storage_class* does not allow volume expansion.
 
     See allowResize in kubernetes plugin/pkg/admission/storage/persistentvolume/resize/admission.go.
     """
-    if _asked(new) > _asked(old) and not storage_class.get("allowVolumeExpansion"):
-        yield Violation("spec.resources.requests.storage", _RESIZE_TEXT, FORBIDDEN)
+    if _requested_storage(new) > _requested_storage(old) and not storage_class.get("allowVolumeExpansion"):
+        yield FieldError("spec.resources.requests.storage", _RESIZE_TEXT, FORBIDDEN)
 
 
-def _asked(claim: Object) -> Fraction:
+def _requested_storage(claim: Object) -> Fraction:
     return parse_quantity(((claim["spec"].get("resources") or {}).get("requests") or {}).get("storage", 0))
 
 
-def _pod(old: Object, new: Object) -> Violations:
+def _validate_pod_update(old: Object, new: Object) -> FieldErrors:
     before, after = old["spec"], new["spec"]
     resized = [
         group
@@ -125,11 +125,11 @@ def _pod(old: Object, new: Object) -> Violations:
     if any(toleration not in new_tolerations for toleration in old_tolerations):
         detail = "existing toleration can not be modified except its tolerationSeconds"
         yield forbidden("spec.tolerations", detail)
-    if _fixed_part(before) != _fixed_part(after):
+    if _immutable_part(before) != _immutable_part(after):
         yield forbidden("spec", _POD_TEXT)
 
 
-def _fixed_part(spec: Object) -> Object:
+def _immutable_part(spec: Object) -> Object:
     """Return a pod spec without the fields that may change in an existing pod."""
     fixed = _without(spec, ("activeDeadlineSeconds", "tolerations"))
     for group in ("containers", "initContainers"):
@@ -137,24 +137,24 @@ def _fixed_part(spec: Object) -> Object:
     return fixed
 
 
-def _priority_class(old: Object, new: Object) -> Violations:
+def _validate_priority_class_update(old: Object, new: Object) -> FieldErrors:
     if (old.get("value") or 0) != (new.get("value") or 0):
         yield forbidden("value", "may not be changed in an update.")
-    yield from _unchanged(old, new, "", "preemptionPolicy")
+    yield from _require_unchanged(old, new, "", "preemptionPolicy")
 
 
-def _storage_class(old: Object, new: Object) -> Violations:
-    yield from _unchanged(old, new, "", "parameters", "provisioner", "reclaimPolicy", "volumeBindingMode")
+def _validate_storage_class_update(old: Object, new: Object) -> FieldErrors:
+    yield from _require_unchanged(old, new, "", "parameters", "provisioner", "reclaimPolicy", "volumeBindingMode")
 
 
-def _binding(old: Object, new: Object) -> Violations:
+def _validate_binding_update(old: Object, new: Object) -> FieldErrors:
     if old.get("roleRef") != new.get("roleRef"):
         yield invalid("roleRef", new.get("roleRef"), "cannot change roleRef")
 
 
-def _data(old: Object, new: Object) -> Violations:
+def _validate_data_update(old: Object, new: Object) -> FieldErrors:
     if new.get("kind") == "Secret":
-        yield from _unchanged(old, new, "", "type")
+        yield from _require_unchanged(old, new, "", "type")
     if not old.get("immutable"):
         return
     detail = "field is immutable when `immutable` is set"
@@ -165,24 +165,24 @@ def _data(old: Object, new: Object) -> Violations:
             yield forbidden(field, detail)
 
 
-def _volume(old: Object, new: Object) -> Violations:
+def _validate_pv_update(old: Object, new: Object) -> FieldErrors:
     mutable = ("accessModes", "capacity", "claimRef", "mountOptions", "persistentVolumeReclaimPolicy")
     checked_separately = ("nodeAffinity", "storageClassName", "volumeAttributesClassName", "volumeMode")
     if _without(old["spec"], (*mutable, *checked_separately)) != _without(new["spec"], (*mutable, *checked_separately)):
         detail = "spec.persistentvolumesource is immutable after creation"
         yield forbidden("spec.persistentvolumesource", detail)
-    yield from _unchanged(old["spec"], new["spec"], "spec.", "volumeMode")
+    yield from _require_unchanged(old["spec"], new["spec"], "spec.", "volumeMode")
     if old["spec"].get("nodeAffinity"):  # ValidatePersistentVolumeUpdate in kubernetes pkg/apis/core/validation
-        yield from _unchanged(old["spec"], new["spec"], "", "nodeAffinity")
+        yield from _require_unchanged(old["spec"], new["spec"], "", "nodeAffinity")
 
 
-def _quota(old: Object, new: Object) -> Violations:
-    yield from _unchanged(old["spec"], new["spec"], "spec.", "scopes")
+def _validate_quota_update(old: Object, new: Object) -> FieldErrors:
+    yield from _require_unchanged(old["spec"], new["spec"], "spec.", "scopes")
 
 
-def _unchanged(old: Object, new: Object, prefix: str, *fields: str) -> Violations:
+def _require_unchanged(old: Object, new: Object, prefix: str, *fields: str) -> FieldErrors:
     for field in fields:
-        if shown(old.get(field)) != shown(new.get(field)):
+        if format_field_value(old.get(field)) != format_field_value(new.get(field)):
             yield invalid(f"{prefix}{field}", new.get(field), _IMMUTABLE)
 
 
@@ -190,21 +190,21 @@ def _without(obj: Object, fields: tuple[str, ...]) -> dict[str, Any]:
     return {name: value for name, value in obj.items() if name not in fields}
 
 
-_RULES: dict[str, Callable[[Object, Object], Violations]] = {
-    "ClusterRoleBinding": _binding,
-    "ConfigMap": _data,
-    "DaemonSet": _selector,
-    "Deployment": _selector,
-    "Job": _job,
-    "PersistentVolume": _volume,
-    "PersistentVolumeClaim": _claim,
-    "Pod": _pod,
-    "PriorityClass": _priority_class,
-    "ReplicaSet": _selector,
-    "ResourceQuota": _quota,
-    "RoleBinding": _binding,
-    "Secret": _data,
-    "Service": _service,
-    "StatefulSet": _stateful_set,
-    "StorageClass": _storage_class,
+_RULES: dict[str, Callable[[Object, Object], FieldErrors]] = {
+    "ClusterRoleBinding": _validate_binding_update,
+    "ConfigMap": _validate_data_update,
+    "DaemonSet": _validate_selector_update,
+    "Deployment": _validate_selector_update,
+    "Job": _validate_job_update,
+    "PersistentVolume": _validate_pv_update,
+    "PersistentVolumeClaim": _validate_pvc_update,
+    "Pod": _validate_pod_update,
+    "PriorityClass": _validate_priority_class_update,
+    "ReplicaSet": _validate_selector_update,
+    "ResourceQuota": _validate_quota_update,
+    "RoleBinding": _validate_binding_update,
+    "Secret": _validate_data_update,
+    "Service": _validate_service_update,
+    "StatefulSet": _validate_stateful_set_update,
+    "StorageClass": _validate_storage_class_update,
 }

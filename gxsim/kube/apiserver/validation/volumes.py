@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from gxsim.kube.apiserver.field_errors import (
-    Violations,
+    FieldErrors,
     duplicate,
     each_invalid,
     forbidden,
@@ -53,7 +53,7 @@ _TYPES = (
 )
 
 
-def volumes_violations(path: str, spec: Object) -> Violations:
+def volumes_violations(path: str, spec: Object) -> FieldErrors:
     """Yield the validation errors of a pod spec's volumes."""
     names: set[str] = set()
     for index, volume in enumerate(spec.get("volumes") or ()):
@@ -62,7 +62,7 @@ def volumes_violations(path: str, spec: Object) -> Violations:
         for kind in types[1:]:
             yield forbidden(f"{field_path}.{kind}", "may not specify more than 1 volume type")
         for kind in types[:1]:
-            yield from _SOURCES.get(kind, _nothing)(f"{field_path}.{kind}", volume[kind])
+            yield from _SOURCES.get(kind, _no_violations)(f"{field_path}.{kind}", volume[kind])
         if not types:
             yield required(field_path, "must specify a volume type")
         if not name:
@@ -74,21 +74,21 @@ def volumes_violations(path: str, spec: Object) -> Violations:
             names.add(name)
 
 
-def _nfs(path: str, source: Object) -> Violations:
-    yield from _fields("server", "path")(path, source)
+def _nfs_violations(path: str, source: Object) -> FieldErrors:
+    yield from _require_fields("server", "path")(path, source)
     if source.get("path") and not source["path"].startswith("/"):
         yield invalid(f"{path}.path", source["path"], "must be an absolute path")
 
 
-def _empty_dir(path: str, source: Object) -> Violations:
+def _empty_dir_violations(path: str, source: Object) -> FieldErrors:
     if source.get("sizeLimit") is not None and parse_quantity(source["sizeLimit"]) < 0:
         yield forbidden(f"{path}.sizeLimit", "SizeLimit field must be a valid resource quantity")
 
 
-def _fields(*names: str) -> Callable[[str, Object], Violations]:
+def _require_fields(*names: str) -> Callable[[str, Object], FieldErrors]:
     """Return a rule that requires the fields *names*."""
 
-    def rule(path: str, source: Object) -> Violations:
+    def rule(path: str, source: Object) -> FieldErrors:
         for name in names:
             if not source.get(name):
                 yield required(f"{path}.{name}")
@@ -96,10 +96,10 @@ def _fields(*names: str) -> Callable[[str, Object], Violations]:
     return rule
 
 
-def _keyed(name: str) -> Callable[[str, Object], Violations]:
+def _key_volume_rule(name: str) -> Callable[[str, Object], FieldErrors]:
     """Return the rule for a Secret or ConfigMap volume whose object is named in the field *name*."""
 
-    def rule(path: str, source: Object) -> Violations:
+    def rule(path: str, source: Object) -> FieldErrors:
         if not source.get(name):
             yield required(f"{path}.{name}")
         yield from _mode_violations(path, source)
@@ -109,7 +109,7 @@ def _keyed(name: str) -> Callable[[str, Object], Violations]:
     return rule
 
 
-def _item_violations(path: str, entry: Object) -> Violations:
+def _item_violations(path: str, entry: Object) -> FieldErrors:
     if not entry.get("key"):
         yield required(f"{path}.key")
     if not entry.get("path"):
@@ -118,13 +118,13 @@ def _item_violations(path: str, entry: Object) -> Violations:
         yield from relative_path_violations(f"{path}.path", entry["path"])
 
 
-def _mode_violations(path: str, source: Object) -> Violations:
+def _mode_violations(path: str, source: Object) -> FieldErrors:
     mode = source.get("defaultMode")
     if mode is not None and not 0 <= mode <= 0o777:
         yield invalid(f"{path}.defaultMode", mode, "must be a number between 0 and 0777 (octal), both inclusive")
 
 
-def _downward(path: str, source: Object) -> Violations:
+def _downward_api_violations(path: str, source: Object) -> FieldErrors:
     yield from _mode_violations(path, source)
     for index, entry in enumerate(source.get("items") or ()):
         field_path, field = f"{path}.items[{index}]", entry.get("fieldRef")
@@ -136,7 +136,7 @@ def _downward(path: str, source: Object) -> Violations:
             yield from field_path_violations(f"{field_path}.fieldRef", field.get("fieldPath") or "")
 
 
-def _projected(path: str, source: Object) -> Violations:
+def _projected_violations(path: str, source: Object) -> FieldErrors:
     yield from _mode_violations(path, source)
     for index, part in enumerate(source.get("sources") or ()):
         field_path = f"{path}.sources[{index}]"
@@ -147,10 +147,10 @@ def _projected(path: str, source: Object) -> Violations:
             yield required(field_path, "must specify exactly one of the volume sources")
         for kind in types[:1]:
             if kind in ("secret", "configMap"):
-                yield from _keyed("name")(f"{field_path}.{kind}", part[kind])
+                yield from _key_volume_rule("name")(f"{field_path}.{kind}", part[kind])
 
 
-def _ephemeral(path: str, source: Object) -> Violations:
+def _ephemeral_violations(path: str, source: Object) -> FieldErrors:
     template = source.get("volumeClaimTemplate")
     if template is None:
         yield required(f"{path}.volumeClaimTemplate")
@@ -158,19 +158,19 @@ def _ephemeral(path: str, source: Object) -> Violations:
         yield from claim_spec_violations(f"{path}.volumeClaimTemplate.spec", template.get("spec") or {})
 
 
-def _nothing(path: str, source: Object) -> Violations:
+def _no_violations(path: str, source: Object) -> FieldErrors:
     yield from ()
 
 
-_SOURCES: dict[str, Callable[[str, Object], Violations]] = {
-    "configMap": _keyed("name"),
-    "csi": _fields("driver"),
-    "downwardAPI": _downward,
-    "emptyDir": _empty_dir,
-    "ephemeral": _ephemeral,
+_SOURCES: dict[str, Callable[[str, Object], FieldErrors]] = {
+    "configMap": _key_volume_rule("name"),
+    "csi": _require_fields("driver"),
+    "downwardAPI": _downward_api_violations,
+    "emptyDir": _empty_dir_violations,
+    "ephemeral": _ephemeral_violations,
     "hostPath": host_path_violations,
-    "nfs": _nfs,
-    "persistentVolumeClaim": _fields("claimName"),
-    "projected": _projected,
-    "secret": _keyed("secretName"),
+    "nfs": _nfs_violations,
+    "persistentVolumeClaim": _require_fields("claimName"),
+    "projected": _projected_violations,
+    "secret": _key_volume_rule("secretName"),
 }

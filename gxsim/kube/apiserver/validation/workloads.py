@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from gxsim.kube.apiserver.field_errors import (
-    Violations,
+    FieldErrors,
     each_invalid,
     forbidden,
     invalid,
@@ -21,7 +21,7 @@ from gxsim.kube.apiserver.validation.storage import claim_spec_violations
 Object = Mapping[str, Any]
 
 
-def deployment_violations(obj: Object) -> Violations:
+def deployment_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a Deployment."""
     spec = obj.get("spec") or {}
     yield from not_negative("spec.replicas", spec.get("replicas"))
@@ -35,7 +35,7 @@ def deployment_violations(obj: Object) -> Violations:
         yield invalid("spec.progressDeadlineSeconds", deadline, "must be greater than minReadySeconds")
 
 
-def replica_set_violations(obj: Object) -> Violations:
+def replica_set_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a ReplicaSet."""
     spec = obj.get("spec") or {}
     yield from not_negative("spec.replicas", spec.get("replicas"))
@@ -43,7 +43,7 @@ def replica_set_violations(obj: Object) -> Violations:
     yield from _replica_violations(spec, "deployment")
 
 
-def stateful_set_violations(obj: Object) -> Violations:
+def stateful_set_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a StatefulSet."""
     spec = obj.get("spec") or {}
     policy = spec.get("podManagementPolicy")
@@ -73,7 +73,7 @@ def stateful_set_violations(obj: Object) -> Violations:
     yield from _replica_violations(_with_claims(spec), "statefulset")
 
 
-def daemon_set_violations(obj: Object) -> Violations:
+def daemon_set_violations(obj: Object) -> FieldErrors:
     """Yield the validation errors of a DaemonSet."""
     spec = obj.get("spec") or {}
     problems = list(selector_violations("spec.selector", spec.get("selector")))
@@ -94,7 +94,7 @@ def daemon_set_violations(obj: Object) -> Violations:
     yield from not_negative("spec.revisionHistoryLimit", spec.get("revisionHistoryLimit"))
 
 
-def count_or_percent_violations(path: str, value: int | str | None) -> Violations:
+def count_or_percent_violations(path: str, value: int | str | None) -> FieldErrors:
     """Yield the errors if *value* is neither a non-negative integer nor a percentage."""
     if isinstance(value, str):
         yield from each_invalid(path, value, percent(value))
@@ -102,13 +102,13 @@ def count_or_percent_violations(path: str, value: int | str | None) -> Violation
         yield from not_negative(path, value)
 
 
-def at_most_all_violations(path: str, value: int | str | None) -> Violations:
+def max_percent_violations(path: str, value: int | str | None) -> FieldErrors:
     """Yield an error if *value* is a percentage above 100."""
     if isinstance(value, str) and not percent(value) and int(value[:-1]) > 100:
         yield invalid(path, value, "must not be greater than 100%")
 
 
-def _replica_violations(spec: Object, owner: str) -> Violations:
+def _replica_violations(spec: Object, owner: str) -> FieldErrors:
     """Yield the errors of a workload's selector and, if the selector is valid, of its pod template."""
     selector = spec.get("selector")
     problems = list(selector_violations("spec.selector", selector))
@@ -124,12 +124,12 @@ def _replica_violations(spec: Object, owner: str) -> Violations:
     yield from _long_running_violations(spec, "StatefulSet" if owner == "statefulset" else "ReplicaSet")
 
 
-def _empty_selector_violations(selector: Object | None, owner: str) -> Violations:
+def _empty_selector_violations(selector: Object | None, owner: str) -> FieldErrors:
     if selector is not None and not (selector.get("matchLabels") or selector.get("matchExpressions")):
         yield invalid("spec.selector", selector, f"empty selector is invalid for {owner}")
 
 
-def _mismatch_violations(spec: Object) -> Violations:
+def _mismatch_violations(spec: Object) -> FieldErrors:
     """Yield an error if the selector is missing or does not match the template's labels."""
     selector = spec.get("selector")
     labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels")
@@ -138,7 +138,7 @@ def _mismatch_violations(spec: Object) -> Violations:
         yield invalid("spec.template.metadata.labels", labels, detail)
 
 
-def _long_running_violations(spec: Object, owner: str) -> Violations:
+def _long_running_violations(spec: Object, owner: str) -> FieldErrors:
     """Yield an error for a restart policy or deadline that a long-running workload may not have."""
     pod_spec = (spec.get("template") or {}).get("spec") or {}
     if pod_spec.get("restartPolicy") != "Always":
@@ -158,7 +158,7 @@ def _with_claims(spec: Object) -> Object:
     return {**spec, "template": {**template, "spec": {**pod_spec, "volumes": [*other_volumes, *claim_volumes]}}}
 
 
-def _deployment_strategy_violations(path: str, strategy: Object) -> Violations:
+def _deployment_strategy_violations(path: str, strategy: Object) -> FieldErrors:
     kind, update = strategy.get("type"), strategy.get("rollingUpdate")
     if kind == "Recreate":
         if update is not None:
@@ -174,10 +174,10 @@ def _deployment_strategy_violations(path: str, strategy: Object) -> Violations:
     yield from count_or_percent_violations(f"{field_path}.maxSurge", surge)
     if not _amount(unavailable) and not _amount(surge):
         yield invalid(f"{field_path}.maxUnavailable", unavailable, "may not be 0 when `maxSurge` is 0")
-    yield from at_most_all_violations(f"{field_path}.maxUnavailable", unavailable)
+    yield from max_percent_violations(f"{field_path}.maxUnavailable", unavailable)
 
 
-def _daemon_rolling_violations(path: str, update: Object) -> Violations:
+def _daemon_rolling_violations(path: str, update: Object) -> FieldErrors:
     unavailable, surge = update.get("maxUnavailable"), update.get("maxSurge")
     if _amount(unavailable) and _amount(surge):
         yield invalid(f"{path}.maxSurge", surge, "may not be set when maxUnavailable is non-zero")
@@ -185,7 +185,7 @@ def _daemon_rolling_violations(path: str, update: Object) -> Violations:
         yield required(f"{path}.maxUnavailable", "cannot be 0 when maxSurge is 0")
     for field, value in (("maxUnavailable", unavailable), ("maxSurge", surge)):
         yield from count_or_percent_violations(f"{path}.{field}", value)
-        yield from at_most_all_violations(f"{path}.{field}", value)
+        yield from max_percent_violations(f"{path}.{field}", value)
 
 
 def _amount(value: int | str | None) -> int:

@@ -4,17 +4,17 @@ from collections.abc import Collection
 from dataclasses import replace
 from fractions import Fraction
 
-from gxsim.kube.apiserver.quota import Quota, exceeded
+from gxsim.kube.apiserver.quota import Quota, check_exceeded
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.state import ClusterState, Event, Owner
-from gxsim.kube.state.columns import SET_REFUSED
+from gxsim.kube.state.columns import REPLICA_SET_CREATE_ERROR
 from gxsim.model.k8s.denial import Denial
 from gxsim.util.units import Quantity
 
 # kind -> (resource, Event reason, Event message). Sources: getNewReplicaSet in kubernetes
 # pkg/controller/deployment/sync.go, and syncCronJob in pkg/controller/cronjob/cronjob_controllerv2.go.
 COUNTED = {
-    "ReplicaSet": ("replicasets.apps", SET_REFUSED, 'Failed to create new replica set "{name}": {denial}'),
+    "ReplicaSet": ("replicasets.apps", REPLICA_SET_CREATE_ERROR, 'Failed to create new replica set "{name}": {denial}'),
     "Job": ("jobs.batch", "FailedCreate", "Error creating job: {denial}"),
 }
 
@@ -29,11 +29,11 @@ def admit_owner(
     """
     plural, reason, message = COUNTED[new.kind]
     quotas = admission.quotas.get(new.namespace, {}).values()
-    if not counting(quotas, f"count/{plural}"):
+    if not quotas_limiting(quotas, f"count/{plural}"):
         return True
     if present is None:
         present = sum(owner.namespace == new.namespace and counts_as(owner, new.kind) for owner in state.owners)
-    denial = one_too_many(quotas, f"count/{plural}", present)
+    denial = check_count_quota(quotas, f"count/{plural}", present)
     if denial is None:
         return True
     denial, parent = replace(denial, plural=plural, name=new.name), state.owners[new.parent]
@@ -42,16 +42,16 @@ def admit_owner(
     return False
 
 
-def counting(quotas: Collection[Quota], resource: str) -> list[Quota]:
+def quotas_limiting(quotas: Collection[Quota], resource: str) -> list[Quota]:
     """Return the unscoped *quotas* that limit *resource*, such as ``count/jobs.batch``."""
     return [quota for quota in quotas if resource in quota.hard and not quota.scopes]
 
 
-def one_too_many(quotas: Collection[Quota], resource: str, present: int) -> Denial | None:
+def check_count_quota(quotas: Collection[Quota], resource: str, present: int) -> Denial | None:
     """Return the denial for one more object of *resource* when *present* already exist, or None if it is admitted."""
-    names = [quota.name for quota in counting(quotas, resource)]
+    names = [quota.name for quota in quotas_limiting(quotas, resource)]
     used, requested = ({name: {resource: Quantity(Fraction(count))} for name in names} for count in (present, 1))
-    return exceeded(quotas, used, requested)
+    return check_exceeded(quotas, used, requested)
 
 
 def counts_as(owner: Owner, kind: str) -> bool:

@@ -9,9 +9,9 @@ from dataclasses import replace
 from typing import Any
 
 from gxsim.kube.apiserver.admission_context import AdmissionContext
-from gxsim.kube.apiserver.defaulting import default
-from gxsim.kube.apiserver.limit_range import ANNOTATION
-from gxsim.kube.controllers.admission.observed_mutations import with_containers
+from gxsim.kube.apiserver.defaulting import default_and_mutate
+from gxsim.kube.apiserver.limit_range import LIMIT_RANGER_ANNOTATION
+from gxsim.kube.controllers.admission.observed_admission import with_containers
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.pod import PodTemplate
 
@@ -24,7 +24,7 @@ PRIORITY_FIELDS = {
 }
 
 
-def defaults_of(cluster: Cluster) -> AdmissionContext:
+def defaulting_context(cluster: Cluster) -> AdmissionContext:
     """Return the LimitRanges and PriorityClasses that provide defaults for new pods."""
     return AdmissionContext(
         limit_ranges=tuple(map(dict, cluster.limit_ranges)),
@@ -40,7 +40,7 @@ def with_defaults(original: PodTemplate, stored: PodTemplate, context: Admission
     if not original.manifest:
         return stored
     before = stored.manifest["spec"]
-    pod = default({**stored.manifest, "spec": _without_defaults(original, before)}, context)["spec"]
+    pod = default_and_mutate({**stored.manifest, "spec": _without_defaults(original, before)}, context)["spec"]
     spec = dict(before)
     for group in filter(before.get, GROUPS):
         pairs = zip(before[group], pod[group], strict=True)
@@ -57,16 +57,18 @@ def with_defaults(original: PodTemplate, stored: PodTemplate, context: Admission
     return replace(with_containers(stored, stored.manifest["metadata"], spec), **fields)
 
 
-def is_written_alike(left: PodTemplate, right: PodTemplate, context: AdmissionContext) -> bool:
+def is_equal_ignoring_defaults(left: PodTemplate, right: PodTemplate, context: AdmissionContext) -> bool:
     """Return True if two templates differ only in the defaults from LimitRanges or PriorityClasses."""
     first, second = (
         replace(
             with_defaults(template, template, context),
-            annotations={name: value for name, value in template.annotations.items() if name != ANNOTATION},
+            annotations={
+                name: value for name, value in template.annotations.items() if name != LIMIT_RANGER_ANNOTATION
+            },
         )
         for template in (left, right)
     )
-    return first.is_written_like(second)
+    return first.is_same_revision(second)
 
 
 def _without_defaults(original: PodTemplate, spec: Mapping[str, Any]) -> Object:

@@ -4,8 +4,8 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from gxsim.kube.scheduler.plugins.node_ports import collide
-from gxsim.kube.state import NO_OWNER, PHASE_RUNNING, ClusterState, Event, root_of
+from gxsim.kube.scheduler.plugins.node_ports import ports_conflict
+from gxsim.kube.state import NO_OWNER, PHASE_RUNNING, ClusterState, Event, pod_top_owner
 from gxsim.model.base.notes import ASSUMED, Note
 from gxsim.model.k8s.node import Node
 from gxsim.model.k8s.pod import PodTemplate
@@ -13,20 +13,20 @@ from gxsim.model.k8s.pod import PodTemplate
 NO_SELECTED_NODE = "nodeName bypasses the scheduler, so its WaitForFirstConsumer PVC is never bound"
 
 
-def bind_to_named(state: ClusterState, pod: int, node: int) -> None:
+def bind_by_node_name(state: ClusterState, pod: int, node: int) -> None:
     """Bind the new *pod* to *node*, or leave it Pending if the kubelet there would reject it.
 
     In a real cluster the pod fails, and its controller keeps creating replacements until one is admitted.
     """
     template = state.templates[state.pod_template[pod]]
-    if reason := rejection(state, template, node):
+    if reason := kubelet_rejection_reason(state, template, node):
         name = state.nodes[node].name
-        _note(state, pod, f"the kubelet on {name} (its nodeName) rejects new pods ({reason}); shown as Pending")
+        _add_note(state, pod, f"the kubelet on {name} (its nodeName) rejects new pods ({reason}); shown as Pending")
         return
     state.bind(pod, node)  # Cordons do not apply.
 
 
-def await_consumer(state: ClusterState, pod: int, now: float) -> None:
+def block_on_delayed_claims(state: ClusterState, pod: int, now: float) -> None:
     """Mark the pod as stuck if it has an unbound WaitForFirstConsumer PVC, which only the scheduler can trigger.
 
     Source: kubernetes.io/docs/concepts/storage/storage-classes/#volume-binding-mode.
@@ -42,15 +42,15 @@ def await_consumer(state: ClusterState, pod: int, now: float) -> None:
     if any(claim.storage_class in delayed_classes and not claim.assumed for claim in waiting):
         state.details.pod_stuck[pod] = True
         state.emit(Event(max(now, 0.0), "Pod", state.pod_key(pod), "FailedMount", NO_SELECTED_NODE))
-        _note(state, pod, f"new pods cannot start: {NO_SELECTED_NODE}")
+        _add_note(state, pod, f"new pods cannot start: {NO_SELECTED_NODE}")
 
 
-def rejection(state: ClusterState, template: PodTemplate, node: int) -> str:
+def kubelet_rejection_reason(state: ClusterState, template: PodTemplate, node: int) -> str:
     """Return the reason why the kubelet on *node* rejects a pod of *template*, or an empty string if it admits it.
 
     Source: generalFilter in kubernetes pkg/kubelet/lifecycle/predicate.go, and AdmissionCheck in pkg/scheduler.
     """
-    requests = state.requests_of(template)
+    requests = state.request_vector(template)
     insufficient = np.flatnonzero((requests > 0) & (requests > state.allocatable[node] - state.requested[node]))
     if len(insufficient):
         return f"OutOf{state.resources[insufficient[0]]}"
@@ -62,7 +62,9 @@ def rejection(state: ClusterState, template: PodTemplate, node: int) -> str:
     used_ports = [
         port for index in np.unique(state.pod_template[on_node]) for port in state.templates[index].host_ports
     ]
-    return "NodePorts" if any(collide(port, other) for port in template.host_ports for other in used_ports) else ""
+    return (
+        "NodePorts" if any(ports_conflict(port, other) for port in template.host_ports for other in used_ports) else ""
+    )
 
 
 def selects_node(template: PodTemplate, node: Node) -> bool:
@@ -79,9 +81,9 @@ def allowed_nodes(template: PodTemplate, nodes: Sequence[Node]) -> set[int]:
     return {row for row in named if selects_node(template, nodes[row])}
 
 
-def _note(state: ClusterState, pod: int, reason: str) -> None:
+def _add_note(state: ClusterState, pod: int, reason: str) -> None:
     is_bare = state.pod_owner[pod] == NO_OWNER
-    subject = f"Pod {state.pod_key(pod)}" if is_bare else state.owners[root_of(state, pod)].subject
+    subject = f"Pod {state.pod_key(pod)}" if is_bare else state.owners[pod_top_owner(state, pod)].subject
     note = Note(category=ASSUMED, subject=subject, reason=reason, first=True)
     if note not in state.notes:
         state.notes.append(note)

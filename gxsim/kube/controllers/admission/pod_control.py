@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from gxsim.kube.controllers.admission.admission import Admission, Refused
+from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.state import ClusterState, Event
 from gxsim.model.k8s.cluster import Claim
 from gxsim.model.k8s.pod import PodTemplate
@@ -19,28 +19,28 @@ class NewPod:
     claims: tuple[Claim, ...] = ()
 
 
-def create(state: ClusterState, pod: NewPod, admission: Admission, now: float) -> int | None:
+def try_create_pod(state: ClusterState, pod: NewPod, admission: Admission, now: float) -> int | None:
     """Create *pod* and its PVCs, and return its row. If admission rejects it, emit an Event and return None."""
     try:
         for claim in pod.claims:
             admission.create_claim(state, claim)
         return admission.create_pod(state, pod.name, pod.template, now=now, owner=pod.owner, ordinal=pod.ordinal)
-    except Refused as error:
-        _report(state, pod, error, now)
+    except AdmissionError as error:
+        _emit_failed_create(state, pod, error, now)
         return None
 
 
-def report_if_refused(state: ClusterState, pod: NewPod, admission: Admission, now: float) -> None:
+def report_if_rejected(state: ClusterState, pod: NewPod, admission: Admission, now: float) -> None:
     """Emit a FailedCreate Event if admission would reject *pod* or one of its PVCs. Nothing is created."""
     try:
         for claim in pod.claims:
             admission.check_claim(state, claim)
         admission.check_pod(state, pod.name, pod.template, now=now, owner=pod.owner)
-    except Refused as error:
-        _report(state, pod, error, now)
+    except AdmissionError as error:
+        _emit_failed_create(state, pod, error, now)
 
 
-def _report(state: ClusterState, pod: NewPod, error: Refused, now: float) -> None:
+def _emit_failed_create(state: ClusterState, pod: NewPod, error: AdmissionError, now: float) -> None:
     owner = state.owners[pod.owner]
     message = f"Error creating: {error}"
     if owner.kind == "StatefulSet":

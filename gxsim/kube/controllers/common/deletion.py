@@ -21,7 +21,7 @@ COST = re.compile(r"0|-\d+|[1-9]\d*")  # Other values count as 0 (GetDeletionCos
 
 
 @dataclass(frozen=True, slots=True)
-class Candidate:
+class DeletionCandidate:
     """The attributes by which a pod is ranked for deletion. Durations derive from whole-second API timestamps."""
 
     usefulness: tuple[float, ...]  # (bound, running, Ready, deletion cost, -related pods on its node)
@@ -31,7 +31,7 @@ class Candidate:
     uid: str
 
 
-def deletion_order(
+def sort_for_deletion(
     state: ClusterState, pods: Sequence[int], related: Iterable[int], now: float, new_uid: Callable[[int], str]
 ) -> list[int]:
     """Sort *pods* so that the first is deleted first.
@@ -42,16 +42,18 @@ def deletion_order(
     """
     pods_per_node = Counter(int(state.pod_node[pod]) for pod in related)
     uids = {pod: new_uid(pod) for pod in pods}
-    candidates = {pod: _candidate(state, pod, pods_per_node[int(state.pod_node[pod])], now, uids[pod]) for pod in pods}
+    candidates = {
+        pod: _make_candidate(state, pod, pods_per_node[int(state.pod_node[pod])], now, uids[pod]) for pod in pods
+    }
     listed = sorted(pods, key=lambda pod: (uids[pod], -pod))
 
     def compare(pod: int, other: int) -> int:
-        return _compared(candidates[pod], candidates[other])
+        return _compare(candidates[pod], candidates[other])
 
     return sorted(listed, key=cmp_to_key(compare))
 
 
-def drawn_uids(streams: Streams, state: ClusterState) -> Callable[[int], str]:
+def make_uid_generator(streams: Streams, state: ClusterState) -> Callable[[int], str]:
     """Return a function that maps a pod row to a random but reproducible UID prefix."""
 
     def generate_uid(pod: int) -> str:
@@ -61,16 +63,16 @@ def drawn_uids(streams: Streams, state: ClusterState) -> Callable[[int], str]:
     return generate_uid
 
 
-def _candidate(state: ClusterState, pod: int, colocated: int, now: float, new_uid: str) -> Candidate:
+def _make_candidate(state: ClusterState, pod: int, colocated: int, now: float, new_uid: str) -> DeletionCandidate:
     ready = bool(state.pod_ready[pod])
     cost = _deletion_cost(state.templates[state.pod_template[pod]].annotations)
     bound, running = state.pod_node[pod] != PENDING, state.pod_phase[pod] == PHASE_RUNNING
-    return Candidate(
+    return DeletionCandidate(
         usefulness=(bound, running, ready, cost, -colocated),
-        ready_for_s=now - stored_s(state, float(state.pod_ready_since_s[pod])) if ready else None,
+        ready_for_s=now - to_api_time_s(state, float(state.pod_ready_since_s[pod])) if ready else None,
         restarts=int(state.pod_restarts[pod]),
-        age_s=now - stored_s(state, float(state.pod_created_s[pod])),
-        uid=state.uid_of_input(pod) or new_uid,
+        age_s=now - to_api_time_s(state, float(state.pod_created_s[pod])),
+        uid=state.input_uid(pod) or new_uid,
     )
 
 
@@ -79,26 +81,26 @@ def _deletion_cost(annotations: Mapping[str, str]) -> int:
     return int(cost) if COST.fullmatch(cost) else 0
 
 
-def stored_s(state: ClusterState, time_s: float) -> float:
+def to_api_time_s(state: ClusterState, time_s: float) -> float:
     """Round a simulation time down to a whole Unix second, as API timestamps are."""
     epoch_s = state.cluster.taken_unix_s or 0.0
     return math.floor(round(epoch_s + time_s, 3)) - epoch_s
 
 
-def _compared(first: Candidate, second: Candidate) -> int:
+def _compare(first: DeletionCandidate, second: DeletionCandidate) -> int:
     """Return a negative number if *first* is deleted before *second*, a positive one if after, and 0 for a tie."""
     if first.usefulness != second.usefulness:
         return -1 if first.usefulness < second.usefulness else 1
     if first.ready_for_s is not None and second.ready_for_s is not None and first.ready_for_s != second.ready_for_s:
-        return _younger(first.ready_for_s, second.ready_for_s) or _lower(first.uid, second.uid)
+        return _compare_ages(first.ready_for_s, second.ready_for_s) or _compare_uids(first.uid, second.uid)
     if first.restarts != second.restarts:
         return second.restarts - first.restarts
     if first.age_s != second.age_s:
-        return _younger(first.age_s, second.age_s) or _lower(first.uid, second.uid)
+        return _compare_ages(first.age_s, second.age_s) or _compare_uids(first.uid, second.uid)
     return 0
 
 
-def _younger(age_s: float, other_s: float) -> int:
+def _compare_ages(age_s: float, other_s: float) -> int:
     """Compare two ages by the floor of their log2 in nanoseconds (logarithmicRankDiff).
 
     Negative means *age_s* is younger.
@@ -107,7 +109,7 @@ def _younger(age_s: float, other_s: float) -> int:
     return rank - other
 
 
-def _lower(uid: str, other: str) -> int:
+def _compare_uids(uid: str, other: str) -> int:
     return (uid > other) - (uid < other)
 
 
@@ -148,7 +150,7 @@ def has_finalizer(state: ClusterState, pod: int) -> bool:
     owner = int(state.pod_owner[pod])
     if owner == NO_OWNER or state.owners[owner].kind != "Job" or state.owners[owner].deleted:
         return False
-    status = state.records.take(Jobs).statuses.get(owner)
+    status = state.records.get_or_create(Jobs).statuses.get(owner)
     return (
         status is not None and status.ended_s is None and pod not in status.counted and state.pod_node[pod] != PENDING
     )

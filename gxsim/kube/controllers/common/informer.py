@@ -10,26 +10,26 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, ClusterState
-from gxsim.kube.state.idle_retries import Tries
-from gxsim.kube.state.records import TOLERANCE_S, Log, Queue
+from gxsim.kube.state.idle_retries import SkippedRetries
+from gxsim.kube.state.records import TOLERANCE_S, LogCursor, WorkQueueState
 from gxsim.model.k8s.control_plane import ControlPlane
 
-__all__ = ["TOLERANCE_S", "Informer", "Log", "WorkQueue", "tick_s"]
+__all__ = ["TOLERANCE_S", "Informer", "LogCursor", "WorkQueue", "next_tick_s"]
 
 
-def tick_s(phase_s: NDArray | float, period_s: float, now: NDArray | float) -> NDArray[np.float64]:
+def next_tick_s(phase_s: NDArray | float, period_s: float, now: NDArray | float) -> NDArray[np.float64]:
     """Return the first time *phase_s* + n × *period_s* that is at or after *now*, or inf if *now* is inf."""
     return phase_s + np.ceil((np.asarray(now, float) - TOLERANCE_S - phase_s) / period_s) * period_s
 
 
 @dataclass(slots=True)
-class Replicas:
+class ActiveReplicas:
     """The rows of an owner's active pods in creation order, and the subset that is Ready."""
 
     active: dict[int, None] = field(default_factory=dict)
     ready: set[int] = field(default_factory=set)
 
-    def see(self, state: ClusterState, pod: int) -> None:
+    def update(self, state: ClusterState, pod: int) -> None:
         """Update the sets for the current status of *pod*."""
         self.ready.discard(pod)
         if not state.pod_exists[pod] or state.pod_terminating[pod] or state.pod_phase[pod] > PHASE_RUNNING:
@@ -47,48 +47,48 @@ class Informer:
     """
 
     def __init__(self) -> None:
-        self.of_owner: dict[int, dict[int, None]] = defaultdict(dict)
+        self.by_owner: dict[int, dict[int, None]] = defaultdict(dict)
         self.on_node: dict[int, dict[int, tuple[str, str]]] = defaultdict(dict)  # node -> pod -> (namespace, name)
-        self.of_ordinal: dict[tuple[int, int], tuple[int, ...]] = {}  # (owner, ordinal) -> pods
-        self._replicas: dict[int, Replicas] = {}  # by owner
+        self.by_ordinal: dict[tuple[int, int], tuple[int, ...]] = {}  # (owner, ordinal) -> pods
+        self._replicas: dict[int, ActiveReplicas] = {}  # by owner
         self._live: dict[int, set[int]] = {}  # by node
-        self._pods = Log()
+        self._pods = LogCursor()
         self._children: dict[int, list[int]] = defaultdict(list)  # parent row -> child owner rows
         self._seen_owners = 0
 
     def copy(self) -> "Informer":
         clone = Informer()
-        clone.of_owner.update((owner, pods.copy()) for owner, pods in self.of_owner.items())
+        clone.by_owner.update((owner, pods.copy()) for owner, pods in self.by_owner.items())
         clone.on_node.update((node, pods.copy()) for node, pods in self.on_node.items())
-        clone.of_ordinal, clone._pods.seen = self.of_ordinal.copy(), self._pods.seen
+        clone.by_ordinal, clone._pods.seen = self.by_ordinal.copy(), self._pods.seen
         return clone
 
-    def follow(self, state: ClusterState) -> None:
+    def sync(self, state: ClusterState) -> None:
         """Update the indexes with the pods that changed since the last call."""
-        for pod in self._pods.news(state.touched):
+        for pod in self._pods.read_new(state.touched):
             owner, node = int(state.pod_owner[pod]), int(state.pod_node[pod])
             if (ordinal := int(state.pod_ordinal[pod])) >= 0:
-                siblings = (*self.of_ordinal.get((owner, ordinal), ()), pod)
-                self.of_ordinal[owner, ordinal] = tuple(row for row in sorted(set(siblings)) if state.pod_exists[row])
+                siblings = (*self.by_ordinal.get((owner, ordinal), ()), pod)
+                self.by_ordinal[owner, ordinal] = tuple(row for row in sorted(set(siblings)) if state.pod_exists[row])
             if owner in self._replicas:
-                self._replicas[owner].see(state, pod)
+                self._replicas[owner].update(state, pod)
             if node in self._live:
-                if _lives(state, pod):
+                if _is_unfinished(state, pod):
                     self._live[node].add(pod)
                 else:
                     self._live[node].discard(pod)
             if not state.pod_exists[pod]:
-                self.of_owner[owner].pop(pod, None)
+                self.by_owner[owner].pop(pod, None)
                 self.on_node[node].pop(pod, None)
                 continue
-            self.of_owner[owner][pod] = None
+            self.by_owner[owner][pod] = None
             if node != PENDING and pod not in self.on_node[node]:
                 namespace = state.templates[state.pod_template[pod]].namespace
                 self.on_node[node][pod] = (namespace, state.pod_names[pod])
 
     def pods_of(self, owner: int) -> list[int]:
         """Return the rows of the existing pods of *owner*."""
-        return list(self.of_owner[owner])
+        return list(self.by_owner[owner])
 
     def children_of(self, state: ClusterState, parent: int) -> list[int]:
         """Return the rows of the owners that *parent* created, oldest first."""
@@ -97,33 +97,35 @@ class Informer:
         self._seen_owners = len(state.owners)
         return self._children.get(parent, [])
 
-    def replicas_of(self, state: ClusterState, owner: int) -> Replicas:
+    def replicas_of(self, state: ClusterState, owner: int) -> ActiveReplicas:
         """Return the active and Ready pods of *owner*."""
         if owner not in self._replicas:
-            replicas = self._replicas[owner] = Replicas()
-            for pod in self.of_owner[owner]:
-                replicas.see(state, pod)
+            replicas = self._replicas[owner] = ActiveReplicas()
+            for pod in self.by_owner[owner]:
+                replicas.update(state, pod)
         return self._replicas[owner]
 
     def pods_for(self, owner: int, ordinals: Iterable[int]) -> list[int]:
         """Return the rows of the pods of *owner* that have one of *ordinals*."""
-        return [pod for ordinal in ordinals for pod in self.of_ordinal.get((owner, ordinal), ())]
+        return [pod for ordinal in ordinals for pod in self.by_ordinal.get((owner, ordinal), ())]
 
     def pods_on(self, node: int) -> list[int]:
         """Return the rows of the pods on *node*, sorted by namespace and name as the API lists them."""
-        return self._listed(node, self.on_node[node])
+        return self._sort_by_name(node, self.on_node[node])
 
     def live_on(self, state: ClusterState, node: int) -> list[int]:
         """Return the rows of the unfinished pods on *node*, sorted by namespace and name."""
-        pods = self._live[node] = {pod for pod in self._live.get(node, self.on_node[node]) if _lives(state, pod)}
-        return self._listed(node, pods)
+        pods = self._live[node] = {
+            pod for pod in self._live.get(node, self.on_node[node]) if _is_unfinished(state, pod)
+        }
+        return self._sort_by_name(node, pods)
 
-    def _listed(self, node: int, pods: Iterable[int]) -> list[int]:
+    def _sort_by_name(self, node: int, pods: Iterable[int]) -> list[int]:
         names = self.on_node[node]
         return sorted(pods, key=lambda pod: (names[pod], pod))
 
 
-def _lives(state: ClusterState, pod: int) -> bool:
+def _is_unfinished(state: ClusterState, pod: int) -> bool:
     return bool(state.pod_exists[pod] and state.pod_phase[pod] <= PHASE_RUNNING)
 
 
@@ -133,7 +135,7 @@ class WorkQueue:
     def __init__(self, kind: str, control_plane: ControlPlane):
         self.kind = kind
         self.control_plane = control_plane
-        self._queue: Queue | None = None  # Fetched from the state on first use.
+        self._queue: WorkQueueState | None = None  # Fetched from the state on first use.
         self._later: set[tuple[float, int]] = set()  # The entries in the queue's heap, for deduplication.
 
     def work(self, state: ClusterState, now: float, sync: Callable[[ClusterState, int, float], bool]) -> bool:
@@ -143,17 +145,17 @@ class WorkQueue:
     def take(self, state: ClusterState, now: float) -> list[int]:
         """Dequeue the owners to sync now: first the changed ones in order of change, then those whose delay expired."""
         if self._queue is None:
-            self._queue = state.records.take(Queue, name=self.kind)
+            self._queue = state.records.get_or_create(WorkQueueState, name=self.kind)
             self._later = set(self._queue.later)
         queue = self._queue
         has_changes = queue.owners.seen != len(state.revised) or queue.pods.seen != len(state.touched)
         if not (has_changes or queue.busy_s or self.due_s <= now + TOLERANCE_S):
             return []
         keys: dict[int, None] = {}
-        for owner in queue.owners.news(state.revised):
-            self._climb(state, owner, keys)
-        for owner in dict.fromkeys(int(state.pod_owner[pod]) for pod in queue.pods.news(state.touched)):
-            self._climb(state, owner, keys)
+        for owner in queue.owners.read_new(state.revised):
+            self._enqueue_with_ancestors(state, owner, keys)
+        for owner in dict.fromkeys(int(state.pod_owner[pod]) for pod in queue.pods.read_new(state.touched)):
+            self._enqueue_with_ancestors(state, owner, keys)
         later = []
         while queue.later and queue.later[0][0] <= now + TOLERANCE_S:
             self._later.discard(queue.later[0])
@@ -166,7 +168,7 @@ class WorkQueue:
         queue.busy_s = {owner: until_s for owner, until_s in queue.busy_s.items() if until_s > now + TOLERANCE_S}
         return [owner for owner in keys if owner not in queue.busy_s]
 
-    def _climb(self, state: ClusterState, owner: int, keys: dict[int, None]) -> None:
+    def _enqueue_with_ancestors(self, state: ClusterState, owner: int, keys: dict[int, None]) -> None:
         """Add *owner* and its ancestors to *keys* if they are of this queue's kind."""
         while owner != NO_OWNER:
             if state.owners[owner].kind == self.kind:
@@ -198,7 +200,7 @@ class WorkQueue:
         self._queue.refused[owner] = (*same_sync, state.last_event)
         failures = self._queue.failures.get(owner, 0)
         self._queue.failures[owner] = failures + 1
-        backoff_s = self._pause_s(failures)
+        backoff_s = self._backoff_s(failures)
         if now + backoff_s < self._queue.retry_s.get(owner, math.inf):
             self._queue.retry_s[owner] = now + backoff_s
             self.add([owner], now + backoff_s)
@@ -211,7 +213,7 @@ class WorkQueue:
 
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
         """Return when the next sync is due, ignoring retries that failed since the last change at *still_s*."""
-        idle = self._idle(still_s)
+        idle = self._idle_retries(still_s)
         if not idle:
             return self.due_s
         later = self._queue.later if self._queue else ()
@@ -220,13 +222,13 @@ class WorkQueue:
     def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
         """Fast-forward to *until_s*, counting the retries that would fail as they have since *still_s*."""
         queue, backoff_s = self._queue, self.control_plane.requeue_cap_s
-        idle = self._idle(still_s)
+        idle = self._idle_retries(still_s)
         if queue is None or not idle:
             return
         for owner, retry_s in idle.items():
-            if (tries := Tries.before(until_s, retry_s, backoff_s)).times:
+            if (tries := SkippedRetries.before(until_s, retry_s, backoff_s)).times:
                 for event in queue.refused[owner]:
-                    state.emit(tries.of(event))
+                    state.emit(tries.aggregate(event))
                 queue.failures[owner] += tries.times * len(queue.refused[owner])
                 queue.retry_s[owner] = tries.last_s + backoff_s
         queue.later[:] = sorted(
@@ -234,7 +236,7 @@ class WorkQueue:
         )
         self._later = set(queue.later)
 
-    def _idle(self, still_s: float) -> dict[int, float]:
+    def _idle_retries(self, still_s: float) -> dict[int, float]:
         """Return the next retry time of each owner that failed after *still_s* and has reached the maximum back-off."""
         if self._queue is None:
             return {}
@@ -244,10 +246,10 @@ class WorkQueue:
             for owner, events in queue.refused.items()
             if events[0].time_s > still_s
             and owner in queue.retry_s
-            and self._pause_s(queue.failures[owner]) == parameters.requeue_cap_s
+            and self._backoff_s(queue.failures[owner]) == parameters.requeue_cap_s
         }
 
-    def _pause_s(self, failures: int) -> float:
+    def _backoff_s(self, failures: int) -> float:
         return min(self.control_plane.requeue_cap_s, self.control_plane.requeue_base_s * 2.0 ** min(failures, 60))
 
     @property

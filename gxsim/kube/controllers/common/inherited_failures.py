@@ -14,7 +14,7 @@ from gxsim.model.k8s.pod import PodTemplate
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Failing:
+class TemplateFailure:
     """How the pods of one ``revision`` of an owner fail. For a StatefulSet it may be limited to some ``ordinals``."""
 
     revision: int
@@ -26,11 +26,11 @@ class Failing:
 class FailingTemplates:
     """State record of the failing revisions, by owner row."""
 
-    owners: dict[int, Failing] = field(default_factory=dict)
+    owners: dict[int, TemplateFailure] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
-class FailingPlaces:
+class FailingReplicas:
     """Replicas that fail until a fault ends, even if they are replaced.
 
     Maps the original pod to its current replacement.
@@ -39,22 +39,22 @@ class FailingPlaces:
     pods: dict[int, int] = field(default_factory=dict)
 
 
-def fail_alike(state: ClusterState, pod: int) -> None:
+def inherit_failures(state: ClusterState, pod: int) -> None:
     """Make the new *pod* fail if its template is known to fail or if it replaces a pod held down by a fault."""
-    _take_place(state, pod)
+    _inherit_stall(state, pod)
     fail_by_revision(state, pod)
     template = state.templates[state.pod_template[pod]]
     if _cannot_start(template) or missing_configuration(state.cluster, template):
         state.details.pod_stuck[pod] = True
     owner = int(state.pod_owner[pod])
-    failing = state.records.take(FailingTemplates).owners.get(owner)
+    failing = state.records.get_or_create(FailingTemplates).owners.get(owner)
     if failing is None or failing.revision != state.owners[owner].revision:
         return
     if failing.ordinals is not None and int(state.pod_ordinal[pod]) not in failing.ordinals:
         return
     state.details.pod_stuck[pod] = True
     if failing.crashes:
-        state.loop(pod, CRASHES_AFTER_S)
+        state.set_crash_loop(pod, CRASHES_AFTER_S)
 
 
 @lru_cache(maxsize=1)  # Pods of one template are created consecutively.
@@ -62,9 +62,9 @@ def _cannot_start(template: PodTemplate) -> bool:
     return bool(template.why_never_ready)
 
 
-def _take_place(state: ClusterState, pod: int) -> None:
+def _inherit_stall(state: ClusterState, pod: int) -> None:
     """Stall the new *pod* if it replaces a pod whose fault carries over to replacements."""
-    owner, replacements = state.pod_owner[pod], state.records.take(FailingPlaces).pods
+    owner, replacements = state.pod_owner[pod], state.records.get_or_create(FailingReplicas).pods
     if owner == NO_OWNER or not replacements:
         return
     active = state.pod_active

@@ -31,26 +31,26 @@ def template_hash(template: PodTemplate) -> str:
     """
     labels = {name: value for name, value in template.labels.items() if name != HASH_LABEL}
     spec = _JSON.encode(template.manifest.get("spec") or {})
-    parts = _stated_fields(template, labels=labels, manifest={}, written={})
+    parts = _non_default_fields(template, labels=labels, manifest={}, written={})
     digest = hashlib.sha256(f"{spec}{parts!r}".encode()).digest()
     return "".join(ALPHABET[ord(digit) % len(ALPHABET)] for digit in str(int.from_bytes(digest[:4], "big")))
 
 
-def _without_defaults(value: Any) -> Any:
+def _canonicalize(value: Any) -> Any:
     """Convert *value* to a canonical form without defaults, so that a new field never changes a hash."""
     if type(value) in PLAIN:
         return value
     if isinstance(value, list | tuple):
-        return [_without_defaults(part) for part in value]
+        return [_canonicalize(part) for part in value]
     if isinstance(value, Mapping):
-        return sorted([(name, _without_defaults(part)) for name, part in value.items()])
-    return _stated_fields(value) if is_dataclass(value) else value
+        return sorted([(name, _canonicalize(part)) for name, part in value.items()])
+    return _non_default_fields(value) if is_dataclass(value) else value
 
 
-def _stated_fields(value: Any, **overrides: Any) -> list[tuple[str, Any]]:
+def _non_default_fields(value: Any, **overrides: Any) -> list[tuple[str, Any]]:
     """Return the canonical (name, value) pairs of a dataclass's non-default fields, after applying *overrides*."""
     return [
-        (name, _without_defaults(part))
+        (name, _canonicalize(part))
         for name, default in _defaults(value.__class__)
         if (part := overrides[name] if name in overrides else getattr(value, name)) != default
     ]
@@ -65,7 +65,7 @@ def _defaults(kind: type[Any]) -> tuple[tuple[str, Any], ...]:
     )
 
 
-def suffix(owner: str, count: int) -> str:
+def pod_name_suffix(owner: str, count: int) -> str:
     """Return the five-character name suffix of pod number *count* of *owner*."""
     number = int.from_bytes(hashlib.sha256(f"{owner}/{count}".encode()).digest()[:8], "big")
     letters = ""

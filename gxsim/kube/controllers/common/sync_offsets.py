@@ -6,18 +6,18 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.controllers.common.deletion import drawn_uids
+from gxsim.kube.controllers.common.deletion import make_uid_generator
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.control_plane import ControlPlane, Kubelet
 from gxsim.util.rng import Streams
 
 
-def _at_once(row: int) -> float:
+def _zero_offset(row: int) -> float:
     return 0.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Phases:
+class SyncOffsets:
     """The time of each periodic loop's first pass, in seconds after t = 0.
 
     A scalar in place of an array applies to all nodes.
@@ -34,8 +34,8 @@ class Phases:
     eviction_s: NDArray[np.float64] | float = 0.0  # (nodes,) kubelet eviction manager
     image_gc_s: NDArray[np.float64] | float = 0.0  # (nodes,) image garbage collection
     relist_s: NDArray[np.float64] | float = 0.0  # (nodes,) container relist
-    probe_share: Callable[[int], float] = _at_once  # pod -> fraction of the period before its first probe
-    autoscaler_share: Callable[[int], float] = _at_once  # owner -> fraction of the period before its first HPA sync
+    probe_share: Callable[[int], float] = _zero_offset  # pod -> fraction of the period before its first probe
+    autoscaler_share: Callable[[int], float] = _zero_offset  # owner -> fraction of the period before its first HPA sync
     watch_jitter: float = 0.5  # Fraction added to a watch's back-off, from 0 to 1.
     component_start_s: float | None = None  # Time from a restart to the first pass; None uses the configured value.
     raced: frozenset[str] | None = None  # Nodes tainted by the pass that stops evictions; None decides by tokens.
@@ -46,7 +46,9 @@ class Phases:
     eviction_order: Callable[[int], float] | None = None  # Sort key for pods whose tolerations expire together.
 
 
-def draw_phases(streams: Streams, state: ClusterState, control_plane: ControlPlane, kubelet: Kubelet) -> Phases:
+def draw_sync_offsets(
+    streams: Streams, state: ClusterState, control_plane: ControlPlane, kubelet: Kubelet
+) -> SyncOffsets:
     """Draw each offset uniformly over its period. A node's or pod's offset does not depend on the other objects."""
 
     def per_node(purpose: str, period_s: float) -> NDArray[np.float64]:
@@ -55,7 +57,7 @@ def draw_phases(streams: Streams, state: ClusterState, control_plane: ControlPla
     def per_pod(purpose: str) -> Callable[[int], float]:
         return lambda pod: streams.draw_one(purpose, int(state.pod_draw_key[pod]))
 
-    return Phases(
+    return SyncOffsets(
         monitor_s=streams.draw_one("control-plane/node-monitor") * control_plane.node_monitor_period_s,
         pod_gc_s=streams.draw_one("control-plane/pod-gc") * control_plane.pod_gc_period_s,
         cloud_s=streams.draw_one("control-plane/cloud-nodes") * control_plane.node_monitor_period_s,
@@ -71,6 +73,6 @@ def draw_phases(streams: Streams, state: ClusterState, control_plane: ControlPla
         autoscaler_share=lambda owner: streams.draw_one("control-plane/autoscalers", state.owner_draw_key[owner]),
         watch_jitter=streams.draw_one("control-plane/watch-jitter"),
         node_order=tuple(sorted(node.name for node in state.nodes)),
-        new_uid=drawn_uids(streams, state),
+        new_uid=make_uid_generator(streams, state),
         eviction_order=per_pod("taint-eviction"),
     )

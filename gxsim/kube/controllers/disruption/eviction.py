@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 
 from gxsim.kube.controllers.common.deletion import delete_pod
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer
-from gxsim.kube.controllers.disruption.pdb import Budget, Budgets, covering
+from gxsim.kube.controllers.disruption.pdb import PDBStatus, PDBStatuses, pdbs_for_pod
 from gxsim.kube.state import NO_OWNER, PHASE_PENDING, PHASE_RUNNING, ClusterState, Event
-from gxsim.kube.state.idle_retries import Tries
+from gxsim.kube.state.idle_retries import SkippedRetries
 from gxsim.model.k8s.cluster import PodDisruptionBudget
 from gxsim.model.k8s.control_plane import ControlPlane
 
@@ -18,11 +18,13 @@ TOO_MANY_REQUESTS, INTERNAL_SERVER_ERROR = 429, 500
 # kubectl requests all evictions at once, and its client rate-limits them: DefaultQPS and DefaultBurst in client-go
 # rest/config.go.
 CLIENT_QPS, CLIENT_BURST = 5.0, 10
-AMBIGUOUS = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support."
+MULTIPLE_PDBS_MESSAGE = (
+    "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support."
+)
 
 
 @dataclass(frozen=True, slots=True)
-class Refusal:
+class EvictionError:
     """An error from the Eviction API. Only HTTP 429 is retried."""
 
     code: int
@@ -31,14 +33,14 @@ class Refusal:
 
 
 @dataclass(slots=True)
-class Drain:
+class NodeDrain:
     """A running ``kubectl drain``. ``next_try_s`` holds the pods to evict, and ``evicted`` those not yet gone."""
 
     node: int
-    gives_up_s: float
+    deadline_s: float
     next_try_s: dict[int, float]
     evicted: dict[int, None] = field(default_factory=dict)
-    refused: dict[int, Event] = field(default_factory=dict)  # pod -> Event of its last blocked eviction
+    blocked: dict[int, Event] = field(default_factory=dict)  # pod -> Event of its last blocked eviction
     failed: dict[str, str] = field(default_factory=dict)  # pod key -> permanent eviction error
 
 
@@ -46,26 +48,26 @@ class Drain:
 class Drains:
     """State record of the running drains, by node row."""
 
-    of_node: dict[int, Drain] = field(default_factory=dict)
+    by_node: dict[int, NodeDrain] = field(default_factory=dict)
 
 
 class Eviction:
     """Evicts pods subject to their PDBs, and runs drains."""
 
-    def __init__(self, control_plane: ControlPlane, informer: Informer, pdb_statuses: Budgets, drains: Drains):
-        self.control_plane, self.informer, self.budgets = control_plane, informer, pdb_statuses
-        self.drains = drains.of_node
+    def __init__(self, control_plane: ControlPlane, informer: Informer, pdb_statuses: PDBStatuses, drains: Drains):
+        self.control_plane, self.informer, self.pdb_statuses = control_plane, informer, pdb_statuses
+        self.drains = drains.by_node
 
     # ---- kubectl drain ------------------------------------------------------------------------------------------
 
     def drain(self, state: ClusterState, node: int, now: float) -> None:
         """Start draining *node* as with ``--ignore-daemonsets --force``. DaemonSet and static pods stay."""
-        self.informer.follow(state)
+        self.informer.sync(state)
         static = state.details.pod_static  # mirrorPodFilter in k8s.io/kubectl/pkg/drain/filters.go
         pods = [pod for pod in self.informer.pods_on(node) if not _is_daemon(state, pod) and not static[pod]]
         timeout_s = self.control_plane.drain_timeout_s
         tries_s = {pod: now + max(0, number - CLIENT_BURST) / CLIENT_QPS for number, pod in enumerate(pods, 1)}
-        self.drains[node] = Drain(node, now + timeout_s if timeout_s else math.inf, tries_s)
+        self.drains[node] = NodeDrain(node, now + timeout_s if timeout_s else math.inf, tries_s)
 
     def stop_drain(self, node: int) -> None:
         """Cancel the drain of *node*, if one is running."""
@@ -74,24 +76,24 @@ class Eviction:
     def reconcile(self, state: ClusterState, now: float) -> bool:
         changed = False
         for drain in list(self.drains.values()):
-            if drain.gives_up_s <= now + TOLERANCE_S:
+            if drain.deadline_s <= now + TOLERANCE_S:
                 self._give_up(state, drain, now)
                 continue
             for pod, try_s in list(drain.next_try_s.items()):
                 if try_s <= now + TOLERANCE_S:
-                    changed |= self._try(state, drain, pod, now)
+                    changed |= self._try_evict(state, drain, pod, now)
             drain.evicted = {pod: None for pod in drain.evicted if state.pod_exists[pod]}
             if not drain.next_try_s and not drain.evicted:
                 self._finish(state, drain, now)
         return changed
 
     def due(self, state: ClusterState, now: float) -> float:
-        times = (s for drain in self.drains.values() for s in (drain.gives_up_s, *drain.next_try_s.values()))
+        times = (s for drain in self.drains.values() for s in (drain.deadline_s, *drain.next_try_s.values()))
         return min(times, default=math.inf)
 
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
         """Return when a drain next acts, ignoring evictions blocked since the last change at *still_s*."""
-        times_s = [drain.gives_up_s for drain in self.drains.values()]
+        times_s = [drain.deadline_s for drain in self.drains.values()]
         for drain in self.drains.values():
             times_s += [try_s for pod, try_s in drain.next_try_s.items() if not _is_idle(drain, pod, still_s)]
         return min(times_s, default=math.inf)
@@ -101,11 +103,11 @@ class Eviction:
         retry_s = self.control_plane.drain_retry_s
         for drain in self.drains.values():
             for pod, try_s in drain.next_try_s.items():
-                if _is_idle(drain, pod, still_s) and (tries := Tries.before(until_s, try_s, retry_s)).times:
-                    state.emit(tries.of(drain.refused[pod]))
+                if _is_idle(drain, pod, still_s) and (tries := SkippedRetries.before(until_s, try_s, retry_s)).times:
+                    state.emit(tries.aggregate(drain.blocked[pod]))
                     drain.next_try_s[pod] = tries.last_s + retry_s
 
-    def _finish(self, state: ClusterState, drain: Drain, now: float) -> None:
+    def _finish(self, state: ClusterState, drain: NodeDrain, now: float) -> None:
         """End a drain whose pods are all gone or have failed to evict, and emit the outcome."""
         del self.drains[drain.node]
         name = state.nodes[drain.node].name
@@ -115,7 +117,7 @@ class Eviction:
         else:
             state.emit(Event(now, "Node", name, "NodeDrained", f"node/{name} drained"))
 
-    def _give_up(self, state: ClusterState, drain: Drain, now: float) -> None:
+    def _give_up(self, state: ClusterState, drain: NodeDrain, now: float) -> None:
         """End a drain that has timed out. The node stays cordoned."""
         del self.drains[drain.node]
         name = state.nodes[drain.node].name
@@ -123,15 +125,15 @@ class Eviction:
         message = f"unable to drain node {name}: global timeout reached with {', '.join(pods)} left"
         state.emit(Event(now, "Node", name, "DrainFailed", message))
 
-    def _try(self, state: ClusterState, drain: Drain, pod: int, now: float) -> bool:
+    def _try_evict(self, state: ClusterState, drain: NodeDrain, pod: int, now: float) -> bool:
         """Attempt to evict one pod of *drain*, schedule a retry if it is blocked, and return True if it was evicted."""
         if not state.pod_exists[pod]:
             del drain.next_try_s[pod]
             return False
         error = self.evict(state, pod, now)
         if error is not None:
-            drain.refused[pod] = Event(now, "Pod", state.pod_key(pod), "EvictionRefused", error.message)
-            state.emit(drain.refused[pod])
+            drain.blocked[pod] = Event(now, "Pod", state.pod_key(pod), "EvictionRefused", error.message)
+            state.emit(drain.blocked[pod])
             drain.next_try_s[pod] = now + self.control_plane.drain_retry_s
             if error.code != TOO_MANY_REQUESTS:
                 del drain.next_try_s[pod]
@@ -143,12 +145,12 @@ class Eviction:
 
     # ---- the eviction API ---------------------------------------------------------------------------------------
 
-    def evict(self, state: ClusterState, pod: int, now: float) -> Refusal | None:
+    def evict(self, state: ClusterState, pod: int, now: float) -> EvictionError | None:
         """Evict *pod* if its PDB allows it and return None. Otherwise return the error."""
-        if error := check_eviction(state, pod, self.budgets):
+        if error := check_eviction(state, pod, self.pdb_statuses):
             return error
-        for pdb in _guarding_pdbs(state, pod, self.budgets):
-            self.budgets.take(pdb)
+        for pdb in _guarding_pdbs(state, pod, self.pdb_statuses):
+            self.pdb_statuses.record_eviction(pdb)
         message = f"Eviction API: evicting pod {state.pod_key(pod)}"
         state.emit(Event(now, "Pod", state.pod_key(pod), "EvictionByEvictionAPI", message))
         state.disrupt(pod)
@@ -156,39 +158,39 @@ class Eviction:
         return None
 
 
-def check_eviction(state: ClusterState, pod: int, pdb_statuses: Budgets) -> Refusal | None:
+def check_eviction(state: ClusterState, pod: int, pdb_statuses: PDBStatuses) -> EvictionError | None:
     """Return the error with which the Eviction API would reject the pod, as in a dry run."""
     pdbs = _guarding_pdbs(state, pod, pdb_statuses)
     if len(pdbs) > 1:
-        return Refusal(INTERNAL_SERVER_ERROR, AMBIGUOUS, pdbs)
+        return EvictionError(INTERNAL_SERVER_ERROR, MULTIPLE_PDBS_MESSAGE, pdbs)
     if not pdbs or (status := pdb_statuses.status(state, pdbs[0])).disruptions_allowed > 0:
         return None
     cause = f"needs {status.desired_healthy} healthy pods and has {status.current_healthy} currently"
     if status.failure:
         cause = f"does not allow evicting pods currently because it failed sync: {status.failure}"
     prefix = "Cannot evict pod as it would violate the pod's disruption budget."
-    return Refusal(TOO_MANY_REQUESTS, f"{prefix} The disruption budget {pdbs[0].name} {cause}", pdbs)
+    return EvictionError(TOO_MANY_REQUESTS, f"{prefix} The disruption budget {pdbs[0].name} {cause}", pdbs)
 
 
-def _guarding_pdbs(state: ClusterState, pod: int, pdb_statuses: Budgets) -> tuple[PodDisruptionBudget, ...]:
+def _guarding_pdbs(state: ClusterState, pod: int, pdb_statuses: PDBStatuses) -> tuple[PodDisruptionBudget, ...]:
     """Return the PDBs that an eviction of the pod counts against."""
-    pdbs = () if is_unguarded(state, pod) else tuple(covering(state, pod))
-    if len(pdbs) == 1 and not state.pod_ready[pod] and passes_unready(pdbs[0], pdb_statuses.status(state, pdbs[0])):
+    pdbs = () if can_ignore_pdb(state, pod) else tuple(pdbs_for_pod(state, pod))
+    if len(pdbs) == 1 and not state.pod_ready[pod] and can_evict_unready(pdbs[0], pdb_statuses.status(state, pdbs[0])):
         return ()
     return pdbs
 
 
-def passes_unready(pdb: PodDisruptionBudget, status: Budget) -> bool:
+def can_evict_unready(pdb: PodDisruptionBudget, status: PDBStatus) -> bool:
     """Return True if *pdb* with this *status* allows the eviction of pods that are not Ready."""
     always = pdb.unhealthy_pod_eviction_policy == "AlwaysAllow"
     return always or status.current_healthy >= status.desired_healthy > 0
 
 
-def _is_idle(drain: Drain, pod: int, still_s: float) -> bool:
-    return pod in drain.refused and drain.refused[pod].time_s > still_s
+def _is_idle(drain: NodeDrain, pod: int, still_s: float) -> bool:
+    return pod in drain.blocked and drain.blocked[pod].time_s > still_s
 
 
-def is_unguarded(state: ClusterState, pod: int) -> bool:
+def can_ignore_pdb(state: ClusterState, pod: int) -> bool:
     """Return True if PDBs do not apply to the pod because it is Pending, finished or terminating (canIgnorePDB)."""
     phase = state.pod_phase[pod]
     return bool(phase == PHASE_PENDING or phase > PHASE_RUNNING or state.pod_terminating[pod])

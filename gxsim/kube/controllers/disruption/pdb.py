@@ -8,9 +8,9 @@ from dataclasses import dataclass, field, replace
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.controllers.workloads.deployment import resolve
+from gxsim.kube.controllers.workloads.deployment import resolve_int_or_percent
 from gxsim.kube.state import NO_OWNER, ClusterState
-from gxsim.kube.state.names import top_owner
+from gxsim.kube.state.ownership import top_owner
 from gxsim.model.k8s.cluster import PodDisruptionBudget
 
 # Pod owners that have no scale subresource, with their resource names. A static pod is owned by its Node.
@@ -18,13 +18,13 @@ WITHOUT_SCALE = {"DaemonSet": "daemonsets.apps", "Job": "jobs.batch", "Node": "n
 
 
 @dataclass(frozen=True, slots=True)
-class Budget:
+class PDBStatus:
     """The status of a PDB."""
 
     current_healthy: int
     desired_healthy: int
     expected_pods: int
-    taken: int = 0  # Evictions granted since the status was last computed.
+    granted_evictions: int = 0  # Evictions granted since the status was last computed.
     failure: str = ""  # The sync error, if any. A PDB that failed to sync allows no disruptions.
 
     @property
@@ -32,81 +32,81 @@ class Budget:
         if self.failure:
             return 0
         spare = self.current_healthy - self.desired_healthy if self.expected_pods > 0 else 0
-        return max(0, spare - self.taken)
+        return max(0, spare - self.granted_evictions)
 
 
-NO_STATUS = Budget(0, 0, 0)  # Status of a PDB that the controller has not seen yet.
+NO_STATUS = PDBStatus(0, 0, 0)  # Status of a PDB that the controller has not seen yet.
 
 
 @dataclass(slots=True)
-class Budgets:
+class PDBStatuses:
     """State record of every PDB's status.
 
     Statuses are current while the disruption controller runs, and frozen otherwise.
     """
 
-    _old: dict[str, Budget] | None = None
-    _last: tuple[tuple, Budget] = ((), NO_STATUS)  # Cache, because a drain checks many pods between changes.
+    _frozen: dict[str, PDBStatus] | None = None
+    _last: tuple[tuple, PDBStatus] = ((), NO_STATUS)  # Cache, because a drain checks many pods between changes.
 
-    def status(self, state: ClusterState, pdb: PodDisruptionBudget) -> Budget:
+    def status(self, state: ClusterState, pdb: PodDisruptionBudget) -> PDBStatus:
         """Return the status of *pdb* as the API server currently holds it."""
-        if self._old is not None:
-            return self._old.get(pdb.key, NO_STATUS)
+        if self._frozen is not None:
+            return self._frozen.get(pdb.key, NO_STATUS)
         cache_key = (len(state.touched), len(state.revised), pdb)
         if cache_key != self._last[0]:
-            self._last = cache_key, budget_status(state, pdb)
+            self._last = cache_key, compute_pdb_status(state, pdb)
         return self._last[1]
 
-    def outdate(self, pdb: PodDisruptionBudget) -> None:
+    def invalidate(self, pdb: PodDisruptionBudget) -> None:
         """Discard the frozen status of a changed PDB, so that it allows nothing (checkAndDecrement in eviction.go)."""
-        if self._old is not None:
-            self._old.pop(pdb.key, None)
+        if self._frozen is not None:
+            self._frozen.pop(pdb.key, None)
 
-    def take(self, pdb: PodDisruptionBudget) -> None:
+    def record_eviction(self, pdb: PodDisruptionBudget) -> None:
         """Count an eviction against a frozen status, as the API server does, so that the PDB cannot be overspent."""
-        if self._old is not None:
-            status = self._old[pdb.key]
-            self._old[pdb.key] = replace(status, taken=status.taken + 1)
+        if self._frozen is not None:
+            status = self._frozen[pdb.key]
+            self._frozen[pdb.key] = replace(status, granted_evictions=status.granted_evictions + 1)
 
     def stop(self, state: ClusterState) -> None:
         """Freeze all statuses because the disruption controller has stopped."""
-        if self._old is None:
-            self._old = {pdb.key: budget_status(state, pdb) for pdb in state.cluster.disruption_budgets}
+        if self._frozen is None:
+            self._frozen = {pdb.key: compute_pdb_status(state, pdb) for pdb in state.cluster.disruption_budgets}
 
     def start(self) -> None:
         """Unfreeze all statuses because the disruption controller is running again."""
-        self._old = None
+        self._frozen = None
 
 
 @dataclass(slots=True)
-class BudgetIndex:
+class PDBIndex:
     """State record that indexes the cluster's PDBs by namespace."""
 
-    budgets: tuple[PodDisruptionBudget, ...] = ()
+    pdbs: tuple[PodDisruptionBudget, ...] = ()
     in_namespace: Mapping[str, list[PodDisruptionBudget]] = field(default_factory=dict)
 
-    def copy(self) -> "BudgetIndex":
+    def copy(self) -> "PDBIndex":
         return replace(self)
 
 
-def covering(state: ClusterState, pod: int) -> list[PodDisruptionBudget]:
+def pdbs_for_pod(state: ClusterState, pod: int) -> list[PodDisruptionBudget]:
     """Return the PDBs whose selector matches *pod*."""
     template = state.templates[state.pod_template[pod]]
-    return selecting(state, template.namespace, template.labels)
+    return pdbs_for_labels(state, template.namespace, template.labels)
 
 
-def selecting(state: ClusterState, namespace: str, labels: Mapping[str, str]) -> list[PodDisruptionBudget]:
+def pdbs_for_labels(state: ClusterState, namespace: str, labels: Mapping[str, str]) -> list[PodDisruptionBudget]:
     """Return the PDBs in *namespace* whose selector matches *labels*."""
-    index = state.records.take(BudgetIndex)
-    if index.budgets is not state.cluster.disruption_budgets:
+    index = state.records.get_or_create(PDBIndex)
+    if index.pdbs is not state.cluster.disruption_budgets:
         in_namespace = defaultdict[str, list[PodDisruptionBudget]](list)
         for pdb in state.cluster.disruption_budgets:
             in_namespace[pdb.namespace].append(pdb)
-        index.budgets, index.in_namespace = state.cluster.disruption_budgets, in_namespace
-    return [pdb for pdb in index.in_namespace.get(namespace, ()) if _covers(pdb, namespace, labels)]
+        index.pdbs, index.in_namespace = state.cluster.disruption_budgets, in_namespace
+    return [pdb for pdb in index.in_namespace.get(namespace, ()) if _pdb_selects(pdb, namespace, labels)]
 
 
-def live_budgets(state: ClusterState) -> list[PodDisruptionBudget]:
+def pdbs_with_current_status(state: ClusterState) -> list[PodDisruptionBudget]:
     """Return all PDBs with their current ``disruptions_allowed``, for use in preemption."""
     pods, pods_by_template = np.flatnonzero(state.pod_exists), defaultdict[int, list[int]](list)
     for pod, template in zip(pods.tolist(), state.pod_template[pods].tolist(), strict=True):
@@ -120,7 +120,7 @@ def live_budgets(state: ClusterState) -> list[PodDisruptionBudget]:
     return pdbs
 
 
-def budget_status(state: ClusterState, pdb: PodDisruptionBudget) -> Budget:
+def compute_pdb_status(state: ClusterState, pdb: PodDisruptionBudget) -> PDBStatus:
     """Compute the current status of *pdb*, as the disruption controller would."""
     covered = np.zeros(len(state.templates), bool)
     covered[covered_templates(state, pdb)] = True
@@ -130,23 +130,23 @@ def budget_status(state: ClusterState, pdb: PodDisruptionBudget) -> Budget:
 def covered_templates(state: ClusterState, pdb: PodDisruptionBudget) -> list[int]:
     """Return the rows of the pod templates that *pdb* selects."""
     namespace, templates = pdb.namespace, state.templates
-    return [row for row in state.templates_in(namespace) if _covers(pdb, namespace, templates[row].labels)]
+    return [row for row in state.templates_in(namespace) if _pdb_selects(pdb, namespace, templates[row].labels)]
 
 
-def _status(state: ClusterState, pdb: PodDisruptionBudget, rows: NDArray[np.intp]) -> Budget:
+def _status(state: ClusterState, pdb: PodDisruptionBudget, rows: NDArray[np.intp]) -> PDBStatus:
     """Compute the status of *pdb* from the pod *rows* that it selects."""
     healthy = int(np.count_nonzero(state.pod_ready[rows] & ~state.pod_terminating[rows]))
-    if not goes_by_scale(pdb):
-        return Budget(healthy, desired_healthy(pdb, len(rows)), len(rows))
+    if not uses_controller_scale(pdb):
+        return PDBStatus(healthy, desired_healthy(pdb, len(rows)), len(rows))
     owners = set(np.unique(state.pod_owner[rows]).tolist()) - {NO_OWNER}
-    failure = without_scale(state, owners, any_static=bool(state.details.pod_static[rows].any()))
+    failure = find_scale_error(state, owners, any_static=bool(state.details.pod_static[rows].any()))
     if failure:
-        return Budget(healthy, 0, 0, failure=failure)
-    expected = _scale(state, owners)
-    return Budget(healthy, desired_healthy(pdb, expected), expected)
+        return PDBStatus(healthy, 0, 0, failure=failure)
+    expected = _expected_scale(state, owners)
+    return PDBStatus(healthy, desired_healthy(pdb, expected), expected)
 
 
-def goes_by_scale(pdb: PodDisruptionBudget) -> bool:
+def uses_controller_scale(pdb: PodDisruptionBudget) -> bool:
     """Return True if the expected pod count of *pdb* comes from desired replicas rather than existing pods."""
     return pdb.max_unavailable is not None or isinstance(pdb.min_available, str)
 
@@ -154,16 +154,16 @@ def goes_by_scale(pdb: PodDisruptionBudget) -> bool:
 def desired_healthy(pdb: PodDisruptionBudget, expected: int) -> int:
     """Return how many healthy pods *pdb* requires out of *expected* pods."""
     if pdb.max_unavailable is not None:
-        return max(0, expected - resolve(pdb.max_unavailable, expected, math.ceil))
-    return resolve(pdb.min_available or 0, expected, math.ceil)
+        return max(0, expected - resolve_int_or_percent(pdb.max_unavailable, expected, math.ceil))
+    return resolve_int_or_percent(pdb.min_available or 0, expected, math.ceil)
 
 
-def _scale(state: ClusterState, owners: set[int]) -> int:
+def _expected_scale(state: ClusterState, owners: set[int]) -> int:
     """Sum the desired replicas of the distinct top-level controllers of *owners* (getExpectedScale)."""
     return sum(state.owners[top].replicas for top in {top_owner(state, owner) for owner in owners})
 
 
-def without_scale(state: ClusterState, owners: set[int], *, any_static: bool) -> str:
+def find_scale_error(state: ClusterState, owners: set[int], *, any_static: bool) -> str:
     """Return getScaleController's error if any of *owners* lacks a scale subresource, otherwise an empty string.
 
     One such pod makes the PDB fail its sync and allow no disruptions (failSafe). *any_static* says that the PDB also
@@ -176,5 +176,5 @@ def without_scale(state: ClusterState, owners: set[int], *, any_static: bool) ->
     return f"{resource} does not implement the scale subresource" if resource else ""
 
 
-def _covers(pdb: PodDisruptionBudget, namespace: str, labels: Mapping[str, str]) -> bool:
+def _pdb_selects(pdb: PodDisruptionBudget, namespace: str, labels: Mapping[str, str]) -> bool:
     return pdb.namespace == namespace and pdb.selector is not None and pdb.selector.matches(labels)

@@ -14,36 +14,36 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.kube.controllers.common.informer import TOLERANCE_S, Log, tick_s
-from gxsim.kube.controllers.hpa.load import StatedLoad, WorkloadLoad
-from gxsim.kube.controllers.hpa.metrics import PodMetrics, metrics_server
+from gxsim.kube.controllers.common.informer import TOLERANCE_S, LogCursor, next_tick_s
+from gxsim.kube.controllers.hpa.load import ConfiguredLoad, WorkloadLoad
+from gxsim.kube.controllers.hpa.metrics import PodMetrics, find_metrics_server
 from gxsim.kube.controllers.hpa.replica_calculator import Recommendation
 from gxsim.kube.controllers.hpa.scaling_behavior import ScalingBehavior
-from gxsim.kube.state import ClusterState, Event, root_of
-from gxsim.kube.state.autoscaling import MAX_REPLICAS, Autoscaled, Scaling, SyncHistories, SyncHistory
+from gxsim.kube.state import ClusterState, Event, pod_top_owner
+from gxsim.kube.state.autoscaling import MAX_REPLICAS, HPAStatus, ScalingDecision, SyncHistories, SyncHistory
 from gxsim.model.k8s.cluster import Cluster
 from gxsim.model.k8s.control_plane import ControlPlane
-from gxsim.model.k8s.hpa import Autoscaler
+from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
 
 RESCALED = "SuccessfulRescale"  # Event reasons and messages follow reconcileAutoscaler in horizontal.go.
 ALL_BELOW = "All metrics below target"
 
 
-def rescale_event(hpa: Autoscaler, replicas: int, reason: str, now: float) -> Event:
+def rescale_event(hpa: HorizontalPodAutoscaler, replicas: int, reason: str, now: float) -> Event:
     """Build the SuccessfulRescale Event for an HPA that sets *replicas*."""
     return Event(now, "HorizontalPodAutoscaler", hpa.key, RESCALED, f"New size: {replicas}; reason: {reason}")
 
 
-def out_of_bounds(hpa: Autoscaler, replicas: int) -> str:
+def out_of_bounds_reason(hpa: HorizontalPodAutoscaler, replicas: int) -> str:
     """Return the rescale reason if *replicas* is outside the HPA's minimum and maximum, otherwise an empty string."""
-    if replicas > hpa.most:
+    if replicas > hpa.max_replicas:
         return "Current number of replicas above Spec.MaxReplicas"
-    return "Current number of replicas below Spec.MinReplicas" if replicas < hpa.least else ""
+    return "Current number of replicas below Spec.MinReplicas" if replicas < hpa.min_replicas else ""
 
 
 def interrupt_syncs(state: ClusterState, control_plane: ControlPlane, now: float) -> None:
     """Stop skipped syncs from renewing recommendations, because the API server has become unavailable."""
-    for history in state.records.take(SyncHistories).by_key.values():
+    for history in state.records.get_or_create(SyncHistories).by_key.values():
         _catch_up(history, control_plane.horizontal_pod_autoscaler_sync_period_s, now)
         history.wake_s = now
 
@@ -51,15 +51,15 @@ def interrupt_syncs(state: ClusterState, control_plane: ControlPlane, now: float
 def _catch_up(history: SyncHistory, period_s: float, now: float) -> None:
     """Update the time of the last recommendation to account for the syncs skipped before *now*."""
     if history.stands:
-        last_s = max(history.synced_s, float(tick_s(history.phase_s, period_s, now)) - period_s)
+        last_s = max(history.synced_s, float(next_tick_s(history.phase_s, period_s, now)) - period_s)
         history.recommendations[-1] = last_s, history.recommendations[-1][1]
     history.stands = False
 
 
-class Followed(NamedTuple):
+class TrackedHPA(NamedTuple):
     """An HPA that is simulated because at least one of its metrics is known."""
 
-    autoscaler: Autoscaler
+    autoscaler: HorizontalPodAutoscaler
     load: WorkloadLoad
     behavior: ScalingBehavior
     history: SyncHistory
@@ -71,84 +71,91 @@ class HorizontalAutoscaler:
     *share* maps an owner row to the fraction of a period before its first sync.
     """
 
-    def __init__(self, control_plane: ControlPlane, load: StatedLoad, share: Callable[[int], float]):
+    def __init__(self, control_plane: ControlPlane, load: ConfiguredLoad, share: Callable[[int], float]):
         self.control_plane, self.load, self.share = control_plane, load, share
         self.period_s = control_plane.horizontal_pod_autoscaler_sync_period_s
-        self._followed: list[Followed] = []
+        self._tracked: list[TrackedHPA] = []
         self._cluster: Cluster | None = None
-        self._pods, self._owners, self._reports = Log(), Log(), b""
+        self._pods, self._owners, self._heartbeats = LogCursor(), LogCursor(), b""
         self._targets: dict[int, tuple[object, bool]] = {}  # owner -> (template, is deleted) as last seen
-        self._concerned: dict[tuple[int, int], list[Followed]] = {}  # Keyed by a pod's (template, owner).
+        self._affected_cache: dict[tuple[int, int], list[TrackedHPA]] = {}  # Keyed by a pod's (template, owner).
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         if not state.cluster.autoscalers:
             return False
-        self._follow_objects(state, now)
-        self._follow_pods(state, now)
-        due = [tracked for tracked in self._followed if self._next_s(tracked.history, now) <= now + TOLERANCE_S]
+        self._refresh_tracked(state, now)
+        self._wake_affected(state, now)
+        due = [tracked for tracked in self._tracked if self._next_s(tracked.history, now) <= now + TOLERANCE_S]
         return sum(self._sync(state, tracked, now) for tracked in due) > 0
 
     def due(self, state: ClusterState, now: float) -> float:
-        return min((self._next_s(tracked.history, now) for tracked in self._followed), default=math.inf)
+        return min((self._next_s(tracked.history, now) for tracked in self._tracked), default=math.inf)
 
     def _next_s(self, history: SyncHistory, now: float) -> float:
         """Return the time of the HPA's next sync that is not skipped, or inf."""
         if math.isinf(history.wake_s):
             return math.inf
         from_s = max(history.wake_s, now, history.synced_s + self.period_s / 2)
-        return float(tick_s(history.phase_s, self.period_s, from_s))
+        return float(next_tick_s(history.phase_s, self.period_s, from_s))
 
     # ---- changes that wake an HPA -------------------------------------------------------------------------------
 
-    def _follow_objects(self, state: ClusterState, now: float) -> None:
+    def _refresh_tracked(self, state: ClusterState, now: float) -> None:
         """Rebuild the list of tracked HPAs if the HPAs, the Services or a target's template changed."""
-        revised = [(row, state.owners[row]) for row in self._owners.news(state.revised)]
+        revised = [(row, state.owners[row]) for row in self._owners.read_new(state.revised)]
         names = {hpa.target for hpa in state.cluster.autoscalers} if revised else set()
         targets = {row: (owner.template, owner.deleted) for row, owner in revised if owner.workload.full_key in names}
         if state.cluster is self._cluster and targets.items() <= self._targets.items():
             return
-        self._cluster, self._targets, self._followed, self._concerned = state.cluster, self._targets | targets, [], {}
-        histories, record = state.records.take(SyncHistories).by_key, state.records.take(Autoscaled)
+        self._cluster, self._targets, self._tracked, self._affected_cache = (
+            state.cluster,
+            self._targets | targets,
+            [],
+            {},
+        )
+        histories, record = state.records.get_or_create(SyncHistories).by_key, state.records.get_or_create(HPAStatus)
         for hpa in state.cluster.autoscalers:
-            load = self.load.of(state, hpa, record.first_replicas)
+            load = self.load.workload_load(state, hpa, record.first_replicas)
             if not load.known:
                 histories.pop(hpa.key, None)
                 continue
             first = SyncHistory(phase_s=now + self.share(load.owner) * self.period_s, wake_s=now)
             history = histories.setdefault(hpa.key, first)
             history.wake_s = now
-            self._followed.append(Followed(hpa, load, ScalingBehavior(hpa, self.control_plane), history))
+            self._tracked.append(TrackedHPA(hpa, load, ScalingBehavior(hpa, self.control_plane), history))
 
-    def _follow_pods(self, state: ClusterState, now: float) -> None:
+    def _wake_affected(self, state: ClusterState, now: float) -> None:
         """Wake the HPAs whose replica count, pods or node heartbeats have changed."""
-        if not self._followed:
+        if not self._tracked:
             return
-        were_ready = state.records.take(Autoscaled).were_ready
-        for pod in self._pods.news(state.touched):
-            for tracked in self._concerned_by(state, pod):
+        were_ready = state.records.get_or_create(HPAStatus).were_ready
+        for pod in self._pods.read_new(state.touched):
+            for tracked in self._affected_by(state, pod):
                 tracked.history.wake_s = now
                 if state.pod_ready[pod]:
                     were_ready.add(pod)
-        before, self._reports = self._reports, state.node_heartbeats.tobytes()
-        for tracked in self._followed:
-            if before != self._reports or state.owners[tracked.load.owner].replicas != tracked.history.replicas:
+        before, self._heartbeats = self._heartbeats, state.node_heartbeats.tobytes()
+        for tracked in self._tracked:
+            if before != self._heartbeats or state.owners[tracked.load.owner].replicas != tracked.history.replicas:
                 tracked.history.wake_s = now
 
-    def _concerned_by(self, state: ClusterState, pod: int) -> list[Followed]:
+    def _affected_by(self, state: ClusterState, pod: int) -> list[TrackedHPA]:
         """Return the HPAs that *pod* affects: it is in their target, shares their traffic or runs metrics-server."""
         key = int(state.pod_template[pod]), int(state.pod_owner[pod])
-        if key not in self._concerned:
-            template, owner, server = state.templates[key[0]], root_of(state, pod), metrics_server(state)
-            self._concerned[key] = [
+        if key not in self._affected_cache:
+            template, owner, server = state.templates[key[0]], pod_top_owner(state, pod), find_metrics_server(state)
+            self._affected_cache[key] = [
                 tracked
-                for tracked in self._followed
+                for tracked in self._tracked
                 if tracked.load.owner == owner
                 or any(step.service.reaches(template) for step in tracked.load.steps)
                 or (server is not None and server.reaches(template))
             ]
-        return self._concerned[key]
+        return self._affected_cache[key]
 
-    def _next_other_rate_s(self, pods: PodMetrics, tracked: Followed, replicas: int | None, now: float) -> float:
+    def _next_recommendation_change_s(
+        self, pods: PodMetrics, tracked: TrackedHPA, replicas: int | None, now: float
+    ) -> float:
         """Return when the request rate next changes the recommendation from *replicas*, or when the lookahead ends."""
         times_s, until_s = self.load.changes_after(now + TOLERANCE_S)
         rates = self.load.rates(times_s + TOLERANCE_S).tolist()
@@ -161,7 +168,7 @@ class HorizontalAutoscaler:
 
     # ---- one sync -----------------------------------------------------------------------------------------------
 
-    def _sync(self, state: ClusterState, tracked: Followed, now: float) -> bool:
+    def _sync(self, state: ClusterState, tracked: TrackedHPA, now: float) -> bool:
         """Run one HPA sync and schedule the next that matters. Return True if the replicas changed."""
         hpa, load, behavior, history = tracked
         replicas = state.owners[load.owner].replicas
@@ -170,29 +177,29 @@ class HorizontalAutoscaler:
         if math.isinf(history.synced_s):
             history.recommendations.append((now, replicas))  # recordInitialRecommendation
         history.synced_s, history.replicas, history.wake_s = now, replicas, math.inf
-        if replicas == 0 and hpa.least != 0:
+        if replicas == 0 and hpa.min_replicas != 0:
             return False  # ScalingDisabled
         rate = float(self.load.rates(np.array([now + TOLERANCE_S]))[0])
-        if out_of_bounds(hpa, replicas):
-            return self._decide(state, tracked, (hpa.replicas(replicas, replicas), ""), None, rate)
+        if out_of_bounds_reason(hpa, replicas):
+            return self._apply_decision(state, tracked, (hpa.replicas(replicas, replicas), ""), None, rate)
         pods = PodMetrics(state, load, now, self.control_plane.horizontal_pod_autoscaler_cpu_initialization_period_s)
         recommendation = pods.recommendation(rate, behavior.tolerances)
         if recommendation is not None:
             decision = behavior.desired(history, replicas, recommendation.replicas, now)
             earlier = [entry for entry in history.recommendations if entry[1] != recommendation.replicas]
             history.recommendations, history.stands = [*earlier, (now, recommendation.replicas)], True
-            if self._decide(state, tracked, decision, recommendation, rate):
+            if self._apply_decision(state, tracked, decision, recommendation, rate):
                 return True
         is_held = recommendation is not None and recommendation.replicas != replicas
         expiry_s = behavior.next_expiry_s(history, now) if is_held else math.inf
-        other_s = self._next_other_rate_s(pods, tracked, _replicas(recommendation), now)
+        other_s = self._next_recommendation_change_s(pods, tracked, _replicas(recommendation), now)
         history.wake_s = min(expiry_s, pods.changes_s, other_s)
         return False
 
-    def _decide(
+    def _apply_decision(
         self,
         state: ClusterState,
-        tracked: Followed,
+        tracked: TrackedHPA,
         decision: tuple[int, str],
         recommendation: Recommendation | None,
         rate: float,
@@ -203,7 +210,7 @@ class HorizontalAutoscaler:
         """
         hpa, load, _, history = tracked
         (desired, limited_by), replicas, now = decision, history.replicas, history.synced_s
-        record, recommended = state.records.take(Autoscaled), _replicas(recommendation)
+        record, recommended = state.records.get_or_create(HPAStatus), _replicas(recommendation)
         at_start = recommended if now <= self.period_s else None
         if record.first_recommended.setdefault(load.owner, at_start) != recommended:
             record.first_recommended[load.owner] = None
@@ -211,9 +218,9 @@ class HorizontalAutoscaler:
         history.limited_by = limited_by
         if desired == replicas and not newly_at_max:
             return False
-        reason = _reason(recommendation, replicas) if recommendation else out_of_bounds(hpa, replicas)
+        reason = _reason(recommendation, replicas) if recommendation else out_of_bounds_reason(hpa, replicas)
         record.scalings.append(
-            Scaling(
+            ScalingDecision(
                 time_s=now,
                 autoscaler=hpa.key,
                 owner=load.owner,
@@ -245,4 +252,4 @@ def _reason(recommendation: Recommendation, replicas: int) -> str:
     """Return the Event's reason. It follows the *recommendation* even if a stabilization window changed the outcome."""
     if recommendation.replicas == replicas:
         return ""
-    return f"{recommendation.metric.wording} above target" if recommendation.replicas > replicas else ALL_BELOW
+    return f"{recommendation.metric.event_name} above target" if recommendation.replicas > replicas else ALL_BELOW

@@ -6,25 +6,31 @@ from dataclasses import dataclass, replace
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.state import NO_OWNER, ClusterState, roots
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners
 from gxsim.model.k8s.cluster import Service
-from gxsim.model.k8s.hpa import RESOURCE_SOURCES, UTILIZATION, Autoscaler, Metric
+from gxsim.model.k8s.hpa import RESOURCE_SOURCES, UTILIZATION, HorizontalPodAutoscaler, HpaMetric
 from gxsim.model.k8s.metrics import MEASURED
 from gxsim.model.k8s.pod import Container, PodTemplate
-from gxsim.model.spec.model import Model, usage_of
-from gxsim.model.spec.rates import changes_s, profile_changes_s, rates, recorded_s, visits_by_step
+from gxsim.model.spec.model import Model, find_usage
+from gxsim.model.spec.rates import (
+    profile_changes_s,
+    rate_change_times_s,
+    request_rates,
+    trace_request_times_s,
+    visits_by_step,
+)
 from gxsim.model.spec.request_paths import DAY_S, Station
 from gxsim.model.spec.users import Population, Trace
 from gxsim.util.kernels.intervals import at
 from gxsim.util.units import human_duration, listed
 
-COUNTED_S = 15.0  # Window for turning a trace into a rate: --metric-resolution in metrics-server's manifests.
-MOST_CHANGES = 100  # Number of rate changes to look ahead at once.
+METRIC_RESOLUTION_S = 15.0  # Window for turning a trace into a rate: --metric-resolution in metrics-server's manifests.
+MAX_LOOKAHEAD_CHANGES = 100  # Number of rate changes to look ahead at once.
 SCALED_KINDS = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Step:
+class ServiceLoad:
     """A Service on a request path, with its ``visits`` per user request and any known CPU time per visit."""
 
     service: Service
@@ -33,7 +39,7 @@ class Step:
     cpu_time_s: float | None
 
     @property
-    def most_rate(self) -> float:
+    def max_rate(self) -> float:
         """The maximum visits per second that one pod can serve, or inf if only its CPU limits it."""
         return math.inf if self.station.cpu_bound else self.station.servers / self.station.service_time_s
 
@@ -48,61 +54,63 @@ class WorkloadLoad:
     """
 
     owner: int = NO_OWNER
-    steps: tuple[Step, ...] = ()
-    known: tuple[tuple[Metric, float], ...] = ()
+    steps: tuple[ServiceLoad, ...] = ()
+    known: tuple[tuple[HpaMetric, float], ...] = ()
     unknown: tuple[str, ...] = ()
     cpu_source: str = ""
 
 
-class StatedLoad:
+class ConfiguredLoad:
     """The request rate of all populations in *model*. Simulation time 0 is the Unix time *began_unix_s*."""
 
     def __init__(self, model: Model, began_unix_s: float):
         self.model, self.clock_s, self.visits = model, began_unix_s % DAY_S, visits_by_step(model)
         self.populations = [_with_rates(population) for population in model.populations]
         self._traces = [
-            (changes_s(population), np.array(trace.rates) * trace.speed)
+            (rate_change_times_s(population), np.array(trace.rates) * trace.speed)
             for population in self.populations
             if (trace := population.trace)
         ]
-        self._changes_s = np.unique(np.concatenate([[], *map(changes_s, self.populations)]))
+        self._changes_s = np.unique(np.concatenate([[], *map(rate_change_times_s, self.populations)]))
 
     def rates(self, times_s: NDArray) -> NDArray:
         """Return the total requests per second at each of *times_s*."""
         configured = (
-            rates(population, times_s, self.clock_s) for population in self.populations if not population.trace
+            request_rates(population, times_s, self.clock_s) for population in self.populations if not population.trace
         )
         return sum([*configured, *(at(*trace, times_s, blank=0.0) for trace in self._traces)], np.zeros(len(times_s)))
 
     def changes_after(self, now: float) -> tuple[NDArray, float]:
         """Return the upcoming times at which the rate changes, and the time until which it takes no other values."""
         end_s, first = now + DAY_S, int(np.searchsorted(self._changes_s, now, side="right"))
-        once = self._changes_s[first : first + MOST_CHANGES + 1]
+        once = self._changes_s[first : first + MAX_LOOKAHEAD_CHANGES + 1]
         daily = [profile_changes_s(population, self.clock_s, now, end_s + 1.0) for population in self.populations]
         times_s = np.unique(np.concatenate([once[once <= end_s], *daily]))
         times_s = times_s[times_s > now]
-        if len(times_s) > MOST_CHANGES:
-            return times_s[:MOST_CHANGES], float(times_s[MOST_CHANGES])
+        if len(times_s) > MAX_LOOKAHEAD_CHANGES:
+            return times_s[:MAX_LOOKAHEAD_CHANGES], float(times_s[MAX_LOOKAHEAD_CHANGES])
         if len(once) and once[0] <= end_s:  # Later days differ from this one.
             return times_s, end_s
         return times_s, float(once[0]) if len(once) else math.inf
 
-    def of(self, state: ClusterState, hpa: Autoscaler, first_replicas: dict[int, int]) -> WorkloadLoad:
+    def workload_load(
+        self, state: ClusterState, hpa: HorizontalPodAutoscaler, first_replicas: dict[int, int]
+    ) -> WorkloadLoad:
         """Return the load on the target of *hpa*.
 
         The target's replica count is added to *first_replicas* if it is missing.
         """
         owners = (row for row, owner in enumerate(state.owners) if owner.parent == NO_OWNER and not owner.deleted)
         owner = next((row for row in owners if state.owners[row].workload.full_key == hpa.target), NO_OWNER)
-        if problem := self._problem(state, hpa, owner):
+        if problem := self._hpa_problem(state, hpa, owner):
             return WorkloadLoad(unknown=(problem,))
         replicas = first_replicas.setdefault(owner, state.owners[owner].replicas)
-        pods = np.flatnonzero(state.pod_active & (roots(state) == owner))
+        pods = np.flatnonzero(state.pod_active & (pod_top_owners(state) == owner))
         template = state.templates[state.pod_template[pods[-1]]] if len(pods) else state.owners[owner].template
         steps, cpu_source = self._with_cpu_times(self._steps(state, template), hpa, replicas)
         known, unknown = [], []
         for metric in hpa.metrics:
-            visits = self._visits_of(metric, steps)
+            visits = self._metric_visits(metric, steps)
             problem = _cpu_problem(metric, steps, template) if metric.is_cpu else _rate_problem(metric, visits)
             if problem:
                 unknown.append(problem)
@@ -112,7 +120,7 @@ class StatedLoad:
             cpu_source = ""
         return WorkloadLoad(owner=owner, steps=steps, known=tuple(known), unknown=tuple(unknown), cpu_source=cpu_source)
 
-    def _problem(self, state: ClusterState, hpa: Autoscaler, owner: int) -> str:
+    def _hpa_problem(self, state: ClusterState, hpa: HorizontalPodAutoscaler, owner: int) -> str:
         """Explain why none of the HPA's metrics can be simulated, or return an empty string if some may be."""
         if owner == NO_OWNER or hpa.target[0] not in SCALED_KINDS:
             return "its target is not in the input"
@@ -123,17 +131,21 @@ class StatedLoad:
         without = [population.name for population in self.populations if not (population.rate or population.trace)]
         return f"no request rate is configured for {listed(without)}" if without else ""
 
-    def _steps(self, state: ClusterState, template: PodTemplate) -> list[Step]:
+    def _steps(self, state: ClusterState, template: PodTemplate) -> list[ServiceLoad]:
         """Return the load on each Service that receives requests and routes to pods of *template*."""
         steps = []
         for service in state.cluster.services:
             name = service.key
-            if self.visits.get(name) and service.reaches(template) and (station := self.model.station_of(name)):
+            if self.visits.get(name) and service.reaches(template) and (station := self.model.find_station(name)):
                 cpu_time_s = station.cpu_time_s or (station.service_time_s if station.cpu_bound else None)
-                steps.append(Step(service=service, station=station, visits=self.visits[name], cpu_time_s=cpu_time_s))
+                steps.append(
+                    ServiceLoad(service=service, station=station, visits=self.visits[name], cpu_time_s=cpu_time_s)
+                )
         return steps
 
-    def _with_cpu_times(self, steps: list[Step], hpa: Autoscaler, replicas: int) -> tuple[tuple[Step, ...], str]:
+    def _with_cpu_times(
+        self, steps: list[ServiceLoad], hpa: HorizontalPodAutoscaler, replicas: int
+    ) -> tuple[tuple[ServiceLoad, ...], str]:
         """Return *steps* with a CPU time per visit, and a description of its source.
 
         If any station lacks a CPU time, it is estimated from the configured usage of *replicas* pods.
@@ -141,9 +153,9 @@ class StatedLoad:
         if all(step.cpu_time_s for step in steps):
             times = listed([human_duration(time_s) for time_s in {step.cpu_time_s or 0.0: None for step in steps}])
             return tuple(steps), f"a request uses {times} of CPU according to its station, and an idle pod uses none"
-        usage = usage_of(self.model.usage, *hpa.target[1:])
+        usage = find_usage(self.model.usage, *hpa.target[1:])
         is_measured = usage is not None and usage.source.startswith(MEASURED)
-        rate = self._usual_rate(at_start=is_measured) * sum(step.visits for step in steps)
+        rate = self._baseline_rate(at_start=is_measured) * sum(step.visits for step in steps)
         if not (usage and usage.cpu_milli and rate and replicas):
             return tuple(steps), ""
         cpu_time_s = usage.cpu_milli / 1000 * replicas / rate
@@ -152,7 +164,7 @@ class StatedLoad:
         )
         return tuple(replace(step, cpu_time_s=cpu_time_s) for step in steps), f"{source}{rate:.4g} requests/s"
 
-    def _usual_rate(self, *, at_start: bool) -> float:
+    def _baseline_rate(self, *, at_start: bool) -> float:
         """Return the requests per second without bursts: the daily average, or the initial rate if *at_start*.
 
         Traces always contribute their initial rate.
@@ -161,14 +173,14 @@ class StatedLoad:
             replace(population, bursts=(), profile=population.profile if at_start else ())
             for population in self.populations
         )
-        return sum(float(rates(population, np.zeros(1), self.clock_s)[0]) for population in baseline)
+        return sum(float(request_rates(population, np.zeros(1), self.clock_s)[0]) for population in baseline)
 
-    def _visits_of(self, metric: Metric, steps: tuple[Step, ...]) -> float:
+    def _metric_visits(self, metric: HpaMetric, steps: tuple[ServiceLoad, ...]) -> float:
         """Return the visits per user request that *metric* counts, in *steps* or else in any station with it."""
         workload_visits = sum(step.visits for step in steps if metric.name in step.station.rate_metrics)
-        if workload_visits or metric.is_of_pods:
+        if workload_visits or metric.is_per_pod:
             return workload_visits
-        stations = ((self.model.station_of(step), visits) for step, visits in self.visits.items())
+        stations = ((self.model.find_station(step), visits) for step, visits in self.visits.items())
         return sum(visits for station, visits in stations if station and metric.name in station.rate_metrics)
 
 
@@ -176,16 +188,16 @@ def _with_rates(population: Population) -> Population:
     """Convert a population's trace of single requests to rates, each averaged over the preceding metric window."""
     if population.trace is None or population.trace.rates:
         return population
-    periods, counts = np.unique(recorded_s(population) // COUNTED_S, return_counts=True)
+    periods, counts = np.unique(trace_request_times_s(population) // METRIC_RESOLUTION_S, return_counts=True)
     by_end = {0.0: 0.0} | dict.fromkeys((periods + 2).tolist(), 0.0)
-    by_end |= zip((periods + 1).tolist(), (counts / COUNTED_S).tolist(), strict=True)
+    by_end |= zip((periods + 1).tolist(), (counts / METRIC_RESOLUTION_S).tolist(), strict=True)
     by_end[0.0] = by_end.get(1.0, 0.0)
     ends = sorted(by_end)
-    trace = Trace(times_s=tuple(end * COUNTED_S for end in ends), rates=tuple(by_end[end] for end in ends))
+    trace = Trace(times_s=tuple(end * METRIC_RESOLUTION_S for end in ends), rates=tuple(by_end[end] for end in ends))
     return replace(population, trace=trace)
 
 
-def _cpu_problem(metric: Metric, steps: tuple[Step, ...], template: PodTemplate) -> str:
+def _cpu_problem(metric: HpaMetric, steps: tuple[ServiceLoad, ...], template: PodTemplate) -> str:
     """Explain why a CPU *metric* cannot be derived from the request rate, or return an empty string."""
     if not steps:
         return "no path in the Model reaches its pods"
@@ -194,19 +206,19 @@ def _cpu_problem(metric: Metric, steps: tuple[Step, ...], template: PodTemplate)
     if not all(step.cpu_time_s for step in steps):
         return "CPU per request is unknown; set cpuTime on its station"
     is_configured = all(step.station.cpu_time_s or step.station.cpu_bound for step in steps)
-    if metric.container and not is_configured and len(lasting_containers(template)) > 1:
+    if metric.container and not is_configured and len(long_running_containers(template)) > 1:
         return f"CPU usage of container {metric.container} is unknown; set cpuTime on its station"
     return ""
 
 
-def _rate_problem(metric: Metric, visits: float) -> str:
+def _rate_problem(metric: HpaMetric, visits: float) -> str:
     """Explain why a non-CPU *metric* cannot be derived from the request rate, or return an empty string."""
     if metric.source in RESOURCE_SOURCES:
         return f"{metric.name} does not depend on the request rate"
     return "" if visits else f"{metric.name} is unknown; if it is a request rate, add it to a station's rateMetrics"
 
 
-def lasting_containers(template: PodTemplate, name: str = "") -> list[Container]:
+def long_running_containers(template: PodTemplate, name: str = "") -> list[Container]:
     """Return the regular and sidecar containers of *template*, or only the one called *name*."""
     init_containers = template.manifest.get("spec", {}).get("initContainers") or ()
     sidecars = {container.get("name") for container in init_containers if container.get("restartPolicy") == "Always"}
@@ -221,13 +233,13 @@ def cpu_request_milli(template: PodTemplate, container: str) -> int:
     """Return the CPU request of the pod or of its named *container*, or 0 if any is missing (calculateRequests)."""
     if not container and "cpu" in (template.manifest.get("spec", {}).get("resources") or {}).get("requests", {}):
         return template.requests["cpu"]
-    requests = [spec.requests.get("cpu") for spec in lasting_containers(template, container)]
+    requests = [spec.requests.get("cpu") for spec in long_running_containers(template, container)]
     return 0 if None in requests else sum(filter(None, requests))
 
 
 def cpu_limit_milli(template: PodTemplate, container: str) -> float:
     """Return the CPU limit of the pod or of its named *container*, or inf if there is none."""
-    containers_limit = sum(spec.limits.get("cpu") or math.inf for spec in lasting_containers(template, container))
+    containers_limit = sum(spec.limits.get("cpu") or math.inf for spec in long_running_containers(template, container))
     pod_limit = math.inf
     if "cpu" in ((template.manifest.get("spec", {}).get("resources") or {}).get("limits") or {}):
         pod_limit = template.limits["cpu"] or math.inf

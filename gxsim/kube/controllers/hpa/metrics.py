@@ -14,11 +14,11 @@ from gxsim.kube.controllers.hpa.replica_calculator import (
     recommend_by_pods,
     recommend_by_total,
 )
-from gxsim.kube.state import PHASE_PENDING, ClusterState, roots
-from gxsim.kube.state.autoscaling import Autoscaled
+from gxsim.kube.state import PHASE_PENDING, ClusterState, pod_top_owners
+from gxsim.kube.state.autoscaling import HPAStatus
 from gxsim.kube.state.records import TOLERANCE_S
 from gxsim.model.k8s.cluster import Service
-from gxsim.model.k8s.hpa import UTILIZATION, Metric
+from gxsim.model.k8s.hpa import UTILIZATION, HpaMetric
 from gxsim.model.k8s.pod import PodTemplate
 
 # Its Service, from manifests/base in kubernetes-sigs/metrics-server.
@@ -28,7 +28,7 @@ METRICS_SERVER = ("kube-system", "metrics-server")
 PENDING, MISSING, STARTING, IDLE, READY = range(5)
 
 
-def metrics_server(state: ClusterState) -> Service | None:
+def find_metrics_server(state: ClusterState) -> Service | None:
     """Return the metrics-server Service, or None if the input lacks it or it has no selector."""
     named = (service for service in state.cluster.services if (service.namespace, service.name) == METRICS_SERVER)
     return next((service for service in named if service.selector is not None), None)
@@ -42,14 +42,16 @@ class PodMetrics:
 
     def __init__(self, state: ClusterState, load: WorkloadLoad, now: float, initialization_s: float):
         self.load, self.changes_s = load, math.inf
-        record = state.records.take(Autoscaled)
+        record = state.records.get_or_create(HPAStatus)
         self.first_replicas, self.replicas = record.first_replicas[load.owner], state.owners[load.owner].replicas
         active, reports = state.pod_active, state.node_heartbeats
-        self.endpoints = [_reached(state, step.service, active & state.pod_ready) for step in load.steps]
-        server = metrics_server(state)
-        is_deployed = server is not None and _reached(state, server, np.ones_like(active)) > 0
-        self.has_cpu = not (server and is_deployed) or _reached(state, server, state.pod_serving & state.pod_ready) > 0
-        pods = np.flatnonzero(active & (roots(state) == load.owner))
+        self.endpoints = [_count_backends(state, step.service, active & state.pod_ready) for step in load.steps]
+        server = find_metrics_server(state)
+        is_deployed = server is not None and _count_backends(state, server, np.ones_like(active)) > 0
+        self.has_cpu = (
+            not (server and is_deployed) or _count_backends(state, server, state.pod_serving & state.pod_ready) > 0
+        )
+        pods = np.flatnonzero(active & (pod_top_owners(state) == load.owner))
         self.pods, self.ready = len(pods), int(state.pod_ready[pods].sum())
         self.groups = Counter[tuple[PodTemplate, int]]()
         for pod in pods.tolist():
@@ -73,16 +75,18 @@ class PodMetrics:
         metric that the Model does not describe is assumed to recommend the initial replica count: it does not fail in
         the real cluster, where it asked for no more than that.
         """
-        by_metric = [self._of(metric, visits, rate, tolerances) for metric, visits in self.load.known]
+        by_metric = [self._recommend_for_metric(metric, visits, rate, tolerances) for metric, visits in self.load.known]
         highest = max(filter(None, by_metric), key=lambda recommendation: recommendation.replicas, default=None)
         if highest is None or (None in by_metric and highest.replicas < self.replicas):
             return None
         minimum = min(self.first_replicas, self.replicas) if self.load.unknown else 0
         return highest._replace(replicas=max(highest.replicas, minimum))
 
-    def _of(self, metric: Metric, visits: float, rate: float, tolerances: Tolerances) -> Recommendation | None:
+    def _recommend_for_metric(
+        self, metric: HpaMetric, visits: float, rate: float, tolerances: Tolerances
+    ) -> Recommendation | None:
         """Return the recommendation of one *metric*, or None if it has no value."""
-        if not metric.is_of_pods:
+        if not metric.is_per_pod:
             total = _milli(rate * visits)
             return recommend_by_total(
                 metric, self.replicas, tolerances, total_milli=total, pods=self.pods, ready=self.ready
@@ -104,7 +108,7 @@ class PodMetrics:
                 measured = measured.plus(pods)
         return recommend_by_pods(metric, self.replicas, tolerances, measured=measured, missing=missing, unready=unready)
 
-    def _value_milli(self, metric: Metric, template: PodTemplate, rate: float) -> int:
+    def _value_milli(self, metric: HpaMetric, template: PodTemplate, rate: float) -> int:
         """Return the value of *metric* for a Ready pod of *template*.
 
         CPU is capped by the pod's concurrency and CPU limit.
@@ -116,7 +120,7 @@ class PodMetrics:
         ]
         if not metric.is_cpu:
             return _milli(sum(share for step, share in shares if metric.name in step.station.rate_metrics))
-        cores = sum(min(share, step.most_rate) * (step.cpu_time_s or 0.0) for step, share in shares)
+        cores = sum(min(share, step.max_rate) * (step.cpu_time_s or 0.0) for step, share in shares)
         return int(min(_milli(cores), cpu_limit_milli(template, metric.container)))
 
 
@@ -125,7 +129,7 @@ def _milli(amount: float) -> int:
     return math.floor(round(1000 * amount, 6))
 
 
-def _reached(state: ClusterState, service: Service, pods: NDArray[np.bool_]) -> int:
+def _count_backends(state: ClusterState, service: Service, pods: NDArray[np.bool_]) -> int:
     """Count the pods in the mask *pods* that *service* routes to."""
     counts = np.bincount(state.pod_template[pods])
     return sum(int(counts[index]) for index in np.flatnonzero(counts) if service.reaches(state.templates[index]))

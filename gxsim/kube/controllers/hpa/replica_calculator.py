@@ -3,7 +3,7 @@
 import math
 from typing import NamedTuple
 
-from gxsim.model.k8s.hpa import UTILIZATION, VALUE, Metric
+from gxsim.model.k8s.hpa import UTILIZATION, VALUE, HpaMetric
 
 
 class Tolerances(NamedTuple):
@@ -32,12 +32,18 @@ class Recommendation(NamedTuple):
     """The ``replicas`` that ``metric`` recommends at ``value``, which is in the unit of the metric's target."""
 
     replicas: int
-    metric: Metric
+    metric: HpaMetric
     value: int | None
 
 
 def recommend_by_pods(
-    metric: Metric, replicas: int, tolerances: Tolerances, *, measured: PodGroup, missing: PodGroup, unready: PodGroup
+    metric: HpaMetric,
+    replicas: int,
+    tolerances: Tolerances,
+    *,
+    measured: PodGroup,
+    missing: PodGroup,
+    unready: PodGroup,
 ) -> Recommendation | None:
     """Recommend a replica count from a per-pod metric, or return None if no pod is *measured*.
 
@@ -62,7 +68,7 @@ def recommend_by_pods(
     return Recommendation(replicas if reverses or tolerances.cover(damped) else desired, metric, value)
 
 
-def _mean(metric: Metric, group: PodGroup) -> int:
+def _mean(metric: HpaMetric, group: PodGroup) -> int:
     """Return the average value or utilization of *metric* over *group*, rounded down as in metrics/utilization.go."""
     if metric.target_type == UTILIZATION:
         return group.values_milli * 100 // group.requests_milli
@@ -70,7 +76,7 @@ def _mean(metric: Metric, group: PodGroup) -> int:
 
 
 def recommend_by_total(
-    metric: Metric, replicas: int, tolerances: Tolerances, *, total_milli: int, pods: int, ready: int
+    metric: HpaMetric, replicas: int, tolerances: Tolerances, *, total_milli: int, pods: int, ready: int
 ) -> Recommendation:
     """Recommend a replica count from an Object or External metric.
 

@@ -12,16 +12,16 @@ from gxsim.kube.controllers.hpa.replica_calculator import Tolerances
 from gxsim.kube.state.autoscaling import MAX_REPLICAS, MIN_REPLICAS, POLICY, WINDOW, SyncHistory
 from gxsim.kube.state.records import TOLERANCE_S
 from gxsim.model.k8s.control_plane import ControlPlane
-from gxsim.model.k8s.hpa import Autoscaler, ScalingRules
+from gxsim.model.k8s.hpa import HorizontalPodAutoscaler, ScalingRules
 
 # scaleUpLimitFactor and scaleUpLimitMinimum, which limit one sync of an HPA without ``behavior``.
-SCALE_UP_FACTOR, SCALE_UP_LEAST = 2, 4
+SCALE_UP_FACTOR, SCALE_UP_MINIMUM = 2, 4
 
 
 class ScalingBehavior:
     """The scaling rules of one HPA, with the control plane's defaults filled in."""
 
-    def __init__(self, autoscaler: Autoscaler, control_plane: ControlPlane):
+    def __init__(self, autoscaler: HorizontalPodAutoscaler, control_plane: ControlPlane):
         self.autoscaler, behavior = autoscaler, autoscaler.behavior
         up, down = (behavior.up, behavior.down) if behavior else (ScalingRules(policies=()),) * 2
         tolerance = control_plane.horizontal_pod_autoscaler_tolerance
@@ -36,21 +36,21 @@ class ScalingBehavior:
     def desired(self, history: SyncHistory, replicas: int, recommended: int, now: float) -> tuple[int, str]:
         """Return the new replica count, and the rule that kept it from being *recommended* (empty if none did)."""
         autoscaler, behavior = self.autoscaler, self.autoscaler.behavior
-        highest = max([recommended, *_within(history.recommendations, self.down_window_s, now)])
-        lowest = min([recommended, *_within(history.recommendations, self.up_window_s, now)])
+        highest = max([recommended, *_values_in_window(history.recommendations, self.down_window_s, now)])
+        lowest = min([recommended, *_values_in_window(history.recommendations, self.up_window_s, now)])
         stabilized = min(max(replicas, lowest), highest) if behavior else highest
         if behavior is None:
-            allowed = min(stabilized, max(SCALE_UP_FACTOR * replicas, SCALE_UP_LEAST))
+            allowed = min(stabilized, max(SCALE_UP_FACTOR * replicas, SCALE_UP_MINIMUM))
         elif stabilized > replicas:
-            allowed = min(stabilized, replicas + _most_change(behavior.up, 1, history, replicas, now))
+            allowed = min(stabilized, replicas + _max_change(behavior.up, 1, history, replicas, now))
         else:
-            allowed = max(stabilized, replicas - _most_change(behavior.down, -1, history, replicas, now))
-        desired = min(max(allowed, autoscaler.least), autoscaler.most)
+            allowed = max(stabilized, replicas - _max_change(behavior.down, -1, history, replicas, now))
+        desired = min(max(allowed, autoscaler.min_replicas), autoscaler.max_replicas)
         if desired == recommended:
             return desired, ""
-        if recommended > desired == autoscaler.most:
+        if recommended > desired == autoscaler.max_replicas:
             return desired, MAX_REPLICAS
-        if recommended < desired == autoscaler.least:
+        if recommended < desired == autoscaler.min_replicas:
             return desired, MIN_REPLICAS
         return desired, WINDOW if allowed == stabilized else POLICY
 
@@ -68,11 +68,11 @@ class ScalingBehavior:
         return min((end_s for end_s in ends_s if end_s > now + TOLERANCE_S), default=math.inf)
 
 
-def _within(entries: list[tuple[float, int]], window_s: float, now: float) -> Iterator[int]:
+def _values_in_window(entries: list[tuple[float, int]], window_s: float, now: float) -> Iterator[int]:
     return (value for time_s, value in entries if time_s + window_s > now + TOLERANCE_S)
 
 
-def _most_change(rules: ScalingRules, sign: int, history: SyncHistory, replicas: int, now: float) -> int:
+def _max_change(rules: ScalingRules, sign: int, history: SyncHistory, replicas: int, now: float) -> int:
     """Return how many replicas *rules* allow to be added (*sign* 1) or removed (*sign* -1) now.
 
     See calculateScaleUpLimitWithScalingRules.
@@ -81,7 +81,7 @@ def _most_change(rules: ScalingRules, sign: int, history: SyncHistory, replicas:
         return 0
     changes = []
     for policy in rules.policies:
-        at_start = replicas - sum(_within(history.changes, policy.period_s, now))
+        at_start = replicas - sum(_values_in_window(history.changes, policy.period_s, now))
         if policy.type == "Pods":
             limit = at_start + sign * policy.value
         else:

@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.controllers.common.informer import TOLERANCE_S
-from gxsim.kube.state.columns import differ
+from gxsim.kube.state.columns import arrays_differ
 
 
 @dataclass
@@ -39,13 +39,13 @@ class Leases:
         self.alive = self.online = self.informed = np.ones(len(self.phases_s), bool)
         self.since_s = np.full(len(self.phases_s), -np.inf)
 
-    def follow(self, now: float, alive: NDArray[np.bool_], *, api_up: bool, reads: bool = False) -> None:
+    def update(self, now: float, alive: NDArray[np.bool_], *, api_up: bool, reads: bool = False) -> None:
         """Update which kubelets can renew their Lease. A kubelet that comes back online renews immediately.
 
         *alive* is a (nodes,) mask of the running, reachable kubelets. *reads* means that the API server serves pod
         lists even though it accepts no writes.
         """
-        if (api_up, reads) == self.served and not differ(alive, self.alive):
+        if (api_up, reads) == self.served and not arrays_differ(alive, self.alive):
             return
         self.served = api_up, reads
         self.since_s[alive != self.alive] = now
@@ -53,7 +53,7 @@ class Leases:
         online = alive & api_up
         if (online != self.online).any():
             lost, back = self.online & ~online, online & ~self.online
-            self.phases_s[lost] = self._floor(now)[lost]
+            self.phases_s[lost] = self._last_scheduled_renewal_s(now)[lost]
             self.phases_s[back] = now
         self.online = online
         self.informed = (self.informed | online | reads) & self.alive
@@ -78,7 +78,7 @@ class Leases:
         """Return the time of each node's last renewal that the controllers have seen, with shape (nodes,)."""
         if self.seen_s is not None and self.is_blind(now):
             return self.seen_s
-        return np.where(self.online, self._floor(now), self.phases_s)
+        return np.where(self.online, self._last_scheduled_renewal_s(now), self.phases_s)
 
-    def _floor(self, now: float) -> NDArray[np.float64]:
+    def _last_scheduled_renewal_s(self, now: float) -> NDArray[np.float64]:
         return self.phases_s + self.period_s * np.floor((now + TOLERANCE_S - self.phases_s) / self.period_s)

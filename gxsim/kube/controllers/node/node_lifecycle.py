@@ -11,13 +11,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer
-from gxsim.kube.controllers.common.sync_offsets import Phases
+from gxsim.kube.controllers.common.sync_offsets import SyncOffsets
 from gxsim.kube.controllers.node.lease import Leases
-from gxsim.kube.controllers.node.taint_eviction import execute_taints
+from gxsim.kube.controllers.node.taint_eviction import no_execute_taints
 from gxsim.kube.state import NOT_READY, READY, UNKNOWN, ClusterState, Event
-from gxsim.kube.state.columns import differ
-from gxsim.kube.state.control_plane import HeldLease, MonitoredNodes, Zone
-from gxsim.kube.state.records import NodeLog
+from gxsim.kube.state.columns import arrays_differ
+from gxsim.kube.state.control_plane import HeldLease, MonitoredNodes, ZoneTaintQueue
+from gxsim.kube.state.records import NodeLogCursor
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.k8s.node import Node, Taint
 
@@ -46,44 +46,47 @@ class NodeLifecycle:
         *,
         leases: Leases,
         informer: Informer,
-        phases: Phases,
+        phases: SyncOffsets,
         now: float,
         restarted: bool = False,
     ):
         self.control_plane, self.leases, self.informer, self.raced = control_plane, leases, informer, phases.raced
         first_pass_s = float(now if restarted else phases.monitor_s)
-        self.seen = state.records.take(
-            MonitoredNodes, lambda: _unseen(state, first_pass_s, max(now, first_pass_s), restarted=restarted)
+        self.seen = state.records.get_or_create(
+            MonitoredNodes, lambda: _initial_memory(state, first_pass_s, max(now, first_pass_s), restarted=restarted)
         )
         count = len(state.nodes)
         positions = {name: position for position, name in enumerate(phases.node_order)}
         rows = sorted(range(count), key=lambda row: positions.get(state.nodes[row].name, len(positions)))
         self.order = np.array(rows, np.int64)
-        self.zone_of = [_zone(node) for node in state.nodes]
-        codes = {name: code for code, name in enumerate(dict.fromkeys(self.zone_of))}
-        self._zone_names, self._zone_codes = list(codes), np.array([codes[name] for name in self.zone_of], np.intp)
-        self._nodes, self._tainted = NodeLog(), set[int]()  # _tainted: nodes with a NoExecute taint at the last pass
+        self.zone_keys = [_zone_key(node) for node in state.nodes]
+        codes = {name: code for code, name in enumerate(dict.fromkeys(self.zone_keys))}
+        self._zone_names, self._zone_codes = list(codes), np.array([codes[name] for name in self.zone_keys], np.intp)
+        self._nodes, self._tainted = (
+            NodeLogCursor(),
+            set[int](),
+        )  # _tainted: nodes with a NoExecute taint at the last pass
         self._counts_for_zone, self._label_revision = np.empty(0, bool), -1
         self._degradations_seen = -1
 
     # ---- controller interface -----------------------------------------------------------------------------------
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        self._follow_clocks(state, now)
-        changed = False if self.leases.is_blind(now) else self._schedule_taints(state, now)
+        self._track_clock_skew(state, now)
+        changed = False if self.leases.is_blind(now) else self._sync_no_schedule_taints(state, now)
         changed |= self._mark_pods(state, now)
         self._end_hung_pass(state, now)
-        if self._is_tick(now) and self._wants_pass(state, now):
-            self.informer.follow(state)
+        if self._is_tick(now) and self._needs_pass(state, now):
+            self.informer.sync(state)
             changed |= self._monitor(state, now)
-        return self._execute_taints(state, now) or changed
+        return self._process_taint_queues(state, now) or changed
 
     def due(self, state: ClusterState, now: float) -> float:
         """Return when a pass next has work, a pod is marked not Ready, or a rate-limited taint is added."""
-        next_pass_s = self._tick(max(now + TOLERANCE_S, self.seen.next_pass_s))
-        changed_s = next_pass_s if self._has_news(state) else math.inf
+        next_pass_s = self._next_pass_s(max(now + TOLERANCE_S, self.seen.next_pass_s))
+        changed_s = next_pass_s if self._has_node_changes(state) else math.inf
         overdue = self._overdue_s(state, now)
-        overdue_pass_s = max(next_pass_s, self._tick(float(overdue.min()))) if len(overdue) else math.inf
+        overdue_pass_s = max(next_pass_s, self._next_pass_s(float(overdue.min()))) if len(overdue) else math.inf
         return min(
             changed_s,
             overdue_pass_s,
@@ -93,9 +96,12 @@ class NodeLifecycle:
 
     # ---- NoSchedule taints: immediate and not rate-limited ------------------------------------------------------
 
-    def _schedule_taints(self, state: ClusterState, now: float) -> bool:
+    def _sync_no_schedule_taints(self, state: ClusterState, now: float) -> bool:
         """Sync each node's NoSchedule taints with its Ready condition and cordon. Return True if any changed."""
-        if not (differ(state.node_ready, self.seen.tainted) or differ(state.unschedulable, self.seen.unschedulable)):
+        if not (
+            arrays_differ(state.node_ready, self.seen.tainted)
+            or arrays_differ(state.unschedulable, self.seen.unschedulable)
+        ):
             return False
         changed = False
         for node in np.flatnonzero((state.node_ready != self.seen.tainted) & state.node_exists):
@@ -111,7 +117,7 @@ class NodeLifecycle:
 
     # ---- clock skew ---------------------------------------------------------------------------------------------
 
-    def _follow_clocks(self, state: ClusterState, now: float) -> None:
+    def _track_clock_skew(self, state: ClusterState, now: float) -> None:
         """Pin the last renewal of each node whose clock changed, until a renewal has a later renewTime.
 
         Only such a renewal counts (tryUpdateNodeHealth), and the kubelet uses its own clock for it (newLease in
@@ -122,7 +128,7 @@ class NodeLifecycle:
         self._degradations_seen = state.degradations.revision
         offsets_s, before_s = state.degradations.clock_offsets_s(), self.seen.clock_offsets_s
         for node in np.flatnonzero(offsets_s != before_s).tolist():
-            if node in self._stale(now):
+            if node in self._stale_lease_nodes(now):
                 renewed_s, stamp_s, _ = self.seen.held[node]
             else:
                 renewed_s = float(self.leases.renewed_s(now)[node])
@@ -130,7 +136,7 @@ class NodeLifecycle:
             self.seen.held[node] = HeldLease(renewed_s, stamp_s, max(now, stamp_s - float(offsets_s[node])))
         self.seen.clock_offsets_s = offsets_s
 
-    def _stale(self, now: float) -> list[int]:
+    def _stale_lease_nodes(self, now: float) -> list[int]:
         """Return the nodes whose latest renewal looks no newer than the one before their clock was set back."""
         if not self.seen.held:
             return []
@@ -140,7 +146,7 @@ class NodeLifecycle:
     def _renewed_s(self, now: float) -> NDArray[np.float64]:
         """Return the time of each node's last accepted Lease renewal, with shape (nodes,)."""
         renewed_s = self.leases.renewed_s(now).copy()
-        for node in self._stale(now):
+        for node in self._stale_lease_nodes(now):
             renewed_s[node] = self.seen.held[node].renewed_s
         return renewed_s
 
@@ -148,19 +154,19 @@ class NodeLifecycle:
 
     def _end_hung_pass(self, state: ClusterState, now: float) -> None:
         """Resume a pass that blocked on a write to a starting API server, and shift later passes to follow it."""
-        began_s = self._tick(self.leases.starting_s)
+        began_s = self._next_pass_s(self.leases.starting_s)
         self.leases.starting_s = math.inf
         while began_s < now - TOLERANCE_S:
             if (self._overdue_s(state, now) <= began_s + TOLERANCE_S).any():
-                self._put_off_passes(now, now)
+                self._delay_passes(now, now)
                 return
             began_s += self.control_plane.node_monitor_period_s
 
     def _is_tick(self, now: float) -> bool:
         """Return True if a monitor pass is scheduled for *now* and has not run yet."""
-        return now >= self.seen.next_pass_s - TOLERANCE_S and self._tick(now) <= now + TOLERANCE_S
+        return now >= self.seen.next_pass_s - TOLERANCE_S and self._next_pass_s(now) <= now + TOLERANCE_S
 
-    def _tick(self, time_s: float) -> float:
+    def _next_pass_s(self, time_s: float) -> float:
         """Return the time of the first monitor pass at or after *time_s*."""
         if math.isinf(time_s):
             return time_s
@@ -182,7 +188,7 @@ class NodeLifecycle:
     def _overdue_s(self, state: ClusterState, now: float) -> NDArray[np.float64]:
         """Return the grace period deadlines of the silent nodes that are not yet Unknown."""
         silent = self.leases.silent(now)
-        for node in self._stale(now):
+        for node in self._stale_lease_nodes(now):
             silent[node] = True
         silent &= (state.node_ready != UNKNOWN) & state.node_exists
         if not np.count_nonzero(silent):
@@ -190,40 +196,40 @@ class NodeLifecycle:
         silent &= ~self._changed_unseen(now)
         return (self._probed_s(now) + self.control_plane.node_monitor_grace_period_s)[silent]
 
-    def _wants_pass(self, state: ClusterState, now: float) -> bool:
-        return self._has_news(state) or bool((self._overdue_s(state, now) <= now + TOLERANCE_S).any())
+    def _needs_pass(self, state: ClusterState, now: float) -> bool:
+        return self._has_node_changes(state) or bool((self._overdue_s(state, now) <= now + TOLERANCE_S).any())
 
-    def _has_news(self, state: ClusterState) -> bool:
+    def _has_node_changes(self, state: ClusterState) -> bool:
         """Return True if a Ready condition changed, or a node was added or removed, since the last pass."""
-        return differ(state.node_ready, self.seen.passed) or differ(state.node_exists, self.seen.exists)
+        return arrays_differ(state.node_ready, self.seen.passed) or arrays_differ(state.node_exists, self.seen.exists)
 
     def _monitor(self, state: ClusterState, now: float) -> bool:
         """Run one pass over all nodes (monitorNodeHealth), and return True if it changed anything."""
-        self.seen.next_pass_s = self._tick(now + TOLERANCE_S + self.control_plane.node_monitor_period_s / 2)
-        changed = self._take_added(state, now)
+        self.seen.next_pass_s = self._next_pass_s(now + TOLERANCE_S + self.control_plane.node_monitor_period_s / 2)
+        changed = self._register_new_nodes(state, now)
         grace_s = self.control_plane.node_monitor_grace_period_s
         overdue = (now + TOLERANCE_S >= self._probed_s(now) + grace_s) & ~self._changed_unseen(now)
         expired = np.flatnonzero(overdue & (state.node_ready != UNKNOWN) & state.node_exists).tolist()
         for node in expired:
             self._mark_unknown(state, node, now)
             changed = True
-        for node in self._suspects(state):
+        for node in self._nodes_to_check(state):
             changed |= self._sync_execute_taint(state, node, now)
         changed |= self._handle_disruption(state, now)
         self.seen.passed = state.node_ready.copy()
         if expired and self.control_plane.node_monitor_marking_s:
-            self._put_off_passes(now, self.seen.next_pass_s + self.control_plane.node_monitor_marking_s)
+            self._delay_passes(now, self.seen.next_pass_s + self.control_plane.node_monitor_marking_s)
         return changed
 
-    def _suspects(self, state: ClusterState) -> list[int]:
+    def _nodes_to_check(self, state: ClusterState) -> list[int]:
         """Return the nodes that are not Ready or that have or await a NoExecute taint, in monitoring order."""
-        revised = self._nodes.news(state.revised_nodes, len(state.nodes))
-        self._tainted = {node for node in (*self._tainted, *revised) if execute_taints(state, node)}
+        revised = self._nodes.read_new(state.revised_nodes, len(state.nodes))
+        self._tainted = {node for node in (*self._tainted, *revised) if no_execute_taints(state, node)}
         is_suspect = state.node_ready != READY
         is_suspect[[*self._tainted, *(node for zone in self.seen.zones.values() for node in zone.waiting)]] = True
         return list(self.order[(is_suspect & state.node_exists)[self.order]].tolist())
 
-    def _put_off_passes(self, now: float, next_pass_s: float) -> None:
+    def _delay_passes(self, now: float, next_pass_s: float) -> None:
         """Restart the pass schedule at *next_pass_s*, preserving when earlier renewals were observed."""
         self.seen.before = (self._renewed_s(now), self._probed_s(now))
         self.seen.first_pass_s = self.seen.next_pass_s = next_pass_s
@@ -239,7 +245,7 @@ class NodeLifecycle:
         changed[list(self.seen.marked_blind)] = True
         return changed
 
-    def _take_added(self, state: ClusterState, now: float) -> bool:
+    def _register_new_nodes(self, state: ClusterState, now: float) -> bool:
         """Treat nodes that this process has not seen yet as reachable, removing their NoExecute taints."""
         changed = False
         for node in np.flatnonzero(state.node_exists & ~self.seen.exists):
@@ -254,7 +260,7 @@ class NodeLifecycle:
         if self.leases.is_blind(now):
             self.seen.marked_blind.add(node)
         state.mark_ready(node, UNKNOWN)
-        is_renewed = node in self._stale(now) and not self.leases.silent(now)[node]
+        is_renewed = node in self._stale_lease_nodes(now) and not self.leases.silent(now)[node]
         self.seen.held.pop(node, None)  # The current Lease is saved with the condition, so the next renewal counts.
         if not was_ready:
             return
@@ -292,7 +298,7 @@ class NodeLifecycle:
         if TAINT_KEYS[condition] in existing_keys:
             return False
         if existing_keys:  # A taint for the other condition is swapped immediately.
-            return self._put_execute(state, node, now)
+            return self._apply_no_execute_taint(state, node, now)
         waiting = self._zone(node).waiting
         waiting.pop(node, None)
         waiting[node] = now + self.control_plane.taint_retry_s / 2
@@ -305,10 +311,12 @@ class NodeLifecycle:
 
     # ---- NoExecute taints: rate-limited per zone ----------------------------------------------------------------
 
-    def _zone(self, node: int) -> Zone:
-        return self.seen.zones.setdefault(self.zone_of[node], Zone(rate=self.control_plane.node_eviction_rate))
+    def _zone(self, node: int) -> ZoneTaintQueue:
+        return self.seen.zones.setdefault(
+            self.zone_keys[node], ZoneTaintQueue(rate=self.control_plane.node_eviction_rate)
+        )
 
-    def _execute_taints(self, state: ClusterState, now: float) -> bool:
+    def _process_taint_queues(self, state: ClusterState, now: float) -> bool:
         """Taint the queued nodes as far as each zone's rate limit allows. Return True if any taint changed."""
         changed = False
         for zone in self.seen.zones.values():
@@ -318,10 +326,10 @@ class NodeLifecycle:
                 zone.tokens -= 1
                 # A worker with a stale Node object considers it Ready and drops the request.
                 if state.node_exists[node] and state.node_ready[node] != READY and not self.leases.is_blind(now):
-                    changed |= self._put_execute(state, node, now)
+                    changed |= self._apply_no_execute_taint(state, node, now)
         return changed
 
-    def _put_execute(self, state: ClusterState, node: int, now: float) -> bool:
+    def _apply_no_execute_taint(self, state: ClusterState, node: int, now: float) -> bool:
         """Set the NoExecute taint that matches the node's condition, and remove the other one."""
         condition = int(state.node_ready[node])
         changed = [
@@ -338,7 +346,9 @@ class NodeLifecycle:
             self._label_revision = state.label_revision
             self._counts_for_zone = np.array([EXCLUDED_LABEL not in node.labels for node in state.nodes], bool)
         counted = state.node_exists & self._counts_for_zone
-        sizes, unready_counts = (self._by_zone(nodes) for nodes in (counted, counted & (state.node_ready != READY)))
+        sizes, unready_counts = (
+            self._count_by_zone(nodes) for nodes in (counted, counted & (state.node_ready != READY))
+        )
         result = {}
         for name, size in sizes.items():
             unready = unready_counts.get(name, 0)
@@ -351,7 +361,7 @@ class NodeLifecycle:
             result[name] = (mode, size)
         return result
 
-    def _by_zone(self, nodes: NDArray[np.bool_]) -> dict[str, int]:
+    def _count_by_zone(self, nodes: NDArray[np.bool_]) -> dict[str, int]:
         """Count the nodes in the mask *nodes* by zone, omitting zones that have none."""
         counts = np.bincount(self._zone_codes[nodes]).tolist()
         return {self._zone_names[code]: count for code, count in enumerate(counts) if count}
@@ -364,8 +374,8 @@ class NodeLifecycle:
         """
         states = self._zone_states(state)
         for name in states:
-            self.seen.zones.setdefault(name, Zone(rate=self.control_plane.node_eviction_rate))
-        for name in self.seen.zones.keys() - self._by_zone(state.node_exists):
+            self.seen.zones.setdefault(name, ZoneTaintQueue(rate=self.control_plane.node_eviction_rate))
+        for name in self.seen.zones.keys() - self._count_by_zone(state.node_exists):
             del self.seen.zones[name]
         all_full = all(mode == FULL for mode, _ in states.values())
         was_full = all(self.seen.zones[name].state == FULL for name in states)
@@ -378,12 +388,12 @@ class NodeLifecycle:
             zone = self.seen.zones[name]
             if was_full or zone.state != mode:
                 if mode == PARTIAL:
-                    changed |= self._execute_meanwhile(state, zone, now)
+                    changed |= self._taint_before_rate_cut(state, zone, now)
                 zone.set_rate(now, self._rate(mode, size))
                 zone.state = mode
         return changed
 
-    def _outruns(self, state: ClusterState, node: int, zone: Zone, now: float) -> bool:
+    def _wins_taint_race(self, state: ClusterState, node: int, zone: ZoneTaintQueue, now: float) -> bool:
         """Return True if the NoExecute worker taints *node* during the pass that stops evictions.
 
         The worker runs every 100 ms. A pass lowers the rate and cancels taints only at its end, using the nodes as it
@@ -391,17 +401,17 @@ class NodeLifecycle:
         a token is available. ``raced`` names these nodes when they are known.
         """
         named = not self.leases.is_blind(now) if self.raced is None else state.nodes[node].name in self.raced
-        return named and node in zone.waiting and zone.accepts(now + self.control_plane.taint_retry_s)
+        return named and node in zone.waiting and zone.has_token(now + self.control_plane.taint_retry_s)
 
-    def _execute_meanwhile(self, state: ClusterState, zone: Zone, now: float) -> bool:
+    def _taint_before_rate_cut(self, state: ClusterState, zone: ZoneTaintQueue, now: float) -> bool:
         """Taint the first node that wins the race against the zone's rate being lowered, if any."""
-        node = next((node for node in zone.waiting if self._outruns(state, node, zone, now)), None)
-        return node is not None and self._execute_outrun(state, node, zone, now)
+        node = next((node for node in zone.waiting if self._wins_taint_race(state, node, zone, now)), None)
+        return node is not None and self._taint_race_winner(state, node, zone, now)
 
-    def _execute_outrun(self, state: ClusterState, node: int, zone: Zone, now: float) -> bool:
+    def _taint_race_winner(self, state: ClusterState, node: int, zone: ZoneTaintQueue, now: float) -> bool:
         zone.tokens -= 1
         del zone.waiting[node]
-        return self._put_execute(state, node, now)
+        return self._apply_no_execute_taint(state, node, now)
 
     def _stop_evictions(self, state: ClusterState, zones: Iterable[str], now: float) -> bool:
         """Remove NoExecute taints and stop evictions because every node is unhealthy (master disruption).
@@ -412,8 +422,8 @@ class NodeLifecycle:
         changed = False
         for node in self.order[state.node_exists[self.order]].tolist():
             zone = self._zone(node)
-            if self._outruns(state, node, zone, now):
-                changed |= self._execute_outrun(state, node, zone, now)
+            if self._wins_taint_race(state, node, zone, now):
+                changed |= self._taint_race_winner(state, node, zone, now)
             else:
                 changed |= self._mark_reachable(state, node, now)
         for name in zones:
@@ -429,7 +439,7 @@ class NodeLifecycle:
         return self.control_plane.secondary_node_eviction_rate if large else 0.0
 
 
-def _unseen(state: ClusterState, first_pass_s: float, next_pass_s: float, *, restarted: bool) -> MonitoredNodes:
+def _initial_memory(state: ClusterState, first_pass_s: float, next_pass_s: float, *, restarted: bool) -> MonitoredNodes:
     """Return the controller's memory before its first pass.
 
     A *restarted* controller has seen no nodes or Leases, so every node gets a full grace period. Otherwise, nodes that
@@ -450,7 +460,7 @@ def _unseen(state: ClusterState, first_pass_s: float, next_pass_s: float, *, res
     )
 
 
-def _zone(node: Node) -> str:
+def _zone_key(node: Node) -> str:
     """Return the node's zone key, built from its region and zone labels (GetZoneKey).
 
     Unlabeled nodes share one zone.

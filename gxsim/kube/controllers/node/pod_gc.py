@@ -10,8 +10,8 @@ import numpy as np
 from gxsim.kube.controllers.common.deletion import remove_pod
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer
 from gxsim.kube.state import PHASE_FAILED, PHASE_RUNNING, READY, ClusterState, Event
-from gxsim.kube.state.control_plane import CollectedPods
-from gxsim.kube.state.records import Log, NodeLog
+from gxsim.kube.state.control_plane import PodGCState
+from gxsim.kube.state.records import LogCursor, NodeLogCursor
 from gxsim.model.k8s.control_plane import ControlPlane
 
 OUT_OF_SERVICE_KEY = "node.kubernetes.io/out-of-service"
@@ -35,47 +35,49 @@ class PodGC:
         quarantine_first: bool = True,
     ):
         self.control_plane, self.informer = control_plane, informer
-        self._seen = state.records.take(
-            CollectedPods, lambda: CollectedPods(first_pass_s=first_pass_s, next_pass_s=max(now, first_pass_s))
+        self._seen = state.records.get_or_create(
+            PodGCState, lambda: PodGCState(first_pass_s=first_pass_s, next_pass_s=max(now, first_pass_s))
         )
         self._lead_s = TOLERANCE_S if quarantine_first else -TOLERANCE_S
-        self._nodes = NodeLog()
-        self._off: list[int] = []  # Nodes with the out-of-service taint.
+        self._nodes = NodeLogCursor()
+        self._out_of_service: list[int] = []  # Nodes with the out-of-service taint.
         self._gone: list[int] = []  # Nodes whose Node object was deleted.
-        self._pods: Log | None = None  # None until there could be more finished pods than the threshold.
+        self._pods: LogCursor | None = None  # None until there could be more finished pods than the threshold.
         self._finished: set[int] = set()
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        begins = now >= self._seen.next_pass_s - TOLERANCE_S and self._tick(now) <= now + TOLERANCE_S
+        begins = now >= self._seen.next_pass_s - TOLERANCE_S and self._next_pass_s(now) <= now + TOLERANCE_S
         if not begins or not self._has_work(state):
             return False
-        self.informer.follow(state)
-        self._seen.next_pass_s = self._tick(now + self.control_plane.pod_gc_period_s / 2)
+        self.informer.sync(state)
+        self._seen.next_pass_s = self._next_pass_s(now + self.control_plane.pod_gc_period_s / 2)
         changed = self._collect_finished(state)
         # A pod can qualify for several steps, so each must see what the previous one deleted.
-        self.informer.follow(state)
+        self.informer.sync(state)
         changed |= self._collect_orphans(state, now)
-        self.informer.follow(state)
+        self.informer.sync(state)
         return self._collect_out_of_service(state, now) or changed
 
     def due(self, state: ClusterState, now: float) -> float:
         if not self._has_work(state):
             return math.inf
-        return max(self._seen.next_pass_s, self._tick(now + TOLERANCE_S))
+        return max(self._seen.next_pass_s, self._next_pass_s(now + TOLERANCE_S))
 
     def _has_work(self, state: ClusterState) -> bool:
         """Return True if a pass now or later could find a pod to delete."""
-        if revised := self._nodes.news(state.revised_nodes, len(state.nodes)):
-            tainted = sorted(node for node in {*self._off, *revised} if state.taints[node])
-            self._off = [node for node in tainted if is_out_of_service(state, node)]
+        if revised := self._nodes.read_new(state.revised_nodes, len(state.nodes)):
+            tainted = sorted(node for node in {*self._out_of_service, *revised} if state.taints[node])
+            self._out_of_service = [node for node in tainted if is_out_of_service(state, node)]
             self._gone = np.flatnonzero(~state.node_exists).tolist()
         if self._surplus(state) > 0:
             return True
-        if not self._off and not self._gone:
+        if not self._out_of_service and not self._gone:
             self._seen.missing_s.clear()
             return False
-        self.informer.follow(state)
-        return any(self._orphans(state, n) for n in self._gone) or any(self._stuck(state, n) for n in self._off)
+        self.informer.sync(state)
+        return any(self._orphans(state, n) for n in self._gone) or any(
+            self._stuck(state, n) for n in self._out_of_service
+        )
 
     def _orphans(self, state: ClusterState, node: int) -> list[int]:
         """Return the pods on a deleted node, excluding static pods, whose mirror pods the kubelet recreates."""
@@ -93,9 +95,9 @@ class PodGC:
         if not 0 < threshold < len(state.pod_names):
             return 0
         if self._pods is None:
-            self._pods = Log(len(state.touched))
+            self._pods = LogCursor(len(state.touched))
             self._finished = set(np.flatnonzero(state.pod_exists & (state.pod_phase > PHASE_RUNNING)).tolist())
-        for pod in self._pods.news(state.touched):
+        for pod in self._pods.read_new(state.touched):
             if not state.pod_exists[pod]:
                 self._finished.discard(pod)
             elif state.pod_phase[pod] > PHASE_RUNNING:
@@ -110,7 +112,7 @@ class PodGC:
                 state.delete(pod)
         return surplus > 0
 
-    def _tick(self, time_s: float) -> float:
+    def _next_pass_s(self, time_s: float) -> float:
         """Return the time of the first pass at or after *time_s*."""
         first_s, period_s = self._seen.first_pass_s, self.control_plane.pod_gc_period_s
         return first_s + math.ceil((time_s - TOLERANCE_S - first_s) / period_s) * period_s
@@ -132,7 +134,7 @@ class PodGC:
         return changed
 
     def _collect_out_of_service(self, state: ClusterState, now: float) -> bool:
-        stuck = [pod for node in self._off for pod in self._stuck(state, node)]
+        stuck = [pod for node in self._out_of_service for pod in self._stuck(state, node)]
         for pod in stuck:
             self._force_delete(state, pod, now, "PodGC: node is out of service")
         return bool(stuck)

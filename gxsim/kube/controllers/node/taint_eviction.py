@@ -16,7 +16,7 @@ from gxsim.model.k8s.pod import Toleration
 OVERDUE_S = 60.0  # A pod this far past its eviction time at t = 0 is assumed to be kept by something else.
 # Assumed minimum lifetime of a pod that lands on a node that evicts it, through nodeName or tolerationSeconds: 0. Its
 # controller replaces it forever. A real one does so as fast as --kube-api-qps allows, so a run creates fewer pods.
-BOUND_LIVES_S = 1.0
+MIN_POD_LIFETIME_S = 1.0
 
 
 class TaintEviction:
@@ -43,8 +43,8 @@ class TaintEviction:
         self.informer, self._order = informer, order or (lambda pod: 0.0)
         if restarted:
             state.details.pod_tolerates_s[:], state.details.pod_evicted_s[:] = math.nan, math.inf
-        self._seen = state.records.take(
-            SeenTaints, lambda: SeenTaints(taints=[()] * len(state.nodes), was_there=not restarted)
+        self._seen = state.records.get_or_create(
+            SeenTaints, lambda: SeenTaints(taints=[()] * len(state.nodes), saw_initial_taints=not restarted)
         )
         self.taints = self._seen.taints
         running = np.flatnonzero(np.isfinite(state.pod_evicted_s))
@@ -53,12 +53,12 @@ class TaintEviction:
         heapq.heapify(self._heap)
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        self.informer.follow(state)
-        for node in self._seen.nodes.news(state.revised_nodes, len(state.nodes)):
-            self._see_node(state, node, now)
-        for pod in self._seen.pods.news(state.touched):
-            self._see_pod(state, pod, now)
-        self._seen.was_there = False
+        self.informer.sync(state)
+        for node in self._seen.nodes.read_new(state.revised_nodes, len(state.nodes)):
+            self._on_node_update(state, node, now)
+        for pod in self._seen.pods.read_new(state.touched):
+            self._on_pod_update(state, pod, now)
+        self._seen.saw_initial_taints = False
         return self.fire(state, now)
 
     def due(self, state: ClusterState, now: float) -> float:
@@ -70,21 +70,21 @@ class TaintEviction:
             heapq.heappop(self._heap)
         return self._heap[0][0] if self._heap else math.inf
 
-    def _see_node(self, state: ClusterState, node: int, now: float) -> None:
+    def _on_node_update(self, state: ClusterState, node: int, now: float) -> None:
         """Update the timers of the pods on *node* if its NoExecute taints changed."""
         if not state.node_exists[node]:
             self.taints[node] = ()  # The timers of its pods keep running.
             return
-        execute = execute_taints(state, node)
+        execute = no_execute_taints(state, node)
         if execute == self.taints[node]:
             return
         self.taints[node] = execute
         for pod in self.informer.pods_on(node):
             if state.details.pod_tolerates_s[pod] == -math.inf:
                 self._cancel(state, pod)  # Whatever kept it at t = 0 may not apply to a new taint.
-            self._see_pod(state, pod, now)
+            self._on_pod_update(state, pod, now)
 
-    def _see_pod(self, state: ClusterState, pod: int, now: float) -> None:
+    def _on_pod_update(self, state: ClusterState, pod: int, now: float) -> None:
         """Start, update or cancel the eviction timer of *pod*."""
         node = int(state.pod_node[pod])
         if not state.pod_exists[pod]:
@@ -98,7 +98,7 @@ class TaintEviction:
                 state.emit(Event(now, "Pod", state.pod_key(pod), "TaintManagerEviction", message))
             return
         wait_s = toleration_s(state.templates[state.pod_template[pod]].tolerations, self.taints[node])
-        since_s = self._since_s(state, pod, now)
+        since_s = self._timer_start_s(state, pod, now)
         self._cancel(state, pod)
         if since_s == -math.inf:
             state.details.pod_tolerates_s[pod] = since_s
@@ -106,18 +106,18 @@ class TaintEviction:
             state.details.pod_tolerates_s[pod] = since_s if wait_s > 0 else now
             evicted_s = float(state.details.pod_tolerates_s[pod]) + wait_s + self._evicting_s
             if state.pod_created_s[pod] > 0 or not state.pod_running[pod]:
-                evicted_s = max(evicted_s, float(state.pod_created_s[pod]) + BOUND_LIVES_S)
+                evicted_s = max(evicted_s, float(state.pod_created_s[pod]) + MIN_POD_LIFETIME_S)
             state.details.pod_evicted_s[pod] = evicted_s
             heapq.heappush(self._heap, (float(state.details.pod_evicted_s[pod]), self._order(pod), pod))
 
-    def _since_s(self, state: ClusterState, pod: int, now: float) -> float:
+    def _timer_start_s(self, state: ClusterState, pod: int, now: float) -> float:
         """Return when the pod's timer started, which is at the first taint it does not tolerate indefinitely.
 
         Return -inf for a pod that should have been evicted long before t = 0. It gets no timer.
         """
         if not math.isnan(state.details.pod_tolerates_s[pod]):
             return float(state.details.pod_tolerates_s[pod])
-        if not self._seen.was_there or state.pod_terminating[pod]:
+        if not self._seen.saw_initial_taints or state.pod_terminating[pod]:
             return now
         return -math.inf if is_overdue(state, pod, now) else _tolerates_s(state, pod)
 
@@ -143,7 +143,7 @@ class TaintEviction:
         return changed
 
 
-def execute_taints(state: ClusterState, node: int) -> tuple[Taint, ...]:
+def no_execute_taints(state: ClusterState, node: int) -> tuple[Taint, ...]:
     """Return the NoExecute taints of *node*."""
     return tuple(taint for taint in state.taints[node] if taint.effect == "NoExecute")
 
@@ -151,13 +151,13 @@ def execute_taints(state: ClusterState, node: int) -> tuple[Taint, ...]:
 def _tolerates_s(state: ClusterState, pod: int) -> float:
     """Return the later of the pod's creation time and the time of its node's first NoExecute taint."""
     node = int(state.pod_node[pod])
-    tainted_s = min((state.tainted_s(node, taint) for taint in execute_taints(state, node)), default=math.inf)
+    tainted_s = min((state.tainted_s(node, taint) for taint in no_execute_taints(state, node)), default=math.inf)
     return max(float(state.pod_created_s[pod]), tainted_s)
 
 
 def is_overdue(state: ClusterState, pod: int, now: float = 0.0) -> bool:
     """Return True if the taints on the pod's node should have evicted it long before *now*."""
-    taints = execute_taints(state, int(state.pod_node[pod]))
+    taints = no_execute_taints(state, int(state.pod_node[pod]))
     if not taints or state.pod_terminating[pod] or state.details.pod_static[pod]:
         return False
     wait_s = toleration_s(state.templates[state.pod_template[pod]].tolerations, taints)

@@ -9,15 +9,15 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 from itertools import count
 
-from gxsim.kube.controllers.common.informer import TOLERANCE_S, tick_s
-from gxsim.kube.controllers.common.sync_offsets import Phases
+from gxsim.kube.controllers.common.informer import TOLERANCE_S, next_tick_s
+from gxsim.kube.controllers.common.sync_offsets import SyncOffsets
 from gxsim.kube.controllers.node.lease import Leases
 from gxsim.kube.controllers.node.pod_gc import is_out_of_service
 from gxsim.kube.state import PENDING, PHASE_RUNNING, READY, ClusterState, Event
-from gxsim.kube.state.control_plane import Attachment, Attachments, VolumeWork
+from gxsim.kube.state.control_plane import AttachDetachState, Attachment, Attachments
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.k8s.volume_drivers import is_attached_first, is_exclusive
+from gxsim.model.k8s.volume_drivers import is_exclusive, requires_attachment
 
 
 class AttachedVolumes:
@@ -58,7 +58,7 @@ class AttachedVolumes:
         self.attachments.revision += 1
         self._changed_nodes.append(node)
 
-    def volumes_of(self, state: ClusterState, template: PodTemplate) -> list[str]:
+    def attachable_volumes(self, state: ClusterState, template: PodTemplate) -> list[str]:
         """Return the names of the template's bound PVs that require attachment."""
         claims = map(state.storage.claims.get, template.claim_keys)
         return [c.volume for c in claims if c is not None and c.bound and self._is_attachable(state, c.volume)]
@@ -68,10 +68,10 @@ class AttachedVolumes:
 
         The result is inf if one is not attached yet, and -inf if none needs attaching.
         """
-        volumes = self.volumes_of(state, template) if template.claims else ()
+        volumes = self.attachable_volumes(state, template) if template.claims else ()
         return max((self.since_s.get(v, {}).get(node, math.inf) for v in volumes), default=-math.inf)
 
-    def is_elsewhere(self, state: ClusterState, volume: str, node: int) -> bool:
+    def is_attached_elsewhere(self, state: ClusterState, volume: str, node: int) -> bool:
         """Return True if *volume* is exclusive and attached to a node other than *node*."""
         nodes = self.since_s.get(volume, {})
         return bool(nodes) and node not in nodes and self.is_exclusive(state, volume)
@@ -85,7 +85,7 @@ class AttachedVolumes:
         if name not in self._attachable:
             volume, cluster = state.storage.volumes.get(name), state.cluster
             classes = {storage_class.name: storage_class.provisioner for storage_class in cluster.storage_classes}
-            self._attachable[name] = volume is not None and is_attached_first(
+            self._attachable[name] = volume is not None and requires_attachment(
                 volume, classes.get(volume.storage_class, ""), cluster.csi_drivers
             )
         return self._attachable[name]
@@ -103,25 +103,25 @@ class AttachDetach:
         self,
         control_plane: ControlPlane,
         attachments: AttachedVolumes,
-        work: VolumeWork,
+        work: AttachDetachState,
         *,
         leases: Leases,
-        phases: Phases,
+        phases: SyncOffsets,
         status_period_s: float,
     ):
         self.control_plane, self.attachments = control_plane, attachments
         self.leases, self.status_s, self.status_period_s = leases, phases.status_s, status_period_s
         self._pods, self._wants = work.pods, work.wants
-        self._unwanted_s, self._under_way = work.unwanted_s, work.under_way
+        self._unwanted_s, self._under_way = work.unwanted_s, work.in_progress
         self._users = Counter((volume, node) for node, volumes in self._wants.values() for volume in volumes)
         self._turns = count()
         # Pods that may be waiting for a PV -> FIFO position
-        self._lacking = {pod: next(self._turns) for pod in self._wants}
-        self._woken = set(self._lacking)  # Pending pods to re-examine.
+        self._pending_pods = {pod: next(self._turns) for pod in self._wants}
+        self._woken = set(self._pending_pods)  # Pending pods to re-examine.
         self._waiting = defaultdict[str, set[int]](set)  # The other pending pods, by PV.
         self._revision = attachments.revision  # Revision after this controller's last change.
         # Attachments that may have lost their last user.
-        self._loose = [(volume, node) for volume, nodes in attachments.since_s.items() for node in nodes]
+        self._maybe_unused = [(volume, node) for volume, nodes in attachments.since_s.items() for node in nodes]
         # Heap of running operations by completion time.
         self._ends = sorted(
             (time_s, next(self._turns), attachment) for attachment, (time_s, _) in self._under_way.items()
@@ -132,12 +132,12 @@ class AttachDetach:
         self._nodes: tuple[object, ...] = ()  # The node state that those times were computed from.
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        for pod in self._pods.news(state.touched):
-            self._see(state, pod, now)
-        if not (self._lacking or self._loose or self._under_way or self._unwanted_s):
+        for pod in self._pods.read_new(state.touched):
+            self._on_pod_update(state, pod, now)
+        if not (self._pending_pods or self._maybe_unused or self._under_way or self._unwanted_s):
             return False
         if self._revision != self.attachments.revision:
-            self._woken.update(self._lacking)
+            self._woken.update(self._pending_pods)
         changed = self._finish(now)
         self._revision = self.attachments.revision
         self._detach(state, now)
@@ -150,25 +150,25 @@ class AttachDetach:
         release_s = self._first_release_s(state)
         return min(self._ends[0][0] if self._ends else math.inf, max(release_s, now))
 
-    def _see(self, state: ClusterState, pod: int, now: float) -> None:
+    def _on_pod_update(self, state: ClusterState, pod: int, now: float) -> None:
         """Update which attachments *pod* needs, and emit a Multi-Attach error if another node holds one of its PVs."""
         template, node = state.templates[state.pod_template[pod]], int(state.pod_node[pod])
         if pod in self._wants:
             before, volumes = self._wants.pop(pod)
-            self._lacking.pop(pod, None)
+            self._pending_pods.pop(pod, None)
             self._users.subtract((volume, before) for volume in volumes)
-            self._loose += [(volume, before) for volume in volumes]
+            self._maybe_unused += [(volume, before) for volume in volumes]
         if not template.claims or node == PENDING or not state.pod_exists[pod] or state.pod_phase[pod] > PHASE_RUNNING:
             return
-        volumes = self.attachments.volumes_of(state, template)
+        volumes = self.attachments.attachable_volumes(state, template)
         if not volumes:
             return
-        self._wants[pod], self._lacking[pod] = (node, volumes), next(self._turns)
+        self._wants[pod], self._pending_pods[pod] = (node, volumes), next(self._turns)
         self._woken.add(pod)
         for volume in volumes:
             self._users[volume, node] += 1
             self._unwanted_s.pop((volume, node), None)
-            if self.attachments.is_elsewhere(state, volume, node):
+            if self.attachments.is_attached_elsewhere(state, volume, node):
                 message = f'Multi-Attach error for volume "{volume}" Volume is already exclusively attached to one node'
                 state.emit(Event(now, "Pod", state.pod_key(pod), "FailedAttachVolume", message))
             elif state.pod_running[pod] and node not in self.attachments.since_s.get(volume, ()):
@@ -190,18 +190,18 @@ class AttachDetach:
             self._woken |= self._waiting.pop(volume, set())
             if attached:
                 self.attachments.put(volume, node, now)
-                self._loose.append((volume, node))
+                self._maybe_unused.append((volume, node))
             else:
                 self.attachments.remove(volume, node)
         return bool(completed)
 
     def _detach(self, state: ClusterState, now: float) -> None:
         """Start detaching the unused PVs that their node has released or that have timed out."""
-        for attachment in self._loose:
+        for attachment in self._maybe_unused:
             if not self._users[attachment] and self._is_attached(*attachment) and attachment not in self._unwanted_s:
                 self._unwanted_s[attachment] = now
                 heapq.heappush(self._releases, (self._release_s(state, attachment[1], now), now, attachment))
-        self._loose.clear()
+        self._maybe_unused.clear()
         while self._unwanted_s and self._first_release_s(state) <= now + TOLERANCE_S:
             attachment = heapq.heappop(self._releases)[2]
             del self._unwanted_s[attachment]
@@ -236,14 +236,14 @@ class AttachDetach:
             return since_s
         is_forced = state.node_ready[node] != READY or not state.node_exists[node]
         forced_s = since_s + self.control_plane.detach_timeout_s if is_forced else math.inf
-        return min(self._dropped_s(state, node, since_s), forced_s)
+        return min(self._unmount_reported_s(state, node, since_s), forced_s)
 
-    def _dropped_s(self, state: ClusterState, node: int, since_s: float) -> float:
+    def _unmount_reported_s(self, state: ClusterState, node: int, since_s: float) -> float:
         """Return when the kubelet reports a PV unused since *since_s* as unmounted, or inf while it is offline."""
         if not (self.leases.online[node] and state.node_exists[node]):
             return math.inf
         since_s = max(since_s, float(self.leases.since_s[node]))
-        return float(tick_s(self.status_s[node], self.status_period_s, since_s))
+        return float(next_tick_s(self.status_s[node], self.status_period_s, since_s))
 
     def _attach(self, state: ClusterState, now: float) -> None:
         """Start attaching the PVs of waiting pods.
@@ -251,10 +251,10 @@ class AttachDetach:
         An exclusive PV waits until no other node holds or is attaching it.
         """
         woken, self._woken = self._woken, set()
-        for pod in sorted(filter(self._lacking.__contains__, woken), key=self._lacking.__getitem__):
+        for pod in sorted(filter(self._pending_pods.__contains__, woken), key=self._pending_pods.__getitem__):
             node, volumes = self._wants[pod]
             if all(self._is_attached(volume, node) for volume in volumes):
-                del self._lacking[pod]
+                del self._pending_pods[pod]
                 continue
             for volume in volumes:
                 self._waiting[volume].add(pod)
@@ -284,12 +284,12 @@ class VolumeHolders:
         """
         state, node = self.state, int(self.state.pod_node[pod])
         template = state.templates[state.pod_template[pod]]
-        volumes = self._volumes.volumes_of(state, template) if template.claims else []
-        names = [name for name in volumes if self._is_held(name)]
+        volumes = self._volumes.attachable_volumes(state, template) if template.claims else []
+        names = [name for name in volumes if self._is_exclusive(name)]
         other = next((self.nodes[name] for name in names if self.nodes.get(name, node) != node), None)
         if other is None:
             self.nodes |= dict.fromkeys(names, node)
         return other
 
-    def _is_held(self, name: str) -> bool:
+    def _is_exclusive(self, name: str) -> bool:
         return is_exclusive(self.state.storage.volumes[name])

@@ -18,7 +18,7 @@ class AwaitedClaims:
     pods: list[int] = field(default_factory=list)
 
 
-def claim_from(state: ClusterState, template: ClaimTemplate, namespace: str, name: str) -> Claim:
+def claim_from_template(state: ClusterState, template: ClaimTemplate, namespace: str, name: str) -> Claim:
     """Build a PVC from *template*, using the default StorageClass if it names none."""
     storage_class, spec = template.storage_class, template.manifest.get("spec") or {}
     if storage_class is None:
@@ -36,23 +36,23 @@ def claim_from(state: ClusterState, template: ClaimTemplate, namespace: str, nam
     )
 
 
-def lacking_claims(state: ClusterState, pod: int) -> list[Claim]:
+def missing_ephemeral_claims(state: ClusterState, pod: int) -> list[Claim]:
     """Return the PVCs of the pod's ephemeral volumes that do not exist yet."""
     template = state.templates[state.pod_template[pod]]
     return [
-        replace(claim_from(state, volume, template.namespace, name), pod=state.pod_names[pod], pod_row=pod)
+        replace(claim_from_template(state, volume, template.namespace, name), pod=state.pod_names[pod], pod_row=pod)
         for volume, name in zip(template.ephemeral_volumes, template.ephemeral_claims, strict=True)
         if f"{template.namespace}/{name}" not in state.storage.claims
     ]
 
 
-def trial_pod(
+def create_trial_pod(
     state: ClusterState, name: str, template: PodTemplate, *, owner: int = NO_OWNER, ordinal: int = -1
 ) -> int:
     """Create a pod and its ephemeral PVCs for a scheduling trial, bypassing admission, and return its row."""
     pod = state.create(name, template, owner=owner, ordinal=ordinal)
     if template.ephemeral_volumes:
-        for claim in lacking_claims(state, pod):
+        for claim in missing_ephemeral_claims(state, pod):
             state.storage.put_claim(claim)
         bind_immediately(state)
     return pod

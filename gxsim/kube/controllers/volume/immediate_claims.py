@@ -5,8 +5,8 @@ PVCs that are unbound in a snapshot stay unbound, because something that the inp
 
 from dataclasses import replace
 
-from gxsim.kube.scheduler.free_volumes import could_serve
-from gxsim.kube.scheduler.volume_topology import selecting, topology_keys
+from gxsim.kube.scheduler.free_volumes import can_bind
+from gxsim.kube.scheduler.volume_topology import selector_from_labels, topology_keys
 from gxsim.kube.scheduler.volumes import NO_PROVISIONER, new_volume
 from gxsim.kube.state import ClusterState
 from gxsim.model.k8s.cluster import Claim, StorageClass, Volume
@@ -27,28 +27,28 @@ def immediate_claims(state: ClusterState) -> list[Claim]:
 def bind_immediately(state: ClusterState) -> None:
     """Bind each new Immediate PVC to a matching or newly provisioned PV, if there is one."""
     for claim in immediate_claims(state):
-        volume = matching_volume(state, claim) or made_volume(state, claim)
+        volume = find_matching_volume(state, claim) or build_immediate_volume(state, claim)
         if volume is not None:
-            bind(state, claim, volume)
+            bind_claim(state, claim, volume)
 
 
-def bind(state: ClusterState, claim: Claim, volume: Volume) -> None:
+def bind_claim(state: ClusterState, claim: Claim, volume: Volume) -> None:
     """Bind *claim* and *volume* to each other."""
     state.storage.put_volume(replace(volume, claim=claim.key, claim_uid=claim.uid, phase="Bound"))
     state.storage.put_claim(replace(claim, volume=volume.name, bound=True))
 
 
-def matching_volume(state: ClusterState, claim: Claim) -> Volume | None:
+def find_matching_volume(state: ClusterState, claim: Claim) -> Volume | None:
     """Find an existing PV for *claim*: the one it names, else one reserved for it, else the smallest that fits."""
-    volumes = (*state.storage.volumes_of(claim.key), *state.storage.unclaimed.values())
-    fitting = [volume for volume in volumes if could_serve(volume, claim)]
+    volumes = (*state.storage.volumes_for_claim(claim.key), *state.storage.unclaimed.values())
+    fitting = [volume for volume in volumes if can_bind(volume, claim)]
     if claim.volume:
         fitting = [volume for volume in fitting if volume.name == claim.volume]
     free = (volume for volume in fitting if volume.claim or volume.phase == "Available")
     return min(free, key=lambda volume: (not volume.claim, volume.size_bytes, volume.name), default=None)
 
 
-def made_volume(state: ClusterState, claim: Claim) -> Volume | None:
+def build_immediate_volume(state: ClusterState, claim: Claim) -> Volume | None:
     """Build a new PV for an Immediate *claim*, or return None if its StorageClass cannot provision one."""
     storage_class = next((c for c in state.cluster.storage_classes if c.name == claim.storage_class), None)
     if (
@@ -69,10 +69,12 @@ def _affinity(state: ClusterState, claim: Claim, storage_class: StorageClass) ->
         labels = tuple((key, node.labels[key]) for key in sorted({*(keys or ())} - {HOSTNAME}) if key in node.labels)
         if labels and (allowed is None or allowed.matches(node.name, node.labels)):
             topologies.add(labels)
-    return selecting(dict(sorted(topologies)[_place(claim.name) % len(topologies)])) if topologies else None
+    return (
+        selector_from_labels(dict(sorted(topologies)[_zone_hash(claim.name) % len(topologies)])) if topologies else None
+    )
 
 
-def _place(name: str) -> int:
+def _zone_hash(name: str) -> int:
     """Hash a PVC name to choose its zone. The PVCs of one StatefulSet get consecutive values, which spreads them.
 
     Source: getPVCNameHashAndIndexOffset and sortAndShift in external-provisioner pkg/controller/topology.go.

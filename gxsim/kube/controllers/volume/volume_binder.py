@@ -5,7 +5,12 @@ from dataclasses import replace
 
 from gxsim.kube.controllers.common.informer import TOLERANCE_S
 from gxsim.kube.controllers.node.lease import Leases
-from gxsim.kube.controllers.volume.immediate_claims import bind, immediate_claims, made_volume, matching_volume
+from gxsim.kube.controllers.volume.immediate_claims import (
+    bind_claim,
+    build_immediate_volume,
+    find_matching_volume,
+    immediate_claims,
+)
 from gxsim.kube.scheduler.volumes import provisioned_volume
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.control_plane import ProvisionedClaims
@@ -27,19 +32,23 @@ class VolumeBinder:
             self._revision = state.storage.revision
             new = (claim for claim in state.storage.claims.values() if claim.selected_node and not claim.bound)
             desired = [claim.key for claim in new if has_class(state, claim)]
-            desired += [c.key for c in immediate_claims(state) if matching_volume(state, c) or made_volume(state, c)]
+            desired += [
+                c.key
+                for c in immediate_claims(state)
+                if find_matching_volume(state, c) or build_immediate_volume(state, c)
+            ]
             provisioned_s = now + self.control_plane.provision_s
             self.claims.ready_s = {key: self.claims.ready_s.get(key, provisioned_s) for key in desired}
             self._orphans = [volume.name for volume in state.storage.volumes.values() if _is_orphan(volume)]
         changed = self._reclaim(state)
-        ready = [key for key in self.claims.ready_s if self._time_s(state, key) <= now + TOLERANCE_S]
+        ready = [key for key in self.claims.ready_s if self._provisioned_s(state, key) <= now + TOLERANCE_S]
         for key in ready:
             del self.claims.ready_s[key]
             claim = state.storage.claims[key]
             if claim.selected_node:
                 provision(state, claim, state.node_index[claim.selected_node])
-            elif volume := matching_volume(state, claim) or made_volume(state, claim):
-                bind(state, claim, volume)
+            elif volume := find_matching_volume(state, claim) or build_immediate_volume(state, claim):
+                bind_claim(state, claim, volume)
         return bool(ready) or changed
 
     def _reclaim(self, state: ClusterState) -> bool:
@@ -47,22 +56,22 @@ class VolumeBinder:
 
         A PV with node affinity needs a matching node online.
         """
-        to_delete = [name for name in self._orphans if self._reachable(state, state.storage.volumes[name])]
+        to_delete = [name for name in self._orphans if self._is_reachable(state, state.storage.volumes[name])]
         for name in to_delete:
             self._orphans.remove(name)
             state.storage.delete_volume(name)
         return bool(to_delete)
 
-    def _reachable(self, state: ClusterState, volume: Volume) -> bool:
+    def _is_reachable(self, state: ClusterState, volume: Volume) -> bool:
         affinity = volume.node_affinity
         return affinity is None or any(
             self.leases.online[row] and affinity.matches(node.name, node.labels) for row, node in enumerate(state.nodes)
         )
 
     def due(self, state: ClusterState, now: float) -> float:
-        return min((self._time_s(state, key) for key in self.claims.ready_s), default=math.inf)
+        return min((self._provisioned_s(state, key) for key in self.claims.ready_s), default=math.inf)
 
-    def _time_s(self, state: ClusterState, key: str) -> float:
+    def _provisioned_s(self, state: ClusterState, key: str) -> float:
         """Return when the PV for the PVC *key* is provisioned, or inf while its selected node is offline."""
         if not state.storage.claims[key].selected_node:
             return self.claims.ready_s[key]

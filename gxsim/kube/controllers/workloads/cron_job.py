@@ -30,13 +30,13 @@ class CronJob:
         self.control_plane, self.admission, self.began_unix_s = control_plane, admission, began_unix_s
         self.queue = WorkQueue("CronJob", control_plane)
         self._schedules: dict[tuple[str, str | None], Schedule] = {}  # Keyed by (expression, time zone).
-        self._made: dict[int, list[int]] = {}  # CronJob -> its Jobs, oldest first
+        self._jobs: dict[int, list[int]] = {}  # CronJob -> its Jobs, oldest first
         self._seen_owners = 0
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         for owner in range(self._seen_owners, len(state.owners)):
             if state.owners[owner].kind == "Job":
-                self._made.setdefault(state.owners[owner].parent, []).append(owner)
+                self._jobs.setdefault(state.owners[owner].parent, []).append(owner)
         self._seen_owners = len(state.owners)
         return self.queue.work(state, now, self._sync)
 
@@ -45,13 +45,13 @@ class CronJob:
 
     def _sync(self, state: ClusterState, owner: int, now: float) -> bool:
         controller = state.owners[owner]
-        jobs = self._made[owner] = [job for job in self._made.get(owner, ()) if not state.owners[job].deleted]
+        jobs = self._jobs[owner] = [job for job in self._jobs.get(owner, ()) if not state.owners[job].deleted]
         if controller.deleted:
             for job in jobs:
-                state.disown(job)
+                state.delete_owner(job)
             return bool(jobs)
         assert controller.workload.cron is not None
-        changed = self._forget_history(state, controller.workload.cron, jobs)
+        changed = self._clean_up_history(state, controller.workload.cron, jobs)
         schedule = self._schedule(state, owner, controller.workload.cron, now)
         if schedule is None or controller.workload.cron.suspend:
             return changed
@@ -64,7 +64,7 @@ class CronJob:
             try:
                 self._schedules[key] = Schedule(*key)
             except (ValueError, KeyError):  # zoneinfo raises these for invalid and unknown names.
-                self._tell(state, owner, "UnknownTimeZone", f"invalid timeZone: {cron.time_zone}", now)
+                self._emit(state, owner, "UnknownTimeZone", f"invalid timeZone: {cron.time_zone}", now)
                 return None
         return self._schedules[key]
 
@@ -82,7 +82,7 @@ class CronJob:
         next_s = schedule.after(unix_s) - self.began_unix_s + self.control_plane.cron_start_delay_s
         if not math.isinf(next_s):
             self.queue.add([owner], next_s)
-        jobs = state.records.take(Jobs)
+        jobs = state.records.get_or_create(Jobs)
         known_s = jobs.scheduled_unix_s.get(owner, self.began_unix_s + max(controller.created_s, 0.0))
         if abs(self.began_unix_s - (state.cluster.taken_unix_s or self.began_unix_s)) > SAME_TIME_S:
             known_s = max(known_s, self.began_unix_s)  # The run starts at a different time from the snapshot.
@@ -90,25 +90,25 @@ class CronJob:
         due_s = schedule.last(unix_s, since_s)
         if math.isinf(due_s):
             late_s = schedule.last(unix_s, max(known_s, self.began_unix_s))
-            if not math.isinf(late_s) and _is_first_refusal(jobs, owner, late_s):
+            if not math.isinf(late_s) and _record_skipped_run(jobs, owner, late_s):
                 message = (
                     f"Missed scheduled time to start a job: {format_datetime(datetime.fromtimestamp(late_s, UTC))}"
                 )
-                self._tell(state, owner, "MissSchedule", message, now)
+                self._emit(state, owner, "MissSchedule", message, now)
             return False
-        if _missed(schedule, since_s, unix_s) > MANY_MISSED:
+        if _count_missed_starts(schedule, since_s, unix_s) > MANY_MISSED:
             message = "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew"
-            self._tell(state, owner, "TooManyMissedTimes", message, now)
-        active = [job for job in self._made[owner] if not jobs.is_over(job)]
+            self._emit(state, owner, "TooManyMissedTimes", message, now)
+        active = [job for job in self._jobs[owner] if not jobs.is_finished(job)]
         if active and cron.concurrency_policy == "Forbid":
             message = "Not starting job because prior execution is running and concurrency policy is Forbid"
-            if _is_first_refusal(jobs, owner, due_s):
-                self._tell(state, owner, "JobAlreadyActive", message, now)
+            if _record_skipped_run(jobs, owner, due_s):
+                self._emit(state, owner, "JobAlreadyActive", message, now)
             return False
         if cron.concurrency_policy == "Replace":
             for job in active:
-                state.disown(job)
-                self._tell(state, owner, "SuccessfulDelete", f"Deleted job {state.owners[job].name}", now)
+                state.delete_owner(job)
+                self._emit(state, owner, "SuccessfulDelete", f"Deleted job {state.owners[job].name}", now)
         if not self._create(state, owner, due_s, now):
             self.queue.retry(state, owner, now)
             return bool(active) and cron.concurrency_policy == "Replace"
@@ -118,50 +118,50 @@ class CronJob:
 
     def _create(self, state: ClusterState, owner: int, due_s: float, now: float) -> bool:
         """Create a Job named after its scheduled minute. Return False if a quota rejects it."""
-        job = job_of(state, owner, f"{state.owners[owner].name}-{int(due_s // 60)}", now)
+        job = build_job(state, owner, f"{state.owners[owner].name}-{int(due_s // 60)}", now)
         if not admit_owner(state, job, self.admission, now):
             return False
-        state.own(job)
-        self._tell(state, owner, "SuccessfulCreate", f"Created job {job.name}", now)
+        state.add_owner(job)
+        self._emit(state, owner, "SuccessfulCreate", f"Created job {job.name}", now)
         return True
 
     # ---- history ------------------------------------------------------------------------------------------------
 
-    def _forget_history(self, state: ClusterState, cron: CronSchedule, jobs: list[int]) -> bool:
+    def _clean_up_history(self, state: ClusterState, cron: CronSchedule, jobs: list[int]) -> bool:
         """Delete the oldest finished Jobs beyond the successful and failed history limits."""
-        records = state.records.take(Jobs)
-        finished = [job for job in jobs if records.is_over(job)]
+        records = state.records.get_or_create(Jobs)
+        finished = [job for job in jobs if records.is_finished(job)]
         old: list[int] = []
         for complete, limit in ((True, cron.successful_history), (False, cron.failed_history)):
             ended = [job for job in finished if records.statuses[job].complete == complete]
             old += ended[: max(0, len(ended) - limit)]
         for job in old:
-            state.disown(job)
+            state.delete_owner(job)
         return bool(old)
 
-    def _tell(self, state: ClusterState, owner: int, reason: str, message: str, now: float) -> None:
+    def _emit(self, state: ClusterState, owner: int, reason: str, message: str, now: float) -> None:
         controller = state.owners[owner]
         state.emit(Event(now, "CronJob", controller.key, reason, message))
 
 
-def _is_first_refusal(jobs: Jobs, cron_job: int, due_unix_s: float) -> bool:
+def _record_skipped_run(jobs: Jobs, cron_job: int, due_unix_s: float) -> bool:
     """Record that the run due at *due_unix_s* was skipped, and return True the first time so that it gets one Event."""
-    is_new = jobs.left_out_unix_s.get(cron_job) != due_unix_s
-    jobs.left_out_unix_s[cron_job] = due_unix_s
+    is_new = jobs.skipped_unix_s.get(cron_job) != due_unix_s
+    jobs.skipped_unix_s[cron_job] = due_unix_s
     return is_new
 
 
-def _missed(schedule: Schedule, since_s: float, unix_s: float) -> float:
+def _count_missed_starts(schedule: Schedule, since_s: float, unix_s: float) -> float:
     """Estimate the number of missed starts from the interval between the first two (mostRecentScheduleTime)."""
     first_s = schedule.after(since_s)
     second_s = schedule.after(first_s)
     return 0.0 if unix_s < second_s else (unix_s - first_s) // (second_s - first_s) + 1
 
 
-def job_of(state: ClusterState, cron_job: int, name: str, now: float) -> Owner:
+def build_job(state: ClusterState, cron_job: int, name: str, now: float) -> Owner:
     """Build a Job called *name* that shares the pod template of *cron_job*."""
     owner = state.owners[cron_job]
     workload = replace(
         owner.workload, kind="Job", name=name, cron=None, template=owner.template, replicas=owner.replicas
     )
-    return Owner.of(workload, parent=cron_job, created_s=now)
+    return Owner.from_workload(workload, parent=cron_job, created_s=now)

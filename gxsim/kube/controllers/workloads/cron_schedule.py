@@ -9,10 +9,10 @@ from datetime import UTC, date, datetime, timedelta, tzinfo
 from functools import lru_cache
 from zoneinfo import ZoneInfo
 
-from gxsim.kube.apiserver.cron import EVERY, schedule_fields
+from gxsim.kube.apiserver.cron import EVERY, parse_schedule
 from gxsim.util.units import duration_s
 
-FARTHEST = timedelta(days=5 * 366)  # Search limit for schedules that never fire, such as 30 February.
+MAX_SEARCH = timedelta(days=5 * 366)  # Search limit for schedules that never fire, such as 30 February.
 
 
 class Schedule:
@@ -28,15 +28,15 @@ class Schedule:
         if schedule.startswith(EVERY):
             self.every_s = max(1.0, float(math.floor(duration_s(schedule.removeprefix(EVERY)))))
             return
-        self.minutes, self.hours, self.days, self.months, self.weekdays = schedule_fields(schedule)
-        self._instants = lru_cache(maxsize=64)(self._instants_of)
+        self.minutes, self.hours, self.days, self.months, self.weekdays = parse_schedule(schedule)
+        self._instants = lru_cache(maxsize=64)(self._compute_instants)
 
     def after(self, unix_s: float) -> float:
         """Return the first firing time after *unix_s*, or inf if there is none."""
         if self.every_s:
             return math.floor(unix_s) + self.every_s
         day = self._day(unix_s)
-        for _ in range(FARTHEST.days):
+        for _ in range(MAX_SEARCH.days):
             instants = self._instants(day)
             later = bisect_right(instants, unix_s)
             if later < len(instants):
@@ -61,14 +61,14 @@ class Schedule:
     def _day(self, unix_s: float) -> date:
         return datetime.fromtimestamp(unix_s, self.zone).date()
 
-    def _instants_of(self, day: date) -> tuple[float, ...]:
+    def _compute_instants(self, day: date) -> tuple[float, ...]:
         """Return the sorted firing times on one local day."""
-        if not self._takes(day):
+        if not self._matches_day(day):
             return ()
-        hours = (_of_hour(day, hour, self.minutes.numbers, self.zone) for hour in self.hours.numbers)
+        hours = (_instants_in_hour(day, hour, self.minutes.numbers, self.zone) for hour in self.hours.numbers)
         return tuple(sorted({instant for instants in hours for instant in instants}))
 
-    def _takes(self, day: date) -> bool:
+    def _matches_day(self, day: date) -> bool:
         """Return True if the schedule fires on *day*. Either day field may match, unless one of them is ``*``."""
         if day.month not in self.months.numbers:
             return False
@@ -77,7 +77,7 @@ class Schedule:
 
 
 @lru_cache(maxsize=1024)  # Every run builds its own schedules but queries the same days.
-def _of_hour(day: date, hour: int, minutes: frozenset[int], zone: tzinfo) -> tuple[float, ...]:
+def _instants_in_hour(day: date, hour: int, minutes: frozenset[int], zone: tzinfo) -> tuple[float, ...]:
     """Return the Unix times at which clocks in *zone* show the given *minutes* of *hour* on *day*."""
     instants = []
     for minute in minutes:

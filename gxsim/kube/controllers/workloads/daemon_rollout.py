@@ -21,12 +21,12 @@ class OldPod(NamedTuple):
     pod: int
 
 
-class _Node(NamedTuple):
+class _NodeStatus(NamedTuple):
     """A node's contribution to the counts, its old pod, and the sorted list that holds that pod."""
 
     counts: tuple[str, ...]
     old: OldPod | None = None
-    among: list[OldPod] | None = None
+    bucket: list[OldPod] | None = None
 
 
 class DaemonRollout:
@@ -41,7 +41,7 @@ class DaemonRollout:
 
     def __init__(self, owner: int, nodes: Iterable[int], new_uid: Callable[[int], str]):
         self._owner, self._new_uid = owner, new_uid
-        self._nodes: dict[int, _Node] = {}
+        self._nodes: dict[int, _NodeStatus] = {}
         self.changed = set(nodes)
         self.counts = Counter[str]()
         self.wanted = set[int]()
@@ -50,24 +50,24 @@ class DaemonRollout:
         self.astray: list[OldPod] = []
         self.maturing: dict[int, list[int]] = {}  # by node
 
-    def see(self, state: ClusterState, node: int, pods: Sequence[int], now: float, *, is_wanted: bool) -> None:
+    def update_node(self, state: ClusterState, node: int, pods: Sequence[int], now: float, *, is_wanted: bool) -> None:
         """Recount *node*, which currently has *pods*."""
-        before = self._nodes.get(node, _Node(()))
+        before = self._nodes.get(node, _NodeStatus(()))
         self.counts.subtract(before.counts)
-        if before.old is not None and before.among is not None:
-            del before.among[bisect_left(before.among, before.old)]
+        if before.old is not None and before.bucket is not None:
+            del before.bucket[bisect_left(before.bucket, before.old)]
         if is_wanted:
             self.wanted.add(node)
         else:
             self.wanted.discard(node)
-        after = self._nodes[node] = self._node(state, node, pods, now)
+        after = self._nodes[node] = self._classify_node(state, node, pods, now)
         self.counts.update(after.counts)
-        if after.old is not None and after.among is not None:
-            insort(after.among, after.old)
+        if after.old is not None and after.bucket is not None:
+            insort(after.bucket, after.old)
 
-    def _node(self, state: ClusterState, node: int, pods: Sequence[int], now: float) -> _Node:
+    def _classify_node(self, state: ClusterState, node: int, pods: Sequence[int], now: float) -> _NodeStatus:
         daemon_set = state.owners[self._owner]
-        old = [pod for pod in pods if revision_of(state, pod) != revision_name(daemon_set)]
+        old = [pod for pod in pods if pod_revision_hash(state, pod) != revision_name(daemon_set)]
         live = [pod for pod in pods if not state.pod_terminating[pod]]
         available = [pod for pod in live if is_available(state, pod, now, daemon_set.workload.min_ready_s)]
         self.maturing.pop(node, None)
@@ -83,13 +83,13 @@ class DaemonRollout:
         }
         counts = tuple(name for name, holds in facts.items() if holds)
         if not has_old:
-            return _Node(counts)
+            return _NodeStatus(counts)
         if not available:
-            return _Node(counts, OldPod("", pods[0], live[0]), self.broken)
+            return _NodeStatus(counts, OldPod("", pods[0], live[0]), self.broken)
         bucket = self.spare if node in self.wanted else self.astray
-        return _Node(counts, OldPod(self._new_uid(live[0]), pods[0], live[0]), bucket)
+        return _NodeStatus(counts, OldPod(self._new_uid(live[0]), pods[0], live[0]), bucket)
 
 
-def revision_of(state: ClusterState, pod: int) -> str:
+def pod_revision_hash(state: ClusterState, pod: int) -> str:
     """Return the pod's ``controller-revision-hash`` label, or an empty string."""
     return state.templates[state.pod_template[pod]].labels.get(REVISION_LABEL, "")

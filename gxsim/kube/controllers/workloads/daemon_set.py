@@ -11,13 +11,13 @@ import numpy as np
 
 from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.controllers.admission.node_name import selects_node
-from gxsim.kube.controllers.admission.pod_control import NewPod, create
+from gxsim.kube.controllers.admission.pod_control import NewPod, try_create_pod
 from gxsim.kube.controllers.common.deletion import delete_pod
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer, WorkQueue
 from gxsim.kube.controllers.common.names import REVISION_LABEL, revision_name
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
-from gxsim.kube.controllers.workloads.daemon_rollout import DaemonRollout, revision_of
-from gxsim.kube.controllers.workloads.deployment import resolve
+from gxsim.kube.controllers.workloads.daemon_rollout import DaemonRollout, pod_revision_hash
+from gxsim.kube.controllers.workloads.deployment import resolve_int_or_percent
 from gxsim.kube.controllers.workloads.replica_set import is_active, is_available, next_pod_name
 from gxsim.kube.state import PENDING, PHASE_FAILED, PHASE_RUNNING, ClusterState
 from gxsim.kube.state.workloads import DaemonNodes
@@ -60,15 +60,15 @@ class DaemonSet:
         self._without_node: dict[int, list[int]] = {}  # By owner: snapshot pods that target no node.
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        self.informer.follow(state)
-        record = state.records.take(DaemonNodes)
+        self.informer.sync(state)
+        record = state.records.get_or_create(DaemonNodes)
         owners, nodes = self.queue.take(state, now), self._changed_nodes(state, record)
         if not (owners or nodes):
             return False
-        self._open(state, record, nodes)
+        self._mark_dirty(state, record, nodes)
         changed = False
         for owner in owners:
-            changed |= self._sync(state, owner, sorted(record.open_nodes.get(owner, range(len(state.nodes)))), now)
+            changed |= self._sync(state, owner, sorted(record.dirty_nodes.get(owner, range(len(state.nodes)))), now)
         for owner in record.daemon_sets if nodes else ():
             changed |= owner not in owners and self._sync(state, owner, nodes, now)
         return changed
@@ -78,7 +78,7 @@ class DaemonSet:
 
     def _changed_nodes(self, state: ClusterState, record: DaemonNodes) -> list[int]:
         """Return the nodes whose labels, taints or existence changed since the last call."""
-        revised = record.nodes.news(state.revised_nodes, len(state.nodes))
+        revised = record.nodes.read_new(state.revised_nodes, len(state.nodes))
         if not revised:
             return []
         present = {node: (state.taints[node], bool(state.node_exists[node])) for node in revised}
@@ -89,16 +89,16 @@ class DaemonSet:
         record.label_revision = state.label_revision
         return changed
 
-    def _open(self, state: ClusterState, record: DaemonNodes, nodes: list[int]) -> None:
+    def _mark_dirty(self, state: ClusterState, record: DaemonNodes, nodes: list[int]) -> None:
         """Mark nodes for the next sync: *nodes*, the nodes of changed pods, and all nodes of a changed DaemonSet."""
-        for owner in record.owners.news(state.revised):
-            record.open_nodes.pop(owner, None)
+        for owner in record.owners.read_new(state.revised):
+            record.dirty_nodes.pop(owner, None)
             if state.owners[owner].kind == "DaemonSet" and owner not in record.daemon_sets:
                 record.daemon_sets.append(owner)
-        for pod in record.pods.news(state.touched):
-            if (dirty := record.open_nodes.get(int(state.pod_owner[pod]))) is not None:
+        for pod in record.pods.read_new(state.touched):
+            if (dirty := record.dirty_nodes.get(int(state.pod_owner[pod]))) is not None:
                 dirty.update({int(state.pod_ordinal[pod])} - {PENDING})
-        for dirty in record.open_nodes.values():
+        for dirty in record.dirty_nodes.values():
             dirty.update(nodes)
 
     def _sync(self, state: ClusterState, owner: int, nodes: Sequence[int], now: float) -> bool:
@@ -106,7 +106,7 @@ class DaemonSet:
 
         A rejected pod ends the sync before the rolling update (updateDaemonSet). Return True if any pod changed.
         """
-        open_nodes = state.records.take(DaemonNodes).open_nodes
+        open_nodes = state.records.get_or_create(DaemonNodes).dirty_nodes
         if owner not in open_nodes:
             open_nodes[owner] = set(range(len(state.nodes)))
             self._rollouts.pop(owner, None)
@@ -114,7 +114,7 @@ class DaemonSet:
             rollout.changed.update(nodes)
         dirty, by_node = open_nodes[owner], self._pods_by_node(state, self.informer.pods_for(owner, nodes))
         tolerations = daemon_tolerations(state.owners[owner].template)
-        changed, rejected, surging = False, False, _surges(state, owner)
+        changed, rejected, surging = False, False, _allows_surge(state, owner)
         for node in nodes:
             if not state.node_exists[node]:  # Pod GC deletes the bound pods (getUnscheduledPodsWithoutNode).
                 for pod in [pod for pod in by_node.get(node, ()) if state.pod_node[pod] == PENDING]:
@@ -122,7 +122,7 @@ class DaemonSet:
                     changed = True
                 dirty.discard(node)
                 continue
-            should_run, should_stay = wants(state, owner, node, tolerations)
+            should_run, should_stay = node_should_run_daemon_pod(state, owner, node, tolerations)
             for pod in self._pods_to_delete(state, owner, node, by_node.get(node, ()), now, should_stay=should_stay):
                 delete_pod(state, pod, now)
                 changed = True
@@ -134,7 +134,7 @@ class DaemonSet:
                 changed |= not rejected
             elif all(is_active(state, pod) for pod in present) and len(present) in (should_run, 1):
                 dirty.discard(node)
-        return changed or (not rejected and self._roll(state, owner, now))
+        return changed or (not rejected and self._rolling_update(state, owner, now))
 
     def _pods_by_node(self, state: ClusterState, pods: Iterable[int]) -> dict[int, list[int]]:
         """Group DaemonSet *pods* by their target node, which is stored as their ordinal."""
@@ -163,7 +163,7 @@ class DaemonSet:
         The back-off doubles to avoid fighting the kubelet. It resets after twice the maximum passes without a failure
         (client-go flowcontrol.Backoff).
         """
-        parameters, backoffs = self.control_plane, state.records.take(DaemonNodes).pauses
+        parameters, backoffs = self.control_plane, state.records.get_or_create(DaemonNodes).backoffs
         backoff_s, since_s = backoffs.get((owner, node), (0.0, -math.inf))
         if now - since_s > 2 * parameters.daemon_backoff_cap_s:
             backoff_s = 0.0
@@ -180,10 +180,10 @@ class DaemonSet:
         With maxSurge, one old pod may stay beside a new one until that is available.
         """
         workload = state.owners[owner].workload
-        if len(pods) < 2 or not _surges(state, owner):
+        if len(pods) < 2 or not _allows_surge(state, owner):
             return pods[1:]
         revision = revision_name(state.owners[owner])
-        new = [pod for pod in pods if revision_of(state, pod) == revision]
+        new = [pod for pod in pods if pod_revision_hash(state, pod) == revision]
         old = [pod for pod in pods if pod not in new]
         replaced = bool(new and old) and (
             not state.pod_ready[old[0]] or is_available(state, new[0], now, workload.min_ready_s)
@@ -192,7 +192,7 @@ class DaemonSet:
 
     # ---- rolling update -----------------------------------------------------------------------------------------
 
-    def _roll(self, state: ClusterState, owner: int, now: float) -> bool:
+    def _rolling_update(self, state: ClusterState, owner: int, now: float) -> bool:
         """Run one rolling update step, and return True if it changed any pod.
 
         Unavailable old pods are deleted at once, and available ones within maxUnavailable. With maxSurge, replacement
@@ -206,10 +206,10 @@ class DaemonSet:
         for pod in chain.from_iterable(rollout.maturing.values()):
             self.queue.add([owner], float(state.pod_ready_since_s[pod]) + workload.min_ready_s)  # updateDaemonSetStatus
         counts, broken = rollout.counts, [old.pod for old in rollout.broken]
-        if surge := resolve(workload.max_surge, len(rollout.wanted), math.ceil):
+        if surge := resolve_int_or_percent(workload.max_surge, len(rollout.wanted), math.ceil):
             return self._surge(state, owner, now, rollout=rollout, allowed=surge - counts["doubled"])
         waiting = counts["empty"] + counts["doubled"] + counts["unavailable"]  # updatedDesiredNodeCounts
-        max_unavailable = max(1, resolve(workload.max_unavailable, len(rollout.wanted), math.ceil))
+        max_unavailable = max(1, resolve_int_or_percent(workload.max_unavailable, len(rollout.wanted), math.ceil))
         spare = islice(heapq.merge(rollout.spare, rollout.astray), max(0, max_unavailable - waiting - len(broken)))
         to_delete = broken + [old.pod for old in spare]
         for pod in to_delete:
@@ -220,7 +220,7 @@ class DaemonSet:
         """Return the up-to-date rollout status of the DaemonSet, or None if it has no old pods."""
         if owner not in self._rollouts:
             pods, revision = self.informer.pods_of(owner), revision_name(state.owners[owner])
-            is_outdated = any(revision_of(state, pod) != revision for pod in pods)
+            is_outdated = any(pod_revision_hash(state, pod) != revision for pod in pods)
             self._rollouts[owner] = DaemonRollout(owner, range(len(state.nodes)), self.new_uid) if is_outdated else None
             self._without_node[owner] = [pod for pod in pods if state.pod_ordinal[pod] == PENDING]
         rollout = self._rollouts[owner]
@@ -228,9 +228,11 @@ class DaemonSet:
             return None
         tolerations = daemon_tolerations(state.owners[owner].template)
         for node in {*rollout.changed, *rollout.maturing} - {PENDING}:
-            is_wanted = bool(state.node_exists[node]) and wants(state, owner, node, tolerations)[0]
-            rollout.see(state, node, self.informer.pods_for(owner, [node]), now, is_wanted=is_wanted)
-        rollout.see(state, PENDING, [p for p in self._without_node[owner] if state.pod_exists[p]], now, is_wanted=False)
+            is_wanted = bool(state.node_exists[node]) and node_should_run_daemon_pod(state, owner, node, tolerations)[0]
+            rollout.update_node(state, node, self.informer.pods_for(owner, [node]), now, is_wanted=is_wanted)
+        rollout.update_node(
+            state, PENDING, [p for p in self._without_node[owner] if state.pod_exists[p]], now, is_wanted=False
+        )
         rollout.changed.clear()
         if not rollout.counts["outdated"]:
             self._rollouts[owner] = None
@@ -253,7 +255,7 @@ class DaemonSet:
         return sum(self._create(state, owner, node, now) for node in nodes) > 0 or bool(to_delete)
 
     def _create(self, state: ClusterState, owner: int, node: int, now: float) -> bool:
-        if create(state, new_daemon(state, owner, node), self.admission, now) is None:
+        if try_create_pod(state, new_daemon(state, owner, node), self.admission, now) is None:
             self.queue.retry(state, owner, now)
             return False
         self.queue.forget(owner)
@@ -267,7 +269,7 @@ def missing_daemons(
     present = {int(state.pod_ordinal[pod]) for pod in pods}
     tolerations = daemon_tolerations(state.owners[owner].template)
     for node in np.flatnonzero(state.node_exists).tolist() if nodes is None else nodes:
-        if node not in present and wants(state, owner, node, tolerations)[0]:
+        if node not in present and node_should_run_daemon_pod(state, owner, node, tolerations)[0]:
             yield new_daemon(state, owner, node)
 
 
@@ -307,7 +309,7 @@ def _with_daemon_tolerations(tolerations: tuple[Toleration, ...], host_network: 
     return kept + added
 
 
-def outliving(template: PodTemplate) -> PodTemplate:
+def ensure_daemon_tolerations(template: PodTemplate) -> PodTemplate:
     """Add the DaemonSet tolerations to a snapshot pod's *template* unless it tolerates node failures forever."""
     failure_taints = [Taint(key, "", effect) for key, effect in TOLERATED if effect == "NoExecute"]
     if math.isinf(toleration_s(template.tolerations, failure_taints)):
@@ -315,13 +317,15 @@ def outliving(template: PodTemplate) -> PodTemplate:
     return replace(template, tolerations=daemon_tolerations(template))
 
 
-def _surges(state: ClusterState, owner: int) -> bool:
+def _allows_surge(state: ClusterState, owner: int) -> bool:
     """Return True if a new pod may start beside an old one (AllowsSurge in pkg/controller/daemon/util)."""
     workload = state.owners[owner].workload
-    return workload.update_strategy != "OnDelete" and resolve(workload.max_surge, 100, math.ceil) > 0
+    return workload.update_strategy != "OnDelete" and resolve_int_or_percent(workload.max_surge, 100, math.ceil) > 0
 
 
-def wants(state: ClusterState, owner: int, node: int, tolerations: Sequence[Toleration]) -> tuple[bool, bool]:
+def node_should_run_daemon_pod(
+    state: ClusterState, owner: int, node: int, tolerations: Sequence[Toleration]
+) -> tuple[bool, bool]:
     """Return whether the DaemonSet should create a pod on *node*, and whether an existing pod may stay."""
     controller = state.owners[owner]
     if controller.deleted:

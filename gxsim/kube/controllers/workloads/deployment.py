@@ -9,9 +9,9 @@ from gxsim.kube.controllers.admission.admission import Admission
 from gxsim.kube.controllers.admission.count_quotas import admit_owner
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer, WorkQueue
 from gxsim.kube.controllers.common.names import revision_name, template_hash
-from gxsim.kube.controllers.workloads.replica_set import available_s, is_available, replica_set_of
+from gxsim.kube.controllers.workloads.replica_set import available_s, build_replica_set, is_available
 from gxsim.kube.state import PHASE_RUNNING, ClusterState, Event, Owner
-from gxsim.kube.state.control_plane import Processes
+from gxsim.kube.state.control_plane import ControlPlaneStatus
 from gxsim.kube.state.workloads import Rollouts
 from gxsim.model.k8s.control_plane import ControlPlane
 
@@ -34,15 +34,15 @@ class Deployment:
         *,
         informer: Informer,
         admission: Admission,
-        processes: Processes | None = None,
+        processes: ControlPlaneStatus | None = None,
     ):
         """Create the controller. *processes* provides the API write latency, which is 0 by default."""
         self.control_plane, self.informer, self.admission = control_plane, informer, admission
-        self.processes = processes or Processes()
+        self.processes = processes or ControlPlaneStatus()
         self.queue = WorkQueue("Deployment", control_plane)
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        self.informer.follow(state)
+        self.informer.sync(state)
         return self.queue.work(state, now, self._sync)
 
     def due(self, state: ClusterState, now: float) -> float:
@@ -54,25 +54,25 @@ class Deployment:
         replica_sets = [rs for rs in children if state.owners[rs].kind == "ReplicaSet" and not state.owners[rs].deleted]
         if controller.deleted:
             for row in replica_sets:
-                state.disown(row)
+                state.delete_owner(row)
             return bool(replica_sets)
-        new = current_set(state, controller, replica_sets)
+        new = find_new_replica_set(state, controller, replica_sets)
         old = [rs for rs in replica_sets if rs != new]
         if new is not None:  # A reused ReplicaSet gets the next revision (getNewReplicaSet).
-            state.records.take(Rollouts).revisions[new] = controller.revision
-        desired = state.records.take(Rollouts).desired
+            state.records.get_or_create(Rollouts).revisions[new] = controller.revision
+        desired = state.records.get_or_create(Rollouts).desired
         previous_replicas, desired[deployment] = desired.get(deployment, controller.replicas), controller.replicas
         if controller.workload.paused:  # A paused Deployment is scaled but never rolled (syncDeployment).
             changed = self._scale(state, deployment, new, old, previous_replicas, now)
-            return self._forget_history(state, controller, old) or changed
+            return self._clean_up_history(state, controller, old) or changed
         scaled = previous_replicas != controller.replicas and any(state.owners[rs].replicas for rs in old)
         # Scaling precedes the rollout (isScalingEvent).
         if scaled and self._scale(state, deployment, new, old, previous_replicas, now):
             return True
         self._watch_progress(state, deployment, new, old, now)
         changed = self._update(state, deployment, new, old, now)
-        complete = new is not None and state.records.take(Rollouts).complete.get(deployment) == new
-        return (complete and self._forget_history(state, controller, old)) or changed
+        complete = new is not None and state.records.get_or_create(Rollouts).complete.get(deployment) == new
+        return (complete and self._clean_up_history(state, controller, old)) or changed
 
     def _update(self, state: ClusterState, deployment: int, new: int | None, old: Sequence[int], now: float) -> bool:
         """Run one step of the Deployment's update strategy."""
@@ -80,33 +80,33 @@ class Deployment:
         if controller.workload.update_strategy == "Recreate":
             return self._recreate(state, deployment, new, old, now)
         if new is None:
-            new = self._create_set(state, deployment, now)
+            new = self._create_replica_set(state, deployment, now)
             if new is not None:
                 self._scale_up(state, deployment, new, old, now)
             return new is not None
-        return self._roll(state, deployment, new, old, now)
+        return self._rolling_update(state, deployment, new, old, now)
 
-    def _create_set(self, state: ClusterState, deployment: int, now: float) -> int | None:
+    def _create_replica_set(self, state: ClusterState, deployment: int, now: float) -> int | None:
         """Create the ReplicaSet for the current template and return its row.
 
         If a quota rejects it, queue a retry and return None.
         """
-        replica_set = replica_set_of(state, deployment, state.owners[deployment].template, now)
+        replica_set = build_replica_set(state, deployment, state.owners[deployment].template, now)
         if not admit_owner(state, replica_set, self.admission, now):
             self.queue.retry(state, deployment, now)
             return None
         self.queue.forget(deployment)
-        return state.own(replica_set)
+        return state.add_owner(replica_set)
 
-    def _forget_history(self, state: ClusterState, controller: Owner, old: Sequence[int]) -> bool:
+    def _clean_up_history(self, state: ClusterState, controller: Owner, old: Sequence[int]) -> bool:
         """Delete the oldest empty ReplicaSets beyond ``revisionHistoryLimit`` (cleanupDeployment)."""
         limit = controller.workload.revision_history_limit
         limit = self.control_plane.revision_history_limit if limit is None else limit
-        empty = [rs for rs in old if state.owners[rs].replicas == 0 and not self.informer.of_owner[rs]]
+        empty = [rs for rs in old if state.owners[rs].replicas == 0 and not self.informer.by_owner[rs]]
         empty.sort(key=lambda row: last_revision(state, row))
         excess = empty[: max(0, len(empty) - limit)]
         for row in excess:
-            state.disown(row)
+            state.delete_owner(row)
         return bool(excess)
 
     # ---- progress -----------------------------------------------------------------------------------------------
@@ -118,10 +118,10 @@ class Deployment:
 
         Nothing is rolled back.
         """
-        controller, rollouts = state.owners[deployment], state.records.take(Rollouts)
+        controller, rollouts = state.owners[deployment], state.records.get_or_create(Rollouts)
         old_replicas = sum(state.owners[rs].replicas for rs in old)
         updated = state.owners[new].replicas if new is not None else 0
-        available = self._available(state, new, deployment, now) if new is not None else 0
+        available = self._count_available(state, new, deployment, now) if new is not None else 0
         if new is not None and old_replicas == 0 and updated == available == controller.replicas:
             rollouts.progress.pop(deployment, None)
             rollouts.complete[deployment] = new
@@ -156,26 +156,30 @@ class Deployment:
         active = [rs for rs in replica_sets if state.owners[rs].replicas]
         if len(active) <= 1:  # FindActiveOrLatest
             sizes = dict.fromkeys(active or replica_sets[-1:], controller.replicas)
-        elif new is not None and controller.replicas == state.owners[new].replicas == self._available(
+        elif new is not None and controller.replicas == state.owners[new].replicas == self._count_available(
             state, new, deployment, now
         ):  # IsSaturated
             sizes = dict.fromkeys((rs for rs in active if rs != new), 0)
         elif controller.workload.update_strategy == "Recreate":
             return False
         else:
-            return self._scale_all(state, deployment, replica_sets, previous_replicas)
+            return self._scale_proportionally(state, deployment, replica_sets, previous_replicas)
         changed = [rs for rs, size in sizes.items() if size != state.owners[rs].replicas]
         for row in changed:
             state.scale(row, sizes[row])
         return bool(changed)
 
-    def _scale_all(
+    def _scale_proportionally(
         self, state: ClusterState, deployment: int, replica_sets: Sequence[int], previous_replicas: int
     ) -> bool:
         """Distribute a replica change during a rollout among the ReplicaSets in proportion to their size (scale)."""
         controller = state.owners[deployment]
-        surge, _ = bounds(controller.replicas, controller.workload.max_surge, controller.workload.max_unavailable)
-        surge_before, _ = bounds(previous_replicas, controller.workload.max_surge, controller.workload.max_unavailable)
+        surge, _ = resolve_fenceposts(
+            controller.replicas, controller.workload.max_surge, controller.workload.max_unavailable
+        )
+        surge_before, _ = resolve_fenceposts(
+            previous_replicas, controller.workload.max_surge, controller.workload.max_unavailable
+        )
         allowed = controller.replicas + surge if controller.replicas else 0
         active = [rs for rs in replica_sets if state.owners[rs].replicas]
         to_add = allowed - sum(state.owners[rs].replicas for rs in active)
@@ -183,7 +187,7 @@ class Deployment:
         sizes: dict[int, int] = {}
         for row in order:
             size = state.owners[row].replicas
-            change = _rounded(size * allowed / (previous_replicas + surge_before)) - size
+            change = _round_half_away(size * allowed / (previous_replicas + surge_before)) - size
             remainder = to_add - sum(sizes[rs] - state.owners[rs].replicas for rs in sizes)
             sizes[row] = size + (min(change, remainder) if to_add > 0 else max(change, remainder))
         if order:
@@ -203,25 +207,25 @@ class Deployment:
             return True
         if any(state.pod_phase[pod] <= PHASE_RUNNING for rs in old for pod in self.informer.pods_of(rs)):
             return False
-        if new is None and (new := self._create_set(state, deployment, now)) is None:
+        if new is None and (new := self._create_replica_set(state, deployment, now)) is None:
             return False
         if state.owners[new].replicas != state.owners[deployment].replicas:
             state.scale(new, state.owners[deployment].replicas)
             return True
         return False
 
-    def _roll(self, state: ClusterState, deployment: int, new: int, old: Sequence[int], now: float) -> bool:
+    def _rolling_update(self, state: ClusterState, deployment: int, new: int, old: Sequence[int], now: float) -> bool:
         """Run one RollingUpdate step, which scales the new ReplicaSet up or else the old ones down."""
         if not any(state.owners[rs].replicas for rs in old):
-            return self._follow_replicas(state, deployment, new)
+            return self._match_replicas(state, deployment, new)
         return self._scale_up(state, deployment, new, old, now) or self._scale_down(state, deployment, new, old, now)
 
-    def _write(self, deployment: int, writes: int, now: float) -> None:
+    def _wait_for_writes(self, deployment: int, writes: int, now: float) -> None:
         """Delay the next step by the latency of *writes* API writes, so that each step picks its victims separately."""
-        if self.processes.written_s:
-            self.queue.hold(deployment, now + writes * self.processes.written_s)
+        if self.processes.write_latency_s:
+            self.queue.hold(deployment, now + writes * self.processes.write_latency_s)
 
-    def _follow_replicas(self, state: ClusterState, deployment: int, new: int) -> bool:
+    def _match_replicas(self, state: ClusterState, deployment: int, new: int) -> bool:
         if state.owners[new].replicas == state.owners[deployment].replicas:
             return False
         state.scale(new, state.owners[deployment].replicas)
@@ -230,7 +234,9 @@ class Deployment:
     def _scale_up(self, state: ClusterState, deployment: int, new: int, old: Sequence[int], now: float) -> bool:
         """Scale the new ReplicaSet toward the desired replicas, as far as maxSurge allows."""
         controller = state.owners[deployment]
-        surge, _ = bounds(controller.replicas, controller.workload.max_surge, controller.workload.max_unavailable)
+        surge, _ = resolve_fenceposts(
+            controller.replicas, controller.workload.max_surge, controller.workload.max_unavailable
+        )
         total = sum(state.owners[rs].replicas for rs in (new, *old))
         current = state.owners[new].replicas
         desired = controller.replicas if current > controller.replicas else current
@@ -239,15 +245,17 @@ class Deployment:
         if desired == current:
             return False
         state.scale(new, desired)
-        self._write(deployment, WRITES_UP, now)
+        self._wait_for_writes(deployment, WRITES_UP, now)
         return True
 
     def _scale_down(self, state: ClusterState, deployment: int, new: int, old: Sequence[int], now: float) -> bool:
         """Scale down the old ReplicaSets, unhealthy pods first, within maxUnavailable (reconcileOldReplicaSets)."""
         controller = state.owners[deployment]
-        _, unavailable = bounds(controller.replicas, controller.workload.max_surge, controller.workload.max_unavailable)
+        _, unavailable = resolve_fenceposts(
+            controller.replicas, controller.workload.max_surge, controller.workload.max_unavailable
+        )
         min_available = controller.replicas - unavailable
-        available = {rs: self._available(state, rs, deployment, now) for rs in (new, *old)}
+        available = {rs: self._count_available(state, rs, deployment, now) for rs in (new, *old)}
         total = sum(state.owners[rs].replicas for rs in (new, *old))
         new_unavailable = state.owners[new].replicas - available[new]
         max_scale_down = total - min_available - new_unavailable
@@ -272,7 +280,7 @@ class Deployment:
                 spare -= removed
                 changed = True
         if changed:
-            self._write(deployment, WRITES_DOWN, now)
+            self._wait_for_writes(deployment, WRITES_DOWN, now)
         return changed
 
     def _is_first_report(self, state: ClusterState, new: int, now: float) -> bool:
@@ -282,9 +290,11 @@ class Deployment:
         in kubernetes pkg/controller/replicaset/replica_set.go). The others count in the next step.
         """
         ready = (pod for pod in self.informer.pods_of(new) if state.pod_ready[pod])
-        return self.processes.written_s > 0 and any(state.pod_ready_since_s[pod] >= now - TOLERANCE_S for pod in ready)
+        return self.processes.write_latency_s > 0 and any(
+            state.pod_ready_since_s[pod] >= now - TOLERANCE_S for pod in ready
+        )
 
-    def _available(self, state: ClusterState, replica_set: int, deployment: int, now: float) -> int:
+    def _count_available(self, state: ClusterState, replica_set: int, deployment: int, now: float) -> int:
         """Count the available pods of *replica_set*, queueing a sync for each pod within minReadySeconds."""
         min_ready_s = state.owners[deployment].workload.min_ready_s
         ready = self.informer.replicas_of(state, replica_set).ready
@@ -299,7 +309,7 @@ class Deployment:
         return len(ready) - len(waiting)
 
 
-def current_set(state: ClusterState, controller: Owner, replica_sets: Sequence[int]) -> int | None:
+def find_new_replica_set(state: ClusterState, controller: Owner, replica_sets: Sequence[int]) -> int | None:
     """Return the row of the ReplicaSet for the Deployment's current template, or None (FindNewReplicaSet).
 
     It is matched by the revision name from the snapshot, or else by the template's content.
@@ -313,25 +323,25 @@ def current_set(state: ClusterState, controller: Owner, replica_sets: Sequence[i
 
 def last_revision(state: ClusterState, replica_set: int) -> int:
     """Return the most recent Deployment revision that used the template of *replica_set*."""
-    return state.records.take(Rollouts).revisions.get(replica_set, state.owners[replica_set].revision)
+    return state.records.get_or_create(Rollouts).revisions.get(replica_set, state.owners[replica_set].revision)
 
 
-def _rounded(amount: float) -> int:
+def _round_half_away(amount: float) -> int:
     """Round to the nearest integer, with halves away from zero."""
     return math.floor(abs(amount) + 0.5) * (1 if amount >= 0 else -1)
 
 
-def bounds(replicas: int, max_surge: int | str, max_unavailable: int | str) -> tuple[int, int]:
+def resolve_fenceposts(replicas: int, max_surge: int | str, max_unavailable: int | str) -> tuple[int, int]:
     """Resolve maxSurge (rounded up) and maxUnavailable (rounded down) to pod counts (ResolveFenceposts).
 
     If both are 0, maxUnavailable becomes 1.
     """
-    surge = resolve(max_surge, replicas, math.ceil)
-    unavailable = resolve(max_unavailable, replicas, math.floor)
+    surge = resolve_int_or_percent(max_surge, replicas, math.ceil)
+    unavailable = resolve_int_or_percent(max_unavailable, replicas, math.floor)
     return (surge, 1) if surge == unavailable == 0 else (surge, min(unavailable, replicas))
 
 
-def resolve(value: int | str, total: int, rounding: Callable[[float], int]) -> int:
+def resolve_int_or_percent(value: int | str, total: int, rounding: Callable[[float], int]) -> int:
     """Convert an integer, or a percentage of *total* such as ``"25%"``, to an integer using *rounding*."""
     if isinstance(value, str) and value.endswith("%"):
         return rounding(total * int(value[:-1]) / 100)

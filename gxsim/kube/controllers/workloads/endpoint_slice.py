@@ -4,7 +4,7 @@ import math
 from dataclasses import dataclass
 from typing import ClassVar
 
-from gxsim.kube.controllers.common.informer import Log
+from gxsim.kube.controllers.common.informer import LogCursor
 from gxsim.kube.state import (
     ENDPOINT_NOT_READY,
     ENDPOINT_READY,
@@ -21,7 +21,7 @@ from gxsim.kube.state.selection import service_index
 
 
 @dataclass(slots=True)
-class PublishedPods(Log):
+class PublishedPods(LogCursor):
     """State record of the controller's position in the pod change log."""
 
     process: ClassVar[str] = CONTROLLERS
@@ -31,25 +31,28 @@ class EndpointSlice:
     """Publishes the readiness of each pod behind a Service, except for finished pods and pods without an IP."""
 
     def __init__(self, state: ClusterState) -> None:
-        self._pods, self._applied = state.records.take(PublishedPods), state.records.take(AppliedObjects)
+        self._pods, self._applied = (
+            state.records.get_or_create(PublishedPods),
+            state.records.get_or_create(AppliedObjects),
+        )
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
         for change in self._applied.services:
             if math.isinf(change.seen_s):
                 change.seen_s, self._pods.seen = now, 0  # Revisit all pods.
-        for pod in self._pods.news(state.touched):
+        for pod in self._pods.read_new(state.touched):
             endpoint = _endpoint(state, pod)
-            if endpoint != state.pod_endpoint[pod] and self._is_reached(state, int(state.pod_template[pod])):
+            if endpoint != state.pod_endpoint[pod] and self._is_behind_service(state, int(state.pod_template[pod])):
                 state.publish(pod, endpoint)
         return False  # No other controller reacts to endpoints.
 
     def due(self, state: ClusterState, now: float) -> float:
         return math.inf
 
-    def _is_reached(self, state: ClusterState, template: int) -> bool:
+    def _is_behind_service(self, state: ClusterState, template: int) -> bool:
         """Return True if any Service routes, or has routed during the run, to the pods of the *template* row."""
         earlier = (change.before for change in self._applied.services if change.before)
-        is_reached = bool(service_index(state).services_of[template])
+        is_reached = bool(service_index(state).services_by_template[template])
         return is_reached or any(service.reaches(state.templates[template]) for service in earlier)
 
 

@@ -6,31 +6,31 @@ from dataclasses import dataclass, replace
 from itertools import islice
 
 from gxsim.kube.controllers.admission.admission import Admission
-from gxsim.kube.controllers.admission.pod_control import NewPod, create
+from gxsim.kube.controllers.admission.pod_control import NewPod, try_create_pod
 from gxsim.kube.controllers.common.deletion import delete_pod, has_finalizer
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer
 from gxsim.kube.controllers.workloads.job_counts import (
     COMPLETIONS_REACHED,
     DEADLINE,
     count_pods,
-    count_the_rest,
-    end_by_counts,
+    count_remaining_pods,
+    evaluate_job_limits,
     finished_s,
     is_failed,
-    note_pod,
     replaces_only_failed,
+    track_job_pod,
 )
-from gxsim.kube.controllers.workloads.job_queue import BATCH_PERIOD_S, LONGEST_RETRY_S, JobQueue
+from gxsim.kube.controllers.workloads.job_queue import BATCH_PERIOD_S, MAX_RETRY_S, JobQueue
 from gxsim.kube.controllers.workloads.replica_set import is_active, new_replica, next_pod_name
 from gxsim.kube.state import NO_OWNER, PENDING, PHASE_RUNNING, PHASE_SUCCEEDED, ClusterState, Event
-from gxsim.kube.state.idle_retries import Tries
-from gxsim.kube.state.records import copied
+from gxsim.kube.state.idle_retries import SkippedRetries
+from gxsim.kube.state.records import copy_record
 from gxsim.kube.state.workloads import Jobs, JobStatus
 from gxsim.model.k8s.cluster import Workload
 from gxsim.model.k8s.control_plane import ControlPlane
 from gxsim.model.k8s.job import FAILURE_TARGET, SUCCESS_CRITERIA_MET, JobEnd
 
-Advance = tuple[tuple[float, ...], str, int]
+PodRank = tuple[tuple[float, ...], str, int]
 
 NO_INDEX = -1
 # The Job and then its pod, or after a restart its status and then the finalizers (trackJobStatusAndRemoveFinalizers).
@@ -62,13 +62,13 @@ class Job:
         self._new_uid, self._burst_write_s = new_uid or (lambda pod: ""), burst_write_s
         self.control_plane, self.informer, self.admission = control_plane, informer, admission
         self.began_unix_s = began_unix_s
-        self.queue, self.statuses = state.records.take(JobQueue), state.records.take(Jobs).statuses
+        self.queue, self.statuses = state.records.get_or_create(JobQueue), state.records.get_or_create(Jobs).statuses
         if restarted_s is not None:
             for status in self.statuses.values():
                 status.failures = 0
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        changed = [owner for owner in self.queue.owners.news(state.revised) if state.owners[owner].kind == "Job"]
+        changed = [owner for owner in self.queue.owners.read_new(state.revised) if state.owners[owner].kind == "Job"]
         self._watch_pods(state, now)
         return self.work(state, now, changed)
 
@@ -77,28 +77,30 @@ class Job:
 
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
         """Return the next sync or deadline, ignoring retries that failed since the last change at *still_s*."""
-        idle = self._idle(state, still_s)
-        deadlines_s = (self._deadline_s(state.owners[job].workload, job) - LONGEST_RETRY_S for job in idle)
+        idle = self._idle_retries(state, still_s)
+        deadlines_s = (self._deadline_s(state.owners[job].workload, job) - MAX_RETRY_S for job in idle)
         return min([*deadlines_s, *(s for job, s in self.queue.due_s.items() if job not in idle)], default=math.inf)
 
     def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
         """Fast-forward to *until_s*, counting the retries that would fail as they have since *still_s*."""
-        for job, event in self._idle(state, still_s).items():
-            if (tries := Tries.before(until_s, self.queue.due_s[job], LONGEST_RETRY_S)).times:
-                state.emit(tries.of(event))
-                self.queue.refusals[job] += tries.times
-                self.queue.due_s[job] = tries.last_s + LONGEST_RETRY_S
+        for job, event in self._idle_retries(state, still_s).items():
+            if (tries := SkippedRetries.before(until_s, self.queue.due_s[job], MAX_RETRY_S)).times:
+                state.emit(tries.aggregate(event))
+                self.queue.failures[job] += tries.times
+                self.queue.due_s[job] = tries.last_s + MAX_RETRY_S
 
-    def _idle(self, state: ClusterState, still_s: float) -> dict[int, Event]:
+    def _idle_retries(self, state: ClusterState, still_s: float) -> dict[int, Event]:
         """Return the last FailedCreate Event of each Job that was rejected after *still_s* and will retry the same pod.
 
         A Job with an index still in back-off is excluded.
         """
         return {
             job: event
-            for job, event in self.queue.refused.items()
+            for job, event in self.queue.failure_events.items()
             if event.time_s > still_s
-            and all(self._allowed_s(state, job, i, still_s) < still_s for i in self.statuses[job].awaiting_successor)
+            and all(
+                self._backoff_end_s(state, job, i, still_s) < still_s for i in self.statuses[job].awaiting_replacement
+            )
         }
 
     def work(self, state: ClusterState, now: float, changed: Sequence[int] = ()) -> bool:
@@ -108,7 +110,7 @@ class Job:
             if now < (first_s := self._first_sync_s(state, job)) - TOLERANCE_S:
                 self.queue.add(job, first_s)
                 continue
-            self.informer.follow(state)
+            self.informer.sync(state)
             self._sync(state, job, now)
         return bool(jobs)
 
@@ -125,7 +127,7 @@ class Job:
         for job in late:
             pods = [pod for pod in self.statuses[job].pods if state.pod_exists[pod] and is_active(state, pod)]
             self._decide(state, job, DEADLINE, now)
-            count_the_rest(self.statuses[job])
+            count_remaining_pods(self.statuses[job])
             self._delete(state, pods, now)
         return bool(late)
 
@@ -145,12 +147,12 @@ class Job:
 
     def _watch_pods(self, state: ClusterState, now: float) -> None:
         """Queue the Jobs whose pods have changed."""
-        for pod in self.queue.pods.news(state.touched):
+        for pod in self.queue.pods.read_new(state.touched):
             owner = int(state.pod_owner[pod])
             if owner != NO_OWNER and state.owners[owner].kind == "Job" and not state.owners[owner].deleted:
                 status = self.statuses.setdefault(owner, JobStatus())
                 if status.ended_s is None:
-                    note_pod(state, status, pod, now)
+                    track_job_pod(state, status, pod, now)
                     self.queue.add_batched(owner, now)
 
     def _sync(self, state: ClusterState, job: int, now: float) -> None:
@@ -162,21 +164,21 @@ class Job:
         elif status.ended_s is not None:
             self._expire(state, job, status.ended_s, now)
         else:
-            self._go_on(state, job, status, pods, now)
+            self._sync_unfinished(state, job, status, pods, now)
         for pod in pods:  # Remove pods that only their finalizer was keeping.
             is_due = state.pod_exists[pod] and state.details.pod_released[pod]
             if is_due and not has_finalizer(state, pod):
                 state.delete(pod)
 
-    def _go_on(self, state: ClusterState, job: int, status: JobStatus, pods: list[int], now: float) -> None:
+    def _sync_unfinished(self, state: ClusterState, job: int, status: JobStatus, pods: list[int], now: float) -> None:
         """Sync a Job that has not yet completed or failed (syncJob)."""
         workload = state.owners[job].workload
         if status.end is None:
             if status.started_s is None and not workload.suspend:
-                status.started_s = self._second_s(now)
-            unwritten = copied(status) if self._may_be_refused(state, workload, status, pods) else None
+                status.started_s = self._to_api_time_s(now)
+            unwritten = copy_record(status) if self._may_reject_status(state, workload, status, pods) else None
             end = count_pods(state, workload, status, now)
-            end = end or end_by_counts(state, workload, status, pods, is_late=self._is_late(workload, job, now))
+            end = end or evaluate_job_limits(state, workload, status, pods, is_late=self._is_late(workload, job, now))
             if end is None:
                 if self._manage(state, job, status, pods, now) and unwritten is not None:
                     self.statuses[job] = unwritten
@@ -187,10 +189,10 @@ class Job:
         if status.end is not None:
             self._end(state, job, status, pods, now)
         if status.ended_s is None:
-            self.informer.follow(state)
+            self.informer.sync(state)
             self.queue.write(job, _counts(state, status, self.informer.pods_of(job)), now)
 
-    def _may_be_refused(self, state: ClusterState, workload: Workload, status: JobStatus, pods: list[int]) -> bool:
+    def _may_reject_status(self, state: ClusterState, workload: Workload, status: JobStatus, pods: list[int]) -> bool:
         """Return True if the API server would reject a status update that counts a failed pod before a back-off.
 
         Some versions report 0 active pods during a back-off, which is invalid while a pod is Ready (kubernetes#139428).
@@ -202,12 +204,12 @@ class Job:
             and any(state.pod_ready[pod] and is_active(state, pod) for pod in pods)
         )
 
-    def _second_s(self, time_s: float) -> float:
+    def _to_api_time_s(self, time_s: float) -> float:
         """Round a simulation time down to a whole Unix second, as API timestamps are."""
         fraction_s = self.began_unix_s % 1
         return math.floor(fraction_s + time_s + TOLERANCE_S) - fraction_s if math.isfinite(time_s) else time_s
 
-    def _tell(self, state: ClusterState, job: int, reason: str, message: str, now: float, related: str = "") -> None:
+    def _emit(self, state: ClusterState, job: int, reason: str, message: str, now: float, related: str = "") -> None:
         controller = state.owners[job]
         state.emit(Event(now, "Job", controller.key, reason, message, related=related))
 
@@ -231,7 +233,7 @@ class Job:
         """Set the Job's interim condition, FailureTarget or SuccessCriteriaMet."""
         self.statuses[job].end = end
         if self.control_plane.job_end_waits_for_pods:
-            self._tell(
+            self._emit(
                 state, job, SUCCESS_CRITERIA_MET if end.succeeded else FAILURE_TARGET, end.message, now, end.reason
             )
 
@@ -241,27 +243,27 @@ class Job:
         A pod on a failed node can therefore keep its Job from finishing.
         """
         assert status.end is not None
-        count_the_rest(status)
+        count_remaining_pods(status)
         running = [pod for pod in pods if state.pod_exists[pod] and state.pod_phase[pod] <= PHASE_RUNNING]
         self._delete(state, [pod for pod in running if not state.pod_terminating[pod]], now)
         if running and self.control_plane.job_end_waits_for_pods:
             return
         status.ended_s, status.complete = now, status.end.succeeded
         reason, message = ("Completed", "Job completed") if status.complete else (status.end.reason, status.end.message)
-        self._tell(state, job, reason, message, now)
+        self._emit(state, job, reason, message, now)
         self.queue.forget(job)
-        state.revise(job)
+        state.touch_owner(job)
 
     def _expire(self, state: ClusterState, job: int, ended_s: float, now: float) -> None:
         """Delete a finished Job once ``ttlSecondsAfterFinished`` has passed (pkg/controller/ttlafterfinished)."""
         ttl_s = state.owners[job].workload.ttl_s
         if ttl_s is None:
             return
-        expires_s = self._second_s(ended_s) + ttl_s
+        expires_s = self._to_api_time_s(ended_s) + ttl_s
         if now < expires_s - TOLERANCE_S:
             self.queue.add(job, expires_s)
         else:
-            state.disown(job)
+            state.delete_owner(job)
 
     # ---- pod management -----------------------------------------------------------------------------------------
 
@@ -277,7 +279,7 @@ class Job:
         _release_replaced(state, status, active)
         desired = 0 if workload.suspend else _desired_pods(workload, len(active), status.succeeded)
         waits = False
-        if surplus := _surplus(state, workload, active, desired, key=lambda pod: self._advance(state, pod)):
+        if surplus := _surplus(state, workload, active, desired, key=lambda pod: self._rank_pod(state, pod)):
             for pod in surplus:
                 status.pods.pop(pod, None)
             status.counted.update(surplus)
@@ -289,10 +291,10 @@ class Job:
             allowed = self._without_back_off(state, job, indexes, now)
             self._create(state, job, allowed, now)
             waits = bool(indexes) and not allowed
-        self._follow_suspension(state, job, status, now)
+        self._sync_suspension(state, job, status, now)
         return waits
 
-    def _advance(self, state: ClusterState, pod: int) -> Advance:
+    def _rank_pod(self, state: ClusterState, pod: int) -> PodRank:
         """Return a sort key that puts the least advanced pod first.
 
         This follows ActivePods.Less in kubernetes pkg/controller/controller_utils.go. Times are compared in whole
@@ -303,32 +305,32 @@ class Job:
             bool(state.pod_node[pod] != PENDING),
             int(state.pod_phase[pod]),
             ready,
-            -self._second_s(float(state.pod_ready_since_s[pod])) if ready else 0.0,
+            -self._to_api_time_s(float(state.pod_ready_since_s[pod])) if ready else 0.0,
             -int(state.pod_restarts[pod]),
-            -self._second_s(float(state.pod_created_s[pod])),
+            -self._to_api_time_s(float(state.pod_created_s[pod])),
         )
         return stages, self._new_uid(pod), -pod
 
-    def _follow_suspension(self, state: ClusterState, job: int, status: JobStatus, now: float) -> None:
+    def _sync_suspension(self, state: ClusterState, job: int, status: JobStatus, now: float) -> None:
         """Update the Suspended condition. Resuming a Job restarts its deadline."""
         workload = state.owners[job].workload
         if workload.suspend == status.suspended:
             return
         status.suspended = workload.suspend
-        status.started_s = None if workload.suspend else self._second_s(now)
+        status.started_s = None if workload.suspend else self._to_api_time_s(now)
         reason, message = ("Suspended", "Job suspended") if workload.suspend else ("Resumed", "Job resumed")
-        self._tell(state, job, reason, message, now)
+        self._emit(state, job, reason, message, now)
         self.queue.add(job, now + BATCH_PERIOD_S)
 
     def _without_back_off(self, state: ClusterState, job: int, indexes: list[int], now: float) -> list[int]:
         """Return the *indexes* that are not in back-off. If all are, queue a sync for when the first one expires."""
-        allowed_s = [self._allowed_s(state, job, index, now) for index in indexes]
+        allowed_s = [self._backoff_end_s(state, job, index, now) for index in indexes]
         allowed = [index for index, time_s in zip(indexes, allowed_s, strict=True) if time_s <= now + TOLERANCE_S]
         if indexes and not allowed:
             self.queue.add(job, max(min(allowed_s), now + BATCH_PERIOD_S))
         return allowed
 
-    def _allowed_s(self, state: ClusterState, job: int, index: int, now: float) -> float:
+    def _backoff_end_s(self, state: ClusterState, job: int, index: int, now: float) -> float:
         """Return when the Job's exponential back-off ends, or that of *index* with ``backoffLimitPerIndex``.
 
         Return -inf if there is no back-off.
@@ -336,25 +338,25 @@ class Job:
         status = self.statuses[job]
         failures, failed_s = status.failures, status.last_failure_s
         if state.owners[job].workload.job_rules.backoff_limit_per_index is not None:
-            if index not in status.awaiting_successor:
+            if index not in status.awaiting_replacement:
                 return -math.inf
             failures = sum(status.index_failures[index])
-            failed_s = finished_s(state, status.awaiting_successor[index], status.index_failure_s[index], now)
+            failed_s = finished_s(state, status.awaiting_replacement[index], status.index_failure_s[index], now)
         if failures == 0 or math.isinf(failed_s):
             return -math.inf
         backoff_s = self.control_plane.job_backoff_s * 2.0 ** min(failures - 1, 60)
-        return self._second_s(failed_s) + min(self.control_plane.job_backoff_cap_s, backoff_s)
+        return self._to_api_time_s(failed_s) + min(self.control_plane.job_backoff_cap_s, backoff_s)
 
     def _create(self, state: ClusterState, job: int, indexes: list[int], now: float) -> None:
         """Create a pod for each of *indexes*, stopping at the first rejection."""
         for index in indexes:
-            pod = create(state, _new_pod(state, job, index), self.admission, now)
+            pod = try_create_pod(state, _new_pod(state, job, index), self.admission, now)
             if pod is None:
                 self.queue.retry(job, now, state.last_event)
                 return
             self.statuses[job].pods[pod] = math.inf
-            self._tell(state, job, "SuccessfulCreate", f"Created pod: {state.pod_names[pod]}", now)
-        self.queue.refusals.pop(job, None)
+            self._emit(state, job, "SuccessfulCreate", f"Created pod: {state.pod_names[pod]}", now)
+        self.queue.failures.pop(job, None)
 
     def _delete(self, state: ClusterState, pods: list[int], now: float) -> None:
         for pod in pods:
@@ -416,7 +418,7 @@ def _missing_indexes(
 
 
 def _surplus(
-    state: ClusterState, workload: Workload, active: Sequence[int], desired: int, *, key: Callable[[int], Advance]
+    state: ClusterState, workload: Workload, active: Sequence[int], desired: int, *, key: Callable[[int], PodRank]
 ) -> list[int]:
     """Return the *active* pods to delete (activePodsForRemoval).
 
@@ -430,10 +432,10 @@ def _surplus(
 
 def _release_replaced(state: ClusterState, status: JobStatus, active: Sequence[int]) -> None:
     """Release the failed pods whose index is running again or is done (getPodsWithDelayedDeletionPerIndex)."""
-    running = {int(state.pod_ordinal[pod]) for pod in active} if status.awaiting_successor else set()
-    for index in list(status.awaiting_successor):
+    running = {int(state.pod_ordinal[pod]) for pod in active} if status.awaiting_replacement else set()
+    for index in list(status.awaiting_replacement):
         if index in running or index in status.completed_indexes or index in status.failed_indexes:
-            status.counted.add(status.awaiting_successor.pop(index))
+            status.counted.add(status.awaiting_replacement.pop(index))
 
 
 def _is_complete(state: ClusterState, workload: Workload, status: JobStatus, pods: Sequence[int]) -> bool:

@@ -23,12 +23,12 @@ MAX_FAILED_INDEXES = JobEnd(
 )
 
 
-def note_pod(state: ClusterState, status: JobStatus, pod: int, now: float) -> None:
+def track_job_pod(state: ClusterState, status: JobStatus, pod: int, now: float) -> None:
     """Track an uncounted *pod*, and record when its Ready condition became False.
 
     A pod that no kubelet has seen has no Ready condition.
     """
-    if pod in status.counted or pod in status.awaiting_successor.values():
+    if pod in status.counted or pod in status.awaiting_replacement.values():
         return
     if not state.pod_exists[pod]:
         status.pods.setdefault(pod, math.inf)
@@ -66,7 +66,7 @@ def finished_s(state: ClusterState, pod: int, not_ready_s: float, now: float) ->
     return next(time_s for time_s in times_s if math.isfinite(time_s))
 
 
-def end_by_counts(
+def evaluate_job_limits(
     state: ClusterState, workload: Workload, status: JobStatus, pods: Sequence[int], *, is_late: bool
 ) -> JobEnd | None:
     """Return the outcome that the Job's limits and successPolicy imply, or None.
@@ -86,13 +86,13 @@ def end_by_counts(
     return next((JobEnd(True, "SuccessPolicy", f"Matched rules at index {number}") for number in met), None)
 
 
-def count_the_rest(status: JobStatus) -> None:
+def count_remaining_pods(status: JobStatus) -> None:
     """Remove the finalizers of all remaining pods of a decided Job, counting them as failed if the Job failed."""
     assert status.end is not None
     status.failed += 0 if status.end.succeeded else len(status.pods)
-    status.counted.update(status.pods, status.awaiting_successor.values())
+    status.counted.update(status.pods, status.awaiting_replacement.values())
     status.pods.clear()
-    status.awaiting_successor.clear()
+    status.awaiting_replacement.clear()
 
 
 def replaces_only_failed(workload: Workload) -> bool:
@@ -136,7 +136,7 @@ def _count_failure(state: ClusterState, workload: Workload, status: JobStatus, p
     status.failed += rule.action != IGNORE
     status.counted.add(pod)
     if rules.backoff_limit_per_index is not None and index >= 0 and index not in status.completed_indexes:
-        _count_of_index(status, pod, index=index, action=rule.action, limit=rules.backoff_limit_per_index)
+        _count_index_failure(status, pod, index=index, action=rule.action, limit=rules.backoff_limit_per_index)
     if rule.action != FAIL_JOB:
         return None
     status.disrupted |= rule.on_disruption
@@ -148,7 +148,7 @@ def _count_failure(state: ClusterState, workload: Workload, status: JobStatus, p
     return JobEnd(False, "PodFailurePolicy", f"Container {container} for pod {key} {failed} {matched}")
 
 
-def _count_of_index(status: JobStatus, pod: int, *, index: int, action: str, limit: int) -> None:
+def _count_index_failure(status: JobStatus, pod: int, *, index: int, action: str, limit: int) -> None:
     """Count a failure against *index*.
 
     Either the index fails (isIndexFailed) or *pod* keeps its finalizer until replaced.
@@ -158,10 +158,10 @@ def _count_of_index(status: JobStatus, pod: int, *, index: int, action: str, lim
     if action == FAIL_INDEX or (action != IGNORE and counted >= limit):
         status.failed_indexes.add(index)
         return
-    if index in status.awaiting_successor:
-        status.counted.add(status.awaiting_successor[index])
+    if index in status.awaiting_replacement:
+        status.counted.add(status.awaiting_replacement[index])
     status.counted.remove(pod)
-    status.awaiting_successor[index], status.index_failure_s[index] = pod, status.last_failure_s
+    status.awaiting_replacement[index], status.index_failure_s[index] = pod, status.last_failure_s
 
 
 def _matches(state: ClusterState, rule: FailureRule, pod: int) -> bool:

@@ -11,11 +11,11 @@ from dataclasses import dataclass, field
 from typing import ClassVar
 
 from gxsim.kube.state.columns import Event
-from gxsim.kube.state.records import CONTROLLERS, TOLERANCE_S, Log
+from gxsim.kube.state.records import CONTROLLERS, TOLERANCE_S, LogCursor
 
 # SyncJobBatchPeriod, DefaultJobApiBackOff and MaxJobApiBackOff in pkg/controller/job/job_controller.go
 BATCH_PERIOD_S = 1.0
-RETRY_S, LONGEST_RETRY_S = 1.0, 60.0
+RETRY_S, MAX_RETRY_S = 1.0, 60.0
 
 
 @dataclass(slots=True)
@@ -23,11 +23,13 @@ class JobQueue:
     """State record of the Job controller's work queue. Each Job is queued once, for its earliest time."""
 
     process: ClassVar[str] = CONTROLLERS
-    pods: Log = field(default_factory=Log)
-    owners: Log = field(default_factory=Log)
+    pods: LogCursor = field(default_factory=LogCursor)
+    owners: LogCursor = field(default_factory=LogCursor)
     due_s: dict[int, float] = field(default_factory=dict)
-    refusals: dict[int, int] = field(default_factory=dict)  # Consecutive syncs in which a pod was rejected.
-    refused: dict[int, Event] = field(default_factory=dict)  # The last rejection, once the back-off is at its maximum.
+    failures: dict[int, int] = field(default_factory=dict)  # Consecutive syncs in which a pod was rejected.
+    failure_events: dict[int, Event] = field(
+        default_factory=dict
+    )  # The last rejection, once the back-off is at its maximum.
     # The pod counts last written to the status, and when.
     written: dict[int, tuple[tuple[int, ...], float]] = field(default_factory=dict)
 
@@ -50,22 +52,22 @@ class JobQueue:
 
     def retry(self, job: int, now: float, event: Event | None) -> None:
         """Requeue *job* with exponential back-off after the rejection in *event*."""
-        failures = self.refusals.get(job, 0)
-        self.refusals[job] = failures + 1
-        backoff_s = min(LONGEST_RETRY_S, RETRY_S * 2.0 ** min(failures, 60))
+        failures = self.failures.get(job, 0)
+        self.failures[job] = failures + 1
+        backoff_s = min(MAX_RETRY_S, RETRY_S * 2.0 ** min(failures, 60))
         self.add(job, now + backoff_s)
-        if event and self.due_s[job] == now + LONGEST_RETRY_S:
-            self.refused[job] = event
+        if event and self.due_s[job] == now + MAX_RETRY_S:
+            self.failure_events[job] = event
 
     def take(self, now: float) -> list[int]:
         """Dequeue and return the Jobs that are due."""
         jobs = [job for job, time_s in self.due_s.items() if time_s <= now + TOLERANCE_S]
         for job in jobs:
             del self.due_s[job]
-            self.refused.pop(job, None)
+            self.failure_events.pop(job, None)
         return jobs
 
     def forget(self, job: int) -> None:
         """Drop the back-off and status of a finished or deleted *job*."""
-        self.refusals.pop(job, None)
+        self.failures.pop(job, None)
         self.written.pop(job, None)

@@ -6,7 +6,7 @@ from gxsim.kube.controllers.admission.pod_control import NewPod
 from gxsim.kube.controllers.workloads.daemon_set import missing_daemons, new_daemon
 from gxsim.kube.controllers.workloads.job import missing_job_pods
 from gxsim.kube.controllers.workloads.replica_set import missing_replicas, new_replica
-from gxsim.kube.controllers.workloads.stateful_set import missing_ordinals, new_ordinal
+from gxsim.kube.controllers.workloads.stateful_set import missing_ordinals, new_stateful_set_pod
 from gxsim.kube.state import ClusterState
 
 MISSING: dict[str, Callable[[ClusterState, int, Sequence[int]], Iterator[NewPod]]] = {
@@ -34,5 +34,5 @@ def next_pod(state: ClusterState, owner: int, ordinal: int = -1, pods: Sequence[
     """
     kind = state.owners[owner].kind
     if kind == "StatefulSet":
-        return new_ordinal(state, owner, ordinal, pods)
+        return new_stateful_set_pod(state, owner, ordinal, pods)
     return new_daemon(state, owner, ordinal) if kind == "DaemonSet" else new_replica(state, owner)

@@ -6,10 +6,10 @@ from dataclasses import replace
 import numpy as np
 
 from gxsim.kube.controllers.admission.admission import Admission
-from gxsim.kube.controllers.admission.pod_control import NewPod, create
-from gxsim.kube.controllers.common.deletion import delete_pod, deletion_order, stored_s
+from gxsim.kube.controllers.admission.pod_control import NewPod, try_create_pod
+from gxsim.kube.controllers.common.deletion import delete_pod, sort_for_deletion, to_api_time_s
 from gxsim.kube.controllers.common.informer import TOLERANCE_S, Informer, WorkQueue
-from gxsim.kube.controllers.common.names import HASH_LABEL, revision_name, suffix, template_hash
+from gxsim.kube.controllers.common.names import HASH_LABEL, pod_name_suffix, revision_name, template_hash
 from gxsim.kube.state import NO_OWNER, PHASE_RUNNING, ClusterState, Owner
 from gxsim.kube.state.workloads import ReplicaSetStatuses
 from gxsim.model.k8s.control_plane import ControlPlane
@@ -36,7 +36,7 @@ class ReplicaSet:
         self.queue = WorkQueue("ReplicaSet", control_plane)
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        self.informer.follow(state)
+        self.informer.sync(state)
         return self.queue.work(state, now, self._sync)
 
     def due(self, state: ClusterState, now: float) -> float:
@@ -64,12 +64,12 @@ class ReplicaSet:
         created, batch = 0, self.control_plane.slow_start_batch
         while created < missing:
             size = min(batch, missing - created)
-            pods = (create(state, new_replica(state, owner), self.admission, now) for _ in range(size))
+            pods = (try_create_pod(state, new_replica(state, owner), self.admission, now) for _ in range(size))
             batch_created = sum(pod is not None for pod in pods)
             created += batch_created
             if batch_created < size:
                 self.queue.retry(state, owner, now)
-                statuses = state.records.take(ReplicaSetStatuses).counts
+                statuses = state.records.get_or_create(ReplicaSetStatuses).counts
                 if statuses.get(owner, (0, 0)) != status:
                     statuses[owner] = status
                     self.queue.add([owner], now)
@@ -81,7 +81,7 @@ class ReplicaSet:
     def _victims(self, state: ClusterState, owner: int, active: list[int], now: float) -> list[int]:
         """Sort the *active* pods in deletion order."""
         related = [pod for pod in self._related(state, owner) if is_active(state, pod)]
-        return deletion_order(state, active, related, now, self.new_uid)
+        return sort_for_deletion(state, active, related, now, self.new_uid)
 
     def _related(self, state: ClusterState, owner: int) -> Iterator[int]:
         """Yield the active pods of all ReplicaSets that have the same controller as *owner*.
@@ -111,7 +111,7 @@ def available_s(state: ClusterState, pod: int, min_ready_s: float) -> float:
     Its ReplicaSet or StatefulSet syncs at that time (FindMinNextPodAvailabilityCheck in kubernetes
     pkg/controller/controller_utils.go). Releases without that function take up to a second longer.
     """
-    return stored_s(state, float(state.pod_ready_since_s[pod])) + min_ready_s
+    return to_api_time_s(state, float(state.pod_ready_since_s[pod])) + min_ready_s
 
 
 def missing_replicas(state: ClusterState, owner: int, pods: Sequence[int]) -> Iterator[NewPod]:
@@ -151,22 +151,22 @@ def next_pod_name(state: ClusterState, owner: int, node: int = -1, *, index: int
     node_name = state.nodes[node].name if node >= 0 else ""
     taken_s = state.cluster.taken_unix_s or 0  # Avoids the pod names in a snapshot that gxsim wrote.
     key = f"{controller.namespace}/{controller.kind}/{controller.name}/{node_name}/{taken_s}"
-    prefix, created = controller.name, state.pods_made(owner, max(node, index))
+    prefix, created = controller.name, state.count_created_pods(owner, max(node, index))
     if index >= 0:
         prefix, key = f"{prefix}-{index}", f"{key}/{index}"
-    while (controller.namespace, name := f"{prefix}-{suffix(key, created)}") in state.names_of_input:
+    while (controller.namespace, name := f"{prefix}-{pod_name_suffix(key, created)}") in state.names_of_input:
         key += "/"
     return name
 
 
-def replica_set_of(
+def build_replica_set(
     state: ClusterState, deployment: int, template: PodTemplate, now: float, *, replicas: int = 0, hashed: str = ""
 ) -> Owner:
     """Build a ReplicaSet of *deployment* for *template*. *hashed* overrides its ``pod-template-hash``."""
     controller = state.owners[deployment]
     hashed = hashed or (revision_name(controller) if template is controller.template else template_hash(template))
     return replace(
-        Owner.of(controller.workload, parent=deployment, created_s=now),
+        Owner.from_workload(controller.workload, parent=deployment, created_s=now),
         kind="ReplicaSet",
         name=f"{controller.name}-{hashed}",
         template=replace(template, labels={**template.labels, HASH_LABEL: hashed}),

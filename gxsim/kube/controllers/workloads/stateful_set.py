@@ -6,12 +6,12 @@ from dataclasses import replace
 from functools import lru_cache
 
 from gxsim.kube.controllers.admission.admission import Admission
-from gxsim.kube.controllers.admission.pod_control import NewPod, create
+from gxsim.kube.controllers.admission.pod_control import NewPod, try_create_pod
 from gxsim.kube.controllers.common.deletion import delete_pod
 from gxsim.kube.controllers.common.informer import Informer, WorkQueue
 from gxsim.kube.controllers.common.names import REVISION_LABEL, template_hash
-from gxsim.kube.controllers.volume.ephemeral_claims import claim_from
-from gxsim.kube.controllers.workloads.deployment import resolve
+from gxsim.kube.controllers.volume.ephemeral_claims import claim_from_template
+from gxsim.kube.controllers.workloads.deployment import resolve_int_or_percent
 from gxsim.kube.controllers.workloads.replica_set import available_s, is_available
 from gxsim.kube.state import PHASE_RUNNING, ClusterState, Owner
 from gxsim.kube.state.workloads import ScaledDown
@@ -31,7 +31,7 @@ class StatefulSet:
         self.follows_max_unavailable = control_plane.max_unavailable_stateful_set
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
-        self.informer.follow(state)
+        self.informer.sync(state)
         return self.queue.work(state, now, self._sync)
 
     def due(self, state: ClusterState, now: float) -> float:
@@ -54,7 +54,7 @@ class StatefulSet:
                 if not self._create(state, owner, ordinal, now):
                     return changed
                 changed = True
-            if pod is None or not self._healthy(state, owner, pod, now):
+            if pod is None or not self._is_healthy(state, owner, pod, now):
                 waiting = True
                 if ordered:
                     return changed
@@ -64,7 +64,7 @@ class StatefulSet:
             return changed
         return self._update(state, owner, pods, now, waiting=waiting)
 
-    def _healthy(self, state: ClusterState, owner: int, pod: int, now: float) -> bool:
+    def _is_healthy(self, state: ClusterState, owner: int, pod: int, now: float) -> bool:
         """Return True if *pod* is available and not terminating. If it is only within minReadySeconds, queue a sync."""
         min_ready_s = state.owners[owner].workload.min_ready_s
         if state.pod_terminating[pod] or not state.pod_ready[pod]:
@@ -75,8 +75,8 @@ class StatefulSet:
         return False
 
     def _create(self, state: ClusterState, owner: int, ordinal: int, now: float) -> bool:
-        pod = new_ordinal(state, owner, ordinal, self.informer.pods_of(owner))
-        if create(state, pod, self.admission, now) is None:
+        pod = new_stateful_set_pod(state, owner, ordinal, self.informer.pods_of(owner))
+        if try_create_pod(state, pod, self.admission, now) is None:
             self.queue.retry(state, owner, now)
             return False
         self.queue.forget(owner)
@@ -88,7 +88,7 @@ class StatefulSet:
         if stateful_set.workload.claims_when_scaled != "Delete":
             return False
         desired = set(stateful_set.ordinals)
-        surplus = state.records.take(ScaledDown).ordinals.setdefault(owner, set())
+        surplus = state.records.get_or_create(ScaledDown).ordinals.setdefault(owner, set())
         surplus -= desired
         gone = surplus - pods.keys()
         for ordinal in sorted(gone):
@@ -107,7 +107,7 @@ class StatefulSet:
         """
         if not ordered:
             return self._delete_all(state, pods, now)
-        unhealthy = [pod for pod in pods if not self._healthy(state, owner, pod, now)]
+        unhealthy = [pod for pod in pods if not self._is_healthy(state, owner, pod, now)]
         waits = len(unhealthy) > 1 and unhealthy[0] == pods[0]
         return not waits and self._delete_all(state, pods[:1], now)
 
@@ -118,7 +118,7 @@ class StatefulSet:
             return False
         first = stateful_set.workload.first_ordinal + (stateful_set.workload.partition or 0)
         if self.follows_max_unavailable:
-            return self._update_several(state, owner, pods, now, first=first)
+            return self._update_with_max_unavailable(state, owner, pods, now, first=first)
         for ordinal in [ordinal for ordinal in reversed(stateful_set.ordinals) if ordinal >= first]:
             pod = pods.get(ordinal)
             if pod is None:
@@ -128,21 +128,25 @@ class StatefulSet:
             if not current and not state.pod_terminating[pod]:
                 delete_pod(state, pod, now)
                 return True
-            if not self._healthy(state, owner, pod, now):
+            if not self._is_healthy(state, owner, pod, now):
                 return False
         if not stateful_set.workload.partition:  # completeRollingUpdate
             stateful_set.current_template = None
         return False
 
-    def _update_several(self, state: ClusterState, owner: int, pods: dict[int, int], now: float, *, first: int) -> bool:
+    def _update_with_max_unavailable(
+        self, state: ClusterState, owner: int, pods: dict[int, int], now: float, *, first: int
+    ) -> bool:
         """Run one rolling update step with ``maxUnavailable``, for ordinals of at least *first*.
 
         Unavailable old pods are deleted at once. Source: updateStatefulSetAfterInvariantEstablished in
         stateful_set_control.go, and getStatefulSetMaxUnavailable in stateful_set_utils.go.
         """
         stateful_set = state.owners[owner]
-        max_unavailable = max(1, resolve(stateful_set.workload.max_unavailable, stateful_set.replicas, math.floor))
-        unavailable = {pod for pod in pods.values() if not self._healthy(state, owner, pod, now)}
+        max_unavailable = max(
+            1, resolve_int_or_percent(stateful_set.workload.max_unavailable, stateful_set.replicas, math.floor)
+        )
+        unavailable = {pod for pod in pods.values() if not self._is_healthy(state, owner, pod, now)}
         revision = revision_label(stateful_set)
         old = [
             pod
@@ -173,12 +177,12 @@ def missing_ordinals(state: ClusterState, owner: int, pods: Sequence[int]) -> It
     ordered = state.owners[owner].workload.pod_management_policy != "Parallel"
     for ordinal in state.owners[owner].ordinals:
         if ordinal not in present:
-            yield new_ordinal(state, owner, ordinal, pods)
+            yield new_stateful_set_pod(state, owner, ordinal, pods)
         elif ordered and not state.pod_ready[present[ordinal]]:
             return
 
 
-def new_ordinal(state: ClusterState, owner: int, ordinal: int, pods: Sequence[int]) -> NewPod:
+def new_stateful_set_pod(state: ClusterState, owner: int, ordinal: int, pods: Sequence[int]) -> NewPod:
     """Build the pod with this *ordinal* for a StatefulSet that has *pods*."""
     stateful_set = state.owners[owner]
     return NewPod(
@@ -254,6 +258,6 @@ def revision_label(stateful_set: Owner, template: PodTemplate | None = None) -> 
 def _missing_claims(state: ClusterState, stateful_set: Owner, ordinal: int) -> Iterator[Claim]:
     """Yield the PVCs of one ordinal that do not exist yet. They outlive the pod."""
     for template, name in zip(stateful_set.workload.claim_templates, _claim_names(stateful_set, ordinal), strict=True):
-        claim = claim_from(state, template, stateful_set.namespace, name)
+        claim = claim_from_template(state, template, stateful_set.namespace, name)
         if claim.key not in state.storage.claims:
             yield claim

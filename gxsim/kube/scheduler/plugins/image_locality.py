@@ -24,12 +24,12 @@ class ImageLocality(TemplateScore):
         """Return the template's image names, or None if no node has any of them."""
         if not self._images:
             return None
-        names = _names(template)
+        names = _image_names(template)
         return None if self._images.keys().isdisjoint(names) else names
 
     def score(self, template: PodTemplate) -> NDArray[np.int64]:
         """Return each node's score from 0 to 100. It needs no normalization."""
-        exists, names = self._nodes.state.node_exists, _names(template)
+        exists, names = self._nodes.state.node_exists, _image_names(template)
         total_bytes = np.zeros(self._nodes.count, np.int64)
         images = [self._images[name] for name in names if name in self._images]
         if not images:
@@ -43,10 +43,12 @@ class ImageLocality(TemplateScore):
         return 100 * (clamped - MIN_BYTES) // (max_bytes - MIN_BYTES)
 
 
-def _names(template: PodTemplate) -> tuple[str, ...]:
-    return tuple([normalised(container.image) for container in (*template.init_containers, *template.containers)])
+def _image_names(template: PodTemplate) -> tuple[str, ...]:
+    return tuple(
+        [normalize_image_name(container.image) for container in (*template.init_containers, *template.containers)]
+    )
 
 
-def normalised(image: str) -> str:
+def normalize_image_name(image: str) -> str:
     """Append ``:latest`` to an image name without a tag. The registry is left unchanged."""
     return image if image.rfind(":") > image.rfind("/") else f"{image}:latest"

@@ -8,20 +8,27 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.kube.scheduler.binding_log import Increment, PodTally, TallyGroup
 from gxsim.kube.scheduler.plugin import (
     NODE_CHANGED,
     POD_ADDED,
     POD_REMOVED,
+    BatchScore,
     Demand,
+    FilterContext,
     Handle,
-    Outlook,
     PodFilter,
     PodScore,
-    Situation,
 )
-from gxsim.kube.scheduler.requested_resources import Addend, Tallies, Tally
-from gxsim.kube.scheduler.signatures import HeldTerm
-from gxsim.kube.scheduler.status import UNRESOLVABLE, UNSCHEDULABLE, Refusal, Rows, Verdict, first_of
+from gxsim.kube.scheduler.signatures import ResolvedTerm
+from gxsim.kube.scheduler.status import (
+    UNRESOLVABLE,
+    UNSCHEDULABLE,
+    FilterVerdict,
+    Rejection,
+    Rows,
+    first_rejection_verdict,
+)
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.pod import PodAffinityTerm, PodTemplate
 from gxsim.util.kernels.normalise import bounds, by_range
@@ -29,14 +36,14 @@ from gxsim.util.kernels.normalise import bounds, by_range
 _MAX_PREPARED = 512
 
 
-class Codes(NamedTuple):
+class DomainCodes(NamedTuple):
     """Each node's counter index for one topology key: its domain, and 0 in ``keyed`` if it has one (else -1)."""
 
     domains: NDArray[np.intp]
     keyed: NDArray[np.intp]
 
 
-class Terms:
+class AffinityTerms:
     """Matches affinity terms to pods and maps nodes to topology domains.
 
     It is separate from the plugin because a reference cycle with the tallies would keep every trial state in memory.
@@ -44,34 +51,34 @@ class Terms:
 
     def __init__(self, handle: Handle):
         self._nodes, self._profile = handle.nodes, handle.profile
-        self.journal = handle.requested_resources
-        self.signatures = handle.requested_resources.signatures
-        self._codes: dict[str, Codes] = {}
+        self.journal = handle.bindings
+        self.signatures = handle.bindings.signatures
+        self._codes: dict[str, DomainCodes] = {}
 
     def forget(self) -> None:
         """Drop the cached domains, because the nodes changed."""
         self._codes.clear()
 
-    def codes(self, key: str) -> Codes:
+    def codes(self, key: str) -> DomainCodes:
         """Return each node's domain for the topology *key*. Deleted nodes have none."""
         if key not in self._codes:
             domains = np.where(self._nodes.state.node_exists, self._nodes.topology(key).codes, -1)
-            self._codes[key] = Codes(domains, np.minimum(domains, 0))
+            self._codes[key] = DomainCodes(domains, np.minimum(domains, 0))
         return self._codes[key]
 
     def zeros(self, key: str) -> NDArray[np.int64]:
         """Return zeroed counters for the domains of *key*, plus one spare slot."""
         return np.zeros(self._nodes.topology(key).size + 1, np.int64)
 
-    def of(self, signature: int) -> list[HeldTerm]:
+    def for_signature(self, signature: int) -> list[ResolvedTerm]:
         """Return the affinity and anti-affinity terms of the pods with this *signature*."""
-        return [self.signatures.terms[term_id] for term_id in self.signatures.terms_of[signature]]
+        return [self.signatures.terms[term_id] for term_id in self.signatures.term_ids[signature]]
 
     def matches(self, term: PodAffinityTerm, other: PodTemplate) -> bool:
         """Return True if the resolved *term* selects pods of the template *other*."""
         return self._in_namespaces(term, other.namespace) and term.selects({}, other.labels)
 
-    def weight(self, held: HeldTerm) -> int | None:
+    def weight(self, held: ResolvedTerm) -> int | None:
         """Return the score that an existing pod's term adds for a pod that it selects, or None if it is unscored."""
         if not held.required:
             return held.sign * held.term.weight
@@ -82,10 +89,10 @@ class Terms:
         return term.covers(namespace, self._nodes.state.cluster.namespaces.get(namespace, {}))
 
 
-class DomainTally(Tally):
+class DomainTally(PodTally):
     """Pod counts per domain, by topology key. A key appears once a signature is known to count for it."""
 
-    def __init__(self, terms: Terms, among: list[list[int]]):
+    def __init__(self, terms: AffinityTerms, among: list[list[int]]):
         super().__init__(terms.journal, among)
         self._terms = terms
         self.counts: dict[str, NDArray[np.int64]] = {}
@@ -96,48 +103,48 @@ class DomainTally(Tally):
         """True if a pod is counted in any domain."""
         return bool(self._keyed[0])
 
-    def _add(self, key: str, weight: int) -> tuple[Addend, Addend]:
+    def _add(self, key: str, weight: int) -> tuple[Increment, Increment]:
         if key not in self.counts:
             self.counts[key] = self._terms.zeros(key)
         domains, keyed = self._terms.codes(key)
-        return Addend(self.counts[key], domains, weight), Addend(self._keyed, keyed, 1)
+        return Increment(self.counts[key], domains, weight), Increment(self._keyed, keyed, 1)
 
 
-class Meant(DomainTally):
+class MatchingPods(DomainTally):
     """Counts the pods that match all of the *selecting* terms, once per term."""
 
-    def __init__(self, terms: Terms, selecting: tuple[PodAffinityTerm, ...]):
+    def __init__(self, terms: AffinityTerms, selecting: tuple[PodAffinityTerm, ...]):
         super().__init__(terms, terms.signatures.for_terms(selecting))
-        self._meaning = selecting
-        self._each: tuple[Addend, ...] = ()
+        self._selecting = selecting
+        self._each: tuple[Increment, ...] = ()
 
-    def addends(self, signature: int) -> tuple[Addend, ...]:
-        for term in self._meaning:
+    def increments(self, signature: int) -> tuple[Increment, ...]:
+        for term in self._selecting:
             if not self._terms.matches(term, self._templates[signature]):
                 return ()
         if not self._each:
-            self._each = tuple([addend for term in self._meaning for addend in self._add(term.topology_key, 1)])
+            self._each = tuple([addend for term in self._selecting for addend in self._add(term.topology_key, 1)])
         return self._each
 
 
-class Holders(DomainTally):
+class TermOwners(DomainTally):
     """Counts the pods that have certain terms. *weights* maps each term ID to its weight."""
 
-    def __init__(self, terms: Terms, weights: dict[int, int]):
+    def __init__(self, terms: AffinityTerms, weights: dict[int, int]):
         super().__init__(terms, [terms.signatures.holders[term_id] for term_id in weights])
         self._weights = weights
-        self._by_places: dict[tuple[int, ...], tuple[Addend, ...]] = {}
+        self._by_term_ids: dict[tuple[int, ...], tuple[Increment, ...]] = {}
 
-    def addends(self, signature: int) -> tuple[Addend, ...]:
+    def increments(self, signature: int) -> tuple[Increment, ...]:
         signatures, weights = self._terms.signatures, self._weights
-        term_ids = tuple([term_id for term_id in signatures.terms_of[signature] if term_id in weights])
-        if term_ids not in self._by_places:
+        term_ids = tuple([term_id for term_id in signatures.term_ids[signature] if term_id in weights])
+        if term_ids not in self._by_term_ids:
             pairs = [self._add(signatures.terms[term_id].term.topology_key, weights[term_id]) for term_id in term_ids]
-            self._by_places[term_ids] = tuple(chain(*pairs))
-        return self._by_places[term_ids]
+            self._by_term_ids[term_ids] = tuple(chain(*pairs))
+        return self._by_term_ids[term_ids]
 
 
-class Neighbours(Tallies):
+class AffinityCounts(TallyGroup):
     """The tallies of the existing pods that affect the scheduling of one signature.
 
     ``affinity`` counts the pods that match all of its required affinity terms, and ``anti_affinity`` those that match a
@@ -148,9 +155,9 @@ class Neighbours(Tallies):
     def __init__(
         self,
         *,
-        affinity: Meant | None,
-        anti_affinity: list[Meant],
-        existing_anti_affinity: list[Holders],
+        affinity: MatchingPods | None,
+        anti_affinity: list[MatchingPods],
+        existing_anti_affinity: list[TermOwners],
         preference: list[tuple[DomainTally, int]],
     ):
         self.affinity, self.preference = affinity, preference
@@ -177,62 +184,64 @@ class InterPodAffinity(PodFilter, PodScore):
     def __init__(self, handle: Handle):
         self._nodes = handle.nodes
         self._profile = handle.profile
-        self._neighbours: dict[tuple[int, int], Neighbours] = {}  # Keyed by (signature, number of known terms).
-        self._meant: dict[tuple[PodAffinityTerm, ...], Meant] = {}
-        self._holders: dict[Hashable, Holders] = {}
-        self._terms = Terms(handle)
+        self._neighbours: dict[tuple[int, int], AffinityCounts] = {}  # Keyed by (signature, number of known terms).
+        self._matching: dict[tuple[PodAffinityTerm, ...], MatchingPods] = {}
+        self._holders: dict[Hashable, TermOwners] = {}
+        self._terms = AffinityTerms(handle)
 
     def forget(self) -> None:
         """Drop all tallies, because the nodes changed."""
         self._neighbours.clear()
-        self._meant.clear()
+        self._matching.clear()
         self._holders.clear()
         self._terms.forget()
 
-    def prepare(self, demand: Demand) -> Neighbours | None:
+    def prepare(self, demand: Demand) -> AffinityCounts | None:
         """Return the tallies for *demand*, or None if it has no terms and no other pod's term can match it."""
         signatures = self._terms.signatures
         if not signatures.terms:
             return None
-        candidate_terms = signatures.meaning(demand.template)
-        if not signatures.terms_of[demand.signature] and not candidate_terms:
+        candidate_terms = signatures.candidate_terms(demand.template)
+        if not signatures.term_ids[demand.signature] and not candidate_terms:
             return None
         key = (demand.signature, len(signatures.terms))
         if key not in self._neighbours:
-            for cache in (self._neighbours, self._meant, self._holders):
+            for cache in (self._neighbours, self._matching, self._holders):
                 if len(cache) >= _MAX_PREPARED:
                     cache.clear()  # Demands keep the tallies that they still use.
-            self._neighbours[key] = self._neighbours_of(demand, candidate_terms)
+            self._neighbours[key] = self._build_counts(demand, candidate_terms)
         return self._neighbours[key]
 
-    def may_refuse(self, demand: Demand) -> bool:
-        neighbours: Neighbours = demand.prepared[self.name]
+    def can_reject(self, demand: Demand) -> bool:
+        neighbours: AffinityCounts = demand.prepared[self.name]
         return bool(neighbours.affinity or neighbours.anti_affinity or neighbours.existing_anti_affinity)
 
-    def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
-        neighbours: Neighbours = demand.prepared[self.name]
-        rejected: dict[Refusal, NDArray[np.bool_]] = {}
+    def filter(self, demand: Demand, rows: Rows, situation: FilterContext) -> FilterVerdict | None:
+        neighbours: AffinityCounts = demand.prepared[self.name]
+        rejected: dict[Rejection, NDArray[np.bool_]] = {}
         if neighbours.affinity:
             reason = Constraint.POD_AFFINITY
-            rejected[Refusal.of(self.name, UNRESOLVABLE, reason)] = self._unmet(demand, neighbours.affinity, rows)
+            rejected[Rejection.of(self.name, UNRESOLVABLE, reason)] = self._violates_affinity(
+                demand, neighbours.affinity, rows
+            )
         for tallies, reason in (
             (neighbours.anti_affinity, Constraint.POD_ANTI_AFFINITY),
             (neighbours.existing_anti_affinity, Constraint.EXISTING_POD_ANTI_AFFINITY),
         ):
             if not all(tally.inert for tally in tallies):
-                rejected[Refusal.of(self.name, UNSCHEDULABLE, reason)] = self._any(tallies, rows)
-        return first_of(rejected) if rejected else None
+                rejected[Rejection.of(self.name, UNSCHEDULABLE, reason)] = self._has_pod_in_domain(tallies, rows)
+        return first_rejection_verdict(rejected) if rejected else None
 
     def score(self, demand: Demand, feasible: NDArray[np.bool_]) -> NDArray[np.int64] | None:
         """Return scores from 0 to 100 over the *feasible* nodes, or None if no term matches a pod."""
-        neighbours: Neighbours = demand.prepared[self.name]
+        neighbours: AffinityCounts = demand.prepared[self.name]
         if not neighbours.touched or self._skips(demand.template):
             return None
         raw = self._raw(neighbours)
         return by_range(raw, *bounds(raw, feasible))
 
     def pods_per_node(self, demand: Demand) -> float:
-        required = [held for held in self._about_itself(demand) if held.required]
+        required = [held for held in self._self_matching_terms(demand) if held.required]
         affinity_keys, anti_affinity_keys = (
             [held.term.topology_key for held in required if held.sign == sign] for sign in (1, -1)
         )
@@ -240,11 +249,11 @@ class InterPodAffinity(PodFilter, PodScore):
             return 0
         return 1 if anti_affinity_keys else math.inf
 
-    def outlooks(self, demand: Demand, feasible: NDArray[np.bool_]) -> tuple[Outlook, ...] | None:
-        neighbours: Neighbours = demand.prepared[self.name]
+    def batch_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> tuple[BatchScore, ...] | None:
+        neighbours: AffinityCounts = demand.prepared[self.name]
         self_terms = [  # A preferred term counts in both directions.
             (self._nodes.topology(held.term.topology_key), weight if held.required else 2 * weight)
-            for held in self._about_itself(demand)
+            for held in self._self_matching_terms(demand)
             if (weight := self._terms.weight(held)) is not None
         ]
         if self._skips(demand.template) or not (self_terms or neighbours.touched):
@@ -254,18 +263,18 @@ class InterPodAffinity(PodFilter, PodScore):
         raw, step = self._raw(neighbours), np.zeros(self._nodes.count, np.int64)
         for topology, weight in self_terms:
             step += weight * (topology.codes >= 0)
-        return (Outlook(feasible, lambda rows, further: raw[rows] + further * step[rows], by_range),)
+        return (BatchScore(feasible, lambda rows, further: raw[rows] + further * step[rows], by_range),)
 
-    def _neighbours_of(self, demand: Demand, candidate_terms: list[list[int]]) -> Neighbours:
+    def _build_counts(self, demand: Demand, candidate_terms: list[list[int]]) -> AffinityCounts:
         """Build the tallies for *demand*. *candidate_terms* lists the IDs of other pods' terms that may match it.
 
         The terms in one list are counted together. A pod therefore reads few tallies, and workloads with a common label
         share one.
         """
-        terms, pod_terms = self._terms, self._terms.of(demand.signature)
+        terms, pod_terms = self._terms, self._terms.for_signature(demand.signature)
         affinity_terms = tuple([term for term, sign, required in pod_terms if required and sign > 0])
         preference: list[tuple[DomainTally, int]] = [
-            (self._meant_by(term), sign * term.weight) for term, sign, required in pod_terms if not required
+            (self._pods_matching(term), sign * term.weight) for term, sign, required in pod_terms if not required
         ]
         existing = []
         for term_ids in candidate_terms:
@@ -279,47 +288,51 @@ class InterPodAffinity(PodFilter, PodScore):
                 elif (weight := terms.weight(held)) is not None:
                     scored[term_id] = weight
             if repelling:
-                existing.append(self._holders_of(repelling))
+                existing.append(self._pods_with_terms(repelling))
             if scored:
-                preference.append((self._holders_of(scored), 1))
-        return Neighbours(
-            affinity=self._meant_by(*affinity_terms) if affinity_terms else None,
-            anti_affinity=[self._meant_by(term) for term, sign, required in pod_terms if required and sign < 0],
+                preference.append((self._pods_with_terms(scored), 1))
+        return AffinityCounts(
+            affinity=self._pods_matching(*affinity_terms) if affinity_terms else None,
+            anti_affinity=[self._pods_matching(term) for term, sign, required in pod_terms if required and sign < 0],
             existing_anti_affinity=existing,
             preference=preference,
         )
 
-    def _meant_by(self, *selecting: PodAffinityTerm) -> Meant:
-        tally = self._meant.get(selecting)
+    def _pods_matching(self, *selecting: PodAffinityTerm) -> MatchingPods:
+        tally = self._matching.get(selecting)
         if tally is None:
-            tally = self._meant[selecting] = Meant(self._terms, selecting)
+            tally = self._matching[selecting] = MatchingPods(self._terms, selecting)
         return tally
 
-    def _holders_of(self, weights: dict[int, int]) -> Holders:
+    def _pods_with_terms(self, weights: dict[int, int]) -> TermOwners:
         key = tuple(weights)
         if key not in self._holders:
-            self._holders[key] = Holders(self._terms, weights)
+            self._holders[key] = TermOwners(self._terms, weights)
         return self._holders[key]
 
-    def _about_itself(self, demand: Demand) -> list[HeldTerm]:
+    def _self_matching_terms(self, demand: Demand) -> list[ResolvedTerm]:
         """Return the terms of *demand* that select its own pods."""
-        return [held for held in self._terms.of(demand.signature) if self._terms.matches(held.term, demand.template)]
+        return [
+            held
+            for held in self._terms.for_signature(demand.signature)
+            if self._terms.matches(held.term, demand.template)
+        ]
 
     def _skips(self, template: PodTemplate) -> bool:
         preferred_terms = template.pod_affinity.preferred or template.pod_anti_affinity.preferred
         return self._profile.ignore_preferred_terms_of_existing_pods and not preferred_terms
 
-    def _raw(self, neighbours: Neighbours) -> NDArray[np.int64]:
+    def _raw(self, neighbours: AffinityCounts) -> NDArray[np.int64]:
         """Return each node's raw score, the summed weights of the scored terms matched in its domains."""
         raw = np.zeros(self._nodes.count, np.int64)
         for tally, factor in neighbours.preference:
             for key, weights in tally.counts.items():
                 topology = self._nodes.topology(key)
-                part = topology.spread_out(weights if factor == 1 else factor * weights)
+                part = topology.per_node(weights if factor == 1 else factor * weights)
                 raw += part if topology.complete else np.where(topology.codes < 0, 0, part)
         return raw
 
-    def _any(self, tallies: Iterable[DomainTally], rows: Rows) -> NDArray[np.bool_]:
+    def _has_pod_in_domain(self, tallies: Iterable[DomainTally], rows: Rows) -> NDArray[np.bool_]:
         """Return a mask of the node *rows* that share a domain with a pod counted in *tallies*."""
         matching = np.zeros(len(self._nodes.rank[rows]), bool)
         for tally in tallies:
@@ -329,14 +342,14 @@ class InterPodAffinity(PodFilter, PodScore):
                 matching |= occupied[self._nodes.topology(key).codes[rows]]
         return matching
 
-    def _unmet(self, demand: Demand, affinity: Meant, rows: Rows) -> NDArray[np.bool_]:
+    def _violates_affinity(self, demand: Demand, affinity: MatchingPods, rows: Rows) -> NDArray[np.bool_]:
         """Return a mask of the node *rows* that lack a topology key or a matching pod for a required affinity term.
 
         As a special case, the first pod of a group with affinity to itself passes although no pod matches yet.
         """
         matching = np.ones(len(self._nodes.rank[rows]), bool)
         keyed = np.ones(len(matching), bool)
-        terms = [term for term, sign, required in self._terms.of(demand.signature) if required and sign > 0]
+        terms = [term for term, sign, required in self._terms.for_signature(demand.signature) if required and sign > 0]
         for term in terms:
             codes = self._nodes.topology(term.topology_key).codes[rows]
             keyed &= codes >= 0

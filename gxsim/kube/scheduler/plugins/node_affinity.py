@@ -7,7 +7,7 @@ from numpy.typing import NDArray
 
 from gxsim.kube.scheduler.nodes import NAME_FIELD, NodeTable
 from gxsim.kube.scheduler.plugin import NODE_CHANGED, Handle, NormalisedTemplateScore, PreFilter, TemplateFilter
-from gxsim.kube.scheduler.status import UNRESOLVABLE, Refusal, Verdict, first_of
+from gxsim.kube.scheduler.status import UNRESOLVABLE, FilterVerdict, Rejection, first_rejection_verdict
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.pod import PodTemplate, PreferredNodeTerm
 from gxsim.model.k8s.selectors import NodeSelector
@@ -41,33 +41,33 @@ class NodeAffinity(PreFilter, TemplateFilter, NormalisedTemplateScore):
             union |= frozenset.intersection(*named)
         return union
 
-    def reject(self, template: PodTemplate) -> Refusal | None:
+    def pre_filter(self, template: PodTemplate) -> Rejection | None:
         """Reject the pod if its terms require contradictory node names."""
         if self.names(template) == frozenset():
-            return Refusal.of(self.name, UNRESOLVABLE, Constraint.CONFLICTING_NODE_AFFINITY)
+            return Rejection.of(self.name, UNRESOLVABLE, Constraint.CONFLICTING_NODE_AFFINITY)
         return None
 
-    def refuse(self, template: PodTemplate) -> Verdict | None:
+    def filter(self, template: PodTemplate) -> FilterVerdict | None:
         rejected = {}
         if self._added is not None:
             reason = Constraint.ENFORCED_NODE_AFFINITY
-            rejected[Refusal.of(self.name, UNRESOLVABLE, reason)] = ~self._nodes.selected_by(self._added)
+            rejected[Rejection.of(self.name, UNRESOLVABLE, reason)] = ~self._nodes.selected_by(self._added)
         matching = required_nodes(self._nodes, template)
         if matching is not None:
             reason = Constraint.NODE_AFFINITY
-            rejected[Refusal.of(self.name, UNRESOLVABLE, reason)] = ~matching
-        return first_of(rejected) if rejected else None
+            rejected[Rejection.of(self.name, UNRESOLVABLE, reason)] = ~matching
+        return first_rejection_verdict(rejected) if rejected else None
 
     def score(self, template: PodTemplate) -> NDArray[np.int64] | None:
         """Return each node's summed weights of matching preferred terms, or None if there are no such terms."""
         terms = (*self._added_preferences, *template.preferred_node_terms)
-        return preference(self._nodes, terms) if terms else None
+        return sum_preferred_weights(self._nodes, terms) if terms else None
 
     def normalise(self, scores: NDArray[np.int64], feasible: NDArray[np.bool_]) -> NDArray[np.int64]:
         return by_maximum(scores, feasible)
 
 
-def preference(nodes: NodeTable, terms: Iterable[PreferredNodeTerm]) -> NDArray[np.int64]:
+def sum_preferred_weights(nodes: NodeTable, terms: Iterable[PreferredNodeTerm]) -> NDArray[np.int64]:
     """Return each node's summed weights of the *terms* that match it."""
     total = np.zeros(nodes.count, np.int64)
     for preferred in terms:

@@ -3,7 +3,7 @@
 from collections.abc import Hashable
 
 from gxsim.kube.scheduler.plugin import NODE_CHANGED, Handle, TemplateFilter
-from gxsim.kube.scheduler.status import UNRESOLVABLE, Verdict, refuse_where
+from gxsim.kube.scheduler.status import UNRESOLVABLE, FilterVerdict, reject_where
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.pod import PodTemplate
 
@@ -20,8 +20,8 @@ class NodeName(TemplateFilter):
     def key(self, template: PodTemplate) -> Hashable:
         return template.node_name
 
-    def refuse(self, template: PodTemplate) -> Verdict | None:
+    def filter(self, template: PodTemplate) -> FilterVerdict | None:
         if not template.node_name:
             return None
         others = ~self._nodes.named([template.node_name])
-        return refuse_where(others, self.name, UNRESOLVABLE, Constraint.NODE_NAME)
+        return reject_where(others, self.name, UNRESOLVABLE, Constraint.NODE_NAME)

@@ -2,10 +2,10 @@
 
 import numpy as np
 
+from gxsim.kube.scheduler.binding_log import BindingLog, Increment, PodTally
 from gxsim.kube.scheduler.nodes import NodeTable
-from gxsim.kube.scheduler.plugin import NODE_CHANGED, POD_REMOVED, Demand, Handle, PodFilter, Situation
-from gxsim.kube.scheduler.requested_resources import Addend, RequestedResources, Tally
-from gxsim.kube.scheduler.status import UNSCHEDULABLE, Rows, Verdict, refuse_where
+from gxsim.kube.scheduler.plugin import NODE_CHANGED, POD_REMOVED, Demand, FilterContext, Handle, PodFilter
+from gxsim.kube.scheduler.status import UNSCHEDULABLE, FilterVerdict, Rows, reject_where
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.pod import HostPort, PodTemplate
 
@@ -18,40 +18,40 @@ class NodePorts(PodFilter):
 
     def __init__(self, handle: Handle):
         self._nodes = handle.nodes
-        self._requested_resources = handle.requested_resources
+        self._bindings = handle.bindings
 
-    def prepare(self, demand: Demand) -> "Collisions | None":
+    def prepare(self, demand: Demand) -> "PortConflicts | None":
         if not demand.template.host_ports:
             return None
-        return Collisions(self._nodes, self._requested_resources, demand.template)
+        return PortConflicts(self._nodes, self._bindings, demand.template)
 
-    def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
-        collisions: Collisions = demand.prepared[self.name]
+    def filter(self, demand: Demand, rows: Rows, situation: FilterContext) -> FilterVerdict | None:
+        collisions: PortConflicts = demand.prepared[self.name]
         reason = Constraint.HOST_PORT
-        return refuse_where(collisions.counts[rows] > 0, self.name, UNSCHEDULABLE, reason)
+        return reject_where(collisions.counts[rows] > 0, self.name, UNSCHEDULABLE, reason)
 
     def pods_per_node(self, demand: Demand) -> float:
         return 1
 
 
-class Collisions(Tally):
+class PortConflicts(PodTally):
     """Counts the pods on each node whose host ports conflict with those of the template."""
 
-    def __init__(self, nodes: NodeTable, bindings: RequestedResources, template: PodTemplate):
+    def __init__(self, nodes: NodeTable, bindings: BindingLog, template: PodTemplate):
         self._template = template
         self._all = np.zeros(nodes.count + 1, np.int64)
         self.counts = self._all[:-1]  # (nodes,)
         self._codes = nodes.rows
         super().__init__(bindings, [bindings.signatures.with_ports])
 
-    def addends(self, signature: int) -> tuple[Addend, ...]:
+    def increments(self, signature: int) -> tuple[Increment, ...]:
         other = self._templates[signature]
-        if any(collide(port, taken) for port in self._template.host_ports for taken in other.host_ports):
-            return (Addend(self._all, self._codes, 1),)
+        if any(ports_conflict(port, taken) for port in self._template.host_ports for taken in other.host_ports):
+            return (Increment(self._all, self._codes, 1),)
         return ()
 
 
-def collide(left: HostPort, right: HostPort) -> bool:
+def ports_conflict(left: HostPort, right: HostPort) -> bool:
     """Return True if two host ports cannot be used on one node. The address 0.0.0.0 conflicts with all others."""
     same_port = (left.protocol, left.port) == (right.protocol, right.port)
     return same_port and (left.ip == right.ip or _ANY in (left.ip, right.ip))

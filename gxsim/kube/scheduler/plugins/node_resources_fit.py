@@ -9,33 +9,33 @@ from gxsim.kube.scheduler.plugin import (
     NODE_CHANGED,
     POD_REMOVED,
     Demand,
+    FilterContext,
     Handle,
-    Load,
+    NodeLoad,
     PodFilter,
     ResourceScore,
-    Situation,
-    rows_of,
+    take_rows,
 )
-from gxsim.kube.scheduler.status import ALL, UNRESOLVABLE, UNSCHEDULABLE, Refusal, Rows, Verdict
+from gxsim.kube.scheduler.status import ALL, UNRESOLVABLE, UNSCHEDULABLE, FilterVerdict, Rejection, Rows
 from gxsim.kube.state import CPU, MEMORY, PODS, RESOURCES
 from gxsim.model.k8s.fit_error import Violation
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.util.kernels import fit
 
 
-class Capacity:
+class ScoringCapacity:
     """Allocatable resources and resource weights, prepared for the scoring kernels."""
 
     def __init__(self, allocatable: NDArray[np.int64], weights: Sequence[int]):
         self._columns = np.asfortranarray(np.maximum(allocatable, 1), np.float64)
         self._weights = fit.weights_for(allocatable, weights)
 
-    def of(self, rows: Rows) -> tuple[NDArray[np.float64], fit.Weights]:
+    def for_rows(self, rows: Rows) -> tuple[NDArray[np.float64], fit.Weights]:
         """Return the capacity of the node *rows*, with 1 for absent resources, and the resource weights."""
         weights = self._weights
         if isinstance(weights.total, np.ndarray):
             weights = fit.Weights(weights.each[rows], weights.total[rows])
-        return rows_of(self._columns, rows), weights
+        return take_rows(self._columns, rows), weights
 
 
 class NodeResourcesFit(PodFilter, ResourceScore):
@@ -47,7 +47,7 @@ class NodeResourcesFit(PodFilter, ResourceScore):
         self._profile = handle.profile
         self._weights = self._profile.scoring_strategy.resources
         self._plain = list(self._weights) == ["cpu", "memory"]
-        self._capacity = Capacity(self._state.allocatable[:, :2], tuple(self._weights.values())[:2])
+        self._capacity = ScoringCapacity(self._state.allocatable[:, :2], tuple(self._weights.values())[:2])
         self._filters = self._profile.filters is None or self.name in self._profile.filters
         # Columns that must fit.
         self.resources = [r for r, name in enumerate(self._state.resources) if not self._ignores(name)]
@@ -73,14 +73,14 @@ class NodeResourcesFit(PodFilter, ResourceScore):
             "/" in resource and group in self._profile.ignored_resource_groups
         )
 
-    def passes(self, demand: Demand, load: Load) -> NDArray[np.bool_] | bool:
+    def passes(self, demand: Demand, load: NodeLoad) -> NDArray[np.bool_] | bool:
         """Return a mask of the nodes in *load* that have enough of every requested resource, or one bool for all.
 
         Resources that the pod does not request may be overcommitted.
         """
         if not self._filters or demand.unknown:
             return not self._filters
-        enough = load.requested <= rows_of(self._state.allocatable, load.rows)
+        enough = load.requested <= take_rows(self._state.allocatable, load.rows)
         if np.count_nonzero(enough) == enough.size:
             return True
         return np.logical_and.reduce(enough[:, list(demand.requested)], axis=1)
@@ -105,7 +105,7 @@ class NodeResourcesFit(PodFilter, ResourceScore):
             for resource in demand.requested
         ]
 
-    def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
+    def filter(self, demand: Demand, rows: Rows, situation: FilterContext) -> FilterVerdict | None:
         """Report every insufficient resource per node. A request above the node's allocatable is unresolvable."""
         requested, allocatable = situation.requested[rows], self._state.allocatable[rows]
         insufficient = np.zeros(len(requested), np.int64)  # One bit per requested resource.
@@ -121,20 +121,20 @@ class NodeResourcesFit(PodFilter, ResourceScore):
             return None
         patterns, codes = _distinct(insufficient * 2 + unresolvable)
         if patterns[0] == 0:
-            return Verdict(codes, tuple(self._refusal(demand, int(p)) for p in patterns[1:]))
-        return Verdict(codes + 1, tuple(self._refusal(demand, int(p)) for p in patterns))
+            return FilterVerdict(codes, tuple(self._rejection(demand, int(p)) for p in patterns[1:]))
+        return FilterVerdict(codes + 1, tuple(self._rejection(demand, int(p)) for p in patterns))
 
-    def _refusal(self, demand: Demand, pattern: int) -> Refusal:
+    def _rejection(self, demand: Demand, pattern: int) -> Rejection:
         """Build the rejection for a bit *pattern*. Bit 0 means unresolvable, and higher bits mark short resources."""
         lacking = [r for bit, r in enumerate(demand.requested) if pattern >> (bit + 1) & 1]
         names = [self._state.resources[r] for r in lacking] + list(demand.unknown)
         violations = map(Violation.insufficient, sorted(names, key=lambda name: name != "pods"))
-        return Refusal(self.name, UNRESOLVABLE if pattern & 1 else UNSCHEDULABLE, tuple(violations))
+        return Rejection(self.name, UNRESOLVABLE if pattern & 1 else UNSCHEDULABLE, tuple(violations))
 
-    def score_with(self, demand: Demand, load: Load) -> NDArray[np.float64]:
+    def score_with(self, demand: Demand, load: NodeLoad) -> NDArray[np.float64]:
         """Return an integer score from 0 to 100 for each node in *load*, using the profile's scoring strategy."""
         if self._plain:
-            return self._by_strategy(load.scored_requested, *self._capacity.of(load.rows))
+            return self._by_strategy(load.scored_requested, *self._capacity.for_rows(load.rows))
         counted = {
             name: amounts for name in self._weights if (amounts := self._amounts(demand, name, load)) is not None
         }
@@ -142,7 +142,9 @@ class NodeResourcesFit(PodFilter, ResourceScore):
             return np.zeros(len(load.requested))
         requested = np.stack([taken for taken, _ in counted.values()], axis=1)
         allocatable = np.stack([allocatable for _, allocatable in counted.values()], axis=1)
-        return self._by_strategy(requested, *Capacity(allocatable, [self._weights[name] for name in counted]).of(ALL))
+        return self._by_strategy(
+            requested, *ScoringCapacity(allocatable, [self._weights[name] for name in counted]).for_rows(ALL)
+        )
 
     def _by_strategy(
         self, requested: NDArray[np.int64], capacity: NDArray[np.float64], weights: fit.Weights
@@ -152,7 +154,7 @@ class NodeResourcesFit(PodFilter, ResourceScore):
             return fit.requested_to_capacity_ratio(requested, capacity, weights, strategy.shape)
         return fit.STRATEGIES[strategy.type](requested, capacity, weights)
 
-    def _amounts(self, demand: Demand, name: str, load: Load) -> tuple[NDArray[np.int64], NDArray[np.int64]] | None:
+    def _amounts(self, demand: Demand, name: str, load: NodeLoad) -> tuple[NDArray[np.int64], NDArray[np.int64]] | None:
         """Return the requested and allocatable amounts of one resource per node, or None if it is not scored."""
         resource = self._state.resource_index.get(name)
         if resource is None or (name not in RESOURCES and not demand.requests[resource]):

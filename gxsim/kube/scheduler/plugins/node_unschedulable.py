@@ -3,7 +3,7 @@
 from collections.abc import Hashable
 
 from gxsim.kube.scheduler.plugin import NODE_CHANGED, Handle, TemplateFilter
-from gxsim.kube.scheduler.status import UNRESOLVABLE, Verdict, refuse_where
+from gxsim.kube.scheduler.status import UNRESOLVABLE, FilterVerdict, reject_where
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.node import Taint
 from gxsim.model.k8s.pod import PodTemplate, is_tolerated
@@ -21,7 +21,7 @@ class NodeUnschedulable(TemplateFilter):
     def key(self, template: PodTemplate) -> Hashable:
         return template.tolerations
 
-    def refuse(self, template: PodTemplate) -> Verdict | None:
+    def filter(self, template: PodTemplate) -> FilterVerdict | None:
         if not self._state.unschedulable.any() or is_tolerated(CORDON, template.tolerations):
             return None
-        return refuse_where(self._state.unschedulable.copy(), self.name, UNRESOLVABLE, Constraint.CORDON)
+        return reject_where(self._state.unschedulable.copy(), self.name, UNRESOLVABLE, Constraint.CORDON)

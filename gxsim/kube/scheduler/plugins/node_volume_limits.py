@@ -7,27 +7,35 @@ from functools import cached_property
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.scheduler.plugin import NODE_CHANGED, POD_REMOVED, VOLUME_CHANGED, Demand, Handle, PodFilter, Situation
-from gxsim.kube.scheduler.requested_resources import Addend, Tally
-from gxsim.kube.scheduler.status import UNSCHEDULABLE, Rows, Verdict, refuse_where
+from gxsim.kube.scheduler.binding_log import Increment, PodTally
+from gxsim.kube.scheduler.plugin import (
+    NODE_CHANGED,
+    POD_REMOVED,
+    VOLUME_CHANGED,
+    Demand,
+    FilterContext,
+    Handle,
+    PodFilter,
+)
+from gxsim.kube.scheduler.status import UNSCHEDULABLE, FilterVerdict, Rows, reject_where
 from gxsim.kube.state import PHASE_RUNNING
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.pod import PodTemplate
 
-Attachment = tuple[str, str]  # (CSI driver, volume handle)
+CSIVolume = tuple[str, str]  # (CSI driver, volume handle)
 
 
-class Claims(Tally):
+class ClaimCounts(PodTally):
     """Counts the PVCs of the pods on each node, which is an upper bound on its attached volumes."""
 
     def __init__(self, handle: Handle):
         self.counts = np.zeros(handle.nodes.count + 1, np.int64)
         self._codes = handle.nodes.rows
-        super().__init__(handle.requested_resources, [handle.requested_resources.signatures.with_claims])
+        super().__init__(handle.bindings, [handle.bindings.signatures.with_claims])
 
-    def addends(self, signature: int) -> tuple[Addend, ...]:
+    def increments(self, signature: int) -> tuple[Increment, ...]:
         other = self._templates[signature]
-        return (Addend(self.counts, self._codes, len(other.claims)),)
+        return (Increment(self.counts, self._codes, len(other.claims)),)
 
 
 class NodeVolumeLimits(PodFilter):
@@ -37,7 +45,7 @@ class NodeVolumeLimits(PodFilter):
     def __init__(self, handle: Handle):
         self._nodes = handle.nodes
         self._cluster = handle.nodes.state.cluster
-        self._claims = Claims(handle)
+        self._claims = ClaimCounts(handle)
         self._provisioners = {c.name: c.provisioner for c in self._cluster.storage_classes}
 
     @cached_property
@@ -52,18 +60,18 @@ class NodeVolumeLimits(PodFilter):
         lowest[list(self._limits)] = [min(limits.values()) for limits in self._limits.values()]
         return lowest
 
-    def prepare(self, demand: Demand) -> frozenset[Attachment] | None:
+    def prepare(self, demand: Demand) -> frozenset[CSIVolume] | None:
         """Return the pod's CSI volumes, or None if it has none or no node has a limit."""
         if not demand.template.claims or not self._limits:
             return None
         return frozenset(self._attachments(demand.template)) or None
 
-    def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
+    def filter(self, demand: Demand, rows: Rows, situation: FilterContext) -> FilterVerdict | None:
         """Reject nodes that would exceed a limit.
 
         A shared volume counts once, and only nodes near a limit are checked.
         """
-        new: frozenset[Attachment] = demand.prepared[self.name]
+        new: frozenset[CSIVolume] = demand.prepared[self.name]
         state, nodes = self._nodes.state, self._nodes.rows[rows]
         self._claims.catch_up()
         added = len(new) + sum(len(state.templates[state.pod_template[pod]].claims) for pod in situation.nominated)
@@ -76,16 +84,16 @@ class NodeVolumeLimits(PodFilter):
             rejected[row] = any(
                 existing[driver] + count > limits[driver] for driver, count in incoming.items() if driver in limits
             )
-        return refuse_where(rejected, self.name, UNSCHEDULABLE, Constraint.VOLUME_COUNT)
+        return reject_where(rejected, self.name, UNSCHEDULABLE, Constraint.VOLUME_COUNT)
 
-    def _attached(self, node: int, situation: Situation) -> set[Attachment]:
+    def _attached(self, node: int, situation: FilterContext) -> set[CSIVolume]:
         """Return the CSI volumes that the pods on *node* use in *situation*."""
         state = self._nodes.state
         on_node = (state.pod_node == node) & state.pod_exists & (state.pod_phase <= PHASE_RUNNING)
         pods = set(np.flatnonzero(on_node).tolist()).union(situation.nominated) - situation.gone
         return {volume for pod in pods for volume in self._attachments(state.templates[state.pod_template[pod]])}
 
-    def _attachments(self, template: PodTemplate) -> Iterable[Attachment]:
+    def _attachments(self, template: PodTemplate) -> Iterable[CSIVolume]:
         """Yield the CSI volume of each of the template's PVCs. An unbound PVC counts as one future volume."""
         state = self._nodes.state
         for name in template.claims:

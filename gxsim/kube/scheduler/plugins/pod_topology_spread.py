@@ -9,38 +9,38 @@ from typing import NamedTuple, TypeGuard
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.kube.scheduler.binding_log import BindingLog, Increment, PodTally, TallyGroup
 from gxsim.kube.scheduler.nodes import Topology
 from gxsim.kube.scheduler.plugin import (
     NODE_CHANGED,
     NODE_RESTRICTED,
     POD_ADDED,
     POD_REMOVED,
+    BatchScore,
     Demand,
+    FilterContext,
     Handle,
-    Outlook,
     PodFilter,
     PodScore,
-    Situation,
 )
 from gxsim.kube.scheduler.plugins.default_selector import default_selector
 from gxsim.kube.scheduler.plugins.node_affinity import required_nodes
 from gxsim.kube.scheduler.plugins.taint_toleration import first_untolerated
-from gxsim.kube.scheduler.requested_resources import Addend, RequestedResources, Tallies, Tally
-from gxsim.kube.scheduler.status import ALL, UNRESOLVABLE, UNSCHEDULABLE, Refusal, Rows, Verdict
+from gxsim.kube.scheduler.status import ALL, UNRESOLVABLE, UNSCHEDULABLE, FilterVerdict, Rejection, Rows
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.node import HOSTNAME
 from gxsim.model.k8s.pod import PodTemplate, TopologySpreadConstraint
 from gxsim.model.k8s.selectors import LabelSelector, Requirement
 from gxsim.util.kernels.normalise import MAX_SCORE, bounds, inverted
-from gxsim.util.kernels.spread import crowding, global_minimum, rounded
+from gxsim.util.kernels.spread import constraint_score, global_minimum, rounded
 
 _MAX_PREPARED = 512
 
-Selection = tuple[LabelSelector | None, bool]  # (constraint's selector, whether it matches the incoming pod)
+SpreadSelector = tuple[LabelSelector | None, bool]  # (constraint's selector, whether it matches the incoming pod)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
-class Layout:
+class DomainLayout:
     """The nodes and domains in which a constraint counts pods. Constraints with equal layouts share one."""
 
     topology: Topology
@@ -50,7 +50,7 @@ class Layout:
     members: NDArray[np.intp]  # (domains,) one node of each domain
     slots: int  # Number of counters, including the spare one.
 
-    def domains_of(self, nodes: NDArray[np.bool_]) -> int:
+    def count_domains(self, nodes: NDArray[np.bool_]) -> int:
         """Count the domains that contain a node in the mask *nodes*. Nodes without the key form one extra domain."""
         topology = self.topology
         if self.by_node or topology.own:
@@ -68,7 +68,7 @@ class SpreadRule(NamedTuple):
     rule: TopologySpreadConstraint
     selector: LabelSelector | None
     matches_itself: bool
-    layout: Layout
+    layout: DomainLayout
     counts: NDArray[np.int64]  # (domains + 1,), with a spare last slot
 
     @property
@@ -88,7 +88,7 @@ class SpreadRule(NamedTuple):
     @property
     def counts_itself(self) -> bool:
         """True if the pods that have this constraint are counted by it."""
-        return self.matches_itself and _counts(self.selector)
+        return self.matches_itself and _counts_pods(self.selector)
 
     def crowding(
         self, counted: NDArray[np.bool_], rows: Rows, extra_pods: NDArray[np.int64] | int | None
@@ -98,35 +98,35 @@ class SpreadRule(NamedTuple):
         *counted* masks the nodes being compared. *extra_pods* optionally adds pods to each row first.
         """
         layout, topology = self.layout, self.layout.topology
-        domains, max_skew = layout.domains_of(counted), self.rule.max_skew
+        domains, max_skew = layout.count_domains(counted), self.rule.max_skew
         if extra_pods is not None and self.counts_itself:
             codes = layout.codes[rows] if layout.by_node else topology.codes[rows]
-            part = crowding(self.counts[codes] + extra_pods * (layout.codes[rows] >= 0), domains, max_skew)
+            part = constraint_score(self.counts[codes] + extra_pods * (layout.codes[rows] >= 0), domains, max_skew)
         else:
-            per_domain = crowding(self.counts, domains, max_skew)
+            per_domain = constraint_score(self.counts, domains, max_skew)
             part = per_domain[:-1][rows] if layout.by_node else per_domain.take(topology.codes[rows])
         if not topology.complete:
             part[topology.codes[rows] < 0] = 0.0
         return part
 
 
-class Selected(Tally):
+class SelectorCounts(PodTally):
     """Counts the non-terminating pods that match a selector, with one array in ``counts`` for each of *layouts*."""
 
     def __init__(
-        self, journal: RequestedResources, namespace: str, selector: LabelSelector | None, layouts: Sequence[Layout]
+        self, journal: BindingLog, namespace: str, selector: LabelSelector | None, layouts: Sequence[DomainLayout]
     ):
         self._selector = selector
         self.counts = [np.zeros(layout.slots, np.int64) for layout in layouts]
-        self._each = tuple([Addend(self.counts[index], layout.codes, 1) for index, layout in enumerate(layouts)])
-        among = journal.signatures.for_selector(namespace, selector) if _counts(selector) else []
+        self._each = tuple([Increment(self.counts[index], layout.codes, 1) for index, layout in enumerate(layouts)])
+        among = journal.signatures.for_selector(namespace, selector) if _counts_pods(selector) else []
         super().__init__(journal, among, staying=True)
 
-    def addends(self, signature: int) -> tuple[Addend, ...]:
+    def increments(self, signature: int) -> tuple[Increment, ...]:
         return self._each if self._selector and self._selector.matches(self._templates[signature].labels) else ()
 
 
-class Spread(Tallies):
+class SpreadState(TallyGroup):
     """A template's hard and soft spread constraints, with the tallies that maintain their counts.
 
     ``scored`` masks the nodes that take part in scoring, or is None if all do. A scored node must have the topology key
@@ -135,7 +135,7 @@ class Spread(Tallies):
 
     def __init__(
         self,
-        tallies: list[Selected],
+        tallies: list[SelectorCounts],
         *,
         hard: list[SpreadRule],
         soft: list[SpreadRule],
@@ -166,12 +166,16 @@ class PodTopologySpread(PodFilter, PodScore):
 
     def __init__(self, handle: Handle):
         self._nodes = handle.nodes
-        self._requested_resources = handle.requested_resources
+        self._bindings = handle.bindings
         self._profile = handle.profile
-        self._layouts: dict[Hashable, tuple[tuple[Layout, ...], NDArray[np.bool_] | None]] = {}
-        self._distinct: dict[Hashable, Layout] = {}
-        self._selected: dict[Hashable, dict[tuple[Layout, ...], Selected]] = {}  # Keyed by (namespace, selector).
-        self._last: tuple[Hashable, Spread] | None = None  # Helps StatefulSets, whose pods each have their own demand.
+        self._layouts: dict[Hashable, tuple[tuple[DomainLayout, ...], NDArray[np.bool_] | None]] = {}
+        self._distinct: dict[Hashable, DomainLayout] = {}
+        self._selected: dict[
+            Hashable, dict[tuple[DomainLayout, ...], SelectorCounts]
+        ] = {}  # Keyed by (namespace, selector).
+        self._last: tuple[Hashable, SpreadState] | None = (
+            None  # Helps StatefulSets, whose pods each have their own demand.
+        )
 
     def forget(self) -> None:
         """Drop all cached layouts and tallies."""
@@ -180,7 +184,7 @@ class PodTopologySpread(PodFilter, PodScore):
         self._selected.clear()
         self._last = None
 
-    def prepare(self, demand: Demand) -> Spread | None:
+    def prepare(self, demand: Demand) -> SpreadState | None:
         """Return the constraints of *demand*, or None. Those that count the same pods and domains share a tally."""
         selections = self._selections(demand)
         if not selections:
@@ -195,26 +199,26 @@ class PodTopologySpread(PodFilter, PodScore):
             self._last = key, self._spread(demand, selections)
         return self._last[1]
 
-    def may_refuse(self, demand: Demand) -> bool:
+    def can_reject(self, demand: Demand) -> bool:
         return bool(demand.prepared[self.name].hard)
 
-    def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
+    def filter(self, demand: Demand, rows: Rows, situation: FilterContext) -> FilterVerdict | None:
         """Report the first hard constraint, in the pod's order, that each node violates."""
-        spread: Spread = demand.prepared[self.name]
+        spread: SpreadState = demand.prepared[self.name]
         if not spread.hard:
             return None
-        missing = Refusal.of(self.name, UNRESOLVABLE, Constraint.TOPOLOGY_LABEL)
-        uneven = Refusal.of(self.name, UNSCHEDULABLE, Constraint.TOPOLOGY_SPREAD)
+        missing = Rejection.of(self.name, UNRESOLVABLE, Constraint.TOPOLOGY_LABEL)
+        uneven = Rejection.of(self.name, UNSCHEDULABLE, Constraint.TOPOLOGY_SPREAD)
         verdict = np.zeros(len(self._nodes.rank[rows]), np.int8)
         for constraint in reversed(spread.hard):
             codes = constraint.layout.topology.codes[rows]
-            verdict[_too_many(constraint)[codes]] = 2
+            verdict[_exceeds_max_skew(constraint)[codes]] = 2
             verdict[codes < 0] = 1
-        return Verdict(verdict, (missing, uneven))
+        return FilterVerdict(verdict, (missing, uneven))
 
     def score(self, demand: Demand, feasible: NDArray[np.bool_]) -> NDArray[np.int64] | int | None:
         """Return scores from 0 to 100 over the *feasible* nodes, or None if there is no soft constraint."""
-        spread: Spread = demand.prepared[self.name]
+        spread: SpreadState = demand.prepared[self.name]
         if not spread.soft:
             return None
         if spread.has_all_keys and not spread.pods:
@@ -227,35 +231,35 @@ class PodTopologySpread(PodFilter, PodScore):
         return score if spread.scored is None else score * spread.scored
 
     def pods_per_node(self, demand: Demand) -> float:
-        spread: Spread = demand.prepared[self.name]
+        spread: SpreadState = demand.prepared[self.name]
         return 0 if any(constraint.counts_itself for constraint in spread.hard) else math.inf
 
-    def outlooks(self, demand: Demand, feasible: NDArray[np.bool_]) -> tuple[Outlook, ...] | None:
-        spread: Spread = demand.prepared[self.name]
+    def batch_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> tuple[BatchScore, ...] | None:
+        spread: SpreadState = demand.prepared[self.name]
         if any(soft.counts_itself and soft.layout.topology.shared and not soft.layout.by_node for soft in spread.soft):
             return None
         counted = feasible if spread.scored is None else feasible & spread.scored
-        return (Outlook(counted, partial(spread.raw, counted), inverted),) if spread.soft else ()
+        return (BatchScore(counted, partial(spread.raw, counted), inverted),) if spread.soft else ()
 
     # ---- preparation -------------------------------------------------------------------------------------------
 
-    def _selections(self, demand: Demand) -> tuple[Selection, ...]:
+    def _selections(self, demand: Demand) -> tuple[SpreadSelector, ...]:
         """Return the selector of each of the pod's constraints, or the one selector of the default constraints."""
         template = demand.template
         if template.topology_spread_constraints:
-            selectors = [_resolved(rule, template) for rule in template.topology_spread_constraints]
+            selectors = [_resolve_selector(rule, template) for rule in template.topology_spread_constraints]
         elif self._profile.default_spread and (selector := default_selector(self._nodes.state, template, demand.owner)):
             selectors = [selector]
         else:
             return ()
         return tuple([(selector, selector is not None and selector.matches(template.labels)) for selector in selectors])
 
-    def _spread(self, demand: Demand, selections: tuple[Selection, ...]) -> Spread:
+    def _spread(self, demand: Demand, selections: tuple[SpreadSelector, ...]) -> SpreadState:
         pod_rules = demand.template.topology_spread_constraints
         rules = pod_rules or self._profile.default_spread
         hard: list[SpreadRule] = []
         soft: list[SpreadRule] = []
-        layouts, scored = self._layouts_of(demand)
+        layouts, scored = self._build_layouts(demand)
         tallies, has_all_keys = [], True
         for index, (selector, matches_itself) in enumerate(selections):
             part = slice(index, index + 1) if pod_rules else slice(None)  # The default constraints share one selector.
@@ -263,15 +267,17 @@ class PodTopologySpread(PodFilter, PodScore):
             for rule, layout, counts in zip(rules[part], layouts[part], tallies[-1].counts, strict=True):
                 (hard if _is_hard(rule) else soft).append(SpreadRule(rule, selector, matches_itself, layout, counts))
                 has_all_keys &= layout.topology.complete
-        return Spread(tallies, hard=hard, soft=soft, scored=scored, has_all_keys=has_all_keys)
+        return SpreadState(tallies, hard=hard, soft=soft, scored=scored, has_all_keys=has_all_keys)
 
-    def _selected_by(self, namespace: str, selector: LabelSelector | None, layouts: tuple[Layout, ...]) -> Selected:
+    def _selected_by(
+        self, namespace: str, selector: LabelSelector | None, layouts: tuple[DomainLayout, ...]
+    ) -> SelectorCounts:
         known = self._selected.setdefault((namespace, selector), {})
         if layouts not in known:
-            known[layouts] = Selected(self._requested_resources, namespace, selector, layouts)
+            known[layouts] = SelectorCounts(self._bindings, namespace, selector, layouts)
         return known[layouts]
 
-    def _layouts_of(self, demand: Demand) -> tuple[tuple[Layout, ...], NDArray[np.bool_] | None]:
+    def _build_layouts(self, demand: Demand) -> tuple[tuple[DomainLayout, ...], NDArray[np.bool_] | None]:
         """Return each constraint's layout, and the mask of scored nodes (None for all).
 
         A node is eligible for the hard constraints only if it has all of their keys, and likewise for the soft ones.
@@ -289,14 +295,14 @@ class PodTopologySpread(PodFilter, PodScore):
             self._layouts[key] = tuple(layouts), None if for_soft.all() else for_soft
         return self._layouts[key]
 
-    def _layout(self, rule: TopologySpreadConstraint, template: PodTemplate, keyed: NDArray[np.bool_]) -> Layout:
+    def _layout(self, rule: TopologySpreadConstraint, template: PodTemplate, keyed: NDArray[np.bool_]) -> DomainLayout:
         """Build the layout of *rule* over the *keyed* nodes. A soft hostname constraint ignores inclusion policies."""
         nodes, topology = self._nodes, self._nodes.topology(rule.topology_key)
         by_node = not _is_hard(rule) and rule.topology_key == HOSTNAME
         codes = np.where(nodes.state.node_exists & keyed & self._included(rule, template), topology.codes, -1)
         domains, members = np.zeros(topology.size + 1, bool), np.zeros(topology.size + 1, np.intp)
         domains[codes], members[topology.codes] = True, nodes.rows
-        layout = Layout(
+        layout = DomainLayout(
             topology=topology,
             domains=domains[:-1],
             codes=nodes.rows if by_node else codes,
@@ -329,12 +335,12 @@ def _is_hard(rule: TopologySpreadConstraint) -> bool:
     return rule.when_unsatisfiable == "DoNotSchedule"
 
 
-def _counts(selector: LabelSelector | None) -> TypeGuard[LabelSelector]:
+def _counts_pods(selector: LabelSelector | None) -> TypeGuard[LabelSelector]:
     """Return True if pods are counted for *selector*. kube-scheduler counts none for an empty selector."""
     return selector is not None and bool(selector.requirements)
 
 
-def _too_many(constraint: SpreadRule) -> NDArray[np.bool_]:
+def _exceeds_max_skew(constraint: SpreadRule) -> NDArray[np.bool_]:
     """Return a mask of the domains in which one more pod would exceed maxSkew. The spare slot is unused."""
     counts = constraint.counts
     rule = constraint.rule
@@ -342,7 +348,7 @@ def _too_many(constraint: SpreadRule) -> NDArray[np.bool_]:
     return counts + int(constraint.matches_itself) - fewest > rule.max_skew
 
 
-def _resolved(rule: TopologySpreadConstraint, template: PodTemplate) -> LabelSelector | None:
+def _resolve_selector(rule: TopologySpreadConstraint, template: PodTemplate) -> LabelSelector | None:
     """Return the constraint's selector with ``matchLabelKeys`` merged in, ignoring keys that the pod lacks."""
     label_matches = tuple(
         Requirement(key, "In", (template.labels[key],)) for key in rule.match_label_keys if key in template.labels

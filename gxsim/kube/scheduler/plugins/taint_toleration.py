@@ -7,7 +7,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.scheduler.plugin import NODE_CHANGED, Handle, NormalisedTemplateScore, TemplateFilter
-from gxsim.kube.scheduler.status import UNRESOLVABLE, Refusal, Verdict
+from gxsim.kube.scheduler.status import UNRESOLVABLE, FilterVerdict, Rejection
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.node import Taint
 from gxsim.model.k8s.pod import PodTemplate, Toleration, is_tolerated
@@ -28,16 +28,16 @@ class TaintToleration(TemplateFilter, NormalisedTemplateScore):
     def key(self, template: PodTemplate) -> Hashable:
         return template.tolerations
 
-    def refuse(self, template: PodTemplate) -> Verdict | None:
+    def filter(self, template: PodTemplate) -> FilterVerdict | None:
         """Report the first untolerated taint of each node."""
-        rejections: dict[Refusal, int] = {}
+        rejections: dict[Rejection, int] = {}
         codes = np.zeros(len(self._state.taints), np.int32)
         seen: dict[tuple[Taint, ...], int] = {}
         for i, taints in self._tainted():
             if taints not in seen:
                 seen[taints] = self._code(taints, template.tolerations, rejections)
             codes[i] = seen[taints]
-        return Verdict(codes, tuple(rejections)) if rejections else None
+        return FilterVerdict(codes, tuple(rejections)) if rejections else None
 
     def score(self, template: PodTemplate) -> NDArray[np.int64]:
         """Count each node's untolerated PreferNoSchedule taints."""
@@ -55,12 +55,14 @@ class TaintToleration(TemplateFilter, NormalisedTemplateScore):
         taints = self._state.taints
         return [(row, taints[row]) for row in compress(range(len(taints)), taints)]
 
-    def _code(self, taints: Iterable[Taint], tolerations: Sequence[Toleration], rejections: dict[Refusal, int]) -> int:
+    def _code(
+        self, taints: Iterable[Taint], tolerations: Sequence[Toleration], rejections: dict[Rejection, int]
+    ) -> int:
         """Return the verdict code for a node with *taints*, adding its rejection to *rejections* if it is new."""
         taint = first_untolerated(taints, tolerations)
         if taint is None:
             return 0
-        rejection = Refusal.of(self.name, UNRESOLVABLE, Constraint.TAINT, taint.key, taint.value)
+        rejection = Rejection.of(self.name, UNRESOLVABLE, Constraint.TAINT, taint.key, taint.value)
         return rejections.setdefault(rejection, len(rejections) + 1)
 
 

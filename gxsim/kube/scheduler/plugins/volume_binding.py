@@ -10,8 +10,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.scheduler.plugin import NODE_CHANGED, VOLUME_CHANGED, ClaimFilter, Demand, Handle, NodeScore, PreFilter
-from gxsim.kube.scheduler.status import UNRESOLVABLE, Refusal, Rows, Verdict
-from gxsim.kube.scheduler.volumes import Choice, PodVolumes, VolumeFinder
+from gxsim.kube.scheduler.status import UNRESOLVABLE, FilterVerdict, Rejection, Rows
+from gxsim.kube.scheduler.volumes import PodVolumes, VolumeChoice, VolumeFinder
 from gxsim.model.k8s.cluster import Claim
 from gxsim.model.k8s.fit_error import Constraint, Violation
 from gxsim.model.k8s.pod import PodTemplate
@@ -27,11 +27,11 @@ _UNREACHABLE, _UNMATCHED, _FULL, _GONE = (1 << bit for bit in range(4))
 
 
 @dataclass(frozen=True, slots=True)
-class Binding:
+class BindingPlan:
     """How a template's PVCs would be bound on each node. ``problems`` holds a bit set per node, 0 if it fits."""
 
     problems: NDArray[np.int8]
-    choices: tuple[Choice, ...]
+    choices: tuple[VolumeChoice, ...]
     selected: tuple[Claim, ...]  # Unbound PVCs that already have a selected node.
 
 
@@ -45,7 +45,7 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
         self._finder = VolumeFinder(handle.nodes)
         self._scores = handle.profile.storage_capacity_scoring
 
-    def reject(self, template: PodTemplate) -> Refusal | None:
+    def pre_filter(self, template: PodTemplate) -> Rejection | None:
         """Reject a pod if one of its PVCs is missing, lost, terminating, or unbound with immediate binding."""
         if not template.claims:
             return None
@@ -61,22 +61,22 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
             elif claim.deleting:
                 problem = Violation(Constraint.PVC_DELETING, (name,))
             if problem:
-                return Refusal(self.name, UNRESOLVABLE, (problem,))
-        if any(not c.bound and (c.volume or not self._finder.delays(c)) for c in self._claims(template)):
-            return Refusal.of(self.name, UNRESOLVABLE, Constraint.PVC_UNBOUND)
+                return Rejection(self.name, UNRESOLVABLE, (problem,))
+        if any(not c.bound and (c.volume or not self._finder.is_delayed_binding(c)) for c in self._claims(template)):
+            return Rejection.of(self.name, UNRESOLVABLE, Constraint.PVC_UNBOUND)
         return None
 
-    def refuse(self, template: PodTemplate) -> Verdict | None:
+    def filter(self, template: PodTemplate) -> FilterVerdict | None:
         problems = self._plan(template).problems
         if not np.count_nonzero(problems):
             return None
         patterns, codes = np.unique(problems, return_inverse=True)
-        rejections = tuple(self._refusal(int(pattern)) for pattern in patterns if pattern)
-        return Verdict(codes if patterns[0] == 0 else codes + 1, rejections)
+        rejections = tuple(self._rejection(int(pattern)) for pattern in patterns if pattern)
+        return FilterVerdict(codes if patterns[0] == 0 else codes + 1, rejections)
 
     def skips(self, demand: Demand) -> bool:
         """Return True if the feature gate is off or the pod has no unbound PVC."""
-        if not self._scores or self.reject(demand.template) is not None:
+        if not self._scores or self.pre_filter(demand.template) is not None:
             return True
         return all(claim.bound for claim in self._claims(demand.template))
 
@@ -92,7 +92,7 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
         for node in np.arange(self._nodes.count)[rows].tolist():
             matched = [(c.claim, c.volumes[c.chosen[node]].size_bytes) for c in plan.choices if c.chosen[node] >= 0]
             new = [(claim, int(capacity[node])) for claim, capacity in capacities if capacity[node] >= 0]
-            scores.append(_free_share(matched or new, shared=not matched))
+            scores.append(_free_percent(matched or new, shared=not matched))
         return np.array(scores, np.float64)
 
     def volumes_for(self, template: PodTemplate, node: int) -> PodVolumes:
@@ -109,30 +109,30 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
                 matched.append((choice.claim, choice.volumes[number]))
         return PodVolumes(tuple(matched), tuple(provisioned))
 
-    def _refusal(self, problems: int) -> Refusal:
+    def _rejection(self, problems: int) -> Rejection:
         violations = (Violation(constraint) for bit, constraint in enumerate(_REASONS) if problems >> bit & 1)
-        return Refusal(self.name, UNRESOLVABLE, tuple(violations))
+        return Rejection(self.name, UNRESOLVABLE, tuple(violations))
 
     def _claims(self, template: PodTemplate) -> list[Claim]:
         keys = dict.fromkeys(f"{template.namespace}/{name}" for name in template.claims)
         return [self._state.storage.claims[key] for key in keys]
 
-    def _plan(self, template: PodTemplate) -> Binding:
+    def _plan(self, template: PodTemplate) -> BindingPlan:
         """Match the template's PVCs to PVs on every node, and record each node's problems."""
         claims = self._claims(template)
-        problems = self._bound([c for c in claims if c.bound])
+        problems = self._check_bound_claims([c for c in claims if c.bound])
         waiting = [c for c in claims if not c.bound]
         if not waiting:
-            return Binding(problems, (), ())
+            return BindingPlan(problems, (), ())
         selected = tuple(c for c in waiting if c.selected_node)
         choices = tuple(self._finder.match([c for c in waiting if not c.selected_node]))
-        provisioning = self._provisioning(selected, choices)
+        provisioning = self._check_provisioning(selected, choices)
         for claim in selected:
             provisioning[~self._nodes.named([claim.selected_node])] = _UNMATCHED
         problems |= provisioning
-        return Binding(problems, choices, selected)
+        return BindingPlan(problems, choices, selected)
 
-    def _bound(self, claims: list[Claim]) -> NDArray[np.int8]:
+    def _check_bound_claims(self, claims: list[Claim]) -> NDArray[np.int8]:
         """Return each node's first problem with the bound *claims*, in the pod's order."""
         problems = np.zeros(self._nodes.count, np.int8)
         for claim in claims:
@@ -140,21 +140,21 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
             if volume is None:
                 problems[problems == 0] = _GONE
             else:
-                problems[(problems == 0) & ~self._finder.reaches(volume)] = _UNREACHABLE
+                problems[(problems == 0) & ~self._finder.accessible_nodes(volume)] = _UNREACHABLE
         return problems
 
-    def _provisioning(self, selected: tuple[Claim, ...], choices: tuple[Choice, ...]) -> NDArray[np.int8]:
+    def _check_provisioning(self, selected: tuple[Claim, ...], choices: tuple[VolumeChoice, ...]) -> NDArray[np.int8]:
         """Return each node's first problem with provisioning the PVCs that match no PV there."""
         problems = np.zeros(self._nodes.count, np.int8)
         for claim, chosen in [(claim, -1) for claim in selected] + [(c.claim, c.chosen) for c in choices]:
-            possible, has_capacity = self._finder.provisions(claim)
+            possible, has_capacity = self._finder.check_provisioning(claim)
             if np.count_nonzero(provisioned := possible & has_capacity) < len(problems):
                 failing = (chosen < 0) & ~provisioned & (problems == 0)
                 problems[failing] = np.where(possible, _FULL, _UNMATCHED)[failing]
         return problems
 
 
-def _free_share(claims: Sequence[tuple[Claim, int]], *, shared: bool) -> int:
+def _free_percent(claims: Sequence[tuple[Claim, int]], *, shared: bool) -> int:
     """Return the percentage of capacity that *claims* leave free, averaged over their StorageClasses.
 
     Each PVC is paired with a capacity in bytes: that of its PV, or one that is *shared* by its class. The result is 0

@@ -6,35 +6,42 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from gxsim.kube.scheduler.binding_log import BindingLog, Increment, PodTally
 from gxsim.kube.scheduler.nodes import NodeTable
 from gxsim.kube.scheduler.plugin import (
     NODE_CHANGED,
     POD_REMOVED,
     VOLUME_CHANGED,
     Demand,
+    FilterContext,
     Handle,
     PodFilter,
     PreFilter,
-    Situation,
 )
-from gxsim.kube.scheduler.requested_resources import Addend, RequestedResources, Tally
 from gxsim.kube.scheduler.signatures import DISKS
-from gxsim.kube.scheduler.status import UNRESOLVABLE, UNSCHEDULABLE, Refusal, Rows, Verdict, first_of
+from gxsim.kube.scheduler.status import (
+    UNRESOLVABLE,
+    UNSCHEDULABLE,
+    FilterVerdict,
+    Rejection,
+    Rows,
+    first_rejection_verdict,
+)
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.pod import PodTemplate
 from gxsim.model.k8s.selectors import LabelSelector
 
-Source = Mapping[str, Any]
+VolumeSource = Mapping[str, Any]
 _EXCLUSIVE = "ReadWriteOncePod"
 
 
-class Conflicts(Tally):
+class VolumeConflicts(PodTally):
     """Counts the pods per node that mount one of the template's disks, and all users of its *exclusive* PVCs."""
 
     def __init__(
         self,
         nodes: NodeTable,
-        bindings: RequestedResources,
+        bindings: BindingLog,
         template: PodTemplate,
         exclusive: frozenset[str],
     ):
@@ -55,14 +62,14 @@ class Conflicts(Tally):
     def claims_in_use(self) -> bool:
         return bool(self._in_use[0])
 
-    def addends(self, signature: int) -> Iterator[Addend]:
+    def increments(self, signature: int) -> Iterator[Increment]:
         other = self._templates[signature]
-        if any(same_disk(disk, volume) for disk in self._disks for volume in other.volumes):
-            yield Addend(self._on_node, self._nodes, 1)
+        if any(disks_conflict(disk, volume) for disk in self._disks for volume in other.volumes):
+            yield Increment(self._on_node, self._nodes, 1)
         if other.namespace == self._namespace:
             shared = self._exclusive.intersection(other.claims)
             if shared:
-                yield Addend(self._in_use, np.zeros_like(self._nodes), len(shared))
+                yield Increment(self._in_use, np.zeros_like(self._nodes), len(shared))
 
 
 class VolumeRestrictions(PreFilter, PodFilter):
@@ -71,16 +78,16 @@ class VolumeRestrictions(PreFilter, PodFilter):
 
     def __init__(self, handle: Handle):
         self._nodes = handle.nodes
-        self._requested_resources = handle.requested_resources
+        self._bindings = handle.bindings
 
-    def reject(self, template: PodTemplate) -> Refusal | None:
+    def pre_filter(self, template: PodTemplate) -> Rejection | None:
         """Reject a pod if one of its PVCs does not exist."""
-        for name in template.lasting_claims:
+        for name in template.persistent_claims:
             if f"{template.namespace}/{name}" not in self._nodes.state.storage.claims:
-                return Refusal.of(self.name, UNRESOLVABLE, Constraint.PVC_NOT_FOUND, name)
+                return Rejection.of(self.name, UNRESOLVABLE, Constraint.PVC_NOT_FOUND, name)
         return None
 
-    def prepare(self, demand: Demand) -> Conflicts | None:
+    def prepare(self, demand: Demand) -> VolumeConflicts | None:
         template, claims = demand.template, self._nodes.state.storage.claims
         if not template.claims and not template.volumes:
             return None
@@ -91,34 +98,34 @@ class VolumeRestrictions(PreFilter, PodFilter):
         )
         if not exclusive and all(map(DISKS.isdisjoint, template.volumes)):
             return None
-        return Conflicts(self._nodes, self._requested_resources, template, exclusive)
+        return VolumeConflicts(self._nodes, self._bindings, template, exclusive)
 
-    def refuse(self, demand: Demand, rows: Rows, situation: Situation) -> Verdict | None:
-        conflicts: Conflicts = demand.prepared[self.name]
-        disk = Refusal.of(self.name, UNSCHEDULABLE, Constraint.DISK_CONFLICT)
-        claim = Refusal.of(self.name, UNSCHEDULABLE, Constraint.READ_WRITE_ONCE_POD)
+    def filter(self, demand: Demand, rows: Rows, situation: FilterContext) -> FilterVerdict | None:
+        conflicts: VolumeConflicts = demand.prepared[self.name]
+        disk = Rejection.of(self.name, UNSCHEDULABLE, Constraint.DISK_CONFLICT)
+        claim = Rejection.of(self.name, UNSCHEDULABLE, Constraint.READ_WRITE_ONCE_POD)
         on_node: NDArray[np.bool_] = conflicts.disks[rows] > 0
-        return first_of({disk: on_node, claim: np.full(len(on_node), conflicts.claims_in_use)})
+        return first_rejection_verdict({disk: on_node, claim: np.full(len(on_node), conflicts.claims_in_use)})
 
 
-def same_disk(left: Source, right: Source) -> bool:
+def disks_conflict(left: VolumeSource, right: VolumeSource) -> bool:
     """Return True if two volume sources conflict. Two read-only mounts of a disk are allowed, except on EBS."""
     return any(kind in left and kind in right and _SAME[kind](left[kind], right[kind]) for kind in DISKS)
 
 
-def _both_read(left: Source, right: Source) -> bool:
+def _both_read_only(left: VolumeSource, right: VolumeSource) -> bool:
     return bool(left.get("readOnly") and right.get("readOnly"))
 
 
-def _same_rbd(left: Source, right: Source) -> bool:
+def _same_rbd(left: VolumeSource, right: VolumeSource) -> bool:
     monitors = set(left.get("monitors") or ()) & set(right.get("monitors") or ())
     images = [(source.get("pool") or "rbd", source.get("image")) for source in (left, right)]
-    return bool(monitors) and images[0] == images[1] and not _both_read(left, right)
+    return bool(monitors) and images[0] == images[1] and not _both_read_only(left, right)
 
 
 _SAME = {
-    "gcePersistentDisk": lambda a, b: a["pdName"] == b["pdName"] and not _both_read(a, b),
+    "gcePersistentDisk": lambda a, b: a["pdName"] == b["pdName"] and not _both_read_only(a, b),
     "awsElasticBlockStore": lambda a, b: a["volumeID"] == b["volumeID"],
-    "iscsi": lambda a, b: a["iqn"] == b["iqn"] and not _both_read(a, b),
+    "iscsi": lambda a, b: a["iqn"] == b["iqn"] and not _both_read_only(a, b),
     "rbd": _same_rbd,
 }

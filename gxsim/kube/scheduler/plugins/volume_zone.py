@@ -3,7 +3,7 @@
 import numpy as np
 
 from gxsim.kube.scheduler.plugin import NODE_CHANGED, VOLUME_CHANGED, ClaimFilter, Handle, PreFilter
-from gxsim.kube.scheduler.status import UNRESOLVABLE, Refusal, Verdict, refuse_where
+from gxsim.kube.scheduler.status import UNRESOLVABLE, FilterVerdict, Rejection, reject_where
 from gxsim.model.k8s.cluster import Volume
 from gxsim.model.k8s.fit_error import Constraint
 from gxsim.model.k8s.pod import PodTemplate
@@ -23,26 +23,26 @@ class VolumeZone(PreFilter, ClaimFilter):
         self._nodes = handle.nodes
         self._state = handle.nodes.state
 
-    def reject(self, template: PodTemplate) -> Refusal | None:
+    def pre_filter(self, template: PodTemplate) -> Rejection | None:
         """Reject a pod if one of its PVCs is bound to a PV that does not exist."""
         for name in template.claims:
             claim = self._state.storage.claims.get(f"{template.namespace}/{name}")
             if claim is not None and claim.volume and claim.volume not in self._state.storage.volumes:
-                return Refusal.of(self.name, UNRESOLVABLE, Constraint.PV_NOT_FOUND, claim.volume)
+                return Rejection.of(self.name, UNRESOLVABLE, Constraint.PV_NOT_FOUND, claim.volume)
         return None
 
-    def refuse(self, template: PodTemplate) -> Verdict | None:
+    def filter(self, template: PodTemplate) -> FilterVerdict | None:
         storage = self._state.storage
         claims = [storage.claims.get(f"{template.namespace}/{name}") for name in template.claims]
         volumes = [storage.volumes[claim.volume] for claim in claims if claim and claim.volume in storage.volumes]
         if not any(key in volume.labels for volume in volumes for key in _KEYS):
             return None
-        rejected = np.any([self._elsewhere(volume) for volume in volumes], axis=0)
+        rejected = np.any([self._zone_conflicts(volume) for volume in volumes], axis=0)
         if not rejected.any():
             return None
-        return refuse_where(rejected, self.name, UNRESOLVABLE, Constraint.VOLUME_ZONE)
+        return reject_where(rejected, self.name, UNRESOLVABLE, Constraint.VOLUME_ZONE)
 
-    def _elsewhere(self, volume: Volume) -> np.ndarray:
+    def _zone_conflicts(self, volume: Volume) -> np.ndarray:
         """Return a mask of the nodes whose zone or region conflicts with *volume*. Nodes without such labels pass."""
         rejected = np.zeros(self._nodes.count, bool)
         for key in _KEYS:

@@ -5,68 +5,72 @@ from operator import attrgetter
 
 import numpy as np
 
-from gxsim.kube.controllers.workloads.deployment import bounds, current_set
+from gxsim.kube.controllers.workloads.deployment import find_new_replica_set, resolve_fenceposts
 from gxsim.kube.state import Owner
-from gxsim.monitoring.base.exporter import Exposed
-from gxsim.monitoring.base.signals import Signal, all_of, combined, constant, steps
+from gxsim.monitoring.base.exporter import ExposedSeries
+from gxsim.monitoring.base.signals import Signal, all_of, combine, constant, step_signal
 from gxsim.monitoring.exporters.kube_state.controllers import (
-    GENERATIONS,
-    Controller,
-    families,
+    GENERATION_METRICS,
+    WorkloadHistory,
     owner_reference,
-    spec,
-    status,
+    spec_metric,
+    status_metric,
+    workload_families,
 )
-from gxsim.monitoring.exporters.kube_state.families import STATUSES, equal_to, negated, over_time, summed
+from gxsim.monitoring.exporters.kube_state.families import STATUSES, equal_to, negate, over_time, sum_counts
 
 PROGRESS_REASONS = ("ReplicaSetUpdated", "NewReplicaSetAvailable", "ProgressDeadlineExceeded")
-UPDATING, COMPLETE, LATE = range(3)  # Indices into PROGRESS_REASONS.
+UPDATING, COMPLETE, DEADLINE_EXCEEDED = range(3)  # Indices into PROGRESS_REASONS.
 
 
-def _present(controller: Controller) -> Signal:
+def _active_replicas(controller: WorkloadHistory) -> Signal:
     return controller.count(attrgetter("is_active"))
 
 
-def _ready(controller: Controller) -> Signal:
+def _ready_replicas(controller: WorkloadHistory) -> Signal:
     return controller.count(attrgetter("is_healthy"))
 
 
-def _available(controller: Controller) -> Signal:
-    return controller.count(lambda pod: all_of(pod.is_kept, controller.is_available(pod)))
+def _available_replicas(controller: WorkloadHistory) -> Signal:
+    return controller.count(lambda pod: all_of(pod.is_not_terminating, controller.is_available(pod)))
 
 
-def _unavailable(deployment: Controller) -> Signal:
-    desired = summed(child.replicas for child in deployment.children)
-    return combined(lambda total, available: np.maximum(total - available, 0), desired, _available(deployment))
+def _unavailable_replicas(deployment: WorkloadHistory) -> Signal:
+    desired = sum_counts(child.replicas for child in deployment.children)
+    return combine(lambda total, available: np.maximum(total - available, 0), desired, _available_replicas(deployment))
 
 
-def _updated(deployment: Controller) -> Signal:
+def _updated_replicas(deployment: WorkloadHistory) -> Signal:
     """Count the active pods in the ReplicaSet that matches the current template."""
     state, rows = deployment.run.state, [child.row for child in deployment.children]
 
     def current_set_name(owner: Owner) -> str:
-        row = current_set(state, owner, rows)
+        row = find_new_replica_set(state, owner, rows)
         return "" if row is None else state.owners[row].name
 
-    is_new = deployment.with_revision(current_set_name)
+    is_new = deployment.revision_signals(current_set_name)
     sets = [child for child in deployment.children if child.owner.name in is_new]
-    return summed(_present(child).during(is_new[child.owner.name], 0) for child in sets)
+    return sum_counts(_active_replicas(child).during(is_new[child.owner.name], 0) for child in sets)
 
 
-def _bounds(owner: Owner) -> tuple[int, int] | None:
+def _rolling_update_bounds(owner: Owner) -> tuple[int, int] | None:
     """Return maxSurge and maxUnavailable as numbers of pods, or None for the Recreate strategy."""
     workload = owner.workload
     is_rolling = workload.update_strategy != "Recreate"
-    return bounds(owner.replicas, workload.max_surge, workload.max_unavailable) if is_rolling else None
+    return resolve_fenceposts(owner.replicas, workload.max_surge, workload.max_unavailable) if is_rolling else None
 
 
-def _progress(deployment: Controller) -> Signal:
+def _progressing_reason(deployment: WorkloadHistory) -> Signal:
     """Return the reason of the Progressing condition as an index into PROGRESS_REASONS.
 
     Pods that fail after a completed rollout do not change it.
     """
-    present, updated, available = _present(deployment), _updated(deployment), _available(deployment)
-    late_s = [event.time_s for event in deployment.events if event.reason == PROGRESS_REASONS[LATE]]
+    present, updated, available = (
+        _active_replicas(deployment),
+        _updated_replicas(deployment),
+        _available_replicas(deployment),
+    )
+    late_s = [event.time_s for event in deployment.events if event.reason == PROGRESS_REASONS[DEADLINE_EXCEEDED]]
     counts = (deployment.replicas, present, updated, available)
     times_s = np.unique(np.concatenate([late_s, *(count.times_s for count in counts)]))
     reason = COMPLETE if deployment.owner.workload.was_available else UPDATING
@@ -76,56 +80,64 @@ def _progress(deployment: Controller) -> Signal:
         if desired == pods == new == ready:
             reason = COMPLETE
         elif time_s in late_s:
-            reason = LATE
+            reason = DEADLINE_EXCEEDED
         elif pods > new if reason == COMPLETE else has_moved:
             reason = UPDATING
         reasons.append(reason)
         before = new, pods - new, ready
-    return steps(times_s, reasons)
+    return step_signal(times_s, reasons)
 
 
-def _conditions(deployment: Controller) -> Iterator[Exposed]:
+def _conditions(deployment: WorkloadHistory) -> Iterator[ExposedSeries]:
     """Yield ``kube_deployment_status_condition`` for the Available and Progressing conditions."""
-    min_available = over_time(deployment.versions, lambda owner: owner.replicas - (_bounds(owner) or (0, 0))[1])
-    has_enough = deployment.status(combined(np.greater_equal, _available(deployment), min_available))
-    progress = deployment.status(_progress(deployment))
+    min_available = over_time(
+        deployment.versions, lambda owner: owner.replicas - (_rolling_update_bounds(owner) or (0, 0))[1]
+    )
+    has_enough = deployment.status(combine(np.greater_equal, _available_replicas(deployment), min_available))
+    progress = deployment.status(_progressing_reason(deployment))
     cases = [
         ("Available", "MinimumReplicasAvailable", "true", has_enough),
-        ("Available", "MinimumReplicasUnavailable", "false", negated(has_enough)),
+        ("Available", "MinimumReplicasUnavailable", "false", negate(has_enough)),
     ]
     for position, reason in enumerate(PROGRESS_REASONS):
-        cases.append(("Progressing", reason, "false" if position == LATE else "true", equal_to(progress, position)))
+        cases.append(
+            ("Progressing", reason, "false" if position == DEADLINE_EXCEEDED else "true", equal_to(progress, position))
+        )
     for condition, reason, value, is_current in cases:
         shown = constant(STATUSES.index(value)).during(is_current)
         yield from deployment.object.one_hot("status", STATUSES, shown, condition=condition, reason=reason)
 
 
 FAMILIES = {
-    **families(
+    **workload_families(
         "Deployment",
         {
-            **GENERATIONS,
-            "spec_paused": spec(attrgetter("workload.paused")),
-            "spec_replicas": spec(attrgetter("replicas")),
-            "spec_strategy_rollingupdate_max_surge": spec(lambda owner: (_bounds(owner) or (None, None))[0]),
-            "spec_strategy_rollingupdate_max_unavailable": spec(lambda owner: (_bounds(owner) or (None, None))[1]),
+            **GENERATION_METRICS,
+            "spec_paused": spec_metric(attrgetter("workload.paused")),
+            "spec_replicas": spec_metric(attrgetter("replicas")),
+            "spec_strategy_rollingupdate_max_surge": spec_metric(
+                lambda owner: (_rolling_update_bounds(owner) or (None, None))[0]
+            ),
+            "spec_strategy_rollingupdate_max_unavailable": spec_metric(
+                lambda owner: (_rolling_update_bounds(owner) or (None, None))[1]
+            ),
             "status_condition": _conditions,
-            "status_replicas": status(_present),
-            "status_replicas_available": status(_available),
-            "status_replicas_ready": status(_ready),
-            "status_replicas_unavailable": status(_unavailable),
-            "status_replicas_updated": status(_updated),
+            "status_replicas": status_metric(_active_replicas),
+            "status_replicas_available": status_metric(_available_replicas),
+            "status_replicas_ready": status_metric(_ready_replicas),
+            "status_replicas_unavailable": status_metric(_unavailable_replicas),
+            "status_replicas_updated": status_metric(_updated_replicas),
         },
     ),
-    **families(
+    **workload_families(
         "ReplicaSet",
         {
-            **GENERATIONS,
+            **GENERATION_METRICS,
             "owner": owner_reference,
-            "spec_replicas": spec(attrgetter("replicas")),
-            "status_fully_labeled_replicas": status(_present),
-            "status_ready_replicas": status(_ready),
-            "status_replicas": status(_present),
+            "spec_replicas": spec_metric(attrgetter("replicas")),
+            "status_fully_labeled_replicas": status_metric(_active_replicas),
+            "status_ready_replicas": status_metric(_ready_replicas),
+            "status_replicas": status_metric(_active_replicas),
         },
     ),
 }

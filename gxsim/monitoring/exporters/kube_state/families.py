@@ -7,14 +7,16 @@ from typing import NamedTuple, TypeVar
 
 import numpy as np
 
-from gxsim.kube.state.object_history import Policies
-from gxsim.monitoring.base.exporter import Exposed
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.base.signals import ABSENT, ALWAYS, NEVER, Signal, combined, constant, steps
+from gxsim.kube.state.object_history import PolicySnapshot
+from gxsim.monitoring.base.exporter import ExposedSeries
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.signals import ABSENT, ALWAYS, NEVER, Signal, combine, constant, step_signal
 
 T = TypeVar("T")
 Key = TypeVar("Key", bound=Hashable)
-Family = Callable[[Run], Iterable[Exposed]]  # Yields the series of one metric, which are the same at every endpoint.
+MetricFamily = Callable[
+    [MonitoredRun], Iterable[ExposedSeries]
+]  # Yields the series of one metric, which are the same at every endpoint.
 Sample = tuple[Mapping[str, str], float | None]  # Extra labels and a value. None means no sample.
 Versions = Sequence[tuple[float, T | None]]  # The state of an object from each time on. None once it is deleted.
 
@@ -28,25 +30,27 @@ class KubeObject(NamedTuple):
     labels: Mapping[str, str]
     exists: Signal
 
-    def series(self, signal: Signal = ALWAYS, /, **labels: str) -> Exposed:
+    def series(self, signal: Signal = ALWAYS, /, **labels: str) -> ExposedSeries:
         """Return a series that follows *signal* while the object exists."""
-        return Exposed({**self.labels, **labels}, signal.during(self.exists))
+        return ExposedSeries({**self.labels, **labels}, signal.during(self.exists))
 
-    def while_so(self, condition: Signal, **labels: str) -> Exposed:
+    def series_while(self, condition: Signal, **labels: str) -> ExposedSeries:
         """Return a series that is 1 while *condition* holds and absent otherwise."""
         return self.series(ALWAYS.during(condition), **labels)
 
-    def one_hot(self, label: str, names: Sequence[str], position: Signal, **labels: str) -> Iterator[Exposed]:
+    def one_hot(self, label: str, names: Sequence[str], position: Signal, **labels: str) -> Iterator[ExposedSeries]:
         """Yield a series for each of *names*, as values of *label*. The one at index *position* is 1, the others 0."""
         position = position.during(self.exists)
         for index, name in enumerate(names):
-            yield Exposed({**self.labels, **labels, label: name}, _is_at(position, index))
+            yield ExposedSeries({**self.labels, **labels, label: name}, _is_at(position, index))
 
-    def condition(self, holds: Signal, /) -> Iterator[Exposed]:
+    def condition(self, holds: Signal, /) -> Iterator[ExposedSeries]:
         """Yield the true, false and unknown series of a condition that is True while *holds* is 1."""
-        return self.one_hot("condition", STATUSES, combined(lambda is_true: is_true + 1, holds))
+        return self.one_hot("condition", STATUSES, combine(lambda is_true: is_true + 1, holds))
 
-    def of_versions(self, versions: Versions[T], samples: Callable[[T], Iterable[Sample]]) -> Iterator[Exposed]:
+    def versioned_series(
+        self, versions: Versions[T], samples: Callable[[T], Iterable[Sample]]
+    ) -> Iterator[ExposedSeries]:
         """Yield the series that result from applying *samples* to each of *versions* in turn."""
         values = defaultdict[tuple[tuple[str, str], ...], list[float]](lambda: [ABSENT] * len(versions))
         for index, (_, version) in enumerate(versions):
@@ -54,14 +58,14 @@ class KubeObject(NamedTuple):
                 if value is not None:
                     values[tuple(labels.items())][index] = value
         for pairs, levels in values.items():
-            yield self.series(steps([time_s for time_s, _ in versions], levels, ABSENT), **dict(pairs))
+            yield self.series(step_signal([time_s for time_s, _ in versions], levels, ABSENT), **dict(pairs))
 
 
 def _is_at(position: Signal, index: int) -> Signal:
     """Return a signal that is 1 while *position* equals *index*, 0 while it differs, and absent while it is."""
     if len(position.values) == 1 and position.values[0] >= 0:
         return ALWAYS if position.values[0] == index else NEVER
-    return combined(lambda at: np.where(np.isnan(at), ABSENT, at == index), position)
+    return combine(lambda at: np.where(np.isnan(at), ABSENT, at == index), position)
 
 
 def versions_by_key(log: Iterable[tuple[float, Mapping[Key, T | None]]]) -> dict[Key, list[tuple[float, T | None]]]:
@@ -74,7 +78,9 @@ def versions_by_key(log: Iterable[tuple[float, Mapping[Key, T | None]]]) -> dict
     return dict(versions)
 
 
-def applied(run: Run, objects: Callable[[Policies], Mapping[Key, T]]) -> dict[Key, list[tuple[float, T | None]]]:
+def policy_versions(
+    run: MonitoredRun, objects: Callable[[PolicySnapshot], Mapping[Key, T]]
+) -> dict[Key, list[tuple[float, T | None]]]:
     """Return the versions of the objects that *objects* extracts from each recorded set of policies.
 
     This covers the kinds that have no columns in the Timeline.
@@ -84,40 +90,40 @@ def applied(run: Run, objects: Callable[[Policies], Mapping[Key, T]]) -> dict[Ke
 
 def over_time(versions: Versions[T], value: Callable[[T], float]) -> Signal:
     """Return a step signal with the *value* of each of *versions*, and 0 while the object does not exist."""
-    return steps(
+    return step_signal(
         [time_s for time_s, _ in versions], [0 if version is None else value(version) for _, version in versions]
     )
 
 
-def existing(versions: Versions[T], **labels: str) -> KubeObject:
+def object_from_versions(versions: Versions[T], **labels: str) -> KubeObject:
     """Build the KubeObject with *labels* that exists while it has one of *versions*."""
     return KubeObject(labels, over_time(versions, lambda _: 1))
 
 
-def periods(versions: Versions[T]) -> Iterator[tuple[T, Signal]]:
+def version_periods(versions: Versions[T]) -> Iterator[tuple[T, Signal]]:
     """Yield each of *versions* with a signal that is 1 while it is current."""
     for index, (time_s, version) in enumerate(versions):
         if version is not None:
             times_s = [time_s, *(next_s for next_s, _ in versions[index + 1 : index + 2])]
-            yield version, steps(times_s, [1, 0][: len(times_s)])
+            yield version, step_signal(times_s, [1, 0][: len(times_s)])
 
 
-def negated(condition: Signal) -> Signal:
+def negate(condition: Signal) -> Signal:
     """Return the logical NOT of *condition*."""
-    return ALWAYS if condition is NEVER else combined(lambda value: value == 0, condition)
+    return ALWAYS if condition is NEVER else combine(lambda value: value == 0, condition)
 
 
 def above_zero(signal: Signal) -> Signal:
     """Return a signal that is 1 while *signal* is above 0."""
-    return combined(lambda values: values > 0, signal)
+    return combine(lambda values: values > 0, signal)
 
 
 def equal_to(signal: Signal, value: float) -> Signal:
     """Return a signal that is 1 while *signal* equals *value*."""
-    return combined(lambda values: values == value, signal)
+    return combine(lambda values: values == value, signal)
 
 
-def summed(counts: Iterable[Signal]) -> Signal:
+def sum_counts(counts: Iterable[Signal]) -> Signal:
     """Add integer step signals. The cost is proportional to their total number of changes."""
     start, times_s, changes = 0.0, [], []
     for count in counts:
@@ -129,15 +135,15 @@ def summed(counts: Iterable[Signal]) -> Signal:
         return constant(float(start))
     distinct_s, position = np.unique(np.concatenate([ALWAYS.times_s, *times_s]), return_inverse=True)
     sums = np.cumsum(np.bincount(position, np.concatenate([[start], *changes])), dtype=float)
-    return combined(np.asarray, Signal(distinct_s, sums, np.zeros(len(sums))))
+    return combine(np.asarray, Signal(distinct_s, sums, np.zeros(len(sums))))
 
 
-def one_of(conditions: Iterable[Signal]) -> Signal:
+def any_of_many(conditions: Iterable[Signal]) -> Signal:
     """Return the logical OR of *conditions*. Unlike ``any_of``, this scales to many conditions."""
-    return above_zero(summed(conditions))
+    return above_zero(sum_counts(conditions))
 
 
-def amounts(resources: Mapping[str, int]) -> Iterator[Sample]:
+def resource_samples(resources: Mapping[str, int]) -> Iterator[Sample]:
     """Convert *resources* from gxsim's units to samples with the labels ``resource`` and ``unit``."""
     for name, amount in resources.items():
         if name == "cpu":
@@ -165,12 +171,12 @@ def exposed_label(key: str) -> str:
     return LABEL + re.sub("(?<=[a-z0-9])(?=[A-Z])", "_", label_name(key)).lower()
 
 
-def unix_s(run: Run, time_s: float) -> float:
+def unix_s(run: MonitoredRun, time_s: float) -> float:
     """Convert seconds of the run to whole Unix seconds, as the API stores timestamps."""
     return float(run.unix_ms(time_s) // 1000)
 
 
-def snapshot_s(run: Run, known_unix_s: float | None) -> float:
+def snapshot_s(run: MonitoredRun, known_unix_s: float | None) -> float:
     """Convert a Unix time from the snapshot to seconds of the run (at most 0), or to -inf if it is unknown."""
     taken_unix_s = run.case.cluster.taken_unix_s
     return -np.inf if known_unix_s is None or taken_unix_s is None else min(0.0, known_unix_s - taken_unix_s)

@@ -10,18 +10,18 @@ from gxsim.kube.apiserver.pod_requests import qos_class
 from gxsim.kube.state import PENDING, PHASES
 from gxsim.model.k8s.pod import Container
 from gxsim.monitoring.base.addresses import node_ip, pod_ip
-from gxsim.monitoring.base.exporter import Exposed
+from gxsim.monitoring.base.exporter import ExposedSeries
 from gxsim.monitoring.base.signals import ALWAYS, Signal, all_of, constant, since
 from gxsim.monitoring.exporters.kube_state import pod_times
 from gxsim.monitoring.exporters.kube_state.families import (
-    Family,
+    MetricFamily,
     Sample,
-    amounts,
+    any_of_many,
     equal_to,
-    negated,
+    negate,
     object_labels,
-    one_of,
     owner_labels,
+    resource_samples,
     unix_s,
 )
 from gxsim.monitoring.exporters.kube_state.pod_status import (
@@ -29,21 +29,21 @@ from gxsim.monitoring.exporters.kube_state.pod_status import (
     TERMINATED,
     WAITING,
     ContainerStatus,
-    PodStatus,
-    pod_statuses,
+    PodHistory,
+    pod_histories,
 )
 
 QOS_CLASSES = ("BestEffort", "Burstable", "Guaranteed")
-OfPod = Callable[[PodStatus], Iterable[Exposed]]
+PodMetric = Callable[[PodHistory], Iterable[ExposedSeries]]
 
 
-def _by_node(pod: PodStatus) -> Iterator[tuple[str, Signal]]:
+def _by_node(pod: PodHistory) -> Iterator[tuple[str, Signal]]:
     """Yield each value of the ``node`` label of *pod* ("" while Pending), with a signal that is 1 meanwhile."""
     for node in dict.fromkeys(pod.node.values.astype(int).tolist()):
         yield "" if node == PENDING else pod.run.state.nodes[node].name, equal_to(pod.node, node)
 
 
-def _info(pod: PodStatus) -> Iterator[Exposed]:
+def _info(pod: PodHistory) -> Iterator[ExposedSeries]:
     kind, name = pod.controller
     labels = {"created_by_kind": kind, "created_by_name": name, "priority_class": pod.template.priority_class_name}
     labels["host_network"] = str(pod.template.host_network).lower()
@@ -51,10 +51,10 @@ def _info(pod: PodStatus) -> Iterator[Exposed]:
         ips = {}
         if node:
             ips = {"pod_ip": pod_ip(pod.run, pod.row), "host_ip": node_ip(pod.run, int(pod.node.values[-1]))}
-        yield pod.object.while_so(is_current, node=node, **labels, **ips)
+        yield pod.object.series_while(is_current, node=node, **labels, **ips)
 
 
-def _deletion(pod: PodStatus) -> Iterator[Exposed]:
+def _deletion(pod: PodHistory) -> Iterator[ExposedSeries]:
     """Yield the ``deletionTimestamp`` of *pod*, the end of its grace period, while it terminates."""
     state = pod.run.state
     if np.isfinite(deleted_s := state.pod_deleted_s[pod.row] + state.pod_grace_s[pod.row]):
@@ -62,19 +62,19 @@ def _deletion(pod: PodStatus) -> Iterator[Exposed]:
         yield pod.object.series(constant(unix_s(pod.run, float(deleted_s))).during(terminating))
 
 
-def _reason(pod: PodStatus) -> Iterator[Exposed]:
+def _reason(pod: PodHistory) -> Iterator[ExposedSeries]:
     if pod.template.scheduling_gates:
-        yield pod.object.while_so(negated(pod.is_bound), reason="SchedulingGated")
+        yield pod.object.series_while(negate(pod.is_bound), reason="SchedulingGated")
     for event in [event for event in pod.events if event.reason == "Evicted"][:1]:
-        yield pod.object.while_so(since(event.time_s), reason="Evicted")
+        yield pod.object.series_while(since(event.time_s), reason="Evicted")
 
 
-def _unschedulable(pod: PodStatus) -> Iterator[Exposed]:
+def _unschedulable(pod: PodHistory) -> Iterator[ExposedSeries]:
     if pod.is_bound is not ALWAYS:
-        yield pod.object.while_so(negated(pod.is_bound))
+        yield pod.object.series_while(negate(pod.is_bound))
 
 
-def _claims(pod: PodStatus) -> Iterator[Exposed]:
+def _claims(pod: PodHistory) -> Iterator[ExposedSeries]:
     volumes = {
         (source.get("persistentVolumeClaim") or {}).get("claimName"): source.get("name")
         for source in pod.template.volumes
@@ -84,92 +84,94 @@ def _claims(pod: PodStatus) -> Iterator[Exposed]:
         yield pod.object.series(persistentvolumeclaim=claim, volume=str(volume))
 
 
-def _qos_class(pod: PodStatus) -> Iterator[Exposed]:
+def _qos_class(pod: PodHistory) -> Iterator[ExposedSeries]:
     position = QOS_CLASSES.index(qos_class(pod.template.manifest.get("spec") or {}))
     return pod.object.one_hot("qos_class", QOS_CLASSES, constant(position))
 
 
-def _resources(get_resources: Callable[[Container], Mapping[str, int]]) -> OfPod:
+def _resource_metric(get_resources: Callable[[Container], Mapping[str, int]]) -> PodMetric:
     """Build a metric with the requests or limits that *get_resources* returns for each container."""
 
-    def metric(pod: PodStatus) -> Iterator[Exposed]:
+    def metric(pod: PodHistory) -> Iterator[ExposedSeries]:
         for node, is_current in _by_node(pod):
             for container in pod.template.containers:
-                for labels, amount in amounts(get_resources(container)):
+                for labels, amount in resource_samples(get_resources(container)):
                     signal = constant(amount).during(is_current)
                     yield pod.object.series(signal, container=container.name, node=node, **labels)
 
     return metric
 
 
-def _of_containers(pod: PodStatus, signal: Signal, **labels: str) -> Iterator[Exposed]:
+def _per_container(pod: PodHistory, signal: Signal, **labels: str) -> Iterator[ExposedSeries]:
     """Yield *signal* once for each container of *pod*, while the pod is bound."""
     return (pod.on_node.series(signal, container=container.name, **labels) for container in pod.template.containers)
 
 
-def _container_info(pod: PodStatus) -> Iterator[Exposed]:
+def _container_info(pod: PodHistory) -> Iterator[ExposedSeries]:
     for container in pod.template.containers:
         yield pod.on_node.series(container=container.name, image=container.image, image_spec=container.image)
 
 
-def _in_state(pod: PodStatus, state: str) -> Signal:
+def _in_state(pod: PodHistory, state: str) -> Signal:
     """Return a signal that is 1 while the containers of *pod* are in *state*."""
-    return one_of(is_current for status, is_current in pod.containers.items() if status.state == state)
+    return any_of_many(is_current for status, is_current in pod.containers.items() if status.state == state)
 
 
-def _ready(pod: PodStatus) -> Iterator[Exposed]:
+def _ready(pod: PodHistory) -> Iterator[ExposedSeries]:
     """Yield container readiness. The node controller clears the pod's condition but not its container statuses."""
-    return _of_containers(pod, all_of(pod.ready.held(pod.is_reported), _in_state(pod, RUNNING)))
+    return _per_container(pod, all_of(pod.ready.frozen_unless(pod.is_reported), _in_state(pod, RUNNING)))
 
 
-def _started(pod: PodStatus) -> Iterator[Exposed]:
-    has_started = one_of(_in_state(pod, state) for state in (RUNNING, TERMINATED))
-    return _of_containers(pod, pod_times.container_start_time(pod).during(has_started))
+def _started(pod: PodHistory) -> Iterator[ExposedSeries]:
+    has_started = any_of_many(_in_state(pod, state) for state in (RUNNING, TERMINATED))
+    return _per_container(pod, pod_times.container_start_time(pod).during(has_started))
 
 
-def _restarts(pod: PodStatus) -> Iterator[Exposed]:
-    return _of_containers(pod, pod.run.column("pod_restarts", pod.row).held(pod.is_reported))
+def _restarts(pod: PodHistory) -> Iterator[ExposedSeries]:
+    return _per_container(pod, pod.run.column("pod_restarts", pod.row).frozen_unless(pod.is_reported))
 
 
-def _of_status(samples: Callable[[ContainerStatus], Iterable[Sample]]) -> OfPod:
+def _status_metric(samples: Callable[[ContainerStatus], Iterable[Sample]]) -> PodMetric:
     """Build a per-container metric from the *samples* of each container status."""
 
-    def metric(pod: PodStatus) -> Iterator[Exposed]:
+    def metric(pod: PodHistory) -> Iterator[ExposedSeries]:
         periods = defaultdict[tuple[tuple[tuple[str, str], ...], float], list[Signal]](list)
         for status, is_current in pod.containers.items():
             for labels, value in samples(status):
                 periods[tuple(labels.items()), value or 0].append(is_current)
         for (pairs, level), signals in periods.items():
-            yield from _of_containers(pod, constant(level).during(one_of(signals)), **dict(pairs))
+            yield from _per_container(pod, constant(level).during(any_of_many(signals)), **dict(pairs))
 
     return metric
 
 
-def _reason_in(state: str) -> OfPod:
-    return _of_status(lambda status: [({"reason": status.reason}, 1)] if status.state == state else [])
+def _reason_metric(state: str) -> PodMetric:
+    return _status_metric(lambda status: [({"reason": status.reason}, 1)] if status.state == state else [])
 
 
-def _family(metric: OfPod) -> Family:
+def _family(metric: PodMetric) -> MetricFamily:
     """Apply the per-pod *metric* to every pod in focus."""
-    return lambda run: (series for pod in run.once(pod_statuses) if run.shows_pod(pod.row) for series in metric(pod))
+    return lambda run: (
+        series for pod in run.cached(pod_histories) if run.is_pod_in_focus(pod.row) for series in metric(pod)
+    )
 
 
-def _time(get_time: Callable[[PodStatus], Signal]) -> OfPod:
+def _time_metric(get_time: Callable[[PodHistory], Signal]) -> PodMetric:
     return lambda pod: [pod.object.series(get_time(pod))]
 
 
-def _is_in(state: str) -> OfPod:
-    return lambda pod: _of_containers(pod, _in_state(pod, state))
+def _state_metric(state: str) -> PodMetric:
+    return lambda pod: _per_container(pod, _in_state(pod, state))
 
 
-_OF_PODS: dict[str, OfPod] = {
+_POD_METRICS: dict[str, PodMetric] = {
     "kube_pod_info": _info,
     "kube_pod_labels": lambda pod: [pod.object.series(**object_labels(pod.template.labels))],
     "kube_pod_owner": lambda pod: [pod.object.series(**owner_labels(*pod.controller))],
-    "kube_pod_created": _time(pod_times.created_time),
-    "kube_pod_start_time": _time(pod_times.start_time),
-    "kube_pod_status_ready_time": _time(pod_times.ready_time),
-    "kube_pod_status_scheduled_time": _time(pod_times.scheduled_time),
+    "kube_pod_created": _time_metric(pod_times.created_time),
+    "kube_pod_start_time": _time_metric(pod_times.start_time),
+    "kube_pod_status_ready_time": _time_metric(pod_times.ready_time),
+    "kube_pod_status_scheduled_time": _time_metric(pod_times.scheduled_time),
     "kube_pod_deletion_timestamp": _deletion,
     "kube_pod_restart_policy": lambda pod: [pod.object.series(type=pod.template.restart_policy)],
     "kube_pod_spec_volumes_persistentvolumeclaims_info": _claims,
@@ -180,21 +182,21 @@ _OF_PODS: dict[str, OfPod] = {
     "kube_pod_status_scheduled": lambda pod: pod.object.condition(pod.is_bound),
     "kube_pod_status_unschedulable": _unschedulable,
     "kube_pod_container_info": _container_info,
-    "kube_pod_container_resource_limits": _resources(attrgetter("limits")),
-    "kube_pod_container_resource_requests": _resources(attrgetter("requests")),
+    "kube_pod_container_resource_limits": _resource_metric(attrgetter("limits")),
+    "kube_pod_container_resource_requests": _resource_metric(attrgetter("requests")),
     "kube_pod_container_state_started": _started,
     "kube_pod_container_status_ready": _ready,
     "kube_pod_container_status_restarts_total": _restarts,
-    "kube_pod_container_status_running": _is_in(RUNNING),
-    "kube_pod_container_status_terminated": _is_in(TERMINATED),
-    "kube_pod_container_status_terminated_reason": _reason_in(TERMINATED),
-    "kube_pod_container_status_waiting": _is_in(WAITING),
-    "kube_pod_container_status_waiting_reason": _reason_in(WAITING),
-    "kube_pod_container_status_last_terminated_reason": _of_status(
+    "kube_pod_container_status_running": _state_metric(RUNNING),
+    "kube_pod_container_status_terminated": _state_metric(TERMINATED),
+    "kube_pod_container_status_terminated_reason": _reason_metric(TERMINATED),
+    "kube_pod_container_status_waiting": _state_metric(WAITING),
+    "kube_pod_container_status_waiting_reason": _reason_metric(WAITING),
+    "kube_pod_container_status_last_terminated_reason": _status_metric(
         lambda status: [({"reason": status.last_exit.reason}, 1)] if status.last_exit else []
     ),
-    "kube_pod_container_status_last_terminated_exitcode": _of_status(
+    "kube_pod_container_status_last_terminated_exitcode": _status_metric(
         lambda status: [({}, status.last_exit.code)] if status.last_exit else []
     ),
 }
-FAMILIES: dict[str, Family] = {name: _family(metric) for name, metric in _OF_PODS.items()}
+FAMILIES: dict[str, MetricFamily] = {name: _family(metric) for name, metric in _POD_METRICS.items()}

@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from gxsim.model.prometheus.prometheus import KUBE_STATE_METRICS
-from gxsim.monitoring.base.exporter import NONE, Endpoint, Exporter, Exposed, Metric
-from gxsim.monitoring.base.run import Run
-from gxsim.monitoring.base.signals import ALWAYS, NEVER, Signal, all_of, combined, counter
+from gxsim.monitoring.base.exporter import NONE, Exporter, ExposedSeries, MetricFunction, ScrapeEndpoint
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.signals import ALWAYS, NEVER, Signal, all_of, combine, counter
 from gxsim.monitoring.exporters.kube_state import (
     daemon_sets,
     deployments,
@@ -23,10 +23,10 @@ from gxsim.monitoring.exporters.kube_state import (
     stateful_sets,
     volumes,
 )
-from gxsim.monitoring.exporters.kube_state.families import LABEL, Family, exposed_label, negated
+from gxsim.monitoring.exporters.kube_state.families import LABEL, MetricFamily, exposed_label, negate
 from gxsim.monitoring.exporters.kube_state.pod_times import ASSUMED_AGE
-from gxsim.monitoring.exporters.programs import containers_of, flag, release, settings_of
-from gxsim.monitoring.scrape.reachability import reaches_api_server, runs
+from gxsim.monitoring.exporters.programs import container_settings, endpoint_settings, flag_value, image_version
+from gxsim.monitoring.scrape.reachability import pod_responds, reaches_api_server
 
 KINDS = (nodes, pods, deployments, stateful_sets, daemon_sets, jobs, policies, quotas, volumes, services)
 TELEMETRY_PORT = "8081"  # kube-state-metrics docs/developer/cli-arguments.md
@@ -36,7 +36,7 @@ LABELS_ON_REQUEST, NO_ADDRESS_COUNTS, CONDITION_REASONS, ENDPOINTS_ON_REQUEST = 
 WATCH_S, RETRY_S = 450.0, 45.0
 
 
-class Selection(NamedTuple):
+class MetricFilters(NamedTuple):
     """The filters that the flags of kube-state-metrics set.
 
     Empty *resources* or *namespaces* mean the default. *allowed* and *denied* are patterns of metric names. *labels* is
@@ -45,20 +45,20 @@ class Selection(NamedTuple):
 
     resources: list[str]
     namespaces: list[str]
-    other_namespaces: list[str]
+    denied_namespaces: list[str]
     allowed: list[str]
     denied: list[str]
     labels: dict[str, list[str]]
 
 
-def _selection(run: Run, endpoint: Endpoint) -> Selection:
-    settings = settings_of(run, endpoint)
+def _parse_filters(run: MonitoredRun, endpoint: ScrapeEndpoint) -> MetricFilters:
+    settings = endpoint_settings(run, endpoint)
     names = ("resources", "namespaces", "namespaces-denylist", "metric-allowlist", "metric-denylist")
     resources, namespaces, denied_namespaces, allowed, denied = (
-        re.findall("[^,]+", flag(settings, name)) for name in names
+        re.findall("[^,]+", flag_value(settings, name)) for name in names
     )
-    lists = re.findall(r"([\w*]+)=\[([^\]]*)\]", flag(settings, "metric-labels-allowlist"))
-    return Selection(
+    lists = re.findall(r"([\w*]+)=\[([^\]]*)\]", flag_value(settings, "metric-labels-allowlist"))
+    return MetricFilters(
         resources,
         namespaces,
         denied_namespaces,
@@ -73,7 +73,7 @@ def _resource(name: str) -> str:
     return f"{name.split('_')[1]}s"
 
 
-def _has_metric(name: str, filters: Selection, version: tuple[int, int] | None) -> bool:
+def _has_metric(name: str, filters: MetricFilters, version: tuple[int, int] | None) -> bool:
     """Return True if the metric *name* is exposed. An unknown *version* is current and has the flags that it needs."""
     resource, old = _resource(name), version or (2, 0)
     if name.endswith("_labels") and old >= LABELS_ON_REQUEST and not {resource, "*"} & filters.labels.keys():
@@ -94,81 +94,83 @@ def _matches(patterns: list[str], name: str) -> bool:
         return False
 
 
-def _has_listed(run: Run, pod: int) -> Signal:
+def _has_listed(run: MonitoredRun, pod: int) -> Signal:
     """Return a signal that is 1 once the process in *pod* has reached the API server since it last started."""
-    if pod == NONE or run.once(_sees, pod) is ALWAYS:
+    if pod == NONE or run.cached(_watches_api, pod) is ALWAYS:
         return ALWAYS
-    sees, running = run.once(_sees, pod), run.column("pod_running", pod)
-    return sees.held(combined(lambda reaches, is_running: (reaches > 0) | (is_running == 0), sees, running))
+    sees, running = run.cached(_watches_api, pod), run.column("pod_running", pod)
+    return sees.frozen_unless(combine(lambda reaches, is_running: (reaches > 0) | (is_running == 0), sees, running))
 
 
-def _sees(run: Run, pod: int) -> Signal:
+def _watches_api(run: MonitoredRun, pod: int) -> Signal:
     """Return a signal that is 1 while the process in *pod* can watch the API server."""
     api = reaches_api_server(run, pod)
-    return api if api is ALWAYS else all_of(api, runs(run, pod))
+    return api if api is ALWAYS else all_of(api, pod_responds(run, pod))
 
 
-def _metric(name: str, family: Family) -> Metric:
+def _filtered_metric(name: str, family: MetricFamily) -> MetricFunction:
     """Expose *family* as the metric *name*, applying the filters, version and API connectivity of the process."""
 
-    def metric(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-        filters, version = run.once(_selection, endpoint), release(endpoint)
+    def metric(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+        filters, version = run.cached(_parse_filters, endpoint), image_version(endpoint)
         if not _has_metric(name, filters, version):
             return
         keys = filters.labels.get(_resource(name)) or filters.labels.get("*", [])
         kept = set(map(exposed_label, keys))
         sees, has_listed = reaches_api_server(run, endpoint.pod), _has_listed(run, endpoint.pod)
         lacks_reason = name == "kube_deployment_status_condition" and (version or CONDITION_REASONS) < CONDITION_REASONS
-        for labels, signal in run.once(_all_series, family):
+        for labels, signal in run.cached(_all_series, family):
             namespace = labels.get("namespace")
             if namespace and (
-                namespace in filters.other_namespaces or namespace not in (filters.namespaces or [namespace])
+                namespace in filters.denied_namespaces or namespace not in (filters.namespaces or [namespace])
             ):
                 continue
             if name.endswith("_labels") and "*" not in keys:
                 labels = {key: value for key, value in labels.items() if key in kept or not key.startswith(LABEL)}
             elif lacks_reason:
                 labels = {key: value for key, value in labels.items() if key != "reason"}
-            yield Exposed(labels, signal.held(sees).during(has_listed))
+            yield ExposedSeries(labels, signal.frozen_unless(sees).during(has_listed))
 
     return metric
 
 
-def _all_series(run: Run, family: Family) -> list[Exposed]:
+def _all_series(run: MonitoredRun, family: MetricFamily) -> list[ExposedSeries]:
     """Return the series of *family* that have a value at some time."""
     return [series for series in family(run) if len(series.signal.values) > 1 or series.signal.values[0] >= 0]
 
 
-def _is_telemetry(run: Run, endpoint: Endpoint) -> bool:
+def _is_telemetry(run: MonitoredRun, endpoint: ScrapeEndpoint) -> bool:
     """Return True if *endpoint* is the self-metrics port of the process, or a proxy in front of it."""
-    telemetry_port = flag(settings_of(run, endpoint), "telemetry-port") or TELEMETRY_PORT
-    containers = containers_of(run, endpoint.pod).values() if endpoint.pod != NONE else ()
+    telemetry_port = flag_value(endpoint_settings(run, endpoint), "telemetry-port") or TELEMETRY_PORT
+    containers = container_settings(run, endpoint.pod).values() if endpoint.pod != NONE else ()
     proxies = (
-        settings for settings in containers if flag(settings, "secure-listen-address").endswith(f":{endpoint.port}")
+        settings
+        for settings in containers
+        if flag_value(settings, "secure-listen-address").endswith(f":{endpoint.port}")
     )
     return str(endpoint.port) == telemetry_port or any(
-        f":{telemetry_port}" in flag(proxy, "upstream") for proxy in proxies
+        f":{telemetry_port}" in flag_value(proxy, "upstream") for proxy in proxies
     )
 
 
-def _requests(every_s: float | None) -> Metric:
+def _request_counter(every_s: float | None) -> MetricFunction:
     """Build the counter of pod watches that restart *every_s*, or of lists if None. Pods stand for all resources."""
 
-    def metric(run: Run, endpoint: Endpoint) -> Iterator[Exposed]:
-        resets_s = () if endpoint.pod == NONE else run.starts_s(endpoint.pod)
+    def metric(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+        resets_s = () if endpoint.pod == NONE else run.container_starts_s(endpoint.pod)
         reaches, has_listed = reaches_api_server(run, endpoint.pod), _has_listed(run, endpoint.pod)
-        fails = all_of(negated(reaches), has_listed) if every_s else negated(has_listed)
+        fails = all_of(negate(reaches), has_listed) if every_s else negate(has_listed)
         successes = counter(reaches.scaled(1 / every_s), resets_s) if every_s else ALWAYS
-        yield Exposed({"resource": "*v1.Pod", "result": "success"}, successes)
-        yield Exposed({"resource": "*v1.Pod", "result": "error"}, counter(fails.scaled(1 / RETRY_S), resets_s))
+        yield ExposedSeries({"resource": "*v1.Pod", "result": "success"}, successes)
+        yield ExposedSeries({"resource": "*v1.Pod", "result": "error"}, counter(fails.scaled(1 / RETRY_S), resets_s))
 
     return metric
 
 
-OBJECTS = Exporter(
+KUBE_STATE_OBJECTS = Exporter(
     name=KUBE_STATE_METRICS,
     serves=lambda run, endpoint: endpoint.process == KUBE_STATE_METRICS and not _is_telemetry(run, endpoint),
-    metrics={name: _metric(name, family) for kind in KINDS for name, family in kind.FAMILIES.items()},
+    metrics={name: _filtered_metric(name, family) for kind in KINDS for name, family in kind.FAMILIES.items()},
     not_simulated={
         "kube_pod_init_container_*": "the status of individual init containers",
         "kube_horizontalpodautoscaler_status_condition": "HPA conditions",
@@ -200,14 +202,14 @@ OBJECTS = Exporter(
         "kube_resourcequota": "the usage of objects missing from the input comes from the quota's status, or else is 0",
     },
 )
-TELEMETRY = Exporter(
+KUBE_STATE_TELEMETRY = Exporter(
     name=f"{KUBE_STATE_METRICS} telemetry",
     serves=lambda run, endpoint: endpoint.process == KUBE_STATE_METRICS and _is_telemetry(run, endpoint),
     metrics={
-        "kube_state_metrics_list_total": _requests(None),
-        "kube_state_metrics_watch_total": _requests(WATCH_S),
-        "kube_state_metrics_shard_ordinal": lambda *_: [Exposed({"shard_ordinal": "0"}, NEVER)],
-        "kube_state_metrics_total_shards": lambda *_: [Exposed({}, ALWAYS)],
+        "kube_state_metrics_list_total": _request_counter(None),
+        "kube_state_metrics_watch_total": _request_counter(WATCH_S),
+        "kube_state_metrics_shard_ordinal": lambda *_: [ExposedSeries({"shard_ordinal": "0"}, NEVER)],
+        "kube_state_metrics_total_shards": lambda *_: [ExposedSeries({}, ALWAYS)],
     },
     not_simulated={
         "kube_state_metrics_*shard*": "kube-state-metrics sharding; each shard is assumed to see all objects"

@@ -7,16 +7,23 @@ import numpy as np
 
 from gxsim.kube.controllers.node.node_lifecycle import LEASE_NOT_NEWER
 from gxsim.kube.controllers.node.taint_eviction import toleration_s
-from gxsim.kube.kubelet.emptied_disks import FAILED_MOUNT
 from gxsim.kube.kubelet.image_pulls import NO_REGISTRY
+from gxsim.kube.kubelet.wiped_disks import FAILED_MOUNT
 from gxsim.kube.state import PENDING, READY, Event
-from gxsim.kube.state.columns import NOT_CREATED, SET_REFUSED
+from gxsim.kube.state.columns import NOT_CREATED, REPLICA_SET_CREATE_ERROR
 from gxsim.kube.state.lost_disks import DIRECTORY_LOST, DISK_LOST
 from gxsim.model.k8s.node import Taint
 from gxsim.simulation.raft.lost_voters import VOTER_LOST
 from gxsim.simulation.reasons import Cause, Reason
-from gxsim.simulation.results.degradations import too_slow
-from gxsim.simulation.results.incident.context import CONTROL_PLANE, GAP_S, PEOPLE, TRUTH, Entry, Scene
+from gxsim.simulation.results.degradations import describe_slow_etcd
+from gxsim.simulation.results.incident.context import (
+    BURST_GAP_S,
+    CONTROL_PLANE,
+    PEOPLE,
+    TRUTH,
+    IncidentContext,
+    IncidentEntry,
+)
 from gxsim.simulation.results.pod_reasons import admission_reason, etcd_reason
 from gxsim.simulation.results.quorum import QuorumSeries
 from gxsim.util.kernels.intervals import bursts, runs
@@ -24,19 +31,19 @@ from gxsim.util.kernels.quorum import majority
 from gxsim.util.units import counted, human_duration, listed
 
 # Event reasons that other entries already cover, or that are not worth reporting.
-TOLD = frozenset(
+IGNORED_REASONS = frozenset(
     "Scheduled Started Killing NodeNotReady TaintManagerEviction EvictionByEvictionAPI DeletionByPodGC Preempted "
     "SuccessfulAttachVolume SpaceLeft Unhealthy Completed".split()
 )
 # For Jobs and CronJobs: Events of every run, which their tables count, and Events that are reported only once.
 ROUTINE = ("SuccessfulCreate", "SuccessfulDelete", "SawCompletedJob", "SuccessCriteriaMet")
-TOLD_ONCE = ("JobAlreadyActive", "MissSchedule", "TooManyMissedTimes")
+REPORTED_ONCE = ("JobAlreadyActive", "MissSchedule", "TooManyMissedTimes")
 # the Event's message is appended to the sentence
 WITH_MESSAGE = ("FailedScheduling", "ImagePullBackOff", FAILED_MOUNT, DIRECTORY_LOST)
 # By Event reason: the layer, the entry type and the sentence. {s} is a verb's ending and {n} a noun's, by number.
-NEWS: dict[str, tuple[str, str, str]] = {
+EVENT_TEMPLATES: dict[str, tuple[str, str, str]] = {
     "FailedCreate": (CONTROL_PLANE, "refused", "{cause} rejects pods of {who}"),
-    SET_REFUSED: (CONTROL_PLANE, "refused", "{cause} rejects the new ReplicaSet of {who} ({message})"),
+    REPLICA_SET_CREATE_ERROR: (CONTROL_PLANE, "refused", "{cause} rejects the new ReplicaSet of {who} ({message})"),
     "FailedScheduling": (CONTROL_PLANE, "unplaced", "no node fits {who}"),
     "EvictionRefused": (CONTROL_PLANE, "refused", "a PDB blocks the eviction of {who}"),
     "FailedAttachVolume": (CONTROL_PLANE, "event", "volumes of {who} cannot be attached yet"),
@@ -82,7 +89,7 @@ NEWS: dict[str, tuple[str, str, str]] = {
 }
 
 
-def belief(context: Scene) -> Iterator[Entry]:
+def node_status_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
     """Yield entries for nodes that are marked NotReady or Ready again, and for their NoExecute taints."""
     changes, down = context.timeline.changes("node_ready"), context.timeline.changes("node_down")
     times, nodes, ready = changes.times_s, changes.rows, changes.values == READY
@@ -94,42 +101,46 @@ def belief(context: Scene) -> Iterator[Entry]:
         before[node] = bool(ready[row])
     for is_ready, event in ((False, "noticed"), (True, "returned")):
         matching = np.flatnonzero(np.array(is_change, bool) & (ready == is_ready))
-        for first, past in zip(*bursts(times[matching], GAP_S), strict=True):
+        for first, past in zip(*bursts(times[matching], BURST_GAP_S), strict=True):
             rows = matching[first:past]
-            since = [_since(*down.of(int(nodes[row])), float(times[row]), up=is_ready) for row in rows]
-            yield _turned(context, times[rows].tolist(), nodes[rows].tolist(), since, event)
-    yield from _tainted(context)
+            since = [_last_transition_s(*down.for_row(int(nodes[row])), float(times[row]), up=is_ready) for row in rows]
+            yield _node_status_entry(context, times[rows].tolist(), nodes[rows].tolist(), since, event)
+    yield from _taint_entries(context)
 
 
-def _turned(context: Scene, times: list[float], nodes: list[int], since: Sequence[float | None], event: str) -> Entry:
+def _node_status_entry(
+    context: IncidentContext, times: list[float], nodes: list[int], since: Sequence[float | None], event: str
+) -> IncidentEntry:
     """Build the entry for a burst of *nodes* whose Ready status changed. *since* holds when each really changed."""
     names = context.node_names(nodes)
     is_single = len(names) == 1
     delays_s = [t - s for t, s in zip(times, since, strict=True) if s is not None and t >= s]
     predicate = f"{'is' if is_single else 'are'} marked {'NotReady' if event == 'noticed' else 'Ready again'}"
     late = f", {human_duration(max(delays_s))} after the failure" if delays_s else ""
-    unready = context.happened["unready"]
+    unready = context.pod_events["unready"]
     if event == "noticed":
         near = (unready.times_s >= times[0]) & (unready.times_s <= times[-1] + 1.0) & np.isin(unready.nodes, nodes)
         marked_pods = unready[near]
         marked = f", along with {counted(len(marked_pods), 'pod')}" if len(marked_pods) else ""
         sentence = f"{listed(names)} {predicate}{late}{marked}"
-        services = context.services_of(marked_pods.pods)
+        services = context.services_for_pods(marked_pods.pods)
         objects = context.objects(marked_pods)
     else:
         sentence, services, objects = f"{listed(names)} {predicate}", (), ()
     objects = (*(("Node", name, name, "") for name in names), *objects)
-    return Entry(times[0], CONTROL_PLANE, event, listed(names), sentence, times[-1], len(names), objects, services)
+    return IncidentEntry(
+        times[0], CONTROL_PLANE, event, listed(names), sentence, times[-1], len(names), objects, services
+    )
 
 
-def _since(times: np.ndarray, values: np.ndarray, until_s: float, *, up: bool) -> float | None:
+def _last_transition_s(times: np.ndarray, values: np.ndarray, until_s: float, *, up: bool) -> float | None:
     """Return when the node last went down (or came *up*) by *until_s*, from its ``node_down`` changes; else None."""
     begun, _ = runs((values == 0) if up else (values > 0))
     begins = [float(times[i]) for i in begun if 0 < times[i] <= until_s]
     return begins[-1] if begins else None
 
 
-def _tainted(context: Scene) -> Iterator[Entry]:
+def _taint_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
     """Yield entries for new NoExecute taints, with how long the pods tolerate them."""
     added: list[tuple[float, str, str]] = []
     for level in context.timeline.level_keys:
@@ -137,19 +148,19 @@ def _tainted(context: Scene) -> Iterator[Entry]:
             times, values = context.timeline.levels(*level)
             added += [(float(t), level[1], level[2]) for t, on in zip(times, values, strict=True) if on and t > 0]
     added.sort()
-    for first, past in zip(*bursts(np.array([t for t, _, _ in added]), GAP_S), strict=True):
+    for first, past in zip(*bursts(np.array([t for t, _, _ in added]), BURST_GAP_S), strict=True):
         burst = added[first:past]
         names, keys = list(dict.fromkeys(node for _, node, _ in burst)), list(dict.fromkeys(key for _, _, key in burst))
         waits = [wait for t, node, key in burst for wait in _tolerations(context, t, node, key)]
         statement = f"{listed(names)} {'is' if len(names) == 1 else 'are'} tainted {listed(keys)}:NoExecute"
-        suffix = f"; {_tolerated(waits)}" if waits else ""
+        suffix = f"; {_describe_tolerations(waits)}" if waits else ""
         objects = tuple(("Node", name, name, "") for name in names)
-        yield Entry(
+        yield IncidentEntry(
             burst[0][0], CONTROL_PLANE, "tainted", listed(names), statement + suffix, burst[-1][0], len(names), objects
         )
 
 
-def _tolerations(context: Scene, time_s: float, node: str, key: str) -> list[float]:
+def _tolerations(context: IncidentContext, time_s: float, node: str, key: str) -> list[float]:
     """Return the toleration time in seconds of each pod on *node* at *time_s* for the taint *key*."""
     state = context.state
     is_on_node = context.timeline.at("pod_node", time_s) == state.node_index.get(node, PENDING - 1)
@@ -160,7 +171,7 @@ def _tolerations(context: Scene, time_s: float, node: str, key: str) -> list[flo
     ]
 
 
-def _tolerated(waits: Sequence[float]) -> str:
+def _describe_tolerations(waits: Sequence[float]) -> str:
     """Summarise the toleration times *waits*: the most common finite one, and how many are infinite."""
     finite = [wait for wait in waits if np.isfinite(wait)]
     unlimited = len(waits) - len(finite)
@@ -181,7 +192,7 @@ def _tolerated(waits: Sequence[float]) -> str:
 # ---- control-plane availability -------------------------------------------------------------------------------------
 
 
-def operation(context: Scene, groups: Sequence[QuorumSeries]) -> Iterator[Entry]:
+def availability_entries(context: IncidentContext, groups: Sequence[QuorumSeries]) -> Iterator[IncidentEntry]:
     """Yield entries for control-plane outages and recoveries, and for membership changes in consensus *groups*."""
     words = {
         "etcd_quorum": ("", "etcd accepts writes again"),
@@ -199,12 +210,12 @@ def operation(context: Scene, groups: Sequence[QuorumSeries]) -> Iterator[Entry]
                 reported.add(moment)
                 text = up if values[i] else down or str(etcd_reason(context.timeline, moment[0]))
                 if name == "control_plane" and not values[i]:
-                    text = too_slow(context.timeline, moment[0]) or text
-                yield Entry(moment[0], CONTROL_PLANE, "operation", "", text, moment[0])
-    yield from _memberships(groups)
+                    text = describe_slow_etcd(context.timeline, moment[0]) or text
+                yield IncidentEntry(moment[0], CONTROL_PLANE, "operation", "", text, moment[0])
+    yield from _quorum_entries(groups)
 
 
-def _memberships(groups: Sequence[QuorumSeries]) -> Iterator[Entry]:
+def _quorum_entries(groups: Sequence[QuorumSeries]) -> Iterator[IncidentEntry]:
     """Yield one entry for each burst of membership changes, covering all *groups*."""
     points = sorted(
         (float(group.times_s[i]), number)
@@ -212,7 +223,7 @@ def _memberships(groups: Sequence[QuorumSeries]) -> Iterator[Entry]:
         for i in range(1, len(group.times_s))
         if group.up[i] != group.up[i - 1]
     )
-    for first, past in zip(*bursts(np.array([t for t, _ in points]), GAP_S), strict=True):
+    for first, past in zip(*bursts(np.array([t for t, _ in points]), BURST_GAP_S), strict=True):
         from_s, to_s = points[first][0], points[past - 1][0]
         changed = [groups[number] for number in sorted({number for _, number in points[first:past]})]
         lost, kept, whole = list[str](), list[str](), list[str]()
@@ -226,29 +237,29 @@ def _memberships(groups: Sequence[QuorumSeries]) -> Iterator[Entry]:
         parts += [f"quorum kept: {listed(kept)}"] if kept else []
         parts += [f"all members up again: {listed(whole)}"] if whole else []
         names = listed([group.name for group in changed])
-        yield Entry(from_s, TRUTH, "quorum", names, "; ".join(parts), to_s, len(changed))
+        yield IncidentEntry(from_s, TRUTH, "quorum", names, "; ".join(parts), to_s, len(changed))
 
 
 # ---- Events ---------------------------------------------------------------------------------------------------------
 
 
-def events(context: Scene) -> Iterator[Entry]:
+def event_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
     """Yield entries for the Events that nothing else covers, with one entry per reason and burst."""
     by_reason: dict[str, list[Event]] = {}
     reported: set[tuple[str, str]] = set()
     for event in context.timeline.events:
         is_routine = event.kind in ("Job", "CronJob") and event.reason in ROUTINE
-        if event.reason not in TOLD and not is_routine and (event.name, event.reason) not in reported:
-            if event.reason in TOLD_ONCE:
+        if event.reason not in IGNORED_REASONS and not is_routine and (event.name, event.reason) not in reported:
+            if event.reason in REPORTED_ONCE:
                 reported.add((event.name, event.reason))
             by_reason.setdefault(event.reason, []).append(event)
     for reason, same_reason in by_reason.items():
         same_reason.sort(key=lambda event: event.time_s)
-        for first, past in zip(*bursts(np.array([event.time_s for event in same_reason]), GAP_S), strict=True):
-            yield _news(context, reason, same_reason[first:past])
+        for first, past in zip(*bursts(np.array([event.time_s for event in same_reason]), BURST_GAP_S), strict=True):
+            yield _event_entry(context, reason, same_reason[first:past])
 
 
-def counted_by_kind(burst: Sequence[Event]) -> str:
+def format_object_counts(burst: Sequence[Event]) -> str:
     """Count the objects that the Events in *burst* are about, as in ``1 node and 5 pods``."""
     names: dict[str, set[str]] = {}
     for event in burst:
@@ -256,30 +267,30 @@ def counted_by_kind(burst: Sequence[Event]) -> str:
     return listed([counted(len(names[kind]), kind) for kind in names])
 
 
-def _news(context: Scene, reason: str, burst: Sequence[Event]) -> Entry:
+def _event_entry(context: IncidentContext, reason: str, burst: Sequence[Event]) -> IncidentEntry:
     """Build the entry for a *burst* of Events with the same *reason*."""
     names = list(dict.fromkeys(event.name for event in burst))
     tries = sum(event.count for event in burst)
     from_s = burst[0].time_s
     to_s = max(event.time_s if event.last_s is None else event.last_s for event in burst)
-    who = counted_by_kind(burst) if len(names) > 2 else listed(names)
-    layer, event, text = NEWS.get(reason, (CONTROL_PLANE, "event", f"{reason}: {{message}} ({{who}})"))
+    who = format_object_counts(burst) if len(names) > 2 else listed(names)
+    layer, event, text = EVENT_TEMPLATES.get(reason, (CONTROL_PLANE, "event", f"{reason}: {{message}} ({{who}})"))
     if (burst[0].kind, reason) == ("CronJob", "FailedCreate"):
         text = "{cause} rejects Jobs of {who} (FailedCreate: {message})"
     elif (burst[0].kind, reason) == ("PersistentVolumeClaim", "FailedCreate"):
         text = "{cause} rejects PVC{n} {who} ({message})"
     is_single = len(names) == 1
     words = {"s": "s" if is_single else "", "n": "" if is_single else "s"}
-    sentence = text.format(who=who, cause=_refusal(burst[0]), message=burst[0].message, **words)
+    sentence = text.format(who=who, cause=_rejected_by(burst[0]), message=burst[0].message, **words)
     if burst[0].repeats and tries > len(names):
         sentence += f", {tries} attempts in {human_duration(to_s - from_s)}"
-    sentence += _why(burst) if reason in WITH_MESSAGE else ""
+    sentence += _message_suffix(burst) if reason in WITH_MESSAGE else ""
     objects = tuple((e.kind, e.name, "", e.message) for e in burst)
-    services = context.services_of_objects(burst[0].kind, tuple(names))
-    return Entry(from_s, layer, event, listed(names), sentence, to_s, tries, objects, services)
+    services = context.services_for_objects(burst[0].kind, tuple(names))
+    return IncidentEntry(from_s, layer, event, listed(names), sentence, to_s, tries, objects, services)
 
 
-def _why(burst: Sequence[Event]) -> str:
+def _message_suffix(burst: Sequence[Event]) -> str:
     """Return the most common message in *burst* as a sentence suffix, without the scheduler's preemption details."""
     messages = Counter(
         Reason.unschedulable(event.fit_error).text(brief=True) if event.fit_error else event.message.rstrip(".")
@@ -290,7 +301,7 @@ def _why(burst: Sequence[Event]) -> str:
     return f"{':' if is_uniform else '; for example:'} {message}" if message and message != NO_REGISTRY else ""
 
 
-def _refusal(event: Event) -> str:
+def _rejected_by(event: Event) -> str:
     """Return what rejected the creation in *event*: a webhook, a ResourceQuota or admission; "" for other Events."""
     if event.reason not in NOT_CREATED:
         return ""

@@ -4,58 +4,70 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from gxsim.kube.state import ENDPOINT_READY, NO_ENDPOINT, kind_of
+from gxsim.kube.state import ENDPOINT_READY, NO_ENDPOINT, pod_workload_kind
 from gxsim.kube.state.degradation import BANDWIDTH, CLOCK_SKEW, CPU_STRESS, LOSS, Degradation
 from gxsim.kube.state.timeline import FaultEvent, Timeline
 from gxsim.kube.state.volume_nodes import volume_nodes
-from gxsim.model.spec.fault import Effect
-from gxsim.simulation.results.incident.context import CONTROL_PLANE, PEOPLE, SEEN_S, TRUTH, Entry, Scene, gathered, span
+from gxsim.model.spec.fault import FaultEffect
+from gxsim.simulation.results.incident.context import (
+    CONTROL_PLANE,
+    MIN_DETECTION_DELAY_S,
+    PEOPLE,
+    TRUTH,
+    IncidentContext,
+    IncidentEntry,
+    burst_span,
+    split_into_bursts,
+)
 from gxsim.simulation.results.pod_events import PodEvents
 from gxsim.util.kernels.intervals import at
 from gxsim.util.units import counted, human_bytes, human_duration, listed
 
 
-def strikes(context: Scene) -> Iterator[Entry]:
+def fault_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
     """Yield an entry for each start or end of a fault, with the pods and volumes that it takes down."""
     simultaneous: dict[tuple[float, str, bool], list[FaultEvent]] = {}
     for event in context.timeline.fault_events:
         simultaneous.setdefault((event.time_s, event.action + event.phrase, event.begins), []).append(event)
     amounts = {
-        (degradation.fault, degradation.begin_s): _amount(degradation) for degradation in context.timeline.degradations
+        (degradation.fault, degradation.begin_s): _format_amount(degradation)
+        for degradation in context.timeline.degradations
     }
     for (time_s, _, begins), events in simultaneous.items():
         kind = events[0]
         targets = list(dict.fromkeys(target for event in events for target in event.targets))
         known = [amounts[event.fault, time_s] for event in events if (event.fault, time_s) in amounts]
         domains = list(dict.fromkeys(event.domain for event in events if event.domain))
-        named = _named(context, targets) + (f" ({listed(domains)})" if domains else "")
+        named = _describe_targets(context, targets) + (f" ({listed(domains)})" if domains else "")
         sentence = _sentence(kind.phrase, named, len(targets), known)
         if not sentence:
             continue
-        lost = _at(context.happened["dead"], time_s) if begins else context.happened["dead"][:0]
+        lost = _events_at(context.pod_events["dead"], time_s) if begins else context.pod_events["dead"][:0]
         nodes = [context.state.node_index[name] for name in targets if name in context.state.node_index]
         if nodes and len(lost):
             lost = lost[np.isin(lost.nodes, nodes)]
-            fate = "unreachable" if kind.effect is Effect.CUTS_OFF else "down"
+            fate = "unreachable" if kind.effect is FaultEffect.CUTS_OFF else "down"
             down = [node for node in nodes if context.timeline.at("node_down", time_s)[node]]
-            sentence = "; ".join([sentence, _struck(lost, fate), *_hidden(context, down)])
-        outage = kind.effect in (Effect.STOPS_NODES, Effect.CUTS_OFF)
-        if outage and not begins and (still_down := _held_down(context, nodes, time_s)):
+            sentence = "; ".join(
+                [sentence, _describe_lost_pods(lost, fate), *_describe_unreachable_volumes(context, down)]
+            )
+        outage = kind.effect in (FaultEffect.STOPS_NODES, FaultEffect.CUTS_OFF)
+        if outage and not begins and (still_down := _describe_still_down(context, nodes, time_s)):
             sentence = still_down
-        yield Entry(
+        yield IncidentEntry(
             time_s,
             PEOPLE if kind.by_operator else TRUTH,
             "struck" if begins else "ended",
-            _named(context, targets),
+            _describe_targets(context, targets),
             sentence,
             time_s,
             max(1, len(targets)),
             context.objects(lost),
-            context.services_of(lost.pods),
+            context.services_for_pods(lost.pods),
         )
 
 
-def _held_down(context: Scene, nodes: list[int], time_s: float) -> str:
+def _describe_still_down(context: IncidentContext, nodes: list[int], time_s: float) -> str:
     """Describe the *nodes* that another fault keeps down after one ends at *time_s*; "" if all recover."""
     down = context.timeline.at("node_down", time_s)
     still_down = context.node_names([node for node in nodes if down[node]])
@@ -64,7 +76,7 @@ def _held_down(context: Scene, nodes: list[int], time_s: float) -> str:
     return "; ".join([*parts, f"another fault keeps {listed(still_down)} down"]) if still_down else ""
 
 
-def _amount(degradation: Degradation) -> str:
+def _format_amount(degradation: Degradation) -> str:
     """Format the size of *degradation* in the unit of its action."""
     if degradation.action == LOSS:
         return f"{100 * degradation.amount:g}%"
@@ -75,10 +87,14 @@ def _amount(degradation: Degradation) -> str:
     return f"{degradation.amount:g}" if degradation.action == CPU_STRESS else human_duration(degradation.amount)
 
 
-def _named(context: Scene, targets: list[str]) -> str:
+def _describe_targets(context: IncidentContext, targets: list[str]) -> str:
     """List *targets* by name, or summarise many pods by their count and workloads."""
     rows = [row for target in targets for row in context.pod_rows.get(("Pod", target), ())]
-    return context.whom(np.array(rows, np.int64)) if len(targets) > 2 and len(rows) == len(targets) else listed(targets)
+    return (
+        context.describe_pods(np.array(rows, np.int64))
+        if len(targets) > 2 and len(rows) == len(targets)
+        else listed(targets)
+    )
 
 
 def _sentence(phrase: str, targets: str, count: int, amounts: list[str]) -> str:
@@ -88,12 +104,12 @@ def _sentence(phrase: str, targets: str, count: int, amounts: list[str]) -> str:
     return phrase.format(t=targets, amount=listed(list(dict.fromkeys(amounts))))
 
 
-def _at(events: PodEvents, time_s: float) -> PodEvents:
+def _events_at(events: PodEvents, time_s: float) -> PodEvents:
     first, past = np.searchsorted(events.times_s, [time_s, np.nextafter(time_s, np.inf)])
     return events[slice(first, past)]
 
 
-def _struck(lost: PodEvents, fate: str) -> str:
+def _describe_lost_pods(lost: PodEvents, fate: str) -> str:
     pronoun = "it" if len(np.unique(lost.nodes)) < 2 else "them"
     return f"{counted(len(lost), 'pod')} on {pronoun} {_be(len(lost))} {fate}"
 
@@ -102,7 +118,7 @@ def _be(count: int) -> str:
     return "is" if count == 1 else "are"
 
 
-def _hidden(context: Scene, nodes: list[int]) -> list[str]:
+def _describe_unreachable_volumes(context: IncidentContext, nodes: list[int]) -> list[str]:
     """Return a clause on the volumes that only *nodes* can reach, as a list; empty if there are none."""
     state = context.state
     bound = [volume for volume in state.storage.volumes.values() if volume.claim]
@@ -116,67 +132,68 @@ def _hidden(context: Scene, nodes: list[int]) -> list[str]:
     return [f"{counted(len(hidden), 'volume')}{amount} unreachable"]
 
 
-def unnoticed(context: Scene) -> Iterator[Entry]:
+def undetected_failure_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
     """Yield entries for failed pods that are still Ready, and their endpoints that still receive traffic."""
-    dead = context.happened["dead"]
+    dead = context.pod_events["dead"]
     slow = [
-        _believed_s(context.timeline, int(p), float(t)) > SEEN_S for t, p in zip(dead.times_s, dead.pods, strict=True)
+        _detection_delay_s(context.timeline, int(p), float(t)) > MIN_DETECTION_DELAY_S
+        for t, p in zip(dead.times_s, dead.pods, strict=True)
     ]
     endpoint = context.timeline.changes("pod_endpoint")
-    for lost in gathered(dead[np.array(slow, bool)]):
-        time_s = span(lost)[0]
-        histories = (endpoint.of(int(pod)) for pod in lost.pods)
+    for lost in split_into_bursts(dead[np.array(slow, bool)]):
+        time_s = burst_span(lost)[0]
+        histories = (endpoint.for_row(int(pod)) for pod in lost.pods)
         gets_traffic = np.array(
             [at(times, values, time_s, NO_ENDPOINT) == ENDPOINT_READY for times, values in histories], bool
         )
-        services = context.services_of(lost.pods[gets_traffic])
+        services = context.services_for_pods(lost.pods[gets_traffic])
         nodes = _nodes_down(context, lost)
-        subject, is_single = listed(nodes) if nodes else context.whom(lost.pods), len(nodes or lost) == 1
+        subject, is_single = listed(nodes) if nodes else context.describe_pods(lost.pods), len(nodes or lost) == 1
         sentence = f"failure not yet detected: {subject} {'is' if is_single else 'are'} still Ready"
         if gets_traffic.any():
             verb = "receives" if gets_traffic.sum() == 1 else "receive"
             endpoints = counted(int(gets_traffic.sum()), "failed endpoint")
-            sentence += f", and {endpoints} of {context.behind(services)} still {verb} traffic"
-        yield Entry(
+            sentence += f", and {endpoints} of {context.describe_services(services)} still {verb} traffic"
+        yield IncidentEntry(
             time_s, CONTROL_PLANE, "unnoticed", subject, sentence, time_s, len(lost), context.objects(lost), services
         )
 
 
-def _believed_s(timeline: Timeline, pod: int, dead_s: float) -> float:
+def _detection_delay_s(timeline: Timeline, pod: int, dead_s: float) -> float:
     """Return how long *pod* stays Ready after it fails at *dead_s*; inf if it is never marked unready or recovers."""
     ends = []
     for quantity, value in (("pod_ready", 0), ("pod_serving", 1)):
-        times, values = timeline.changes(quantity).of(pod)
+        times, values = timeline.changes(quantity).for_row(pod)
         ends += times[(times >= dead_s) & (values == value)][:1].tolist()
     return min(ends, default=np.inf) - dead_s
 
 
-def _nodes_down(context: Scene, lost: PodEvents) -> list[str]:
+def _nodes_down(context: IncidentContext, lost: PodEvents) -> list[str]:
     """Return the names of the failed nodes of the *lost* pods; empty if any pod failed by itself."""
     down = context.timeline.at("node_down", float(lost.times_s[-1])) > 0
     return context.node_names(lost.nodes) if down[lost.nodes].all() else []
 
 
-def draining(timeline: Timeline, time_s: float) -> list[str]:
+def draining_nodes(timeline: Timeline, time_s: float) -> list[str]:
     """Return the names of the nodes whose drain fault is active at *time_s*."""
     drained: dict[str, bool] = {}
     for event in timeline.fault_events:
-        if event.effect is Effect.DRAINS_NODES and event.time_s <= time_s:
+        if event.effect is FaultEffect.DRAINS_NODES and event.time_s <= time_s:
             drained.update(dict.fromkeys(event.targets, event.begins))
     return [name for name, is_open in drained.items() if is_open]
 
 
-def undrained(context: Scene) -> Iterator[Entry]:
+def blocked_drain_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
     """Yield a final entry for each unfinished drain, with its remaining pods and the PDBs that block them."""
     state, timeline = context.state, context.timeline
     finished = {event.name for event in timeline.events if event.reason in ("NodeDrained", "DrainFailed")}
     rejections = {event.name: event.message for event in timeline.events if event.reason == "EvictionRefused"}
-    for name in (name for name in draining(timeline, timeline.horizon_s) if name not in finished):
+    for name in (name for name in draining_nodes(timeline, timeline.horizon_s) if name not in finished):
         is_on_node = state.pod_active & (state.pod_node == state.node_index[name])
-        left = [pod for pod in np.flatnonzero(is_on_node).tolist() if kind_of(state, pod) != "DaemonSet"]
+        left = [pod for pod in np.flatnonzero(is_on_node).tolist() if pod_workload_kind(state, pod) != "DaemonSet"]
         keys = [state.pod_key(pod) for pod in left]
         objects = tuple(("Pod", key, name, rejections.get(key, "")) for key in keys)
         blocked = [key for key in keys if key in rejections]
         why = f"; a PDB blocks {listed(blocked)}: {rejections[blocked[0]]}" if blocked else ""
         sentence = f"the drain of {name} is still blocked, with {counted(len(left), 'pod')} left{why}"
-        yield Entry(timeline.horizon_s, PEOPLE, "unrecovered", name, sentence, count=len(left), objects=objects)
+        yield IncidentEntry(timeline.horizon_s, PEOPLE, "unrecovered", name, sentence, count=len(left), objects=objects)

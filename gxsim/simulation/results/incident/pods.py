@@ -6,10 +6,19 @@ from collections.abc import Iterator
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.state import PENDING, kind_of
-from gxsim.model.spec.fault import Effect
-from gxsim.simulation.results.incident.context import CONTROL_PLANE, GAP_S, SEEN_S, TRUTH, Entry, Scene, gathered, span
-from gxsim.simulation.results.incident.faults import draining
+from gxsim.kube.state import PENDING, pod_workload_kind
+from gxsim.model.spec.fault import FaultEffect
+from gxsim.simulation.results.incident.context import (
+    BURST_GAP_S,
+    CONTROL_PLANE,
+    MIN_DETECTION_DELAY_S,
+    TRUTH,
+    IncidentContext,
+    IncidentEntry,
+    burst_span,
+    split_into_bursts,
+)
+from gxsim.simulation.results.incident.faults import draining_nodes
 from gxsim.simulation.results.pod_events import PodEvents
 from gxsim.util.units import counted, human_duration, listed
 
@@ -26,84 +35,96 @@ DELETIONS = {
 }
 
 
-def moves(context: Scene) -> Iterator[Entry]:
+def pod_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
     """Yield an entry for each burst of pod changes, except those that a fault's own entry reports."""
-    yield from _plain(context, "dead", _own_deaths(context), TRUTH, "{who} stop{v} responding")
-    yield from _plain(context, "unready", _own_unready(context), CONTROL_PLANE, "{who} become{v} unready")
-    yield from _plain(
-        context, "revived", context.happened["revived"], TRUTH, "{who} respond{v} again, not yet detected"
+    yield from _simple_entries(context, "dead", _independent_failures(context), TRUTH, "{who} stop{v} responding")
+    yield from _simple_entries(
+        context, "unready", _independent_unready(context), CONTROL_PLANE, "{who} become{v} unready"
     )
-    yield from _plain(context, "restarted", context.happened["restarted"], CONTROL_PLANE, "containers of {who} restart")
-    yield from _withdrawn(context)
-    yield from _deleted(context)
-    yield from _created(context)
-    yield from _ready(context)
+    yield from _simple_entries(
+        context, "revived", context.pod_events["revived"], TRUTH, "{who} respond{v} again, not yet detected"
+    )
+    yield from _simple_entries(
+        context, "restarted", context.pod_events["restarted"], CONTROL_PLANE, "containers of {who} restart"
+    )
+    yield from _endpoint_removal_entries(context)
+    yield from _deletion_entries(context)
+    yield from _creation_entries(context)
+    yield from _ready_entries(context)
 
 
-def _plain(context: Scene, event: str, events: PodEvents, layer: str, text: str) -> Iterator[Entry]:
+def _simple_entries(
+    context: IncidentContext, event: str, events: PodEvents, layer: str, text: str
+) -> Iterator[IncidentEntry]:
     """Yield an entry with this *event* type and *layer* for each burst in *events*, using the template *text*."""
-    for burst in gathered(events):
+    for burst in split_into_bursts(events):
         verb = "s" if len(np.unique(burst.pods)) == 1 else ""
-        yield _entry(context, burst, layer, event, text.format(who=context.whom(burst.pods), v=verb))
+        yield _entry(context, burst, layer, event, text.format(who=context.describe_pods(burst.pods), v=verb))
 
 
-def _entry(context: Scene, burst: PodEvents, layer: str, event: str, sentence: str, detail: str = "") -> Entry:
-    first_s, last_s = span(burst)
-    objects, services = context.objects(burst, detail), context.services_of(burst.pods)
-    subject = context.whom(burst.pods)
-    return Entry(first_s, layer, event, subject, sentence, last_s, len(burst), objects, services)
+def _entry(
+    context: IncidentContext, burst: PodEvents, layer: str, event: str, sentence: str, detail: str = ""
+) -> IncidentEntry:
+    first_s, last_s = burst_span(burst)
+    objects, services = context.objects(burst, detail), context.services_for_pods(burst.pods)
+    subject = context.describe_pods(burst.pods)
+    return IncidentEntry(first_s, layer, event, subject, sentence, last_s, len(burst), objects, services)
 
 
-def _own_deaths(context: Scene) -> PodEvents:
+def _independent_failures(context: IncidentContext) -> PodEvents:
     """Return the pod failures that do not coincide with the start of a fault."""
-    dead = context.happened["dead"]
+    dead = context.pod_events["dead"]
     struck = [event.time_s for event in context.timeline.fault_events if event.begins]
     return dead[~np.isin(dead.times_s, struck)]
 
 
-def _own_unready(context: Scene) -> PodEvents:
+def _independent_unready(context: IncidentContext) -> PodEvents:
     """Return the events in which a pod became unready independently of its node."""
-    unready, node_changes = context.happened["unready"], context.timeline.changes("node_ready")
+    unready, node_changes = context.pod_events["unready"], context.timeline.changes("node_ready")
     with_node = np.zeros(len(unready), bool)
     for time_s, node in zip(
         node_changes.times_s[node_changes.times_s > 0], node_changes.rows[node_changes.times_s > 0], strict=True
     ):
-        first, past = np.searchsorted(unready.times_s, [time_s, time_s + GAP_S])
+        first, past = np.searchsorted(unready.times_s, [time_s, time_s + BURST_GAP_S])
         with_node[first:past] |= unready.nodes[first:past] == node
     return unready[~with_node]
 
 
-def _withdrawn(context: Scene) -> Iterator[Entry]:
-    for burst in gathered(context.happened["withdrawn"]):
-        services = context.services_of(burst.pods, selecting=True)
+def _endpoint_removal_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
+    for burst in split_into_bursts(context.pod_events["withdrawn"]):
+        services = context.services_for_pods(burst.pods, selecting=True)
         dead_s = burst.times_s - burst.since_s
         suffix = " while still serving"
         if np.isfinite(dead_s).any():
             longest_s = float(np.nanmax(dead_s))
-            suffix = f", {human_duration(longest_s)} after failing" if longest_s > SEEN_S else " immediately"
+            suffix = (
+                f", {human_duration(longest_s)} after failing" if longest_s > MIN_DETECTION_DELAY_S else " immediately"
+            )
         count = counted(len(burst), "endpoint")
-        sentence = f"{count} of {context.behind(services)} {'is' if len(burst) == 1 else 'are'} removed{suffix}"
+        sentence = (
+            f"{count} of {context.describe_services(services)} {'is' if len(burst) == 1 else 'are'} removed{suffix}"
+        )
         yield _entry(context, burst, CONTROL_PLANE, "withdrawn", sentence)
 
 
-def _deleted(context: Scene) -> Iterator[Entry]:
+def _deletion_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
     """Yield entries for pod deletions, grouped by what caused them. Pod-kill faults have their own entries."""
     faults = context.timeline.fault_events
-    kills = [event.time_s for event in faults if event.effect is Effect.DELETES_PODS]
-    deleted = context.happened["deleted"]
+    kills = [event.time_s for event in faults if event.effect is FaultEffect.DELETES_PODS]
+    deleted = context.pod_events["deleted"]
     deleted = deleted[~np.isin(deleted.times_s, kills)]
-    reasons = np.array(_reasons(context, deleted), str)
+    reasons = np.array(_deletion_reasons(context, deleted), str)
     for reason, phrase in DELETIONS.items():
-        for burst in gathered(deleted[reasons == reason]):
+        for burst in split_into_bursts(deleted[reasons == reason]):
             many = len(burst) > 1
             words = {"be": "are" if many else "is", "its": "their" if many else "its", "s": "s" if many else ""}
-            sentence = phrase.format(who=context.whom(burst.pods), **words)
+            sentence = phrase.format(who=context.describe_pods(burst.pods), **words)
             # pod GC does not wait for the kubelet
-            sentence += _unconfirmed(context, burst) if reason != "DeletionByPodGC" else ""
+            sentence += _stuck_terminating_suffix(context, burst) if reason != "DeletionByPodGC" else ""
             yield _entry(context, burst, CONTROL_PLANE, "deleted", sentence)
 
 
-def _reasons(context: Scene, deleted: PodEvents) -> list[str]:
+def _deletion_reasons(context: IncidentContext, deleted: PodEvents) -> list[str]:
     """Return the key into DELETIONS for each deletion in *deleted*."""
     events = {
         (event.time_s, event.name): event.reason for event in context.timeline.events if event.reason in DELETIONS
@@ -112,42 +133,43 @@ def _reasons(context: Scene, deleted: PodEvents) -> list[str]:
     reasons = []
     for time_s, pod, node in pods:
         reason = events.get((time_s, context.state.pod_key(pod)), "")
-        drained = reason == EVICTED and context.node_name(node) in draining(context.timeline, time_s)
+        drained = reason == EVICTED and context.node_name(node) in draining_nodes(context.timeline, time_s)
         reasons.append(DRAINED if drained else reason)
     return reasons
 
 
-def _unconfirmed(context: Scene, burst: PodEvents) -> str:
+def _stuck_terminating_suffix(context: IncidentContext, burst: PodEvents) -> str:
     """Return a sentence suffix on the StatefulSet pods in *burst* that are stuck Terminating on a failed node."""
     is_down = context.timeline.at("node_down", float(burst.times_s[-1])) > 0
-    kinds = [kind_of(context.state, int(pod)) for pod in burst.pods[(burst.nodes != PENDING) & is_down[burst.nodes]]]
+    kinds = [
+        pod_workload_kind(context.state, int(pod))
+        for pod in burst.pods[(burst.nodes != PENDING) & is_down[burst.nodes]]
+    ]
     stuck = kinds.count("StatefulSet")
     if stuck == 1:
         return "; 1 StatefulSet pod is stuck Terminating"
     return f"; {stuck} StatefulSet pods are stuck Terminating" if stuck else ""
 
 
-def _created(context: Scene) -> Iterator[Entry]:
+def _creation_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
     """Yield entries for created pods, with the nodes that they got at once, and for pods scheduled later."""
-    bound, at_once = context.happened["bound"], np.zeros(len(context.happened["bound"]), bool)
-    for burst in gathered(context.happened["created"]):
-        first_s, last_s = span(burst)
-        soon = (bound.times_s >= first_s) & (bound.times_s < last_s + GAP_S) & np.isin(bound.pods, burst.pods)
+    bound, at_once = context.pod_events["bound"], np.zeros(len(context.pod_events["bound"]), bool)
+    for burst in split_into_bursts(context.pod_events["created"]):
+        first_s, last_s = burst_span(burst)
+        soon = (bound.times_s >= first_s) & (bound.times_s < last_s + BURST_GAP_S) & np.isin(bound.pods, burst.pods)
         at_once |= soon
         pending = len(burst) - int(soon.sum())
-        placement = f": {_places(context, bound.nodes[soon])}" if soon.any() else ""
+        placement = f": {_describe_placement(context, bound.nodes[soon])}" if soon.any() else ""
         unbound = "still Pending" if pending == len(burst) else f"{pending} still Pending"
         waits = f"{',' if placement else ':'} {unbound}" if pending else ""
-        sentence = f"{context.whom(burst.pods)} {'are' if len(burst) > 1 else 'is'} created{placement}{waits}"
+        sentence = f"{context.describe_pods(burst.pods)} {'are' if len(burst) > 1 else 'is'} created{placement}{waits}"
         yield _entry(context, burst, CONTROL_PLANE, "created", sentence)
-    for burst in gathered(bound[~at_once]):
-        sentence = (
-            f"{context.whom(burst.pods)} {'are' if len(burst) > 1 else 'is'} scheduled: {_places(context, burst.nodes)}"
-        )
+    for burst in split_into_bursts(bound[~at_once]):
+        sentence = f"{context.describe_pods(burst.pods)} {'are' if len(burst) > 1 else 'is'} scheduled: {_describe_placement(context, burst.nodes)}"
         yield _entry(context, burst, CONTROL_PLANE, "bound", sentence)
 
 
-def _places(context: Scene, nodes: NDArray) -> str:
+def _describe_placement(context: IncidentContext, nodes: NDArray) -> str:
     """Describe the distribution over *nodes*, as in ``6 on srv1 and 4 on srv2``, or ``on srv1`` for one pod."""
     counts = Counter(int(node) for node in nodes if node != PENDING)
     if counts.total() == 1:
@@ -155,11 +177,11 @@ def _places(context: Scene, nodes: NDArray) -> str:
     return listed([f"{count} on {context.node_name(node)}" for node, count in counts.most_common()])
 
 
-def _ready(context: Scene) -> Iterator[Entry]:
+def _ready_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
     """Yield entries for pods that become Ready, separating new pods from recovered ones."""
-    ready = context.happened["ready"]
+    ready = context.pod_events["ready"]
     new = context.state.pod_created_s[ready.pods] > 0
-    for burst in gathered(ready, new):
+    for burst in split_into_bursts(ready, new):
         again = "" if context.state.pod_created_s[burst.pods[0]] > 0 else " again"
-        sentence = f"{context.whom(burst.pods)} {'are' if len(burst) > 1 else 'is'} Ready{again}"
+        sentence = f"{context.describe_pods(burst.pods)} {'are' if len(burst) > 1 else 'is'} Ready{again}"
         yield _entry(context, burst, CONTROL_PLANE, "ready", sentence)

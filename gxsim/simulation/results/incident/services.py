@@ -4,13 +4,19 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from gxsim.simulation.dependencies.endpoints import DEGRADED, NONE, WHOLE, ServiceSeries, levels
-from gxsim.simulation.results.incident.context import GAP_S, MOST_NAMES, SERVICE, Entry, Scene
+from gxsim.simulation.dependencies.endpoints import DEGRADED, NONE, WHOLE, ServiceSeries, classify_endpoints
+from gxsim.simulation.results.incident.context import (
+    BURST_GAP_S,
+    MAX_LISTED_NAMES,
+    SERVICE,
+    IncidentContext,
+    IncidentEntry,
+)
 from gxsim.util.kernels.intervals import bursts
 from gxsim.util.units import counted, human_duration, listed
 
 # By endpoint level before and after: the entry type and the sentence.
-TURNS: dict[tuple[int, int], tuple[str, str]] = {
+TRANSITION_TEMPLATES: dict[tuple[int, int], tuple[str, str]] = {
     (WHOLE, NONE): ("degraded", "{who} {have} no ready endpoints"),
     (DEGRADED, NONE): ("degraded", "{who} {have} no ready endpoints left"),
     (WHOLE, DEGRADED): ("degraded", "{who} {have} fewer working endpoints"),
@@ -19,14 +25,14 @@ TURNS: dict[tuple[int, int], tuple[str, str]] = {
     (DEGRADED, WHOLE): ("whole", "{who} {have} recovered after being degraded for {spent}"),
 }
 BLIP_S = 1.0  # endpoints that recover within this time of each other count as simultaneous
-Turn = tuple[float, int, float]  # the time, the Service's index, and when its previous level began
+ServiceTransition = tuple[float, int, float]  # the time, the Service's index, and when its previous level began
 
 
-def services(context: Scene, series: Sequence[ServiceSeries]) -> Iterator[Entry]:
+def service_entries(context: IncidentContext, series: Sequence[ServiceSeries]) -> Iterator[IncidentEntry]:
     """Yield an entry for each burst of Services that make the same transition between endpoint levels."""
-    transitions: dict[tuple[int, int], list[Turn]] = {}
+    transitions: dict[tuple[int, int], list[ServiceTransition]] = {}
     for number, service in enumerate(series):
-        level = levels(service, service.answering)
+        level = classify_endpoints(service, service.answering)
         is_passing = (
             (level[1:] == DEGRADED) & (level[:-1] == NONE) & (np.diff(service.times_s, append=np.inf)[1:] < BLIP_S)
         )
@@ -41,18 +47,28 @@ def services(context: Scene, series: Sequence[ServiceSeries]) -> Iterator[Entry]
                 )
     for key, same_kind in transitions.items():
         same_kind.sort()
-        for first, past in zip(*bursts(np.array([transition[0] for transition in same_kind]), GAP_S), strict=True):
+        for first, past in zip(
+            *bursts(np.array([transition[0] for transition in same_kind]), BURST_GAP_S), strict=True
+        ):
             yield _entry(key, same_kind[first:past], [service.name for service in series])
 
 
-def _entry(key: tuple[int, int], burst: Sequence[Turn], names: Sequence[str]) -> Entry:
-    event, text = TURNS[key]
+def _entry(key: tuple[int, int], burst: Sequence[ServiceTransition], names: Sequence[str]) -> IncidentEntry:
+    event, text = TRANSITION_TEMPLATES[key]
     affected = list(dict.fromkeys(names[number] for _, number, _ in burst))
     is_single = len(affected) == 1
-    who = affected[0] if is_single else f"{counted(len(affected), 'Service')} ({listed(affected, MOST_NAMES)})"
+    who = affected[0] if is_single else f"{counted(len(affected), 'Service')} ({listed(affected, MAX_LISTED_NAMES)})"
     spent = human_duration(max(time_s - since_s for time_s, _, since_s in burst))
     first_s, last_s = burst[0][0], burst[-1][0]
     sentence = text.format(who=who, have="has" if is_single else "have", be="is" if is_single else "are", spent=spent)
-    return Entry(
-        first_s, SERVICE, event, listed(affected, MOST_NAMES), sentence, last_s, len(affected), (), tuple(affected)
+    return IncidentEntry(
+        first_s,
+        SERVICE,
+        event,
+        listed(affected, MAX_LISTED_NAMES),
+        sentence,
+        last_s,
+        len(affected),
+        (),
+        tuple(affected),
     )

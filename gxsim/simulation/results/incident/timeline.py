@@ -9,16 +9,16 @@ from typing import Any
 
 from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.table import Column, Table, TableSchema
-from gxsim.simulation.dependencies.endpoints import NONE, ServiceSeries, levels
+from gxsim.simulation.dependencies.endpoints import NONE, ServiceSeries, classify_endpoints
 from gxsim.simulation.dependencies.health import Health
-from gxsim.simulation.reasons.causes import text_of_cause
-from gxsim.simulation.results.incident.context import Entry, Scene
-from gxsim.simulation.results.incident.control_plane import belief, events, operation
-from gxsim.simulation.results.incident.faults import strikes, undrained, unnoticed
-from gxsim.simulation.results.incident.needs import FAILING, WORKING_AGAIN, needs
-from gxsim.simulation.results.incident.pods import moves
-from gxsim.simulation.results.incident.services import services
-from gxsim.simulation.results.pods import key_of_pod
+from gxsim.simulation.reasons.causes import format_cause
+from gxsim.simulation.results.incident.context import IncidentContext, IncidentEntry
+from gxsim.simulation.results.incident.control_plane import availability_entries, event_entries, node_status_entries
+from gxsim.simulation.results.incident.dependencies import FAILING, WORKING_AGAIN, dependency_entries
+from gxsim.simulation.results.incident.faults import blocked_drain_entries, fault_entries, undetected_failure_entries
+from gxsim.simulation.results.incident.pods import pod_entries
+from gxsim.simulation.results.incident.services import service_entries
+from gxsim.simulation.results.pods import pod_key_in_row
 from gxsim.simulation.results.quorum import QuorumSeries
 from gxsim.util.units import counted, human_duration, listed
 
@@ -28,10 +28,10 @@ ORDER = (
     *("withdrawn", "tainted", "unready", "revived", "event", "deleted", "created", "bound", "refused", "unplaced"),
     *("restarted", "ready", "returned", "whole", WORKING_AGAIN),
 )
-DEEDS = ("struck", "ended")
-TRIED = ("refused", "unplaced", "quorum")  # their sentences give the duration, or do not need one
-SHORT = 100  # characters; a longer explanation, or several, appear only with the pods
-AGAIN_S = 310.0  # just above a crash loop's longest back-off
+FAULT_EVENTS = ("struck", "ended")
+WITHOUT_DURATION = ("refused", "unplaced", "quorum")  # their sentences give the duration, or do not need one
+MAX_INLINE_REASON = 100  # characters; a longer explanation, or several, appear only with the pods
+REPEAT_WINDOW_S = 310.0  # just above a crash loop's longest back-off
 INCIDENT = TableSchema(
     "incident",
     "Timeline of the incident: what failed, how the control plane reacted and how Services were affected",
@@ -59,7 +59,7 @@ INCIDENT_OBJECTS = TableSchema(
 )
 
 
-def incident(
+def incident_tables(
     timeline: Timeline,
     series: Sequence[ServiceSeries],
     groups: Sequence[QuorumSeries],
@@ -67,49 +67,49 @@ def incident(
     health: Health | None = None,
 ) -> list[Table]:
     """Build the tables ``incident`` and ``incident_objects``. With *health*, include dependency failures."""
-    context = Scene(timeline)
+    context = IncidentContext(timeline)
     entries = [
-        *strikes(context),
-        *unnoticed(context),
-        *belief(context),
-        *operation(context, groups),
-        *events(context),
-        *moves(context),
-        *services(context, series),
-        *(needs(health) if health else ()),
+        *fault_entries(context),
+        *undetected_failure_entries(context),
+        *node_status_entries(context),
+        *availability_entries(context, groups),
+        *event_entries(context),
+        *pod_entries(context),
+        *service_entries(context, series),
+        *(dependency_entries(health) if health else ()),
     ]
     entries.sort(key=lambda entry: (entry.time_s, _rank(entry.event)))
-    return _tables([*_once(entries), *_end(context, unrecovered, series)])
+    return _tables([*_merge_repeats(entries), *_final_entries(context, unrecovered, series)])
 
 
 def _rank(event: str) -> int:
     return ORDER.index(event) if event in ORDER else len(ORDER)
 
 
-def _once(entries: Iterable[Entry]) -> list[Entry]:
+def _merge_repeats(entries: Iterable[IncidentEntry]) -> list[IncidentEntry]:
     """Merge the entries that repeat within ``REPEAT_WINDOW_S``. Starts and ends of faults stay separate."""
-    kept: list[list[Entry]] = []
-    latest: dict[tuple[str, str, str], list[Entry]] = {}
+    kept: list[list[IncidentEntry]] = []
+    latest: dict[tuple[str, str, str], list[IncidentEntry]] = {}
     for entry in entries:
         # An endpoint removal's sentence includes a delay that grows in a crash loop, so match by object.
         key = entry.what, entry.event, entry.object if entry.event == "withdrawn" else entry.sentence
         before = latest.get(key)
-        if before and entry.event not in DEEDS and entry.time_s - before[-1].until_s < AGAIN_S:
+        if before and entry.event not in FAULT_EVENTS and entry.time_s - before[-1].until_s < REPEAT_WINDOW_S:
             before.append(entry)
         else:
             kept.append([entry])
             latest[key] = kept[-1]
-    return [_told(same) for same in kept]
+    return [_merge_entries(same) for same in kept]
 
 
-def _told(same: Sequence[Entry]) -> Entry:
+def _merge_entries(same: Sequence[IncidentEntry]) -> IncidentEntry:
     """Merge equal entries into one, adding how often they occurred or how long a single one lasted."""
     first, until_s = same[0], max(entry.until_s for entry in same)
     spread = human_duration(until_s - first.time_s)
     if len(same) > 1:
         suffix = f" ({len(same)} times in {spread})"
     else:
-        suffix = f" (over {spread})" if until_s - first.time_s >= 1.0 and first.event not in TRIED else ""
+        suffix = f" (over {spread})" if until_s - first.time_s >= 1.0 and first.event not in WITHOUT_DURATION else ""
     return replace(
         first,
         until_s=until_s,
@@ -119,7 +119,9 @@ def _told(same: Sequence[Entry]) -> Entry:
     )
 
 
-def _end(context: Scene, unrecovered: Table, series: Sequence[ServiceSeries]) -> list[Entry]:
+def _final_entries(
+    context: IncidentContext, unrecovered: Table, series: Sequence[ServiceSeries]
+) -> list[IncidentEntry]:
     """Return the final entries: unrecovered pods by cause, blocked drains, and Services that are still down."""
     horizon_s = context.timeline.horizon_s
     rows = list(unrecovered.rows())
@@ -127,32 +129,36 @@ def _end(context: Scene, unrecovered: Table, series: Sequence[ServiceSeries]) ->
     for cause in dict.fromkeys(row["cause"] for row in rows):
         same_cause = [row for row in rows if row["cause"] == cause]
         pods = sum(row["pods"] for row in same_cause)
-        names = [key_of_pod(row) if row["pod"] else row["workload"] for row in same_cause]
+        names = [pod_key_in_row(row) if row["pod"] else row["workload"] for row in same_cause]
         workloads = list(dict.fromkeys(row["workload"] for row in same_cause))
         subject = names[0] if pods == 1 else f"{counted(pods, 'pod')} of {listed(workloads, 3)}"
         why = (
             f": {same_cause[0]['why']}"
-            if len(same_cause[0]["why"]) <= SHORT and len({row["why"] for row in same_cause}) == 1
+            if len(same_cause[0]["why"]) <= MAX_INLINE_REASON and len({row["why"] for row in same_cause}) == 1
             else ""
         )
         fate = "never started" if pods == sum(row["never_up"] for row in same_cause) else "not recovered"
-        sentence = f"{fate} by the end: {subject} ({text_of_cause(cause)}{why})"
+        sentence = f"{fate} by the end: {subject} ({format_cause(cause)}{why})"
         kinds = ["Pod" if row["pod"] else row["kind"] for row in same_cause]
         affected = zip(
             kinds, names, (row["node"] for row in same_cause), (row["why"] for row in same_cause), strict=True
         )
         entries.append(
-            Entry(horizon_s, "control plane", "unrecovered", cause, sentence, count=pods, objects=tuple(affected))
+            IncidentEntry(
+                horizon_s, "control plane", "unrecovered", cause, sentence, count=pods, objects=tuple(affected)
+            )
         )
-    entries += undrained(context)
-    down = [service.name for service in series if levels(service, service.answering)[-1] == NONE]
+    entries += blocked_drain_entries(context)
+    down = [service.name for service in series if classify_endpoints(service, service.answering)[-1] == NONE]
     if down:
         sentence = f"{counted(len(down), 'Service')} still down at the end: {listed(down, 3)}"
-        entries.append(Entry(horizon_s, "service", "unrecovered", "", sentence, count=len(down), services=tuple(down)))
+        entries.append(
+            IncidentEntry(horizon_s, "service", "unrecovered", "", sentence, count=len(down), services=tuple(down))
+        )
     return entries
 
 
-def _tables(entries: Iterable[Entry]) -> list[Table]:
+def _tables(entries: Iterable[IncidentEntry]) -> list[Table]:
     rows: list[dict[str, Any]] = []
     objects: list[dict[str, Any]] = []
     for number, entry in enumerate(entries):

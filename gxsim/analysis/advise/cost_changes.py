@@ -1,0 +1,275 @@
+"""Try to save cost with fewer nodes or another node shape. ``size`` proposes each change, and failures test it."""
+
+import math
+import re
+import shlex
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from functools import partial, reduce
+
+from gxsim.analysis.advise.node_replacement import NodeReplacement
+from gxsim.analysis.advise.resilience import NODE, ZONE, Resilience
+from gxsim.analysis.advise.trials import (
+    HARMS,
+    NO_GAIN,
+    NONE_APPLIES,
+    NOT_TRIED,
+    PRICE,
+    TRY_LIMIT_HINT,
+    UNKNOWN,
+    NoAdvice,
+    Recommendation,
+    Trial,
+    build_recommendation,
+    saving_cells,
+)
+from gxsim.analysis.core.edit import Edit
+from gxsim.analysis.edits.edits import parse_edits
+from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.placement.cost import summarise_cost
+from gxsim.analysis.size.future_pods import FuturePods
+from gxsim.analysis.size.limit import LOSS, STAYING
+from gxsim.analysis.size.size import REMOVED, SCHEDULED, Sizing, size
+from gxsim.analysis.size.worker_pool import WorkerPool, describe_worker_pool
+from gxsim.errors import ScenarioError
+from gxsim.kube.state import CPU, MEMORY, PODS, ClusterState
+from gxsim.loader.nodes.machine_types import MachineType, machine_type_of, machine_types
+from gxsim.loader.nodes.prices import format_money
+from gxsim.model.base.table import Joined
+from gxsim.model.k8s.node import Node
+from gxsim.simulation.raft.control_plane_roles import control_plane_roles
+from gxsim.util.progress import SIMULATE, step
+from gxsim.util.units import counted, listed
+
+MAX_SIMILAR_TYPES = 3
+MAX_SIZE_RATIO = 2.5  # in CPU and memory; admits machine types of about half or twice the size
+# The part of a machine type's name that encodes its size and memory per CPU. The rest names its series.
+SIZE_IN_NAME = {
+    "aws": r"^[cmr]|\..*",
+    "gcp": r"-.*",
+    "azure": r"(?<=_)[DE]\d+|(?<=_[A-Z])\d+",
+    "hetzner": r"\d(?=\d$)",
+    "digitalocean": r"-.*",
+}
+FEWER_NODES = "fewer nodes"
+
+
+def worker_nodes(before: Resilience) -> list[Node]:
+    """Return all nodes except the control-plane nodes."""
+    control_plane = control_plane_roles(before.start.state, before.start.case.model).nodes
+    return [node for row, node in enumerate(before.start.state.nodes) if row not in control_plane]
+
+
+def find_similar_machine_types(state: ClusterState, workers: Sequence[Node]) -> list[str]:
+    """List machine types of the same series and a similar size as most *workers*, cheapest estimate first."""
+    types = {name: machine for name, machine in machine_types().items() if machine.allocatable_memory_mib}
+    counts = Counter(types.get(machine_type_of(node.labels).lower()) for node in workers)
+    current = next((machine for machine, _ in counts.most_common() if machine), None)
+    if current is None:
+        return []
+    requested = state.requested[:, [CPU, MEMORY, PODS]].sum(axis=0).tolist()
+
+    def is_similar(other: MachineType) -> bool:
+        ratios = (new / old for new, old in zip(_allocatable(other)[:2], _allocatable(current), strict=False))
+        return _series(other) == _series(current) and all(
+            1 / MAX_SIZE_RATIO <= ratio <= MAX_SIZE_RATIO for ratio in ratios
+        )
+
+    def estimate_price(other: MachineType) -> float:
+        nodes = max(amount / offered for amount, offered in zip(requested, _allocatable(other), strict=True))
+        return (math.ceil(nodes) + 1) * float(other.price_per_hour)
+
+    others = (
+        machine for machine in types.values() if machine != current and machine.price_per_hour and is_similar(machine)
+    )
+    return [machine.type for machine in sorted(others, key=estimate_price)[:MAX_SIMILAR_TYPES]]
+
+
+def _series(machine: MachineType) -> tuple[str, ...]:
+    """Return the provider, architecture and series name of a machine type."""
+    return machine.provider, machine.arch, re.sub(SIZE_IN_NAME[machine.provider], "", machine.type)
+
+
+def _allocatable(machine: MachineType) -> tuple[int, int, int]:
+    """Return the allocatable CPU (millicores), memory (bytes) and pods of a machine type."""
+    return int(machine.allocatable_cpu_milli), int(machine.allocatable_memory_mib) * 2**20, int(machine.max_pods)
+
+
+def try_cost_changes(before: Resilience, original: Revision, shapes: Sequence[str], *, tries: int) -> Iterator[Trial]:
+    """Try removing nodes, and replacing the workers with up to *tries* of the *shapes*.
+
+    Each proposal keeps capacity for a node failure, and for a zone failure if the cluster has that today.
+    """
+    zones = [failure for failure in before.failures if failure.kind == ZONE]
+    survives_zones = bool(zones) and all(map(before.has_capacity_without, zones))
+    survive = [NODE, ZONE] if survives_zones else [NODE]
+    later = FuturePods(original.placed)
+    trials = {FEWER_NODES: partial(_try_removing_nodes, before, original, tries=tries)}
+    trials |= {f"nodes {shape}": partial(_try_shape, before, original, shape) for shape in shapes[:tries]}
+    with step(SIMULATE, "other nodes") as progress:
+        for done, (description, trial) in enumerate(trials.items()):
+            progress.advance(done, len(trials))
+            try:
+                yield from trial(survive=survive, later=later)
+            except ScenarioError as error:  # all pods may be bound to their nodes, or the Model may name a removed node
+                yield NoAdvice(PRICE, NONE_APPLIES, f"cannot be simulated: {error}", change=description)
+    yield from (NoAdvice(PRICE, NOT_TRIED, TRY_LIMIT_HINT, change=f"nodes {shape}") for shape in shapes[tries:])
+
+
+def _try_removing_nodes(
+    before: Resilience, original: Revision, *, survive: Sequence[str], later: FuturePods, tries: int
+) -> Iterator[Trial]:
+    """Try removing the nodes that ``size`` finds unnecessary.
+
+    If that does harm, retry with only those that can be drained, or else with half of them.
+    """
+    sizing = size(original.case, survive=survive)
+    names, command = [row["shape"] for row in sizing.rows_of(REMOVED)], ["size", *_repeat_option("--survive", survive)]
+    if not names:
+        yield NoAdvice(PRICE, NO_GAIN, _explain_no_removal(sizing), change=FEWER_NODES)
+    for _ in range(tries):
+        if not names:
+            return
+        description = _describe_removal(names)
+        swap = NodeReplacement(
+            original, _apply_together(original, description, parse_edits({"remove_node": names})), later
+        )
+        yield (trial := _evaluate_replacement(before, swap, description, shown=command))
+        if isinstance(trial, Recommendation) or trial.verdict != HARMS:
+            return
+        undrainable = swap.undrainable_nodes()
+        drainable = [name for name in names if name not in undrainable]
+        names = drainable if drainable != names else names[: len(names) // 2]
+        command = ["whatif", *_repeat_option("--remove-node", names)]
+
+
+def _describe_removal(names: Sequence[str]) -> str:
+    return f"remove {counted(len(names), 'node')} ({listed(names, 3)})"
+
+
+def _explain_no_removal(sizing: Sizing) -> str:
+    """Explain why ``size`` found no node to remove."""
+    lack = ""
+    if shortage := sizing.shortage:
+        lack = f"a pod of {shortage.workload} stays Pending"
+        if shortage.lost:
+            lack += f" if {shortage.lost} fails"
+    if sizing.state is None:
+        return f"{lack or 'pods stay Pending'}, however many nodes there are"
+    if not sizing.is_enough:
+        more = counted(sum(row["nodes"] for row in sizing.rows_of(SCHEDULED)), "more node")
+        return f"the cluster needs {more} to survive a failure without Pending pods"
+    if sizing.refusal:
+        return f"with one node fewer, {sizing.refusal}"
+    if lack:
+        return f"{lack} already" if sizing.most_saved is None else f"with one node fewer, {lack}"
+    limit = sizing.limit
+    if limit and limit.kind == STAYING:
+        return "every node runs the control plane or a pod that cannot move"
+    if limit and limit.kind == LOSS:
+        return "with one node fewer, a failure would leave no node"
+    return f"with one node fewer, a failure leaves no capacity for {limit.workload if limit else 'all pods'}"
+
+
+def _try_shape(
+    before: Resilience,
+    original: Revision,
+    shape: str,
+    *,
+    survive: Sequence[str],
+    later: FuturePods,
+    max_replicas: bool = False,
+) -> Iterator[Trial]:
+    """Try replacing the workers with as many nodes of *shape* as ``size`` requires.
+
+    If HPAs could then no longer reach ``maxReplicas``, retry with enough nodes for that.
+    """
+    workers, nodes = worker_nodes(before), before.start.state.nodes
+    pool, no_advice = (
+        describe_worker_pool(workers, original.case.cluster),
+        partial(NoAdvice, PRICE, change=f"nodes {shape}"),
+    )
+    if why := _explain_unreplaceable(workers, pool):
+        yield no_advice(NONE_APPLIES, why)
+        return
+    labelled = pool.add_labels(shape, nodes)
+    sizing = size(original.case, labelled, survive=survive, new_nodes=True, max_replicas=max_replicas)
+    if not (rows := sizing.rows_of(SCHEDULED)):
+        why = f" for {sizing.shortage.workload}" if sizing.shortage else ""
+        yield no_advice(HARMS, f"no number of these nodes is enough{why}")
+        return
+    description = (
+        f"replace {counted(len(workers), 'worker')} with {sum(row['nodes'] for row in rows)} of {rows[0]['shape']}"
+    )
+    steps = [
+        *parse_edits({"add_node": [row["option"].partition(" ")[2] for row in rows]}),
+        Edit(name="taints", apply=partial(pool.with_taints, old=nodes)),
+        *parse_edits({"remove_node": [node.name for node in workers]}),
+    ]
+    taints = listed(sorted({taint.key for taint in pool.taints}))
+    caveats = [f"give them the workers' taint {taints}"] if pool.taints else []
+    if sizing.bound and not sizing.is_proven:
+        gap = 1 - sizing.bound / sizing.cost_of(SCHEDULED)
+        caveats.append(f"tighter packing may need fewer nodes ({gap:.1%} above the lower bound)")
+    shown = ["size", "--shape", labelled, "--new-nodes", *_repeat_option("--survive", survive)]
+    if max_replicas:
+        shown.append("--max-replicas")
+    swap = NodeReplacement(original, _apply_together(original, description, steps), later)
+    yield (trial := _evaluate_replacement(before, swap, description, shown=shown, caveats=caveats))
+    is_harm = isinstance(trial, NoAdvice) and trial.verdict == HARMS
+    if is_harm and not max_replicas and later.describe_capped_hpas(swap.changed_later):
+        yield from _try_shape(before, original, shape, survive=survive, later=later, max_replicas=True)
+
+
+def _explain_unreplaceable(workers: Sequence[Node], pool: WorkerPool) -> str:
+    """Explain why one shape cannot replace *workers*; empty if it can."""
+    if not workers:
+        return "all nodes are control-plane nodes"
+    if pool.differing_keys:
+        return f"one shape would replace several node pools, which differ in {listed(pool.differing_keys, 3)}"
+    if empty := [key for key, value in pool.labels.items() if not value]:
+        return f"pods select the workers by {listed(empty, 3)}, and a shape cannot have a label without a value"
+    return ""
+
+
+def _repeat_option(option: str, values: Sequence[str]) -> list[str]:
+    """Repeat *option* before each of *values*, as command-line words."""
+    return [word for value in values for word in (option, value)]
+
+
+def _apply_together(original: Revision, name: str, steps: Sequence[Edit]) -> Revision:
+    """Apply all *steps* as a single edit, so that each pod moves only once."""
+    return original.apply_edits(
+        [Edit(name=name, apply=partial(reduce, lambda documents, edit: edit.apply(documents), steps))]
+    )
+
+
+def _evaluate_replacement(
+    before: Resilience, swap: NodeReplacement, description: str, *, shown: Sequence[str], caveats: Sequence[str] = ()
+) -> Trial:
+    """Recommend or reject *swap*. *shown* is the gxsim command that reproduces it.
+
+    New nodes are recommended only if they are known to cost less.
+    """
+    no_advice, start = partial(NoAdvice, PRICE, change=description), swap.changed.start
+    saved = saving_cells(swap.old, swap.new)
+    amount = saved["saved_per_month"]
+    if amount is not None and amount <= 0:
+        more = f"{format_money(-amount, saved['currency'])} a month more" if amount else "the same"
+        return no_advice(NO_GAIN, f"they cost {more}")
+    harm = next(swap.harms(), "") or next(swap.later.describe_regressions(swap.changed_later), "")
+    if harm := harm or before.find_regression(before.after_change(start)):
+        saves = "" if amount is None else f"it would save {format_money(amount, saved['currency'])} a month, but "
+        return no_advice(HARMS, saves + harm)
+    if amount is None and swap.new:
+        return no_advice(UNKNOWN, f"the saving is unknown: {swap.explain_unknown_saving()}")
+    return build_recommendation(
+        PRICE,
+        (amount is not None, amount or 0.0),
+        change=description,
+        **saved,
+        cost_per_month=summarise_cost(swap.new)["cost_per_month"] if swap.new else None,
+        caveat=Joined((*([swap.explain_unknown_saving()] if amount is None else ()), *swap.caveats(), *caveats), "; "),
+        command=shown[0],
+        options=shlex.join(shown[1:]),
+    )

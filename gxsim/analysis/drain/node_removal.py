@@ -1,0 +1,128 @@
+"""Find the data and work that are lost when nodes are removed permanently."""
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+
+import numpy as np
+
+from gxsim.analysis.core.reschedule import belongs_to_node
+from gxsim.analysis.core.runner import SimulationStart
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.analysis.drain.blockers import LOCAL_DATA, Obstacle, find_pod_obstacle
+from gxsim.analysis.drain.drain import drain
+from gxsim.analysis.drain.outages import is_unreplicated_database, obstacle_verdict
+from gxsim.analysis.outage.lost_data import persistent_pvc_keys
+from gxsim.analysis.placement.place import BATCH_KINDS
+from gxsim.analysis.placement.scale_down import describe_scale_down_blockers
+from gxsim.kube.kubelet.node_local_data import required_paths
+from gxsim.kube.state import ClusterState, pod_workload_key, pod_workload_kind
+from gxsim.kube.state.volume_nodes import disk_nodes
+from gxsim.simulation.reasons import Cause, Reason, ReasonCode
+from gxsim.simulation.results.pod_reasons import volume_blocker
+from gxsim.util.units import listed
+
+MAX_SIMULATED_DRAINS = 10  # per change
+DESTRUCTIVE_CAUSES = ("hostPath", LOCAL_DATA, "one-off pod")  # causes that spare capacity does not fix
+
+
+@dataclass
+class NodeRemoval:
+    """The permanent removal of the nodes ``names`` from the cluster in ``start``."""
+
+    start: SimulationStart
+    names: Sequence[str]
+
+    @cached_property
+    def obstacles(self) -> dict[Obstacle, Verdict]:
+        """Everything that blocks the drain or is lost with the nodes, with its verdict, worst first."""
+        state = self.start.state
+        lost = [*_find_lost_data(state, self.names), *_find_failing_jobs(self.start, self.names)]
+        verdicts = {obstacle: max(obstacle_verdict(state, obstacle), Verdict.WARNING) for obstacle in lost}
+        if len(self.names) <= MAX_SIMULATED_DRAINS:
+            for row in drain(self.start.case, self.names, with_range=False).obstacles.typed_rows():
+                obstacle = Obstacle(**row)
+                verdicts[obstacle] = obstacle_verdict(state, obstacle)
+        verdicts |= dict.fromkeys(_find_lost_databases(state, self.names), Verdict.DATA_LOSS)
+        ranked = sorted(verdicts.items(), key=lambda entry: -entry[1])
+        return {obstacle: verdict for obstacle, verdict in ranked if verdict > Verdict.OK}
+
+
+def describe_data_loss(state: ClusterState, names: Collection[str]) -> Iterator[tuple[str, str]]:
+    """Yield a node name and a description for each loss of data or work on the nodes *names*, without simulating."""
+    return (
+        (obstacle.node, describe_obstacle(obstacle.node, obstacle.pod, obstacle.why))
+        for obstacle in _find_lost_data(state, names)
+    )
+
+
+def describe_obstacle(node: str, pod: str, why: Reason | str) -> str:
+    """Describe in one sentence an obstacle that does not block the drain of *node*."""
+    return f"{pod} is on {node}: {why}" if pod else str(why)
+
+
+def _find_lost_data(state: ClusterState, names: Collection[str]) -> Iterator[Obstacle]:
+    """Yield the hostPath data, emptyDir data, one-off pods and unused local PVs on the nodes *names*."""
+    for pod in _find_displaced_pods(state, names):
+        if (obstacle := find_pod_obstacle(state, pod, (), None)) and obstacle.cause in DESTRUCTIVE_CAUSES:
+            yield obstacle
+    used = {pvc for pod in np.flatnonzero(state.pod_active).tolist() for pvc in persistent_pvc_keys(state, pod)}
+    for pvc in state.storage.claims.values():  # a PVC that is in use is reported through its Pending pod
+        if pvc.key not in used and (volume := state.storage.volumes.get(pvc.volume)):
+            nodes = [state.nodes[node].name for node in disk_nodes(state, volume)]
+            if nodes and all(name in names for name in nodes):
+                why = Reason(ReasonCode.UNUSED_VOLUME_ON_NODE, pvc.key, {"nodes": nodes})
+                yield Obstacle(nodes[0], "", "volume", why, "move the data first")
+
+
+def _find_lost_databases(state: ClusterState, names: Collection[str]) -> Iterator[Obstacle]:
+    """Yield the unreplicated databases whose local PV is deleted with the nodes *names*."""
+    nodes = [state.node_index[name] for name in names]
+    for pod in _find_displaced_pods(state, names):
+        blocker = volume_blocker(state, pod, nodes)
+        if blocker and blocker.code is ReasonCode.LOCAL_VOLUME and is_unreplicated_database(state, pod):
+            node, why = state.nodes[state.pod_node[pod]].name, Reason(ReasonCode.VOLUME_LOST_WITH_NODE)
+            yield Obstacle(node, state.pod_key(pod), "volume", why, "move the data first")
+
+
+def _find_failing_jobs(start: SimulationStart, names: Collection[str]) -> Iterator[Obstacle]:
+    """Yield the Jobs that fail when the nodes *names* are drained, assuming that no Job finishes first."""
+    if nodes := sorted(find_running_jobs(start.state, names))[:MAX_SIMULATED_DRAINS]:
+        for row in drain(start.with_endless_jobs().case, nodes, with_range=False).obstacles.typed_rows():
+            if row["cause"] == Cause.FAILED_JOB:
+                yield Obstacle(**row)
+
+
+def find_running_jobs(state: ClusterState, names: Collection[str]) -> dict[str, set[str]]:
+    """Return the Jobs and CronJobs that have a pod on one of the nodes *names*, by node name."""
+    jobs = dict[str, set[str]]()
+    for pod in _find_displaced_pods(state, names):
+        if pod_workload_kind(state, pod) in BATCH_KINDS:
+            jobs.setdefault(state.nodes[state.pod_node[pod]].name, set()).add(pod_workload_key(state, pod))
+    return jobs
+
+
+def describe_removal_caveats(state: ClusterState, names: Collection[str]) -> Iterator[str]:
+    """Yield caveats on removing the nodes *names*: interrupted Jobs, required hostPaths and scale-down blockers."""
+    if jobs := sorted({job for node_jobs in find_running_jobs(state, names).values() for job in node_jobs}):
+        yield f"running pods of {listed(jobs, 2)} lose their work unless they finish first"
+    paths_by_workload = {
+        pod_workload_key(state, pod): paths
+        for pod in _find_displaced_pods(state, names)
+        if (paths := required_paths(state, pod))
+    }
+    if paths_by_workload:
+        paths = sorted({path for workload_paths in paths_by_workload.values() for path in workload_paths})
+        yield f"only if the other nodes have {listed(paths, 2)} for {listed(sorted(paths_by_workload), 2)}"
+    if kept := [
+        f"{name} ({why})"
+        for name in sorted(names)
+        if (why := describe_scale_down_blockers(state, state.node_index[name]))
+    ]:
+        yield f"a node autoscaler would keep {listed(kept, 2)}"
+
+
+def _find_displaced_pods(state: ClusterState, names: Collection[str]) -> list[int]:
+    """Return the indices of the pods on the nodes *names*, except DaemonSet and static pods."""
+    is_on_nodes = state.pod_active & np.isin(state.pod_node, [state.node_index[name] for name in names])
+    return [pod for pod in np.flatnonzero(is_on_nodes).tolist() if not belongs_to_node(state, pod)]

@@ -1,0 +1,182 @@
+"""Rebuild a cluster from edited documents, keeping the current state of everything that was not edited."""
+
+from collections import defaultdict
+from collections.abc import Container, Iterable, Iterator, Sequence
+from dataclasses import replace
+from itertools import filterfalse
+
+from gxsim.kube.apiserver.admission_context import build_admission_context
+from gxsim.kube.apiserver.kinds import Identity
+from gxsim.kube.state.selection import namespaces_with_known_pods
+from gxsim.loader.apply.manifests import build_cluster
+from gxsim.loader.apply.missing_pvcs import with_missing_storage
+from gxsim.loader.apply.pod_security import ClusterBeforeEdit, drop_rejected_pods, with_pod_security
+from gxsim.loader.apply.required_objects import with_required_objects
+from gxsim.loader.apply.service_lb import service_of_lb_pod
+from gxsim.loader.files.documents import Document, value_at
+from gxsim.loader.nodes.node_shape import SOURCE
+from gxsim.loader.nodes.typed_nodes import notes_on_types, notes_on_zones
+from gxsim.loader.objects.hpa import KIND
+from gxsim.loader.objects.node_autoscalers import unmodelled_autoscalers
+from gxsim.loader.objects.priorities import notes_on_unknown_priorities
+from gxsim.loader.objects.unmodelled_pod_fields import notes_on_fractional_bytes, notes_on_missing_runtime_classes
+from gxsim.loader.usage.metrics import is_metrics
+from gxsim.model.base.notes import ASSUMED, Note, NoteCode
+from gxsim.model.k8s.cluster import Cluster, Workload
+from gxsim.model.k8s.hpa import HorizontalPodAutoscaler
+from gxsim.model.spec.model import Model
+from gxsim.util.units import counted
+
+Key = tuple[str, str, str]  # kind, namespace, name
+
+
+def build_edited_cluster(
+    present: Cluster,
+    before: Sequence[Document],
+    after: Sequence[Document],
+    *,
+    model: Model,
+    strict: bool = False,
+    running: ClusterBeforeEdit | None = None,
+) -> Cluster:
+    """Build the cluster that results from editing the documents *before* into *after*.
+
+    The documents hold only the snapshot and its manifests. The effects of earlier rollouts, such as deleted pods, exist
+    only in *present*, so objects that the edit does not touch are taken from there. With *strict*, an object that the
+    API server rejects raises ScenarioError. If *present* is already edited, *running* is the cluster in which its pods
+    were created.
+    """
+    edited = _find_edited_keys(before, after)
+    cluster = _build_with_usage(present, before, after, strict=strict)
+    cluster = replace(  # the snapshot's coverage is kept, even if a namespace loses its last pods
+        cluster,
+        partial_kinds=present.partial_kinds,
+        shown_namespaces=namespaces_with_known_pods(present),
+        exported_kinds=cluster.exported_kinds | present.exported_kinds,
+    )
+    edited |= _find_servicelb_daemonsets(edited, (*present.workloads, *cluster.workloads))
+    nodes = (replace(node, source=SOURCE) if node.source == f"{SOURCE}:1" else node for node in cluster.nodes)
+    cluster, notes = with_missing_storage(replace(cluster, nodes=tuple(nodes)))
+    notes += [
+        *notes_on_unknown_priorities(cluster),
+        *notes_on_fractional_bytes(cluster),
+        *notes_on_types(cluster.nodes),
+    ]
+    notes += notes_on_zones(cluster.nodes)
+    if cluster.runtime_classes is None:
+        notes += _notes_on_runtime_classes(before, after)
+    current = {workload.full_key: workload for workload in present.workloads}
+    pods = {(pod.template.namespace, pod.name) for pod in present.pods}
+    workloads = {workload.full_key: workload for workload in cluster.workloads}
+    deleted = edited - workloads.keys()
+    unchanged = {
+        key: workload for key, workload in current.items() if key not in edited and _owner_key(workload) not in deleted
+    }
+    workloads |= unchanged
+    scaled = _find_manually_scaled(before, after)
+    notes += [note for note in present.notes if note.code is NoteCode.SCALED_UNDER_HPA and note.first]  # earlier edits
+    for hpa in cluster.autoscalers:
+        key, subject = hpa.target, f"{hpa.target[0]} {'/'.join(hpa.target[1:])}"
+        if key not in workloads or {key, (KIND, key[1], hpa.name)}.isdisjoint(edited):
+            continue
+        if key in scaled:
+            reason = _describe_hpa_reaction(hpa, workloads[key].replicas)
+            bounded = hpa.replicas(workloads[key].replicas, 0)
+            is_undone, workloads[key] = bounded != workloads[key].replicas, replace(workloads[key], replicas=bounded)
+            notes.append(
+                Note(category=ASSUMED, subject=subject, reason=reason, first=is_undone, code=NoteCode.SCALED_UNDER_HPA)
+            )
+        else:
+            replicas = hpa.replicas(workloads[key].replicas, current[key].replicas if key in current else 0)
+            workloads[key] = replace(workloads[key], replicas=replicas)
+    cluster = replace(cluster, workloads=tuple(workloads.values()))
+    cluster, required = with_required_objects(cluster, edited, present.workloads)
+    cluster = with_pod_security(cluster, model, after, running or ClusterBeforeEdit(present, before))
+    cluster = drop_rejected_pods(cluster, {pod.key for pod in present.pods})
+    return replace(
+        cluster,
+        notes=(*cluster.notes, *notes, *required),
+        unmodelled=(*unmodelled_autoscalers(cluster), *cluster.unmodelled),
+        pods=tuple(
+            pod
+            for pod in cluster.pods
+            if (pod.template.namespace, pod.name) in pods or ("Pod", pod.template.namespace, pod.name) in edited
+        ),
+    )
+
+
+def _build_with_usage(
+    present: Cluster, before: Sequence[Document], after: Sequence[Document], *, strict: bool
+) -> Cluster:
+    """Build the cluster of *after* with the measured usage of *present*, unless the edit changes the metrics.
+
+    This keeps the usage of pods and nodes that the edit deletes.
+    """
+    if any(map(is_metrics, {*before} ^ {*after})):
+        return build_cluster(after, strict=strict)
+    return replace(build_cluster([*filterfalse(is_metrics, after)], strict=strict), measured=present.measured)
+
+
+def share_unchanged_documents(before: Sequence[Document], after: Sequence[Document]) -> list[Document]:
+    """Return *after* with each unchanged document replaced by the equal one from *before*.
+
+    Edits are detected by object identity, so this makes two separately loaded inputs comparable.
+    """
+    known = defaultdict[Identity | None, list[Document]](list)
+    for document in before:
+        known[document.identity].append(document)
+    return [next((old for old in known[new.identity] if old is new or old.value == new.value), new) for new in after]
+
+
+def _find_servicelb_daemonsets(edited: Container[Key], workloads: Iterable[Workload]) -> set[Key]:
+    """Return the keys of the K3s ServiceLB DaemonSets among *workloads* whose Services are *edited*."""
+    served = ((workload, service_of_lb_pod(workload.template.labels)) for workload in workloads)
+    return {workload.full_key for workload, service in served if service and ("Service", *service) in edited}
+
+
+def _owner_key(workload: Workload) -> Key | None:
+    return (workload.owner.kind, workload.namespace, workload.owner.name) if workload.owner else None
+
+
+def _notes_on_runtime_classes(before: Sequence[Document], after: Sequence[Document]) -> Iterator[Note]:
+    """Yield the assumptions about RuntimeClasses that edited snapshot objects refer to."""
+    old, new = (
+        [document.value for document in documents if document.is_live] for documents in (before, {*after} - {*before})
+    )
+    classes = [document.value for document in after if document.kind == "RuntimeClass"]
+    return notes_on_missing_runtime_classes(sorted(new, key=_key), build_admission_context(classes), old)
+
+
+def _describe_hpa_reaction(hpa: HorizontalPodAutoscaler, replicas: int) -> str:
+    """Describe what the HPA does after its workload is scaled manually to *replicas*."""
+    name, bounded = f"{KIND} {hpa.name}", hpa.replicas(replicas, 0)
+    if bounded == replicas:
+        return f"{name} is assumed to leave it at {replicas} replicas"
+    bound = f"{'minimum' if bounded > replicas else 'maximum'} of {counted(bounded, 'replica')}"
+    return f"{name} sets it back from {replicas} to its {bound}"
+
+
+def _find_edited_keys(before: Sequence[Document], after: Sequence[Document]) -> set[Key]:
+    """Return the keys of the objects whose documents were added, removed or changed."""
+    changed = (document.value for document in {*before} ^ {*after})
+    return {_key(value) for value in changed if isinstance(value, dict)}
+
+
+def _find_manually_scaled(before: Sequence[Document], after: Sequence[Document]) -> set[Key]:
+    """Return the keys of the workloads whose ``replicas`` were edited in place.
+
+    An applied manifest does not count, because it adds a document.
+    """
+    pairs = ((old.value, new.value) for old, new in zip(before, after, strict=False) if old is not new)
+    scaled = ((old, new) for old, new in pairs if len(before) == len(after) and _replicas(old) != _replicas(new))
+    return {_key(new) for old, new in scaled if _key(old) == _key(new)}
+
+
+def _replicas(value: object) -> object:
+    spec = value.get("spec") if isinstance(value, dict) else None
+    return spec.get("replicas") if isinstance(spec, dict) else None
+
+
+def _key(value: object) -> Key:
+    namespace, name = (value_at(value, ("metadata", field)) for field in ("namespace", "name"))
+    return value_at(value, ("kind",)), namespace or "default", name

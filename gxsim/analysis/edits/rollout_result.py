@@ -1,0 +1,71 @@
+"""The result of a change. This module holds data only, so that an unchanged cluster does not import the simulator."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from math import inf
+from typing import TYPE_CHECKING, Any
+
+from gxsim.analysis.placement.place import Placed
+from gxsim.simulation.dependencies.graph import SERVICE, Vertex
+
+if TYPE_CHECKING:
+    from gxsim.analysis.core.runner import SimulationStart
+    from gxsim.analysis.drain.node_removal import NodeRemoval
+
+Rows = tuple[dict[str, Any], ...]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Interruption:
+    """An outage of a Service or a quorum during a change. Unlike an ``Outage``, it may outlast one simulation."""
+
+    vertex: Vertex
+    observed_s: float | None = None  # None if it is permanent or ends with a later change
+    is_permanent: bool = False
+    is_direct: bool = True  # False if only a dependency is down
+    ends_with_drain: bool = False
+
+    @property
+    def name(self) -> str:
+        return self.vertex.key
+
+    @property
+    def downtime_s(self) -> float:
+        """Return the downtime, or inf if the outage does not end by itself."""
+        return inf if self.is_permanent or self.observed_s is None else self.observed_s
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RolloutResult:
+    """A cluster after a change, and what happened during the rollout, which began at ``start`` and took ``took_s``.
+
+    If the input states where the new pods run (``is_given``), no rollout is simulated.
+    """
+
+    placed: Placed
+    start: SimulationStart | None = None
+    is_given: bool = False
+    took_s: float = 0.0
+    rolled_out: bool = False
+    unready: Rows = ()
+    held: Rows = ()
+    preempted: Rows = ()
+    interruptions: tuple[Interruption, ...] = ()
+    baseline_interruptions: tuple[Interruption, ...] = ()  # these also occur without the change
+    removals: tuple[NodeRemoval, ...] = ()
+
+    @property
+    def interrupted(self) -> list[Interruption]:
+        """Return the Service outages, except for ``drain_gaps``."""
+        return [gap for gap in self.interruptions if gap.vertex.kind == SERVICE and not gap.ends_with_drain]
+
+    @property
+    def drain_gaps(self) -> list[Interruption]:
+        """Return the temporary Service outages while removed nodes are drained."""
+        return [gap for gap in self.interruptions if gap.vertex.kind == SERVICE and gap.ends_with_drain]
+
+    @property
+    def drain_obstacles(self) -> Rows:
+        """Return what blocks the drains of removed nodes or is lost with them. The first call plans the drains."""
+        return tuple(obstacle.cells for removal in self.removals for obstacle in removal.obstacles)

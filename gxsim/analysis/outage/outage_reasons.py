@@ -1,0 +1,341 @@
+"""Explain why a Service or workload is down after a failure, as ``Reason`` values."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
+from itertools import chain
+from typing import Any
+
+import numpy as np
+
+from gxsim.analysis.outage.lost_data import LostData, persistent_pvc_keys
+from gxsim.analysis.outage.simulated_failure import PERMANENT_FAILURE_HORIZON_S, RECOVERY_S, SimulatedFailure
+from gxsim.analysis.placement.unschedulable import explain_denial, explain_node_autoscaling, why_no_node_fits
+from gxsim.kube.state import pod_top_owners, pod_workload_key, pod_workload_kind
+from gxsim.model.k8s.names import name_in
+from gxsim.model.k8s.pod import DEFAULT_TOLERATION_S
+from gxsim.simulation.dependencies.graph import Vertex
+from gxsim.simulation.dependencies.propagation import FAILS
+from gxsim.simulation.dependencies.root_cause import RootCauseFinder
+from gxsim.simulation.dependencies.root_cause import immediate_reason as first_reason
+from gxsim.simulation.reasons import Cause, Reason, ReasonCode
+from gxsim.simulation.results.cached_images import find_cached_image_recoveries
+from gxsim.simulation.results.events import is_out_of_memory
+from gxsim.util.units import listed
+
+MAX_REASONS = 3
+
+
+def summarise_unready_pods(unrecovered: Iterable[Mapping[str, Any]]) -> Reason | None:
+    """Group the typed rows of the table ``unrecovered`` by reason, existing pods first."""
+    existing, missing = defaultdict[Reason, list[str]](list), Counter[Reason]()
+    for row in unrecovered:
+        if row["why"] and row["pod"]:
+            existing[row["why"]].append(row["pod"])
+        elif row["why"]:
+            missing[row["why"]] += row["pods"]
+    parts = [reason.wrap(ReasonCode.PODS_NOT_SERVING, pods=tuple(pods)) for reason, pods in existing.items()]
+    for reason, count in missing.items():
+        code = ReasonCode.PODS_WAIT_FOR_ORDINAL if reason.cause is Cause.ORDER else ReasonCode.PODS_NOT_CREATED
+        parts.append(reason.wrap(code, reason.object, count=count))
+    return parts[0].also(*parts[1:MAX_REASONS]) if parts else None
+
+
+IMMEDIATE_S = 2.0  # an outage that begins within this time is a direct effect of the failure
+AFTER_REPAIR_CHECKS_S = (120.0, 600.0)  # assumed: what is down this long after the repair is not merely starting
+# assumed: a Service that is down this long despite an endpoint is not just waiting for others to start
+DEPENDENCY_GRACE_S = 60.0
+MIN_DELAY_SHARE = 0.1  # delays below this fraction of the downtime are not mentioned
+CAUSE_SUMMARIES = {
+    Cause.TERMINATION: ReasonCode.REPLACEMENT_WAITS_FOR_NODE,
+    Cause.BARE_POD: ReasonCode.NO_CONTROLLER,
+    Cause.QUORUM: ReasonCode.NO_CONTROL_PLANE,
+    Cause.CONTROL_PLANE: ReasonCode.NO_CONTROL_PLANE,
+    Cause.NOT_EVICTED: ReasonCode.TOO_MANY_NODES_DOWN,
+    Cause.NODE_NAME: ReasonCode.PINNED_BY_NODE_NAME,
+}
+# For these causes the pod's own reason is shown.
+DETAILED_CAUSES = {
+    Cause.IMAGE,
+    Cause.IMAGE_NEVER_PULLED,
+    Cause.LOCAL_IMAGE,
+    Cause.DATA_LOST,
+    Cause.MISSING_PVC,
+    Cause.ORDER,
+    Cause.NOT_READY,
+    Cause.GATED,
+    Cause.DEPENDENCY,
+    Cause.PROBE,
+}
+# These imply where the pods ran.
+SELF_CONTAINED_CODES = {
+    ReasonCode.VOLUMES_AFFECTED,
+    ReasonCode.VOLUMES_ASSUMED_AFFECTED,
+    ReasonCode.NO_NODES,
+    ReasonCode.NO_NODE_FITS,
+    ReasonCode.SELECTOR_MATCHES_NO_NODE,
+}
+
+
+class OutageReasons:
+    """Explain the outages of one simulated failure.
+
+    In its methods, *members* are the pod rows of a Service or workload, and *row* is its row of the table ``services``.
+    """
+
+    def __init__(self, failure: SimulatedFailure, data_loss: LostData):
+        self.failure, self.data_loss, self.state, self.timeline = failure, data_loss, failure.state, failure.timeline
+
+    def explain(self, members: Sequence[int], row: Mapping[str, Any]) -> Reason | None:
+        """Explain the downtime in *row*, during the failure and after the repair. Return None if there is none."""
+        return (
+            self._explain_during_failure(members, row).also(self.explain_after_repair(members, row))
+            if row["none_s"]
+            else None
+        )
+
+    def explain_after_repair(self, members: Sequence[int], row: Mapping[str, Any]) -> Reason | None:
+        """Explain why *members* are still not serving well after the repair. Return None if they are."""
+        after_s = self._choose_check_delay_s(row["none_to_s"]) if row["none_s"] else None
+        if after_s is None:
+            return None
+        workloads = {pod_workload_key(self.state, pod) for pod in members}
+        names = {self.state.pod_names[pod] for pod in members}
+        rows = [
+            unrecovered
+            for unrecovered in self.failure.unrecovered_after(after_s)
+            if unrecovered["workload"] in workloads
+        ]
+        rows = [unrecovered for unrecovered in rows if unrecovered["pod"] in names or not unrecovered["pod"]] or rows
+        if row["none_to_s"] is not None and all(unrecovered["cause"] == "starting" for unrecovered in rows):
+            return None  # ``_slow_restart`` reports this
+        summary = summarise_unready_pods(rows)
+        return summary.wrap(ReasonCode.STILL_DOWN_AFTER_REPAIR, after_s=after_s) if summary else None
+
+    def root_cause_after_repair(self, vertex: Vertex, failing: Mapping[str, Any]) -> Reason | None:
+        """Return the root cause of *vertex* well after the repair, if it differs from that in its *failing* row."""
+        after_s = self._choose_check_delay_s(failing["to_s"])
+        causes = [] if after_s is None else self._root_causes.chain(vertex, self.failure.ends_s + after_s)
+        if not causes or str(reason := first_reason(causes)) == str(failing["why"]):
+            return None
+        return reason.wrap(ReasonCode.AFTER_REPAIR)
+
+    def root_cause_despite_endpoint(self, service: Vertex, recovered_s: float) -> Reason | None:
+        """Return why *service* is still down well after it regained an endpoint at *recovered_s*, or None."""
+        later_s = recovered_s + DEPENDENCY_GRACE_S
+        is_down = later_s < self.timeline.horizon_s and self.failure.health.states.overall(service).at(later_s) == FAILS
+        return first_reason(self._root_causes.chain(service, later_s)) if is_down else None
+
+    def _choose_check_delay_s(self, to_s: float | None) -> float | None:
+        """Choose how long after the repair to examine an outage that ends at *to_s* (None if it never does).
+
+        Return None if there is no repair, or the outage ends soon after it.
+        """
+        if self.failure.duration_s is None:
+            return None
+        if to_s is None:
+            return RECOVERY_S
+        return max((after_s for after_s in AFTER_REPAIR_CHECKS_S if self.failure.ends_s + after_s < to_s), default=None)
+
+    @cached_property
+    def _root_causes(self) -> RootCauseFinder:
+        return RootCauseFinder(self.failure.health)
+
+    def _explain_during_failure(self, members: Sequence[int], row: Mapping[str, Any]) -> Reason:
+        """Explain why none of *members* is ready while the failure lasts."""
+        if by_probe := self._root_causes.dependency_stop_reason(members, row["none_from_s"]):
+            return by_probe
+        if row["none_from_s"] > self.failure.lost_s + IMMEDIATE_S:
+            return self._explain_delayed_outage(members)
+        pods = [pod for pod in members if self.failure.ready[pod]] or [
+            pod for pod in members if self.failure.unready[pod]
+        ]
+        if not pods:
+            return Reason(ReasonCode.LAST_POD_NOT_READY)
+        if self.failure.failed_pods.issuperset(pods):
+            return Reason(ReasonCode.ALL_PODS_FAIL)
+        if row["none_to_s"] is not None and row["none_to_s"] < self.failure.ends_s:
+            caveats = [*self._volume_caveat(pods), *self._host_path_caveat(pods), *self._cached_image_caveat(pods)]
+            return self._describe_placement(pods, members).also(
+                *caveats, *self._replacement_delays(pods, row["none_s"])
+            )
+        pods_by_cause: dict[str, list[int]] = {}
+        for pod in pods:
+            if missing := self.failure.why_not_replaced(pod):
+                pods_by_cause.setdefault(missing.cause, []).append(pod)
+        why = self._describe_placement(pods, members)
+        if len(pods_by_cause) > 1:
+            why = why.also(*self._explain_groups(pods_by_cause.values()))
+        elif pods_by_cause and (reason := self._explain_not_replaced(pods)):
+            why = _combine_with_placement(why, reason)
+        return why.also(*self._slow_restart(pods, row["none_s"]))
+
+    def _explain_delayed_outage(self, members: Sequence[int]) -> Reason:
+        """Explain why the last of *members* stops some time after the failure, for example by preemption."""
+        names = {self.state.pod_key(pod) for pod in members if self.failure.ready[pod]}
+        for event in self.timeline.events:
+            if event.reason == "Preempted" and event.name in names and event.time_s >= self.failure.lost_s:
+                rows = [pod for pod in range(len(self.state.pod_names)) if self.state.pod_key(pod) == event.related]
+                name = pod_workload_key(self.state, rows[0]) if rows else event.related
+                return Reason(ReasonCode.PREEMPTED_BY, name)
+            if is_out_of_memory(event) and event.name in names and event.time_s >= self.failure.lost_s:
+                return Reason(ReasonCode.DISPLACED_PODS_CAUSE_OOM)
+        return Reason(ReasonCode.LAST_POD_STOPS_LATER)
+
+    def _describe_placement(self, pods: Sequence[int], members: Sequence[int]) -> Reason:
+        """State that the affected *pods*, out of all *members*, ran at the location of the failure."""
+        state, before = self.state, self.failure.start.state
+        at_start = np.isin(np.arange(len(before.pod_names)), members) & before.pod_active
+        # the same workload's pods outside this Service
+        other_roles = before.pod_active & np.isin(pod_top_owners(before), pod_top_owners(state)[list(pods)]) & ~at_start
+        are_replicas = {pod_workload_kind(state, pod) for pod in pods} <= {"Deployment", "StatefulSet", "ReplicaSet"}
+        noun = "replica" if are_replicas and not other_roles.any() else "pod"
+        ready = "ready " if np.count_nonzero(at_start) > len(pods) else ""
+        code = {1: ReasonCode.ONLY_POD_AFFECTED, 2: ReasonCode.BOTH_PODS_AFFECTED}.get(len(pods))
+        details = {"count": len(pods), "noun": f"{ready}{noun}", "place": self.failure.location_phrase}
+        return Reason(code or ReasonCode.ALL_PODS_AFFECTED, details=details)
+
+    def _replacement_delays(self, pods: Sequence[int], downtime_s: float) -> Iterator[Reason]:
+        """Yield what delays the first replacement of *pods*, beyond detection and the default toleration.
+
+        Only delays that make up a notable share of *downtime_s* count. Start-up counts if it takes more than half.
+        """
+        state, min_delay_s = self.state, MIN_DELAY_SHARE * downtime_s
+        replaced = [(self.failure.fates[pod], pod) for pod in pods if pod in self.failure.fates]
+        replaced = [
+            (fate, pod) for fate, pod in replaced if fate["created_s"] is not None and fate["serving_s"] is not None
+        ]
+        if not replaced:
+            return
+        fate, pod = min(replaced, key=lambda pair: pair[0]["serving_s"])
+        replacement = f"{state.templates[state.pod_template[pod]].namespace}/{fate['successor']}"
+        if None not in (fate["noticed_s"], fate["evicted_s"]):
+            stayed_s = fate["evicted_s"] - fate["noticed_s"]
+            tolerated_s = self.failure.unreachable_toleration_s(pod)
+            if DEFAULT_TOLERATION_S < tolerated_s <= stayed_s:
+                yield Reason(ReasonCode.LONG_TOLERATION, details={"toleration_s": tolerated_s})
+            if stayed_s - tolerated_s > min_delay_s:
+                yield Reason(ReasonCode.EVICTIONS_RATE_LIMITED)
+        is_created_late = fate["evicted_s"] is not None and fate["created_s"] - fate["evicted_s"] > min_delay_s
+        if is_created_late and (denial := self.failure.pod_reasons.denial(int(pod_top_owners(state)[pod]))):
+            yield explain_denial(denial)
+        waited_s = fate["bound_s"] - fate["created_s"]
+        if waited_s > min_delay_s and ("Pod", replacement, "FailedScheduling") in self.failure.pod_reasons.last_events:
+            yield Reason(ReasonCode.PENDING_FOR_A_TIME, details={"pending_s": waited_s})
+            if new_node_hint := explain_node_autoscaling(state, pod):
+                yield new_node_hint
+        startup_s = fate["serving_s"] - fate["bound_s"]
+        if startup_s > downtime_s / 2:
+            yield Reason(ReasonCode.SLOW_REPLACEMENT, details={"startup_s": startup_s})
+
+    def _slow_restart(self, pods: Sequence[int], downtime_s: float) -> Iterator[Reason]:
+        """Yield a reason if restarting *pods* after the repair takes a notable share of *downtime_s*."""
+        repaired_s = self.failure.ends_s
+        fates = [
+            self.failure.fates[pod]
+            for pod in pods
+            if pod in self.failure.fates and self.failure.fates[pod]["serving_s"] is not None
+        ]
+        first = min(fates, key=lambda fate: fate["serving_s"], default=None)
+        if first is not None and first["serving_s"] > repaired_s:
+            startup_s = first["serving_s"] - max(first["bound_s"] or repaired_s, repaired_s)
+            if startup_s > MIN_DELAY_SHARE * downtime_s and startup_s > (first["serving_s"] - repaired_s) / 2:
+                yield Reason(ReasonCode.SLOW_RESTART, details={"startup_s": startup_s})
+
+    def _volume_caveat(self, pods: Sequence[int]) -> Iterator[Reason]:
+        """Yield a caveat if the recovery of *pods* assumes that other nodes can reach their volumes."""
+        if self.data_loss.is_topology_assumed(pods):
+            yield Reason(ReasonCode.VOLUME_ASSUMED_REACHABLE)
+
+    def _host_path_caveat(self, pods: Sequence[int]) -> Iterator[Reason]:
+        """Yield a caveat if every rescheduled pod needs a hostPath that its new node may lack."""
+        paths_by_pod = [
+            self.data_loss.required_paths_by_pod.get(pod, []) for pod in pods if pod in self.failure.rescheduled
+        ]
+        if paths_by_pod and all(paths_by_pod):
+            paths = tuple(dict.fromkeys(chain(*paths_by_pod)))
+            yield Reason(ReasonCode.REPLACEMENT_NEEDS_PATHS, details={"paths": paths})
+
+    def _cached_image_caveat(self, pods: Sequence[int]) -> Iterator[Reason]:
+        """Yield a caveat if *pods* recover only because another node has cached an image that cannot be pulled."""
+        fates = (self.failure.rescheduled[pod] for pod in pods if pod in self.failure.rescheduled)
+        for message in dict.fromkeys(find_cached_image_recoveries(self.timeline, fates).values()):
+            yield Reason(ReasonCode.RELIES_ON_CACHED_IMAGE, details={"message": message})
+
+    def _explain_fargate(self, pods: Sequence[int]) -> Reason:
+        """State that Fargate starts a node, and when the first replacement pod is created."""
+        creation_times_s = (self.failure.fates[pod]["created_s"] for pod in pods if pod in self.failure.fates)
+        first_s = min((created_s for created_s in creation_times_s if created_s is not None), default=None)
+        reason = Reason(ReasonCode.FARGATE_STARTS_NODE)
+        return (
+            reason if first_s is None else reason.wrap(ReasonCode.CREATED_AFTER, after_s=first_s - self.failure.lost_s)
+        )
+
+    def _explain_unschedulable(self, pods: Sequence[int]) -> Reason:
+        """Explain why the scheduler finds no node for the replacements of *pods*."""
+        state, workloads = self.failure.run_until_repair.state, {pod_workload_key(self.state, pod) for pod in pods}
+        waiting = state.pending_pods()
+        row = next(pod for pod in waiting if pod_workload_key(state, pod) in workloads)
+        failed_nodes = {self.state.nodes[node].name for node in self.failure.nodes}
+        return why_no_node_fits(state, self.failure.start.case.profile, row, failed_nodes).also(
+            explain_node_autoscaling(state, row)
+        )
+
+    def _explain_groups(self, groups: Collection[Sequence[int]]) -> Iterator[Reason]:
+        """Yield why each group of pods is not replaced, labelled with its workloads or, if these overlap, its pods."""
+        workloads = [{name_in(pod_workload_key(self.state, pod)) for pod in pods} for pods in groups]
+        are_distinct = len(set().union(*workloads)) == sum(map(len, workloads))
+        for pods, names in zip(groups, workloads, strict=True):
+            names = names if are_distinct else {self.state.pod_names[pod] for pod in pods}
+            if reason := self._explain_not_replaced(pods):
+                yield reason.wrap(ReasonCode.ABOUT_OBJECT, listed(sorted(names)))
+
+    def _explain_not_replaced(self, pods: Sequence[int]) -> Reason | None:
+        """Explain why pods that share a cause are not replaced while the failure lasts."""
+        cause, why = next(missing for pod in pods if (missing := self.failure.why_not_replaced(pod)))
+        if {pod_workload_kind(self.state, pod) for pod in pods} == {"Pod"}:
+            cause = Cause.BARE_POD
+        match cause:
+            case Cause.VOLUME | Cause.VOLUME_ZONE:
+                count = sum(len(persistent_pvc_keys(self.state, pod)) for pod in pods)
+                if cause is Cause.VOLUME:
+                    location = self.failure.location_phrase
+                else:
+                    location = f"in {self.data_loss.describe_volume_zones(pods)}, where no node is left"
+                is_assumed = self.data_loss.is_topology_assumed(pods)
+                code = ReasonCode.VOLUMES_ASSUMED_AFFECTED if is_assumed else ReasonCode.VOLUMES_AFFECTED
+                return Reason(code, details={"count": count, "place": location})
+            case Cause.UNSCHEDULABLE:
+                return (
+                    self._explain_fargate(pods)
+                    if self.failure.is_waiting_for_own_nodes(pods)
+                    else self._explain_unschedulable(pods)
+                )
+            case Cause.QUOTA | Cause.ADMISSION | Cause.WEBHOOK if denial := self.failure.replacement_denial(pods):
+                return explain_denial(denial)
+            case Cause.TOLERATION:
+                tolerated_s = min(self.failure.unreachable_toleration_s(pod) for pod in pods)
+                if min(tolerated_s, self.failure.duration_s or PERMANENT_FAILURE_HORIZON_S) > DEFAULT_TOLERATION_S:
+                    return Reason(ReasonCode.LONG_TOLERATION, details={"toleration_s": tolerated_s})
+            case Cause.ATTACH:
+                is_assumed = self.data_loss.is_topology_assumed(pods) or self.data_loss.is_attachment_assumed(pods)
+                return Reason(ReasonCode.VOLUME_ASSUMED_ATTACHED if is_assumed else ReasonCode.VOLUME_STAYS_ATTACHED)
+        if cause in CAUSE_SUMMARIES:
+            return Reason(CAUSE_SUMMARIES[cause])
+        return why if isinstance(why, Reason) and cause in DETAILED_CAUSES else None
+
+
+def _combine_with_placement(placement: Reason, reason: Reason) -> Reason:
+    """Combine where the pods ran with why they are not replaced."""
+    leading = reason.details["reasons"][0] if reason.code is ReasonCode.SEVERAL else reason
+    if leading.code in SELF_CONTAINED_CODES:
+        return reason
+    if reason.code is ReasonCode.NO_CONTROL_PLANE:
+        return placement.wrap(ReasonCode.AND, other=reason)
+    if reason.code is ReasonCode.PINNED_BY_NODE_NAME:
+        return placement.wrap(ReasonCode.WITH_CLAUSE, other=reason)
+    if reason.cause in DETAILED_CAUSES:
+        return placement.wrap(ReasonCode.BECAUSE, other=reason)
+    return placement.also(reason)

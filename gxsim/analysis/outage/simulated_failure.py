@@ -1,0 +1,322 @@
+"""Simulate one failure and track what happens to the affected pods. All explanations of ``lose`` build on this."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from functools import cached_property
+from typing import Any, NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.analysis.core.failures import BEGIN_S
+from gxsim.analysis.core.reschedule import Disruption, is_reschedulable
+from gxsim.analysis.core.runner import CompletedRun, RunSpec, SimulationStart, node_stop_fault, simulate_failures
+from gxsim.analysis.outage.contention import find_contending_workloads
+from gxsim.analysis.placement.restarts import RestartChecks, check_restarts
+from gxsim.analysis.placement.unschedulable import is_fargate_pod
+from gxsim.kube.controllers.node.node_lifecycle import UNREACHABLE
+from gxsim.kube.controllers.node.taint_eviction import toleration_s
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owners, pod_workload_key
+from gxsim.kube.state.selection import pods_on_unknown_nodes
+from gxsim.loader.scenario.targets import DOMAIN, KINDS, LABELS, ObjectTarget
+from gxsim.model.k8s.denial import Denial
+from gxsim.model.k8s.names import is_in_namespace
+from gxsim.model.spec.fault import Fault, FaultSelector
+from gxsim.simulation.dependencies.health import Health
+from gxsim.simulation.reasons import Cause, Reason
+from gxsim.simulation.results.pod_reasons import PodReasons
+from gxsim.simulation.results.pods import pod_key_in_row
+
+PERMANENT_FAILURE_HORIZON_S = 3600.0  # how long a failure that is never repaired is simulated
+RECOVERY_S = 1800.0  # how long the simulation continues after a repair
+MAX_NODE_NAME_LENGTH = 24  # longer node names are left out of outage reasons
+
+
+class NotReplaced(NamedTuple):
+    """Why a pod is not replaced while the failure lasts."""
+
+    cause: Cause
+    why: Reason | str
+
+
+class SimulatedFailure:
+    """The simulated failure of *targets* at *lost_s*. The run happens when the object is constructed.
+
+    Further runs, such as the baseline, are simulated on demand. Pods and nodes are identified by their rows.
+
+    Attributes
+    ----------
+    nodes, failed_pods
+        The nodes that stop, and the pods that are made unresponsive.
+    ends_s
+        When the failure is repaired; inf if *duration_s* is None.
+    state, timeline
+        The cluster at the end of the run, and what the run recorded.
+    ready, unready
+        Masks of the pods that were serving just before the failure, and of those that ran without serving.
+    """
+
+    def __init__(
+        self,
+        start: SimulationStart,
+        targets: tuple[ObjectTarget, ...],
+        lost_s: float,
+        duration_s: float | None,
+        namespace: str,
+    ):
+        self.start, self.targets, self.namespace = start, targets, namespace
+        self.lost_s, self.duration_s = lost_s, duration_s
+        self.ends_s = np.inf if duration_s is None else lost_s + duration_s
+        self.nodes = sorted({row for target in targets for row in target.nodes})
+        self.failed_pods = {pod for target in targets for pod in target.pods}
+        self.run = self._simulate(duration_s, ("node_losses", "pods"))
+        self.state, self.timeline = self.run.state, self.run.timeline
+        self.ready, self.unready = self._readiness_before()
+        self._unrecovered_cache: dict[float, list[dict[str, Any]]] = {}
+
+    def _simulate(self, duration_s: float | None, table_names: Sequence[str], *, until_s: float = 0.0) -> CompletedRun:
+        """Simulate the failure with the given duration, up to *until_s* or else the default horizon."""
+        faults = build_target_faults(self.start.state, self.targets, self.lost_s, duration_s)
+        spec = RunSpec(faults=faults, horizon_s=until_s or failure_horizon_s(self.lost_s, duration_s))
+        return next(simulate_failures(self.start, (), [spec], table_names))
+
+    def _readiness_before(self) -> tuple[NDArray[np.bool_], NDArray[np.bool_]]:
+        """Return masks of the pods that were serving just before the failure, and of those running but not serving.
+
+        Terminating pods are in neither, as they no longer count as replicas.
+        """
+        before_s = float(np.nextafter(self.lost_s, 0.0))
+        names = ("pod_running", "pod_ready", "pod_serving", "pod_terminating")
+        running, ready, serving, terminating = (self.timeline.at(name, before_s) > 0 for name in names)
+        available = ready & serving & ~terminating
+        return available, running & ~terminating & ~available
+
+    def filter_by_namespace(self, pods_by_name: Mapping[str, list[int]]) -> dict[str, list[int]]:
+        """Keep the entries whose name is in the requested namespace."""
+        return {name: pods for name, pods in pods_by_name.items() if is_in_namespace(name, self.namespace)}
+
+    def is_in_scope(self, pod: int) -> bool:
+        """Return True if the pod is in the requested namespace and its node is known."""
+        in_namespace = self.namespace in ("", self.state.templates[self.state.pod_template[pod]].namespace)
+        return in_namespace and not self.on_unknown_node[pod]
+
+    @cached_property
+    def on_unknown_node(self) -> NDArray[np.bool_]:
+        """A mask of the pods that a node failure may or may not affect, because the input does not show their node."""
+        return pods_on_unknown_nodes(self.state) & bool(self.nodes)
+
+    @cached_property
+    def restart_checks(self) -> RestartChecks:
+        """The obstacles to recreating each affected pod that existed before the failure. Bare pods are left out."""
+        state = self.start.state
+        pods = {*np.flatnonzero(np.isin(state.pod_node, self.nodes)).tolist(), *self.failed_pods}
+        owned = (pod for pod in pods if self.is_in_scope(pod) and self.state.pod_owner[pod] != NO_OWNER)
+        return check_restarts(self.start.case, state, owned)
+
+    @cached_property
+    def baseline(self) -> CompletedRun:
+        """The baseline: a run of the same length without the failure."""
+        return next(simulate_failures(self.start, (), [RunSpec(faults=(), horizon_s=self.timeline.horizon_s)]))
+
+    def surviving_pods(self) -> NDArray[np.bool_]:
+        """Return a mask of the pods that were serving before the failure and are not hit by it."""
+        surviving = self.ready & ~np.isin(self.timeline.at("pod_node", self.lost_s), self.nodes)
+        surviving[list(self.failed_pods)] = False
+        return surviving
+
+    @cached_property
+    def rescheduled(self) -> dict[int, dict[str, Any]]:
+        """The ``fates`` of the pods on failed nodes whose replacement is scheduled on another node."""
+        names = {self.state.nodes[node].name for node in self.nodes}
+        return {
+            pod: fate
+            for pod, fate in self.fates.items()
+            if fate["node"] in names and fate["successor_node"] not in ("", fate["node"])
+        }
+
+    def unreachable_toleration_s(self, pod: int) -> float:
+        """Return how long the pod stays on an unreachable node before it is evicted."""
+        return toleration_s(self.state.templates[self.state.pod_template[pod]].tolerations, [UNREACHABLE])
+
+    @cached_property
+    def pod_reasons(self) -> PodReasons:
+        """The reasons why pods are not serving, derived from the whole run."""
+        return PodReasons(self.timeline, self.health)
+
+    @cached_property
+    def health(self) -> Health:
+        """The status of every object over the course of the run."""
+        return Health(self.timeline, self.start.case.model)
+
+    @cached_property
+    def fates(self) -> dict[int, dict[str, Any]]:
+        """The row of the table ``pods`` for each serving pod that the failure stopped, keyed by pod row."""
+        serving_pods = {pod: self.state.pod_key(pod) for pod in np.flatnonzero(self.ready).tolist()}
+        by_name: dict[str, dict[str, Any]] = {}
+        for row in self.run.tables["pods"].rows():
+            if row["lost_s"] >= self.lost_s:
+                by_name.setdefault(pod_key_in_row(row), row)
+        return {pod: by_name[name] for pod, name in serving_pods.items() if name in by_name}
+
+    @property
+    def location_phrase(self) -> str:
+        """The location of the failure as a phrase: ``on worker-2``, ``in zone a`` or ``on the failed nodes``."""
+        if len(self.targets) == 1 and self.targets[0].kind in (*LABELS, DOMAIN):
+            return f"in {KINDS[self.targets[0].kind][0]} {self.targets[0].name}"
+        names = [self.state.nodes[row].name for row in self.nodes]
+        if len(names) > 1:
+            return "on the failed nodes"
+        return f"on {names[0]}" if len(names[0]) <= MAX_NODE_NAME_LENGTH else "on this node"
+
+    @cached_property
+    def run_until_repair(self) -> CompletedRun:
+        """The run up to the moment of the repair, or the whole run if there is no repair."""
+        if self.duration_s is None:
+            return self.run
+        return self._simulate(None, (), until_s=self.lost_s + max(self.duration_s, BEGIN_S))
+
+    def unrecovered_after(self, after_s: float) -> list[dict[str, Any]]:
+        """Return the rows of the table ``unrecovered`` at *after_s* after the repair, at most ``RECOVERY_S``."""
+        if after_s not in self._unrecovered_cache:
+            is_end = after_s >= RECOVERY_S
+            run = self.run if is_end else self._simulate(self.duration_s, (), until_s=self.ends_s + after_s)
+            self._unrecovered_cache[after_s] = self._unrecovered_rows(run)
+        return self._unrecovered_cache[after_s]
+
+    def is_partly_evicted(self) -> bool:
+        """Return True if a zone disruption (``ComputeZoneState``) stopped evictions after the first nodes.
+
+        Which nodes come first depends on when each last renewed its Lease.
+        """
+        if len(self.nodes) < 3 or not any(fate["evicted_s"] for fate in self.fates.values()):
+            return False
+        return any(missing.cause == "not evicted" for missing in self.not_replaced_by_workload.values())
+
+    def find_contending(self) -> tuple[str, ...]:
+        """List the workloads whose pods fit on the remaining nodes only in some scheduling orders."""
+        evicted_s = {
+            pod: fate["evicted_s"]
+            for pod, fate in self.fates.items()
+            if fate["evicted_s"] and fate["created_s"] and fate["created_s"] < self.ends_s
+        }
+        if not self.nodes or not evicted_s:
+            return ()
+        # By then, pods that were starting have claimed their resources, and finished Jobs have released theirs.
+        at_first_eviction = self._simulate(self.duration_s, (), until_s=min(evicted_s.values())).state
+        moving = sorted({*evicted_s, *self._find_other_competitors(at_first_eviction)})
+        names = find_contending_workloads(at_first_eviction, self.start.case.profile, self.nodes, moving)
+        return tuple(name for name in names if is_in_namespace(name, self.namespace))
+
+    def _find_other_competitors(self, earlier: ClusterState) -> list[int]:
+        """Return the Pending pods of *earlier*, and its unready pods that are later evicted from failed nodes."""
+        count = len(earlier.pod_names)
+        evicted = (self.state.pod_terminating | ~self.state.pod_exists)[:count] & ~self.ready[:count]
+        unready = np.flatnonzero(earlier.pod_active & evicted & np.isin(earlier.pod_node, self.nodes)).tolist()
+        waiting = earlier.pending_pods()
+        return waiting + [pod for pod in unready if is_reschedulable(earlier, pod, self.nodes, Disruption.FAILURE)]
+
+    def replacement_denial(self, pods: Sequence[int]) -> Denial | None:
+        """Return why admission rejects the replacements of *pods* while the failure lasts, or None if it does not."""
+        causes, owners = (
+            PodReasons(self.run_until_repair.timeline),
+            dict.fromkeys(pod_top_owners(self.state)[list(pods)].tolist()),
+        )
+        return next((denial for owner in owners if (denial := causes.denial(owner))), None)
+
+    def is_waiting_for_own_nodes(self, pods: Sequence[int]) -> bool:
+        """Return True if the replacements of *pods* only wait for their per-pod nodes to start, as on Fargate."""
+        causes = {
+            missing.cause
+            for pod in pods
+            if (missing := self.not_replaced_by_workload.get(pod_workload_key(self.state, pod)))
+        }
+        return causes == {"nothing fits"} and all(is_fargate_pod(self.state, pod) for pod in pods)
+
+    def why_not_replaced(self, pod: int) -> NotReplaced | None:
+        """Return what keeps the pod or its replacement from running just before the repair, or None."""
+        workload = pod_workload_key(self.state, pod)
+        return self.not_replaced_by_pod.get((workload, self.state.pod_names[pod])) or self.not_replaced_by_workload.get(
+            workload
+        )
+
+    @cached_property
+    def not_replaced_by_workload(self) -> dict[str, NotReplaced]:
+        """The most common reason why pods are not replaced just before the repair, by workload.
+
+        Pods that were ready take precedence: others may have been missing before the failure, for another reason.
+        """
+        with_named_pods = {workload for workload, _ in self.not_replaced_by_pod}
+        counts: dict[str, Counter[NotReplaced]] = {}
+        for row in self._unrecovered_at_repair:
+            if row["workload"] not in with_named_pods or (row["workload"], row["pod"]) in self.not_replaced_by_pod:
+                counts.setdefault(row["workload"], Counter())[NotReplaced(row["cause"], row["why"])] += row["pods"]
+        return {name: reasons.most_common(1)[0][0] for name, reasons in counts.items()}
+
+    @cached_property
+    def not_replaced_by_pod(self) -> dict[tuple[str, str], NotReplaced]:
+        """The reason why each formerly ready pod with a stable name is not replaced, by (workload, pod name)."""
+        pods = np.flatnonzero(self.ready).tolist()
+        ready = {(pod_workload_key(self.state, pod), self.state.pod_names[pod]) for pod in pods}
+        reasons = {
+            (row["workload"], row["pod"]): NotReplaced(row["cause"], row["why"]) for row in self._unrecovered_at_repair
+        }
+        return {key: missing for key, missing in reasons.items() if key in ready}
+
+    @cached_property
+    def _unrecovered_at_repair(self) -> list[dict[str, Any]]:
+        return self._unrecovered_rows(self.run_until_repair)
+
+    @cached_property
+    def unrecovered_in_baseline(self) -> list[dict[str, Any]]:
+        """The rows of the table ``unrecovered`` at the end of the baseline."""
+        return self._unrecovered_rows(self.baseline)
+
+    def _unrecovered_rows(self, run: CompletedRun) -> list[dict[str, Any]]:
+        from gxsim.analysis.core.tables import RunTables  # deferred: it imports all result tables
+
+        return list(RunTables(self.start.case, run.timeline)["unrecovered"].typed_rows())
+
+    @cached_property
+    def pods_on_failed_nodes(self) -> list[int]:
+        """The pods on the failed nodes that were serving just before the failure."""
+        return np.flatnonzero(self.ready & np.isin(self.timeline.at("pod_node", self.lost_s), self.nodes)).tolist()
+
+
+def build_target_faults(
+    state: ClusterState, targets: Sequence[ObjectTarget], lost_s: float, duration_s: float | None
+) -> tuple[Fault, ...]:
+    """Build the faults that make *targets* fail at *lost_s*. Nodes stop; pods keep running but stop responding.
+
+    Killing the pods would not do: their controllers would replace them at once.
+    """
+    nodes = sorted({row for target in targets if target.kind != DOMAIN for row in target.nodes})
+    pods: dict[str, tuple[str, ...]] = {}
+    for pod in sorted({row for target in targets for row in target.pods}):
+        namespace = state.templates[state.pod_template[pod]].namespace
+        pods[namespace] = (*pods.get(namespace, ()), state.pod_names[pod])
+    faults = [node_stop_fault([state.nodes[row].name for row in nodes], lost_s, duration_s)] if nodes else []
+    if domains := tuple(target.name for target in targets if target.kind == DOMAIN):
+        selector = FaultSelector(failure_domains=domains)
+        faults.append(replace(node_stop_fault((), lost_s, duration_s), name="loss/domains", selector=selector))
+    if pods:
+        selector = FaultSelector(pods=pods)
+        faults.append(
+            Fault(
+                name="loss/pods",
+                kind="PodChaos",
+                action="pod-failure",
+                selector=selector,
+                parameters={"successors": True},
+                at_s=lost_s,
+                duration_s=duration_s,
+            )
+        )
+    return tuple(faults)
+
+
+def failure_horizon_s(lost_s: float, duration_s: float | None) -> float:
+    """Return when to end the run for a failure that begins at *lost_s*. A *duration_s* of None means no repair."""
+    return lost_s + (PERMANENT_FAILURE_HORIZON_S if duration_s is None else duration_s + RECOVERY_S)

@@ -1,0 +1,112 @@
+"""Collect the connections that NetworkPolicies deny during a run, from every component that makes connections."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING
+
+from gxsim.errors import ScenarioError
+from gxsim.loader.case import Case
+from gxsim.model.base.notes import UNKNOWN, Note
+from gxsim.model.base.table import Table
+from gxsim.model.prometheus.prometheus import MonitoringSetup
+from gxsim.model.spec.model import Model
+from gxsim.monitoring.config.monitoring_programs import ALERTMANAGER_SIGNATURE, PROMETHEUS_SIGNATURE, find_programs
+from gxsim.simulation.dependencies.denied_calls import find_denied_calls
+from gxsim.simulation.dependencies.graph import FROM_CHANNELS, FROM_PATHS, GROUP, PATH, Dependency
+from gxsim.simulation.dependencies.health import Health
+from gxsim.simulation.dependencies.pod_connections import DeniedConnection, find_denied_connections
+from gxsim.simulation.results.denied_connections import (
+    CONSENSUS,
+    KINDS,
+    LEDGER,
+    NEED,
+    NOTIFICATION,
+    REQUEST,
+    SCRAPE,
+    denied_connection_table,
+)
+
+if TYPE_CHECKING:
+    from gxsim.monitoring.base.run import MonitoredRun
+
+
+def denied_connections_table(case: Case, health: Health) -> tuple[Table, list[Note]]:
+    """Build the table ``refused_connections`` for a run, with notes on its assumptions and gaps."""
+    return _collect_denials(case, health, find_denied_calls(health))
+
+
+def denied_links_table(case: Case, health: Health) -> Table:
+    """Build the same table faster, omitting dependencies and requests unless a ledger's outbox needs them."""
+    has_outbox = any(ledger.outbox for ledger in health.model.ledgers)
+    return _collect_denials(case, health, find_denied_calls(health) if has_outbox else ())[0]
+
+
+def _collect_denials(
+    case: Case, health: Health, denied_calls: Iterable[tuple[Dependency, DeniedConnection]]
+) -> tuple[Table, list[Note]]:
+    """Combine the *denied_calls* with the denials of ledgers, consensus groups and monitoring."""
+    calls = [(_row_kind(dependency, health.model), denial) for dependency, denial in denied_calls]
+    calls += [(LEDGER, denial) for denial in _channel_denials(health)]
+    calls += [
+        (CONSENSUS, denial) for links in health.intrinsic.voter_links.values() for denial in links.denied_connections()
+    ]
+    by_kind: dict[str, Iterable[DeniedConnection]] = {
+        kind: [denial for call_kind, denial in calls if call_kind == kind] for kind in KINDS
+    }
+    notes = [note for group, links in health.intrinsic.voter_links.items() for note in links.notes(group.key)]
+    try:
+        by_kind |= _in_cluster_monitoring_denials(case, health)
+    except ScenarioError:
+        reason = "the monitoring configuration has an error; see gxsim alerts"
+        notes.append(Note(category=UNKNOWN, subject="denied scrapes and notifications", reason=reason))
+    return denied_connection_table(by_kind, health.timeline.horizon_s, case.file_names), notes
+
+
+def denied_monitoring_table(run: MonitoredRun, setup: MonitoringSetup) -> Table:
+    """Build the table ``refused_connections`` with only the scrapes and notifications of *setup*."""
+    return denied_connection_table(_monitoring_denials(run, setup), run.timeline.horizon_s, run.case.file_names)
+
+
+def uncertain_denial_notes(table: Table) -> Iterator[Note]:
+    """Yield a note for each connection in *table* that may or may not be denied."""
+    for row in (row for row in table.rows() if not row["is_certain"]):
+        subject = f"whether {row['caller']} may connect to {row['target']} on {row['port']}"
+        yield Note(category=UNKNOWN, subject=subject, reason=f"{row['why']}; simulated as allowed")
+
+
+def _row_kind(dependency: Dependency, model: Model) -> str:
+    """Return the row kind for a denied *dependency*; empty if a path, channel or group reports it more precisely."""
+    if dependency.source.kind == PATH:
+        return REQUEST
+    if dependency.origin == FROM_CHANNELS:
+        return LEDGER if any(dependency.target.key == ledger.outbox for ledger in model.ledgers) else ""
+    return "" if dependency.origin == FROM_PATHS or dependency.target.kind == GROUP else NEED
+
+
+def _in_cluster_monitoring_denials(case: Case, health: Health) -> dict[str, Iterable[DeniedConnection]]:
+    """Return the denied scrapes and notifications by kind, if Prometheus or Alertmanager runs in the cluster."""
+    if not any(find_programs(case.cluster, signs) for signs in (PROMETHEUS_SIGNATURE, ALERTMANAGER_SIGNATURE)):
+        return {}
+    from gxsim.monitoring.base.run import MonitoredRun
+    from gxsim.monitoring.config.monitoring_setup import (
+        monitoring_setup,  # deferred: many clusters have no monitoring
+    )
+
+    return _monitoring_denials(MonitoredRun(case=case, health=health, tables={}), monitoring_setup(case))
+
+
+def _monitoring_denials(run: MonitoredRun, setup: MonitoringSetup) -> dict[str, Iterable[DeniedConnection]]:
+    # deferred for a faster start-up
+    from gxsim.monitoring.diagnosis.denied_requests import denied_notifications, denied_scrapes
+
+    return {SCRAPE: denied_scrapes(run, setup), NOTIFICATION: denied_notifications(run, setup)}
+
+
+def _channel_denials(health: Health) -> Iterator[DeniedConnection]:
+    """Yield the denied connections between the parts of each ledger channel."""
+    for ledger in health.model.ledgers:
+        from gxsim.fabric.links import channel_links  # deferred: most clusters have no channel
+
+        for _, link in channel_links(ledger, health):
+            yield from find_denied_connections(health.timeline, health.denials, link)

@@ -1,0 +1,314 @@
+"""Find the nodes that can be removed while every pod still fits, also after a failure."""
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import partial
+from typing import NamedTuple
+
+import numpy as np
+
+from gxsim.analysis.binpacking.groups import PackingProblem
+from gxsim.analysis.binpacking.kinds import FailureTolerance
+from gxsim.analysis.binpacking.patterns import Floats
+from gxsim.analysis.core.input_summary import rejected_pods_table
+from gxsim.analysis.core.pdb_eviction import eviction_blocker
+from gxsim.analysis.core.reschedule import (
+    Disruption,
+    belongs_to_node,
+    nodes_out_of_memory,
+    pods_on_nodes,
+    simulate_rescheduling,
+)
+from gxsim.analysis.drain.node_removal import describe_data_loss, describe_obstacle, find_running_jobs
+from gxsim.analysis.edits.edits import parse_edits
+from gxsim.analysis.edits.revisions import Revision
+from gxsim.analysis.placement.movable import find_removable_nodes
+from gxsim.analysis.placement.starved_pods import find_cpu_shortages
+from gxsim.analysis.size.feasibility import Shortage, find_shortage, find_unattached_pods, is_pinned_to_nodes
+from gxsim.analysis.size.fewest_nodes import COST_ROUNDING, ConsolidationSearch
+from gxsim.kube.controllers.admission.admission import Admission, AdmissionError, find_webhook_denial
+from gxsim.kube.controllers.admission.observed_admission import apply_observed_mutations, find_observed_denial
+from gxsim.kube.state import CPU, MEMORY, ClusterState, pod_workload_key
+from gxsim.kube.state.usage import find_worst_overuse
+from gxsim.loader.case import Case
+from gxsim.model.k8s.denial import Denial
+from gxsim.util.progress import SIMULATE, step
+
+MAX_SIMULATED_POD_REMOVALS = 6000  # pods times removals, up to which each removal is also simulated in full
+MAX_CONSECUTIVE_SHORTAGES = 8  # after which the search of a large cluster stops
+
+
+class RemovalPlan(NamedTuple):
+    """The indices of the removable ``nodes``, in order of removal, and the resulting ``state``.
+
+    ``shortage`` is why no further node can be removed. ``bound`` is an upper bound on the savings of any packing, or
+    None if the cluster cannot survive the failure as it is. If a ``packing`` saves more than the scheduler does,
+    ``packed`` lists the nodes that it removes.
+    """
+
+    nodes: list[int]
+    state: ClusterState
+    shortage: Shortage | None
+    bound: float | None
+    packed: Sequence[int] = ()
+    packing: ClusterState | None = None
+    is_interrupted: bool = False
+    refusal: str = ""  # why no further node is removed, if the cause is not a shortage
+
+
+def plan_node_removal(
+    case: Case,
+    state: ClusterState,
+    probe: PackingProblem,
+    *,
+    costs: Floats,
+    survive: FailureTolerance,
+    ignored: Collection[str],
+) -> RemovalPlan:
+    """Remove nodes from *state* one by one: the most expensive by *costs* first, then the emptiest.
+
+    Control-plane nodes, entry points, NotReady nodes and nodes with a local PV or a pinned pod are kept. *probe* is the
+    packing problem of all pods, used for the bound. Pods in *ignored* may be Pending. Ctrl-C returns the nodes found so
+    far, once they pass the failure check.
+    """
+    if shortage := find_shortage(state, case.profile, survive, ignored):
+        return RemovalPlan([], state, shortage, None)
+    removable = find_removable_nodes(state, case.model, ())
+    candidates = [node for node in np.flatnonzero(removable).tolist() if can_be_emptied(state, node)]
+    packings, unsafe = ConsolidationSearch(probe, candidates, costs, survive), _find_unsafe_nodes(state, candidates)
+    simulates = int(np.count_nonzero(state.pod_active)) * len(packings.removed) <= MAX_SIMULATED_POD_REMOVALS
+    new_search = partial(_RemovalSearch, case, state, costs, survive, ignored, unsafe=unsafe, simulates=simulates)
+    search = new_search()
+    plan = None
+    with step(SIMULATE, "removable nodes", lambda: min(1.0, search.saved / (packings.bound or 1))) as progress:
+        try:
+            for _ in search.remove_nodes(candidates, packings.bound):
+                progress.subject = f"removable nodes, gap {1 - (costs.sum() - packings.bound) / search.cost_left:.1%}"
+            plan = search.verified_plan()
+            packing = None if plan.refusal else packings.find_packing(float(costs[plan.nodes].sum()))
+            if (
+                packing
+                and unsafe.keys().isdisjoint(packing.removed)
+                and not find_worst_overuse(packing.state, case.model.usage)
+            ):
+                plan = plan._replace(packed=packing.removed, packing=packing.state)
+            if _is_heterogeneous(state, candidates, costs) and costs[plan.nodes].sum() * COST_ROUNDING < packings.bound:
+                plan = _try_packed_nodes(plan, new_search(), packings)
+        except KeyboardInterrupt:
+            plan = (plan or search.verified_plan())._replace(is_interrupted=True)
+    return plan._replace(bound=packings.checked_bound(float(costs[plan.nodes].sum())))
+
+
+def _find_unsafe_nodes(state: ClusterState, nodes: Sequence[int]) -> dict[int, str]:
+    """Return the nodes whose drain is blocked or destroys data, each with the reason."""
+    lost = describe_data_loss(state, [state.nodes[node].name for node in nodes])
+    unsafe = {state.node_index[name]: why for name, why in lost}
+    for pod in pods_on_nodes(state, nodes):
+        if not belongs_to_node(state, pod) and (blocker := eviction_blocker(state, pod)):
+            unsafe.setdefault(int(state.pod_node[pod]), f"{state.pod_key(pod)} blocks the drain: {blocker}")
+    return unsafe
+
+
+def _is_heterogeneous(state: ClusterState, nodes: Sequence[int], costs: Floats) -> bool:
+    """Return True if *nodes* differ in cost or size, so that it matters which of them are removed."""
+    return len({(costs[node], state.allocatable[node].tobytes()) for node in nodes}) > 1
+
+
+def _try_packed_nodes(plan: RemovalPlan, search: "_RemovalSearch", packings: ConsolidationSearch) -> RemovalPlan:
+    """Rerun *search* on the nodes that the best packing removes. Return that result if it saves more than *plan*."""
+    for _ in search.remove_nodes(plan.packed or packings.removed, packings.bound):
+        pass
+    other, costs = search.verified_plan(), search.costs
+    if (saved := costs[other.nodes].sum()) <= costs[plan.nodes].sum() * COST_ROUNDING:
+        return plan
+    saves_less_than_packing = saved * COST_ROUNDING < costs[list(plan.packed)].sum()
+    return other._replace(packed=plan.packed, packing=plan.packing) if saves_less_than_packing else other
+
+
+class _RemovalSearch:
+    """Greedily removes nodes whose pods fit elsewhere, except the *unsafe* ones.
+
+    With *simulates*, each removal must also pass a full simulation, as in ``whatif``.
+    """
+
+    def __init__(
+        self,
+        case: Case,
+        state: ClusterState,
+        costs: Floats,
+        survive: FailureTolerance,
+        ignored: Collection[str],
+        *,
+        unsafe: Mapping[int, str],
+        simulates: bool,
+    ):
+        self._unsafe = unsafe
+        self._revisions = [Revision.first(case)] if simulates else []  # by the number of removed nodes
+        self.case, self.costs, self.survive, self.ignored = case, costs, survive, ignored
+        self._removed, self._states = list[int](), {0: state}  # checkpoints, by the number of removed nodes
+        self._shortage: Shortage | None = None
+        self._admission, self._blocker = _ReplacementAdmission(state), ""
+
+    @property
+    def saved(self) -> float:
+        return float(self.costs[self._removed].sum())
+
+    @property
+    def cost_left(self) -> float:
+        return float(self.costs.sum()) - self.saved or 1.0
+
+    def remove_nodes(self, nodes: Collection[int], max_saved: float) -> Iterator[None]:
+        """Try to remove each of *nodes* without saving more than *max_saved*, and yield after each success.
+
+        In a large cluster, the failure check is deferred to ``verified_plan``.
+        """
+        state, costs, removed, profile = self._states[0], self.costs, self._removed, self.case.profile
+        load = (state.requested / np.maximum(state.allocatable, 1))[:, [CPU, MEMORY]].max(axis=1)
+        checkpoint_interval, shortages = max(1, len(nodes) // 40), 0
+        with_jobs = {state.node_index[name] for name in find_running_jobs(state, state.node_index)}
+        for node in sorted(nodes, key=lambda node: (-costs[node], node in with_jobs, load[node], -node)):
+            if self.saved + costs[node] > max_saved * COST_ROUNDING or not can_be_emptied(state, node):
+                continue
+            if blocker := self._unsafe.get(node) or self._admission.describe_rejection(node):
+                self._blocker = blocker
+                continue
+            drained = simulate_rescheduling(state, [node], profile, disruption=Disruption.DRAIN)
+            after = _delete_node(drained.state, node)
+            if failure := find_shortage(
+                after, profile, self.survive if checkpoint_interval == 1 else FailureTolerance(), self.ignored
+            ):
+                self._shortage, shortages = self._shortage or failure, shortages + 1
+                if shortages >= MAX_CONSECUTIVE_SHORTAGES and checkpoint_interval > 1:
+                    break
+                continue
+            if overcommitted := nodes_out_of_memory(drained, self.case.model):
+                self._blocker = f"{overcommitted[0]} runs out of memory at the pods' actual usage"
+                continue
+            changed = [node, *(int(after.pod_node[replacement]) for _, replacement in drained.moved)]
+            cpu_shortage = next(find_cpu_shortages(state, after, self.case.model, changed), "")
+            if (
+                blocker := cpu_shortage
+                or _describe_new_attach_error(state, after)
+                or self._try_removal(state.nodes[node].name)
+            ):
+                self._blocker = blocker
+                continue
+            state, shortages, self._shortage = after, 0, None
+            removed.append(node)
+            self._states[len(removed)] = state
+            if (len(removed) - 1) % checkpoint_interval:
+                del self._states[len(removed) - 1]
+            yield
+
+    def _try_removal(self, name: str) -> str:
+        """Simulate the next removal and return the damage that rules it out. Without damage, keep the result."""
+        if not self._revisions:
+            return ""
+        revision = self._revisions[-1].apply_edits(parse_edits({"remove_node": name}))
+        outcome = revision.rolled_out
+        if outage := next((gap for gap in outcome.interruptions if gap.is_permanent), None):
+            return f"{outage.name} stays down"
+        if outcome.unready:
+            return f"pods of {outcome.unready[0]['workload']} do not become Ready"
+        if obstacle := next(iter(outcome.removals[0].obstacles), None):
+            return describe_obstacle(name, obstacle.pod, obstacle.why)
+        self._revisions.append(revision)
+        return ""
+
+    def verified_plan(self) -> RemovalPlan:
+        """Return the largest checkpoint of removals that survives every failure and causes no new rejection or attach
+        error.
+        """
+        state, states, shortage, blocker = self._states[0], self._states, self._shortage, self._blocker
+        revisions = self._revisions
+        for count in sorted(states, reverse=True)[:-1]:
+            current = revisions[count].placed.state if revisions else states[count]
+            if problem := _describe_new_rejection(state, current) or _describe_new_attach_error(state, current):
+                blocker, shortage = problem, None
+                continue
+            failure = find_shortage(current, self.case.profile, self.survive, self.ignored)
+            if not (failure := failure or (self._check_next_removal(revisions[count]) if revisions else None)):
+                return RemovalPlan(self._removed[:count], current, shortage, None, refusal=blocker)
+            blocker, shortage = "", failure
+        return RemovalPlan([], state, shortage, None, refusal=blocker)
+
+    def _check_next_removal(self, revision: Revision) -> Shortage | None:
+        """Return a shortage if ``whatif`` would leave pods Pending after removing any one further node from *revision*.
+
+        Its controllers recreate pods in a different order than the quick check. Large clusters are not checked.
+        """
+        state, profile = revision.placed.state, self.case.profile
+        nodes = np.flatnonzero(find_removable_nodes(state, self.case.model, ())).tolist()
+        if int(np.count_nonzero(state.pod_active)) * len(nodes) > MAX_SIMULATED_POD_REMOVALS:
+            return None
+        for name in (state.nodes[node].name for node in nodes if can_be_emptied(state, node)):
+            after = revision.apply_edits(parse_edits({"remove_node": name})).placed.state
+            if shortage := find_shortage(after, profile, FailureTolerance(), self.ignored):
+                return shortage._replace(lost=name)
+        return None
+
+
+class _ReplacementAdmission:
+    """Checks whether admission accepts the replacements of evicted pods, without simulating time."""
+
+    def __init__(self, state: ClusterState):
+        self._state, self._trial = state, state.copy()
+        self._admission = Admission(self._trial)
+
+    def describe_rejection(self, node: int) -> str:
+        """Describe why admission rejects the replacement of a pod on *node*, or return an empty string.
+
+        Call this at most once for each node.
+        """
+        state = self._state
+        for pod in pods_on_nodes(state, [node]):
+            if not belongs_to_node(state, pod) and (denial := self._replace_pod(pod)):
+                return f"admission rejects a pod of {pod_workload_key(state, pod)} ({denial})"
+        return ""
+
+    def _replace_pod(self, pod: int) -> Denial | None:
+        """Replace *pod* in the trial state, transferring its quota usage, and return the denial if the replacement is
+        rejected.
+        """
+        state, trial, owner = self._state, self._trial, int(self._state.pod_owner[pod])
+        name, template = state.pod_names[pod], state.owners[owner].template
+        stored, observed = apply_observed_mutations(state, owner, template), find_observed_denial(state, owner)
+        denial = observed.denial if observed and observed.share is None else find_webhook_denial(state, stored)
+        trial.delete(pod)
+        try:
+            self._admission.check_pod(trial, name, template, now=0.0, owner=owner)
+        except AdmissionError as rejection:
+            denial = rejection.denial
+        trial.create(name, state.templates[state.pod_template[pod]] if denial else stored, now=0.0, owner=owner)
+        return denial
+
+
+def _describe_new_attach_error(before: ClusterState, after: ClusterState) -> str:
+    """Describe a workload with more Multi-Attach errors *after* than *before*, or return an empty string."""
+    new = Counter(pod_workload_key(after, pod) for pod in find_unattached_pods(after))
+    increase = new and new - Counter(pod_workload_key(before, pod) for pod in find_unattached_pods(before))
+    return f"a pod of {min(increase)} cannot start because its volume is attached to another node" if increase else ""
+
+
+def _describe_new_rejection(before: ClusterState, after: ClusterState) -> str:
+    """Describe a workload with more rejected pods *after* than *before*, or return an empty string."""
+    missing = {row["workload"]: row["missing"] for row in rejected_pods_table(before).rows()}
+    rows = (row for row in rejected_pods_table(after).rows() if row["missing"] > missing.get(row["workload"], 0))
+    return next((f"admission rejects a pod of {row['workload']} ({row['why']})" for row in rows), "")
+
+
+def can_be_emptied(state: ClusterState, node: int) -> bool:
+    """Return True if every pod on *node* is a DaemonSet or static pod, or can run on another node."""
+    pods = np.flatnonzero(state.pod_active & (state.pod_node == node)).tolist()
+    unavailable = [node, *np.flatnonzero(~state.node_exists).tolist()]
+    return all(
+        belongs_to_node(state, pod) or not is_pinned_to_nodes(state, pod, unavailable, is_zone=True) for pod in pods
+    )
+
+
+def _delete_node(state: ClusterState, node: int) -> ClusterState:
+    """Delete *node* and its remaining pods from *state* in place, and return *state*."""
+    for pod in np.flatnonzero(state.pod_exists & (state.pod_node == node)).tolist():
+        state.delete(pod)
+    state.remove_node(node)
+    return state

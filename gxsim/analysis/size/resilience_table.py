@@ -1,0 +1,85 @@
+"""Build the ``resilience`` table, which gives the cost of surviving each kind of failure."""
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from gxsim.analysis.binpacking.kinds import FailureTolerance
+from gxsim.loader.nodes.prices import checked_price
+from gxsim.loader.nodes.prices import monthly_cost as per_month
+from gxsim.model.base.table import Column, TableSchema
+from gxsim.model.k8s.node import Node
+from gxsim.util.units import counted, listed
+
+Rows = Sequence[Mapping[str, Any]]
+LEVELS = {
+    "none": FailureTolerance(),
+    "node": FailureTolerance(1),
+    "node=2": FailureTolerance(2),
+    "zone": FailureTolerance(zone=True),
+}
+RESILIENCE = TableSchema(
+    "resilience",
+    "With --resilience: the cheapest nodes that survive each failure; empty where none were found",
+    (
+        Column("survive", str, "The failure after which every pod still fits: none, node, node=2 or zone", "Survives"),
+        Column("nodes", int, "Total nodes, including existing ones", "Nodes"),
+        Column("cost_per_month", float, "What all of them cost in 730 hours; empty: unknown", "Cost/month"),
+        Column("nodes_added", int, "Nodes to add; negative: nodes to remove"),
+        Column("cost_added_per_month", float, "What those cost; negative: what is saved", "Change"),
+        Column("currency", str, "Of both costs; empty where the prices name none"),
+        Column("mix", str, "The shapes to add with their zones, or the names of the nodes to remove", "Plan"),
+        Column("proven", bool, "Whether no cheaper packing exists; empty: not searched", "Proven"),
+        Column(
+            "limited_by", str, "What prevents fewer nodes: a resource, a scheduler filter, loss, or nodes that stay"
+        ),
+        Column("why_not", str, "If no plan was found: the failure, a workload that stays Pending, and why"),
+    ),
+    given_by=("gxsim size",),
+)
+
+
+def format_mix(rows: Rows) -> str:
+    """Format *rows* of the ``mixes`` table, such as ``4 nodes cpu=16 and 1 node cpu=8``, followed by any zones."""
+    shapes, zones = Counter[str](), Counter[str]()
+    for row in rows:
+        shapes[row["shape"]] += row["nodes"]
+        zones[row["zone"]] += row["nodes"]
+    text = listed([f"{counted(count, 'node')} {shape}" for shape, count in shapes.most_common()], len(shapes))
+    zone_counts = [f"{count} in {zone}" for zone, count in sorted(zones.items()) if zone]
+    return f"{text} ({', '.join(zone_counts)})" if zone_counts else text
+
+
+def monthly_cost(rows: Rows) -> float | None:
+    """Return the monthly cost of *rows* of the ``mixes`` table, or None if a price is missing or currencies differ."""
+    if any(row["cost_per_month"] is None for row in rows) or len({row["currency"] for row in rows}) > 1:
+        return None
+    return float(sum(row["cost_per_month"] for row in rows))
+
+
+def build_resilience_row(
+    survive: str, nodes: Sequence[Node], *, added: Rows, removed: Rows, **cells: object
+) -> dict[str, object]:
+    """Build the row for the failure *survive*, which the cluster survives with *nodes*.
+
+    *added* and *removed* are rows of the ``mixes`` table, and *cells* are further cells of the row.
+    """
+    prices, sign, changed = [*map(checked_price, nodes)], -1 if removed else 1, added or removed
+    total, change = per_month(prices), monthly_cost(changed)
+    currencies = [row["currency"] for row in changed if change is not None]
+    currencies += [price.currency for price in prices if price and total is not None]
+    return build_unreachable_row(survive, "") | {
+        "nodes": len(nodes),
+        "cost_per_month": None if total is None or len(set(currencies)) > 1 else round(total, 4),
+        "nodes_added": sign * sum(row["nodes"] for row in changed),
+        "cost_added_per_month": None if change is None else round(sign * change, 4),
+        "currency": next(iter(currencies), ""),
+        "mix": format_mix(added) if added else ", ".join(row["shape"] for row in removed),
+        **cells,
+    }
+
+
+def build_unreachable_row(survive: str, why_not: str) -> dict[str, object]:
+    """Build the row for a failure that no set of nodes was found to survive."""
+    empty = {column.name: "" if column.type is str else None for column in RESILIENCE.columns}
+    return {**empty, "survive": survive, "why_not": why_not}

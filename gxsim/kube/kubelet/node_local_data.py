@@ -1,0 +1,152 @@
+"""Find pod data that does not survive rescheduling: in an emptyDir, a hostPath or a container's filesystem."""
+
+from collections.abc import Collection, Iterator, Mapping
+from pathlib import PurePosixPath
+from typing import Any
+
+from gxsim.kube.datastores.catalog import keeps_data
+from gxsim.kube.state import NO_OWNER, ClusterState, pod_top_owner
+
+DEVICES = ("CharDevice", "BlockDevice")
+NO_DATA = ("Socket", *DEVICES)  # hostPath types that hold no files.
+# The kubelet never creates these, and the pod cannot start without them: checkType in pkg/volume/hostpath/host_path.go.
+MUST_EXIST_TYPES = ("Directory", "File", *NO_DATA)
+COMMON_DEVICES = tuple(f"/dev/{name}" for name in "fuse kmsg kvm net/tun null random urandom zero".split())
+# System directories that exist on every node, from the Filesystem Hierarchy Standard 3.0 and the kubelet's layout.
+SYSTEM_DIRECTORIES = (
+    *("/bin", "/boot", "/cgroup", "/dev", "/etc", "/lib", "/lib64", "/opt/cni", "/proc", "/run", "/sbin", "/sys"),
+    *("/usr", "/var/lib/ca-certificates", "/var/lib/cni", "/var/lib/containerd", "/var/lib/containers"),
+    *("/var/lib/docker", "/var/lib/kubelet", "/var/log", "/var/run"),
+)
+
+
+def host_paths(state: ClusterState, pod: int) -> list[str]:
+    """Return the host directories that hold the pod's data, from hostPath volumes and PVs without node affinity."""
+    return [source["path"] for source in _sources(state, pod) if _has_data(source)]
+
+
+def required_paths(state: ClusterState, pod: int, *, but: Collection[str] = ()) -> list[str]:
+    """Return the node-specific host paths that must exist for *pod* to start, ignoring the types in *but*."""
+    sources = (
+        source
+        for source in _sources(state, pod)
+        if source.get("type") in MUST_EXIST_TYPES and source["type"] not in but
+    )
+    return [source["path"] for source in sources if _is_node_specific(source["path"], source["type"])]
+
+
+def _sources(state: ClusterState, pod: int) -> Iterator[Mapping[str, Any]]:
+    """Yield the hostPath sources of the pod's volumes and of its PVs that have no node affinity."""
+    template = state.templates[state.pod_template[pod]]
+    yield from (volume["hostPath"] for volume in template.volumes if volume.get("hostPath"))
+    for key in template.persistent_claim_keys:
+        claim = state.storage.claims.get(key)
+        volume = state.storage.volumes.get(claim.volume) if claim else None
+        if volume is not None and volume.node_affinity is None and volume.spec.get("hostPath"):
+            yield volume.spec["hostPath"]
+
+
+def _has_data(source: Mapping[str, Any]) -> bool:
+    return source.get("type") not in NO_DATA and not _is_system_path(source["path"])
+
+
+def _is_node_specific(path: str, kind: str) -> bool:
+    """Return True if *path*, a hostPath of type *kind*, cannot be expected on every node."""
+    return path not in COMMON_DEVICES if kind in DEVICES else not _is_system_path(path)
+
+
+def _is_system_path(path: str) -> bool:
+    """Return True if *path* is the root or lies in a system directory."""
+    path = f"{path.rstrip('/')}/"
+    return path == "/" or path.startswith(tuple(f"{directory}/" for directory in SYSTEM_DIRECTORIES))
+
+
+IN_MEMORY = "Memory"  # Medium of a tmpfs emptyDir.
+DATA_NAMES = ("data", "database", "db", "storage")  # Name suffixes of volumes and directories that hold data.
+STATE_DIRECTORY = "/var/lib/"  # Application state, according to the Filesystem Hierarchy Standard 3.0.
+# Proxies, builds and Rook daemons regenerate these directories in every pod.
+SCRATCH = tuple(f"{STATE_DIRECTORY}{name}/" for name in "ceph containers docker haproxy istio nginx".split())
+# Directories for sockets, settings and similar files, such as /run in CloudNativePG or /opt/bitnami/redis/tmp.
+SCRATCH_NAMES = frozenset("cache conf config etc log logs run shm socket sockets tmp".split())
+WITHOUT_OWN_DATA = ("DaemonSet", "Job", "CronJob")  # Kinds whose pods hold no unique data.
+# Volume sources that are deleted with the pod or do not hold its data. ``host_paths`` handles hostPath.
+NON_PERSISTENT_SOURCES = frozenset(
+    "emptyDir ephemeral csi configMap secret downwardAPI projected image gitRepo hostPath".split()
+)
+IN_CONTAINER = ""  # Stands for data in the container's filesystem rather than in a volume.
+
+
+def empty_dirs(state: ClusterState, pod: int, *, in_memory: bool = False) -> list[str]:
+    """Return the names of the pod's emptyDir volumes, or with *in_memory* only those that a reboot empties."""
+    volumes = state.templates[state.pod_template[pod]].volumes
+    return [
+        volume["name"] for volume in volumes if "emptyDir" in volume and (not in_memory or _medium(volume) == IN_MEMORY)
+    ]
+
+
+def working_dirs(state: ClusterState, pod: int, *, in_memory: bool) -> list[str]:
+    """Return the names of the pod's non-scratch emptyDirs that are in memory or, unless *in_memory*, on disk."""
+    manifest, tmpfs = state.templates[state.pod_template[pod]].manifest, empty_dirs(state, pod, in_memory=True)
+    names = (name for name in empty_dirs(state, pod) if (name in tmpfs) == in_memory)
+    return [name for name in names if not all(_is_scratch(path) for path in _mount_paths(manifest, name))]
+
+
+def data_directories(state: ClusterState, pod: int, volumes: list[str]) -> list[str]:
+    """Return the mount paths of the pod's unique data, such as a database's, in the given emptyDir *volumes*.
+
+    Caches and scratch space are excluded, as are interchangeable replicas and pods that keep their data on a persistent
+    volume. ``IN_CONTAINER`` denotes a datastore with no data volume at all, which loses its data on every container
+    restart (kubernetes.io/docs/concepts/storage/volumes).
+    """
+    root = pod_top_owner(state, pod)
+    if root != NO_OWNER:
+        owner = state.owners[root]
+        if owner.kind in WITHOUT_OWN_DATA or (owner.kind != "StatefulSet" and owner.replicas > 1):
+            return []
+    if state.pod_static[pod] or has_persistent_data(state, pod):
+        return []
+    template = state.templates[state.pod_template[pod]]
+    directories = {name: _data_directory(template.manifest, name) for name in empty_dirs(state, pod)}
+    if not any(directories.values()) and keeps_data(template):
+        return [IN_CONTAINER]
+    return [path for name, path in directories.items() if path and name in volumes]
+
+
+def _data_directory(manifest: Mapping[str, Any], volume: str) -> str:
+    """Return the mount path of the emptyDir *volume* if it appears to hold data, otherwise an empty string."""
+    paths = _mount_paths(manifest, volume)
+    if any(_is_scratch(path) for path in paths):
+        return ""
+    is_data = volume.endswith(DATA_NAMES) or any(_is_data(path) for path in paths)
+    return next(iter(paths), volume) if is_data else ""
+
+
+def has_persistent_data(state: ClusterState, pod: int) -> bool:
+    """Return True if *pod* has a volume that outlives it, other than one for backups."""
+    template = state.templates[state.pod_template[pod]]
+    declared = {(volume.get("persistentVolumeClaim") or {}).get("claimName") for volume in template.volumes}
+    if not declared.issuperset(template.persistent_claims):  # The others come from volumeClaimTemplates.
+        return True
+    persistent = [volume["name"] for volume in template.volumes if not NON_PERSISTENT_SOURCES & volume.keys()]
+    mounted = [_mount_paths(template.manifest, name) for name in persistent]
+    return bool(host_paths(state, pod)) or any(
+        not all("backup" in path for path in paths) or not paths for paths in mounted
+    )
+
+
+def _medium(volume: Mapping[str, Any]) -> str:
+    return (volume["emptyDir"] or {}).get("medium") or ""
+
+
+def _mount_paths(manifest: Mapping[str, Any], volume: str) -> list[str]:
+    containers = (manifest.get("spec") or {}).get("containers") or ()
+    mounts = (mount for container in containers for mount in container.get("volumeMounts") or ())
+    return [mount["mountPath"] for mount in mounts if mount["name"] == volume]
+
+
+def _is_scratch(path: str) -> bool:
+    return f"{path}/".startswith(SCRATCH) or not SCRATCH_NAMES.isdisjoint(PurePosixPath(path).parts)
+
+
+def _is_data(path: str) -> bool:
+    return path.startswith(STATE_DIRECTORY) or path.rstrip("/").endswith(DATA_NAMES)

@@ -1,0 +1,60 @@
+"""Resolve pods to their top-level workload by following owner references."""
+
+from collections import defaultdict
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.kube.state.cluster_state import ClusterState
+from gxsim.kube.state.columns import NO_OWNER
+
+
+def pod_top_owner(state: ClusterState, pod: int) -> int:
+    """Return the row of the pod's top-level owner, such as its Deployment, or NO_OWNER for a bare pod."""
+    return top_owner(state, int(state.pod_owner[pod]))
+
+
+def top_owner(state: ClusterState, owner: int) -> int:
+    """Return the row of the top-level owner of *owner*, such as a ReplicaSet's Deployment or a Job's CronJob.
+
+    An owner without a parent, or NO_OWNER, is returned unchanged.
+    """
+    while owner != NO_OWNER and state.owners[owner].parent != NO_OWNER:
+        owner = state.owners[owner].parent
+    return owner
+
+
+def pod_top_owners(state: ClusterState) -> NDArray[np.int64]:
+    """Return the row of each pod's top-level owner, or NO_OWNER, with shape (pods,)."""
+    top: list[int] = []
+    for index, owner in enumerate(state.owners):
+        if owner.parent == NO_OWNER:
+            top.append(index)
+        else:
+            top.append(top[owner.parent] if owner.parent < index else owner.parent)
+    return np.array([*top, NO_OWNER], np.int64)[state.pod_owner]
+
+
+def pods_by_top_owner(state: ClusterState) -> defaultdict[int, list[int]]:
+    """Group all pod rows by the row of their top-level owner, with bare pods under NO_OWNER."""
+    pods = defaultdict[int, list[int]](list)
+    for pod, root in enumerate(pod_top_owners(state).tolist()):
+        pods[root].append(pod)
+    return pods
+
+
+def owner_name(state: ClusterState, pod: int) -> str:
+    """Return the name of the pod's top-level workload, or the pod's own name for a bare pod."""
+    owner = pod_top_owner(state, pod)
+    return state.pod_names[pod] if owner == NO_OWNER else state.owners[owner].name
+
+
+def pod_workload_key(state: ClusterState, pod: int) -> str:
+    """Return the ``namespace/name`` of the pod's top-level workload, or of the pod itself if it has none."""
+    return f"{state.templates[state.pod_template[pod]].namespace}/{owner_name(state, pod)}"
+
+
+def pod_workload_kind(state: ClusterState, pod: int) -> str:
+    """Return the kind of the pod's top-level workload, or ``Pod`` for a bare pod."""
+    owner = pod_top_owner(state, pod)
+    return "Pod" if owner == NO_OWNER else state.owners[owner].kind

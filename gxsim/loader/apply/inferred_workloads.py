@@ -1,0 +1,152 @@
+"""Infer live workloads from their pods when a snapshot lacks the workload objects that manifests update.
+
+Also note the placement fields that admission is assumed to have added to those pods.
+"""
+
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from gxsim.loader.objects.pod_owners import HASH_LABEL, REVISION_LABEL, Key, workload_key
+from gxsim.model.base.notes import ASSUMED, Note
+from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster, Workload
+from gxsim.model.k8s.pod import Pod
+from gxsim.util.units import listed
+
+
+def notes_on_admission_mutations(cluster: Cluster) -> Iterator[Note]:
+    """Yield a note for each workload whose running pods have placement fields that its manifest lacks.
+
+    Without the live workload, it is unknown whether admission added the fields or the manifest dropped them. Admission
+    is assumed, so no rollout starts.
+    """
+    manifests = [
+        workload for workload in cluster.workloads if not workload.uid and workload.kind in POD_REPLACING_KINDS
+    ]
+    pods = defaultdict[str, list[Pod]](list)
+    for pod in cluster.pods if manifests else ():
+        if pod.uid and pod.owner is not None:
+            pods[pod.template.namespace].append(pod)
+    for workload in manifests:
+        if workload.selector is None or (workload.live and workload.live.template is not workload.template):
+            continue
+        selector = workload.selector
+        running_pod = next((pod for pod in pods[workload.namespace] if selector.matches(pod.template.labels)), None)
+        fields = workload.template.added_placement_fields(running_pod.template) if running_pod else ()
+        if fields:
+            yield Note(
+                category=ASSUMED,
+                subject=f"{workload.kind} {workload.key}",
+                reason=f"its pods' {listed(fields)} are assumed to come from admission",
+                source=workload.source,
+                missing=(workload.kind,),
+            )
+
+
+TERMINAL_PHASES = ("Succeeded", "Failed")
+
+
+def infer_live_workloads(cluster: Cluster, without_replicas: Collection[Key]) -> Cluster:
+    """Return *cluster* with each manifest workload linked to the live workload that its pods imply.
+
+    This is for snapshots that hold only nodes and pods. *without_replicas* has the keys of the manifests that omit
+    ``replicas``; applying those keeps the current pod count. A workload without pods in the snapshot is marked
+    ``added``.
+    """
+    manifests = [
+        workload for workload in cluster.workloads if not workload.uid and workload.kind in POD_REPLACING_KINDS
+    ]
+    if not manifests or not any(pod.uid for pod in cluster.pods):
+        return cluster
+    pods, workloads = _pods_by_workload(cluster, manifests), []
+    for workload in cluster.workloads:
+        if workload.uid or workload.kind not in POD_REPLACING_KINDS:
+            workloads.append(workload)
+            continue
+        key = workload.full_key
+        live_pods = pods.get(key, [])
+        if live_pods and key in without_replicas:
+            workload = replace(workload, replicas=len(live_pods))
+        workloads.append(_with_live(workload, live_pods) if live_pods else replace(workload, added=True))
+    return replace(cluster, workloads=tuple(workloads))
+
+
+def _with_live(workload: Workload, pods: Sequence[Pod]) -> Workload:
+    """Return *workload* with ``live`` inferred from *pods*, or unchanged if they already match it."""
+    same_template = any(workload.template.matches_running_pod(pod.template) for pod in pods)
+    replicas = workload.replicas if workload.kind == "DaemonSet" else len(pods)
+    if same_template and replicas == workload.replicas:
+        return workload
+    template = workload.template
+    if not same_template:
+        running_template = pods[-1].template
+        labels = {
+            name: value for name, value in running_template.labels.items() if name not in (HASH_LABEL, REVISION_LABEL)
+        }
+        template = replace(running_template, labels=labels)
+    return replace(workload, live=replace(workload, template=template, replicas=replicas))
+
+
+def notes_on_default_namespace(cluster: Cluster, without_namespace: Collection[Key]) -> list[Note]:
+    """Return a note for each new workload in ``default`` that the snapshot has in another namespace.
+
+    *without_namespace* has the keys of the manifests that omit the namespace. ``kubectl apply`` without ``-n`` also
+    creates them in ``default``.
+    """
+    new = [
+        workload
+        for workload in cluster.workloads
+        if not workload.uid and not workload.live and workload.full_key in without_namespace
+    ]
+    if not new:
+        return []
+    kinds = {kind for kind, _, _ in without_namespace}
+    live = {workload.full_key for workload in cluster.workloads if workload.uid and workload.kind in kinds}
+    parents = _deployments_by_replica_set(cluster)
+    live |= {key for pod in cluster.pods if pod.uid and (key := _workload_key(pod, parents))}
+    namespaces = defaultdict[tuple[str, str], list[str]](list)
+    for kind, namespace, name in sorted(live):
+        namespaces[kind, name].append(namespace)
+    notes = []
+    for workload in new:
+        if workload.full_key not in live and (elsewhere := namespaces[workload.kind, workload.name]):
+            subject = f"{workload.kind} {workload.name} is new in namespace default"
+            reason = f"the snapshot has it in {listed(elsewhere)}"
+            notes.append(Note(category=ASSUMED, subject=subject, reason=reason, source=workload.source))
+    return notes
+
+
+def _pods_by_workload(cluster: Cluster, workloads: Sequence[Workload]) -> dict[Key, list[Pod]]:
+    """Group the snapshot's pods by the key of their owner among *workloads*.
+
+    Finished and terminating pods are skipped.
+    """
+    known = {workload.full_key for workload in workloads}
+    parents = _deployments_by_replica_set(cluster)
+    by_workload = defaultdict[Key, list[Pod]](list)
+    for pod in cluster.pods:
+        if not pod.uid or pod.phase in TERMINAL_PHASES or pod.terminating:
+            continue
+        key = pod.owner_key if pod.owner_key in known else _workload_key(pod, parents)
+        if key in known:
+            by_workload[key].append(pod)
+    return by_workload
+
+
+def _deployments_by_replica_set(cluster: Cluster) -> dict[Key, Key | None]:
+    """Map the key of each ReplicaSet to that of its Deployment, or to None."""
+    sets = [workload for workload in cluster.workloads if workload.kind == "ReplicaSet"]
+    return {replica_set.full_key: _owning_deployment(replica_set) for replica_set in sets}
+
+
+def _workload_key(pod: Pod, parents: Mapping[Key, Key | None]) -> Key | None:
+    """Return the key of the top-level workload of *pod*, or None for a bare pod."""
+    owner = pod.owner_key
+    return owner and workload_key(owner, pod.template.labels.get(HASH_LABEL, ""), parents)
+
+
+def _owning_deployment(workload: Workload) -> Key | None:
+    """Return the key of the Deployment that owns a ReplicaSet, or None for any other workload."""
+    if workload.kind != "ReplicaSet" or workload.owner is None or workload.owner.kind != "Deployment":
+        return None
+    return "Deployment", workload.namespace, workload.owner.name

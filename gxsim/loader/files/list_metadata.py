@@ -1,0 +1,75 @@
+"""Read the metadata of Lists: the header that ``gxsim snapshot`` writes, and the continue tokens of paginated lists."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from gxsim.errors import ScenarioError
+from gxsim.kube.apiserver.kinds import KINDS
+from gxsim.model.k8s.snapshot_header import FIELD, SnapshotHeader
+from gxsim.util.file_formats import SNAPSHOT_FORMAT
+
+_TEXTS = ("time", "context", "cluster", "namespace")
+
+
+def read_snapshot_header(metadata: Any, source: str) -> SnapshotHeader | None:
+    """Read the snapshot header in a List's *metadata*, if it has one. Raises ScenarioError for a newer format."""
+    written = metadata.get(FIELD) if isinstance(metadata, dict) else None
+    if not isinstance(written, dict):
+        return None
+    not_listed = written.get("notListed")
+    return SnapshotHeader(
+        **{name: str(written.get(name) or "") for name in _TEXTS},
+        kinds=_strings(written.get("kinds")),
+        api_versions=_strings(written.get("apiVersions")),
+        not_listed={str(kind): str(why) for kind, why in not_listed.items()} if isinstance(not_listed, dict) else {},
+        format=SNAPSHOT_FORMAT.check(written.get("format"), source),
+    )
+
+
+def _strings(value: Any) -> tuple[str, ...]:
+    return tuple(map(str, value)) if isinstance(value, list) else ()
+
+
+@dataclass(frozen=True, slots=True)
+class ListPage:
+    """One page of a list. ``rest`` is the number of remaining objects, or None if the server does not say."""
+
+    kind: str
+    resource_version: str
+    source: str
+    rest: int | None = None
+
+
+class PaginationTracker:
+    """The list pages seen in one input.
+
+    kubectl joins pages itself, but curl and ``kubectl get --raw`` save only one.
+    """
+
+    def __init__(self) -> None:
+        self._pages: list[ListPage] = []  # pages with a continue token
+        self._ended: set[tuple[str, str]] = set()  # kind and resourceVersion of each last page
+        self.seen = 0  # number of typed lists
+
+    def record(self, kind: str, metadata: Any, source: str) -> None:
+        """Record a list by its *metadata* (ListMeta in apimachinery pkg/apis/meta/v1/types.go)."""
+        name = kind.removesuffix("List")
+        if name not in KINDS or not isinstance(metadata, Mapping):
+            return
+        version, rest = str(metadata.get("resourceVersion") or ""), metadata.get("remainingItemCount")
+        self.seen += 1
+        if metadata.get("continue"):
+            self._pages.append(ListPage(name, version, source, rest if isinstance(rest, int) else None))
+        else:
+            self._ended.add((name, version))
+
+    def check(self) -> None:
+        """Raise ScenarioError if a list lacks its last page, because it would pass for the whole cluster."""
+        for page in self._pages:
+            if (page.kind, page.resource_version) not in self._ended:
+                kind = KINDS[page.kind]
+                command = f"kubectl get {kind.plural}{' -A' if kind.namespaced else ''} -o json"
+                rest = "more remain" if page.rest is None else f"{page.rest} are missing"
+                problem = f"contains only one page of {kind.plural}, and {rest} (metadata.continue)"
+                raise ScenarioError(page.source, f"{problem}; save all pages with {command}")

@@ -1,0 +1,123 @@
+"""The calls that each pod received in the traffic simulation, and their durations, per time slot."""
+
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.model.base.table import SOONEST_S
+from gxsim.model.spec.request_paths import Path
+from gxsim.monitoring.base.run import MonitoredRun
+from gxsim.monitoring.base.signals import Signal, step_signal
+from gxsim.monitoring.exporters.configured_calls import CallRates, configured_call_rates, is_descendant, success_share
+from gxsim.traffic.run import Traffic
+from gxsim.traffic.vectorized.tally import ANSWERED, VISITS
+from gxsim.util.kernels.histogram import edges_s
+
+BOUNDS_S = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, np.inf)  # DefBuckets of client_golang
+
+
+class LatencyHistogram(NamedTuple):
+    """The responses per second within each bound of ``BOUNDS_S``, and their total duration per second."""
+
+    buckets: list[Signal]
+    sum_s: Signal
+
+
+def call_rates(run: MonitoredRun, step: str, pod: int) -> CallRates:
+    """Return the rates of calls to *step* that *pod* receives.
+
+    They come from the traffic simulation. Before t = 0, or without one, the Model's configured rates apply.
+    """
+    configured, traffic = configured_call_rates(run, step, pod), run.traffic
+    if traffic is None or not _visits(traffic, step).any():
+        return configured
+    rates, failing = _visits(traffic, step, pod) / traffic.slots.lengths_s, run.cached(_failing_share, step)
+    begins_s = np.append(SOONEST_S, traffic.slots.edges_s[1:-1])
+    return CallRates(
+        step_signal(begins_s, rates * (1 - failing), configured.good.values[0]),
+        step_signal(begins_s, rates * failing, configured.bad.values[0]),
+    )
+
+
+def latency_histogram(run: MonitoredRun, step: str, pod: int) -> LatencyHistogram | None:
+    """Return the latency histogram of *pod* for requests that enter the cluster at *step*, or None if not simulated."""
+    if (traffic := run.traffic) is None or (counts := run.cached(_latency_counts, step)) is None:
+        return None
+    share = pod_share(traffic, step, pod)
+    *buckets, sum_s = (step_signal(traffic.slots.edges_s[:-1], row * share / traffic.slots.lengths_s) for row in counts)
+    return LatencyHistogram(buckets, sum_s)
+
+
+def pod_share(traffic: Traffic, step: str, pod: int) -> NDArray:
+    """Return the fraction of the visits to *step* that *pod* serves in each slot."""
+    return _visits(traffic, step, pod) / _visits(traffic, step).clip(min=1)
+
+
+def sum_by_slot(traffic: Traffic, counts: NDArray) -> NDArray:
+    """Sum *counts*, whose last axis holds the keys of the tally, into one value per slot."""
+    return counts.reshape(-1, len(traffic.slots.lengths_s)).sum(axis=0)
+
+
+def _visits(traffic: Traffic, step: str, pod: int | None = None) -> NDArray:
+    """Return the visits to *step* in each slot, at one *pod* or at all pods if it is None."""
+    visits = np.zeros(len(traffic.slots.lengths_s))
+    for stop, sums in zip(traffic.plan.stops, traffic.tally.replicas, strict=True):
+        if stop.name == step:
+            visits += sum_by_slot(
+                traffic, sums[VISITS] if pod is None else sums[VISITS, stop.endpoints.replicas.pod == pod]
+            )
+    return visits
+
+
+def _failing_share(run: MonitoredRun, step: str) -> NDArray:
+    """Return the fraction of the visits to *step* that fails in each slot."""
+    traffic = run.traffic
+    assert traffic is not None
+    middles_s = traffic.slots.edges_s[:-1] + traffic.slots.lengths_s / 2
+    failed = np.zeros(len(middles_s))
+    for index, route in enumerate(traffic.plan.routes):
+        if not (positions := [at for at, name in enumerate(route.path.steps) if name == step]):
+            continue
+        visits = sum_by_slot(traffic, traffic.tally.steps[index][np.array(route.steps) == step, VISITS])
+        if _determines_response(run, route.path, positions):
+            failed += (visits - sum_by_slot(traffic, traffic.tally.outcomes[index, ANSWERED])).clip(min=0)
+        else:
+            failed += visits * np.mean(
+                [1 - success_share(run, route.path, at).at(middles_s) for at in positions], axis=0
+            )
+    return (failed / _visits(traffic, step).clip(min=1)).clip(max=1.0)
+
+
+def _determines_response(run: MonitoredRun, path: Path, positions: list[int]) -> bool:
+    """Return True if the user's response on *path* is always that of the single call at *positions*.
+
+    The tally records only the outcomes that users see.
+    """
+    position, calls = positions[0], path.calls()
+    stations = [run.case.model.find_station(step) for step in path.steps[: position + 1]]
+    return (
+        len(positions) == path.times_called(position) == 1
+        and all(is_descendant(calls, later, position) for later in range(position, len(calls)))
+        and not any(call.together for call in calls[: position + 1])
+        and not any(station.hit_ratio or station.pages for station in stations[:-1] if station)
+        and not any(station.passed_over for station in stations if station)
+    )
+
+
+def _latency_counts(run: MonitoredRun, step: str) -> NDArray | None:
+    """Return the responses within each bound, then their total seconds, for the paths that enter at *step*.
+
+    The shape is (bounds + 1, slots). Return None if no such request was sent.
+    """
+    traffic = run.traffic
+    assert traffic is not None
+    entries = [next((name for name in route.path.steps if "/" in name), "") for route in traffic.plan.routes]
+    routes = [index for index, entry in enumerate(entries) if entry == step]
+    if not traffic.tally.sent[routes].any():
+        return None
+    ends = np.searchsorted((edges_s()[:-1] + edges_s()[1:]) / 2, BOUNDS_S)
+    buckets = [
+        sum(sum_by_slot(traffic, traffic.tally.histograms[n, :, :end].sum(axis=1)) for n in routes) for end in ends
+    ]
+    return np.array([*buckets, sum_by_slot(traffic, traffic.tally.latency_s[routes])])

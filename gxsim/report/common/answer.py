@@ -1,0 +1,122 @@
+"""What a command reports, independent of the output format."""
+
+from collections.abc import Callable, Collection, Iterable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.analysis.core.verdict import Verdict
+from gxsim.report.text.grid import Grid, Tone
+
+STATUS_WORDS = {
+    Verdict.OK: "OK",
+    Verdict.WARNING: "WARNING",
+    Verdict.UNKNOWN: "UNKNOWN",
+    Verdict.AT_RISK: "AT RISK",
+    Verdict.DEGRADED: "DEGRADED",
+    Verdict.BLOCKED: "BLOCKED",
+    Verdict.OUTAGE: "OUTAGE",
+    Verdict.PERMANENT_OUTAGE: "OUTAGE",
+    Verdict.DATA_LOSS: "DATA LOSS",
+}
+
+
+def verdict_tone(verdict: Verdict | None) -> Tone:
+    """Return the colour of *verdict* in the terminal, on pages and in notebooks."""
+    if verdict is None:
+        return ""
+    if verdict is Verdict.OK:
+        return "good"
+    return "bad" if verdict >= Verdict.BLOCKED else "warn"
+
+
+@dataclass(frozen=True, slots=True)
+class Fix:
+    """A remediation: an imperative sentence, and the shell commands that carry it out.
+
+    Commands appear with ``-v``, in Markdown and on pages. A ``safeguard`` always precedes them.
+    """
+
+    text: str
+    commands: Sequence[str] = ()
+    safeguard: Sequence[str] = ()
+    is_destructive: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Answer:
+    """The report of one command. Terminal, Markdown, page and notebook all show it in the order of its fields.
+
+    Attributes
+    ----------
+    verdict
+        Sets the status word and its colour. None for commands that only list facts.
+    status
+        Replaces the verdict's status word, for example with ``FULL`` or ``UNSAFE``.
+    headline
+        One sentence that says what is wrong and how bad it is.
+    table
+        The one table of the default output, worst row first. The terminal cuts rows that do not fit the screen.
+    facts
+        Up to three short lines below the table.
+    fixes
+        Best first. The default output shows the first ``MAX_FIXES``.
+    next_command
+        Arguments of the gxsim command to run next, without the input options.
+    caveats
+        Short sentences that could change this answer, most important first. Those about the input are added.
+    details
+        Builds the tables that ``-v`` adds.
+    document, main_table
+        Builds the JSON document, and names the table of it that ``-o csv`` prints.
+    beginning, about
+        The input, and which of its assumed values (``ABOUT_OUTAGES``, ...) this answer depends on.
+    reports_baseline
+        The answer itself covers what is already Pending or down, so that needs no caveat.
+    is_namespace_filtered
+        The command has applied ``-n`` itself. Otherwise the rows of other namespaces are filtered out.
+    cluster_wide_parts
+        Names the parts that stay cluster-wide, if the verdict follows ``-n``.
+    other_names
+        Consensus groups, paths and channels whose rows ``-n`` filters out.
+    has_own_rows, unfiltered_tables
+        Exempt all tables, or the named ones, from filtering by ``-n``.
+    new_namespaces
+        Valid values of ``-n`` that ``beginning`` does not know.
+    """
+
+    verdict: Verdict | None = None
+    status: str = ""
+    headline: str = ""
+    table: Grid | None = None
+    facts: Sequence[str] = ()
+    fixes: Sequence[Fix] = ()
+    next_command: Sequence[str] = ()
+    caveats: Sequence[str] = ()
+    details: Callable[[], Iterable[Grid]] = tuple
+    document: Callable[[], dict[str, Any]]
+    main_table: str = ""
+    beginning: InputSummary | None = None
+    about: Collection[str] = ()
+    reports_baseline: bool = False
+    is_of_namespace: bool = False
+    of_all_namespaces: str = ""
+    other_names: Collection[str] = ()
+    has_own_rows: bool = False
+    whole_tables: Collection[str] = ()
+    new_namespaces: Collection[str] = ()
+
+    @property
+    def status_word(self) -> str:
+        """Return the word that opens the answer, or an empty string if there is no verdict."""
+        return self.status or (STATUS_WORDS[self.verdict] if self.verdict is not None else "")
+
+    @property
+    def tone(self) -> Tone:
+        """Return the colour of the status word."""
+        return verdict_tone(self.verdict)
+
+    @property
+    def verdict_line(self) -> str:
+        """Return the status word and the headline as plain text."""
+        return f"{self.status_word}  {self.headline}".strip()

@@ -1,0 +1,40 @@
+"""The part of every JSON result that describes the input: what it lacks, its initial state, and its notes."""
+
+from collections.abc import Collection
+from dataclasses import asdict
+from typing import Any
+
+from gxsim.analysis.core.input_summary import InputSummary
+from gxsim.model.base.notes import Note
+from gxsim.report.common.caveats import export_hint, missing_kinds, missing_kinds_caveat
+
+INTERNAL_NOTE_FIELDS = ("files", "first", "code", "field_path", "rejection")
+
+
+def input_summary_document(beginning: InputSummary, *, about: Collection[str] = ()) -> dict[str, Any]:
+    """Return the keys ``missing``, ``beginning`` and ``notes``. *about* selects the assumptions that matter."""
+    counts = {"running": beginning.running, "given": beginning.given, "placed": beginning.placed}
+    initial_state = {
+        "pods": {"all": beginning.pods, **counts, "pending": len(beginning.pending)},
+        "pending": list(beginning.pending.rows()),
+        "refused": list(beginning.refused.rows()),
+        "unreadyServices": list(beginning.unready_services),
+        "takenDown": list(beginning.taken_down),
+        "unknownNeeds": beginning.unknown_needs[0],
+    }
+    if beginning.refused_needs:
+        initial_state["refusedNeeds"] = [need.why for need in beginning.refused_needs]
+    if beginning.separate_databases:
+        declared_first = sorted(beginning.separate_databases, key=lambda databases: not databases.is_stated)
+        initial_state["separateDatabases"] = [databases.sentences for databases in declared_first]
+    kinds = missing_kinds(beginning, about)
+    return {
+        "missing": f"{missing_kinds_caveat(kinds, len(kinds))} {export_hint(beginning, kinds)}" if kinds else "",
+        "beginning": initial_state,
+        "notes": [note_document(note) for note in beginning.with_portable_paths().notes],
+    }
+
+
+def note_document(note: Note) -> dict[str, Any]:
+    """Return the public fields of *note*."""
+    return {name: value for name, value in asdict(note).items() if name not in INTERNAL_NOTE_FIELDS}

@@ -1,0 +1,211 @@
+"""Which connections between pods and nodes the NetworkPolicies of a run deny, and when."""
+
+import math
+from bisect import bisect_right
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
+from itertools import pairwise
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.kube.netpol.connections import ConnectionVerdict, NetworkPolicies, get_network_policies
+from gxsim.kube.netpol.peers import NetworkPeer, external_peer, node_peer, pod_peer, template_peer
+from gxsim.kube.state import ClusterState
+from gxsim.kube.state.applied_objects import AppliedObjects, service_version_intervals
+from gxsim.kube.state.degradation import OUTSIDE
+from gxsim.kube.state.timeline import Timeline
+from gxsim.model.k8s.cluster import WEB_PORTS, Cluster, Service, ServicePort
+from gxsim.model.k8s.pod import PodTemplate
+
+Port = tuple[int | None, str]  # the container port (None if unknown) and the protocol
+ANY_PORT: Port = (None, "TCP")
+DNS_PORT, LOOKUP_PROTOCOL = 53, "UDP"
+LOOKUP: Port = (DNS_PORT, LOOKUP_PROTOCOL)
+
+
+class TimedDenial(NamedTuple):
+    """A period in which a connection is denied, or may be, as *verdict* says. *to_s* may be infinite."""
+
+    from_s: float
+    to_s: float
+    verdict: ConnectionVerdict
+
+
+class PolicyPeriod(NamedTuple):
+    """The *policies* in force from *from_s* to *to_s*, and by key the versions of the *services* that change."""
+
+    from_s: float
+    to_s: float
+    policies: NetworkPolicies
+    services: Mapping[str, Service]
+
+    def service_version(self, service: Service) -> Service:
+        """Return *service* as it is during this period."""
+        return self.services.get(service.key, service)
+
+
+class EndCache:
+    """Converts the pods and nodes of *state* into connection ends for policy evaluation, cached per pod and node."""
+
+    def __init__(self, state: ClusterState):
+        self._state, self._ends = state, dict[tuple[int, int], NetworkPeer]()
+
+    def __call__(self, pod: int, node: int = OUTSIDE) -> NetworkPeer:
+        """Return the end for *pod*. ``OUTSIDE`` means a process on *node*, or an external host without a node."""
+        state = self._state
+        key = pod, node if pod == OUTSIDE else int(state.pod_node[pod])
+        if key not in self._ends:
+            if pod != OUTSIDE:
+                self._ends[key] = pod_peer(state, pod)
+            else:
+                self._ends[key] = external_peer() if node == OUTSIDE else node_peer(state.nodes[node])
+        return self._ends[key]
+
+
+class PolicyDenials:
+    """The NetworkPolicy denials during the run of *timeline*. Falsy if the run never has policies.
+
+    ``periods`` are consecutive from time 0. ``change_times_s`` are their boundaries: the times at which policies,
+    namespace labels, or a Service's selector or ports change.
+    """
+
+    def __init__(self, timeline: Timeline):
+        self.periods = list(_periods(timeline))
+        self.change_times_s = np.array([period.from_s for period in self.periods[1:]])
+        self.get_end = EndCache(timeline.state)
+
+    def __bool__(self) -> bool:
+        return any(period.policies for period in self.periods)
+
+    def at(self, time_s: float) -> NetworkPolicies:
+        """Return the policies in force at *time_s*."""
+        return self.period_at(time_s).policies
+
+    def period_at(self, time_s: float) -> PolicyPeriod:
+        """Return the period that contains *time_s*."""
+        return self.periods[bisect_right(self.change_times_s, time_s)]
+
+    def merged_periods(self, keys: Collection[str]) -> list[PolicyPeriod]:
+        """Return the periods, merging neighbours with the same policies and versions of the Services in *keys*."""
+        spans = self.periods[:1]
+        for period in self.periods[1:]:
+            last = spans[-1]
+            if period.policies is last.policies and all(period.services.get(k) is last.services.get(k) for k in keys):
+                spans[-1] = last._replace(to_s=period.to_s)
+            else:
+                spans.append(period)
+        return spans
+
+    def between(
+        self,
+        caller_pod: int,
+        target_pod: int,
+        port: int | None,
+        protocol: str = "TCP",
+        *,
+        node: int = OUTSIDE,
+        to_node: int = OUTSIDE,
+    ) -> list[TimedDenial]:
+        """Return the periods in which a connection from one pod to *port* of another is or may be denied.
+
+        A *port* of None means any port. The pod ``OUTSIDE`` means a process on *node* or *to_node*, or an external host
+        if that is ``OUTSIDE`` too.
+        """
+        if not self:
+            return []
+        return self.between_ends(self.get_end(caller_pod, node), self.get_end(target_pod, to_node), port, protocol)
+
+    def between_ends(
+        self, source: NetworkPeer, target: NetworkPeer, port: int | None, protocol: str = "TCP"
+    ) -> list[TimedDenial]:
+        """Return the periods in which a connection from *source* to *port* of *target* is or may be denied."""
+        return self._find_denials(lambda policies: policies.verdict(source, target, port, protocol))
+
+    def matrix(
+        self, callers: Sequence[int], targets: Sequence[int], port: int | None, protocol: str, time_s: float
+    ) -> NDArray[np.bool_]:
+        """Return a (callers, targets) mask of the pod pairs that may connect at *time_s*."""
+        if not (policies := self.at(time_s)) or not len(callers) or not len(targets):
+            return np.ones((len(callers), len(targets)), bool)
+        sources, ends = ([self.get_end(int(pod)) for pod in pods] for pods in (callers, targets))
+        return policies.matrix(sources, ends, port, protocol)
+
+    def _find_denials(self, evaluate: Callable[[NetworkPolicies], ConnectionVerdict]) -> list[TimedDenial]:
+        """Return the periods in which *evaluate* does not certainly allow a connection, merging equal neighbours."""
+        denials = list[TimedDenial]()
+        for from_s, to_s, policies, _ in self.periods:
+            if not policies or ((verdict := evaluate(policies)).allowed and verdict.is_certain):
+                continue
+            if denials and (denials[-1].to_s, denials[-1].verdict) == (from_s, verdict):
+                from_s = denials.pop().from_s
+            denials.append(TimedDenial(from_s, to_s, verdict))
+        return denials
+
+
+def _periods(timeline: Timeline) -> Iterator[PolicyPeriod]:
+    """Yield the periods between changes to policies or Services."""
+    state, changes = timeline.state, list[tuple[float, Cluster]]()
+    for time_s, (cluster, _) in timeline.objects.policies:
+        if not changes or not have_same_policies(changes[-1][1], cluster):
+            changes.append((time_s if changes else 0.0, cluster))
+    policies_from = {time_s: get_network_policies(cluster) for time_s, cluster in changes or [(0.0, state.cluster)]}
+    changed = {change.after.key: change.after for change in state.records.get_or_create(AppliedObjects).services}
+    services_from = defaultdict[float, dict[str, Service]](dict)
+    for key, service in changed.items():
+        for from_s, _, version in service_version_intervals(state, service):
+            services_from[from_s][key] = version
+    policies, services = policies_from[0.0], dict[str, Service]()
+    for from_s, to_s in pairwise([*sorted({*policies_from, *services_from}), math.inf]):
+        policies, services = policies_from.get(from_s, policies), services | services_from[from_s]
+        yield PolicyPeriod(from_s, to_s, policies, services)
+
+
+def have_same_policies(cluster: Cluster, other: Cluster) -> bool:
+    """Return True if two clusters have the same NetworkPolicies and, if there are any, the same namespaces."""
+    return cluster.network_policies == other.network_policies and (
+        not cluster.network_policies or cluster.namespaces == other.namespaces
+    )
+
+
+def likely_target_port(service: Service, template: PodTemplate) -> Port:
+    """Return the most likely container port at which a call to *service* reaches a pod of *template*."""
+    return target_ports(service, template_peer(template))[0]
+
+
+def target_ports(service: Service, target: NetworkPeer, service_port: int = 0) -> list[Port]:
+    """Return the ports of *target* that a call to *service* may reach, most likely first; never empty.
+
+    Without a *service_port*, the candidates are the ports that a caller or route names, or else the user-facing ones. A
+    headless or ExternalName Service can be called on a port that it does not list.
+    """
+    is_listed = any(port.port == service_port for port in service.ports)
+    if service_port and (service.external_name or (service.headless and not is_listed)):
+        return [(service_port, "TCP")]
+    ports = [(_resolve_target_port(port, target), port.protocol) for port in _candidate_ports(service, service_port)]
+    return list(dict.fromkeys(port for port in ports if port[0] is not None)) or [ANY_PORT]
+
+
+def lookup_ports(service: Service, server: NetworkPeer) -> list[Port]:
+    """Return the ports of *server* that receive DNS lookups sent to *service*; empty if it has no UDP port."""
+    udp_ports = tuple(port for port in service.ports if port.protocol == LOOKUP_PROTOCOL)
+    return target_ports(replace(service, ports=udp_ports), server, DNS_PORT) if udp_ports else []
+
+
+def _candidate_ports(service: Service, service_port: int) -> list[ServicePort]:
+    """Return the Service ports that a call to *service_port* (0 if unknown) may use, most likely first."""
+    ports = service.ports
+    if matching := [port for port in ports if port.port == service_port]:
+        return matching[:1]
+    named = [port for port in ports if port.port in service.called_ports or port.name in service.called_ports]
+    for_users = [port for port in named or ports if port.is_user_facing]
+    return sorted(for_users or named or ports, key=lambda port: port.port not in WEB_PORTS)
+
+
+def _resolve_target_port(port: ServicePort, target: NetworkPeer) -> int | None:
+    """Resolve the ``targetPort`` of *port* to a number on *target*; None if it has no port with that name."""
+    if isinstance(port.target_port, int):
+        return port.target_port
+    return next((number for *name, number in target.named_ports if name == [port.target_port, port.protocol]), None)

@@ -1,0 +1,208 @@
+"""The drivers of storage growth: data sources and backups, with their daily levels for each random draw.
+
+In this module, a "path" is one Monte Carlo draw of all the Model's ranges.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.errors import ScenarioError
+from gxsim.kube.state import ClusterState
+from gxsim.model.spec.model import Model, Monitoring
+from gxsim.model.spec.storage import Growth, Series
+from gxsim.simulation.storage.volume_locations import container_counts
+from gxsim.util.kernels.growth import accumulate_growth, backup_sizes, oldest_kept, range_quantiles, weighted_sum
+from gxsim.util.rng import Streams
+
+DAY_S = 86_400.0
+MONTH_DAYS = 365.25 / 12
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DataSource:
+    """A source of data. ``per_day`` (bytes), ``trend`` and ``level`` (constant bytes) have one draw per path."""
+
+    name: str
+    per_day: NDArray  # (paths,)
+    trend: NDArray  # (paths,) the relative increase of each day's amount over the previous day's
+    level: NDArray  # (paths,)
+    age_days: float = 0.0
+    retention_days: float | None = None
+    purge_days: float = 1.0
+    saved: bool = True
+    unused_share: float = 0.0  # the share that the kubelet's image garbage collection can remove
+
+    def levels(self, days: NDArray, paths: slice, out: NDArray | None = None) -> NDArray:
+        """Return the (paths, days) bytes stored on *days*, writing into *out* if it is given."""
+        per_day, trend, constant = self.per_day[paths], self.trend[paths], self.level[paths, None]
+        level = np.empty((len(per_day), len(days))) if out is None else out
+        if not per_day.any():
+            level[:] = constant
+            return level
+        accumulate_growth(per_day, trend, days, self.age_days, out=level)
+        if self.retention_days is not None:
+            cut = oldest_kept(days, self.retention_days, self.purge_days)
+            level -= accumulate_growth(per_day, trend, cut, self.age_days)
+        if constant.any():
+            level += constant
+        return level
+
+    def is_equivalent(self, other: "DataSource") -> bool:
+        """Return True if both sources grow identically in every path, so that one driver can represent both."""
+        drawn = ("per_day", "trend", "level")
+        plain = ("name", "age_days", "retention_days", "purge_days", "saved")
+        return all(getattr(self, name) == getattr(other, name) for name in plain) and all(
+            np.array_equal(getattr(self, name), getattr(other, name)) for name in drawn
+        )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BackupCopies:
+    """The retained copies of a backup schedule.
+
+    ``of`` lists the backed-up drivers as (index, multiplicity); they precede this one. ``away`` is True for off-node
+    copies.
+    """
+
+    name: str
+    of: tuple[tuple[int, float], ...]
+    every_days: float
+    keep: int
+    ratio: NDArray  # (paths,) the size of one copy relative to the data
+    away: bool
+
+    def levels(self, days: NDArray, paths: slice, drivers: NDArray, out: NDArray | None = None) -> NDArray:
+        """Return the (paths, days) bytes of the copies on consecutive *days*, given the levels of all *drivers*."""
+        data = weighted_sum(
+            (drivers[source] for source, _ in self.of), (times for _, times in self.of), drivers.shape[1:]
+        )
+        return np.multiply(
+            backup_sizes(data, days, every=self.every_days, keep=self.keep), self.ratio[paths, None], out=out
+        )
+
+
+def driver_levels(
+    drivers: Sequence[DataSource | BackupCopies], days: NDArray, paths: slice, out: NDArray | None = None
+) -> NDArray:
+    """Return the (drivers, paths, days) bytes of every driver on consecutive whole *days*, in *out* if it is given."""
+    result = np.empty((len(drivers), paths.stop - paths.start, len(days))) if out is None else out
+    for number, driver in enumerate(drivers):
+        if isinstance(driver, DataSource):
+            driver.levels(days, paths, result[number])
+        else:
+            driver.levels(days, paths, result, result[number])
+    return result
+
+
+class RandomDraws:
+    """Random draws from named ranges, one per path. Ranges with the same name share their random numbers."""
+
+    def __init__(self, streams: Streams, paths: int):
+        self._streams = streams
+        self.paths = paths
+        self._drawn: dict[str, NDArray] = {}
+        self._spread: dict[tuple[str, tuple[float, float], str], NDArray] = {}
+
+    def between(self, name: str, ends: tuple[float, float], distribution: str = "uniform") -> NDArray:
+        """Return one draw per path from the range *ends* (see ``kernels.growth.spread``). Do not modify the result."""
+        low, high = ends
+        if low == high:
+            return np.broadcast_to(float(low), self.paths)
+        if name not in self._drawn:
+            self._drawn[name] = self._streams.take(f"storage/{name}").random(self.paths)
+        if (name, ends, distribution) not in self._spread:
+            self._spread[name, ends, distribution] = range_quantiles(self._drawn[name], ends, distribution)
+        return self._spread[name, ends, distribution]
+
+
+class RangeEnds:
+    """A stand-in for ``RandomDraws`` with two paths: the low and the high end of every range."""
+
+    paths = 2
+
+    def between(self, name: str, ends: tuple[float, float], distribution: str = "uniform") -> NDArray:
+        """Return the two ends of the range, ignoring its distribution."""
+        return np.array(ends, float)
+
+
+class RangeMedians:
+    """A stand-in for ``RandomDraws`` with one path: the median of every range."""
+
+    paths = 1
+
+    def between(self, name: str, ends: tuple[float, float], distribution: str = "uniform") -> NDArray:
+        """Return the median of the range as an array of length 1."""
+        return (
+            range_quantiles(np.array([0.5]), ends, distribution) if ends[0] != ends[1] else np.array([float(ends[0])])
+        )
+
+
+def writes_per_day(model: Model) -> float:
+    """Return the number of write requests per day that the Model's populations send."""
+    rate = sum(population.rate for population in model.populations)
+    return rate * sum(path.share for path in model.paths if path.writes) * DAY_S
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TrafficGrowth:
+    """A growth entry given per write, with the range of bytes per day that the configured traffic implies."""
+
+    growth: Growth
+    writes_per_day: float
+    by_traffic_bytes: tuple[int, int]  # per day
+
+
+def traffic_growths(model: Model) -> list[TrafficGrowth]:
+    """Return the distinct growth entries given per write, with their implied daily growth; none without writes."""
+    writes = writes_per_day(model)
+    by_rate: dict[tuple[object, ...], TrafficGrowth] = {}
+    for growth in model.growth:
+        if growth.per_write_bytes is None or not writes:
+            continue
+        low, high = growth.per_write_bytes
+        by_traffic = (round(low * writes), round(high * writes))
+        coupling = TrafficGrowth(growth=growth, writes_per_day=writes, by_traffic_bytes=by_traffic)
+        by_rate.setdefault((growth.name, growth.per_day_bytes, growth.per_write_bytes), coupling)
+    return list(by_rate.values())
+
+
+def with_traffic_growth(model: Model, *, every: bool = False) -> Model:
+    """Return *model* with per-write growth converted to per-day growth.
+
+    By default, only entries without their own daily rate are converted. With *every*, all are. Raise ScenarioError if
+    an entry has only a per-write rate and no path writes.
+    """
+    writes = writes_per_day(model)
+    return replace(model, growth=tuple(_by_day(growth, writes, every=every) for growth in model.growth))
+
+
+def _by_day(growth: Growth, writes: float, *, every: bool) -> Growth:
+    if growth.per_write_bytes is None or not (every or growth.per_day_bytes == (0, 0)):
+        return growth
+    if not writes:
+        if growth.per_day_bytes == (0, 0):
+            raise ScenarioError(
+                f"growth {growth.name}", "cannot derive a rate from the request paths and perWrite; set perDay"
+            )
+        return growth
+    low, high = growth.per_write_bytes
+    return replace(growth, per_day_bytes=(round(low * writes), round(high * writes)))
+
+
+def scrape_interval_s(monitoring: Monitoring, job: str) -> float:
+    """Return the scrape interval of the Prometheus *job*."""
+    return next((j.interval_s for j in monitoring.jobs if j.job == job), monitoring.scrape_interval_s)
+
+
+def count_series_targets(state: ClusterState, series: Series) -> int:
+    """Count the nodes, containers, pods or targets that each have the time series described by *series*."""
+    if series.each == "node":
+        return len(state.nodes)
+    if series.each == "container":
+        return int(container_counts(state).sum())
+    if series.each == "pod":
+        return int(state.pod_active.sum())
+    return series.targets

@@ -1,0 +1,46 @@
+"""Predict when a primary's disk fills with WAL if a standby is still down at the end of a run."""
+
+import math
+from collections.abc import Iterator
+
+from gxsim.kube.kubelet.disks import NETWORK, Disks, initial_disk_use
+from gxsim.kube.kubelet.network_volumes import NetworkVolumes
+from gxsim.kube.kubelet.replication_slots import ReplicationSlotStates, locate_member_disk, slot_dropped_s
+from gxsim.kube.state import ClusterState
+from gxsim.kube.state.node_resources import DiskUse
+from gxsim.model.base.notes import ASSUMED, Note
+from gxsim.model.spec.model import Model
+from gxsim.simulation.storage.contents import initial_disk_contents
+from gxsim.util.units import human_duration
+
+
+def retained_wal_notes(start: ClusterState, end: ClusterState, model: Model, *, end_s: float) -> Iterator[Note]:
+    """Yield a note for each primary that retains WAL in the *end* state and would eventually fill its volume.
+
+    *start* is the run's initial state, and *end_s* its length.
+    """
+    slots = end.records.get_or_create(ReplicationSlotStates).by_store
+    retaining = {number: slot for number, slot in slots.items() if math.isfinite(slot.retaining_since_s)}
+    initial = initial_disk_contents(start, model) if retaining else None
+    if initial is None:
+        return
+    on_nodes, volumes = (
+        Disks(initial, end.records.get_or_create(DiskUse, lambda: initial_disk_use(initial))),
+        NetworkVolumes(end, initial),
+    )
+    for number, slot in retaining.items():
+        replication = initial.replications[number]
+        primary = replication.members[slot.primary]
+        disks, row = locate_member_disk(primary, on_nodes, volumes)
+        full_s = float(disks.falls_to_s(0.0, end_s)[row])
+        dropped_s = slot_dropped_s(replication, slot, disks, row=row, now=end_s)
+        subject = f"PVC {primary.claim}" if primary.node == NETWORK else f"the disk of {end.nodes[primary.node].name}"
+        why = "the primary retains WAL for the failed standby"
+        if math.isinf(disks.disk_bytes[row]) and math.isinf(dropped_s):
+            reason = f"fills up eventually (size unknown): {why}"
+        elif end_s < full_s < dropped_s:
+            reason = f"full about {human_duration(full_s - slot.retaining_since_s)} after the failure: {why}"
+            reason += "" if primary.node == NETWORK else "; the kubelet may evict it sooner"
+        else:
+            continue
+        yield Note(category=ASSUMED, subject=subject, reason=reason, first=True)

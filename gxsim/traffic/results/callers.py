@@ -1,0 +1,212 @@
+"""Build the ``callers`` table: failures from stale endpoints and traffic policies, and idle pods."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.kube.state import ClusterState
+from gxsim.model.base.table import Column, Table, TableSchema
+from gxsim.traffic.topology.dns import entry_node_changes
+from gxsim.traffic.topology.endpoints import REFUSED, SILENT, EndpointHistory
+from gxsim.traffic.topology.kube_proxy import ANYWHERE
+from gxsim.traffic.topology.load_balancers import find_load_balancer
+from gxsim.traffic.topology.routes import RequestRoute, TrafficPlan, is_external
+from gxsim.traffic.vectorized.tally import DEAD_NODE, DEAD_POD, VISITS
+from gxsim.util.kernels.intervals import at
+
+if TYPE_CHECKING:
+    from gxsim.traffic.run import Traffic
+
+STOPPING, NO_POD_AT_ENTRY, NO_POD_AT_CALLER = "stopping pods", "externalTrafficPolicy", "internalTrafficPolicy"
+KEPT, AFFINITY, NOT_READY = "kept connections", "sessionAffinity", "publishNotReadyAddresses"
+MAX_TRANSIT_S = 1.0  # assumed: requests are counted when sent, and reach a step up to this much later
+IDLE_SHARE, MIN_MEAN_VISITS = 0.05, 20  # assumed: a pod below this share of the mean is idle, given enough visits
+CALLERS = TableSchema(
+    "callers",
+    "Requests that fail because of stale endpoints, unready pods or a Local traffic policy, and pods that "
+    "long-lived connections leave idle; absent if there are none. Simultaneous failures of one kind "
+    "are shared among causes",
+    (
+        Column("step", str, "The Service that is called", "Step"),
+        Column(
+            "cause", str, ", ".join([STOPPING, NOT_READY, NO_POD_AT_ENTRY, NO_POD_AT_CALLER, KEPT, AFFINITY]), "Cause"
+        ),
+        Column("requests", int, "User requests that fail for this cause", "Requests"),
+        Column("requests_percent", float, "Their share of all requests"),
+        Column("where", str, "Space-separated pods that refuse or are idle, or nodes that drop requests"),
+        Column("delay_s", float, "Time until callers notice a stopped pod, including health checks; empty: never"),
+        Column("pre_stop_s", float, "Shortest preStop sleep of the stopping pods, or of all if none stops"),
+        Column("grace_s", float, "Shortest grace period of those pods"),
+        Column("container", str, "Container with that sleep, if the pod has several"),
+        Column("new_pods", int, "How many of the idle pods are new; the others have recovered from a fault"),
+    ),
+    given_by=("gxsim run", "gxsim paths"),
+)
+StopCause = tuple[int, str]  # stop index and cause
+
+
+def caller_tables(traffic: Traffic, state: ClusterState) -> list[Table]:
+    """Return a list with the ``callers`` table, or an empty list if it has no rows."""
+    rows = [*_failure_rows(traffic, state), *_idle_pod_rows(traffic, state)]
+    return [CALLERS.table(rows)] if rows else []
+
+
+def _failure_rows(traffic: Traffic, state: ClusterState) -> Iterator[dict[str, Any]]:
+    """Yield a row per stop and cause. Refused and timed-out requests are shared in proportion to exposure time."""
+    plan, edges_s = traffic.plan, traffic.slots.edges_s
+    requests, locations = dict[StopCause, float](), dict[StopCause, set[int]]()
+    for route, outcomes in zip(plan.routes, traffic.tally.outcomes, strict=True):
+        for population, failed in enumerate(np.split(outcomes, len(plan.model.populations), axis=1)):
+            for code, outcome in ((REFUSED, DEAD_POD), (SILENT, DEAD_NODE)):
+                if not failed[outcome].any():
+                    continue
+                exposures = list(_exposures(plan, route, population, code, edges_s))
+                total_s = sum(exposed_s for _, exposed_s, _ in exposures)
+                for key, exposed_s, indices in exposures:
+                    if key[1] and (count := failed[outcome] @ (exposed_s / np.maximum(total_s, 1e-12))):
+                        requests[key] = requests.get(key, 0.0) + count
+                        locations.setdefault(key, set()).update(indices)
+    for (stop_index, cause), count in requests.items():
+        if round(count):
+            yield _row(traffic, state, (stop_index, cause), round(count), sorted(locations[stop_index, cause]))
+
+
+def _exposures(
+    plan: TrafficPlan, route: RequestRoute, population: int, code: int, edges_s: NDArray
+) -> Iterator[tuple[StopCause, NDArray, list[int]]]:
+    """Yield ((stop, cause), seconds per slot, locations) for the calls of *route* that meet the target *code*.
+
+    The seconds are weighted by the share of calls affected. The cause is empty for failures that this table does not
+    explain. Locations are the indices of the pods that refuse connections or of the nodes that drop packets.
+    """
+    entry = entry_node_changes(plan, population)
+    for step, stop_index in enumerate(route.stops):
+        stop, external = plan.stops[stop_index], is_external(plan, route, step)
+        if stop.edge is not None or stop.is_pool:
+            continue
+        endpoints = stop.endpoints.for_callers(external=external)
+        callers = None if external else plan.stops[route.stops[route.callers[step]]].endpoints
+        grid = np.union1d(endpoints.times_s, entry[0].clip(min=0.0) if callers is None else callers.times_s)
+        epoch = np.searchsorted(endpoints.times_s, grid, side="right") - 1
+        calls = _calls_by_node(len(plan.node_names), grid, entry, callers)
+        views = [(side.nodes, view) for side, view in endpoints.views] or [(np.arange(calls.shape[1]), endpoints)]
+        if code != REFUSED:
+            cause = NO_POD_AT_ENTRY if external else NO_POD_AT_CALLER
+        elif stop.service is not None and stop.service.publish_not_ready_addresses:
+            cause = NOT_READY
+        else:
+            cause = STOPPING
+        for nodes, view in views:
+            per_endpoint = calls[:, nodes].sum(axis=1, keepdims=True) / np.maximum(view.count[epoch, None], 1)
+            shares, owner = per_endpoint * (view.target[epoch, :-1] == code), view.owner[epoch]
+            if code == REFUSED:
+                is_explained = np.take_along_axis(view.stopping[epoch], owner, axis=1) | (cause == NOT_READY)
+                locations = owner[is_explained & (shares > 0)]
+            else:
+                is_explained = view.dropped[epoch, None]
+                locations = nodes[calls[view.dropped[epoch]][:, nodes].any(axis=0)]
+            yield (
+                (stop_index, cause),
+                _integrate_by_slot(grid, (shares * is_explained).sum(axis=1), edges_s),
+                locations.tolist(),
+            )
+            yield (stop_index, ""), _integrate_by_slot(grid, (shares * ~is_explained).sum(axis=1), edges_s), []
+
+
+def _calls_by_node(
+    node_count: int, grid: NDArray, entry: tuple[NDArray, NDArray], callers: EndpointHistory | None
+) -> NDArray:
+    """Return the (times, nodes) share of calls from each node: by the pods of *callers*, or from *entry* if None."""
+    calls = np.zeros((len(grid), node_count))
+    if callers is None:
+        calls[np.arange(len(grid)), at(*entry, grid)] = 1.0
+        return calls
+    for node, begin_s, end_s in zip(
+        callers.replicas.node, callers.replicas.begin_s, callers.replicas.end_s, strict=True
+    ):
+        calls[:, node] += (begin_s <= grid) & (grid < end_s)
+    return calls / np.maximum(calls.sum(axis=1, keepdims=True), 1)
+
+
+def _integrate_by_slot(grid: NDArray, share: NDArray, edges_s: NDArray) -> NDArray:
+    """Integrate the step function *share* over each slot, extended by the time that its requests are in transit."""
+    times_s = np.append(grid, max(grid[-1], edges_s[-1]) + MAX_TRANSIT_S)
+    integral_s = np.append(0.0, np.cumsum(share * np.diff(times_s)))
+    return np.interp(edges_s[1:] + MAX_TRANSIT_S, times_s, integral_s) - np.interp(edges_s[:-1], times_s, integral_s)
+
+
+def _idle_pod_rows(traffic: Traffic, state: ClusterState) -> Iterator[dict[str, Any]]:
+    """Yield a row per stop whose new or recovered pods are ready at the end, but have received almost no visits."""
+    edges_s = traffic.slots.edges_s
+    for stop_index, stop in enumerate(traffic.plan.stops):
+        endpoints, replicas = stop.endpoints, stop.endpoints.replicas
+        if not stop.station.connections or stop.service is None or endpoints.policy != ANYWHERE or endpoints.outside:
+            continue
+        targets = endpoints.target[np.searchsorted(endpoints.times_s, edges_s[-1], side="right") - 1]
+        ready = targets[targets >= 0]
+        visits = traffic.tally.replicas[stop_index][VISITS, ready]
+        slot_s = np.tile(edges_s[:-1], len(traffic.plan.model.populations))
+        idle = []
+        for row, replica in enumerate(ready.tolist()):
+            since = visits[:, slot_s >= replicas.begin_s[replica]].sum(axis=1)
+            if (
+                replicas.begin_s[replica] > 0
+                and since.mean() >= MIN_MEAN_VISITS
+                and since[row] < IDLE_SHARE * since.mean()
+            ):
+                idle.append(int(replicas.owner[replica]))
+        if idle:
+            cause = AFFINITY if stop.service.session_affinity == "ClientIP" else KEPT
+            new_pods = sum(np.count_nonzero(replicas.owner == owner) == 1 for owner in idle)
+            yield _row(traffic, state, (stop_index, cause), 0, idle) | {"new_pods": int(new_pods)}
+
+
+def _row(traffic: Traffic, state: ClusterState, key: StopCause, requests: int, locations: list[int]) -> dict[str, Any]:
+    """Build the row for one stop and cause.
+
+    *locations* are node rows for traffic policies, and otherwise pod owners.
+    """
+    plan, (stop_index, cause) = traffic.plan, key
+    stop = plan.stops[stop_index]
+    replicas = stop.endpoints.replicas
+    names = plan.node_names if cause in (NO_POD_AT_ENTRY, NO_POD_AT_CALLER) else replicas.names
+    pods = (
+        replicas.pod[np.isin(replicas.owner, locations)] if cause in (STOPPING, NOT_READY) else replicas.pod
+    ).tolist()
+    templates = [state.templates[state.pod_template[pod]] for pod in pods]
+    serving = (
+        [(stop.service.serving_container(template), template) for template in templates]
+        if stop.service is not None
+        else []
+    )
+    container, container_template = min(serving, key=lambda pair: pair[0].listens_for_s, default=(None, None))
+    return {
+        "step": stop.name,
+        "cause": cause,
+        "requests": requests,
+        "requests_percent": 100 * requests / int(traffic.tally.sent.sum()),
+        "where": " ".join(dict.fromkeys(names[index] for index in locations)),
+        "delay_s": _delay_s(plan, key),
+        "pre_stop_s": container.listens_for_s if container else None,
+        "grace_s": min((template.termination_grace_period_s for template in templates), default=None),
+        "container": container.name
+        if container and container_template and len(container_template.containers) > 1
+        else "",
+        "new_pods": None,
+    }
+
+
+def _delay_s(plan: TrafficPlan, key: StopCause) -> float | None:
+    """Return the longest time from a pod's deletion until calls go elsewhere, or None if they never do."""
+    stop, cause = plan.stops[key[0]], key[1]
+    if cause == STOPPING:
+        return stop.delay_s
+    balancers = (find_load_balancer(plan, population) for population in range(len(plan.model.populations)))
+    checks = [balancer.check for balancer in balancers if balancer and any(local is stop for local in balancer.local)]
+    if cause != NO_POD_AT_ENTRY or not checks:
+        return None
+    return stop.delay_s + max(check.interval_s * check.failures for check in checks)

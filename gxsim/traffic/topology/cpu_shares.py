@@ -1,0 +1,117 @@
+"""Compute the CPU that a CPU-bound pod gets from its limit and its fair share of the node."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+import numpy as np
+from numpy.typing import NDArray
+
+from gxsim.kube.controllers.hpa.load import cpu_limit_milli
+from gxsim.kube.state import CPU, ClusterState
+from gxsim.kube.state.degradation import CPU_STRESS, Degradation, change_times
+from gxsim.kube.state.timeline import Timeline
+from gxsim.kube.state.usage import host_usage, pod_usage
+from gxsim.model.k8s.pod import Container, PodTemplate
+from gxsim.model.spec.model import Model
+from gxsim.traffic.topology.endpoints import ReplicaLifetimes
+from gxsim.util.kernels.shares import fair_shares, share_under_stress
+
+CoreSchedule = list[tuple[float, float]]  # (time, cores from then on), sorted; the first entry applies from the start
+MIN_WEIGHT = 2.0  # millicores of a pod without a request, which gets 2 of 1024 CPU shares
+HOST_WEIGHT = 1000.0  # millicores of all host processes: system.slice has 1024 CPU shares by default
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CpuDemand:
+    """CPU demand in millicores.
+
+    ``used``, ``limit`` (inf if unset) and ``weight`` are (pods,). The usage of each ``host`` and its ``capacity`` are
+    (nodes,).
+    """
+
+    used: NDArray
+    limit: NDArray
+    weight: NDArray
+    host: NDArray
+    capacity: NDArray
+
+
+def replica_cores(
+    model: Model,
+    timeline: Timeline,
+    serving: Callable[[PodTemplate], Container],
+    *,
+    replicas: ReplicaLifetimes,
+    threads: float,
+) -> tuple[CoreSchedule, ...]:
+    """Return, for each replica, the cores that its *threads* share over time. *serving* picks the container.
+
+    A CPU-bound pod takes what it can get, up to the container's limit and its fair share of the node, weighted by
+    requests. Other pods and the host use what the Model says. CPU stress in a pod competes within that pod, thread by
+    thread. CPU stress on a node is a host process.
+    """
+    state = timeline.state
+    demand = cpu_demand(model, state)
+    stressed_s = change_times([fault for fault in timeline.degradations if fault.action == CPU_STRESS])
+    moved_s = timeline.times_s(("pod_running", "pod_node"))
+    schedules = []
+    for node, pod, begin_s, end_s in zip(replicas.node, replicas.pod, replicas.begin_s, replicas.end_s, strict=True):
+        times_s = np.unique(np.concatenate([[begin_s], stressed_s, moved_s]))
+        times_s = times_s[(times_s >= begin_s) & (times_s < end_s)]
+        template = state.templates[state.pod_template[pod]]
+        ceiling = float(min(cpu_limit_milli(template, serving(template).name), demand.capacity[node]))
+        ceiling = ceiling if ceiling < np.inf else 1000.0 * threads  # no limit or capacity: one core per thread
+        cores = []
+        for time_s in times_s.tolist():
+            share = fair_share_milli(demand, timeline, (int(node), [int(pod)]), ceiling, time_s)
+            cores.append(share_under_stress(share, ceiling, threads, *_pod_stress(timeline, int(pod), time_s)) / 1000)
+        changes = np.flatnonzero(np.diff(cores, prepend=np.nan) != 0)
+        schedules.append([(float(times_s[i]), cores[i]) for i in changes])
+    return tuple(schedules)
+
+
+def cpu_demand(model: Model, state: ClusterState) -> CpuDemand:
+    """Collect the CPU usage, limits and weights of all pods and hosts, with usage taken from the Model."""
+    limits = np.array([cpu_limit_milli(template, "") for template in state.templates])
+    sizes = [float(node.capacity.get("cpu", node.allocatable.get("cpu", 0)) or np.inf) for node in state.nodes]
+    requests = state.template_requests[:, CPU].clip(min=MIN_WEIGHT)
+    return CpuDemand(
+        used=np.minimum(pod_usage(state, model.usage)[:, 0], limits[state.pod_template]),
+        limit=limits[state.pod_template],
+        weight=requests[state.pod_template],
+        host=host_usage(state, model.host_usage)[:, 0],
+        capacity=np.array(sizes),
+    )
+
+
+def fair_share_milli(
+    demand: CpuDemand, timeline: Timeline, group: tuple[int, Sequence[int]], wanted_milli: float, time_s: float
+) -> float:
+    """Return the millicores that some pods get together at *time_s* if they ask for *wanted_milli*.
+
+    *group* is the row of their node and the rows of the pods.
+    """
+    node, pods = group[0], list(group[1])
+    neighbours = timeline.at("pod_running", time_s) & (timeline.at("pod_node", time_s) == node)
+    neighbours[pods] = False
+    used, host = demand.used.astype(float), float(demand.host[node])
+    for stress in _active_stresses(timeline, time_s):
+        stressed = list(stress.near.pods)
+        used[stressed] = np.minimum(used[stressed] + 1000 * stress.amount, demand.limit[stressed])
+        host += 1000 * stress.amount * (node in stress.near.nodes)
+    weights = np.array([demand.weight[pods].sum(), HOST_WEIGHT, *demand.weight[neighbours]])
+    return float(
+        fair_shares(float(demand.capacity[node]), np.array([wanted_milli, host, *used[neighbours]]), weights)[0]
+    )
+
+
+def _active_stresses(timeline: Timeline, time_s: float) -> list[Degradation]:
+    return [
+        fault for fault in timeline.degradations if fault.action == CPU_STRESS and fault.is_active_at(np.array(time_s))
+    ]
+
+
+def _pod_stress(timeline: Timeline, pod: int, time_s: float) -> tuple[float, float]:
+    """Return the millicores that CPU stress faults demand inside *pod* at *time_s*, and their number of threads."""
+    inside = [stress for stress in _active_stresses(timeline, time_s) if pod in stress.near.pods]
+    return sum(1000 * stress.amount for stress in inside), sum(stress.spread for stress in inside)
