@@ -43,7 +43,7 @@ def node_failure_findings(inspection: Inspection) -> Iterator[Finding]:
                 problem=f"failure takes down {impact}",
                 fix="Run three control-plane nodes"
                 if CONTROL_PLANE in down
-                else f"Run the pods behind {listed([vertex.name for vertex in down], 2)} on more than one node",
+                else f"Run the pods behind {listed(sorted(vertex.name for vertex in down), 2)} on more than one node",
                 failed_node=name,
                 weight=len(down),
             )
