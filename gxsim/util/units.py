@@ -388,7 +388,7 @@ def counted(count: int, noun: str) -> str:
 
 
 def listed(names: Sequence[str], most: int = 4, conjunction: str = "and") -> str:
-    """Join *names* for a sentence: ``a``, ``a and b``, or ``a, b and 5 more`` beyond the limit; ``none`` if empty."""
+    """Join *names* for a sentence: ``a``, ``a and b``, or ``a, b and 5 more`` beyond *most*; ``none`` if empty."""
     if len(names) > most:
         shown = max(most - 1, 1)
         names = [*names[:shown], f"{len(names) - shown} more"]

@@ -12,7 +12,7 @@ import yaml
 from gxsim.analysis.core.case import load
 from gxsim.analysis.core.initial_state import build_initial_state
 from gxsim.analysis.scenario.paths import PathsAnswer, paths
-from gxsim.analysis.scenario.request_model import complete_ignoring_policies, find_denied_paths
+from gxsim.analysis.scenario.request_model import complete_ignoring_policies, evaluate_path_denials
 from gxsim.analysis.scenario.simulate import simulate
 from gxsim.loader.case import Case
 from gxsim.report.render import render
@@ -70,7 +70,7 @@ NO_DNS = policy({"app": "checkout"}, "egress", [{"to": [pods(app="cart")]}])
 
 
 def refused_paths(case, state=None):
-    return find_denied_paths(
+    return evaluate_path_denials(
         complete_ignoring_policies(case), state or build_initial_state(case, case.placement)[0], None
     )
 

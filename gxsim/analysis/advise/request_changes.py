@@ -55,7 +55,7 @@ def try_lower_requests(before: Resilience, original: Revision, usage: Table, *, 
         if workload.kind in WORKLOADS and not check_edit(workload)
     }
     with step(SIMULATE, "lower requests", lambda: tried / min(tries, len(rows))):
-        room, peaks = _measure_headroom(original, median), cluster.measured.most_memory
+        room, peaks = _measure_headroom(original, median), cluster.measured.max_memory_bytes
         for row in (_with_peak(row, peaks.get(row["workload"], 0)) for row in rows):
             if (workload := workloads.get(row["workload"])) is None:
                 why = "no Deployment, StatefulSet or DaemonSet in the input sets the requests of its pods"

@@ -176,7 +176,8 @@ class Resilience:
             is_unknown = subject in down_in_baseline or (kind == NODE and self.sole_nodes.get(subject) in not_simulated)
             allowed_s = before_s + DOWNTIME_NOISE_S if before_s else 0.0
             if down_s > allowed_s and not is_unknown:
-                yield f"worse for {subject.name} if {failure.label} fails: {format_downtime(before_s)} → {format_downtime(down_s)}"
+                downtimes = f"{format_downtime(before_s)} → {format_downtime(down_s)}"
+                yield f"worse for {subject.name} if {failure.label} fails: {downtimes}"
         for failure in (failure for failure in changed.failures if failure in self.failures or not not_simulated):
             pending_before = (self.count_pending(other, fixed) for other in self.failures if other.kind == failure.kind)
             old, new = (

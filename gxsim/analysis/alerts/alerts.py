@@ -132,9 +132,9 @@ def alerts(
         if is_matrix:
             return _simulate_matrix(runs, namespace)
         with step(SIMULATE, "alerts"):
-            run = runs.run(case.scenario.faults) if case.scenario.faults else runs.calm.watch.run
+            run = runs.run(case.scenario.faults) if case.scenario.faults else runs.baseline.watch.run
             tables: dict[str, Any] = tables_by_name(
-                *alert_tables(runs.calm, runs.outcomes(run)), *_denied_tables(runs, run)
+                *alert_tables(runs.baseline, runs.outcomes(run)), *_denied_tables(runs, run)
             )
             if len(lags := lag_table(run.health)):
                 tables |= tables_by_name(lags)
@@ -155,13 +155,13 @@ def _simulate_matrix(runs: AlertRuns, namespace: str) -> Alerting:
     failures = standard_failures(start.settled, namespace)
     if (pods := int(np.count_nonzero(start.state.pod_active))) * len(failures) > MAX_MATRIX_SIZE:
         problem = (
-            f"{len(failures):,} failures of {pods:,} pods are too many: gxsim simulates {format_limit(MAX_MATRIX_SIZE)} "
-            "failures times pods; select a namespace, or write a Scenario"
+            f"{len(failures):,} failures of {pods:,} pods are too many: gxsim simulates "
+            f"{format_limit(MAX_MATRIX_SIZE)} failures times pods; select a namespace, or write a Scenario"
         )
         raise ScenarioError(Argument("namespace"), problem)
     outcomes = map_failures(partial(_simulate_failure, runs), failures, "failures")
     tables: dict[str, Any] = tables_by_name(
-        *alert_tables(runs.calm, outcomes, is_matrix=True), *_denied_tables(runs, runs.calm.watch.run)
+        *alert_tables(runs.baseline, outcomes, is_matrix=True), *_denied_tables(runs, runs.baseline.watch.run)
     )
     return Alerting(
         **tables,
@@ -169,7 +169,7 @@ def _simulate_matrix(runs: AlertRuns, namespace: str) -> Alerting:
         case=start.case,
         horizon_s=runs.horizon_s,
         kinds={failure.title: failure.kind.value for failure in failures},
-        absent=runs.find_absent_prometheus(runs.calm.watch.run),
+        absent=runs.find_absent_prometheus(runs.baseline.watch.run),
     )
 
 

@@ -188,7 +188,8 @@ class ScenarioCache:
         horizon_s = run.case.scenario.horizon_s
         for check in test.checks:
             if check.time_ms > horizon_s * 1000:
-                problem = f"expected at most {format_promql_duration(round(horizon_s * 1000))}, the horizon of {test.scenario}"
+                max_eval_time = format_promql_duration(round(horizon_s * 1000))
+                problem = f"expected at most {max_eval_time}, the horizon of {test.scenario}"
                 raise ScenarioError(f"{check.source}: eval_time", problem)
         setup = monitoring_setup(run.case, at_least_one=True, version=version)
         configured, notes = setup.prometheuses[0], (*summarise_monitored_input(start, setup).notes, *setup.notes)

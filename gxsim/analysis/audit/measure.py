@@ -41,7 +41,7 @@ class Measurement:
     value: Value | None
     evidence: str
     command: str = ""
-    of_each: bool = False
+    is_per_object: bool = False
     depends_on: str = ""
     bounds: Range | None = None
     holding_depends_on: str = ""

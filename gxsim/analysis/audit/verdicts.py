@@ -9,10 +9,10 @@ from typing import NamedTuple
 from gxsim.analysis.audit.assertions import ABOUT, AT_LEAST, AT_MOST, Assertion
 from gxsim.analysis.audit.measure import Measurement, Range
 from gxsim.analysis.audit.quantities import NUMBER, SHARE
-from gxsim.simulation.storage.statements import ROUNDING_TOLERANCE as ROUGH
+from gxsim.simulation.storage.statements import ROUNDING_TOLERANCE
 
 CONTRADICTED, DEPENDS, HOLDS = VERDICTS = ("contradicted", "depends", "holds")  # worst first
-ROUNDING_TOLERANCE = 0.01  # relative tolerance of a stated amount without "about"; chosen
+STATED_AMOUNT_TOLERANCE = 0.01  # relative tolerance of a stated amount without "about"; chosen
 FLOAT_TOLERANCE = 1e-9  # floating-point tolerance
 
 
@@ -60,11 +60,11 @@ def accepted_range(assertion: Assertion) -> Range:
     assert isinstance(assertion.stated, tuple)
     (low, high), bound = assertion.stated, assertion.bound
     if bound == ABOUT:
-        slack = ROUGH
+        slack = ROUNDING_TOLERANCE
     elif bound in (AT_MOST, AT_LEAST) or assertion.kind is NUMBER:
         slack = FLOAT_TOLERANCE
     else:
-        slack = ROUNDING_TOLERANCE
+        slack = STATED_AMOUNT_TOLERANCE
     low, high = low - slack * _tolerance_base(assertion, low), high + slack * _tolerance_base(assertion, high)
     return -math.inf if bound == AT_MOST else low, math.inf if bound == AT_LEAST else high
 
@@ -93,7 +93,7 @@ def _compare(assertion: Assertion, measured: Measurement) -> str:
     if isinstance(stated, tuple):
         assert isinstance(value, float | int | tuple)
         verdict = _compare_ranges(accepted_range(assertion), value if isinstance(value, tuple) else (value, value))
-        return CONTRADICTED if verdict == DEPENDS and measured.of_each else verdict
+        return CONTRADICTED if verdict == DEPENDS and measured.is_per_object else verdict
     if isinstance(stated, frozenset) and isinstance(value, frozenset):
         agrees = {AT_LEAST: stated <= value, AT_MOST: value <= stated}.get(assertion.bound, stated == value)
     else:

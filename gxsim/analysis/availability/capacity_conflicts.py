@@ -55,7 +55,7 @@ class CapacityConflicts:
         staying: Collection[int],
     ):
         self._state, self._profile, self._failover_nodes = start.state, start.case.profile, failover_nodes
-        self.stops_control_plane = cache(ControlPlaneFailures(start.state, start.case.model).cause)
+        self.stops_control_plane = cache(ControlPlaneFailures(start.state, start.case.model).explain_outage)
         self.preempted = set[int]()
         self._parts, self._shares = defaultdict[Nodes, list[int]](list), defaultdict[Nodes, float](float)
         for part, nodes in failover_nodes.failed_nodes.items():

@@ -94,8 +94,8 @@ class AssignmentProgram:
             min_pods = len(group.pods) if present is None else int(current.sum())
             self.program.add_constraint(
                 self.count_terms([row], range(len(current))),
-                least=min_pods,
-                most=len(group.pods) if takes_pending else min_pods,
+                lower=min_pods,
+                upper=len(group.pods) if takes_pending else min_pods,
             )
         self._requests = np.array([group.requests for group in self.groups])
         for node in range(len(problem.free)):
@@ -117,10 +117,10 @@ class AssignmentProgram:
         free, kept = self.problem.free[node], [] if is_kept is None else [(is_kept, -1.0)]
         for resource in np.flatnonzero(free).tolist():
             terms = self.weighted_terms(node, self._requests[:, resource] / free[resource])
-            self.program.add_constraint([*terms, *kept], most=0 if kept else 1)
+            self.program.add_constraint([*terms, *kept], upper=0 if kept else 1)
         if is_kept is not None:
             pods = sum(len(group.pods) for group in self.groups)
-            self.program.add_constraint([*self.count_terms(range(len(self.groups)), [node]), (is_kept, -pods)], most=0)
+            self.program.add_constraint([*self.count_terms(range(len(self.groups)), [node]), (is_kept, -pods)], upper=0)
 
     def weighted_terms(self, node: int, factors: Floats) -> list[tuple[int, float]]:
         """Return the linear terms for the pod counts on *node*, each multiplied by its group's entry in *factors*."""
@@ -144,7 +144,7 @@ class AssignmentProgram:
         if (row, nodes) not in self._indicators:
             self._indicators[row, nodes] = indicator = self.program.add_variable(1)
             self.program.add_constraint(
-                [*self.count_terms([row], nodes), (indicator, -len(self.groups[row].pods))], most=0
+                [*self.count_terms([row], nodes), (indicator, -len(self.groups[row].pods))], upper=0
             )
         return self._indicators[row, nodes]
 
@@ -164,12 +164,12 @@ class AssignmentProgram:
             for nodes in (nodes for codes in topologies for nodes in self._domains(codes)):
                 if row == other:
                     self.program.add_constraint(
-                        self.count_terms([row], nodes), most=max(1, self._count_present([row], nodes))
+                        self.count_terms([row], nodes), upper=max(1, self._count_present([row], nodes))
                     )
                 else:
                     indicators = [(self._presence_variable(group, nodes), 1.0) for group in (row, other)]
                     present = sum(self._count_present([group], nodes) > 0 for group in (row, other))
-                    self.program.add_constraint(indicators, most=max(1, present))
+                    self.program.add_constraint(indicators, upper=max(1, present))
 
     def _add_affinity(self, row: int) -> None:
         """Add the required pod affinity constraints of the group *row*."""
@@ -192,14 +192,14 @@ class AssignmentProgram:
                 seed = self.program.add_variable(int(is_current_seed or (row in selected and not satisfying_nodes)))
                 seeds.append(seed)
                 self.program.add_constraint(
-                    [*self.count_terms(others, nodes), (seed, 1), (self._presence_variable(row, nodes), -1)], least=0
+                    [*self.count_terms(others, nodes), (seed, 1), (self._presence_variable(row, nodes), -1)], lower=0
                 )
-            self.program.add_constraint([(seed, 1) for seed in seeds], most=max(1, current_seeds))
+            self.program.add_constraint([(seed, 1) for seed in seeds], upper=max(1, current_seeds))
 
     def _forbid_nodes(self, row: int, nodes: Sequence[int]) -> None:
         """Forbid additional pods of the group *row* on *nodes*."""
         for node in nodes:
-            self.program.add_constraint(self.count_terms([row], [node]), most=self._count_present([row], [node]))
+            self.program.add_constraint(self.count_terms([row], [node]), upper=self._count_present([row], [node]))
 
     def _add_spread(self, row: int, constraint: SpreadRule) -> None:
         """Add a relaxation of one hard topology spread *constraint* of the group *row*.
@@ -231,8 +231,8 @@ class AssignmentProgram:
             skew = max(
                 constraint.rule.max_skew, present * constraint.matches_itself + fixed_pods * (present > 0) - current_min
             )
-            self.program.add_constraint([*self.count_terms(counted, nodes, -1), (min_count, 1)], most=fixed_pods)
+            self.program.add_constraint([*self.count_terms(counted, nodes, -1), (min_count, 1)], upper=fixed_pods)
             pods = self.count_terms([row] if constraint.matches_itself else [], nodes)
             self.program.add_constraint(
-                [*pods, (self._presence_variable(row, nodes), fixed_pods), (min_count, -1)], most=skew
+                [*pods, (self._presence_variable(row, nodes), fixed_pods), (min_count, -1)], upper=skew
             )

@@ -50,9 +50,9 @@ class ExactPlacementSolver:
         for unit, node in np.argwhere(self._present).tolist():
             leaving.append(model.program.add_variable(int(self._present[unit, node])))
             model.program.add_constraint(
-                [(int(model.pods[unit, node]), 1), (leaving[-1], 1)], least=self._present[unit, node]
+                [(int(model.pods[unit, node]), 1), (leaving[-1], 1)], lower=self._present[unit, node]
             )
-        model.program.add_constraint([(variable, 1) for variable in leaving], most=moves - 1)
+        model.program.add_constraint([(variable, 1) for variable in leaving], upper=moves - 1)
         return self._solve(model, leaving, moves)
 
     def _build_model(self, goal: str, max_value: int) -> tuple[AssignmentProgram, int]:
@@ -63,20 +63,20 @@ class ExactPlacementSolver:
         units, requests = range(len(problem.groups)), np.array([group.requests for group in problem.groups])
         if goal == PENDING_PODS:
             program.add_constraint(
-                [*model.count_terms(units, range(len(layout.removable))), (metric, 1)], least=len(layout.places)
+                [*model.count_terms(units, range(len(layout.removable))), (metric, 1)], lower=len(layout.places)
             )
         elif goal == NODES:
             kept = {node: program.add_variable(1) for node in np.flatnonzero(layout.removable).tolist()}
             for node, is_kept in kept.items():
                 model.add_capacity_constraints(node, is_kept)
             staying = layout.nodes - len(kept)
-            program.add_constraint([(metric, 1), *((is_kept, -1) for is_kept in kept.values())], least=staying)
+            program.add_constraint([(metric, 1), *((is_kept, -1) for is_kept in kept.values())], lower=staying)
         elif goal == LOAD:
             staying_loads = layout.loads(np.zeros_like(problem.free))
             for node in np.flatnonzero(problem.state.node_exists).tolist():
                 for column, resource in enumerate((CPU, MEMORY)):
                     terms = model.weighted_terms(node, 100 * requests[:, resource] / layout.allocatable[node, column])
-                    program.add_constraint([*terms, (metric, -1)], most=-staying_loads[node, column])
+                    program.add_constraint([*terms, (metric, -1)], upper=-staying_loads[node, column])
         return model, metric
 
     def _solve(self, model: AssignmentProgram, objective: list[int], limit: int) -> PlacementSolution:

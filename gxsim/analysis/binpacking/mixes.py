@@ -71,19 +71,19 @@ class MixSolver:
         program = LinearProgram()
         for kind, cost in enumerate(costs.tolist()):
             program.add_constraint(
-                [(program.add_variable(int(self.max_counts[kind]), cost=cost), 1)], least=int(self.min_counts[kind])
+                [(program.add_variable(int(self.max_counts[kind]), cost=cost), 1)], lower=int(self.min_counts[kind])
             )
         for cuts in self._disjunctions:
             chosen = [program.add_variable(1) for _ in cuts]
-            program.add_constraint([(indicator, 1) for indicator in chosen], least=1)
+            program.add_constraint([(indicator, 1) for indicator in chosen], lower=1)
             for indicator, (weights, minimum) in zip(chosen, cuts, strict=True):
                 scale = np.abs(weights).max() or 1.0
                 lowest = np.minimum(weights * self.min_counts, weights * self.max_counts).sum() / scale
                 terms = [*enumerate((weights / scale).tolist()), (indicator, lowest - minimum / scale)]
-                program.add_constraint(terms, least=lowest - TOLERANCE / 2)
+                program.add_constraint(terms, lower=lowest - TOLERANCE / 2)
         if max_cost is not None:
-            program.add_constraint(enumerate(self._costs.tolist()), most=max_cost)
+            program.add_constraint(enumerate(self._costs.tolist()), upper=max_cost)
             fullest = program.add_variable(cost=0.01, integer=False)
             for zone in np.unique(self.zones):
-                program.add_constraint([*enumerate((self.zones == zone).tolist()), (fullest, -1)], most=0)
+                program.add_constraint([*enumerate((self.zones == zone).tolist()), (fullest, -1)], upper=0)
         return program.solve()

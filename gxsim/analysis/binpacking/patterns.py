@@ -74,9 +74,9 @@ class PatternSolver:
         """
         program, sizes = LinearProgram(), len(demand)
         for _ in demand:
-            program.add_constraint((), least=0)
+            program.add_constraint((), lower=0)
         for count in counts.tolist():
-            program.add_constraint((), most=count)
+            program.add_constraint((), upper=count)
         program.add_variable(1, cost=-float(counts.sum()), integer=False, rows=enumerate((-demand).tolist()))
         used, new, exact_rounds = list[Pattern](), [*self._single_size_patterns(demand), *self._known], 0
         for _ in range(MAX_ROUNDS):
@@ -172,7 +172,7 @@ class PatternSolver:
             program.add_variable(int(max_pods[size]), cost=-value)
         for resource in np.flatnonzero(max_pods @ self.requests > self.free[kind]):
             program.add_constraint(
-                enumerate((self.requests[:, resource] * (max_pods > 0) / self.free[kind, resource]).tolist()), most=1
+                enumerate((self.requests[:, resource] * (max_pods > 0) / self.free[kind, resource]).tolist()), upper=1
             )
         solution = program.solve(200)
         ceiling = float(values @ max_pods)  # valid even if the solver fails

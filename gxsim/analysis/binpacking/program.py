@@ -44,21 +44,23 @@ class LinearProgram:
             self._highs.setOptionValue(name, value)
         self._has_integers = False
 
-    def add_variable(self, most: float = INFINITE, *, cost: float = 0.0, integer: bool = True, rows: Terms = ()) -> int:
+    def add_variable(
+        self, upper: float = INFINITE, *, cost: float = 0.0, integer: bool = True, rows: Terms = ()
+    ) -> int:
         """Add a variable from 0 to *upper* and return its index.
 
         *rows* gives its coefficients in existing constraints.
         """
         index = self._highs.getNumCol()
-        self._highs.addCol(cost, 0.0, most, *_sparse(rows))
+        self._highs.addCol(cost, 0.0, upper, *_sparse(rows))
         if integer:
             self._highs.changeColIntegrality(index, highspy.HighsVarType.kInteger)
         self._has_integers |= integer
         return index
 
-    def add_constraint(self, terms: Terms, *, least: float = -INFINITE, most: float = INFINITE) -> int:
+    def add_constraint(self, terms: Terms, *, lower: float = -INFINITE, upper: float = INFINITE) -> int:
         """Add the constraint that the sum of *terms* lies between *lower* and *upper*, and return its index."""
-        self._highs.addRow(least, most, *_sparse(terms))
+        self._highs.addRow(lower, upper, *_sparse(terms))
         return self._highs.getNumRow() - 1
 
     def minimise(self, variables: Iterable[int]) -> None:

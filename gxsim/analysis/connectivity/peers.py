@@ -12,8 +12,7 @@ import numpy as np
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.admission.node_name import allowed_nodes
 from gxsim.kube.netpol.connections import get_network_policies
-from gxsim.kube.netpol.peers import NetworkPeer, node_peer, pod_peer, template_peer
-from gxsim.kube.netpol.peers import external_peer as outside
+from gxsim.kube.netpol.peers import NetworkPeer, external_peer, node_peer, pod_peer, template_peer
 from gxsim.kube.state import ORIGIN_SNAPSHOT, ClusterState
 from gxsim.loader.files.fields import suggest_name
 from gxsim.loader.scenario.targets import KINDS, ObjectTarget, is_kind, list_targets, match_one
@@ -52,12 +51,12 @@ class ConnectionPeer:
         return self.vertex.kind == ADDRESS
 
 
-def external_peer(address: str = "") -> ConnectionPeer:
+def external_host(address: str = "") -> ConnectionPeer:
     """Return an external host with this *address* or in this CIDR; by default, any external host."""
-    return ConnectionPeer(Vertex(ADDRESS, "", address or "outside"), (outside(address),))
+    return ConnectionPeer(Vertex(ADDRESS, "", address or "outside"), (external_peer(address),))
 
 
-OUTSIDE = external_peer()
+OUTSIDE = external_host()
 
 
 class ConnectionPeers:
@@ -235,7 +234,7 @@ class ConnectionPeers:
                 return party
         pods = enumerate(self.state.cluster.pods)
         row = next((row for row, pod in pods if address in pod.ips and self.state.pod_active[row]), None)
-        return external_peer(address) if row is None else self.pod(row)
+        return external_host(address) if row is None else self.pod(row)
 
     def _nearest(self, text: str) -> str:
         parties = (*self.workloads.values(), *self.services.values(), *self._nodes.values())

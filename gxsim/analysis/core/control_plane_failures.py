@@ -29,7 +29,7 @@ class ControlPlaneFailures:
         ]
         self._already_down = {node for node in self._control_plane_nodes if state.node_down[node]}
 
-    def candidates(self, size: int) -> Iterator[Nodes]:
+    def worst_node_sets(self, size: int) -> Iterator[Nodes]:
         """Yield the sets of *size* node rows that contain as many control-plane nodes as possible."""
         existing = np.flatnonzero(self._state.node_exists).tolist()
         control_plane_nodes = sorted(set(self._control_plane_nodes).intersection(existing))
@@ -42,7 +42,7 @@ class ControlPlaneFailures:
             if control_plane_nodes
         )
 
-    def cause(self, failed_nodes: Nodes) -> str:
+    def explain_outage(self, failed_nodes: Nodes) -> str:
         """Explain why nothing is scheduled after *failed_nodes* fail; empty if the control plane survives."""
         root_cause = self.root_cause(failed_nodes)
         return f"nothing is scheduled: {root_cause}" if root_cause else ""

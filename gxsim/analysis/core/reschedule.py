@@ -84,8 +84,8 @@ class Disruption(Enum):
 class Rescheduling:
     """The cluster after the pods of the unavailable ``nodes`` were rescheduled.
 
-    ``affected_count`` counts the pods that ran on these nodes, and ``staying_count`` those that are not rescheduled. ``moved`` pairs
-    each rescheduled pod with its replacement. ``pending`` includes the replacements of preempted pods.
+    ``affected_count`` counts the pods that ran on these nodes, and ``staying_count`` those that are not rescheduled.
+    ``moved`` pairs each rescheduled pod with its replacement. ``pending`` includes the replacements of preempted pods.
     """
 
     state: ClusterState
@@ -344,7 +344,7 @@ def node_failure_headroom(
 
     def build_row(failed_nodes: Nodes) -> dict[str, Any]:
         rescheduling = simulate_rescheduling(state, failed_nodes, profile, disruption=Disruption.FAILURE)
-        if control_plane and (cause := control_plane.cause(failed_nodes)):
+        if control_plane and (cause := control_plane.explain_outage(failed_nodes)):
             return _headroom_row(replace(rescheduling, state=state, moved=(), pending=())) | {"first_refusal": cause}
         return _headroom_row(rescheduling)
 

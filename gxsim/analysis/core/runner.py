@@ -167,7 +167,7 @@ class CompletedRun:
     random streams, for computations that build on it.
     """
 
-    loss: RunSpec
+    spec: RunSpec
     state: ClusterState
     timeline: Timeline
     tables: dict[str, Table]
@@ -218,7 +218,7 @@ def simulate_failures(
         _simulate_elections(start, timeline)
         tables = RunTables(start.case, timeline)
         yield CompletedRun(
-            loss=spec,
+            spec=spec,
             state=state,
             timeline=timeline,
             tables={name: tables[name] for name in table_names},

@@ -303,7 +303,7 @@ def find_out_of_memory_pods(start: SimulationStart, first_node: str, run: Comple
     """
     events = memory_events(run.timeline, BEGIN_S)
     baseline = (
-        memory_events(next(simulate_failures(start, [], [run.loss], ("pods",))).timeline, BEGIN_S) if events else {}
+        memory_events(next(simulate_failures(start, [], [run.spec], ("pods",))).timeline, BEGIN_S) if events else {}
     )
     for (node, workload), workload_events in events.items():
         if (node, workload) not in baseline:

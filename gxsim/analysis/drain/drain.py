@@ -318,7 +318,7 @@ def drain(
     )
     with start_extra_runs(simulate_run, case.scenario.seed, runs) as others:
         plan = simulate_run(
-            None, advice_of=partial(AdviceTables, case=case, made=fixes, advise=advise, namespace=namespace)
+            None, build_advice=partial(AdviceTables, case=case, made=fixes, advise=advise, namespace=namespace)
         )
         by_seed = {plan.seed: _collect_metrics(plan)}
         for other_seed, other in others:
@@ -358,7 +358,7 @@ def _simulate_plan(
     nodes: str | Sequence[str],
     timeout_s: float,
     with_range: bool,
-    advice_of: Callable[..., AdviceTables] | None = None,
+    build_advice: Callable[..., AdviceTables] | None = None,
 ) -> DrainPlan:
     """Simulate the drains with one *seed* (None for that of *case*) and build the plan.
 
@@ -416,9 +416,9 @@ def _simulate_plan(
     )
     plan = _with_outages(plan, start, drains.run, health, outages, obstacles)
     plan = replace(plan, failing=failing, still_refused=frozenset(denied), model=case.model)
-    if advice_of:
+    if build_advice:
         replay = partial(_rerun_drains, order, timeout_s)
-        plan = replace(plan, advice=advice_of(loss=drains.run.loss, health=health, from_s=BEGIN_S, replay=replay))
+        plan = replace(plan, advice=build_advice(loss=drains.run.spec, health=health, from_s=BEGIN_S, replay=replay))
     if with_range:
         timings = find_extreme_timings(start, drains.run.state, evicted, in_turn=len(order) > 1)
         plan, initial = (
@@ -583,7 +583,7 @@ def _simulate_uncordon(
     start: SimulationStart, order: Sequence[int], drains: DrainSequence, timeout_s: float
 ) -> CompletedRun:
     """Repeat *drains*, then uncordon all nodes and simulate for another *timeout_s*."""
-    names, until_s = [start.state.nodes[node].name for node in order], drains.run.loss.horizon_s
+    names, until_s = [start.state.nodes[node].name for node in order], drains.run.spec.horizon_s
     actions = [_build_node_fault("node-cordon", names, BEGIN_S, until_s)]
     actions += [
         _build_node_fault("node-drain", [name], starts_s, until_s)

@@ -31,7 +31,7 @@ NO_FAILURES = dict.fromkeys(("failed", "fewest_failed", "most_failed", "runs_fai
 def find_failed_jobs(start: SimulationStart, run: CompletedRun) -> Table:
     """Build the ``drain_jobs`` table: the Jobs that fail in *run* but not in a baseline run from *start*."""
     failed = _index_failed_jobs(start, run)
-    baseline = _index_failed_jobs(start, next(simulate_failures(start, [], [run.loss]))) if failed else {}
+    baseline = _index_failed_jobs(start, next(simulate_failures(start, [], [run.spec]))) if failed else {}
     jobs_by_owner = defaultdict[tuple[str, str], list[dict[str, Any]]](list)
     for name, job in failed.items():
         if name not in baseline:

@@ -324,7 +324,7 @@ def upgrade(
         timeout_s=max_drain_s,
     )
     with start_extra_runs(simulate_run, case.scenario.seed, runs) as others:
-        plan = simulate_run(None, progress=lambda fraction: advance(fraction / runs), advice_of=build_advice)
+        plan = simulate_run(None, progress=lambda fraction: advance(fraction / runs), build_advice=build_advice)
         by_seed = {plan.seed: _collect_metrics(plan)}
         for other_seed, other in others:
             by_seed[other_seed] = _collect_metrics(other)
@@ -351,7 +351,7 @@ def _simulate_plan(
     is_away_assumed: bool,
     timeout_s: float,
     progress: Callable[[float], None] = lambda fraction: None,
-    advice_of: Callable[..., AdviceTables] | None = None,
+    build_advice: Callable[..., AdviceTables] | None = None,
 ) -> UpgradePlan:
     """Simulate the upgrade with one *seed* (None for that of *case*), including the fastest and slowest pod timings."""
     start = SimulationStart(case.with_seed(seed))
@@ -360,7 +360,7 @@ def _simulate_plan(
     order = plan_upgrade_order(start, surge)
     check_jobs(start.case.cluster, len(order.batches) * away_s + SETTLE_S)
     simulate = partial(_simulate_upgrade, order=order, away_s=away_s, timeout_s=timeout_s)
-    simulated = simulate(order.start, progress=lambda fraction: progress(fraction / 3), explains=True)
+    simulated = simulate(order.start, progress=lambda fraction: progress(fraction / 3), with_details=True)
     evicted, rebooted = find_evicted_pods(simulated.run), order.start.state.pod_active.nonzero()[0].tolist()
     timings = find_extreme_timings(
         order.start, simulated.run.state, evicted, in_turn=len(order.batches) > 1, restarted=rebooted
@@ -409,10 +409,10 @@ def _simulate_plan(
     jobs = add_long_running_jobs(
         plan.jobs, order.start, lambda variant: simulate(variant, progress=lambda fraction: None).run
     )
-    if advice_of:
+    if build_advice:
         replay = partial(_rerun_upgrade, surge=surge, away_s=away_s, timeout_s=timeout_s)
         plan = replace(
-            plan, advice=advice_of(loss=simulated.run.loss, health=simulated.health, from_s=0.0, replay=replay)
+            plan, advice=build_advice(loss=simulated.run.spec, health=simulated.health, from_s=0.0, replay=replay)
         )
     affected = find_affected_pods(order.start.state, simulated.run.state, plan.services.columns["service"], obstacles)
     return replace(
@@ -466,7 +466,7 @@ def _simulate_upgrade(
     away_s: float,
     timeout_s: float,
     progress: Callable[[float], None],
-    explains: bool = False,
+    with_details: bool = False,
 ) -> _UpgradeRun:
     """Simulate the whole upgrade once.
 
@@ -477,7 +477,7 @@ def _simulate_upgrade(
     operator = RollingUpgrade(
         run=engine, batches=order.batches, replacements=order.replacements, away_s=away_s, timeout_s=timeout_s
     )
-    if explains:
+    if with_details:
         operator.on_blocked = lambda drain, batch: obstacles.extend(_find_blockers(state, drain, batch, profile))
     count = max(1, sum(map(len, order.batches)))
 
@@ -489,10 +489,10 @@ def _simulate_upgrade(
     timeline = engine.run(math.inf, is_over=is_over)
     tables = RunTables(start.case, timeline)
     run = CompletedRun(
-        loss=RunSpec(faults=(), horizon_s=timeline.horizon_s),
+        spec=RunSpec(faults=(), horizon_s=timeline.horizon_s),
         state=state,
         timeline=timeline,
-        tables={name: tables[name] for name in ("pods", "services") if explains},
+        tables={name: tables[name] for name in ("pods", "services") if with_details},
         streams=streams,
     )
     return _UpgradeRun(turns=operator.turns, run=run, health=tables.health, obstacles=obstacles)

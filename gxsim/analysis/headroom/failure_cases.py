@@ -56,12 +56,14 @@ def _classify_failures(
     """Group the *largest* failures of one size by whether they take down the control plane, a webhook or neither."""
     size = len(largest[0])
     control_plane_down = _find_fatal_failures(control_plane, largest)
-    webhook_down = [nodes for nodes in _find_fatal_failures(webhooks, largest) if not control_plane.cause(nodes)]
+    webhook_down = [
+        nodes for nodes in _find_fatal_failures(webhooks, largest) if not control_plane.explain_outage(nodes)
+    ]
     why = ""
     if control_plane_down:
-        why = control_plane.cause(control_plane_down[0])
+        why = control_plane.explain_outage(control_plane_down[0])
     elif webhook_down:
-        why = webhooks.cause(webhook_down[0])
+        why = webhooks.explain_outage(webhook_down[0])
     return FailureCases(
         size=size,
         schedulable=[nodes for nodes in largest if nodes not in control_plane_down and nodes not in webhook_down],
@@ -76,5 +78,5 @@ def _find_fatal_failures(dependency: ControlPlaneFailures | WebhookFailures, lar
 
     If none does, return at most one other failure of the same size that does.
     """
-    others = filter(dependency.cause, islice(dependency.candidates(len(largest[0])), MAX_NODE_SETS))
-    return [nodes for nodes in largest if dependency.cause(nodes)] or list(islice(others, 1))
+    others = filter(dependency.explain_outage, islice(dependency.worst_node_sets(len(largest[0])), MAX_NODE_SETS))
+    return [nodes for nodes in largest if dependency.explain_outage(nodes)] or list(islice(others, 1))

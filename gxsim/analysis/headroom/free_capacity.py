@@ -121,7 +121,7 @@ class FilterResult:
 
     codes: NDArray[np.int64]
     reasons: tuple[Violations, ...]
-    fixed: bool
+    is_static: bool
 
 
 def count_capacity(
@@ -146,7 +146,7 @@ def count_capacity(
         recount = RequestRewriter(measure)
         count_admitted = partial(count_quota_capacity, state, increment)
         return _fit_copies(
-            recount.state(state), increment, recount, search, lost=lost, held=held, let_in=count_admitted
+            recount.state(state), increment, recount, search, lost=lost, held=held, count_admitted=count_admitted
         )
     amounts = measure.amounts(state, template, f"{template.namespace}/{increment.name}")
     rules = run_filters(state, template, search.profile)
@@ -185,7 +185,7 @@ class CapacityAfterFailures:
         template, rules, allowance, search = self._template, self._rules, self._allowance, self._search
         if template is None or rules is None or allowance is None:
             return self._count_complex_copies(rescheduled, moves)
-        rules = rules if rules.fixed else run_filters(rescheduled.state, template, search.profile)
+        rules = rules if rules.is_static else run_filters(rescheduled.state, template, search.profile)
         if moves is None:
             allowance = _QuotaAllowance(rescheduled.state, template)  # when pods only move, quota usage stays the same
         capacities = []
@@ -204,9 +204,9 @@ class CapacityAfterFailures:
         increment, search, lost = self._increment, self._search, rescheduled.nodes
         held = find_attached_volumes(self._state, lost)
 
-        def let_in(*, most: int) -> Capacity | None:
+        def count_admitted(*, max_copies: int) -> Capacity | None:
             return (
-                count_quota_capacity(rescheduled.state, increment, max_copies=most)
+                count_quota_capacity(rescheduled.state, increment, max_copies=max_copies)
                 if moves is None
                 else self._admitted_by_quota
             )
@@ -219,7 +219,7 @@ class CapacityAfterFailures:
                 search,
                 lost=lost,
                 held=held,
-                let_in=let_in,
+                count_admitted=count_admitted,
             )
             for counted in self._counted
         ]
@@ -271,7 +271,7 @@ def run_filters(
         return FilterResult(
             codes=np.zeros(len(state.nodes), np.int64),
             reasons=((Violation(Constraint.OTHER, (denial.problem,)),),),
-            fixed=True,
+            is_static=True,
         )
     trial = trial_state(state)
     filters = tuple(name for name in enabled_filters(profile) if name != RESOURCES_FIT)
@@ -279,12 +279,12 @@ def run_filters(
     diagnosis = Framework(trial, replace(profile, filters=filters, preemption=False)).explain(pod).diagnosis
     if diagnosis.pod is not None:
         return FilterResult(
-            codes=np.zeros(len(state.nodes), np.int64), reasons=(diagnosis.pod.violations,), fixed=False
+            codes=np.zeros(len(state.nodes), np.int64), reasons=(diagnosis.pod.violations,), is_static=False
         )
     return FilterResult(
         codes=np.where(diagnosis.codes > 0, diagnosis.codes - 1, -1),
         reasons=tuple(refusal.violations for refusal in diagnosis.rejections),
-        fixed=not _may_match_anti_affinity(state, template),
+        is_static=not _may_match_anti_affinity(state, template),
     )
 
 
@@ -398,14 +398,14 @@ def _fit_copies(
     *,
     lost: Collection[int],
     held: Mapping[str, int] | None,
-    let_in: Callable[..., Capacity | None],
+    count_admitted: Callable[..., Capacity | None],
 ) -> Capacity:
     """Count the copies that fit in *trial*, whose requests follow *recount*. Use the closed form if possible.
 
     *count_admitted* returns how many copies the quotas admit, and may stop at the limit that it is given.
     """
     if not search.by_node and not isinstance(increment, Tenant):
-        counted = _count_copies(trial_state(trial), increment, recount, search, lost, let_in)
+        counted = _count_copies(trial_state(trial), increment, recount, search, lost, count_admitted)
         if counted is not None:
             return counted
     return _place_copies(trial, increment, recount, search, lost, held)
@@ -449,7 +449,9 @@ def _count_copies(
     copies = np.minimum(copies, per_node).astype(np.int64)
     fits, zeros = int(copies.sum()), np.zeros(len(trial.nodes), np.int64)
     quota = (
-        count_admitted(most=min(search.max_copies, fits + 1)) if search.quotas and recount.measure.is_enforced else None
+        count_admitted(max_copies=min(search.max_copies, fits + 1))
+        if search.quotas and recount.measure.is_enforced
+        else None
     )
     bound = quota or Capacity(fits=search.max_copies, by_node=zeros, codes=zeros - 1, limited=True)
     if bound.fits <= np.minimum(copies, attachable).sum():

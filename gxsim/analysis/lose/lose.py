@@ -27,7 +27,7 @@ from gxsim.analysis.core.missing_kinds import add_missing_kind_notes, has_preemp
 from gxsim.analysis.core.runner import SimulationStart
 from gxsim.analysis.core.seeds import check_runs, start_extra_runs
 from gxsim.analysis.lose.immediate_impact import ImmediateImpact, find_immediate_impact
-from gxsim.analysis.lose.result import SERVICES_AFTER_LOSS, LossAnswer, extract_metrics
+from gxsim.analysis.lose.result import SERVICES_AFTER_LOSS, LossAnswer, extract_failure_metrics
 from gxsim.analysis.outage.failed_jobs import (
     failed_jobs_table,
     failed_pods_table,
@@ -46,7 +46,7 @@ from gxsim.analysis.outage.quorum_loss import (
     lost_quorums_table,
     lost_voters_table,
 )
-from gxsim.analysis.outage.roles import failover_remarks as back_earlier
+from gxsim.analysis.outage.roles import failover_remarks
 from gxsim.analysis.outage.simulated_failure import SimulatedFailure, build_target_faults, failure_horizon_s
 from gxsim.analysis.outage.webhook_rejections import webhook_rejections_table
 from gxsim.analysis.placement.restart_tables import build_not_restartable_table
@@ -215,7 +215,7 @@ def lose(
         failure = simulate(start if start and start.case is fixed_case else fixed_case)
         result = _ResultBuilder(failure).build()
         result = replace(result, at=at, advice=_prepare_advice(result, failure, case, fixes, advise))
-        by_seed = {case.scenario.seed: (extract_metrics(result), result.is_outage)} if runs > 1 else {}
+        by_seed = {case.scenario.seed: (extract_failure_metrics(result), result.is_outage)} if runs > 1 else {}
         for run_seed, measured in extra_runs:
             by_seed[run_seed] = measured
             if progress:
@@ -237,7 +237,7 @@ def _prepare_advice(
     return AdviceTables(
         case=case,
         made=fixes,
-        loss=failure.run.loss,
+        loss=failure.run.spec,
         health=failure.health,
         from_s=failure.lost_s,
         advise=False if failure.failed_pods else advise,
@@ -250,7 +250,7 @@ def _prepare_advice(
 def _measure_seed(simulate: Callable[[Case], SimulatedFailure], case: Case, seed: int) -> tuple[RunMetrics, bool]:
     """Simulate the failure with *seed*. Return the run's metrics and whether it has an outage."""
     result = _ResultBuilder(simulate(case.with_seed(seed))).build()
-    return extract_metrics(result), result.is_outage
+    return extract_failure_metrics(result), result.is_outage
 
 
 def _simulate_failure(
@@ -456,11 +456,11 @@ class _ResultBuilder:
         """Tabulate the endpoints and downtime of each Service, with the cause of the downtime."""
         rows = list(service_table(series, self.timeline.horizon_s, self.failure.health).rows())
         down = {row["service"] for row in rows if row["none_s"]}
-        failover_remarks = back_earlier(self.state, down, self.failure.surviving_pods())
+        remarks_by_service = failover_remarks(self.state, down, self.failure.surviving_pods())
         explained = []
         for row in rows:
             why = self.reasons.explain(service_pods[row["service"]], row)
-            explained.append({**row, "why": _append_remark(why, failover_remarks.get(row["service"], ""))})
+            explained.append({**row, "why": _append_remark(why, remarks_by_service.get(row["service"], ""))})
         return SERVICES_AFTER_LOSS.table(explained)
 
     def _workloads_down_at_end(self, table: Table, pods_by_name: Mapping[str, list[int]]) -> set[str]:

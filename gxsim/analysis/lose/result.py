@@ -36,9 +36,9 @@ from gxsim.simulation.results.ranges import (
     WORKLOAD,
     MetricKey,
     RunMetrics,
+    extract_metrics,
     flag_metric,
 )
-from gxsim.simulation.results.ranges import extract_metrics as figures_of
 from gxsim.simulation.results.services import SERVICES
 from gxsim.util.units import listed
 
@@ -204,9 +204,9 @@ def _rows_with_downtime(table: Table, excluded: Sequence[str]) -> list[dict[str,
     return sorted(rows, key=lambda row: (row["none_to_s"] is not None, -round(row["none_s"] / 60), row[name_column]))
 
 
-def extract_metrics(result: LossAnswer) -> RunMetrics:
+def extract_failure_metrics(result: LossAnswer) -> RunMetrics:
     """Extract the metrics of one run for the table ``ranges``."""
-    metrics = figures_of(result.tables) | dict.fromkeys(_damage_flags(result), 1.0)
+    metrics = extract_metrics(result.tables) | dict.fromkeys(_damage_flags(result), 1.0)
     for row in result.refused_by_webhooks.rows():
         if row["created_s"] is not None:
             metrics[MetricKey(WORKLOAD, row["workload"], REFUSED_FOR)] = row["created_s"] - row["refused_from_s"]

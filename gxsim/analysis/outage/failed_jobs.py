@@ -98,7 +98,7 @@ def _find_possible_job_failures(failure: SimulatedFailure) -> dict[str, Event]:
         note.about == ABOUT_RUN_TIMES and note.category == UNKNOWN for note in notes
     ):
         return {}
-    run = next(simulate_failures(failure.start.with_endless_jobs(), (), [failure.run.loss]))
+    run = next(simulate_failures(failure.start.with_endless_jobs(), (), [failure.run.spec]))
     events, owners = _find_job_failures(failure, run), run.state.owners
     jobs = {owner.key: owner for owner in owners if owner.kind == "Job"}
     top_owners = {name: job if job.parent == NO_OWNER else owners[job.parent] for name, job in jobs.items()}

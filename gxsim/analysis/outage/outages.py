@@ -77,10 +77,10 @@ class RunOutages:
 
     @classmethod
     def simulate(
-        cls, start: SimulationStart, loss: RunSpec, from_s: float, actions: Sequence[Fault] = ()
+        cls, start: SimulationStart, spec: RunSpec, from_s: float, actions: Sequence[Fault] = ()
     ) -> RunOutages:
         """Simulate *spec* with the operator's *actions*. Raise ScenarioError if a target does not exist."""
-        return cls(Health(next(simulate_failures(start, actions, [loss])).timeline, start.case.model), from_s)
+        return cls(Health(next(simulate_failures(start, actions, [spec])).timeline, start.case.model), from_s)
 
     @cached_property
     def by_subject(self) -> dict[OutageSubject, Outage]:

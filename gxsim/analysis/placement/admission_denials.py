@@ -6,8 +6,7 @@ from gxsim.analysis.rbac.host_access import FieldPath
 from gxsim.analysis.rbac.pod_groups import ObjectField
 from gxsim.kube.apiserver.pod_security_enforcement import NO_OBSERVATIONS, enforced_standard, remaining_violations
 from gxsim.kube.controllers.admission.admission import Admission
-from gxsim.kube.controllers.admission.observed_admission import apply_observed_mutations
-from gxsim.kube.controllers.admission.observed_admission import find_observed_denial as refused_template
+from gxsim.kube.controllers.admission.observed_admission import apply_observed_mutations, find_observed_denial
 from gxsim.kube.state import ClusterState
 from gxsim.loader.apply.pod_security import template_path
 from gxsim.model.k8s.cluster import Cluster
@@ -35,12 +34,12 @@ def find_permanent_denial(state: ClusterState, admission: Admission, owner: int)
     Causes that can pass on their own, such as quota usage or a webhook that is down, are ignored.
     """
     template = apply_observed_mutations(state, owner, state.owners[owner].template)
-    return admission.template_denial(state, template, owner) or find_observed_denial(state, owner)
+    return admission.template_denial(state, template, owner) or find_recorded_denial(state, owner)
 
 
-def find_observed_denial(state: ClusterState, owner: int) -> Denial | None:
+def find_recorded_denial(state: ClusterState, owner: int) -> Denial | None:
     """Return a permanent denial of new pods of *owner* that the snapshot's status or Events record, if any."""
-    observed = refused_template(state, owner)
+    observed = find_observed_denial(state, owner)
     return observed.denial if observed and observed.share is None and observed.denial.rule != WEBHOOK else None
 
 

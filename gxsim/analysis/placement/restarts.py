@@ -9,7 +9,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.analysis.placement.admission_denials import find_observed_denial, locate_denial, locate_in_pod_spec
+from gxsim.analysis.placement.admission_denials import find_recorded_denial, locate_denial, locate_in_pod_spec
 from gxsim.analysis.placement.replacement_fit import KUBELET, ReplacementFit, SchedulingFailure
 from gxsim.analysis.placement.unschedulable import explain_node_autoscaling
 from gxsim.analysis.rbac.pod_groups import ObjectField
@@ -207,7 +207,7 @@ class _RestartChecker:
         state, by_template = self.state, dict[int, Denial | None]()
         pvc_denial, observed_denial = (
             self._check_pvc_admission(replacement),
-            find_observed_denial(state, replacement.owner),
+            find_recorded_denial(state, replacement.owner),
         )
         webhooks = [
             (webhook, ready)

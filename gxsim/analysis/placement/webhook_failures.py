@@ -32,14 +32,14 @@ class WebhookFailures:
             workload: _scheduled_pods(state, workload, rows) for workload, rows in self._graph.workloads.items()
         }
 
-    def candidates(self, size: int) -> Iterator[Nodes]:
+    def worst_node_sets(self, size: int) -> Iterator[Nodes]:
         """Yield sets of *size* nodes whose failure takes down all pods of a workload that a webhook depends on."""
         all_nodes = np.flatnonzero(self._state.node_exists).tolist()
         for nodes in map(self._host_nodes, self._pods):
             if 0 < len(nodes) <= size:
                 yield tuple(sorted([*nodes, *[node for node in all_nodes if node not in nodes][: size - len(nodes)]]))
 
-    def cause(self, failed_nodes: Nodes) -> str:
+    def explain_outage(self, failed_nodes: Nodes) -> str:
         """Describe the webhook that permanently rejects the copies after *failed_nodes* fail, or return an empty
         string.
         """

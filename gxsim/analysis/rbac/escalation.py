@@ -424,7 +424,7 @@ class EscalationGraph:
 
     def _multi_request_uses(self, holder: GrantIndex | CombinedGrants) -> Iterator[GrantUse]:
         """Yield the uses that take several requests, which need not be made as the same subject."""
-        for approval, request in product(holder.approvals(), holder.may(privileges.REQUEST_CERTIFICATES)):
+        for approval, request in product(holder.approvals(), holder.allowing(privileges.REQUEST_CERTIFICATES)):
             words = f"can issue itself a certificate as {CONTROLLER_MANAGER.name}"
             yield CONTROLLER_MANAGER, words, (*approval, request)  # admission rejects requests for system:masters
         yield from (use for _, use in self._new_secrets(holder))
@@ -435,7 +435,7 @@ class EscalationGraph:
 
     def _to_roles(self, holder: GrantIndex) -> Iterator[GrantUse]:
         """Yield the uses of grants that give every permission in the cluster or in a namespace."""
-        for grant in holder.may(*privileges.EVERYTHING.actions):
+        for grant in holder.allowing(*privileges.EVERYTHING.actions):
             if is_cluster_wide(grant):
                 yield ADMIN, "is cluster-admin", (grant,)
             else:
@@ -448,7 +448,7 @@ class EscalationGraph:
             (privileges.TOKENS.actions[0], ACCOUNTS, "create tokens of"),
         )
         for action, which, words in ways:
-            for grant in holder.may(action):
+            for grant in holder.allowing(action):
                 if not grant.rule.resource_names:
                     yield (
                         (which, grant.namespace),
@@ -462,12 +462,12 @@ class EscalationGraph:
                         which == BOUND or account not in self._absent_accounts
                     ):
                         yield account, f"can {words} {account}", (grant,)
-        for grant in holder.may(privileges.AS_USER):
+        for grant in holder.allowing(privileges.AS_USER):
             for user in self._covered_subjects(USER, grant):
                 yield user, f"can impersonate {user}", (grant,)
         # A group can be impersonated only together with a user or a ServiceAccount.
         for _, grants in combine_grants(
-            holder.may(privileges.AS_GROUP), holder.may(privileges.AS_USER, privileges.AS_ACCOUNT)
+            holder.allowing(privileges.AS_GROUP), holder.allowing(privileges.AS_USER, privileges.AS_ACCOUNT)
         ):
             if covers(grants[0], [MASTERS]):
                 yield ADMIN, f"can impersonate the group {MASTERS}", grants
@@ -478,7 +478,7 @@ class EscalationGraph:
 
     def _to_secrets(self, holder: GrantIndex) -> Iterator[GrantUse]:
         """Yield the uses of grants that read a token Secret."""
-        for grant in holder.may(privileges.SEE_SECRETS):
+        for grant in holder.allowing(privileges.SEE_SECRETS):
             if not grant.rule.resource_names:
                 yield (SECRETS, grant.namespace), f"can read Secrets {_scope_phrase(grant.namespace)}", (grant,)
             for namespace, name in self.token_secrets if grant.rule.resource_names else ():
@@ -488,7 +488,7 @@ class EscalationGraph:
     def _new_secrets(self, holder: GrantIndex | CombinedGrants) -> Iterator[tuple[str, GrantUse]]:
         """Yield (namespace, use) for creating and reading a Secret into which the control plane writes a token."""
         for namespace, grants in combine_grants(
-            holder.may(privileges.SEE_SECRETS), holder.may(privileges.CREATE_SECRETS)
+            holder.allowing(privileges.SEE_SECRETS), holder.allowing(privileges.CREATE_SECRETS)
         ):
             if (names := common_names(grants)) is None:
                 words = f"can create and read a token Secret of any ServiceAccount {_scope_phrase(namespace)}"
@@ -499,16 +499,18 @@ class EscalationGraph:
                 )
                 if (secret_namespace, name) not in self.secrets:
                     yield secret_namespace, ((ACCOUNTS, secret_namespace), words, grants)
-                for delete in holder.may(privileges.DELETE_SECRETS) if (secret_namespace, name) in self.secrets else ():
+                for delete in (
+                    holder.allowing(privileges.DELETE_SECRETS) if (secret_namespace, name) in self.secrets else ()
+                ):
                     if delete.namespace in ("", secret_namespace) and covers(delete, [name]):
                         yield secret_namespace, ((ACCOUNTS, secret_namespace), words, (*grants, delete))
 
     def _to_new_accounts(self, holder: GrantIndex | CombinedGrants) -> Iterator[GrantUse]:
         """Yield the uses of grants that create a ServiceAccount which a binding already names, and obtain its token."""
-        for create in holder.may(privileges.CREATE_ACCOUNTS) if self._absent_accounts else ():
+        for create in holder.allowing(privileges.CREATE_ACCOUNTS) if self._absent_accounts else ():
             uses = (*self._new_pods(holder), *self._revisions(holder), *self._new_secrets(holder))
             ways = [(namespace, "", grants) for namespace, (_, _, grants) in uses]
-            for grant in holder.may(*privileges.TOKENS.actions):
+            for grant in holder.allowing(*privileges.TOKENS.actions):
                 ways += [(grant.namespace, name, (grant,)) for name in grant.rule.resource_names or [""]]
             for account, (namespace, name, grants) in product(self._absent_accounts, ways):
                 is_in_scope = {namespace, create.namespace} <= {"", account.namespace}
@@ -519,9 +521,9 @@ class EscalationGraph:
         """Yield the uses of grants that give control of a new or running pod."""
         for _, (target, words, grants) in self._new_pods(holder):
             yield target, f"{words}{_ANY_ACCOUNT}", grants
-        for grant in holder.may(privileges.MUTATE):
+        for grant in holder.allowing(privileges.MUTATE):
             yield (NEW_POD, ""), "can rewrite any new pod with a mutating webhook", (grant,)
-        for grant in holder.may(*privileges.EXEC.actions):
+        for grant in holder.allowing(*privileges.EXEC.actions):
             if not grant.rule.resource_names:
                 yield (
                     (PODS, grant.namespace),
@@ -531,7 +533,7 @@ class EscalationGraph:
             for name in grant.rule.resource_names:
                 for group, pod in self._generated_objects.pods(grant.namespace, name):
                     yield group, f"can exec into or change {pod}", (grant,)
-        for grant in holder.may(*privileges.NODE_PROXY.actions):
+        for grant in holder.allowing(*privileges.NODE_PROXY.actions):
             if not grant.rule.resource_names:
                 yield (PODS, ""), "can run commands in any pod through nodes/proxy", (grant,)
             for name in grant.rule.resource_names:
@@ -539,43 +541,43 @@ class EscalationGraph:
 
     def _to_nodes(self, holder: GrantIndex | CombinedGrants) -> Iterator[GrantUse]:
         """Yield the uses of grants that get a new pod with host access past Pod Security."""
-        labels, volumes = holder.may(*privileges.LABELS.actions), holder.may(*privileges.VOLUMES.actions)
+        labels, volumes = holder.allowing(*privileges.LABELS.actions), holder.allowing(*privileges.VOLUMES.actions)
         if not (labels or volumes):
             return
         pod_creators = [
             (pod_namespace, use[2]) for pod_namespace, use in chain(self._new_pods(holder), self._revisions(holder))
         ]
-        for namespace, pods in (*pod_creators, *(("", (grant,)) for grant in holder.may(privileges.MUTATE))):
+        for namespace, pods in (*pod_creators, *(("", (grant,)) for grant in holder.allowing(privileges.MUTATE))):
             for grant in labels:
                 names = [namespace or grant.namespace] if namespace or grant.namespace else self._namespaces
                 if grant.namespace in ("", names[0]) and covers(grant, names):
                     yield ANY_NODE, "can disable Pod Security in a namespace and create pods there", (grant, *pods)
-            for pvc_namespace, grants in combine_grants(volumes, holder.may(privileges.CREATE_PVCS)):
+            for pvc_namespace, grants in combine_grants(volumes, holder.allowing(privileges.CREATE_PVCS)):
                 if not namespace or pvc_namespace in ("", namespace):
                     yield ANY_NODE, "can mount any node's disk in a pod as a PersistentVolume", (*grants, *pods)
 
     def _new_pods(self, holder: GrantIndex | CombinedGrants) -> Iterator[tuple[str, GrantUse]]:
         """Yield (namespace, use) for each single request that controls the spec of a new pod."""
-        for grant in holder.may(*privileges.CREATE_PODS.actions):
+        for grant in holder.allowing(*privileges.CREATE_PODS.actions):
             yield (
                 grant.namespace,
                 ((NEW_POD, grant.namespace), f"can create pods {_scope_phrase(grant.namespace)}", (grant,)),
             )
         for kind, action in privileges.UPDATE_WORKLOAD.items():
-            for grant in holder.may(action):
+            for grant in holder.allowing(action):
                 for key, words in self._generated_objects.objects(kind, grant.namespace, grant.rule.resource_names):
                     yield key[1], ((TEMPLATE, key), f"can change the pods of {words}", (grant,))
 
     def _revisions(self, holder: GrantIndex | CombinedGrants) -> Iterator[tuple[str, GrantUse]]:
         """Yield (namespace, use) for each way to make a StatefulSet use a forged ControllerRevision."""
-        creates = holder.may(privileges.CREATE_REVISIONS)
-        for namespace, grants in combine_grants(creates, holder.may(privileges.DELETE_REVISIONS)):
+        creates = holder.allowing(privileges.CREATE_REVISIONS)
+        for namespace, grants in combine_grants(creates, holder.allowing(privileges.DELETE_REVISIONS)):
             names = common_names(grants)
             for key, words in (
                 self._generated_objects.objects(REVISION, namespace, sorted(names or ())) if names != set() else ()
             ):
                 yield key[1], ((TEMPLATE, key), f"can replace {words} and so change its pods", grants)
-        for namespace, grants in combine_grants(creates, holder.may(privileges.NAME_REVISION)):
+        for namespace, grants in combine_grants(creates, holder.allowing(privileges.NAME_REVISION)):
             for key, words in self._generated_objects.objects("StatefulSet", namespace, grants[1].rule.resource_names):
                 yield key[1], ((TEMPLATE, key), f"can give {words} a {REVISION} and so change its pods", grants)
 

@@ -168,30 +168,30 @@ class GrantIndex:
         in_scope = (other for other in self.grants if not grant.namespace or other.namespace in ("", grant.namespace))
         return any(other.rule.allows(patch) for other in in_scope for patch in patches)
 
-    def may(self, *actions: RbacAction) -> list[Grant]:
+    def allowing(self, *actions: RbacAction) -> list[Grant]:
         """List the grants that allow any of *actions*, at least for some resourceNames."""
         return [*{id(grant): grant for action in actions for grant in self._by_action.get(action, ())}.values()]
 
     def approvals(self) -> list[tuple[Grant, ...]]:
         """List the pairs of grants that together allow approving a client certificate."""
-        return [grants for _, grants in combine_grants(self.may(*APPROVE.actions), self.signers())]
+        return [grants for _, grants in combine_grants(self.allowing(*APPROVE.actions), self.signers())]
 
     def signers(self) -> list[Grant]:
         """List the grants that allow approval for the client certificate signer."""
-        return [grant for grant in self.may(SIGN_FOR_CLIENTS) if covers(grant, CLIENT_SIGNERS)]
+        return [grant for grant in self.allowing(SIGN_FOR_CLIENTS) if covers(grant, CLIENT_SIGNERS)]
 
     def privileges(self) -> list[HeldPrivilege]:
         """List the subject's privileges, worst first, omitting those implied by full access in the same scope.
 
         Reading Secrets by resourceName is recommended practice, and does not count.
         """
-        everywhere = {grant.namespace for grant in self.may(*EVERYTHING.actions)}
+        everywhere = {grant.namespace for grant in self.allowing(*EVERYTHING.actions)}
         holdings = []
         for privilege in PRIVILEGES:
             if privilege is WILDCARD:
                 grants = [grant for grant in self.grants if _has_wildcard(grant.rule)]
             else:
-                grants = self.may(*privilege.actions)
+                grants = self.allowing(*privilege.actions)
             for grant in grants:
                 is_implied = privilege is not EVERYTHING and not everywhere.isdisjoint(("", grant.namespace))
                 is_named_secret = privilege is SECRETS and grant.rule.resource_names
@@ -210,9 +210,9 @@ class CombinedGrants:
     def __init__(self, holders: Iterable[GrantIndex], is_kept: Callable[[Grant], bool]):
         self._holders, self._is_kept = list(holders), is_kept
 
-    def may(self, *actions: RbacAction) -> list[Grant]:
+    def allowing(self, *actions: RbacAction) -> list[Grant]:
         """List the grants that allow any of *actions* to any of the subjects."""
-        return [grant for holder in self._holders for grant in holder.may(*actions) if self._is_kept(grant)]
+        return [grant for holder in self._holders for grant in holder.allowing(*actions) if self._is_kept(grant)]
 
     def approvals(self) -> list[tuple[Grant, ...]]:
         """List the pairs of grants that allow a single subject to approve a client certificate."""

@@ -92,8 +92,8 @@ class SelfGrantClosure:
 
     def _may(self, action: privileges.RbacAction) -> list[Grant]:
         """List the grants that allow *action*, except those that allow everything, where there is nothing to gain."""
-        everything = self.holder.may(*privileges.EVERYTHING.actions)
-        return [grant for grant in self.holder.may(action) if grant not in everything]
+        everything = self.holder.allowing(*privileges.EVERYTHING.actions)
+        return [grant for grant in self.holder.allowing(action) if grant not in everything]
 
     def _new_bindings(self, kind: str, needed: Iterable[Grant]) -> Iterator[tuple[BindingScope, Grant]]:
         """Yield the scopes in which the subject can bind a role of *kind* while the *needed* grants apply.

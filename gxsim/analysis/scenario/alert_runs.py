@@ -16,7 +16,7 @@ from gxsim.kube.state import PENDING
 from gxsim.model.base.notes import ASSUMED, LEFT_OUT, NO_EFFECT, Note
 from gxsim.model.prometheus.prometheus import MonitoringSetup
 from gxsim.model.spec.fault import Fault
-from gxsim.monitoring.alertmanager.time_intervals import clock_notes as notes_on_clock
+from gxsim.monitoring.alertmanager.time_intervals import clock_notes
 from gxsim.monitoring.base.run import MonitoredRun
 from gxsim.monitoring.config.monitoring_setup import monitoring_setup
 from gxsim.monitoring.diagnosis.known_metrics import rule_assumptions
@@ -61,7 +61,7 @@ class AlertRuns:
             raise error
 
     @cached_property
-    def calm(self) -> AlertBaseline:
+    def baseline(self) -> AlertBaseline:
         """The alerts of the run without faults."""
         return AlertBaseline(MonitoringObservation(self.run(()), self.setup))
 
@@ -72,7 +72,7 @@ class AlertRuns:
     def outcomes(self, run: MonitoredRun) -> list[FailureOutcome]:
         """Return which alerts fired for each failure in *run*."""
         return (
-            self.calm.outcomes(MonitoringObservation(run, self.setup), self._replay_earlier_faults)
+            self.baseline.outcomes(MonitoringObservation(run, self.setup), self._replay_earlier_faults)
             if run.timeline.fault_events
             else []
         )
@@ -81,7 +81,7 @@ class AlertRuns:
         """Return the Prometheus instances with rules that run neither in *run* nor in the baseline."""
         with_rules, baseline = (
             [prometheus for prometheus in self.setup.prometheuses if prometheus.groups],
-            self.calm.watch.run,
+            self.baseline.watch.run,
         )
         absent = [
             prometheus
@@ -107,19 +107,19 @@ class AlertRuns:
             faults = self.start.case.scenario.faults
             named = (replace(fault, name=fault_name(fault, index)) for index, fault in enumerate(faults))
             earlier = [fault for fault in named if fault.at_s < time_s]
-            self._replays[time_s] = self.calm.replays(MonitoringObservation(self.run(earlier), self.setup))
+            self._replays[time_s] = self.baseline.replays(MonitoringObservation(self.run(earlier), self.setup))
         return self._replays.get(time_s)
 
     @property
     def notes(self) -> list[Note]:
         """The notes on the monitoring configuration and on the series that its rules read."""
-        scrape_notes = (note for replica in self.calm.watch.replicas for note in replica.scraped.notes)
-        clock_notes = notes_on_clock(self.start.case, self.setup.prometheuses)
-        return [*self.setup.notes, *scrape_notes, *clock_notes, *self._metric_notes()]
+        scrape_notes = (note for replica in self.baseline.watch.replicas for note in replica.scraped.notes)
+        time_interval_notes = clock_notes(self.start.case, self.setup.prometheuses)
+        return [*self.setup.notes, *scrape_notes, *time_interval_notes, *self._metric_notes()]
 
     def _metric_notes(self) -> Iterator[Note]:
         """Yield one note per assumption behind the metrics that the rules read."""
-        watch, metrics = self.calm.watch, dict[str, dict[str, None]]()
+        watch, metrics = self.baseline.watch, dict[str, dict[str, None]]()
         for rule in watch.rules:
             for replica in watch.replicas_evaluating(rule)[:1]:
                 for metric, reason in rule_assumptions(replica, rule):
@@ -129,7 +129,7 @@ class AlertRuns:
 
     def __getstate__(self) -> dict[str, Any]:
         """Leave out the baseline. A worker can rerun it faster than it can receive its series."""
-        return {name: value for name, value in vars(self).items() if name != "calm"}
+        return {name: value for name, value in vars(self).items() if name != "baseline"}
 
 
 def _explain_missing_rules(setup: MonitoringSetup) -> Iterator[str]:

@@ -62,7 +62,7 @@ class PanelData(NamedTuple):
 
 
 class Dashboards(NamedTuple):
-    """The panels of each dashboard, sampled at *times_s*. *downtimes_s* are the intervals in which no Prometheus ran."""
+    """The panels of each dashboard, sampled at *times_s*. No Prometheus ran during the intervals *downtimes_s*."""
 
     graphs: list[tuple[Dashboard, list[PanelData]]]
     times_s: Floats

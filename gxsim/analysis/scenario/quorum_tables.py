@@ -58,7 +58,8 @@ CONSENSUS_GROUPS = TableSchema(
 )
 QUORUM_SUBSETS = TableSchema(
     "quorum_subsets",
-    f"Quorum after each combination of member or node failures, in groups of up to {MAX_SUBSET_MEMBERS} members or nodes",
+    "Quorum after each combination of member or node failures, "
+    f"in groups of up to {MAX_SUBSET_MEMBERS} members or nodes",
     (
         GROUP,
         Column("losing", str, "What fails: members or nodes"),

@@ -29,8 +29,7 @@ from gxsim.model.spec.users import HealthCheck, Population
 from gxsim.simulation.dependencies.build import get_graph
 from gxsim.simulation.dependencies.derived_paths import CallGraph
 from gxsim.simulation.dependencies.entry_points import EXPOSED, UNCALLED, EntryPoint, EntryPointFinder
-from gxsim.traffic.denied_paths import DeniedPath
-from gxsim.traffic.denied_paths import find_denied_paths as refused_shares
+from gxsim.traffic.denied_paths import DeniedPath, find_denied_paths
 from gxsim.util.units import counted, human_duration, listed
 
 # These defaults are assumptions.
@@ -343,7 +342,7 @@ def complete_ignoring_policies(case: Case) -> Case:
     return replace(complete_request_model(unrestricted), cluster=case.cluster)
 
 
-def find_denied_paths(case: Case, state: ClusterState, names: Container[str] | None) -> list[DeniedPath]:
+def evaluate_path_denials(case: Case, state: ClusterState, names: Container[str] | None) -> list[DeniedPath]:
     """Return the share of requests that NetworkPolicies deny in *state*, for the paths in *names* (None for all).
 
     *case* comes from ``complete_ignoring_policies``, and may predate a change that *state* includes. Raise
@@ -352,4 +351,4 @@ def find_denied_paths(case: Case, state: ClusterState, names: Container[str] | N
     with case.located():
         for path, problem in find_run_problems(case.model, state.cluster, ["traffic"]):
             raise ScenarioError(dotted_path(path), problem)
-        return refused_shares(state, case.model, names)
+        return find_denied_paths(state, case.model, names)

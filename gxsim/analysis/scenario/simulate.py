@@ -226,7 +226,7 @@ def _add_alert_tables(
     )
 
     runs = AlertRuns(start, case.scenario.horizon_s)
-    alerting = alert_tables(runs.calm, runs.outcomes(build_monitored_run(case, tables, results)))
+    alerting = alert_tables(runs.baseline, runs.outcomes(build_monitored_run(case, tables, results)))
     notes = (*results.notes, *attribution_notes(tables_by_name(*alerting)["alerts"]), *runs.notes)
     return replace(results, tables=(*results.tables, *alerting), notes=notes)
 

@@ -5,8 +5,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from gxsim.analysis.binpacking.kinds import FailureTolerance
-from gxsim.loader.nodes.prices import checked_price
-from gxsim.loader.nodes.prices import monthly_cost as per_month
+from gxsim.loader.nodes.prices import checked_price, monthly_cost
 from gxsim.model.base.table import Column, TableSchema
 from gxsim.model.k8s.node import Node
 from gxsim.util.units import counted, listed
@@ -50,7 +49,7 @@ def format_mix(rows: Rows) -> str:
     return f"{text} ({', '.join(zone_counts)})" if zone_counts else text
 
 
-def monthly_cost(rows: Rows) -> float | None:
+def total_monthly_cost(rows: Rows) -> float | None:
     """Return the monthly cost of *rows* of the ``mixes`` table, or None if a price is missing or currencies differ."""
     if any(row["cost_per_month"] is None for row in rows) or len({row["currency"] for row in rows}) > 1:
         return None
@@ -65,7 +64,7 @@ def build_resilience_row(
     *added* and *removed* are rows of the ``mixes`` table, and *cells* are further cells of the row.
     """
     prices, sign, changed = [*map(checked_price, nodes)], -1 if removed else 1, added or removed
-    total, change = per_month(prices), monthly_cost(changed)
+    total, change = monthly_cost(prices), total_monthly_cost(changed)
     currencies = [row["currency"] for row in changed if change is not None]
     currencies += [price.currency for price in prices if price and total is not None]
     return build_unreachable_row(survive, "") | {

@@ -1,6 +1,6 @@
 """Anonymise a snapshot, so that it can be shared and still gives the same results.
 
-Only the fields listed in ``describe_kept_fields`` survive, so a field that a later Kubernetes adds is dropped by default. The
+Only the fields listed in ``kept_fields`` survive, so a field that a later Kubernetes adds is dropped by default. The
 actions in ``values`` mark the private words in those fields, and ``replacement`` then assigns their pseudonyms.
 """
 
@@ -198,7 +198,7 @@ def _is_builtin_group(group: str) -> bool:
 
 
 def _apply_action(value: Any, action: str, context: Context) -> Any:
-    """Anonymise *value* recursively according to *action*, which is written as in ``describe_kept_fields``."""
+    """Anonymise *value* recursively according to *action*, which is written as in ``kept_fields``."""
     if value is None:
         return None
     if not action:

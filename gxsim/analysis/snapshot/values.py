@@ -1,6 +1,6 @@
 """The actions that anonymise field values, one per kind of value.
 
-An action takes the value and a ``Context``, and returns what is kept, or None to drop the field. ``describe_kept_fields`` refers
+An action takes the value and a ``Context``, and returns what is kept, or None to drop the field. ``kept_fields`` refers
 to actions by their function names, which is why they are named after the kind of value.
 """
 

@@ -35,11 +35,10 @@ from gxsim.loader.reading import ParsedInput, read_paths, with_referenced_files
 from gxsim.loader.scenario.inputs import Input
 from gxsim.loader.scenario.kinds import API_VERSION, attribute_errors_to
 from gxsim.model.base.notes import ASSUMED, Note
-from gxsim.model.spec.study import KIND, Study
-from gxsim.model.spec.study import MAX_RUNS as MOST_RUNS
+from gxsim.model.spec.study import KIND, MAX_RUNS, Study
 from gxsim.util.shell_command import command_words
 
-MAX_RUNS = 320  # default limit per point if a precision is set
+DEFAULT_MAX_RUNS_PER_POINT = 320  # default limit per point if a precision is set
 ASSUMED_FILE = "assumptions.yaml"
 
 
@@ -88,7 +87,7 @@ class StudyPlan:
 
     @property
     def max_runs(self) -> int:
-        return max(self.runs, self.study.max_runs or MAX_RUNS)
+        return max(self.runs, self.study.max_runs or DEFAULT_MAX_RUNS_PER_POINT)
 
     @property
     def left_out(self) -> frozenset[str]:
@@ -174,9 +173,9 @@ def build_plan(
     measures = study_file.read_metrics(study, document, defaults)
     with study_file.at_field(document, "precision"):
         precision = None if study.precision is None else Precision.parse(study.precision, measures[0].unit)
-    runs = max(runs or study.runs, min(MIN_RUNS, study.max_runs or MAX_RUNS) if precision else 1)
-    if (points := max_point_count(study, dimensions)) * runs > MOST_RUNS:
-        problem = f"{points:,} points with {runs:,} runs each exceed the limit of {MOST_RUNS:,} runs"
+    runs = max(runs or study.runs, min(MIN_RUNS, study.max_runs or DEFAULT_MAX_RUNS_PER_POINT) if precision else 1)
+    if (points := max_point_count(study, dimensions)) * runs > MAX_RUNS:
+        problem = f"{points:,} points with {runs:,} runs each exceed the limit of {MAX_RUNS:,} runs"
         raise document.error(("spec", "axes"), f"{problem}; use fewer values or runs, or sample with design: morris")
     yearly = availability(baseline.case) if any(measure.is_yearly for measure in measures) else None
     start = yearly.beginning.with_notes(notes) if yearly else baseline.beginning

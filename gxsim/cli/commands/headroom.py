@@ -83,7 +83,7 @@ def headroom(
         )
     answer = headroom_answer(result, view.namespace, by_domain=bool(by), buys=bool(buy))
     if podspec or mix or tenant:
-        answer = replace(answer, of_all_namespaces="")
+        answer = replace(answer, cluster_wide_parts="")
     if any(edits.given.values()):  # size does not take the change options
         answer = replace(answer, next_command=())
     show_answer(answer, view)

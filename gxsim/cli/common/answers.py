@@ -33,11 +33,11 @@ def show_answer(answer: Answer, view: View) -> None:
 def _show_report(answer: Answer, view: View, row_filter: NamespaceFilter | None) -> None:
     if row_filter:
         answer = _filter_answer(answer, row_filter)
-    namespace = view.namespace if answer.of_all_namespaces or answer.is_of_namespace else ""
+    namespace = view.namespace if answer.cluster_wide_parts or answer.is_namespace_filtered else ""
     width = get_terminal_size((DEFAULT_WIDTH, SCREEN_LINES)).columns
     if view.quiet:
         echo_text(line_text(verdict_lines(answer, sys.maxsize)[0], colour=use_colour()) + "\n")
-        if row_filter and not answer.of_all_namespaces:
+        if row_filter and not answer.cluster_wide_parts:
             echo(_cluster_wide_caveat(answer, row_filter), err=True)
         _warn_about_input(answer)
     elif view.output == Format.markdown:
@@ -76,13 +76,13 @@ def _filter_answer(answer: Answer, row_filter: NamespaceFilter) -> Answer:
 
 
 def _namespace_filter(answer: Answer, view: View) -> NamespaceFilter | None:
-    if not view.namespace or answer.is_of_namespace or answer.beginning is None:
+    if not view.namespace or answer.is_namespace_filtered or answer.beginning is None:
         return None
     namespaces = answer.beginning.namespaces.union(answer.new_namespaces)
     if problem := unknown_namespace(view.namespace, namespaces):
         raise ScenarioError("-n", problem)
     others = () if answer.has_own_rows else namespaces - {view.namespace}
-    return NamespaceFilter(view.namespace, others, answer.whole_tables, answer.other_names)
+    return NamespaceFilter(view.namespace, others, answer.unfiltered_tables, answer.other_names)
 
 
 def namespace_caveat(namespace: str, cluster_wide_parts: str) -> str:
@@ -92,8 +92,8 @@ def namespace_caveat(namespace: str, cluster_wide_parts: str) -> str:
 
 def _cluster_wide_caveat(answer: Answer, row_filter: NamespaceFilter) -> str:
     """Return the caveat that says which parts of *answer* ``-n`` does not filter."""
-    if answer.of_all_namespaces:
-        return namespace_caveat(row_filter.namespace, answer.of_all_namespaces)
+    if answer.cluster_wide_parts:
+        return namespace_caveat(row_filter.namespace, answer.cluster_wide_parts)
     return f"The verdict is cluster-wide; -n {row_filter.namespace} only filters rows."
 
 

@@ -133,7 +133,7 @@ class Plugin(ABC):
     @abstractmethod
     def __init__(self, handle: Handle): ...
 
-    def forget(self) -> None:  # noqa: B027  most plugins keep nothing  # Most plugins cache nothing.
+    def forget(self) -> None:  # noqa: B027  # Most plugins cache nothing.
         """Drop cached data that depends on node properties, because the nodes changed."""
 
 

@@ -227,20 +227,20 @@ class Event(NamedTuple):
         return self.reason in RETRY_REASONS
 
 
-def append_event(events: list[Event], tries: dict[tuple, int], event: Event) -> None:
+def append_event(events: list[Event], retry_rows: dict[tuple, int], event: Event) -> None:
     """Append *event* to *events*, or increment the count of an identical earlier retry Event.
 
     *retry_rows* maps the identity of each retry Event to its index in *events*.
     """
     key = event[1:5]
-    if event.repeats and key in tries:
-        before = events[tries[key]]
-        events[tries[key]] = before._replace(
+    if event.repeats and key in retry_rows:
+        before = events[retry_rows[key]]
+        events[retry_rows[key]] = before._replace(
             count=before.count + event.count, last_s=event.last_s or event.time_s, fit_error=event.fit_error
         )
         return
     if event.repeats:
-        tries[key] = len(events)
+        retry_rows[key] = len(events)
     events.append(event)
 
 

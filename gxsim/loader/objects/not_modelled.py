@@ -1,4 +1,7 @@
-"""Report the fields of supported kinds that gxsim does not simulate. Pod spec fields are in ``pod_fields``."""
+"""Report the fields of supported kinds that gxsim does not simulate.
+
+Pod spec fields are in ``unmodelled_pod_fields``.
+"""
 
 from collections.abc import Iterator, Mapping
 from typing import Any

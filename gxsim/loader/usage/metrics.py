@@ -131,7 +131,7 @@ def with_metrics(cluster: Cluster, documents: Sequence[Document], flaws: Problem
     flaws.notes += _notes_on_hosts(cluster, running, measured)
     p95 = _entries(_merge_complete(sampled.p95, {}), source)
     return replace(
-        cluster, measured=replace(measured, containers=containers, p95=p95, most_memory=sampled.max_memory_bytes)
+        cluster, measured=replace(measured, containers=containers, p95=p95, max_memory_bytes=sampled.max_memory_bytes)
     )
 
 

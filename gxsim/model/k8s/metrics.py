@@ -53,4 +53,4 @@ class MeasuredUsage:
     hosts: Mapping[str, HostUsage] = field(default_factory=dict)
     containers: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
     p95: Mapping[str, Usage] = field(default_factory=dict)
-    most_memory: Mapping[str, int] = field(default_factory=dict)
+    max_memory_bytes: Mapping[str, int] = field(default_factory=dict)

@@ -403,14 +403,14 @@ class _AlertmanagerCluster:
                     self._run.cached(notification_dependencies, pod, integration),
                     key=lambda dependency: self._is_met(dependency.met, delay),
                 )
-                reasons.append(
-                    f"{describe_alertmanager(self._run, pod)} {unmet.explain_failure(self._run, self._run.time_s(delay.at_ms))}"
-                )
+                failure = unmet.explain_failure(self._run, self._run.time_s(delay.at_ms))
+                reasons.append(f"{describe_alertmanager(self._run, pod)} {failure}")
                 is_unknown |= unmet.is_unknown
             elif delay.cause is DelayCause.PROCESS_ENDED:
                 pod, time_s = self._pods[delay.process], self._run.time_s(delay.process.end_ms + 1)
                 reasons.append(
-                    f"{describe_alertmanager(self._run, pod)} {describe_pod_state(self._run, pod, time_s)} before sending the notification"
+                    f"{describe_alertmanager(self._run, pod)} {describe_pod_state(self._run, pod, time_s)} "
+                    "before sending the notification"
                 )
             else:
                 reasons.append(_describe_delay(delay, route))

@@ -76,7 +76,7 @@ class Exporter:
     metrics: Mapping[str, MetricFunction]
     answers: Callable[[MonitoredRun, ScrapeEndpoint], Signal] | None = None
     not_simulated: Mapping[str, str] = field(default_factory=dict)
-    in_part: Mapping[str, str] = field(default_factory=dict)
+    partly_simulated: Mapping[str, str] = field(default_factory=dict)
     assumptions: Mapping[str, str] = field(default_factory=dict)
     with_timestamps: tuple[str, ...] = ()
 

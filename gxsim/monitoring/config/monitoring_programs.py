@@ -153,7 +153,10 @@ def resolve_owned_program(
             NO_EFFECT, describe_document(owner), f"it {NO_REPLICAS}", owner.at(("spec", "replicas")), first=True
         )
     elif program is None:
-        reason = f"its StatefulSet {_statefulset_name(owner)} is not in the input (a snapshot includes it); it is {ASSUMED_ALWAYS_UP}"
+        reason = (
+            f"its StatefulSet {_statefulset_name(owner)} is not in the input (a snapshot includes it); "
+            f"it is {ASSUMED_ALWAYS_UP}"
+        )
         objects.note(ASSUMED, describe_document(owner), reason, owner.source, first=True)
     return program
 

@@ -19,12 +19,12 @@ _KUBERNETES, _DISCOVERY = "kubernetes_sd_configs", "_sd_configs"
 # The fields of GlobalConfig and ScrapeConfig in prometheus config/config.go, and of HTTPClientConfig in
 # prometheus/common config/http_config.go.
 _LIMITS = "body_size_limit sample_limit target_limit label_limit label_name_length_limit label_value_length_limit"
-_SHARED_FIELDS = f"""{_LIMITS} scrape_interval scrape_timeout scrape_protocols scrape_failure_log_file keep_dropped_targets
-    metric_name_validation_scheme metric_name_escaping_scheme scrape_native_histograms extra_scrape_metrics
-    always_scrape_classic_histograms convert_classic_histograms_to_nhcb"""
+_SHARED_FIELDS = f"""{_LIMITS} scrape_interval scrape_timeout scrape_protocols scrape_failure_log_file
+    keep_dropped_targets metric_name_validation_scheme metric_name_escaping_scheme scrape_native_histograms
+    extra_scrape_metrics always_scrape_classic_histograms convert_classic_histograms_to_nhcb"""
 _GLOBAL_FIELDS = f"{_SHARED_FIELDS} evaluation_interval rule_query_offset query_log_file external_labels".split()
-_JOB_FIELDS = f"""{_SHARED_FIELDS} job_name honor_labels honor_timestamps track_timestamps_staleness params metrics_path scheme
-    fallback_scrape_protocol scrape_classic_histograms enable_compression native_histogram_bucket_limit
+_JOB_FIELDS = f"""{_SHARED_FIELDS} job_name honor_labels honor_timestamps track_timestamps_staleness params metrics_path
+    scheme fallback_scrape_protocol scrape_classic_histograms enable_compression native_histogram_bucket_limit
     native_histogram_min_bucket_factor static_configs {_KUBERNETES} relabel_configs metric_relabel_configs basic_auth
     authorization oauth2 bearer_token bearer_token_file tls_config follow_redirects enable_http2 proxy_url no_proxy
     proxy_from_environment proxy_connect_header http_headers""".split()

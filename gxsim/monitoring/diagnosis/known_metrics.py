@@ -146,7 +146,11 @@ def _misspelling_hint(replica: PrometheusReplica, name: str) -> str:
 def _explain_partial_metric(replica: PrometheusReplica, selector: VectorSelector) -> str:
     """Describe the limits of a partly simulated metric if *selector* asks for more, or return ""."""
     exporters = (exporter for target in matching_targets(replica, selector) for exporter in target.exporters)
-    if not (part := next(filter(None, (_lookup_glob(exporter.in_part, selector.name) for exporter in exporters)), "")):
+    if not (
+        part := next(
+            filter(None, (_lookup_glob(exporter.partly_simulated, selector.name) for exporter in exporters)), ""
+        )
+    ):
         return ""
     store = replica.scraped.store
     known = {name for series in store.series_named(selector.name) for name, _ in series.labels}

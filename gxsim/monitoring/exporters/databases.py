@@ -118,7 +118,7 @@ def _call_counter(share: Callable[[Station | None], float | None]) -> ServerValu
 
 
 class MetricGroup(NamedTuple):
-    """Server *metrics* with the input that they *require* and the *assumption* that they rest on."""
+    """Server *metrics* with the input that each *requires* and the *assumption* that they rest on."""
 
     requires: str
     assumption: str
@@ -210,7 +210,7 @@ def _build_exporter(database: DatabaseEngine) -> Exporter:
             **{name: _single_series_metric(database, group.metrics[name]) for name, group in groups.items()},
         },
         not_simulated=database.not_simulated,
-        in_part={
+        partly_simulated={
             up: "it requires the exporter's database address and has no labels",
             **{name: f"it requires {group.requires} and has no labels" for name, group in groups.items()},
         },

@@ -221,7 +221,7 @@ def _role_exporter(
         serves=_serves(role),
         metrics={name: metric(value) for name, value in values.items()},
         not_simulated=not_simulated,
-        in_part={"ledger_transaction_count": "its only label is channel"},
+        partly_simulated={"ledger_transaction_count": "its only label is channel"},
         assumptions={name: flow_assumption for name in values if "consensus" not in name or "block" in name},
     )
 
@@ -245,7 +245,7 @@ LEDGER_EXPORTERS = (
             "gossip_comm_messages_received": "the recipient of each gossip message",
             "gossip_[!c]*": "gossip internals",
         },
-        in_part={"*gossip_*": "it has no labels"},
+        partly_simulated={"*gossip_*": "it has no labels"},
         assumptions={
             "*gossip_*": (
                 "all running peers of a channel reach each other and forward each message once, with the intervals "

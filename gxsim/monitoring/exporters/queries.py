@@ -69,7 +69,7 @@ QUERY_METRICS = Exporter(
     serves=HTTP_METRICS.serves,
     metrics={f"{DURATION}_sum": _tally_counter(TRAVEL, WAIT, SERVICE), f"{DURATION}_count": _tally_counter(VISITS)},
     not_simulated=dict.fromkeys((DURATION, f"{DURATION}_bucket"), "query latency quantiles"),
-    in_part={f"{DURATION}_*": "it requires `dataPlane: [traffic]`, and its only label is service"},
+    partly_simulated={f"{DURATION}_*": "it requires `dataPlane: [traffic]`, and its only label is service"},
     assumptions={
         f"{DURATION}_*": (
             "a query is a simulated database call, timed from getting a connection until the database finishes; a "

@@ -233,7 +233,7 @@ REPLICATION_METRICS = Exporter(
         "pg_replication_slots_[sw]*": "replication slot positions and states",
         "pg_stat_replication_*": "the WAL positions of standbys",
     },
-    in_part={
+    partly_simulated={
         "pg_replication_slots_active": "it requires a store with `replicas` and slots, and its only label is slot_name",
         "pg_replication_slots_*": (
             "it requires a store with `replicas`, slots and a `growth` named WAL, and its only label is slot_name"

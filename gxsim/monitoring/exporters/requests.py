@@ -71,7 +71,7 @@ HTTP_METRICS = Exporter(
         f"{DURATION}_sum": _latency_metric(lambda latency: [({}, latency.sum_s)]),
         f"{DURATION}_count": _latency_metric(lambda latency: [({}, latency.buckets[-1])]),
     },
-    in_part={
+    partly_simulated={
         "http_requests_total": "it has the labels service and status, which is 200 or 500",
         f"{DURATION}_*": (
             "it requires `dataPlane: [traffic]` and exists only for the first Service of each path, with the label "

@@ -41,7 +41,8 @@ _OTHER_FUNCTIONS = ("time", "pi", "timestamp", "absent", "absent_over_time", *_Q
 _SERIES_CREATING_FUNCTIONS = ("vector", "absent", "absent_over_time")
 _RENAMED = {"holt_winters": "double_exponential_smoothing", "double_exponential_smoothing": "holt_winters"}
 _MAX_SUBQUERY_STEPS = 50_000_000  # --query.max-samples, in prometheus/docs/command-line/prometheus.md
-_HISTOGRAM_HANDLING = {  # As in prometheus/promql/engine.go and functions.go. Other operations reject native histograms.
+# As in prometheus/promql/engine.go and functions.go. Other operations reject native histograms.
+_HISTOGRAM_HANDLING = {
     **dict.fromkeys(
         ("min", "max", "stddev", "stdvar", "quantile", "topk", "bottomk", *FLOAT_ONLY_FUNCTIONS), HistogramHandling.DROP
     ),

@@ -69,7 +69,8 @@ class RangeSelector:
     range_ms: int
 
     def __str__(self) -> str:
-        return f"{_format_matchers(self.selector)}[{format_promql_duration(self.range_ms)}]{_format_modifiers(self.selector)}"
+        window = format_promql_duration(self.range_ms)
+        return f"{_format_matchers(self.selector)}[{window}]{_format_modifiers(self.selector)}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,7 +89,8 @@ class Subquery:
             isinstance(inner, VectorSelector) and not _format_modifiers(inner)
         )
         step = format_promql_duration(self.step_ms) if self.step_ms else ""
-        return f"{inner if is_plain else f'({inner})'}[{format_promql_duration(self.range_ms)}:{step}]{_format_modifiers(self)}"
+        window = format_promql_duration(self.range_ms)
+        return f"{inner if is_plain else f'({inner})'}[{window}:{step}]{_format_modifiers(self)}"
 
 
 @dataclass(frozen=True, slots=True)

@@ -222,7 +222,10 @@ class _RuleEvaluator:
                 self._outcomes[scheduled] = self._evaluate(scheduled)
             if all(map(_are_equal, before, map(self._outcomes.get, cycle))):
                 return
-        problem = f"gxsim evaluates a rule that reads its own series for at most {MAX_FIXPOINT_ROUNDS} consecutive evaluations"
+        problem = (
+            "gxsim evaluates a rule that reads its own series "
+            f"for at most {MAX_FIXPOINT_ROUNDS} consecutive evaluations"
+        )
         for scheduled in cycle:
             self._outcomes[scheduled], self._rejections[scheduled.rule] = None, NotSupported(problem)
 

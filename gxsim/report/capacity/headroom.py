@@ -161,7 +161,8 @@ def requests_grid(result: Headroom) -> Grid:
             workload["workload"],
             str(workload["pods"]),
             f"{human_cpu(reference_usage(workload, 'cpu_milli'))} of {human_cpu(workload['requests_cpu_milli'])}",
-            f"{human_bytes(reference_usage(workload, 'memory_bytes'))} of {human_bytes(workload['requests_memory_bytes'])}",
+            f"{human_bytes(reference_usage(workload, 'memory_bytes'))} "
+            f"of {human_bytes(workload['requests_memory_bytes'])}",
             _advice_cell(workload),
             workload["source"],
         )

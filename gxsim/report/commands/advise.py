@@ -56,7 +56,7 @@ def advise_answer(result: Improvements, *, input_options: Sequence[str] = ()) ->
         main_table=GAINS.name,
         beginning=result.beginning,
         about=ABOUT_LOSSES,
-        of_all_namespaces="headroom, nodes and side effects",
+        cluster_wide_parts="headroom, nodes and side effects",
         has_own_rows=True,
     )
 

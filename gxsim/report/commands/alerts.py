@@ -64,7 +64,7 @@ def alerts_answer(result: Alerting) -> Answer:
         main_table=FAILURES.name if result.kinds else ALERTS.name,
         beginning=result.beginning,
         about=(ABOUT_NODE_FAILURE, ABOUT_CONTROL_PLANE, *ABOUT_OUTAGES),
-        is_of_namespace=bool(result.kinds),
+        is_namespace_filtered=bool(result.kinds),
     )
 
 

@@ -76,7 +76,7 @@ def availability_answer(result: Availability) -> Answer:
         beginning=result.beginning,
         about=(*ABOUT_OUTAGES, ABOUT_NODE_FAILURE),
         reports_baseline=True,
-        is_of_namespace=True,
+        is_namespace_filtered=True,
     )
 
 

@@ -66,7 +66,7 @@ def check_answer(checked: CheckResult) -> Answer:
         main_table="findings",
         beginning=checked.beginning.filter_by_namespace(checked.namespace),
         reports_baseline=True,
-        is_of_namespace=True,
+        is_namespace_filtered=True,
     )
 
 

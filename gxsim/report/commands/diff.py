@@ -71,8 +71,8 @@ def diff_answer(review: DiffResult, namespace: str = "", *, is_complete: bool = 
         main_table="moves",
         beginning=_relevant_input(review),
         reports_baseline=not review.has_effect,
-        of_all_namespaces="node metrics",
-        whole_tables=[CHANGES_TABLE, review.connection_changes.name],
+        cluster_wide_parts="node metrics",
+        unfiltered_tables=[CHANGES_TABLE, review.connection_changes.name],
         new_namespaces=review.namespaces,
     )
 

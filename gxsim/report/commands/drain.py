@@ -109,8 +109,8 @@ def _answer(
         caveats=[*_caveats(plan), *advice_caveats(advice)],
         details=lambda: [*detail_grids(plan), *advice_grids(advice)],
         beginning=plan.beginning,
-        of_all_namespaces="blockers, side effects, times and quorums",
-        whole_tables=("impacts", "obstacles", "upgrade_quorums"),
+        cluster_wide_parts="blockers, side effects, times and quorums",
+        unfiltered_tables=("impacts", "obstacles", "upgrade_quorums"),
         **fields,
     )
 

@@ -48,7 +48,7 @@ def _scheduling_answer(result: Explained) -> Answer:
         else [Fix("Add a node that the pod fits, or relax its requests or scheduling rules.")],
         details=lambda: [_scores_grid(nodes, plugins)],
         document=lambda: tables_document("ExplainResult", result.tables.values(), pod=result.pod, chosen=result.chosen),
-        is_of_namespace=True,
+        is_namespace_filtered=True,
         reports_baseline=True,
         beginning=result.beginning,
     )
@@ -138,7 +138,7 @@ def _failure_answer(result: ExplainedFailure) -> Answer:
         document=lambda: tables_document("ExplainResult", result.tables.values(), **fields),
         beginning=result.beginning,
         about=ABOUT_OUTAGES,
-        is_of_namespace=True,
+        is_namespace_filtered=True,
     )
 
 

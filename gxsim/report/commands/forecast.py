@@ -63,7 +63,7 @@ def forecast_answer(result: StorageForecast, first_day: date | None = None) -> A
         details=lambda: [_hpa_caps_grid(growth, first_day), *storage.details()],
         main_table=MONTHS.name,
         about=storage.about if has_storage else (),
-        of_all_namespaces=f"pod capacity, {storage.of_all_namespaces}",
+        cluster_wide_parts=f"pod capacity, {storage.cluster_wide_parts}",
     )
     if not has_storage or (storage.verdict or Verdict.OK) <= max(_growth_verdict(growth), Verdict.UNKNOWN):
         return answer
@@ -94,7 +94,7 @@ def _storage_answer(result: StorageForecast, start: date | None) -> Answer:
         document=lambda: forecast_document(result) | tables_document("ForecastResult", result.tables.values()),
         beginning=result.beginning,
         about=(ABOUT_ETCD,),
-        of_all_namespaces="node disks, etcd and documented values",
+        cluster_wide_parts="node disks, etcd and documented values",
         has_own_rows=True,
     )
 
@@ -166,7 +166,8 @@ def _impact(result: StorageForecast, index: int) -> Cell:
 def _storage_facts(result: StorageForecast, start: date | None) -> Iterator[str]:
     if limit := result.image_limit:
         when = f"starts {_when(limit.days, start)}" if limit.days else "is due now"
-        yield f"Image garbage collection on {limit.node} {when} and can free {format_decimal_bytes(limit.unused.bytes)}."
+        reclaimable = format_decimal_bytes(limit.unused.bytes)
+        yield f"Image garbage collection on {limit.node} {when} and can free {reclaimable}."
     days = [
         (standby.disk_days[P50] if standby.node else standby.claim_days[P50], standby)
         for standby in result.lost_standbys

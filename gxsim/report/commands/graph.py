@@ -50,7 +50,7 @@ def graph_answer(result: GraphAnswer) -> Answer:
         beginning=result.beginning,
         about=(ABOUT_SERVICES,),
         reports_baseline=True,
-        is_of_namespace=True,
+        is_namespace_filtered=True,
     )
 
 

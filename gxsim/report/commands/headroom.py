@@ -84,7 +84,7 @@ def headroom_answer(result: Headroom, namespace: str = "", *, by_domain: bool = 
         document=lambda: tables_document("HeadroomResult", result.tables.values(), increment=result.name),
         beginning=result.beginning,
         about=(ABOUT_USAGE,),
-        of_all_namespaces="nodes, node failures and the peak",
+        cluster_wide_parts="nodes, node failures and the peak",
     )
 
 

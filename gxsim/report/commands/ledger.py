@@ -72,7 +72,7 @@ def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
         main_table="ledger_latency",
         beginning=run.beginning,
         about=(ABOUT_SERVICES,),
-        of_all_namespaces="the latency and capacity of shared channels",
+        cluster_wide_parts="the latency and capacity of shared channels",
         has_own_rows=True,
     )
 

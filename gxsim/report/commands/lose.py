@@ -71,7 +71,7 @@ def lose_answer(
         main_table="services",
         beginning=result.beginning,
         about=ABOUT_LOSSES,
-        is_of_namespace=True,
+        is_namespace_filtered=True,
     )
 
 
@@ -103,7 +103,7 @@ def immediate_impact_answer(impact: ImmediateImpact) -> Answer:
         ),
         main_table="services",
         beginning=impact.beginning,
-        is_of_namespace=True,
+        is_namespace_filtered=True,
     )
 
 

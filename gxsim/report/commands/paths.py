@@ -75,7 +75,7 @@ def paths_answer(result: PathsAnswer, *, command: Sequence[str] = ()) -> Answer:
         main_table="paths",
         beginning=result.beginning,
         about=(ABOUT_SERVICES, ABOUT_PATHS),
-        of_all_namespaces="request rates, capacity and utilisation",
+        cluster_wide_parts="request rates, capacity and utilisation",
         has_own_rows=True,
     )
 

@@ -37,7 +37,7 @@ def place_answer(placed: Placed, namespace: str = "") -> Answer:
         details=lambda: [pods_grid(placed), rejected_grid(placed), node_requests_grid(placed)],
         document=lambda: tables_document("PlaceResult", placed.tables.values()),
         main_table="placement",
-        of_all_namespaces="node totals",
+        cluster_wide_parts="node totals",
         reports_baseline=True,
         beginning=placed.beginning,
     )

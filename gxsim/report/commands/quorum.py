@@ -49,7 +49,7 @@ def quorum_answer(result: QuorumAnswer, *, members: bool = False) -> Answer:
         main_table="consensus_groups",
         beginning=result.beginning,
         reports_baseline=True,
-        of_all_namespaces="node groups and the control plane",
+        cluster_wide_parts="node groups and the control plane",
         has_own_rows=True,
     )
 

@@ -38,7 +38,10 @@ ACTIONS = {ACCEPT: Cell("allows", "good"), DENY: Cell("denies", "bad")}
 def reach_answer(reach: ReachResult, *, table: str = "") -> Answer:
     """Report on whatever *reach* was asked. If *table* is given, the document need not contain the others."""
     answer = Answer(
-        document=lambda: _document(reach, table), beginning=reach.beginning, reports_baseline=True, is_of_namespace=True
+        document=lambda: _document(reach, table),
+        beginning=reach.beginning,
+        reports_baseline=True,
+        is_namespace_filtered=True,
     )
     if reach.expected is not None:
         return _report_expectations(answer, reach.expected)

@@ -64,9 +64,9 @@ def impact_answer(impact: Impact, *, command: Sequence[str] | None = None, with_
         beginning=result.beginning,
         about=about_run(result),
         reports_baseline=True,
-        of_all_namespaces="the timeline and the tables of nodes",
+        cluster_wide_parts="the timeline and the tables of nodes",
         other_names=impact.scope.excluded_names,
-        whole_tables=("impact", "expectations"),
+        unfiltered_tables=("impact", "expectations"),
     )
 
 

@@ -10,7 +10,7 @@ import numpy as np
 from gxsim.analysis.core.verdict import Verdict, derive_verdict
 from gxsim.analysis.size.feasibility import Shortage, enumerate_failures
 from gxsim.analysis.size.limit import RESOURCE, RULE, requested_shares, surviving_nodes
-from gxsim.analysis.size.resilience_table import RESILIENCE, Rows, format_mix, monthly_cost
+from gxsim.analysis.size.resilience_table import RESILIENCE, Rows, format_mix, total_monthly_cost
 from gxsim.analysis.size.size import MIXES, PACKED, REMOVED, REMOVED_IF_PACKED, SCHEDULED, Sizing
 from gxsim.kube.scheduler.plugins.pod_topology_spread import PodTopologySpread
 from gxsim.kube.state import PENDING, ClusterState, pod_workload_key, pod_workload_kind
@@ -142,7 +142,7 @@ def _failures(result: Sizing) -> str:
 
 
 def _monthly_price(nodes: Rows) -> str:
-    cost = monthly_cost(nodes) if nodes else None
+    cost = total_monthly_cost(nodes) if nodes else None
     return "" if cost is None else f"{format_money(cost, nodes[0]['currency'])} a month"
 
 

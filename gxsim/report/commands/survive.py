@@ -72,7 +72,7 @@ def survive_answer(
         beginning=result.beginning,
         about=ABOUT_SURVIVAL,
         reports_baseline=bool(len(result.failing_before)),
-        of_all_namespaces="the control plane and node loads",
+        cluster_wide_parts="the control plane and node loads",
     )
 
 

@@ -46,7 +46,7 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
     answer = Answer(
         document=lambda: tables_document("WhatIfResult", result.tables.values(), verdict=str(review.verdict)),
         new_namespaces=result.review.namespaces,
-        of_all_namespaces="headroom, totals and nodes",
+        cluster_wide_parts="headroom, totals and nodes",
         beginning=beginning.with_notes(doubts),
     )
     if not len(result.steps):

@@ -99,11 +99,11 @@ class Answer:
     beginning: InputSummary | None = None
     about: Collection[str] = ()
     reports_baseline: bool = False
-    is_of_namespace: bool = False
-    of_all_namespaces: str = ""
+    is_namespace_filtered: bool = False
+    cluster_wide_parts: str = ""
     other_names: Collection[str] = ()
     has_own_rows: bool = False
-    whole_tables: Collection[str] = ()
+    unfiltered_tables: Collection[str] = ()
     new_namespaces: Collection[str] = ()
 
     @property

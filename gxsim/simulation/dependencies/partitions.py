@@ -60,7 +60,7 @@ class BlockedDependency(NamedTuple):
 
 
 class _SampledPeriod:
-    """The sample times from *begin_s* to *end_s*: every node failure or recovery, and the times in *more_s*."""
+    """The sample times from *begin_s* to *end_s*: every node failure or recovery, and *extra_times_s*."""
 
     def __init__(self, intrinsic: IntrinsicHealth, begin_s: float, end_s: float, extra_times_s: Sequence[NDArray]):
         self.own, self.end_s, timeline = intrinsic, end_s, intrinsic.timeline

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from gxsim.kube.kubelet.memory import MemoryStress as Stress
+from gxsim.kube.kubelet.memory import MemoryStress
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.timeline import LevelKey
 from gxsim.model.base.fields import spec
@@ -13,7 +13,7 @@ from gxsim.simulation.faults.targets import selects_pods
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class MemoryStress:
+class MemoryStressParameters:
     """The parameters, named as in Chaos Mesh."""
 
     size_bytes: float = spec(doc="Amount of memory to allocate, such as 512Mi")
@@ -26,7 +26,7 @@ class MemoryStress:
 def stress_memory(context: FaultContext, row: int) -> None:
     """Add memory load to the pod in *row*, again after each container start, or to the host of a node row."""
     fault, parameters, memory = context.fault, context.parameters, context.components.memory
-    stress = Stress(
+    stress = MemoryStress(
         begins_s=context.now,
         size_bytes=parameters.size_bytes,
         over_s=parameters.time_s,
@@ -54,7 +54,7 @@ def _level_key(fault: Fault) -> LevelKey:
 
 
 def check_oom_score_adj(
-    _: ClusterState, fault: Fault, parameters: MemoryStress, __: Sequence[int]
+    _: ClusterState, fault: Fault, parameters: MemoryStressParameters, __: Sequence[int]
 ) -> tuple[str, str] | None:
     """Return the offending field and the problem if oomScoreAdj is set for pod targets; else None."""
     if parameters.oom_score_adj is not None and selects_pods(fault.selector):
@@ -71,7 +71,7 @@ KINDS = (
         effect=FaultEffect.TAKES_SPACE,
         begins="{t}: memory fills up",
         ends="{t}: memory released",
-        parameters=MemoryStress,
+        parameters=MemoryStressParameters,
         check=check_oom_score_adj,
         begin=stress_memory,
         end=relieve_memory,

@@ -213,7 +213,8 @@ def _link_caveat(faults: Sequence[Degradation], model: Model, has_traffic: bool)
 
 
 def _bandwidth_caveat(_: Sequence[Degradation], model: Model, has_traffic: bool) -> str:
-    return f"A bandwidth limit affects only requests, each independently of the others.{'' if has_traffic else ENABLE_TRAFFIC_HINT}"
+    hint = "" if has_traffic else ENABLE_TRAFFIC_HINT
+    return f"A bandwidth limit affects only requests, each independently of the others.{hint}"
 
 
 def _slow_disk_caveat(_: Sequence[Degradation], model: Model, has_traffic: bool) -> str:

@@ -11,7 +11,7 @@ from gxsim.kube.state.timeline import Timeline
 from gxsim.model.base.table import Column, Table, TableSchema
 from gxsim.model.spec.model import Model
 from gxsim.simulation.dependencies.endpoints import ServiceSeries, running_series
-from gxsim.traffic.topology.pool_sizes import callers_by_step, connection_limit
+from gxsim.traffic.topology.pool_sizes import callers_by_step, step_connection_limit
 from gxsim.util.kernels.intervals import at
 
 CONNECTIONS = TableSchema(
@@ -70,7 +70,7 @@ def connection_pools(timeline: Timeline, model: Model) -> Iterator[PoolDemand]:
     state = timeline.state
     for step, callers in callers_by_step(model).items():
         station = model.find_station(step)
-        accepted = connection_limit(state, station, step) if station is not None and station.pool else None
+        accepted = step_connection_limit(state, station, step) if station is not None and station.pool else None
         if station is None or accepted is None:
             continue
         services = [service for service in state.cluster.services if service.key in (step, *callers)]

@@ -491,8 +491,8 @@ def _denial_masks(
 
 def _group_by_port(ports: Sequence[Sequence[Port]]) -> Iterator[tuple[Port, list[int]]]:
     """Yield each distinct port with the indices of the targets that use it."""
-    for port in dict.fromkeys(port for target_ports in ports for port in target_ports):
-        yield port, [column for column, target_ports in enumerate(ports) if port in target_ports]
+    for port in dict.fromkeys(port for port_list in ports for port in port_list):
+        yield port, [column for column, port_list in enumerate(ports) if port in port_list]
 
 
 def _most_permissive_verdict(

@@ -6,8 +6,7 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from gxsim.kube.datastores.connections import ConnectionLimit
-from gxsim.kube.datastores.connections import connection_limit as accepted_connections
+from gxsim.kube.datastores.connections import ConnectionLimit, connection_limit
 from gxsim.kube.state import ClusterState
 from gxsim.kube.state.selection import service_membership
 from gxsim.kube.state.timeline import Timeline
@@ -37,7 +36,7 @@ class PoolSizes:
 def pool_sizes(model: Model, timeline: Timeline, step: str) -> dict[str, PoolSizes]:
     """Return the pooled connections to *step* by caller name. Empty if its limit is unknown or never reached."""
     station = model.find_station(step)
-    accepted = connection_limit(timeline.state, station, step) if station is not None and station.pool else None
+    accepted = step_connection_limit(timeline.state, station, step) if station is not None and station.pool else None
     database = _step_replicas(model, timeline, step) if accepted is not None else None
     if station is None or accepted is None or database is None:
         return {}
@@ -115,7 +114,7 @@ def callers_by_step(model: Model) -> Mapping[str, list[str]]:
     return callers
 
 
-def connection_limit(state: ClusterState, station: Station, step: str) -> ConnectionLimit | None:
+def step_connection_limit(state: ClusterState, station: Station, step: str) -> ConnectionLimit | None:
     """Return the connection limit per pod of *step*: the Model's, else the lowest of its pod templates, else None."""
     if station.max_connections is not None:
         return ConnectionLimit(station.max_connections, is_configured=True)
@@ -127,6 +126,6 @@ def _template_limits(state: ClusterState, step: str) -> Iterator[ConnectionLimit
     for service in state.cluster.services:
         if service.key == step:
             for index in np.unique(state.pod_template[service_membership(state, service).ever]).tolist():
-                accepted = accepted_connections(state.templates[index])
+                accepted = connection_limit(state.templates[index])
                 if accepted is not None:
                     yield accepted

@@ -6,14 +6,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gxsim.kube.datastores.catalog import identify_datastore
-from gxsim.kube.kubelet.writable import writable_windows as writable
+from gxsim.kube.kubelet.writable import writable_windows
 from gxsim.kube.state.degradation import OUTSIDE
 from gxsim.kube.state.timeline import Timeline
 from gxsim.traffic.topology.endpoints import ReplicaLifetimes
 from gxsim.util.kernels.uptime import Windows
 
 
-def writable_windows(timeline: Timeline, replicas: ReplicaLifetimes) -> Mapping[int, Windows]:
+def replica_writable_windows(timeline: Timeline, replicas: ReplicaLifetimes) -> Mapping[int, Windows]:
     """Return when each replica accepts writes, by replica index. Replicas that always accept them are omitted.
 
     A datastore that exits on its first failed write has no replica at such times (``kubelet.full_disk``).
@@ -23,7 +23,7 @@ def writable_windows(timeline: Timeline, replicas: ReplicaLifetimes) -> Mapping[
     for replica, (pod, node) in enumerate(zip(replicas.pod.tolist(), replicas.node.tolist(), strict=True)):
         if pod == OUTSIDE or identify_datastore(state.templates[state.pod_template[pod]]).at_full != "refuses":
             continue
-        windows = writable(timeline, timeline.node_names[node])
+        windows = writable_windows(timeline, timeline.node_names[node])
         if not bool(np.isinf(windows).all()):
             by_replica[replica] = windows
     return by_replica

@@ -39,7 +39,7 @@ from gxsim.traffic.topology.dependencies import (
 )
 from gxsim.traffic.topology.endpoints import EndpointHistory, edge_endpoints, service_endpoints, terminated_templates
 from gxsim.traffic.topology.pool_sizes import PoolSizes, pool_sizes
-from gxsim.traffic.topology.read_only import writable_windows
+from gxsim.traffic.topology.read_only import replica_writable_windows
 from gxsim.util.kernels.uptime import Windows
 
 MAX_TRACKED_CONNECTIONS = 256  # assumed: connections tracked per node; more would spread the load slightly more evenly
@@ -369,7 +369,7 @@ def _build_stop(model: Model, health: Health, name: str, *, written: bool) -> Ro
     if service.session_affinity == "ClientIP" and station.upstream is None:
         station = dataclasses.replace(station, connections=1)  # one client address always reaches one pod
     station = _apply_connection_limits(station, endpoints)
-    writable = writable_windows(timeline, endpoints.replicas) if written else {}
+    writable = replica_writable_windows(timeline, endpoints.replicas) if written else {}
     dependencies_up, denied_dependencies = dependency_windows(health, endpoints.replicas)
     dependencies_up = {**dependencies_up, **replicas_without_data(health, endpoints.replicas)}
     cores = None

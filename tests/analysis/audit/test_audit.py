@@ -24,7 +24,7 @@ GIVEN = {
     "a_size": (BYTES, Measurement(value=50 * 2**30, evidence="Summed.")),
     "a_share": (SHARE, Measurement(value=0.9989, evidence="Played.")),
     "some_time": (DURATION, Measurement(value=(40.0, 55.0), evidence="Played.")),
-    "each_time": (DURATION, Measurement(value=(40.0, 55.0), evidence="Read.", of_each=True)),
+    "each_time": (DURATION, Measurement(value=(40.0, 55.0), evidence="Read.", is_per_object=True)),
     "chosen_time": (DURATION, Measurement(value=0.3, evidence="Played.", depends_on="the rate", bounds=(0.1, 1e9))),
     "no_time": (DURATION, not_measured("No network.", lacking="the network")),
     "a_text": (TEXT, Measurement(value="AlmaLinux 10", evidence="<b>Read</b>.")),

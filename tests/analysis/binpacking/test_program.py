@@ -18,7 +18,7 @@ SHAPE = "cpu=4,memory=8Gi"
 
 def solve_at_least(minimum):
     program = LinearProgram()
-    program.add_constraint([(program.add_variable(5, cost=1), 1)], least=minimum)
+    program.add_constraint([(program.add_variable(5, cost=1), 1)], lower=minimum)
     return program.solve()
 
 
@@ -43,7 +43,7 @@ def test_a_branch_limit_is_inconclusive():
     program = LinearProgram()
     variables = [program.add_variable(1, cost=1) for _ in range(30)]
     for weights in np.random.default_rng(1).integers(1, 100, (4, 30)).tolist():
-        program.add_constraint(zip(variables, weights, strict=True), least=sum(weights[::2]), most=sum(weights[::2]))
+        program.add_constraint(zip(variables, weights, strict=True), lower=sum(weights[::2]), upper=sum(weights[::2]))
     solution = program.solve(max_branches=1)
     assert solution.status is Status.INCONCLUSIVE
     assert 0 < solution.bound <= 15  # every second variable is a solution

@@ -257,9 +257,9 @@ def test_the_least_loss_that_leaves_no_admitted_node_lasts_until_repaired(
 
 
 def test_only_the_paths_through_pods_with_other_policies_are_judged(monkeypatch):
-    judged, judge = [], denied_connections.find_denied_paths
+    judged, judge = [], denied_connections.evaluate_path_denials
     monkeypatch.setattr(
-        denied_connections, "find_denied_paths", lambda *given: judged.append(given[2]) or judge(*given)
+        denied_connections, "evaluate_path_denials", lambda *given: judged.append(given[2]) or judge(*given)
     )
     steps = {"purchase": ["shop/web", "shop/cart"], "report": ["shop/db"]}
     paths = model(paths=[{"name": name, "steps": own, "share": 0.5, "source": "chosen"} for name, own in steps.items()])

@@ -69,7 +69,7 @@ def _alert_rows(subject: AuditSubject, failure: str) -> dict[str, list[Row]]:
     """Return the rows of the ``gxsim alerts`` tables for one *failure*, or for the baseline if it is empty."""
     runs = subject.cached(_alert_runs)
     outcomes = runs.outcomes(runs.run(_build_faults(runs, failure))) if failure else []
-    tables = tables_by_name(*alert_tables(runs.calm, outcomes, is_matrix=not failure))
+    tables = tables_by_name(*alert_tables(runs.baseline, outcomes, is_matrix=not failure))
     return {name: list(table.rows()) for name, table in tables.items()}
 
 
@@ -154,7 +154,7 @@ def _measure_scraped(subject: AuditSubject, metric: str) -> Measurement:
         return not_measured("The input has no Prometheus with rules.", lacking="Prometheus's configuration")
     if not subject.case.cluster.nodes:
         return WITHOUT_NODES
-    names, replicas = {metric, f"{metric}_count"}, subject.cached(_alert_runs).calm.watch.replicas
+    names, replicas = {metric, f"{metric}_count"}, subject.cached(_alert_runs).baseline.watch.replicas
     series = (
         sample_series
         for replica in replicas

@@ -171,7 +171,7 @@ def _measure_retention(subject: AuditSubject, patterns: str) -> Measurement:
     if flags and len(flags) == len(workloads):
         times_s = [duration_s(flag[1]) for flag in flags]
         evidence, lines = f"The pod runs with {flags[0][0]}.", container_lines(subject, sorted(workloads), "args")
-        return Measurement(value=(min(times_s), max(times_s)), of_each=True, evidence=evidence, read_from=lines)
+        return Measurement(value=(min(times_s), max(times_s)), is_per_object=True, evidence=evidence, read_from=lines)
     times_s = [entry.retention_s or math.inf for entry in _growth_entries(subject, patterns) if entry.per_day_bytes[1]]
     if not (times_s := times_s + [store.retention_s for store in _sample_stores(subject, patterns)]):
         return _missing_from_model("growth", patterns)
@@ -300,7 +300,7 @@ def _measure_data_replicas(subject: AuditSubject, patterns: str) -> Measurement:
     weakest = min(exposed, key=lambda exposure: exposure.store.replicas)
     return Measurement(
         value=_enclosing_range((exposure.store.replicas, exposure.store.replicas) for exposure in exposed),
-        of_each=True,
+        is_per_object=True,
         evidence=f"The Model gives {weakest.workload} {weakest.store.replicas or 'no'} replicas; "
         f"if its disk fails, {weakest.how}.",
         command=forecast_command(subject),

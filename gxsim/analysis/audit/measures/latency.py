@@ -155,8 +155,9 @@ def _measure_call_latency(subject: AuditSubject, caller: str, service: str, stat
     evidence = f"All calls stay in their region; the Model has {format_ms(service_s)} of service time and no queueing."
     if least_s:
         evidence = (
-            f"{shares[light_s > 0].sum() / shares.sum():.0%} of the calls from {_without_namespace(caller)} to {_without_namespace(service)} leave "
-            f"their region; the speed-of-light round trip is {format_ms(least_s)} ({statistic})."
+            f"{shares[light_s > 0].sum() / shares.sum():.0%} of the calls from {_without_namespace(caller)} "
+            f"to {_without_namespace(service)} leave their region; "
+            f"the speed-of-light round trip is {format_ms(least_s)} ({statistic})."
         )
     station_lines = entry_lines(subject, "stations", "serviceTime", step=station.step) if station else ()
     open_inputs = filter(

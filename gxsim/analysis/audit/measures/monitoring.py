@@ -53,7 +53,7 @@ def _measure_scrape_interval(subject: AuditSubject, pattern: str) -> Measurement
     every = listed([*map(human_duration, intervals_s)])
     evidence = f"Prometheus scrapes {listed([job.job_name for job in matching], 3)} every {every}."
     lines = tuple(job.source for job in matching)
-    return Measurement(value=(intervals_s[0], intervals_s[-1]), of_each=True, evidence=evidence, read_from=lines)
+    return Measurement(value=(intervals_s[0], intervals_s[-1]), is_per_object=True, evidence=evidence, read_from=lines)
 
 
 def _measure_metrics_retention(subject: AuditSubject) -> Measurement:
@@ -69,7 +69,7 @@ def _measure_metrics_retention(subject: AuditSubject) -> Measurement:
         return not_measured(f"--{RETENTION} is {error}, which is not a duration.", lacking="the value of this option")
     evidence = f"{programs[0].subject} runs with --{RETENTION}={programs[0].options[RETENTION]}."
     lines = tuple(program.source for program in programs)
-    return Measurement(value=(min(kept_s), max(kept_s)), of_each=True, evidence=evidence, read_from=lines)
+    return Measurement(value=(min(kept_s), max(kept_s)), is_per_object=True, evidence=evidence, read_from=lines)
 
 
 def _measure_alert_rule(subject: AuditSubject, alert: str) -> Measurement:
@@ -138,7 +138,7 @@ def _measure_route_timer(field: str, subject: AuditSubject, labels: str = "") ->
     which = f"route for {labels}" if labels else "default route"
     evidence = f"Alertmanager's {which} has {field} {listed([*map(human_duration, times_s)])}."
     lines = tuple(routing.source for routing in _routings(subject))
-    return Measurement(value=(times_s[0], times_s[-1]), of_each=True, evidence=evidence, read_from=lines)
+    return Measurement(value=(times_s[0], times_s[-1]), is_per_object=True, evidence=evidence, read_from=lines)
 
 
 def _measure_receivers(subject: AuditSubject, labels: str = "") -> Measurement:

@@ -45,14 +45,14 @@ def _measure_node_count(subject: AuditSubject, patterns: str = "*") -> Measureme
 
 
 def _measure_capacity(
-    resource: MeasuredResource, subject: AuditSubject, patterns: str = "*", *, of_each: bool
+    resource: MeasuredResource, subject: AuditSubject, patterns: str = "*", *, is_per_object: bool
 ) -> Measurement:
     """Measure the capacity of *resource* on the matching nodes: per node, or summed over the Ready ones."""
     nodes = [subject.placed.state.nodes[row] for row in require_node_rows(subject, patterns)]
     sizes = {
         node.name: (node.capacity or node.allocatable).get(resource.name, 0) / resource.scale
         for node in nodes
-        if of_each or node.ready
+        if is_per_object or node.ready
     }
     if lacking := [name for name, size in sizes.items() if not size]:
         why = f"The input has no {resource.name} capacity for {listed(lacking, 2)}."
@@ -62,9 +62,11 @@ def _measure_capacity(
     evidence = f"The {resource.name} capacity is {each} on each of "
     command = subject.command("place") if resource in (CPU, MEMORY) else ""
     lines = object_lines(subject, "Node", sizes, "status", "capacity", resource.name)
-    if of_each:
+    if is_per_object:
         evidence += f"{counted(len(sizes), 'node')}."
-        return Measurement(value=(smallest, largest), of_each=True, evidence=evidence, command=command, read_from=lines)
+        return Measurement(
+            value=(smallest, largest), is_per_object=True, evidence=evidence, command=command, read_from=lines
+        )
     used = {pod.node for pod in matching_pods(subject, "*") if pod.kind != "DaemonSet"}
     idle = [name for name in sizes if name not in used]
     selected = require_node_names(subject, patterns)
@@ -127,7 +129,10 @@ MEASURES = {
     ),
     **{
         f"node_{word}": MeasureSpec(
-            resource.kind, _NODES, f"Capacity of each node: {word}", partial(_measure_capacity, resource, of_each=True)
+            resource.kind,
+            _NODES,
+            f"Capacity of each node: {word}",
+            partial(_measure_capacity, resource, is_per_object=True),
         )
         for word, resource in _SIZES.items()
     },
@@ -136,7 +141,7 @@ MEASURES = {
             resource.kind,
             _NODES,
             f"Capacity of all Ready nodes: {word}",
-            partial(_measure_capacity, resource, of_each=False),
+            partial(_measure_capacity, resource, is_per_object=False),
         )
         for word, resource in _SIZES.items()
     },

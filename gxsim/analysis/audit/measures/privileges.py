@@ -132,7 +132,7 @@ def _measure_run_as_user(subject: AuditSubject, patterns: str) -> Measurement:
     values, evidence, lines = _summarize_setting(subject, patterns, "runAsUser")
     if None in values:
         return not_measured(evidence, lacking="the users of the images")
-    return Measurement(value=(min(values), max(values)), of_each=True, evidence=evidence, read_from=lines)
+    return Measurement(value=(min(values), max(values)), is_per_object=True, evidence=evidence, read_from=lines)
 
 
 def _measure_privilege_escalation(subject: AuditSubject, patterns: str) -> Measurement:

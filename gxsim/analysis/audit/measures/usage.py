@@ -111,7 +111,8 @@ def _measure_node_usage(resource: MeasuredResource, subject: AuditSubject, patte
     ]
     capacity, show = _total_capacity(resource, subject, patterns), resource.kind.show
     evidence = (
-        f"Usage is known for {sum(map(bool, pods))} of {counted(len(pods), 'pod')}: {show(_total_usage(resource, pods))}, "
+        f"Usage is known for {sum(map(bool, pods))} of {counted(len(pods), 'pod')}: "
+        f"{show(_total_usage(resource, pods))}, "
         f"plus {show(_total_usage(resource, hosts))} outside pods, of {show(capacity)} {resource.name}."
     )
     used = _measure_total(resource, [*pods, *hosts], capacity, evidence)

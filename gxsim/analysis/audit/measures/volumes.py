@@ -88,7 +88,7 @@ def _measure_pvc_size(subject: AuditSubject, patterns: str) -> Measurement:
     sizes = [pvc.size_bytes for pvc in pvcs.values()] or [0]
     return _unknown_if_sizeless(pvcs) or Measurement(
         value=(min(sizes), max(sizes)),
-        of_each=True,
+        is_per_object=True,
         evidence=f"The PVCs of {patterns} are {format_pvc_sizes([*pvcs.values()]) or 'none'}.",
         command=forecast_command(subject),
     )

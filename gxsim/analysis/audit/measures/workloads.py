@@ -111,7 +111,7 @@ def _measure_per_pod(resource: MeasuredResource, subject: AuditSubject, patterns
     amounts = [pod.amount(resource, counting) for pod in pods]
     evidence = f"The {resource.name} {counting} of {_workload_names(pods)} are {_format_terms(resource, amounts)}."
     lines = amount_lines(subject, pods, resource, counting)
-    return Measurement(value=(min(amounts), max(amounts)), of_each=True, evidence=evidence, read_from=lines)
+    return Measurement(value=(min(amounts), max(amounts)), is_per_object=True, evidence=evidence, read_from=lines)
 
 
 def _measure_total(
@@ -121,7 +121,8 @@ def _measure_total(
     check_word(counting, (REQUESTS, LIMITS))
     pods = require_pods(subject, patterns)
     amounts = [pod.amount(resource, counting) for pod in _pods_on(subject, pods, nodes)]
-    evidence = f"The {resource.name} {counting} are {_format_terms(resource, amounts)} = {format_amount(resource.kind, sum(amounts))}"
+    formatted_sum = format_amount(resource.kind, sum(amounts))
+    evidence = f"The {resource.name} {counting} are {_format_terms(resource, amounts)} = {formatted_sum}"
     total = _sum_amounts(subject, pods, [pod.amount(resource, counting) for pod in pods], nodes, evidence)
     lines = amount_lines(subject, _pods_on(subject, pods, nodes), resource, counting)
     return qualify_if_partial_snapshot(subject, patterns, replace(total, read_from=lines))

@@ -15,8 +15,7 @@ from gxsim.analysis.conformance.base.sampled import (
     check_proportion,
     check_quantiles,
 )
-from gxsim.util.kernels.election import NEVER, ElectionConfig, Elections, draw_last_heard
-from gxsim.util.kernels.election import simulate_elections as elections
+from gxsim.util.kernels.election import NEVER, ElectionConfig, Elections, draw_last_heard, simulate_elections
 from gxsim.util.rng import Streams
 
 TRIALS = 20_000  # twice a recording's 10,000, so that the recording's error dominates
@@ -47,7 +46,7 @@ class CrashRecording(Struct):
     configurations: tuple[CrashResults, ...]
 
 
-def simulate_elections(config: CrashConfig, trials: int, rng: np.random.Generator) -> Elections:
+def simulate_leader_crashes(config: CrashConfig, trials: int, rng: np.random.Generator) -> Elections:
     """Simulate *trials* elections for *config*: equal links, with the leader and some followers crashing at time 0."""
     tick_us = _us(config.tick_ms)
     low_us = _us(config.one_way_delay_min_ms)
@@ -65,7 +64,7 @@ def simulate_elections(config: CrashConfig, trials: int, rng: np.random.Generato
     )
     proposals = config.proposals_per_tick
     heard_us = draw_last_heard(contest, np.full(survivors, low_us), rng, trials=trials, proposals_per_tick=proposals)
-    return elections(contest, heard_us, rng.integers(0, tick_us, (trials, survivors)), rng)
+    return simulate_elections(contest, heard_us, rng.integers(0, tick_us, (trials, survivors)), rng)
 
 
 def replay(recording: CrashRecording) -> list[ConformanceCheck]:
@@ -75,7 +74,7 @@ def replay(recording: CrashRecording) -> list[ConformanceCheck]:
 
 def _check_configuration(recorded: CrashResults) -> Iterator[ConformanceCheck]:
     name = recorded.name
-    results = simulate_elections(recorded.config, TRIALS, Streams(0).take(f"validate/{name}"))
+    results = simulate_leader_crashes(recorded.config, TRIALS, Streams(0).take(f"validate/{name}"))
     for metric, column in TIMES.items():
         times_us = getattr(results, column)
         times_ms = times_us[times_us < NEVER] / 1000

@@ -288,7 +288,7 @@ def _assumed_tokens(inspection: Inspection) -> list[str]:
 
 def _notes_on_absent(inspection: Inspection, grants: Iterable[Grant]) -> Iterator[Note]:
     """Yield notes on bindable roles that the input lacks, and on local PVs without a path."""
-    names = {name for grant in GrantIndex(grants).may(*BIND.actions) for name in grant.rule.resource_names}
+    names = {name for grant in GrantIndex(grants).allowing(*BIND.actions) for name in grant.rule.resource_names}
     if absent := sorted(names - {name for _, _, name in inspection.permissions.roles}):
         reason = "can be bound but is not in the input; it grants nothing"
         yield Note(category=ASSUMED, subject=f"role {listed(absent, 3)}", reason=reason)

@@ -6,7 +6,7 @@ from typing import NamedTuple
 import numpy as np
 
 from gxsim.analysis.connectivity.open_ports import uniform_blocks
-from gxsim.analysis.connectivity.peers import OUTSIDE, ConnectionPeer, PeerAbbreviator, external_peer
+from gxsim.analysis.connectivity.peers import OUTSIDE, ConnectionPeer, PeerAbbreviator, external_host
 from gxsim.analysis.review.base.network import ClusterNetwork
 from gxsim.analysis.review.diff_rules.connection_table import CLOSES, CONNECTION_CHANGES, OPENS
 from gxsim.analysis.review.diff_rules.network_change import EditLocation, NetworkChange
@@ -47,7 +47,7 @@ def find_connection_changes(sides: NetworkChange) -> list[ConnectionChange]:
     External hosts are represented by one host for any address, plus one per added or removed ipBlock range.
     """
     workloads = common_workloads(sides)
-    hosts = [OUTSIDE, *map(external_peer, sorted(_cidrs(sides.old) ^ _cidrs(sides.new)))]
+    hosts = [OUTSIDE, *map(external_host, sorted(_cidrs(sides.old) ^ _cidrs(sides.new)))]
     parties = [*workloads, *hosts]
     old_parties = [*(sides.old.parties.workloads[workload.vertex] for workload in workloads), *hosts]
     old, new = sides.old.connections.matrix(old_parties, old_parties), sides.new.connections.matrix(parties, parties)

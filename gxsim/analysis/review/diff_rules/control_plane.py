@@ -54,7 +54,8 @@ def control_plane_findings(change: Change) -> Iterator[Finding]:
             return
         if kind in new:
             domain, why = new[kind]
-            message = f"losing {label_with_leader(domain, control_plane_leader(change.new))} now takes it down {UNTIL_REPAIRED} ({why})"
+            domain_label = label_with_leader(domain, control_plane_leader(change.new))
+            message = f"losing {domain_label} now takes it down {UNTIL_REPAIRED} ({why})"
             yield _finding(kind, cause, message, f"losing {domain.label} takes down the control plane")
             return
 

@@ -13,7 +13,7 @@ from gxsim.analysis.review.diff_rules.network_change import NetworkChange
 from gxsim.analysis.review.diff_rules.node_dependent_connections import find_node_dependent_denials
 from gxsim.analysis.review.findings import ERROR, WARNING, Key
 from gxsim.analysis.scenario.denied_connections import denied_links_table
-from gxsim.analysis.scenario.request_model import complete_ignoring_policies, find_denied_paths
+from gxsim.analysis.scenario.request_model import complete_ignoring_policies, evaluate_path_denials
 from gxsim.errors import ScenarioError
 from gxsim.model.base.notes import UNKNOWN, Note
 from gxsim.model.spec.dependencies import TELEMETRY
@@ -51,9 +51,9 @@ class NewDenial:
     """A connection from *source* to *target* that is newly denied, or only possibly so if *is_uncertain* is set.
 
     *why* explains the denial, and *purpose* says what the connection is for. *shares* has the fraction of each request
-    path that fails. *is_used* is False if nothing shows that the call is made. *placement_workloads* are the workloads whose
-    placement decides the outcome. *stopped_channels* are the Fabric channels that commit nothing without the connection, and
-    *organisation* is set if the target is a Fabric peer.
+    path that fails. *is_used* is False if nothing shows that the call is made. *placement_workloads* are the workloads
+    whose placement decides the outcome. *stopped_channels* are the Fabric channels that commit nothing without the
+    connection, and *organisation* is set if the target is a Fabric peer.
     """
 
     source: ConnectionPeer
@@ -292,10 +292,10 @@ def _denied_path_hops(sides: NetworkChange) -> Iterator[NewDenial]:
     """
     new, case, affected = sides.new, complete_ignoring_policies(sides.new.case), _affected_services(sides)
     names = {path.name for path in case.model.paths if affected is None or not affected.isdisjoint(path.steps)}
-    failing, old = [path for path in find_denied_paths(case, new.state, names) if path.share], list[DeniedPath]()
+    failing, old = [path for path in evaluate_path_denials(case, new.state, names) if path.share], list[DeniedPath]()
     if failing and sides.old.policies:
         earlier = case if sides.edits_only_policies else complete_ignoring_policies(sides.old.case)
-        old = find_denied_paths(earlier, sides.old.state, {path.path for path in failing})
+        old = evaluate_path_denials(earlier, sides.old.state, {path.path for path in failing})
     before = {(path.path, hop.denial.caller, hop.denial.step): hop.share for path in old for hop in path.hops}
     for path, hop in ((denied_path, hop) for denied_path in failing for hop in denied_path.hops):
         denial = hop.denial

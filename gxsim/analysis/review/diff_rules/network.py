@@ -159,6 +159,7 @@ def _group_finding(
     caller, predicate, why = first.why
     why = f"{deleted} is deleted, and {why}" if deleted and why else why
     head = f"{'it' if _reported_end(first) is first.source else caller} {predicate}"
+    cuts_off = "may cut off" if first.is_uncertain else "cuts off"
     finding = Finding(
         object=_reported_end(first).vertex.key,
         rule=CONNECTION,
@@ -171,7 +172,7 @@ def _group_finding(
                 *(sentence[0].upper() + sentence[1:] for sentence in (why, effects) if sentence),
             )
         ),
-        summary=f"{subject} {'may cut off' if first.is_uncertain else 'cuts off'} {pair}{f': {effects}' if effects else ''}",
+        summary=f"{subject} {cuts_off} {pair}{f': {effects}' if effects else ''}",
         workloads=tuple(dict.fromkeys(key for denial in denials for key in denial.placement_workloads)),
         weight=_weight(first),
         effect=Verdict.PERMANENT_OUTAGE,

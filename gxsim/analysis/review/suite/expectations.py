@@ -9,8 +9,7 @@ from typing import NamedTuple
 from gxsim.analysis.core.failures import FailureKey
 from gxsim.analysis.core.input_summary import find_unready_services
 from gxsim.analysis.core.reschedule import MAX_NODE_SETS
-from gxsim.analysis.headroom.quality import METRICS as FIGURES
-from gxsim.analysis.headroom.quality import PlacementQuality, measure_quality, quorum_tolerance
+from gxsim.analysis.headroom.quality import METRICS, PlacementQuality, measure_quality, quorum_tolerance
 from gxsim.analysis.placement.increments import PodIncrement
 from gxsim.analysis.review.diff_rules.failure_domains import NODE
 from gxsim.analysis.review.diff_rules.failures import (
@@ -34,12 +33,12 @@ RULE = "expectation"
 UNAVAILABLE, TOLERATES = "unavailable", "tolerates_nodes"
 SCORE, SERVICE_SCORE = "score", "service_score"
 SERVICE_METRICS = (UNAVAILABLE, SERVICE_SCORE)
-METRICS = {
+EXPECTATION_METRICS = {
     UNAVAILABLE: (True, "duration", "longest downtime of a matching Service after one node fails"),
     TOLERATES: (True, "count", "node failures that a matching consensus group always tolerates"),
     SCORE: (False, "percent", "the score of gxsim survive"),
     SERVICE_SCORE: (True, "percent", "the score of a matching Service"),
-    **{name: (False, "percent" if "percent" in name else "count", title) for name, (_, title) in FIGURES.items()},
+    **{name: (False, "percent" if "percent" in name else "count", title) for name, (_, title) in METRICS.items()},
 }
 
 
@@ -56,7 +55,7 @@ NamedObservation = tuple[str, Observation]
 
 def read_expectation(text: str) -> Expectation:
     """Parse an entry of ``expect``. Raises ValueError if it is malformed."""
-    return Expectation.parse(text, METRICS)
+    return Expectation.parse(text, EXPECTATION_METRICS)
 
 
 def badness(expectation: Expectation, value: float) -> float:

@@ -165,7 +165,10 @@ def _creation_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
         sentence = f"{context.describe_pods(burst.pods)} {'are' if len(burst) > 1 else 'is'} created{placement}{waits}"
         yield _entry(context, burst, CONTROL_PLANE, "created", sentence)
     for burst in split_into_bursts(bound[~at_once]):
-        sentence = f"{context.describe_pods(burst.pods)} {'are' if len(burst) > 1 else 'is'} scheduled: {_describe_placement(context, burst.nodes)}"
+        sentence = (
+            f"{context.describe_pods(burst.pods)} {'are' if len(burst) > 1 else 'is'} scheduled: "
+            f"{_describe_placement(context, burst.nodes)}"
+        )
         yield _entry(context, burst, CONTROL_PLANE, "bound", sentence)
 
 
