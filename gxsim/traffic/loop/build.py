@@ -83,7 +83,11 @@ NEXT_UPSTREAM_CAUSES = {
 def build_world(
     plan: TrafficPlan, sources: Sequence[RequestSource], streams: Streams, tally: RequestCounts, *, keep_writes: bool
 ) -> World:
-    """Build the state of the loop before the first request, with the same random salts as the vectorized engine."""
+    """Build the state of the event loop before the first request, with the same random seeds as the other engine.
+
+    *sources* generate the requests of each user population, and the loop adds its counts to *tally*. With
+    *keep_writes*, it also records when each write completes.
+    """
     stages = [build_stop_state(plan, index, streams, tally.edges_s) for index in range(len(plan.stops))]
     addresses = np.cumsum([len(plan.node_names), *(source.population.clients for source in sources)]).tolist()
     stops = [_build_stop(plan, stage, tally) for stage in stages]
@@ -143,7 +147,7 @@ def _build_windows(windows: Windows | None) -> TimeWindows:
 
 
 def _cause_mask(causes: Sequence[int]) -> NDArray:
-    """Return a mask over ``CAUSES`` that is True at the indices *causes*."""
+    """Return a mask over the failure causes in ``CAUSES`` that is True at the indices *causes*."""
     return np.isin(np.arange(len(CAUSES)), causes)
 
 
@@ -159,7 +163,10 @@ def _build_rate_limit(rate: float, *, burst: int, delay: int, shape: tuple[int, 
 
 
 def _build_stop(plan: TrafficPlan, stage: StopState, tally: RequestCounts) -> LoopStop:
-    """Build the struct for one stop, with its replicas and nginx balancers."""
+    """Build the event loop's struct for the Service, edge proxy or connection pool whose initial state is *stage*.
+
+    The struct includes the pods and nginx balancers, and shares its counters with *tally*.
+    """
     stop, station, stop_index = stage.stop, stage.stop.station, stage.number
     replicas = len(stop.endpoints.replicas.node)
     weights = np.arange(1.0, station.pages + 1) ** -station.page_skew
@@ -206,7 +213,7 @@ def _build_stop(plan: TrafficPlan, stage: StopState, tally: RequestCounts) -> Lo
 
 
 def _build_service_time(station: Station, salt: int) -> ServiceTime:
-    """Choose the service time distribution of *station* and compute its parameters."""
+    """Choose the service time distribution for the queueing parameters *station*. *salt* seeds its random draws."""
     kind = auto_distribution(station.scv) if station.distribution == "auto" else station.distribution
     phases = erlang_phases(station.scv) if kind == "erlang" else 1
     kind = "lognormal" if phases > MAX_PHASES else kind
@@ -221,10 +228,7 @@ def _build_service_time(station: Station, salt: int) -> ServiceTime:
 
 
 def _build_retry_policy(station: Station) -> RetryPolicy | None:
-    """Build the retry policy for calls to *station* from its ``upstream`` or ``retries``.
-
-    Return None without either.
-    """
+    """Build the retry policy from the ``upstream`` or ``retries`` settings of *station*, or None without either."""
     if upstream := station.upstream:
         return RetryPolicy(
             max_tries=upstream.tries,
@@ -255,7 +259,11 @@ def _build_retry_policy(station: Station) -> RetryPolicy | None:
 
 
 def _build_replica(stage: StopState, stop: LoopStop, index: int, schedule: CoreSchedule | None) -> LoopReplica:
-    """Build the struct for replica *index*. Unless the stop is plain FIFO, its end is a change that drops all calls."""
+    """Build the struct for the pod lifetime with this *index* in the Service, edge proxy or pool *stop*.
+
+    *schedule* gives its cores or connections over time, or is None if they are constant. Unless the queue is plain
+    FIFO, the end of the pod is scheduled as a change that drops all its calls.
+    """
     replicas, station = stage.stop.endpoints.replicas, stage.stop.station
     servers, changes = _server_changes(stage, index, schedule)
     replica = LoopReplica(
@@ -284,7 +292,10 @@ def _build_replica(stage: StopState, stop: LoopStop, index: int, schedule: CoreS
 
 
 def _server_changes(stage: StopState, replica: int, schedule: CoreSchedule | None) -> tuple[float, list[ServerChange]]:
-    """Return the servers, cores or connections that *replica* starts with, and the later changes to them."""
+    """Return the threads, cores or connections that the pod with the index *replica* starts with, and later changes.
+
+    *schedule* gives its cores or connections over time, or is None if they are constant.
+    """
     if schedule is not None:
         (_, first), *later = schedule
         return first, [
@@ -307,7 +318,7 @@ def _server_changes(stage: StopState, replica: int, schedule: CoreSchedule | Non
 
 
 def _add_balancers(plan: TrafficPlan, stage: StopState, stop: LoopStop) -> None:
-    """Give *stop* one nginx balancer for each worker process on each node that calls it."""
+    """Give the Service *stop* one nginx balancer for each worker process on each node that calls it."""
     upstream, pods = stage.stop.station.upstream, len(stage.stop.endpoints.replicas.names)
     assert upstream is not None
     calls = [(route, step) for route in plan.routes for step, index in enumerate(route.stops) if index == stage.number]
@@ -325,7 +336,7 @@ def _add_balancers(plan: TrafficPlan, stage: StopState, stop: LoopStop) -> None:
 
 
 def _calling_nodes(plan: TrafficPlan, route: planned.RequestRoute, step: int) -> Sequence[int]:
-    """Return the row indices of the nodes from which *step* can be called."""
+    """Return the row indices of the nodes from which a *step* of the request path *route* can be called."""
     if route.callers[step] == USER:
         return range(len(plan.node_names))
     return plan.stops[route.stops[route.callers[step]]].endpoints.replicas.node.tolist()
@@ -348,7 +359,10 @@ def _count_workers(plan: TrafficPlan, route: planned.RequestRoute, step: int) ->
 def _build_route(
     plan: TrafficPlan, route_index: int, stages: Sequence[StopState], stops: Sequence[LoopStop], tally: RequestCounts
 ) -> LoopRoute:
-    """Build the struct for one route, with its steps and the pseudo-step of the user."""
+    """Build the struct for one request path, with its steps and an extra step that represents the user.
+
+    *stages* and *stops* are the initial state and the struct of every Service, edge proxy and connection pool.
+    """
     route, path = plan.routes[route_index], plan.routes[route_index].path
     loop_route = LoopRoute(
         user=blank(LoopStep),
@@ -392,7 +406,10 @@ def _build_route(
 
 
 def _add_rate_limits(plan: TrafficPlan, routes: Sequence[LoopRoute], addresses: int) -> None:
-    """Give each step the rate limit of its station, and each first step those of its path. Equal zones are shared."""
+    """Give each step of the request paths *routes* its own rate limit, and each first step those of its path.
+
+    Limits with the same nginx zone share their state. *addresses* is the number of distinct client addresses.
+    """
     zones = dict[tuple[int, object], RateLimitState]()
     for route, loop_route in zip(plan.routes, routes, strict=True):
         for stop, step in zip(route.stops, loop_route.steps, strict=True):
@@ -416,7 +433,10 @@ def _event_bits(*kinds: int) -> int:
 
 
 def _ordered_events(stop: LoopStop, *, is_joined: bool) -> int:
-    """Return a bit mask of the event kinds that affect other calls at *stop*, and so must run in order of time."""
+    """Return a bit mask of the event kinds that affect other calls to the Service, edge proxy or pool *stop*.
+
+    These events must run in order of time. *is_joined* means that the caller also waits for parallel calls.
+    """
     matters = {
         structs.SEND: len(stop.turns) or stop.tries is not None,
         structs.SERVED: len(stop.page_shares),
@@ -427,7 +447,10 @@ def _ordered_events(stop: LoopStop, *, is_joined: bool) -> int:
 
 
 def _build_views(plan: TrafficPlan, route: planned.RequestRoute, step: int, stage: StopState) -> list[EndpointView]:
-    """Return the endpoints of *step* as seen from each node. Nodes that see the same share one struct."""
+    """Return, for each node, the endpoints that it sees for a *step* of the request path *route*.
+
+    Nodes that see the same endpoints share one struct.
+    """
     stop, views = plan.stops[route.stops[step]], dict[int, EndpointView]()
     by_node = [planned.endpoints_seen_from(plan, route, step, node) for node in range(len(plan.node_names))]
     pinned = stage.pinned.get(planned.is_external(plan, route, step), NOT_PINNED)
@@ -446,7 +469,10 @@ def _build_views(plan: TrafficPlan, route: planned.RequestRoute, step: int, stag
 def _upstream_peers(
     plan: TrafficPlan, stop: planned.RouteStop, endpoints: EndpointHistory
 ) -> list[nginx.UpstreamPeers]:
-    """List the pods that the nginx upstream knows in each epoch, with their node weights. Empty without an upstream."""
+    """List the weighted peers of the nginx upstream for the Service *stop*, once per period of unchanged *endpoints*.
+
+    The list is empty if the Service is not called through an upstream.
+    """
     upstream, peers = stop.station.upstream, list[nginx.UpstreamPeers]()
     if upstream is None:
         return peers
@@ -460,7 +486,10 @@ def _upstream_peers(
 
 
 def _resolution_windows(plan: TrafficPlan, route_index: int, step: int) -> list[TimeWindows]:
-    """Return when each calling replica has the address of *step*. An empty list means that all always have it."""
+    """Return, for each calling pod, when it can resolve or is connected to a *step* of a request path.
+
+    An empty list means that all callers always can.
+    """
     route = plan.routes[route_index]
     if route.callers[step] == USER:
         return []

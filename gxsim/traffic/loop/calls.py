@@ -59,7 +59,7 @@ def set_next_event(call: LoopCall, kind: int, at_s: float) -> LoopCall:
 
 
 def fail_call(call: LoopCall, cause: int, known_s: float) -> LoopCall:
-    """Fail *call* with *cause*, which its caller notices at *known_s*, and return it."""
+    """Mark *call* as failed with *cause*, an index into ``CAUSES``, and return it. Its caller notices at *known_s*."""
     call.cause = cause
     return set_next_event(call, BACK, known_s)
 
@@ -104,7 +104,10 @@ def on_send(world: World, call: LoopCall, now_s: float) -> LoopCall:
 
 
 def _failure_cause(call: LoopCall, target: int) -> int:
-    """Map a *target* code to a cause of failure. An upstream that has run out of peers reports the last one's cause."""
+    """Map the negative code *target* of a failed connection, such as ``REFUSED``, to a cause of request failure.
+
+    An nginx upstream that has run out of peers reports the cause of the last one that it tried.
+    """
     if target == EMPTY:
         return NO_ENDPOINT if call.tried is None else call.tried.cause
     if target == FILTERED:
@@ -173,7 +176,7 @@ def _new_child_call(world: World, parent: LoopCall, step: LoopStep, now_s: float
 
 
 def on_done(world: World, call: LoopCall, now_s: float) -> LoopCall:
-    """Release the server of the finished *call*, and send its response or error back to the caller."""
+    """Free the thread or connection that the finished *call* holds, and send its response or error to the caller."""
     step, cache = call.step, call.cache
     if call.is_holding:
         release_server(world, call, now_s)
@@ -223,7 +226,10 @@ def on_timeout(world: World, call: LoopCall, now_s: float) -> LoopCall:
 
 
 def on_response(world: World, call: LoopCall, now_s: float) -> LoopCall | None:
-    """Deliver the outcome of *call* to its caller, which retries, continues, or keeps waiting (None)."""
+    """Deliver the outcome of *call* to its caller, and return the retry or the call that continues.
+
+    Return None if the caller still waits for parallel calls, or has already given up.
+    """
     cancel(world.agenda, call.timer)
     parent, tries = call.parent, call.step.stop.tries
     is_retryable = tries is not None and call.cause != ANSWERED and _is_retryable(tries, call)
@@ -244,12 +250,15 @@ def on_response(world: World, call: LoopCall, now_s: float) -> LoopCall | None:
 
 
 def _is_retryable(tries: RetryPolicy, call: LoopCall) -> bool:
-    """Return True if the retry policy covers the kind of failure that *call* had."""
+    """Return True if the retry policy *tries* covers the kind of failure that *call* had."""
     return tries.repeated[call.cause] if call.fails_itself else tries.after_errors
 
 
 def _can_retry(tries: RetryPolicy, call: LoopCall, now_s: float) -> bool:
-    """Return True if tries and time are left, the caller is alive, and repeating *call* is allowed if it writes."""
+    """Return True if the retry policy *tries* allows another try of *call* at *now_s*.
+
+    Tries and time must be left, the calling pod must still run, and a write must be safe to repeat.
+    """
     if call.tries + 1 == tries.max_tries or now_s - call.first_sent_s >= tries.for_s or now_s > call.origin.end_s:
         return False
     return tries.repeats_writes or not call.step.route.writes or (call.fails_itself and call.cause in NEVER_SENT)
@@ -268,7 +277,7 @@ def _retry(world: World, call: LoopCall, tries: RetryPolicy, now_s: float) -> Lo
 
 
 def retry_backoff_s(world: World, call: LoopCall, tries: RetryPolicy) -> float:
-    """Return the exponential backoff, with jitter, before the failed *call* is retried."""
+    """Return the exponential backoff, with jitter, that the policy *tries* adds before *call* is retried."""
     backoff_s = tries.backoff_s * math.pow(tries.factor, call.tries)
     return backoff_s * (1 - tries.jitter * uniform(world.retry_salt, call.ident, 0))
 

@@ -7,7 +7,10 @@ from gxsim.util.kernels.histogram import bin_index
 
 
 def count_visit(call: LoopCall, service_s: float, now_s: float) -> None:
-    """Count a visit that received *service_s* of service. The rest of its time in the pod until *now_s* is waiting."""
+    """Add the network, queueing and service time of *call* to the totals of its pod and its request path step.
+
+    The call was served for *service_s*. The rest of its time in the pod until *now_s* counts as queueing.
+    """
     stop_sums, step_sums, replica, key = call.step.stop.sums, call.step.sums, call.replica.number, call.key
     travel_s, wait_s = call.arrived_s - call.left_s, max(now_s - service_s - call.arrived_s, 0.0)
     stop_sums[VISITS, replica, key] += 1
@@ -21,7 +24,10 @@ def count_visit(call: LoopCall, service_s: float, now_s: float) -> None:
 
 
 def count_work(world: World, replica: LoopReplica, from_s: float, to_s: float, servers: float) -> None:
-    """Record that *servers* of *replica* were busy from *from_s* to *to_s*, split over the slots in between."""
+    """Record that this many *servers* (threads or cores) of the pod *replica* were busy from *from_s* to *to_s*.
+
+    The busy time is split over the reporting intervals that it overlaps.
+    """
     stop, edges_s, number = replica.stop, world.edges_s, replica.number
     stop.busy_s[number] += servers * (to_s - from_s)
     stop.last_s[number] = max(stop.last_s[number], to_s)
@@ -34,7 +40,7 @@ def count_work(world: World, replica: LoopReplica, from_s: float, to_s: float, s
 
 
 def slot_at(world: World, at_s: float) -> int:
-    """Return the slot that contains *at_s*, or the number of slots if it is after the last.
+    """Return the index of the reporting interval that contains *at_s*, or the number of intervals after the last.
 
     The previous result is tried first, because consecutive times are usually close.
     """
@@ -45,7 +51,7 @@ def slot_at(world: World, at_s: float) -> int:
 
 
 def count_write(world: World, call: LoopCall, now_s: float) -> None:
-    """Record the time and route of a completed write, for the ledger."""
+    """Record the time and request path of a completed write, as input for the Fabric ledger simulation."""
     count = world.counts[WRITTEN]
     world.written_s[count], world.written_by[count] = now_s, call.step.route.number
     world.counts[WRITTEN] = count + 1

@@ -14,7 +14,7 @@ TRY_FACTOR, IDENT_MASK = 0x2545F4914F6CDD1D, 2**62 - 1  # any odd number; the ma
 
 
 def draw_key(call: LoopCall) -> int:
-    """Return the key that seeds the random draws of *call* at its stop. It differs between repeated visits."""
+    """Return the key that seeds the random draws of *call*. It differs each time a request calls the same Service."""
     return call.ident + (call.step.visit << VISIT_SHIFT)
 
 
@@ -24,12 +24,15 @@ def retry_ident(call: LoopCall) -> int:
 
 
 def exponential(salt: int, ident: int, draw: int) -> float:
-    """Draw an exponentially distributed number with mean 1, determined by *salt*, *ident* and *draw*."""
+    """Draw an exponentially distributed number with mean 1. Equal arguments give the same number.
+
+    *salt* identifies the random stream, *ident* the request, and *draw* numbers the draws for that request.
+    """
     return -math.log(1.0 - uniform(salt, ident, draw))
 
 
 def service_time_s(service: ServiceTime, ident: int) -> float:
-    """Draw the service time of the visit with the key *ident*."""
+    """Draw a service time from the distribution *service*, for the call whose ``draw_key`` is *ident*."""
     salt, mean_s = service.salt, service.mean_s
     if service.kind == DETERMINISTIC:
         return mean_s

@@ -15,7 +15,11 @@ def is_within(windows: TimeWindows, at_s: float) -> bool:
 
 
 def pick_target(world: World, call: LoopCall, at_s: float, attempt: int) -> int:
-    """Return the replica index that one connection *attempt* of *call* reaches, or a negative target code."""
+    """Return the index of the pod that connection attempt number *attempt* of *call* reaches at *at_s*.
+
+    A negative result is a failure: ``EMPTY`` (no endpoint), ``REFUSED``, ``SILENT`` (unreachable), ``HANGING`` (the pod
+    does not respond), ``STALE`` (a dead persistent connection) or ``FILTERED`` (denied by a NetworkPolicy).
+    """
     stop, node = call.step.stop, call.origin.node
     view, epoch = call.step.views[node], count_up_to(stop.times_s, at_s) - 1
     if stop.is_edge:
@@ -31,14 +35,18 @@ def pick_target(world: World, call: LoopCall, at_s: float, attempt: int) -> int:
 
 
 def _pick_by_kube_proxy(call: LoopCall, view: EndpointView, epoch: int, at_s: float, attempt: int) -> int:
-    """Return the target of a random persistent connection if there is one, or else a random or round-robin endpoint."""
+    """Route *call* over a random persistent connection, or else to a random or round-robin endpoint.
+
+    *view* holds the endpoints that the caller's node sees over time, and *epoch* is its row for *at_s*. Return the
+    pod's index, or a negative failure code as in ``pick_target``.
+    """
     stop, node, count = call.step.stop, call.origin.node, view.count[epoch]
     if len(view.pinned):
-        drawn = uniform(stop.connection_salt, draw_key(call), attempt)
-        moment = count_up_to(view.pinned_s, at_s) - 1
-        target = view.pinned[moment, node, int(drawn * view.pinned.shape[2])]
+        random_fraction = uniform(stop.connection_salt, draw_key(call), attempt)
+        time_index = count_up_to(view.pinned_s, at_s) - 1
+        target = view.pinned[time_index, node, int(random_fraction * view.pinned.shape[2])]
         if target < 0 and len(call.origin.hung_until_s):
-            target = _pick_pool_connection(call, view, moment, drawn, at_s)
+            target = _pick_pool_connection(call, view, time_index, random_fraction, at_s)
         if target != EMPTY:
             return target
     if count == 0:
@@ -49,16 +57,22 @@ def _pick_by_kube_proxy(call: LoopCall, view: EndpointView, epoch: int, at_s: fl
     return view.target[epoch, int(uniform(stop.pick_salt, draw_key(call), attempt) * count)]
 
 
-def _pick_pool_connection(call: LoopCall, view: EndpointView, moment: int, drawn: float, at_s: float) -> int:
-    """Return the target of the *drawn* pool connection, or of the next one on which no other call is hanging.
+def _pick_pool_connection(
+    call: LoopCall, view: EndpointView, time_index: int, random_fraction: float, at_s: float
+) -> int:
+    """Pick a connection from the caller's pool for *call*, and return the index of the pod that it leads to.
 
-    A dead connection is then marked as occupied until this call times out.
+    The search starts at the connection that *random_fraction*, in [0, 1), selects, and skips dead connections on which
+    another call is still waiting. *time_index* is the row of ``view.pinned`` that applies at the time *at_s*.
+
+    A negative result is ``EMPTY`` if the connection is not open, or ``SILENT``, ``STALE`` or ``HANGING`` if it is dead.
+    A dead connection that was free stays occupied until this call times out.
     """
     pool, route, tries = call.origin, call.step.route, call.step.stop.tries
     size, target = int(pool.servers), EMPTY
     for offset in range(size):
-        connection = (int(drawn * size) + offset) % size
-        target = view.pinned[moment, pool.node, connection * view.pinned.shape[2] // size]
+        connection = (int(random_fraction * size) + offset) % size
+        target = view.pinned[time_index, pool.node, connection * view.pinned.shape[2] // size]
         if target >= 0 or target == EMPTY:
             break
         if pool.hung_until_s[connection] <= at_s:
@@ -69,9 +83,11 @@ def _pick_pool_connection(call: LoopCall, view: EndpointView, moment: int, drawn
 
 
 def _pick_by_upstream(call: LoopCall, view: EndpointView, epoch: int, at_s: float) -> int:
-    """Let the nginx balancer of the call's worker process pick an untried peer, and return its target.
+    """Let the nginx worker that sends *call* pick an upstream peer that the call has not tried yet.
 
-    For ip_hash, each client counts as a separate /24 network.
+    *view* holds the endpoints that the caller's node sees over time, and *epoch* is its row for *at_s*. Return the
+    pod's index, ``EMPTY`` if no peer is left, or another negative failure code as in ``pick_target``. For ip_hash, each
+    client counts as a separate /24 network.
     """
     stop, peers = call.step.stop, view.peers[epoch]
     worker = call.worker % call.step.workers

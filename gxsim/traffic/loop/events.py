@@ -41,7 +41,7 @@ def run(world: World, job: int, times_s: Floats, idents: Ints, until_s: float) -
 
 
 def _begin(world: World) -> None:
-    """Schedule the first change of each replica and the first request of each closed-loop user."""
+    """Schedule the first capacity change of each pod and the first request of each closed-loop user."""
     for stop in range(len(world.stops)):
         for number in range(len(world.stops[stop].replicas)):
             replica = world.stops[stop].replicas[number]
@@ -54,9 +54,10 @@ def _begin(world: World) -> None:
 
 
 def _advance(world: World, times_s: Floats, idents: Ints, until_s: float) -> int:
-    """Send the requests *idents* at *times_s*, and process all events before *until_s*.
+    """Send the requests with the IDs *idents* at *times_s*, and process all events before *until_s*.
 
-    Return ``REACHED`` when done. If it stops early, return the number of requests sent; call it again with the rest.
+    Return ``REACHED`` (-1) when done. If it stops early, return the number of requests sent; call it again with the
+    rest.
     """
     sent = 0
     for _ in range(MAX_EVENTS_PER_CALL):
@@ -108,7 +109,7 @@ def _handle(world: World, call: LoopCall) -> LoopCall | None:
 
 
 def _break_deadlock(world: World) -> None:
-    """Fail the calls that still wait when no events remain, because their servers are deadlocked or gone."""
+    """Fail the calls that still wait when no events remain, because the threads they need are deadlocked or gone."""
     for stop in range(len(world.stops)):
         for number in range(len(world.stops[stop].replicas)):
             replica = world.stops[stop].replicas[number]

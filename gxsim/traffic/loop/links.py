@@ -15,12 +15,15 @@ TINY = sys.float_info.min
 
 
 def request_arrival_s(world: World, call: LoopCall, at_s: float, base_s: float) -> float:
-    """Return when *call*, sent at *at_s*, reaches its replica, or inf. *base_s* is the delay without faults."""
+    """Return when *call*, sent at *at_s*, reaches its pod, or inf if never. *base_s* is the delay without faults."""
     return _arrival_s(world, call, at_s, base_s, False) if len(world.links) else at_s + base_s
 
 
 def response_arrival_s(world: World, call: LoopCall, at_s: float, base_s: float) -> float:
-    """Return when the response to *call*, sent at *at_s*, reaches the caller, or inf. *base_s* is the normal delay."""
+    """Return when the response to *call*, sent at *at_s*, reaches the caller, or inf if it never does.
+
+    *base_s* is the delay without network faults.
+    """
     return _arrival_s(world, call, at_s, base_s, True) if len(world.links) else at_s + base_s
 
 
@@ -34,7 +37,7 @@ def is_severed(world: World, caller: LoopReplica, callee: LoopReplica, at_s: flo
 
 
 def is_call_denied(call: LoopCall, replica: int, at_s: float) -> bool:
-    """Return True if a NetworkPolicy denies *call* to the replica with this index at *at_s*."""
+    """Return True if a NetworkPolicy denies *call* at *at_s*. *replica* is the index of the called pod."""
     denials = call.step.filter
     return (
         denials is not None
@@ -52,11 +55,15 @@ def is_lookup_denied(call: LoopCall, at_s: float) -> bool:
 
 
 def _caller_row(denials: PolicyFilter, caller: LoopReplica) -> int:
+    """Return the index of the pod or host *caller* on the caller axis of the masks in *denials*."""
     return denials.rows[caller.node if caller.pod == OUTSIDE else denials.nodes + caller.pod]
 
 
 def _arrival_s(world: World, call: LoopCall, at_s: float, base_s: float, is_answer: bool) -> float:
-    """Apply network faults to the request or response of *call*, and return its arrival time, or inf."""
+    """Return when *call*, or its response if *is_answer*, arrives under network faults, or inf if it never does.
+
+    The message leaves at *at_s*, and *base_s* is its delay without faults.
+    """
     sender, receiver = (call.replica, call.origin) if is_answer else (call.origin, call.replica)
     size_bytes = call.step.stop.answer_bytes if is_answer else call.step.stop.request_bytes
     draw = (2 * call.step.number + (3 if is_answer else 2)) * (len(world.links) + 1)

@@ -9,7 +9,10 @@ from gxsim.traffic.vectorized.tally import FULL, LOST
 
 
 def enqueue(world: World, call: LoopCall, now_s: float) -> float:
-    """Admit *call* to its replica. Return when it is served or fails, or inf if an event will decide that later."""
+    """Add *call* to the queue of its pod, and return the time at which it is served or fails.
+
+    Return inf if that is not known yet; an event is then scheduled for the call later.
+    """
     replica, stop = call.replica, call.step.stop
     call.arrived_s, call.begun_s, call.work_s = now_s, math.inf, call.service_s
     is_refused = stop.is_pool and replica.servers == 0  # the database accepts no connection from this pod
@@ -42,7 +45,7 @@ def enqueue(world: World, call: LoopCall, now_s: float) -> float:
 
 
 def finish_service(world: World, call: LoopCall, now_s: float) -> None:
-    """Count the visit of a *call* that was served or has failed, and free its server unless the station holds it."""
+    """Count a *call* that its pod has served or failed, and free its thread unless downstream calls hold it."""
     replica, stop = call.replica, call.step.stop
     service_s = call.service_s if call.cause != LOST and call.cause != FULL else max(now_s - call.begun_s, 0.0)
     service_s = min(service_s, call.service_s)
@@ -59,7 +62,7 @@ def finish_service(world: World, call: LoopCall, now_s: float) -> None:
 
 
 def release_server(world: World, call: LoopCall, now_s: float) -> None:
-    """Free the server that *call* held while it waited for its downstream calls."""
+    """Free the thread or pooled connection that *call* held while it waited for its downstream calls."""
     replica, until_s = call.replica, min(now_s, call.replica.end_s)
     call.is_holding = False
     replica.stop.held_s[replica.number, call.key] += until_s - call.begun_s
@@ -77,7 +80,7 @@ def abandon_queue(call: LoopCall) -> None:
 
 
 def on_wake(world: World, replica: LoopReplica, now_s: float) -> None:
-    """Resume *replica* after a pause, or complete the next call if it shares its CPU."""
+    """Resume the pod *replica* after a pause, or complete its next call if its calls share the CPU."""
     served = replica.sharing.first
     if served is None:
         _start_waiting_calls(world, replica, now_s)
@@ -91,7 +94,7 @@ def on_wake(world: World, replica: LoopReplica, now_s: float) -> None:
 
 
 def on_change(world: World, replica: LoopReplica, now_s: float) -> None:
-    """Apply the next scheduled change of *replica*, with the semantics of ``kernels.disruption``."""
+    """Apply the next scheduled pause, crash or capacity change to the pod *replica*, as ``kernels.disruption`` does."""
     due = replica.changes[replica.changed]
     replica.changed += 1
     if replica.changed < len(replica.changes):
@@ -140,7 +143,7 @@ def _requeue_in_service(world: World, replica: LoopReplica, now_s: float, resume
 
 
 def _start_waiting_calls(world: World, replica: LoopReplica, now_s: float) -> None:
-    """Start serving waiting calls while *replica* has free servers and is not paused."""
+    """Start serving waiting calls while the pod *replica* has free threads or connections and is not paused."""
     call = replica.waiting
     while call is not None and replica.busy < replica.servers and now_s >= replica.paused_until_s:
         replica.busy += 1
@@ -153,9 +156,9 @@ def _start_waiting_calls(world: World, replica: LoopReplica, now_s: float) -> No
 
 
 def _reserve_earliest_server(replica: LoopReplica, now_s: float, service_s: float) -> float:
-    """Reserve the server that is free first for *service_s*, and return when service starts.
+    """Reserve the thread of the pod *replica* that is free first for *service_s*, and return when service starts.
 
-    The heap of end times holds only as many servers as were ever busy at once.
+    The heap of end times holds only as many threads as were ever busy at once.
     """
     ends_s, busy = replica.ends_s, replica.busy
     if busy == 0 or (ends_s[0] > now_s and busy < len(ends_s)):
@@ -207,7 +210,10 @@ def _unlink(replica: LoopReplica, call: LoopCall) -> None:
 
 
 def _advance_virtual_time(world: World, replica: LoopReplica, now_s: float) -> None:
-    """Advance the virtual time of *replica* to *now_s*, and count the work done meanwhile."""
+    """Advance the processor-sharing clock of the pod *replica* to *now_s*, and count the work done meanwhile.
+
+    This virtual time measures the CPU seconds that each call in the pod has received.
+    """
     if replica.inside:
         replica.virtual_s += (now_s - replica.moved_s) * _speed(replica)
         count_work(world, replica, replica.moved_s, now_s, min(float(replica.inside), replica.servers))

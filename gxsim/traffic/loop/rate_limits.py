@@ -6,7 +6,10 @@ from gxsim.traffic.loop.structs import LoopStep, RateLimitState
 
 
 def apply_limit_s(limit: RateLimitState, zone: int, address: int, now_s: float) -> float:
-    """Count a request from *address* against *limit*, and return its delay in seconds, or inf if it is rejected."""
+    """Count a request against the nginx rate *limit*, and return its delay in seconds, or inf if it is rejected.
+
+    *zone* is the index of the pod or host that keeps the counters, and *address* is the index of the client address.
+    """
     now_ms = int(now_s * 1000)
     excess = _excess(limit, zone, address, now_ms)
     if excess > limit.burst * 1000:
@@ -17,9 +20,10 @@ def apply_limit_s(limit: RateLimitState, zone: int, address: int, now_s: float) 
 
 
 def apply_step_limits_s(step: LoopStep, zone: int, address: int, now_s: float) -> float:
-    """Apply all rate limits of *step*, and return the longest delay in seconds, or inf if any rejects the request.
+    """Apply all rate limits of a request path *step*. Return the longest delay in seconds, or inf on rejection.
 
-    A rejected request counts against none of them (ngx_http_limit_req_handler).
+    *zone* is the index of the pod that keeps the counters, and *address* is the index of the client address. A rejected
+    request counts against none of the limits (ngx_http_limit_req_handler).
     """
     for number in range(len(step.limits)):
         if _excess(step.limits[number], zone, address, int(now_s * 1000)) > step.limits[number].burst * 1000:

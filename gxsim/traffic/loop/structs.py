@@ -95,7 +95,7 @@ class LoopCall:
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class ServerChange:
-    """From ``time_s`` on, a replica has this many ``servers``. It starts no work until ``until_s``."""
+    """From ``time_s`` on, a pod has this many ``servers`` (threads or cores). It starts no work until ``until_s``."""
 
     time_s: float
     until_s: float
@@ -124,7 +124,10 @@ class TimeWindows:
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class LoopReplica:
-    """One lifetime of a pod, with index ``number`` in its stop. It also represents an entry node or the users."""
+    """One uninterrupted lifetime of a pod, with the index ``number`` in its ``LoopStop``.
+
+    It also represents an entry node or the users.
+    """
 
     number: int
     node: int
@@ -184,7 +187,7 @@ class RetryPolicy:
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class LoopStop:
-    """The replicas of a stop, their queueing parameters and their counters."""
+    """The pods of a Service, edge proxy or connection pool, with their queueing parameters and counters."""
 
     replicas: list[LoopReplica]
     service: ServiceTime
@@ -224,7 +227,7 @@ class LoopStop:
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class EndpointView:
-    """The endpoints of a step in each epoch as a group of nodes sees them, as in ``EndpointHistory``."""
+    """The endpoints that a group of nodes sees, with one row per period without changes, as in ``EndpointHistory``."""
 
     count: Ints
     target: Ints2
@@ -246,7 +249,7 @@ class PolicyFilter:
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class LoopStep:
-    """One step of a route. ``number`` is its index, and ``caller`` is the index of the calling step or ``USER``."""
+    """One step of a request path. ``number`` is its index, and ``caller`` is that of the calling step or ``USER``."""
 
     number: int
     route: LoopRoute

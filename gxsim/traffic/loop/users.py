@@ -20,7 +20,7 @@ MIN_REQUEST_INTERVAL_S = 1e-3  # between requests of a closed-loop user, so that
 
 
 def new_request(world: World, ident: int, at_s: float) -> LoopCall:
-    """Create and count the request *ident*, to be sent at *at_s*. Its population and route follow from the ID."""
+    """Create and count the request with the ID *ident*, to be sent at *at_s*. The ID selects its users and path."""
     population = world.populations[(ident >> ATTEMPT_BITS) % len(world.populations)]
     shares = world.route_shares
     route = world.routes[min(count_up_to(shares, uniform(world.route_salt, ident, 0) * shares[-1]), len(shares) - 1)]
@@ -36,9 +36,10 @@ def new_request(world: World, ident: int, at_s: float) -> LoopCall:
 def schedule_next_request(
     world: World, population: LoopPopulation, client: int, earliest_s: float, from_s: float
 ) -> None:
-    """Schedule the next request of a closed-loop user, who thinks from *from_s* on and sends from *earliest_s* on.
+    """Schedule the next request of a closed-loop user, who waits for each response before sending again.
 
-    Nothing is scheduled after the end of the run.
+    The user's think time starts at *from_s*, and the request is not sent before *earliest_s*. *client* is the index of
+    the user's address. Nothing is scheduled after the end of the run.
     """
     ident = (population.sent * len(world.populations) + population.number) << ATTEMPT_BITS
     population.sent += 1
@@ -118,7 +119,7 @@ def _acts_on_failures(population: LoopPopulation) -> bool:
 
 
 def _count_key(world: World, population: LoopPopulation, at_s: float) -> int:
-    """Return the key under which a request that *population* sends at *at_s* is counted."""
+    """Return the counter index for a request sent at *at_s*. There is one per *population* and reporting interval."""
     slots = len(world.edges_s) - 1
     return population.number * slots + min(slot_at(world, at_s), slots - 1)
 

@@ -60,7 +60,7 @@ def make_peers(names: Sequence[int], weights: Sequence[int]) -> UpstreamPeers:
 
 
 def new_balancer(most: int, *, policy: str = POLICIES[0], max_fails: int = 1, fail_timeout_s: float = 10) -> Balancer:
-    """Create a balancer without peers, for peer IDs below *max_peers*."""
+    """Create a balancer without peers, for peer IDs below *most*."""
     columns = ("weight", "effective", "current", "connections", "fails", "failed_s", "checked_s")
     return Balancer(
         policy=POLICIES.index(policy),
