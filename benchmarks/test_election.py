@@ -25,7 +25,7 @@ def test_kernel_crashes(benchmark: BenchmarkFixture, trials: int, pre_vote: bool
 
     def run() -> None:
         rng = np.random.default_rng(1)
-        heard_us = draw_last_heard(delays_us[0], tick_us=100_000, trials=trials, rng=rng)
+        heard_us = draw_last_heard(contest, delays_us[0], rng, trials=trials)
         simulate_elections(contest, heard_us, rng.integers(0, 100_000, heard_us.shape), rng)
 
     benchmark.pedantic(run, rounds=2 if trials > 100_000 else 5)

@@ -97,7 +97,7 @@ def workload(kind: str, name: str, **spec: object) -> dict[str, Any]:
 def test_a_year_of_the_gx_cluster(benchmark: Any) -> None:
     def prepare() -> tuple[tuple[Simulation], dict]:
         case, streams = load(SCENARIO), Streams(1)
-        state, framework = build_initial_state(case, case.placement, streams.take("scheduler/ties"))
+        state, framework = build_initial_state(case, case.placement, streams)
         names = tuple(node.name for node in state.nodes)
         return (simulation(state, framework, streams, names[:3]),), {}
 

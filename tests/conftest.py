@@ -58,7 +58,7 @@ def short_losses(monkeypatch: pytest.MonkeyPatch) -> None:
         "outage.outage_reasons",
         "outage.simulated_failure",
     ):
-        monkeypatch.setattr(f"gxsim.analysis.{module}.LOOK_S", 600.0)
+        monkeypatch.setattr(f"gxsim.analysis.{module}.PERMANENT_FAILURE_HORIZON_S", 600.0)
 
 
 @pytest.fixture(scope="session")

@@ -8,7 +8,7 @@ import pytest
 
 from tests.support.small_runs import app, node, write
 
-UNNEEDED = ("simpy", "pandas", "matplotlib", "networkx", "gxsim.analysis.drain.drain", "gxsim.report.run.summary")
+UNNEEDED = ("simpy", "pandas", "matplotlib", "networkx", "gxsim.analysis.drain.drain", "gxsim.report.commands.run")
 PROGRAM = f"""
 import sys, gxsim
 print("numpy" in sys.modules)

@@ -122,7 +122,7 @@ def test_the_limit_for_images_is_no_day_to_resize(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_a_date_assumes_the_growth_of_its_own_node() -> None:
     answer = gxsim.forecast("gx/operated", horizon_days=200, paths=10)
-    assert answer.assumes[answer.levels.first_full()[0]][0] == "4.29 GB of images a day"
+    assert answer.assumes[answer.levels.first_full()[0]][0] == "4.29 GB of images per day"
 
 
 @pytest.mark.slow

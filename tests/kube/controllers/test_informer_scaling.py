@@ -120,6 +120,6 @@ def test_the_informer_has_the_pods_that_a_search_finds(monkeypatch: pytest.Monke
 def test_growing_network_volumes_cost_a_step_only_where_their_use_changes(tmp_path: Path) -> None:
     write_cluster(tmp_path, 30)
     grown = SimulationStart(resolve_case(tmp_path / "run.yaml"))
-    with mock.patch.object(Disks, "fill_at", autospec=True, side_effect=Disks.set_write_rate) as fill_at:
+    with mock.patch.object(Disks, "set_write_rate", autospec=True, side_effect=Disks.set_write_rate) as set_rate:
         next(simulate_failures(grown, (), [RunSpec(faults=grown.case.scenario.faults, horizon_s=1200)]))
-    assert 0 < fill_at.call_count < 5 * len(grown.contents.network_volumes)
+    assert 0 < set_rate.call_count < 5 * len(grown.contents.network_volumes)

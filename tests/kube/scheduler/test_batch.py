@@ -198,9 +198,9 @@ def calls(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
     count(LabelSelector, "matches")
     count(CachedScores, "rank")
     count(NodeIndex, "__init__")
-    count(Signatures, "number")
+    count(Signatures, "register")
     count(PodTally, "_count")
-    count(ActivePlugins, "first_refusal")
+    count(ActivePlugins, "first_rejection")
     return counter
 
 
@@ -242,7 +242,7 @@ def test_equal_rules_are_counted_once_whichever_templates_have_them(calls: Count
     calls.clear()
     assert all(decision.scheduled for decision in place(with_common_rules(48)))
     assert calls["LabelSelector"] <= 4 * few["LabelSelector"]
-    assert calls["Tally"] < 5 * few["Tally"]
+    assert calls["PodTally"] < 5 * few["PodTally"]
 
 
 def test_a_scheduler_on_a_copy_counts_the_pods_of_a_common_rule_at_once(calls: Counter[str]) -> None:
@@ -250,7 +250,7 @@ def test_a_scheduler_on_a_copy_counts_the_pods_of_a_common_rule_at_once(calls: C
     place(state, range(39))
     calls.clear()
     assert place(state.copy())[0].scheduled
-    assert calls["Tally"] == 0
+    assert calls["PodTally"] == 0
 
 
 def test_preemption_for_room_asks_no_filter_node_by_node_and_each_budget_once(calls: Counter[str]) -> None:

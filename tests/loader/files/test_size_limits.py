@@ -158,8 +158,8 @@ def test_the_bound_on_jobs_holds_for_a_loss(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_one_option_raises_the_bounds(tmp_path: Path) -> None:
     (tmp_path / "cluster.yaml").write_text(NODE + DEPLOYMENT.replace("2147483647", "1000001"))
-    script = "import sys; from gxsim.analysis.core.case import case_of; "
-    script += "print(case_of(sys.argv[1]).cluster.workloads[0].replicas)"
+    script = "import sys; from gxsim.analysis.core.case import resolve_case; "
+    script += "print(resolve_case(sys.argv[1]).cluster.workloads[0].replicas)"
     command = [sys.executable, "-c", script, str(tmp_path / "cluster.yaml")]
     environment = {**os.environ, "PYTHONPATH": str(ROOT), "GXSIM_LIMITS": "2"}
     assert subprocess.run(command, env=environment, capture_output=True, text=True, check=True).stdout == "1000001\n"

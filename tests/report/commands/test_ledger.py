@@ -42,5 +42,5 @@ def test_a_stall_is_an_outage(request):
 def test_the_latency_caveat_applies_unless_all_peers_are_older(monkeypatch, healthy, version, applies):
     (series,) = healthy.result.ledgers
     resources = replace(series.channel.peer_resources(series.ledger.event_peer), version=version)
-    monkeypatch.setattr(type(series.channel), "resources_of", lambda *_: resources)
+    monkeypatch.setattr(type(series.channel), "peer_resources", lambda *_: resources)
     assert bool(latency_caveats([series])) == applies

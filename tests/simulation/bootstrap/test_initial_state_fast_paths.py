@@ -35,7 +35,7 @@ def test_pods_that_just_run_start_at_once_as_they_do_one_by_one(snapshot, monkey
     case = resolve_case(RECORDED / name if name else snapshot)
     at_once = contents(place_case(case).state)
     for module in (start, failing):
-        monkeypatch.setattr(module, "just_runs", lambda pod: False)
+        monkeypatch.setattr(module, "is_plain_running", lambda pod: False)
     assert at_once == contents(place_case(case).state)
 
 

@@ -38,7 +38,9 @@ class Pods:
         epoch = int(np.searchsorted(self.found.times_s, at_s, side="right")) - 1
         pods = self.found.owner[epoch, : self.found.count[epoch]].tolist()
         behind = [CODES.get(code, code) for code in self.found.target[epoch, : len(pods)].tolist()]
-        return self.known.setdefault(epoch, (pods, [WEIGHTS[node] for node in self.found.home[epoch, pods]], behind))
+        return self.known.setdefault(
+            epoch, (pods, [WEIGHTS[node] for node in self.found.owner_node[epoch, pods]], behind)
+        )
 
     def delay_s(self, caller, replica):
         return float(self.plan.node_s[caller, self.found.replicas.node[replica]])
