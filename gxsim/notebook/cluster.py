@@ -376,6 +376,11 @@ class Cluster:
         return self._changed(f".remove({', '.join(map(repr, names))})", "remove_node", *names)
 
     def _changed(self, python: str, change: str, *texts: str) -> Cluster:
+        """Return a new cluster with one more change rolled out.
+
+        *change* is a keyword of ``whatif``, such as ``scale``, and *texts* are its values. *python* is the method call
+        that reproduces it.
+        """
         step = Step(python, change, texts)
         return Cluster(self._source.with_step(step), self._source.apply(self._revision, step))
 
@@ -396,7 +401,7 @@ class Cluster:
         """
         from gxsim.analysis.placement.place import place
 
-        return Reply(self._placed if seed is None else place(self._case_with_nodes, seed=seed))
+        return Reply(self._placed if seed is None else place(self._case_requiring_nodes, seed=seed))
 
     def explain(self, name: str, node: str = "", *, at: str | float = "") -> Reply:
         """Explain a pod's placement or a Service's outage.
@@ -417,7 +422,7 @@ class Cluster:
         """
         from gxsim.analysis.explain.explain import explain
 
-        return Reply(explain(self._case_with_nodes, name, node, at=at))
+        return Reply(explain(self._case_requiring_nodes, name, node, at=at))
 
     @collector_paused()
     def lose(self, *targets: Names, hours: float = 0, minutes: float = 0, **options: Any) -> Reply:
@@ -488,7 +493,7 @@ class Cluster:
         from gxsim.analysis.headroom.headroom import headroom
 
         check_options(headroom, options)
-        result = headroom(self._case_with_nodes, workload=workload, **options)
+        result = headroom(self._case_requiring_nodes, workload=workload, **options)
         namespace = options.get("namespace", "")
         return Reply(result, namespace=namespace, by_domain=bool(options.get("by")), buys=bool(options.get("buy")))
 
@@ -556,7 +561,7 @@ class Cluster:
         if bool(names) == all:
             raise ScenarioError("drain", "give either node names or all=True")
         check_options(upgrade if all else drain, options, ("all",))
-        case = self._case_with_nodes
+        case = self._case_requiring_nodes
         plan = upgrade(case, **options) if all else drain(case, names, **options)
         return Reply(plan, namespace=options.get("namespace", ""))
 
@@ -578,7 +583,7 @@ class Cluster:
         from gxsim.analysis.forecast.forecast import forecast
 
         check_options(forecast, options, ("start",))
-        return Reply(forecast(self._case_with_nodes, **options), first_day=start)
+        return Reply(forecast(self._case_requiring_nodes, **options), first_day=start)
 
     def diff(self, other: Cluster) -> Reply:
         """Check whether the change from this cluster to another is safe.
@@ -637,7 +642,7 @@ class Cluster:
         from gxsim.analysis.availability.availability import availability
 
         check_options(availability, options)
-        return Reply(availability(self._case_with_nodes, **options))
+        return Reply(availability(self._case_requiring_nodes, **options))
 
     def optimise(self, **options: Any) -> Reply:
         """Find pod moves that improve the placement.
@@ -655,7 +660,7 @@ class Cluster:
         from gxsim.analysis.optimise.optimise import optimise
 
         check_options(optimise, options)
-        return Reply(optimise(self._case_with_nodes, **options))
+        return Reply(optimise(self._case_requiring_nodes, **options))
 
     def advise(self, *shapes: Names, **options: Any) -> Reply:
         """Rank small changes by their effect on downtime, headroom and cost.
@@ -675,7 +680,7 @@ class Cluster:
         from gxsim.analysis.advise.advise import advise
 
         check_options(advise, options)
-        return Reply(advise(self._case_with_nodes, _flatten(shapes), **options))
+        return Reply(advise(self._case_requiring_nodes, _flatten(shapes), **options))
 
     def check(self, **options: Any) -> Reply:
         """Find outages, single points of failure and pods that cannot restart.
@@ -811,17 +816,20 @@ class Cluster:
 
     @property
     def _revision_with_nodes(self) -> Revision:
+        """The current revision of the cluster. Raises ScenarioError if it has no nodes."""
         if not self._revision.has_nodes:
             raise ScenarioError("cluster", 'the input has no nodes; add some, for example add_nodes("m6i.xlarge", 3)')
         return self._revision
 
     @property
-    def _case_with_nodes(self) -> Case:
+    def _case_requiring_nodes(self) -> Case:
+        """The current Case, for commands that need nodes. Raises ScenarioError if it has none."""
         return self._revision_with_nodes.case
 
     @property
     def _placed(self) -> Placed:
-        case = self._case_with_nodes
+        """The current placement of the pods. Raises ScenarioError if the cluster has no nodes."""
+        case = self._case_requiring_nodes
         return replace(self._revision.placed, case=case)
 
     def __getattr__(self, name: str) -> Any:
@@ -833,6 +841,7 @@ class Cluster:
         return totals_line(self._placed) if self._revision.has_nodes else "No nodes. Add some with add_nodes()."
 
     def _repr_html_(self) -> str | None:
+        """Render the resource totals and a picture of the nodes for Jupyter. Return None without nodes."""
         from gxsim.notebook.pictures import cluster_image
         from gxsim.notebook.totals import totals_grid
         from gxsim.report.common.answer import Answer
@@ -848,11 +857,12 @@ class Cluster:
 
 
 def _flatten(names: Sequence[Names]) -> list[str]:
+    """Flatten arguments that are each a name or a list of names into one list."""
     return [str(name) for part in names for name in as_list(part)]
 
 
 def _set_argument(value: Any) -> str:
-    """Spell *value* for ``--set``. A string is quoted only if it would otherwise parse as JSON."""
+    """Format *value* as an argument of ``--set``. A string is quoted only if it would otherwise parse as JSON."""
     if isinstance(value, str):
         try:
             json.loads(value)

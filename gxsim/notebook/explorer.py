@@ -118,6 +118,7 @@ class Explorer(Generic[ClusterT]):
             self.replicas.value, self._is_setting = count, was_setting
 
     def _scale(self) -> None:
+        """Record the slider's replicas for the selected workload, and recompute the answer."""
         if not self._is_setting and (name := self.workload.value):
             self._scaled.pop(name, None)
             if self.replicas.value != self._replicas[name]:
@@ -125,6 +126,7 @@ class Explorer(Generic[ClusterT]):
             self._update()
 
     def _reset(self) -> None:
+        """Clear the failed nodes, scaling and growth, and recompute the answer."""
         self._is_setting, self._scaled = True, {}
         self.lost.value, self.growth.value = (), 0
         self._show_replicas()
@@ -167,7 +169,7 @@ class Explorer(Generic[ClusterT]):
         return self._html(self.answer)
 
     def _html(self, reply: Reply) -> str:
-        """Put the code to copy above the tables, which can be longer than the screen."""
+        """Render *reply* as HTML. The code to copy comes above the tables, which can be longer than the screen."""
         result = reply.answer
         assert isinstance(result, Placed | LossAnswer)
         report = render(result)
@@ -215,7 +217,7 @@ def _scalable_replicas(placed: Placed) -> dict[str, int]:
 
 
 def _pending_grid(result: Placed | LossAnswer) -> Grid:
-    """Count the Pending and rejected pods by workload and cause."""
+    """Build a table that counts the Pending and rejected pods of *result* by workload and cause."""
     start = result.beginning
     counts = Counter((pod["workload"], brief_text(pod["diagnosis"])) for pod in start.pending.typed_rows())
     counts.update({(workload["workload"], workload["why"]): workload["missing"] for workload in start.refused.rows()})

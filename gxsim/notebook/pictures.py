@@ -67,7 +67,10 @@ def draw_figure(
 
 
 def draw_picture(result: Result, paper: Paper, title: str = "", sides: tuple[Placed, Placed] | None = None) -> Picture:
-    """Lay out *result* on *paper*. Raises ScenarioError if it has no figure."""
+    """Lay out the figure of *result* for the page size and style *paper*. Raise ScenarioError if it has no figure.
+
+    *sides* are the placements before and after the change, if *result* is a diff.
+    """
     from gxsim.analysis.drain.drain import DrainPlan
     from gxsim.analysis.drain.upgrade import UpgradePlan
     from gxsim.analysis.headroom.headroom import Headroom
@@ -108,7 +111,10 @@ def draw_picture(result: Result, paper: Paper, title: str = "", sides: tuple[Pla
 
 
 def _draw_sweep(result: Result, paper: Paper) -> Picture:
-    """Tried last, because the libraries behind sweeps take a second to import."""
+    """Return the first figure of a sweep *result*. Raise ScenarioError for any other result, or if it has none.
+
+    This is tried last, because the libraries behind sweeps take a second to import.
+    """
     from gxsim.analysis.sweep.results import Sweep
     from gxsim.report.files.sweep_pictures import sweep_pictures
 
@@ -128,7 +134,10 @@ def failure_image(result: LossAnswer) -> str:
 
 
 def _image(contents: Contents) -> str:
-    """Embed the SVG as a data URL, so that it needs no script or style sheet and names stay text."""
+    """Draw the nodes and pods in *contents* as an HTML image.
+
+    The SVG is embedded as a data URL, so that it needs no script or style sheet and names stay text.
+    """
     has_columns = FEW_NODES < len(contents.nodes) <= MAX_DRAWN_NODES
     picture = nodes_picture([contents], PAPERS["notebook"] if has_columns else NARROW)
     blocks = [block for node in contents.nodes for block in node.blocks]

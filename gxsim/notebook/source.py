@@ -17,7 +17,10 @@ from gxsim.util.shell_command import command_words
 
 
 class Step(NamedTuple):
-    """A call that changed the cluster: as *python*, and as the *texts* of the keyword *change* of ``whatif``."""
+    """One method call that changed the cluster.
+
+    *python* is the call as source code. *change* is the equivalent keyword of ``whatif``, and *texts* are its values.
+    """
 
     python: str
     change: str
@@ -53,7 +56,10 @@ class Prometheus:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Source:
-    """The arguments of ``load``, and the *steps* since. The *inputs* apply on top of a *live* cluster."""
+    """How a cluster was built: the arguments of ``load``, and the changes made since (*steps*).
+
+    The *inputs* apply on top of a *live* cluster.
+    """
 
     inputs: tuple[str, ...] | Case
     live: LiveCluster | None = None
@@ -65,7 +71,10 @@ class Source:
     steps: tuple[Step, ...] = ()
 
     def load(self, *more_files: str) -> Revision:
-        """Load the cluster with *more_files*, and repeat the steps. Raises ScenarioError."""
+        """Load the cluster, adding *more_files*, and repeat the recorded changes.
+
+        Raise ScenarioError for invalid input.
+        """
         if isinstance(self.inputs, Case) and more_files:
             raise ScenarioError(more_files[0], "cannot be added to a Case; pass the files to gxsim.cluster")
         snapshots = [self.live.file] if self.live else []
@@ -84,11 +93,14 @@ class Source:
         return revision
 
     def apply(self, revision: Revision, step: Step) -> Revision:
-        """Return *revision* after *step*. Raises ScenarioError."""
+        """Roll out the change *step* on the cluster *revision*, and return the result.
+
+        Raise ScenarioError if it is invalid.
+        """
         return revision.apply_edits(parse_edits({step.change: step.texts}, self.variables))
 
     def with_step(self, step: Step) -> "Source":
-        """Return this source with one more *step*."""
+        """Return a copy that records *step* as the latest change to the cluster."""
         return replace(self, steps=(*self.steps, step))
 
     @property
@@ -107,9 +119,9 @@ class Source:
         return "".join([f"gxsim.cluster({', '.join(arguments)})", *(step.python for step in self.steps)])
 
     def command(self, *words: str) -> tuple[str, ...]:
-        """Return the command that starts with *words* and reads this cluster.
+        """Return the gxsim command line that starts with *words* and reads this cluster.
 
-        The result is empty if no command does: for a Case, usage from a server, a snapshot of one namespace, or steps
+        The result is empty if no command does: for a Case, usage from a server, a snapshot of one namespace, or changes
         in another order than the CLI applies them.
         """
         order = [[*Changes.__annotations__].index(step.change) for step in self.steps]

@@ -11,7 +11,7 @@ RESOURCES = {"CPU": ("cpu_milli", human_cpu), "Memory": ("memory_bytes", human_b
 
 
 def totals_line(placed: Placed) -> str:
-    """Count the nodes and pods, and state the requested share and the cost, if that is known."""
+    """Summarise a cluster in one line: its nodes and pods, the share of resources requested, and the cost if known."""
     columns, cost = placed.nodes().columns, summarise_cost(placed.state.nodes)
     cpu, memory = (
         _percent(sum(columns[f"requests_{name}"]), sum(columns[f"allocatable_{name}"]))

@@ -78,7 +78,7 @@ class Simulation:
     # ---- actions of an operator or a test -----------------------------------------------------------------------
 
     def at(self, time_s: float, act: Callable[["Simulation"], None]) -> None:
-        """Schedule *act* to be called once with this simulation at *time_s*."""
+        """Schedule the callback *act* to be called once, with this simulation as its argument, at *time_s*."""
         self.env.process(self._once(time_s, act))
 
     def begin(self, fault: Fault, target: int) -> None:
@@ -104,7 +104,7 @@ class Simulation:
         return self.state.add_owner(Owner.from_workload(workload, created_s=float(self.env.now)))
 
     def _once(self, time_s: float, act: Callable[["Simulation"], None]) -> Generator[Any, Any, None]:
-        """Wait until *time_s*, call *act* and settle (SimPy process)."""
+        """Wait until *time_s*, run the callback *act*, and let the controllers react. This is a SimPy process."""
         yield self.env.timeout(time_s - self.env.now)
         act(self)
         self.settle()
@@ -165,7 +165,11 @@ class Simulation:
             self._wake.succeed()
 
     def _taint_levels(self) -> dict[LevelKey, float]:
-        """Return the ``("taint", node, key, effect)`` levels of the changed nodes: 1 while a taint is set."""
+        """Return the values to record in the Timeline for the taints of the nodes that have changed.
+
+        Each taint that a node has ever had is keyed by ``("taint", node, key, effect)``. Its value is 1 while it is
+        set, and 0 otherwise.
+        """
         state, taints, levels = self.state, self.timeline.taints, dict[LevelKey, float]()
         for node in self._nodes.read_new(state.revised_nodes, len(state.nodes)):
             if state.taints[node] or node in taints:

@@ -98,13 +98,16 @@ class RollingUpgrade:
             yield env.timeout(POLL_INTERVAL_S)
         self.over_s = self._now
 
-    def _upgrade_batch(self, turns: Sequence[NodeUpgrade]) -> Process:
+    def _upgrade_batch(self, upgrades: Sequence[NodeUpgrade]) -> Process:
         """Upgrade one batch. All its nodes are cordoned first, so that no evicted pod moves to one of them."""
-        env, batch = self.run.env, [turn.node for turn in turns]
+        env, batch = self.run.env, [upgrade.node for upgrade in upgrades]
         schedulable = [node for node in batch if not self.run.state.unschedulable[node]]
         self._apply_node_fault("node-cordon", schedulable)
         yield env.all_of(
-            [env.process(self._upgrade_node(turn, batch, uncordons=turn.node in schedulable)) for turn in turns]
+            [
+                env.process(self._upgrade_node(upgrade, batch, uncordons=upgrade.node in schedulable))
+                for upgrade in upgrades
+            ]
         )
 
     def _upgrade_node(self, turn: NodeUpgrade, batch: Sequence[int], *, uncordons: bool) -> Process:

@@ -18,5 +18,5 @@ visit
 epoch
     An interval in which the endpoints of a stop do not change.
 slot
-    An interval over which statistics are collected.
+    A reporting interval, over which statistics are collected.
 """

@@ -29,9 +29,10 @@ SERVERS, CPU, POOL, MAX_CONNECTIONS = LIMITS = ("servers", "CPU", "pool", "max c
 class MeasuredLoad:
     """Inputs to the capacity calculation that only a simulation provides.
 
-    ``rates`` (populations,) are requests per second. ``wait_s`` is the mean queueing time by stop, during which callers
-    hold their threads and connections. ``visits`` has (replicas,) counts for the stops where persistent connections or
-    hashes choose the pod. ``admitted`` is the share of each route's requests that passes rate limits.
+    ``rates`` (populations,) are requests per second. ``wait_s`` is the mean queueing time, during which callers hold
+    their threads and connections. ``visits`` counts the calls to each pod where persistent connections or hashes choose
+    the pod. Both are keyed by index into ``plan.stops``. ``admitted`` is the share of each path's requests that passes
+    rate limits.
     """
 
     rates: NDArray
@@ -52,7 +53,10 @@ class PoolShortage:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TrafficCapacity:
-    """The capacity of each stop at the start of the run. Arrays are (stops,), and rates are total requests per second.
+    """The capacity of each stop (a Service, edge proxy or connection pool) at the start of the run.
+
+    Arrays are (stops,), and rates are total requests per second. A replica is one pod, its servers are its threads or
+    cores, and a visit is one call to it.
 
     Attributes
     ----------
@@ -89,7 +93,7 @@ class TrafficCapacity:
 
     @property
     def bottleneck(self) -> int:
-        """The index of the stop that saturates first."""
+        """The index of the Service, edge proxy or connection pool that saturates first."""
         return int(np.argmin(self.saturation_rate))
 
 
@@ -110,7 +114,10 @@ class _Conditions:
 
 
 def compute_capacity(plan: TrafficPlan, measured: MeasuredLoad | None = None) -> TrafficCapacity:
-    """Compute the capacity of each stop at the start of the run. Without *measured*, use only the Model."""
+    """Compute the request rate that saturates each Service, edge proxy and connection pool at the start of the run.
+
+    *measured* adds values from a simulation. Without it, only the Model is used.
+    """
     measured = measured or MeasuredLoad(rates=np.array([population.rate for population in plan.model.populations]))
     start = _build_conditions(plan, measured)
     servers = [_servers_at_start(stop) for stop in plan.stops]
@@ -160,16 +167,19 @@ def _build_conditions(plan: TrafficPlan, measured: MeasuredLoad, time_s: float =
 
 
 def is_sticky(stop: RouteStop) -> bool:
-    """Return True if persistent connections or hashes choose the pods of *stop*.
+    """Return True if persistent connections or hashes choose the pods of the Service *stop*.
 
-    Only a simulation gives their shares.
+    Only a simulation then gives each pod's share of the calls.
     """
     upstream = stop.station.upstream
     return bool(stop.station.connections) or (upstream is not None and upstream.policy == IP_HASH)
 
 
 def _scaled_up_stops(start: _Conditions, servers: list[NDArray]) -> Iterator[tuple[int, tuple[int, float]]]:
-    """Yield (stop index, (peak pods, saturation rate then)) for each stop that is scaled up during the run."""
+    """Yield (index into ``plan.stops``, (peak pods, saturation rate then)) for each one scaled up during the run.
+
+    *start* describes the cluster at time 0, and *servers* has the threads or cores of each pod.
+    """
     for stop_index, stop in enumerate(start.plan.stops):
         endpoints = stop.endpoints
         pods = (endpoints.target >= 0).sum(axis=1)
@@ -183,7 +193,7 @@ def _scaled_up_stops(start: _Conditions, servers: list[NDArray]) -> Iterator[tup
 
 
 def _servers_at_start(stop: RouteStop) -> NDArray:
-    """Return the servers, cores or pooled connections of each replica of *stop* at the start."""
+    """Return the initial threads, cores or pooled connections of each pod of the Service, edge proxy or pool *stop*."""
     sizes = stop.pool_sizes
     return (
         sizes.connections[0].astype(float)
@@ -193,7 +203,7 @@ def _servers_at_start(stop: RouteStop) -> NDArray:
 
 
 def _find_shortages(start: _Conditions) -> dict[int, PoolShortage]:
-    """Find, for each pool stop, the moment and pod at which a lack of connections gives the lowest saturation rate."""
+    """Find, for each connection pool, the time and pod at which too few connections limit the request rate most."""
     shortages: dict[int, PoolShortage] = {}
     work_at = cache(lambda time_s: _demand(replace(start, time_s=time_s, endpoints={}))[1])
     for stop_index, stop in enumerate(start.plan.stops):
@@ -217,7 +227,10 @@ def _find_shortages(start: _Conditions) -> dict[int, PoolShortage]:
 
 
 def limiting_resource(stop: RouteStop, replica: int, time_s: float = 0.0) -> str:
-    """Return which of ``LIMITS`` bounds the throughput of *replica* at *time_s*."""
+    """Return what limits the throughput of one pod at *time_s*: servers, CPU, pool or max connections.
+
+    *replica* is the pod's index in the Service or pool *stop*.
+    """
     if not stop.is_pool:
         if stop.cores is not None:
             return CPU
@@ -230,30 +243,40 @@ def limiting_resource(stop: RouteStop, replica: int, time_s: float = 0.0) -> str
 
 
 def _epoch_at(endpoints: EndpointHistory, time_s: float) -> int:
+    """Return the index of the period of unchanged *endpoints* that contains *time_s*."""
     return max(0, int(np.searchsorted(endpoints.times_s, time_s, side="right")) - 1)
 
 
 def _serving_replicas(stop: RouteStop, time_s: float = 0.0) -> NDArray:
-    """Return the indices of the replicas that are endpoints and respond at *time_s*."""
+    """Return the indices of the pods of the Service or pool *stop* that are endpoints and respond at *time_s*."""
     target = stop.endpoints.target[_epoch_at(stop.endpoints, time_s)]
     return target[target >= 0]
 
 
 def _replica_rates(servers: NDArray, work_s: NDArray) -> NDArray:
-    """Return the request rate that saturates each replica, given its work per request; inf if it has no work."""
+    """Return the request rate that saturates each pod, or inf for a pod without work.
+
+    *servers* are the threads or cores of each pod, and *work_s* is how long one request occupies one of them on
+    average.
+    """
     return np.divide(servers, work_s, out=np.full(len(servers), np.inf), where=work_s > 0)
 
 
 def _saturation_rates(servers: list[NDArray], work_s: list[NDArray]) -> NDArray:
-    """Return the request rate at which the first replica of each stop saturates."""
+    """Return, for each Service, edge proxy and pool, the request rate at which its first pod saturates.
+
+    *servers* and *work_s* hold one array for each: the threads or cores of its pods, and their busy seconds per
+    request.
+    """
     return np.array([_replica_rates(*pair).min(initial=np.inf) for pair in zip(servers, work_s, strict=True)])
 
 
 def _worst_node_failures(start: _Conditions, servers: list[NDArray], work_s: list[NDArray]) -> tuple[NDArray, NDArray]:
-    """Return, for each stop, the first node whose failure lowers its saturation rate most, and that rate.
+    """Find, for each Service, edge proxy and pool, the node whose failure lowers its saturation rate most.
 
-    Rates are capped at those of the intact cluster, because failed requests must not count as relief. Each failure
-    recomputes only the routes that use the node.
+    Return the first such node and that rate. *servers* and *work_s* are as in ``_saturation_rates``. Rates are capped
+    at those of the intact cluster, because failed requests must not count as relief. Each failure recomputes only the
+    request paths that use the node.
     """
     plan = start.plan
     work_by_route = [_route_work_s(start, route) for route in range(len(plan.routes))]
@@ -281,9 +304,10 @@ def _worst_node_failures(start: _Conditions, servers: list[NDArray], work_s: lis
 
 
 def _apply_outages(conditions: _Conditions, routes: list[int], rates: dict[int, float]) -> dict[int, float]:
-    """Return *rates* (by stop) with 0 for the stops that have all their pods on the failed node.
+    """Return the saturation *rates* with 0 for each Service or pool that has all its pods on the failed node.
 
-    If such a stop is a bypassed cache on one of *routes*, it gets the lowest rate of the stops after it instead.
+    A cache that one of the request paths *routes* bypasses on failure gets the lowest rate of the steps after it
+    instead.
     """
     plan = conditions.plan
     hosts = {index: plan.stops[index].endpoints.replicas.node[_serving_replicas(plan.stops[index])] for index in rates}
@@ -309,7 +333,10 @@ def _is_bypassed_on_failure(plan: TrafficPlan, route: RequestRoute, step: int) -
 
 
 def _demand(conditions: _Conditions) -> tuple[list[NDArray], list[NDArray]]:
-    """Return two lists by stop: the visits to each replica and the server-seconds they take, both per request sent."""
+    """Return the calls that each pod receives and the thread-seconds that they take, both per request sent.
+
+    Each of the two lists has one array per Service, edge proxy or pool.
+    """
     plan = conditions.plan
     visits = [np.zeros(len(stop.endpoints.replicas.node)) for stop in plan.stops]
     work_s = [stop_visits.copy() for stop_visits in visits]
@@ -320,14 +347,17 @@ def _demand(conditions: _Conditions) -> tuple[list[NDArray], list[NDArray]]:
 
 
 def _route_work_s(conditions: _Conditions, route: int) -> list[NDArray]:
-    """Return, for each step of *route*, the server-seconds at each replica per request sent on any route."""
+    """Return, for each step of the request path *route*, the thread-seconds at each pod per request on any path."""
     return [conditions.shares[route] * work_s for _, work_s in CallTree(conditions, route).demand()]
 
 
 def demand_by_route(
     plan: TrafficPlan, measured: MeasuredLoad, time_s: float
 ) -> Iterator[tuple[int, int, NDArray, NDArray]]:
-    """Yield (route, stop, visits, server-seconds) for each step at *time_s*, by replica and per routed request."""
+    """Yield the load that each step of each request path causes at *time_s*, per request that takes the path.
+
+    Each result is (path index, index into ``plan.stops``, calls to each pod, thread-seconds at each pod).
+    """
     return _demand_by_route(_build_conditions(plan, measured, time_s))
 
 
@@ -338,17 +368,17 @@ def _demand_by_route(conditions: _Conditions) -> Iterator[tuple[int, int, NDArra
 
 
 def call_tree_factory(plan: TrafficPlan, time_s: float) -> Callable[[int], "CallTree"]:
-    """Return a function that builds the ``CallTree`` of a route index at *time_s*, using only the Model."""
+    """Return a function that builds the ``CallTree`` at *time_s* for a request path's index, from the Model alone."""
     rates = np.array([population.rate for population in plan.model.populations])
     return partial(CallTree, _build_conditions(plan, MeasuredLoad(rates=rates), time_s))
 
 
 class CallTree:
-    """The expected visits and times of a request on one route, by step and replica.
+    """The expected calls and times of one request on a path, by step and pod.
 
-    ``busy_s[step]`` (replicas,) is the time from the start of a visit to its response. ``continuing[step]`` is the
-    share of visits after which the request has neither hit a cache nor failed. ``calls[step]`` lists each calling step
-    with the (calling replicas, replicas) visits that one of its visits causes.
+    ``busy_s[step]`` (pods,) is the time from the start of a call to its response. ``continuing[step]`` is the share of
+    calls after which the request has neither hit a cache nor failed. ``calls[step]`` lists each calling step with the
+    (calling pods, called pods) calls that one call to it causes.
     """
 
     def __init__(self, conditions: _Conditions, route_index: int):
@@ -367,7 +397,7 @@ class CallTree:
             self.busy_s[step] = stop.station.service_time_s + calling_s
 
     def demand(self) -> Iterator[tuple[NDArray, NDArray]]:
-        """Yield each step's visits and server-seconds by replica, per request on this route."""
+        """Yield, for each step, the calls to each pod and their thread-seconds, per request on this path."""
         for step, visits in enumerate(self.visits()):
             station = self.stops[step].station
             yield visits, visits * (self.busy_s[step] if station.holds else station.service_time_s)
@@ -378,7 +408,7 @@ class CallTree:
         return np.unique(np.concatenate([*entries, *(stop.endpoints.replicas.node for stop in self.stops)]))
 
     def visits(self) -> list[NDArray]:
-        """Return, for each step, the visits to each replica per request on this route."""
+        """Return, for each step, the expected number of calls to each pod per request on this path."""
         nodes, shares = self.entry_nodes()
         visits = [shares @ self._allowed_shares(0, (nodes, outside_rows(nodes)))]
         for stop, calls in zip(self.stops[1:], self.calls[1:], strict=True):
@@ -418,10 +448,11 @@ class CallTree:
         return np.where(entry == failed_node, hosts[np.argmin(plan.user_s[:, hosts], axis=1)], entry)
 
     def _call_steps(self, caller: int, parent: int, calling: NDArray) -> tuple[NDArray, NDArray]:
-        """Make the share *calling* (replicas,) of the visits to *caller* call the steps that *parent* normally calls.
+        """Record the calls that the step *caller* makes to the steps that *parent* normally calls.
 
-        Return the share that continues afterwards and the mean time spent, both (replicas,). Parallel calls take the
-        mean time of the slowest one that is waited for.
+        The two differ if *parent* is a bypassed cache. *calling* is the share of requests that make these calls, by pod
+        of *caller*. Return the share that continues afterwards and the mean seconds spent, also by pod. Parallel calls
+        take the mean time of the slowest one that is waited for.
         """
         spent_s, past = np.zeros(len(calling)), 0
         for step, called_by in enumerate(self.route.callers):
@@ -435,9 +466,9 @@ class CallTree:
         return calling, spent_s
 
     def _call(self, caller: int, step: int, calling: NDArray) -> tuple[NDArray, NDArray]:
-        """Make the share *calling* of the visits to *caller* call *step*.
+        """Record the calls from the step *caller* to *step*, which the share *calling* of each pod's requests makes.
 
-        Return the share that continues, and the time.
+        Return the share of requests that continues afterwards and the mean seconds spent, both by calling pod.
         """
         stop, nodes = self.stops[step], self.stops[caller].endpoints.replicas.node
         response_s = self.busy_s[step] + self.conditions.measured.wait_s.get(self.route.stops[step], 0.0)
@@ -454,7 +485,10 @@ class CallTree:
         return continuing, spent_s
 
     def _allowed_shares(self, step: int, callers: ProcessLocations) -> NDArray:
-        """Return the (callers, replicas) share of calls that goes to each replica and that NetworkPolicies allow."""
+        """Return the (callers, pods) share of calls that goes to each pod of *step* and that NetworkPolicies allow.
+
+        *callers* holds the node rows and pod rows of the calling pods.
+        """
         shares, denials = self.shares(step, callers[0]), self.route.denials.get(step)
         if denials is None:
             return shares
@@ -462,7 +496,7 @@ class CallTree:
         return shares * ~(calls | lookups[:, None])
 
     def shares(self, step: int, nodes: NDArray) -> NDArray:
-        """Return the (callers, replicas) share of calls from each of *nodes* to each replica of *step*."""
+        """Return the (callers, pods) share of calls from each of *nodes* to each pod of *step*."""
         if self._is_node_independent(step):
             return np.tile(self._shares_from(step, 0), (len(nodes), 1))
         if self.stops[step].edge is None:  # the first node of each view represents all its nodes
@@ -482,7 +516,7 @@ class CallTree:
         return self.stops[step].edge is None and not self._step_endpoints(step).views
 
     def _shares_from(self, step: int, node: int) -> NDArray:
-        """Return the share of calls from *node* to each replica of *step*, with the failed node's share redistributed.
+        """Return the share of calls from *node* to each pod of *step*, with the failed node's share redistributed.
 
         The shares sum to less than 1 if endpoints are dead or missing.
         """
@@ -499,7 +533,7 @@ class CallTree:
         return shares * survives + others * shares[~survives].sum() / max(1, others.sum())
 
     def _endpoint_shares(self, step: int, node: int) -> NDArray:
-        """Return the share of calls from *node* to each replica of *step*, ignoring the failed node."""
+        """Return the share of calls from *node* to each pod of *step*, ignoring the failed node."""
         key, cached = (self.route_index, step, node), self.conditions.endpoints
         if key not in cached:
             stop = self.stops[step]
@@ -514,7 +548,7 @@ class CallTree:
         return cached[key]
 
     def _weights(self, step: int, replicas: NDArray) -> NDArray:
-        """Return the balancing weights of *replicas*: measured visits, else the upstream's node weights, else 1."""
+        """Return the load-balancing weights of the pods *replicas*: measured calls, else nginx node weights, else 1."""
         stop = self.stops[step]
         visits, upstream = self.conditions.measured.visits.get(self.route.stops[step]), stop.station.upstream
         if visits is not None and visits[replicas].any():

@@ -70,7 +70,7 @@ def find_denied_paths(state: ClusterState, model: Model, only: Container[str] | 
 
 
 def _evaluate_routes(plan: TrafficPlan) -> Iterator[DeniedPath]:
-    """Yield the denied share, the denied hops and the calls at risk for each route of *plan*."""
+    """Yield, for each request path of *plan*, the share of requests denied, the denied calls and the calls at risk."""
     build_tree = call_tree_factory(plan, 0.0)
     for route_index, route in enumerate(plan.routes):
         stops, shares = [plan.stops[index] for index in route.stops], dict[tuple[CallDenial, bool], float]()
@@ -172,7 +172,7 @@ class _OutcomeProbabilities:
         return tries if path.patience_s is None else min(tries, math.ceil(path.patience_s / wait_s))
 
     def _compute_visit_outcomes(self, step: int) -> NDArray:
-        """Return the outcome probabilities of a visit to each replica of *step*, including its downstream calls."""
+        """Return the outcome probabilities of a call to each pod of *step*, including its downstream calls."""
         stop, replicas = self.stops[step], self.stops[step].endpoints.replicas
         outcomes = self._downstream_outcomes((replicas.node, replicas.pod), step)
         if step + 1 < len(self.stops) and step not in self.parallel:
@@ -204,6 +204,7 @@ class _OutcomeProbabilities:
 
 
 def _outcome_column(step: int, kind: int) -> int:
+    """Return the column of the outcome arrays for a denial of this *kind* at *step*."""
     return FIRST_DENIAL + len(DENIAL_KINDS) * step + kind
 
 

@@ -13,9 +13,10 @@ from gxsim.util.kernels.intervals import at
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OfferedLoad:
-    """The load on one stop as (times, replicas) arrays: ``visits`` per second, busy servers (``work``) and ``servers``.
+    """The load on the pods of one Service, edge proxy or connection pool, as (times, pods) arrays.
 
-    If upstream stops are saturated, only the share ``reaching`` (times,) of that load arrives.
+    ``visits`` are calls per second. ``work`` counts the busy threads or cores, and ``servers`` the available ones. If
+    earlier steps are saturated, only the share ``reaching`` (times,) of that load arrives.
     """
 
     visits: NDArray
@@ -25,17 +26,18 @@ class OfferedLoad:
 
     @property
     def utilisation(self) -> NDArray:
-        """Work divided by servers, as (times, replicas). It is 0 for a pod without servers, which serves nothing."""
+        """The busy share of each pod's threads or cores, as (times, pods). It is 0 for a pod that has none."""
         return np.divide(self.work, self.servers, out=np.zeros(self.work.shape), where=self.servers > 0)
 
 
 def offered_loads(
     plan: TrafficPlan, times_s: NDArray, rates: NDArray, visits: Mapping[int, NDArray]
 ) -> list[OfferedLoad]:
-    """Return the load on each stop at *times_s*, given the request *rates* (times, routes, populations).
+    """Return the load on each Service, edge proxy and connection pool at *times_s*.
 
-    Endpoints must not change between *times_s*. *visits* is as in ``MeasuredLoad``. Threads and connections are assumed
-    to be held without downstream queueing.
+    *rates* are requests per second as (times, paths, populations). Endpoints must not change between *times_s*.
+    *visits* holds measured calls per pod, as in ``MeasuredLoad``. Threads and connections are assumed to be held
+    without downstream queueing.
     """
     shapes = [(len(times_s), len(stop.endpoints.replicas.node)) for stop in plan.stops]
     sent = [np.zeros(shape) for shape in shapes]
@@ -68,7 +70,10 @@ def _share(part: NDArray, total: NDArray) -> NDArray:
 
 
 def _servers(stop: RouteStop, times_s: NDArray) -> NDArray:
-    """Return the (times, replicas) servers, cores or connections of *stop*; inf if station ``changes`` set them."""
+    """Return the threads, cores or connections of the Service or pool *stop* as a (times, pods) array.
+
+    They are inf if scheduled ``changes`` in the Model set them.
+    """
     servers = np.tile(stop.initial_servers, (len(times_s), 1))
     if any(change.servers is not None for change in stop.station.changes):
         return np.full(servers.shape, np.inf)

@@ -64,7 +64,7 @@ ASSUMPTIONS = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Traffic:
-    """The result of simulating requests. ``tally`` holds the counts by population and slot.
+    """The result of simulating requests. ``tally`` holds the counts by population and reporting interval.
 
     ``writes_s`` maps the last step of each writing path to the sorted times at which its writes completed. It is empty
     unless ``keep_writes`` was set.
@@ -79,7 +79,7 @@ class Traffic:
     has_all_routes: bool = True
 
     def select_routes(self, route_indices: Sequence[int]) -> "Traffic":
-        """Return a copy restricted to some routes. Counts by stop or by population still cover all routes."""
+        """Return a copy restricted to some request paths. Counts by Service or by population still cover all paths."""
         tally, plan = (
             copy(self.tally),
             replace(self.plan, routes=tuple(self.plan.routes[index] for index in route_indices)),

@@ -6,7 +6,11 @@ from gxsim.util.memory_files import find_memory_file
 
 
 def command_words(words: Sequence[str], options: Mapping[str, Sequence[object] | None]) -> tuple[str, ...]:
-    """Return ``gxsim``, *words*, and each of *options* once for each of its values."""
+    """Build the argument list of a gxsim command: ``gxsim``, *words*, and each of *options* once per value.
+
+    Empty words and values are dropped. A ``-f`` value that names an in-memory file is replaced by that file's own
+    options.
+    """
     command = ["gxsim", *filter(None, words)]
     for name, values in options.items():
         for value in values or ():

@@ -70,6 +70,7 @@ def find_similar_machine_types(state: ClusterState, workers: Sequence[Node]) -> 
     requested = state.requested[:, [CPU, MEMORY, PODS]].sum(axis=0).tolist()
 
     def is_similar(other: MachineType) -> bool:
+        """Return True if *other* is in the current series, with CPU and memory within ``MAX_SIZE_RATIO`` of it."""
         ratios = (new / old for new, old in zip(_allocatable(other)[:2], _allocatable(current), strict=False))
         return _series(other) == _series(current) and all(
             1 / MAX_SIZE_RATIO <= ratio <= MAX_SIZE_RATIO for ratio in ratios

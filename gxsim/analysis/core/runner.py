@@ -94,7 +94,10 @@ class SimulationStart:
         return clone
 
     def with_faults_of(self, case: Case) -> "SimulationStart":
-        """Return the start for *case*, which differs only in faults and horizon, reusing this state if possible."""
+        """Return the initial state for *case*, which differs from this Case only in its faults and horizon.
+
+        The cluster state is reused, unless the faults apply manifests or change the Model or what is simulated.
+        """
         cluster, model = self.case.cluster, self.case.model
         applies_manifests = cluster.later_manifests or case.cluster.later_manifests
         if applies_manifests or (model, cluster.unmodelled) != (case.model, case.cluster.unmodelled):
@@ -122,7 +125,7 @@ class SimulationStart:
 
     @cached_property
     def contents(self) -> DiskContents | None:
-        """The data on each disk, or None if the Model defines no disk growth."""
+        """The initial data on each disk, or None if the Model defines no disk growth."""
         if not (self.case.model.growth or self.case.model.host_growth):
             return None
         from gxsim.simulation.storage import contents  # the growth model takes longer to import than most runs

@@ -221,10 +221,10 @@ def build_terminating_obstacle(state: ClusterState, pod: int) -> Obstacle:
 def find_quorum_losses(
     state: ClusterState, order: Sequence[int], run: CompletedRun, health: Health
 ) -> Iterator[Obstacle]:
-    """Yield an obstacle for each evicted member of a datastore that loses quorum during the drain of the nodes in
-    *order*.
+    """Yield an obstacle for each evicted member of a datastore that loses quorum while nodes are drained.
 
-    An example is a Ceph monitor that is evicted while another is already down.
+    *order* holds the indices of the drained nodes. An example is a Ceph monitor that is evicted while another is
+    already down.
     """
     without_quorum = {row["workload"]: row for row in lost_quorums_table(health, BEGIN_S).rows()}
     evicted, root = find_evicted_pods(run), pod_top_owners(state)
@@ -319,7 +319,10 @@ def find_job_failures(pods: Table) -> list[Obstacle]:
 
 
 def predict_obstacles(start: SimulationStart, node: int, drained_nodes: tuple[int, ...]) -> list[Obstacle]:
-    """Predict the obstacles on *node* when all *drained_nodes* are drained, using the scheduler alone."""
+    """Predict which pods on *node* block its drain or are harmed when all *drained_nodes* are drained.
+
+    Only the scheduler is consulted; nothing is simulated.
+    """
     state = start.state
     rescheduled = simulate_rescheduling(state, drained_nodes, start.case.profile, disruption=Disruption.DRAIN)
     errors = {rescheduled.state.pod_key(decision.pod): decision.fit_error for decision in rescheduled.pending}
@@ -413,7 +416,7 @@ class BlockedEviction:
 def find_blocked_evictions(
     state: ClusterState, order: Sequence[int], run: CompletedRun, profile: SchedulerProfile
 ) -> list[BlockedEviction]:
-    """Return the pods on the nodes in *order* whose eviction a PDB blocked during *run*."""
+    """Return the pods whose eviction a PDB blocked during *run*. *order* holds the indices of the drained nodes."""
     messages = {event.name: event.message for event in run.timeline.events if event.reason == "EvictionRefused"}
     evicted, blocked = find_evicted_pods(run), []
     for pod in np.flatnonzero(state.pod_active & np.isin(state.pod_node, order)).tolist():

@@ -441,15 +441,16 @@ def _simulate_plan(
 
 
 def _rerun_drains(order: Sequence[int], timeout_s: float, start: SimulationStart) -> CompletedRun:
+    """Simulate draining the nodes with the indices *order* from another initial state, and return the run."""
     return _simulate_drains(start, order, timeout_s).run
 
 
 def _simulate_fixed_duration_s(
     start: SimulationStart, order: Sequence[int], timeout_s: float, remedies: Sequence[DrainRemedy]
 ) -> float | None:
-    """Return the total drain time after applying *remedies* to the blockers.
+    """Return how long draining the nodes in *order* takes once the fixes *remedies* are applied to the blockers.
 
-    Return None if a fix cannot be simulated or a drain is still blocked.
+    Return None if there is no fix, a fix cannot be simulated, or a drain still exceeds *timeout_s*.
     """
     if not remedies or not all(remedy.workload or remedy.switch for remedy in remedies):
         return None
@@ -468,7 +469,10 @@ def _with_outages(
     outages: Sequence[Outage],
     obstacles: Sequence[Obstacle],
 ) -> DrainPlan:
-    """Add the outages, failed Jobs and verdict of *run* to *plan*. Its ranges cover this run only."""
+    """Return *plan* with the outages, failed Jobs and verdict of *run*.
+
+    Its fastest and slowest times are this run's.
+    """
     down = {outage.name for outage in outages if outage.kind is OutageKind.SERVICE}
     roles = control_plane_roles(start.state, health.model)
     servers = [start.state.nodes[node].name for node in roles.api_servers or roles.nodes]
@@ -489,7 +493,10 @@ def _with_outages(
 def _simulate_with_timings(
     start: SimulationStart, order: Sequence[int], timeout_s: float, remedies: Sequence[DrainRemedy]
 ) -> DrainPlan:
-    """Simulate the same drains from a *start* with different pod timings. The returned plan has no obstacles."""
+    """Simulate draining the nodes in *order* again, from an initial state *start* with different pod timings.
+
+    *remedies* are the fixes whose effect on the duration is simulated too. The returned plan lists no obstacles.
+    """
     drains, helped_s = (
         _simulate_drains(start, order, timeout_s),
         _simulate_fixed_duration_s(start, order, timeout_s, remedies),
@@ -515,7 +522,10 @@ def _build_failing_rows(health: Health, outages: Sequence[Outage]) -> Iterator[d
 
 
 def _widen_plan(plan: DrainPlan, other: DrainPlan, *, is_run: bool) -> DrainPlan:
-    """Widen the ranges of *plan* to include *other*: another seed if *is_run*, otherwise other pod timings."""
+    """Return *plan* with its fastest and slowest times extended to cover *other*, a simulation of the same drains.
+
+    *other* used another seed if *is_run* is set, and otherwise other pod start and stop times.
+    """
     others = {row["pod"]: row for row in other.pods.rows()}
     pods = (row | widen_range(row, others.get(row["pod"], row), "without_s") for row in plan.pods.rows())
     no_outage = {"none_s": 0.0, "degraded_s": None, "lasts": False, "until": ""} | as_range(none_s=0.0)
@@ -523,7 +533,7 @@ def _widen_plan(plan: DrainPlan, other: DrainPlan, *, is_run: bool) -> DrainPlan
     fixed = other if other.helped_s is not None or not is_run else plan  # another seed may have no blocker
     return replace(
         plan,
-        nodes=DRAINS.table(_widen_node_rows(plan.nodes, other.nodes)),
+        nodes=DRAINS.table(_merge_node_time_ranges(plan.nodes, other.nodes)),
         pods=EVICTIONS.table(pods),
         still_refused=plan.still_refused | other.still_refused,
         services=INTERRUPTED.table(row | widen_range(row, other_row, "none_s") for row, other_row in services),
@@ -533,16 +543,17 @@ def _widen_plan(plan: DrainPlan, other: DrainPlan, *, is_run: bool) -> DrainPlan
     )
 
 
-def _widen_node_rows(nodes: Table, others: Table) -> Iterator[dict[str, Any]]:
-    """Yield the rows of the ``drains`` table *nodes*, widened to include *others*.
+def _merge_node_time_ranges(drains: Table, other_drains: Table) -> Iterator[dict[str, Any]]:
+    """Yield each node's row of a ``drains`` table, with its fastest and slowest times extended to cover another run.
 
-    After a drain that is blocked only in *others*, the slowest times are unknown: they would only reflect the timeout.
+    *other_drains* is the same table as *drains*, simulated with another seed or other pod timings. After a drain that
+    is blocked only there, the slowest start and end times are None: they would only reflect the timeout.
     """
     is_comparable = True
-    for row, other in pair_rows(nodes, others, ("node",), dict):
+    for row, other_row in pair_rows(drains, other_drains, ("node",), dict):
         unknown = {} if is_comparable else dict.fromkeys(("slowest_starts_s", "slowest_ends_s"))
-        yield row | widen_range(row, other, "starts_s", "ends_s", "drain_s") | unknown
-        is_comparable &= other["slowest_ends_s"] is not None or row["ends_s"] is None
+        yield row | widen_range(row, other_row, "starts_s", "ends_s", "drain_s") | unknown
+        is_comparable &= other_row["slowest_ends_s"] is not None or row["ends_s"] is None
 
 
 def _simulate_drains(
@@ -582,7 +593,7 @@ def _build_scale_operations(remedies: Sequence[DrainRemedy]) -> list[Fault]:
 def _simulate_uncordon(
     start: SimulationStart, order: Sequence[int], drains: DrainSequence, timeout_s: float
 ) -> CompletedRun:
-    """Repeat *drains*, then uncordon all nodes and simulate for another *timeout_s*."""
+    """Repeat the *drains* of the nodes in *order*, then uncordon them all and simulate for another *timeout_s*."""
     names, until_s = [start.state.nodes[node].name for node in order], drains.run.spec.horizon_s
     actions = [_build_node_fault("node-cordon", names, BEGIN_S, until_s)]
     actions += [
@@ -610,6 +621,7 @@ def _find_drain_end_s(run: CompletedRun, node: str) -> float | None:
 
 
 def _since_begin_s(time_s: float | None) -> float | None:
+    """Convert a simulation time to seconds since the drains began. None stays None."""
     return None if time_s is None else time_s - BEGIN_S
 
 
@@ -647,7 +659,11 @@ def _build_plan(
     obstacles: Sequence[Obstacle],
     helped_s: float | None,
 ) -> DrainPlan:
-    """Build the plan's node, obstacle and Service tables from the simulated *drains*."""
+    """Build the plan's node, obstacle and Service tables from the simulated *drains* of the nodes in *order*.
+
+    *pods* is the eviction table. *helped_s* is the total duration once the blockers are fixed, or None if there is
+    none.
+    """
     names, tables = [state.nodes[node].name for node in order], drains.run.tables
     rows = []
     for node, name, starts_s, ends_s in zip(order, names, drains.starts, drains.ends, strict=True):

@@ -103,9 +103,10 @@ def _is_job_failed_by_eviction(run: CompletedRun, pod: int, evicted_s: float) ->
 
 
 def find_service_recovery(state: ClusterState, pods: Table) -> dict[str, str]:
-    """Return when each Service with missing pods gets the first of them back: uncordon, longer or never.
+    """Return, by Service, what it takes to get the first of its missing pods back.
 
-    *pods* is the eviction table.
+    The values are ``UNCORDON``, ``NOT_ON_UNCORDON`` (it takes more than uncordoning) and ``NEVER``. *pods* is the
+    eviction table.
     """
     until = {row["pod"]: row["until"] for row in pods.rows() if row["until"]}
     missing = {pod: until[state.pod_key(pod)] for pod in range(len(state.pod_names)) if state.pod_key(pod) in until}

@@ -48,7 +48,7 @@ def add_long_running_jobs(
 ) -> Table:
     """Extend the table *jobs* with standalone Jobs that fail only if they run longer than assumed.
 
-    *simulate* repeats the drain or upgrade from a start in which Jobs never finish.
+    *simulate* repeats the drain or upgrade. It is given a copy of the initial state *start* in which Jobs never finish.
     """
     state, known = start.state, {(row["kind"], row["object"]) for row in jobs.rows()}
     run_s = {
@@ -75,7 +75,11 @@ def _index_failed_jobs(start: SimulationStart, run: CompletedRun) -> dict[str, d
 
 
 def widen_jobs(jobs: Table, others: Table, *, is_run: bool) -> Table:
-    """Widen the ranges in the table *jobs* to include *others*: another seed if *is_run*, otherwise other timings."""
+    """Merge two tables of failed Jobs, so that the fewest and most failures of each Job cover both simulations.
+
+    *others* comes from another seed if *is_run* is set, which adds to ``runs_failed``, and otherwise from other pod
+    timings.
+    """
     return DRAIN_JOBS.table(
         row
         | {

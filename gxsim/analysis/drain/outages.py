@@ -104,7 +104,10 @@ def find_drain_outages(start: SimulationStart, health: Health) -> list[Outage]:
 def drain_verdict(
     state: ClusterState, outages: Iterable[Outage], obstacles: Sequence[Obstacle], pods: Table, *, is_done: bool
 ) -> Verdict:
-    """Return the verdict on a drain or an upgrade that begins with *state* and evicts *pods*."""
+    """Return the verdict on a drain or an upgrade that begins in *state*.
+
+    *pods* is its eviction table, and *is_done* says whether every drain completed.
+    """
     judged = [outage for outage in outages if outage.kind in JUDGED_KINDS]
     has_missing_pods = any(
         row["until"] in (UNCORDON, NOT_ON_UNCORDON) and row["cause"] != NEW_NODE for row in pods.rows()
@@ -119,7 +122,7 @@ def drain_verdict(
 
 
 def obstacle_verdict(state: ClusterState, obstacle: Obstacle) -> Verdict:
-    """Return the damage of *obstacle* beyond outages and Pending pods.
+    """Return the verdict on the harm that *obstacle* does apart from outages and Pending pods, such as data loss.
 
     A hostPath may hold a cache or a copy, so only that of an unreplicated database counts as data loss. An emptyDir is
     declared to be temporary.
@@ -154,7 +157,10 @@ def is_unreplicated_database(state: ClusterState, pod: int) -> bool:
 
 
 def build_service_rows(health: Health, outages: Iterable[Outage], turns: Sequence[NodeUpgrade]) -> list[dict[str, Any]]:
-    """Build the rows of ``SERVICES_AWAY``, worst first. Causes are those of each Service's longest downtime."""
+    """Build a ``SERVICES_AWAY`` row for each Service that is down or at risk in *outages*, worst first.
+
+    Causes are those of each Service's longest downtime. *turns* are the node upgrades, if any.
+    """
     by_service = {outage.name: outage for outage in outages if outage.kind is OutageKind.SERVICE}
     rows = []
     for failing in outage_table(health, map(_longest_part, by_service.values()), BEGIN_S).rows():
@@ -173,11 +179,13 @@ def build_service_rows(health: Health, outages: Iterable[Outage], turns: Sequenc
 
 
 def _longest_part(outage: Outage) -> Outage:
+    """Return *outage* with only its longest interval of downtime."""
     longest = max(outage.intervals, key=lambda interval: interval.to_s - interval.from_s)
     return replace(outage, intervals=(longest,))
 
 
 def _worst_first(row: Row) -> tuple[bool, bool, float, str]:
+    """Return the sort key of a Service's *row*: down before at risk, then longest downtime first."""
     slowest_s = row["slowest_away_s"]
     return row["state"] != STATES[FAILS], slowest_s is not None, -(slowest_s or 0.0), row["service"]
 
@@ -188,9 +196,10 @@ def has_any_outage(outages: Mapping[str, Any]) -> bool:
 
 
 def widen_services(services: Table, others: Table, *, is_run: bool) -> Table:
-    """Widen the ranges in the table *services* to include *others*: another seed if *is_run*, otherwise other timings.
+    """Merge two tables of Service downtime, so that the shortest and longest times cover both simulations.
 
-    If a Service is down in one table and only at risk in the other, its time at risk goes to ``may_fail_s``.
+    *others* comes from another seed if *is_run* is set, and otherwise from other pod timings. If a Service is down in
+    one table and only at risk in the other, its time at risk goes to ``may_fail_s``.
     """
     rows = []
     for row, other in pair_rows(services, others, ("service",), lambda row: _clear_outages(row) | {"may_fail_s": 0.0}):
@@ -207,8 +216,9 @@ def widen_services(services: Table, others: Table, *, is_run: bool) -> Table:
 
 
 def widen_quorums(groups: Table, others: Table, *, is_run: bool) -> Table:
-    """Widen the ranges in the quorum table *groups* to include *others*: another seed if *is_run*, otherwise other
-    timings.
+    """Merge two tables of consensus groups, so that the shortest and longest times without quorum cover both.
+
+    *others* comes from another seed if *is_run* is set, and otherwise from other pod timings.
     """
     return QUORUMS.table(
         _widen_outage_row(row, other, is_run=is_run)
@@ -232,13 +242,20 @@ def _convert_at_risk_row(failing: Row, at_risk: Row) -> Row:
 
 
 def _widen_outage_row(row: Row, other: Row, *, is_run: bool) -> Row:
+    """Return *row* with its downtime range and nodes extended by *other*, the same row from another simulation.
+
+    If that used another seed (*is_run*), the numbers of runs with downtime are added up.
+    """
     nodes = tuple(dict.fromkeys((*row["all_nodes"], *other["all_nodes"])))
     runs = row["runs_away"] + (other["runs_away"] if is_run else 0)
     return row | widen_range(row, other, "away_s") | {"all_nodes": nodes, "runs_away": runs}
 
 
 def build_quorum_rows(health: Health, turns: Sequence[NodeUpgrade]) -> Iterator[dict[str, Any]]:
-    """Yield a ``QUORUMS`` row for each consensus group, and one for the API server if it has downtime."""
+    """Yield a ``QUORUMS`` row for each consensus group, and one for the API server if it has downtime.
+
+    *turns* are the node upgrades, if any.
+    """
     timeline = health.timeline
     for name, votes in evaluated_groups(health):
         (members, times_s, up), needed = votes, votes.quorum
@@ -327,7 +344,10 @@ class AffectedPods:
 def find_affected_pods(
     start: ClusterState, end: ClusterState, services: Iterable[str], obstacles: Sequence[Obstacle]
 ) -> AffectedPods:
-    """Describe the pods of *obstacles* and *services*, given the states at the *start* and *end* of a drain."""
+    """Link the pods of the *obstacles* and *services* of a drain to their workloads and Services.
+
+    *start* and *end* are the cluster before and after the drain.
+    """
     pods, names = {obstacle.pod for obstacle in obstacles}, set(services)
     keys = map(end.pod_key, range(len(end.pod_names)) if pods else ())
     is_ready = start.pod_active & start.pod_ready

@@ -27,10 +27,10 @@ MARGIN_S = 1.0  # the application answers this long before a probe would restart
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ExtremeTimings:
-    """Variants of a start in which all pod timings are at one end of their range.
+    """Variants of an initial state in which all pods start and stop at their fastest or slowest.
 
-    ``starts`` is empty if no timing varies. ``stopping`` and ``starting`` name the workloads whose shutdown or start-up
-    time is assumed. ``sampled`` names those whose timings are configured as ranges.
+    ``starts`` holds the variants, and is empty if no timing varies. ``stopping`` and ``starting`` name the workloads
+    whose shutdown or start-up time is assumed. ``sampled`` names those whose timings are configured as ranges.
     """
 
     starts: tuple[SimulationStart, ...]
@@ -65,17 +65,18 @@ class ExtremeTimings:
 
 
 def merge_assumed(first: str, second: str) -> str:
-    """Return the union of two ``ExtremeTimings.assumed`` values."""
+    """Combine two descriptions of the assumed pod timings, each ``stop``, ``start``, ``stop and start`` or empty."""
     return " and ".join(word for word in ("stop", "start") if word in first or word in second)
 
 
 def find_extreme_timings(
     start: SimulationStart, state: ClusterState, evicted: Iterable[int], *, in_turn: bool, restarted: Iterable[int] = ()
 ) -> ExtremeTimings:
-    """Find the extreme timings to simulate for the *evicted* and *restarted* pods, which are indices into *state*.
+    """Find the fastest and slowest pod start-up and shutdown times to simulate as variants of *start*.
 
-    If several nodes are drained in sequence (*in_turn*), fast shutdown with slow start-up is an extreme too. The next
-    drain then starts soonest, while the replacement pods of the previous one are not yet Ready.
+    *evicted* and *restarted* are pod indices into *state*. If several nodes are drained in sequence (*in_turn*), fast
+    shutdown with slow start-up is an extreme too. The next drain then starts soonest, while the replacement pods of the
+    previous one are not yet Ready.
     """
     model, stopping, starting = start.case.model, set[str](), set[str]()
     representatives = {(int(state.pod_template[pod]), pod_top_owner(state, pod)): pod for pod in evicted}
@@ -149,7 +150,7 @@ def _find_configured_timing(model: Model, template: PodTemplate) -> PodTiming:
 
 
 def _slowest_stop_s(model: Model, template: PodTemplate) -> float | None:
-    """Return the grace period, after which the kubelet kills the containers.
+    """Return the longest shutdown of a pod of *template*: the grace period, after which the kubelet kills it.
 
     Return None if the stop time is configured, or the grace period is no longer than the default stop time.
     """

@@ -41,7 +41,10 @@ def as_range(**times_s: float | None) -> Row:
 
 
 def widen_range(row: Mapping[str, Any], other: Mapping[str, Any], *names: str) -> Row:
-    """Return ``fastest_<name>`` and ``slowest_<name>`` columns that cover both rows, for each of *names*."""
+    """Return the ``fastest_<name>`` and ``slowest_<name>`` columns that span two simulations, for each of *names*.
+
+    *row* and *other* are the same table row from each simulation. None means infinite.
+    """
     columns: Row = {}
     for name in names:
         for column, pick in ((f"fastest_{name}", min_duration_s), (f"slowest_{name}", max_duration_s)):

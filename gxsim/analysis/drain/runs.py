@@ -34,10 +34,10 @@ class MaintenancePlan(Protocol):
 def widen_shared_fields(
     plan: MaintenancePlan, other: MaintenancePlan, *, services: str, is_run: bool
 ) -> dict[str, Any]:
-    """Return the shared fields of *plan*, widened to include *other*: another seed if *is_run*, otherwise other
-    timings.
+    """Merge the fields that drain and upgrade plans share, so that their ranges cover both *plan* and *other*.
 
-    *services* names the field that holds the ``services_away`` table, which is widened too.
+    *other* used another seed if *is_run* is set, and otherwise other pod timings. *services* names the field that holds
+    the table of Service downtime, which is merged too. The result maps field names to their new values.
     """
     # Damage that appears only with extreme start-up or shutdown times is possible, not certain.
     verdict = other.verdict if is_run else min(other.verdict, Verdict.UNKNOWN)

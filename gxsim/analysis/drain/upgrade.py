@@ -353,7 +353,11 @@ def _simulate_plan(
     progress: Callable[[float], None] = lambda fraction: None,
     build_advice: Callable[..., AdviceTables] | None = None,
 ) -> UpgradePlan:
-    """Simulate the upgrade with one *seed* (None for that of *case*), including the fastest and slowest pod timings."""
+    """Simulate the upgrade with one *seed* (None for that of *case*), including the fastest and slowest pod timings.
+
+    *surge* workers are replaced at a time, or 0 to reboot in place. *away_s* is the time for a node to reboot or join,
+    and *is_away_assumed* says that it is the default. *build_advice* creates the advice tables, if they are wanted.
+    """
     start = SimulationStart(case.with_seed(seed))
     if not start.state.nodes:
         raise ScenarioError("drain", "the input has no node; add some, for example ", EXAMPLE)
@@ -432,7 +436,7 @@ def _rerun_upgrade(start: SimulationStart, *, surge: int, away_s: float, timeout
 
 
 def _report_extremes_progress(progress: Callable[[float], None], number: int, count: int, fraction: float) -> None:
-    """Report overall progress while extreme timing *number* of *count* is simulated.
+    """Report overall *progress* when simulation *number* of *count* with extreme pod timings is *fraction* done.
 
     These simulations take the last two thirds of the progress bar.
     """
@@ -440,7 +444,10 @@ def _report_extremes_progress(progress: Callable[[float], None], number: int, co
 
 
 def _widen_plan(plan: UpgradePlan, other: UpgradePlan, *, is_run: bool) -> UpgradePlan:
-    """Widen the ranges of *plan* to include *other*: another seed if *is_run*, otherwise other pod timings."""
+    """Return *plan* with its fastest and slowest times extended to cover *other*, a simulation of the same upgrade.
+
+    *other* used another seed if *is_run* is set, and otherwise other pod start and stop times.
+    """
     nodes = (
         row
         | widen_range(row, other_row, "drain_s", "ends_s")
@@ -468,7 +475,7 @@ def _simulate_upgrade(
     progress: Callable[[float], None],
     with_details: bool = False,
 ) -> _UpgradeRun:
-    """Simulate the whole upgrade once.
+    """Simulate the whole upgrade once. A node takes *away_s* to reboot or join, and a drain may take *timeout_s*.
 
     With *with_details*, also record the blocking pods and build the ``pods`` and ``services`` tables.
     """
@@ -603,7 +610,10 @@ def _find_fit_error(outcome: Mapping[str, Any], scheduling_failures: Mapping[str
 def _build_node_rows(
     order: UpgradeOrder, turns: Sequence[NodeUpgrade], pods: Table, obstacles: Sequence[Obstacle]
 ) -> Iterator[dict[str, Any]]:
-    """Yield an ``UPGRADES`` row for each upgraded node, then for each skipped node."""
+    """Yield an ``UPGRADES`` row for each node upgrade in *turns*, then for each node that *order* skips.
+
+    *pods* is the eviction table.
+    """
     state = order.start.state
     evicted, counts = Counter(pods.columns["node"]), Counter(obstacle.node for obstacle in obstacles)
     skipped = [NodeUpgrade(node, math.nan, NOT_READY) for node in order.skipped]
@@ -626,21 +636,24 @@ def _build_node_rows(
 
 
 def _drain_s(turn: NodeUpgrade) -> float | None:
-    """Return how long the drain of one node took, or None if it timed out or did not happen."""
+    """Return how long the drain in the node upgrade *turn* took, or None if it timed out or did not happen."""
     if turn.drained_s is None or turn.cordoned_s is None or turn.given_up_s is not None:
         return None
     return turn.drained_s - turn.cordoned_s
 
 
 def _ends_s(turn: NodeUpgrade, turns: Sequence[NodeUpgrade]) -> float | None:
-    """Return the time into the upgrade at which a node is done, or None if it is not upgraded."""
+    """Return the seconds into the upgrade at which the node of *turn* is done, or None if it is not upgraded.
+
+    *turns* are all node upgrades. Their waits for blocked drains are excluded.
+    """
     if turn.ends_s is None or turn.outcome not in (REBOOTED, REPLACED):
         return None
     return _since_begin_s(turn.ends_s, turns)
 
 
 def _since_begin_s(time_s: float, turns: Sequence[NodeUpgrade]) -> float:
-    """Convert a simulation time to time into the upgrade, excluding waits for blocked drains."""
+    """Convert a simulation time to seconds into the upgrade, without the waits for blocked drains in *turns*."""
     return time_s - BEGIN_S - blocked_s(turns, BEGIN_S, time_s)
 
 

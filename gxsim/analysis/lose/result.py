@@ -51,66 +51,187 @@ class LossAnswer(CommandResult):
     """The result of ``lose``. All times are in seconds since the start of the simulation.
 
     With several ``runs``, the fields describe the first one. ``ranges`` and ``outage_runs`` cover all of them.
+
+    Attributes
+    ----------
+    case
+        The input, with any changes applied.
+    state
+        The cluster at time 0.
+    targets
+        The nodes, zones or workloads that fail.
+    namespace
+        The namespace that the result is limited to; empty for all namespaces.
+    lost_s
+        The time at which the failure begins.
+    duration_s
+        How long the failure lasts; None means until repair.
+    outages
+        The outages that the failure causes, longest first.
+    services
+        Endpoints and downtime of each Service, with the cause.
+    workloads
+        Ready pods and downtime of each workload that no Service selects.
+    failing_objects
+        Everything that is down or at risk, with its root cause.
+    callers_of_groups
+        Non-members that the Model declares dependent on a consensus group.
+    afterwards
+        Why each Service or workload stays down after the repair.
+    outlasting
+        Why each Service stays down although it has a ready endpoint again.
+    returns
+        The order of recovery after a temporary failure of most nodes.
+    lags
+        Lag observed by probes that have a maximum age.
+    degraded
+        The optional dependency that each degraded Service lacks.
+    lost_majorities
+        Datastores that lose quorum.
+    lost_voters
+        Members that restart without their Raft log.
+    hanging
+        Workloads with a volume on a storage system that lost quorum.
+    failed_jobs
+        Jobs that fail permanently.
+    failed_pods
+        Run-to-completion pods without a Job that fail.
+    jobs
+        The Jobs of the run and their outcomes.
+    cron_jobs
+        The CronJobs of the run and their outcomes.
+    scalings
+        HPA decisions since the failure.
+    hurt_jobs
+        CronJobs and standalone Jobs whose problems differ from the baseline.
+    played_s
+        The time at which the simulation ends.
+    out_of_memory
+        Pods that are OOMKilled or evicted under memory pressure.
+    refused_by_webhooks
+        Workloads whose new pods an unavailable webhook rejects.
+    missing_pods
+        Pods that are not replaced.
+    not_restartable
+        Affected pods that could not have been recreated before the failure either.
+    refused_connections
+        Connections that NetworkPolicies newly deny; None if there are no policies.
+    node_losses
+        One row per failed node.
+    pods
+        What happened to each affected pod.
+    volumes
+        Local volumes on the failed nodes.
+    host_paths
+        hostPath volumes whose data stays on the failed nodes.
+    empty_dirs
+        emptyDir volumes whose data is lost.
+    required_paths
+        hostPaths that replacement pods need, by workload.
+    unknown_copies
+        In-cluster storage systems that may have no replica of a volume left.
+    cluster_state_lost
+        Whether all etcd members ran on the failed nodes.
+    unknown_volumes
+        The number of PVCs of affected pods whose PV is not in the input.
+    emptied
+        The number of pods that lose emptyDir data.
+    control_plane_down
+        Whether the control plane has an outage, including one that also occurs in the baseline.
+    failing
+        The (dead, total) endpoints of each Service until the failure is detected.
+    anyway
+        Services and workloads that also go down in the baseline.
+    contending
+        Workloads that compete for capacity which suffices for only some of them.
+    partly_evicted
+        Whether evictions stopped after only some of the failed nodes were emptied.
+    on_new_nodes
+        Services and workloads that only wait for a per-pod node, as on Fargate.
+    beginning
+        A summary of the input and of the cluster before the failure.
+    health
+        The status of every object over time, with the Timeline.
+    stopped
+        Workloads without a Service that the manifests scale to 0.
+    starting
+        Services and workloads whose start-up the failure interrupts.
+    on_unknown_nodes
+        Services and workloads whose pods the snapshot lacks.
+    down_as_placed
+        Those of ``on_unknown_nodes`` that go down if their pods run where gxsim places them.
+    outages_as_placed
+        The downtime of ``down_as_placed``, as rows like those of ``services``.
+    at
+        The requested time of day; empty for an immediate failure.
+    runs
+        The number of simulated runs.
+    ranges
+        The distribution of each metric over the runs; None for a single run.
+    outage_runs
+        The number of runs that have an outage.
+    advice
+        The tables ``advice`` and ``recovery_actions``, computed on first access.
     """
 
     case: Case
-    state: ClusterState  # at time 0
+    state: ClusterState
     targets: tuple[ObjectTarget, ...]
-    namespace: str  # limits the result; empty for all namespaces
-    lost_s: float  # when the failure begins
-    duration_s: float | None  # None means until repair
-    outages: tuple[Outage, ...]  # caused by the failure, longest first
-    services: Table  # endpoints and downtime of each Service, with the cause
-    workloads: Table  # the same for workloads that no Service selects
-    failing_objects: Table  # everything that is down or at risk, with its root cause
-    callers_of_groups: frozenset[str]  # non-members that the Model declares dependent on a consensus group
-    afterwards: Mapping[str, str]  # why each Service or workload stays down after the repair
-    outlasting: Mapping[str, str]  # why each Service stays down although it has a ready endpoint again
-    returns: Table  # the order of recovery after a temporary failure of most nodes
-    lags: Table  # lag observed by probes that have a maximum age
-    degraded: Mapping[str, str]  # the optional dependency that each degraded Service lacks
-    lost_majorities: Table  # datastores that lose quorum
-    lost_voters: Table  # members that restart without their Raft log
-    hanging: tuple[str, ...]  # workloads with a volume on a storage system that lost quorum
-    failed_jobs: Table  # Jobs that fail permanently
-    failed_pods: Table  # run-to-completion pods without a Job that fail
+    namespace: str
+    lost_s: float
+    duration_s: float | None
+    outages: tuple[Outage, ...]
+    services: Table
+    workloads: Table
+    failing_objects: Table
+    callers_of_groups: frozenset[str]
+    afterwards: Mapping[str, str]
+    outlasting: Mapping[str, str]
+    returns: Table
+    lags: Table
+    degraded: Mapping[str, str]
+    lost_majorities: Table
+    lost_voters: Table
+    hanging: tuple[str, ...]
+    failed_jobs: Table
+    failed_pods: Table
     jobs: Table
     cron_jobs: Table
-    scalings: Table  # HPA decisions since the failure
-    hurt_jobs: frozenset[str]  # CronJobs and standalone Jobs whose problems differ from the baseline
-    played_s: float  # when the simulation ends
-    out_of_memory: Table  # pods that are OOMKilled or evicted under memory pressure
-    refused_by_webhooks: Table  # workloads whose new pods an unavailable webhook rejects
-    missing_pods: Table  # pods that are not replaced
-    not_restartable: Table  # affected pods that could not have been recreated before the failure either
-    refused_connections: Table | None  # newly denied by NetworkPolicies; None if there are no policies
+    scalings: Table
+    hurt_jobs: frozenset[str]
+    played_s: float
+    out_of_memory: Table
+    refused_by_webhooks: Table
+    missing_pods: Table
+    not_restartable: Table
+    refused_connections: Table | None
     node_losses: Table
-    pods: Table  # what happened to each affected pod
-    volumes: Table  # local volumes on the failed nodes
+    pods: Table
+    volumes: Table
     host_paths: Table
     empty_dirs: Table
-    required_paths: Mapping[str, Sequence[str]]  # hostPaths that replacement pods need, by workload
-    unknown_copies: tuple[str, ...]  # in-cluster storage systems that may have no replica of a volume left
-    cluster_state_lost: bool  # all etcd members ran on the failed nodes
-    unknown_volumes: int  # PVCs of affected pods whose PV is not in the input
-    emptied: int  # pods that lose emptyDir data
+    required_paths: Mapping[str, Sequence[str]]
+    unknown_copies: tuple[str, ...]
+    cluster_state_lost: bool
+    unknown_volumes: int
+    emptied: int
     control_plane_down: bool
-    failing: Mapping[str, tuple[int, int]]  # (dead, total) endpoints of each Service until the failure is detected
-    anyway: tuple[str, ...]  # Services and workloads that also go down in the baseline
-    contending: tuple[str, ...]  # workloads that compete for capacity which suffices for only some of them
-    partly_evicted: bool  # evictions stopped after only some of the failed nodes were emptied
-    on_new_nodes: frozenset[str]  # Services and workloads that only wait for a per-pod node, as on Fargate
+    failing: Mapping[str, tuple[int, int]]
+    anyway: tuple[str, ...]
+    contending: tuple[str, ...]
+    partly_evicted: bool
+    on_new_nodes: frozenset[str]
     beginning: InputSummary
-    health: Health  # the status of every object over time, with the Timeline
-    stopped: tuple[str, ...]  # workloads without a Service that the manifests scale to 0
-    starting: frozenset[str]  # Services and workloads whose start-up the failure interrupts
-    on_unknown_nodes: tuple[str, ...]  # Services and workloads whose pods the snapshot lacks
-    down_as_placed: tuple[str, ...]  # those of them that go down if their pods run where gxsim places them
-    outages_as_placed: tuple[Mapping[str, Any], ...] = ()  # their downtime, as rows like those of ``services``
-    at: str = ""  # the requested time of day; empty for an immediate failure
+    health: Health
+    stopped: tuple[str, ...]
+    starting: frozenset[str]
+    on_unknown_nodes: tuple[str, ...]
+    down_as_placed: tuple[str, ...]
+    outages_as_placed: tuple[Mapping[str, Any], ...] = ()
+    at: str = ""
     runs: int = 1
     ranges: Table | None = None
-    outage_runs: int = 0  # number of runs that have an outage
+    outage_runs: int = 0
     advice: Mapping[str, Table] = field(default_factory=dict)
 
     @property

@@ -129,12 +129,12 @@ class SimulatedFailure:
 
     @cached_property
     def rescheduled(self) -> dict[int, dict[str, Any]]:
-        """The ``fates`` of the pods on failed nodes whose replacement is scheduled on another node."""
+        """The ``pods`` table rows, by pod index, of the pods on failed nodes whose replacement gets another node."""
         names = {self.state.nodes[node].name for node in self.nodes}
         return {
-            pod: fate
-            for pod, fate in self.fates.items()
-            if fate["node"] in names and fate["successor_node"] not in ("", fate["node"])
+            pod: outcome
+            for pod, outcome in self.fates.items()
+            if outcome["node"] in names and outcome["successor_node"] not in ("", outcome["node"])
         }
 
     def unreachable_toleration_s(self, pod: int) -> float:
@@ -153,7 +153,7 @@ class SimulatedFailure:
 
     @cached_property
     def fates(self) -> dict[int, dict[str, Any]]:
-        """The row of the table ``pods`` for each serving pod that the failure stopped, keyed by pod row."""
+        """The outcome of each serving pod that the failure stopped: its row of the table ``pods``, by pod index."""
         serving_pods = {pod: self.state.pod_key(pod) for pod in np.flatnonzero(self.ready).tolist()}
         by_name: dict[str, dict[str, Any]] = {}
         for row in self.run.tables["pods"].rows():
@@ -288,9 +288,9 @@ class SimulatedFailure:
 def build_target_faults(
     state: ClusterState, targets: Sequence[ObjectTarget], lost_s: float, duration_s: float | None
 ) -> tuple[Fault, ...]:
-    """Build the faults that make *targets* fail at *lost_s*. Nodes stop; pods keep running but stop responding.
+    """Build the faults that make *targets* fail from the time *lost_s* on, for *duration_s* (None for no repair).
 
-    Killing the pods would not do: their controllers would replace them at once.
+    Nodes stop. Pods keep running but stop responding, because their controllers would replace killed pods at once.
     """
     nodes = sorted({row for target in targets if target.kind != DOMAIN for row in target.nodes})
     pods: dict[str, tuple[str, ...]] = {}

@@ -39,9 +39,10 @@ Review = Callable[[Fixes], Objection | None]
 
 @dataclass(slots=True)
 class Advice:
-    """The result of the search for one outage.
+    """The result of the search for fixes to one outage.
 
-    ``fixes`` are empty if none helps. ``rejected`` holds the other safe candidates. ``obstacle`` is why there is none.
+    ``fixes`` is empty if none helps, and ``obstacle`` then gives the reason. ``rejected`` holds the other safe
+    candidates, each with the reason against it.
     """
 
     subject: OutageSubject

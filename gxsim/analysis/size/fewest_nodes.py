@@ -118,9 +118,10 @@ class ConsolidationSearch:
                 yield kept
 
     def _try_packing(self, kept: Ints) -> ClusterState | bool:
-        """Try to pack all pods onto the *kept* nodes per kind.
+        """Try to pack all pods onto a subset of the nodes: ``kept[i]`` of the i-th group of equivalent nodes.
 
-        Return the state, False if impossible, or True if inconclusive.
+        Return the packed state on success, and False if no packing exists. True does not mean success: the search was
+        inconclusive.
         """
         state, node_kinds = trial_state(self.probe.state), np.full(len(self.probe.free), -1)
         for kind, nodes in enumerate(self._nodes_by_kind):

@@ -264,10 +264,10 @@ def _is_generated(file: StoredFile) -> bool:
     return object_name(file.holder.value).endswith("-generated")
 
 
-def _routing_with_configs(document: Document, parts: Sequence[_TranslatedConfig]) -> Routing:
-    """Parse the alertmanager.yml in *document* and merge the AlertmanagerConfigs *parts* into it."""
+def _routing_with_configs(document: Document, configs: Sequence[_TranslatedConfig]) -> Routing:
+    """Parse the alertmanager.yml in *document*, and merge the AlertmanagerConfig objects *configs* into its routing."""
     routing = parse_routing(ConfigNode.root(document))
-    return _merged_routing(document.value, parts, document.source) if parts else routing
+    return _merged_routing(document.value, configs, document.source) if configs else routing
 
 
 def _check_receivers(document: Document, parts: Sequence[_TranslatedConfig]) -> None:

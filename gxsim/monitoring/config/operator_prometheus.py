@@ -72,7 +72,10 @@ def server_from_operator(
 
 
 def accepted_groups(objects: MonitoringObjects, rules: Sequence[Document], offset_s: float = 0.0) -> list[RuleGroup]:
-    """Return the groups of the PrometheusRule objects *rules*. Objects that the operator rejects get a note instead."""
+    """Return the groups of the PrometheusRule objects *rules*. Objects that the operator rejects get a note instead.
+
+    *offset_s* is the query offset of the groups that do not set their own.
+    """
     groups = list[RuleGroup]()
     for document in rules:
         with objects.errors_as_notes(describe_document(document), f"{REJECTED} with all its rules"):

@@ -47,8 +47,9 @@ def lose_answer(
 ) -> Answer:
     """Report what a failure takes down, and how to prevent it.
 
-    *arguments* repeat the question without its input, and *command* with it. Searching for fixes takes further runs,
-    which *with_fixes* can turn off. With *is_written*, the patches are on disk already.
+    *arguments* are the words after ``gxsim`` without the input options, for the suggested next command. *command* is
+    the full command line, including input options such as ``-f``, for use in the fixes. Searching for fixes takes
+    further runs, which *with_fixes* can turn off. With *is_written*, the patches are on disk already.
     """
     impacts, advice = find_impacts(result), result.advice if with_fixes else {}
     headline, facts = _headline(result, impacts), list(_facts(result, impacts))
@@ -194,6 +195,7 @@ def _describe_permanent(result: LossAnswer) -> str:
 
 
 def _lesser_clause(result: LossAnswer, impacts: Sequence[Impact]) -> str:
+    """Return the end of the headline for a failure without a certain outage, such as "causes no outage"."""
     counts = Counter(impact.severity for impact in impacts)
     if result.outage_runs:
         return f"causes an outage in {result.outage_runs} of {result.runs} runs"
@@ -381,12 +383,13 @@ def _detail_grids(result: LossAnswer) -> list[Grid]:
 
 
 def _reduced_rows(result: LossAnswer) -> list[tuple[str, ...]]:
+    """Return (name, ready before, fewest ready) for each degraded Service and workload, worst first."""
     is_autoscaled = len(result.scalings) > 0  # pods that an HPA removes are not missing
     services = (service for service in result.services.rows() if service["degraded_s"] or not is_autoscaled)
     counts = [(service["service"], service["answering_at_start"], service["fewest_answering"]) for service in services]
-    counts += [(item["workload"], item["ready_before"], item["fewest_ready"]) for item in result.workloads.rows()]
-    reduced = sorted((item for item in counts if 0 < item[2] < item[1]), key=lambda item: item[2] / item[1])
-    return [tuple(map(str, item)) for item in reduced]
+    counts += [(row["workload"], row["ready_before"], row["fewest_ready"]) for row in result.workloads.rows()]
+    degraded = sorted((row for row in counts if 0 < row[2] < row[1]), key=lambda row: row[2] / row[1])
+    return [tuple(map(str, row)) for row in degraded]
 
 
 def _data_rows(result: LossAnswer) -> Iterator[tuple[str, str, str]]:

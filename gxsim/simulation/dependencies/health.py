@@ -93,7 +93,8 @@ class Health:
         return worst(self.states.overall(vertex), self.missing_data(vertex))
 
     def missing_data(self, vertex: Vertex) -> StateSeries:
-        """Return a state that fails while a Service lacks a pod with the only copy of some of its data.
+        """Return a time series that is ``FAILS`` while the Service *vertex* lacks a pod with the only copy of some
+        data.
 
         It does not propagate through the graph, because callers have their own dependencies on these pods.
         """
@@ -190,7 +191,10 @@ class Health:
 
 
 def _after_first_ready(pod: StateSeries) -> StateSeries:
-    """Keep the failures of a pod that has served. One that never did must not mask later outages of its Service."""
+    """Return the health of a *pod* over time, counting it as down only after it has served once.
+
+    A pod that never served must not mask later outages of its Service.
+    """
     is_down = pod.states == FAILS
     is_lost = is_down & np.maximum.accumulate(~is_down)
     return StateSeries.from_changes(pod.times_s, np.where(is_lost, FAILS, WORKS)) if is_lost.any() else WORKING

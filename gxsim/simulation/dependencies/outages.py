@@ -140,7 +140,11 @@ def outage_candidates(health: Health) -> list[Vertex]:
 
 
 def called_or_dependent(health: Health) -> Iterator[Vertex]:
-    """Yield the objects that clients call, and the workloads without a Service that lose a dependency."""
+    """Yield the objects of the dependency graph whose outages are reported.
+
+    These are the objects that clients call, such as Services, and the workloads without a Service that lose a
+    dependency.
+    """
     for vertex in health.graph.vertices:
         is_unselected = vertex in health.graph.workloads and not health.graph.services_selecting(vertex)
         if vertex.kind in CALLED_KINDS or (
@@ -158,7 +162,10 @@ def evaluated_groups(health: Health) -> Iterator[tuple[str, Votes]]:
 
 
 def evaluated_stores(health: Health) -> Iterator[tuple[QuorumStore, str]]:
-    """Yield each replicated datastore whose nodes are known, with the name of its consensus group."""
+    """Yield each replicated datastore whose quorum can be judged, with the name of its consensus group.
+
+    A datastore is left out if the node of one of its voting members is unknown.
+    """
     state = health.timeline.state
     replicated = [store for store in health.intrinsic.stores.values() if is_replicated(state, store)]
     unplaced = set(pod_top_owners(state)[pods_on_unknown_nodes(state)].tolist()) if replicated else set()
@@ -170,6 +177,10 @@ def evaluated_stores(health: Health) -> Iterator[tuple[QuorumStore, str]]:
 
 
 def _prefer_new(preexisting: Outage | None, other: Outage | None) -> Outage | None:
+    """Return the outage *other* unless it also occurs in the baseline.
+
+    Otherwise return *preexisting*, or else *other*.
+    """
     return other if other and not other.is_preexisting else preexisting or other
 
 

@@ -97,7 +97,10 @@ class RaftCluster:
         loss: NDArray | None = None,
         passes: NDArray | None = None,
     ) -> None:
-        """Set the delay, jitter, packet loss and connectivity of all links, as (sender, receiver) matrices."""
+        """Set the delay, jitter, packet loss and connectivity of all links, as (sender, receiver) matrices.
+
+        *passes* is True where a link is connected. By default all links are connected, without jitter or loss.
+        """
         zeros = np.zeros_like(delays_s, float)
         self.delays_s = np.asarray(delays_s, float).tolist()
         self.jitter_s = (zeros if jitter_s is None else jitter_s).tolist()

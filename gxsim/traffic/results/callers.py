@@ -56,7 +56,10 @@ def caller_tables(traffic: Traffic, state: ClusterState) -> list[Table]:
 
 
 def _failure_rows(traffic: Traffic, state: ClusterState) -> Iterator[dict[str, Any]]:
-    """Yield a row per stop and cause. Refused and timed-out requests are shared in proportion to exposure time."""
+    """Yield a ``callers`` row for each called Service and each reason why calls to it are refused or time out.
+
+    The failed requests are attributed to the reasons in proportion to how long each one applied.
+    """
     plan, edges_s = traffic.plan, traffic.slots.edges_s
     requests, locations = dict[StopCause, float](), dict[StopCause, set[int]]()
     for route, outcomes in zip(plan.routes, traffic.tally.outcomes, strict=True):
@@ -78,7 +81,10 @@ def _failure_rows(traffic: Traffic, state: ClusterState) -> Iterator[dict[str, A
 def _exposures(
     plan: TrafficPlan, route: RequestRoute, population: int, code: int, edges_s: NDArray
 ) -> Iterator[tuple[StopCause, NDArray, list[int]]]:
-    """Yield ((stop, cause), seconds per slot, locations) for the calls of *route* that meet the target *code*.
+    """Yield how long the calls of one *population* on the request path *route* are exposed to a connection failure.
+
+    *code* is the kind of failure, such as ``REFUSED``, and *edges_s* bounds the reporting intervals. Each result is
+    ((index of the called Service, cause), seconds per interval, locations).
 
     The seconds are weighted by the share of calls affected. The cause is empty for failures that this table does not
     explain. Locations are the indices of the pods that refuse connections or of the nodes that drop packets.
@@ -120,7 +126,11 @@ def _exposures(
 def _calls_by_node(
     node_count: int, grid: NDArray, entry: tuple[NDArray, NDArray], callers: EndpointHistory | None
 ) -> NDArray:
-    """Return the (times, nodes) share of calls from each node: by the pods of *callers*, or from *entry* if None."""
+    """Return the share of calls that comes from each node at each time in *grid*, as a (times, nodes) array.
+
+    Calls come evenly from the running pods of *callers*. If that is None, they come from the users' entry node, which
+    *entry* gives as (change times, node rows).
+    """
     calls = np.zeros((len(grid), node_count))
     if callers is None:
         calls[np.arange(len(grid)), at(*entry, grid)] = 1.0
@@ -133,14 +143,17 @@ def _calls_by_node(
 
 
 def _integrate_by_slot(grid: NDArray, share: NDArray, edges_s: NDArray) -> NDArray:
-    """Integrate the step function *share* over each slot, extended by the time that its requests are in transit."""
+    """Integrate the step function with the values *share* from the times *grid* on, over each reporting interval.
+
+    *edges_s* bounds the intervals. Each is extended by the time for which its requests are in transit.
+    """
     times_s = np.append(grid, max(grid[-1], edges_s[-1]) + MAX_TRANSIT_S)
     integral_s = np.append(0.0, np.cumsum(share * np.diff(times_s)))
     return np.interp(edges_s[1:] + MAX_TRANSIT_S, times_s, integral_s) - np.interp(edges_s[:-1], times_s, integral_s)
 
 
 def _idle_pod_rows(traffic: Traffic, state: ClusterState) -> Iterator[dict[str, Any]]:
-    """Yield a row per stop whose new or recovered pods are ready at the end, but have received almost no visits."""
+    """Yield a ``callers`` row for each Service whose new or recovered pods are ready but have had almost no calls."""
     edges_s = traffic.slots.edges_s
     for stop_index, stop in enumerate(traffic.plan.stops):
         endpoints, replicas = stop.endpoints, stop.endpoints.replicas
@@ -166,9 +179,9 @@ def _idle_pod_rows(traffic: Traffic, state: ClusterState) -> Iterator[dict[str, 
 
 
 def _row(traffic: Traffic, state: ClusterState, key: StopCause, requests: int, locations: list[int]) -> dict[str, Any]:
-    """Build the row for one stop and cause.
+    """Build the ``callers`` row for *requests* that fail. *key* is the index of the called Service and the cause.
 
-    *locations* are node rows for traffic policies, and otherwise pod owners.
+    *locations* are node rows if the cause is a traffic policy, and otherwise indices into the Service's pod names.
     """
     plan, (stop_index, cause) = traffic.plan, key
     stop = plan.stops[stop_index]
@@ -201,7 +214,10 @@ def _row(traffic: Traffic, state: ClusterState, key: StopCause, requests: int, l
 
 
 def _delay_s(plan: TrafficPlan, key: StopCause) -> float | None:
-    """Return the longest time from a pod's deletion until calls go elsewhere, or None if they never do."""
+    """Return the longest time from a pod's deletion until calls go elsewhere, or None if they never do.
+
+    *key* is the index of the called Service and the cause of the failed calls.
+    """
     stop, cause = plan.stops[key[0]], key[1]
     if cause == STOPPING:
         return stop.delay_s

@@ -85,9 +85,10 @@ def connection_pools(timeline: Timeline, model: Model) -> Iterator[PoolDemand]:
 
 
 def _compare_with_limit(times_s: NDArray, wanted: NDArray, limit: NDArray, horizon_s: float) -> dict[str, Any]:
-    """Return the table cells that compare *wanted* connections with the *limit*, both (times,).
+    """Return the table cells that compare the connections *wanted* with a database's *limit*.
 
-    A limit of 0 means that the database has no pod, which does not count as refusing connections.
+    Both have one value for each of *times_s*. A limit of 0 means that the database has no pod, which does not count as
+    refusing connections.
     """
     exceeds = (wanted > limit) & (limit > 0)
     peak = int(np.argmax(np.where(exceeds.any() & ~exceeds, -1, wanted)))
@@ -102,7 +103,7 @@ def _compare_with_limit(times_s: NDArray, wanted: NDArray, limit: NDArray, horiz
 
 
 def _count_pods(model: Model, series: Mapping[str, ServiceSeries], name: str, times_s: NDArray) -> NDArray:
-    """Return the number of running pods of the Service *name*, or of hosts if it is an edge, at each of *times_s*."""
+    """Return how many pods of the Service *name*, or hosts of the edge proxy *name*, run at each of *times_s*."""
     if name in series:
         return at(series[name].times_s, series[name].believed, times_s).astype(np.int64)
     nodes = next((len(edge.nodes) for edge in model.edges if edge.name == name), 0)

@@ -46,7 +46,7 @@ def denied_call_tables(traffic: Traffic) -> list[Table]:
 
 
 def route_denials(plan: TrafficPlan, route: RequestRoute) -> Iterator[tuple[str, CallDenial]]:
-    """Yield (step name, denial) for the calls of *route* and for the dependencies of its pods."""
+    """Yield (step name, NetworkPolicy denial) for the calls on the request path *route* and its pods' dependencies."""
     for step, stop_index in enumerate(route.stops):
         call_denials = route.denials[step].listed if step in route.denials else ()
         yield from (
@@ -55,6 +55,7 @@ def route_denials(plan: TrafficPlan, route: RequestRoute) -> Iterator[tuple[str,
 
 
 def _row(traffic: Traffic, route: RequestRoute, step: str, denial: CallDenial) -> dict[str, Any]:
+    """Build the ``denied_calls`` row for one NetworkPolicy *denial* at a *step* of the request path *route*."""
     (port, protocol), verdict = denial.port, denial.verdict
     return {
         "path": route.path.name,

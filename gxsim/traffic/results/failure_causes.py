@@ -65,9 +65,9 @@ def find_failure_causes(
 def _load_increases(
     traffic: Traffic, overloads: Table | None, failing: NDArray
 ) -> Iterator[tuple[LoadIncrease | None, NDArray, bool]]:
-    """Yield each load increase, a mask of the slots that it affects, and whether it overloads a step.
+    """Yield each load increase, a mask of the reporting intervals that it affects, and whether it causes overload.
 
-    The increase is None for a run that starts above capacity. *failing* marks the slots with load-related failures.
+    The increase is None for a run that starts above capacity. *failing* marks the intervals with load-related failures.
     """
     for row in overloads.rows() if overloads else ():
         if row["cause"] not in (LESS_CAPACITY, RETRIES):
@@ -84,7 +84,7 @@ def _load_increases(
 
 
 def _overlapping_slots(traffic: Traffic, begin_s: float, end_s: float) -> NDArray:
-    """Return a mask of the slots that overlap the interval from *begin_s* to *end_s*."""
+    """Return a mask of the reporting intervals that overlap the time from *begin_s* to *end_s*."""
     return (traffic.slots.edges_s[1:] > begin_s) & (traffic.slots.edges_s[:-1] < end_s)
 
 
@@ -102,7 +102,10 @@ def _unsettled_windows(traffic: Traffic) -> NDArray:
 
 
 def _settled_s(fault: FaultEvent, events: Sequence[FaultEvent], unsettled: NDArray) -> float:
-    """Return when *fault* and the *unsettled* window that follows it have ended, or inf if the fault never ends."""
+    """Return when *fault* and the disruption that follows it have ended, or inf if the fault never ends.
+
+    *unsettled* has a (start, end) row for each period in which something fails or endpoints change.
+    """
     is_transient = fault.action in TRANSIENT_ACTIONS or fault.effect == FaultEffect.DELETES_PODS
     ends = (
         event for event in events if event.fault == fault.fault and not event.begins and event.time_s >= fault.time_s

@@ -51,9 +51,9 @@ GROWING_QUEUES = TableSchema(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GrowingQueue:
-    """A queue that grows at one ``replica`` of a ``stop`` during the ``slots`` of a stretch.
+    """A queue that grows at one pod during the reporting intervals ``slots``. Rates are calls per second.
 
-    Rates are visits per second.
+    ``stop`` is the index of the Service, edge proxy or connection pool, and ``replica`` is the index of its pod.
     """
 
     stop: int
@@ -65,7 +65,7 @@ class GrowingQueue:
 
 
 def find_growing_queues(overloads: Overloads) -> list[GrowingQueue]:
-    """Find the queues that are still growing at the end of a stretch, fastest growth first.
+    """Find the pod queues that still grow at the end of a period of unchanged conditions, fastest growth first.
 
     A queue grows if its configured load is at or above capacity. Where the configured load is not conclusive, observed
     growth also counts.
@@ -83,21 +83,24 @@ def find_growing_queues(overloads: Overloads) -> list[GrowingQueue]:
 
 
 def _steady_load_slots(traffic: Traffic, stretch: NDArray) -> NDArray:
-    """Return the slot indices of *stretch* since the last steep load change, ignoring changes just before its end."""
+    """Return the indices of the reporting intervals since the last steep load change in the period *stretch*.
+
+    The period is one in which the cluster's condition does not change. Load changes just before its end are ignored.
+    """
     edges_s, steep_s = traffic.slots.edges_s, traffic.load.steep_s
     since_s = steep_s[steep_s <= edges_s[stretch[-1] + 1] - BRIEF_S].max(initial=0.0)
     return stretch[edges_s[stretch + 1] > since_s]
 
 
 def _last_part(traffic: Traffic, slots: NDArray, share: float) -> NDArray:
-    """Return the trailing *slots* that cover the last *share* of their total time, and at least one."""
+    """Return the last reporting intervals in *slots* that cover the fraction *share* of their time; at least one."""
     lengths_s = traffic.slots.lengths_s[slots]
     to_end_s = lengths_s[::-1].cumsum()[::-1] - lengths_s / 2
     return slots[-max(1, int((to_end_s <= (share + 1e-9) * lengths_s.sum()).sum())) :]
 
 
 def _find_in_stretch(overloads: Overloads, slots: NDArray) -> Iterator[GrowingQueue]:
-    """Yield the queues that grow during *slots*, the slot indices of one stretch with steady load."""
+    """Yield the queues that grow during *slots*, the indices of consecutive reporting intervals with steady load."""
     traffic, plan = overloads.traffic, overloads.traffic.plan
     half, growing = _last_part(traffic, slots, 1 / 2), set[int]()
     is_analytic = (
@@ -124,7 +127,10 @@ def _find_in_stretch(overloads: Overloads, slots: NDArray) -> Iterator[GrowingQu
 
 
 def _is_overloaded(overloads: Overloads, stop_index: int, slots: NDArray) -> NDArray:
-    """Return a mask of the replicas whose configured load saturates them to the end of *slots* and really arrives."""
+    """Return a mask of the pods of one Service or pool whose configured load saturates them and really arrives.
+
+    The overload must last to the end of the reporting intervals *slots*. *stop_index* indexes ``plan.stops``.
+    """
     traffic = overloads.traffic
     half, quarter = _last_part(traffic, slots, 1 / 2), _last_part(traffic, slots, 1 / 4)
     (utilisation, visits), (at_end, _) = overloads.mean_load(stop_index, half), overloads.mean_load(stop_index, quarter)
@@ -134,9 +140,10 @@ def _is_overloaded(overloads: Overloads, stop_index: int, slots: NDArray) -> NDA
 
 
 def _is_bounded(plan: TrafficPlan, stop_index: int, growing: set[int]) -> bool:
-    """Return True if the queue of a stop cannot grow, because it rejects visits or all its callers are throttled.
+    """Return True if the queues of the Service or pool ``plan.stops[stop_index]`` cannot grow without bound.
 
-    A call is throttled if it holds a thread or pooled connection of a stop that is bounded or among the *growing* ones.
+    That is so if it rejects calls, or if all its callers are throttled. A caller is throttled if it holds a thread or
+    pooled connection whose own queue is bounded or whose index is in *growing*.
     """
 
     def is_throttled(route: RequestRoute, step: int) -> bool:
@@ -150,9 +157,10 @@ def _is_bounded(plan: TrafficPlan, stop_index: int, growing: set[int]) -> bool:
 
 
 def _observed_rates(traffic: Traffic, stop_index: int, stretch: NDArray) -> tuple[NDArray, NDArray]:
-    """Return the visits per second offered to and served by each replica in the second half of *stretch*.
+    """Return the calls per second that each pod of one Service or pool receives, and those that it serves.
 
-    The two are equal unless the queue grows significantly.
+    Both are measured in the second half of the reporting intervals *stretch*. They are equal unless the queue grows
+    significantly. *stop_index* indexes ``plan.stops``.
     """
     scv, slots = traffic.plan.stops[stop_index].station.scv, _last_part(traffic, stretch, 1 / 2)
     sums, alive_s = replica_sums(traffic, stop_index, slots)
@@ -166,10 +174,10 @@ def _observed_rates(traffic: Traffic, stop_index: int, stretch: NDArray) -> tupl
 
 
 def _unserved_visits(traffic: Traffic, stop_index: int, slots: NDArray, *, stretch: NDArray) -> NDArray:
-    """Return, for each replica, the visits of requests sent in *slots* minus the visits served in them.
+    """Return by how many calls the queue of each pod of one Service or pool grows in the reporting intervals *slots*.
 
-    Requests that wait beyond *stretch* hold servers for as long as is typical of the next one. The holding time is
-    therefore estimated from the first requests of the stretch.
+    *slots* are part of *stretch*, a period of unchanged conditions. Requests that wait beyond it hold threads for as
+    long as is typical of the next period. The holding time is therefore estimated from its first requests.
     """
     holds = traffic.plan.stops[stop_index].station.holds
     typical = stretch[: max(1, len(stretch) // 8)] if holds and stretch[-1] + 1 < len(traffic.slots.phase) else slots
@@ -204,10 +212,10 @@ def growing_queue_table(traffic: Traffic, queues: Sequence[GrowingQueue]) -> Tab
 
 
 def count_in_endless_queues(traffic: Traffic, queues: Sequence[GrowingQueue]) -> NDArray:
-    """Estimate the (routes, populations, slots) number of requests that wait in one of the endless *queues*.
+    """Estimate how many requests wait in the endlessly growing *queues*, by path, population and reporting interval.
 
-    If a stop's queue grows both before any fault and at the end of the run, the time between counts too. Paths with a
-    patience count none, because their users give up instead.
+    If a queue grows both before any fault and at the end of the run, the time between counts too. Paths with a
+    ``patience`` count none, because their users give up instead.
     """
     tally, slots = traffic.tally, len(traffic.slots.phase)
     waiting = np.zeros((len(traffic.plan.routes), len(traffic.plan.entry), slots))

@@ -57,10 +57,11 @@ OVERLOADS = TableSchema(
 
 
 class Overloads:
-    """The configured load of each stop, in pieces of time within which no slot, rate or endpoint changes.
+    """The configured load on each Service, edge proxy and connection pool over time.
 
-    ``edges_s`` (pieces + 1,) bounds the pieces, and ``slot`` is the slot of each. ``loads`` is keyed by stop index and
-    is 0 in stretches without a busy pod. ``busy`` holds the simulated (replicas, slots) utilisation of each stop.
+    Time is divided into pieces within which no reporting interval, rate or endpoint changes. ``edges_s`` (pieces + 1,)
+    bounds the pieces, and ``slot`` is the reporting interval of each. ``loads`` is keyed by index into ``plan.stops``,
+    and is 0 in periods without a busy pod. ``busy`` holds the simulated (pods, intervals) utilisation of each.
     """
 
     def __init__(self, traffic: Traffic):
@@ -80,7 +81,11 @@ class Overloads:
         return OVERLOADS.table(sorted(rows, key=lambda row: row["from_s"]))
 
     def mean_load(self, stop_index: int, slots: NDArray) -> tuple[NDArray, NDArray]:
-        """Return the mean utilisation and visits per second of a stop's replicas, by the configured load in *slots*."""
+        """Return the mean utilisation and calls per second that the configured load gives each pod of a Service or
+        pool.
+
+        *stop_index* indexes ``plan.stops``, and *slots* are the reporting intervals to average over.
+        """
         if stop_index not in self.loads:
             return np.zeros(len(self.busy[stop_index])), np.zeros(len(self.busy[stop_index]))
         load, lengths_s = self.loads[stop_index], self.lengths_s * np.isin(self.slot, slots)
@@ -88,7 +93,7 @@ class Overloads:
         return weights @ load.utilisation, weights @ load.visits
 
     def _compute_loads(self) -> dict[int, OfferedLoad]:
-        """Compute the offered load of each stop that is ever busy, keyed by stop index."""
+        """Compute the offered load of each Service, edge proxy or pool that is ever busy, by its index in the plan."""
         traffic, stretch = self.traffic, self.traffic.slots.stretch
         is_busy = np.array([(utilisation >= BUSY).any(axis=0) for utilisation in self.busy])
         loads = {}
@@ -107,7 +112,7 @@ class Overloads:
         return loads
 
     def _admitted_shares(self) -> NDArray:
-        """Return the (pieces, routes) share of all requests that takes each route and passes its rate limits."""
+        """Return the share of all requests that takes each path and passes its rate limits, as (time pieces, paths)."""
         plan, tally = self.traffic.plan, self.traffic.tally
         shape = (len(plan.routes), len(plan.entry), -1)
         sent, limited = (counts.reshape(shape).sum(axis=1) for counts in (tally.sent, tally.outcomes[:, RATE_LIMITED]))
@@ -115,7 +120,10 @@ class Overloads:
         return (1 - limited / sent.clip(min=1)).T[self.slot] * shares / shares.sum()
 
     def _rows(self, stop_index: int) -> Iterator[dict[str, Any]]:
-        """Yield a row for each overload of a stop: first those by configured load, then those that retries sustain."""
+        """Yield an ``overloads`` row for each overload of the Service or pool ``plan.stops[stop_index]``.
+
+        Overloads by the configured load come first, followed by those that retries sustain.
+        """
         load, busy = self.loads[stop_index], self.busy[stop_index].max(axis=0)
         worst = load.utilisation.max(axis=1) * load.reaching
         is_overloaded = (worst >= FULL_LOAD) & (busy[self.slot] >= BUSY)
@@ -136,14 +144,14 @@ class Overloads:
             yield row | {"cause": RETRIES, "retried_rate": float(factor * row["offered_rate"])}
 
     def _fill_short_gaps(self, mask: NDArray) -> NDArray:
-        """Return a copy of *mask* (pieces,) in which gaps shorter than ``BRIEF_S`` between True runs are filled."""
+        """Return a copy of *mask*, one flag per piece of time, with the gaps shorter than ``BRIEF_S`` set to True."""
         mask, (firsts, pasts) = mask.copy(), runs(mask)
         for past, first in zip(pasts[:-1], firsts[1:], strict=True):
             mask[past:first] = self.edges_s[first] - self.edges_s[past] < BRIEF_S
         return mask
 
     def _retry_factors(self, stop_index: int) -> NDArray:
-        """Return the factor by which retries multiply the visits to a stop in each slot; 1 if insignificant."""
+        """Return by how much retries multiply the calls to a Service in each reporting interval; 1 if insignificant."""
         plan, tally, slots = self.traffic.plan, self.traffic.tally, len(self.traffic.slots.phase)
         first_tries, all_tries = (
             tally.sent.reshape(-1, slots).sum(axis=0),
@@ -161,7 +169,11 @@ class Overloads:
         return np.divide(all_tries, first_tries, out=np.ones(slots), where=is_significant)
 
     def _row(self, stop_index: int, first: int, past: int, worst: int) -> dict[str, Any]:
-        """Build the row for an overload during the pieces ``range(first, past)``, with the values of piece *worst*."""
+        """Build the ``overloads`` row of a Service or pool that is overloaded in the time pieces ``range(first,
+        past)``.
+
+        The row shows the values of the piece with the index *worst*.
+        """
         stop, load, sent = self.traffic.plan.stops[stop_index], self.loads[stop_index], self.rates.sum(axis=1)
         replica, time_s = int(np.argmax(load.utilisation[worst])), float(self.edges_s[worst])
         rise = self.traffic.load.rise_at(float(self.edges_s[first]))
@@ -196,7 +208,10 @@ class Overloads:
         }
 
     def _busy_until_s(self, stop_index: int, past: int) -> float:
-        """Return the end of the first slot from piece *past* on without a saturated pod, or else the horizon."""
+        """Return when a Service or pool has recovered from an overload that ends before the time piece *past*.
+
+        This is the end of the next reporting interval without a saturated pod, or else the end of the run.
+        """
         is_free = self.busy[stop_index].max(axis=0)[self.slot[past:]] < SATURATED
         if not is_free.any():
             return self.traffic.horizon_s
@@ -204,7 +219,7 @@ class Overloads:
 
 
 def _utilisation_by_slot(traffic: Traffic, stop_index: int) -> NDArray:
-    """Return the (replicas, slots) share of each slot for which the servers of a stop were occupied."""
+    """Return the utilisation (0 to 1) of each pod of a Service or pool, as a (pods, reporting intervals) array."""
     stop, edges_s = traffic.plan.stops[stop_index], traffic.slots.edges_s
     done_s, capacity_s = (
         work_done_by_slot_s(traffic, stop_index),
@@ -214,7 +229,10 @@ def _utilisation_by_slot(traffic: Traffic, stop_index: int) -> NDArray:
 
 
 def _sticky_visits(traffic: Traffic, slots: NDArray) -> dict[int, NDArray]:
-    """Return the visits per second to each replica in *slots*, by stop with persistent connections or hashing."""
+    """Return the calls per second to each pod of the Services that use persistent connections or hashing.
+
+    The rates are measured in the reporting intervals *slots*, and keyed by index into ``plan.stops``.
+    """
     sums = {
         index: replica_sums(traffic, index, slots) for index, stop in enumerate(traffic.plan.stops) if is_sticky(stop)
     }

@@ -1,4 +1,8 @@
-"""Sum the visits, waiting time and work of each replica of a stop over selected slots."""
+"""Sum the calls, queueing time and work of each pod of a Service, edge proxy or connection pool.
+
+*stop_index* identifies it in ``traffic.plan.stops``, and *slots* selects the reporting intervals to sum over. A pod
+that restarts has one entry per lifetime.
+"""
 
 from __future__ import annotations
 
@@ -14,9 +18,13 @@ if TYPE_CHECKING:
 
 
 def replica_sums(traffic: Traffic, stop_index: int, slots: NDArray) -> tuple[NDArray, NDArray]:
-    """Return a stop's (4, replicas) sums for the requests sent in *slots*, and each replica's seconds alive then.
+    """Total the calls to each pod of one Service, edge proxy or connection pool, and the time that they took.
 
-    The rows are ``VISITS``, ``TRAVEL``, ``WAIT`` and ``SERVICE``.
+    *stop_index* identifies it in ``traffic.plan.stops``. Only requests sent in the reporting intervals *slots* count.
+
+    Return a (4, pods) array and the seconds for which each pod ran in those intervals. The array's rows are the number
+    of calls (``VISITS``) and their total seconds on the network (``TRAVEL``), queued (``WAIT``) and being served
+    (``SERVICE``).
     """
     edges_s, replicas = traffic.slots.edges_s, traffic.plan.stops[stop_index].endpoints.replicas
     by_slot = traffic.tally.replicas[stop_index].reshape(
@@ -28,7 +36,11 @@ def replica_sums(traffic: Traffic, stop_index: int, slots: NDArray) -> tuple[NDA
 
 
 def work_offered_s(traffic: Traffic, stop_index: int, slots: NDArray, held: bool = False) -> NDArray:
-    """Return the service time at each replica of the requests sent in *slots*, or their holding time if *held*."""
+    """Return the seconds of service that the requests sent in the reporting intervals *slots* need from each pod.
+
+    The pods are those of ``traffic.plan.stops[stop_index]``. With *held*, return the seconds for which the requests
+    hold a thread or connection, including the wait for downstream calls.
+    """
     if not held:
         return replica_sums(traffic, stop_index, slots)[0][SERVICE]
     held_s = traffic.tally.held_s[traffic.tally.held[stop_index]]
@@ -37,16 +49,17 @@ def work_offered_s(traffic: Traffic, stop_index: int, slots: NDArray, held: bool
 
 
 def work_done_s(traffic: Traffic, stop_index: int, slots: NDArray, taken: bool = False) -> NDArray:
-    """Return the service that each replica performed within *slots*, whenever its requests were sent.
+    """Return the seconds of service that each pod performed in the reporting intervals *slots*, for any request.
 
-    If *taken* is set, return the time for which its servers were held instead.
+    The pods are those of ``traffic.plan.stops[stop_index]``. With *taken*, return the seconds for which their threads
+    or connections were held, including the wait for downstream calls.
     """
     moved_s = traffic.tally.moved_s[stop_index][:, slots].sum(axis=1)
     return (work_offered_s(traffic, stop_index, slots, taken) + moved_s).clip(min=0.0)
 
 
 def work_done_by_slot_s(traffic: Traffic, stop_index: int) -> NDArray:
-    """Return the (replicas, slots) seconds for which the servers of a stop were occupied within each slot."""
+    """Return the busy thread-seconds of each pod of a Service or pool, as a (pods, reporting intervals) array."""
     tally, slots = traffic.tally, len(traffic.slots.phase)
     offered_s = (
         tally.held_s[tally.held[stop_index]] if stop_index in tally.held else tally.replicas[stop_index][SERVICE]

@@ -66,7 +66,7 @@ class FailureKey(NamedTuple):
 
 
 class RequestFailures:
-    """The failed requests of *traffic*. ``counts`` maps each ``FailureKey`` to its number of failures in each slot."""
+    """The failed requests of *traffic*. ``counts`` maps each ``FailureKey`` to its failures per reporting interval."""
 
     def __init__(self, traffic: Traffic):
         self.traffic, self.slots = traffic, traffic.slots
@@ -95,10 +95,10 @@ class RequestFailures:
         return REQUEST_FAILURES.table(sorted(map(self._row, self.counts), key=lambda row: -row["failed"]))
 
     def _baseline_failures(self, counts: NDArray, sent: NDArray, *, is_load_related: bool) -> NDArray:
-        """Return the part of *counts* (slots,) that continues failures seen in the first half of the initial stretch.
+        """Return the part of the failures *counts* that continues failures from the first half of the initial period.
 
-        For load-related causes, a queue that overflows only after a while and later surges are not part of the
-        baseline.
+        *counts* and *sent* are requests per reporting interval. If the cause *is_load_related*, a queue that overflows
+        only after a while and later surges are not part of the baseline.
         """
         rise_s = self.traffic.load.rises_s.min(initial=np.inf) if is_load_related else np.inf
         first = np.flatnonzero((self.slots.stretch == 0) & (self.slots.edges_s[:-1] < rise_s))
@@ -121,9 +121,10 @@ class RequestFailures:
         return counts * ~is_surge
 
     def failing_slots(self, counts: NDArray) -> NDArray:
-        """Return a mask of the slots in which *counts* has failures.
+        """Return a mask of the reporting intervals with failures, given the failed requests *counts* in each.
 
-        A baseline slot just before a fault or load increase is left out: its requests were in flight when that began.
+        A healthy interval just before a fault or load increase is left out: its requests were in flight when that
+        began.
         """
         fails, stretch = counts > 0, self.slots.stretch
         is_last = np.append(np.diff(stretch) > 0, False) & np.isin(self.slots.phase, (BEFORE, AFTER))
@@ -133,7 +134,7 @@ class RequestFailures:
         return fails & ~(before_rise & np.isin(self.slots.phase, (BEFORE, AFTER)) & np.append(fails[1:], False))
 
     def span_s(self, counts: NDArray) -> tuple[float, float]:
-        """Return the start and end of the time in which the requests in *counts* (slots,) fail."""
+        """Return the start and end time of the failures *counts*, which are given per reporting interval."""
         edges_s, failing = self.slots.edges_s, np.flatnonzero(self.failing_slots(counts))
         if not len(failing):
             ends_s = edges_s[np.flatnonzero(counts) + 1]
@@ -165,7 +166,10 @@ class RequestFailures:
         }
 
     def _shift_lost_requests(self, route: RequestRoute, counts: NDArray) -> NDArray:
-        """Move requests lost in a baseline stretch to the next one, in which their pods ended. *counts* is by slot."""
+        """Move lost requests from a healthy period to the start of the next period, in which their pods ended.
+
+        *counts* and the result are the lost requests of the path *route* per reporting interval.
+        """
         stops = [self.traffic.plan.stops[index] for index in route.stops]
         stretch, counts = self.slots.stretch, counts.copy()
         if any(stop.station.changes for stop in stops):
@@ -178,9 +182,9 @@ class RequestFailures:
         return counts
 
     def _split_by_step(self, route_index: int, cause: int, counts: NDArray) -> Iterator[tuple[int, NDArray]]:
-        """Split the *counts* (slots,) of a route and *cause* among the steps.
+        """Attribute the requests of one path that fail with *cause* to the steps of that path.
 
-        Yield (step or ``UNKNOWN_STEP``, counts).
+        *counts* has the failures per reporting interval. Yield (step index or ``UNKNOWN_STEP``, its part of *counts*).
         """
         is_denied = cause == tally.DENIED
         weights = (
@@ -196,7 +200,7 @@ class RequestFailures:
         yield from ((step, part.astype(np.int64)) for step, part in enumerate(parts, UNKNOWN_STEP) if part.any())
 
     def _denied_shares(self, route_index: int) -> NDArray:
-        """Return the (steps, slots) expected share of a route's requests that NetworkPolicies deny."""
+        """Return the expected share of a path's requests that NetworkPolicies deny, by step and reporting interval."""
         plan = self.traffic.plan
         steps, changes_s = len(plan.routes[route_index].stops), plan.changes_s
         if len(denials := plan.routes[route_index].denials) == 1:
@@ -211,7 +215,10 @@ class RequestFailures:
         return shares if shares.any() else np.outer(np.isin(np.arange(steps), list(denials)), np.ones(len(slot_epoch)))
 
     def _step_weights(self, route: RequestRoute, cause: int) -> NDArray:
-        """Return (steps, slots) weights in proportion to the requests expected to fail at each step with *cause*."""
+        """Return weights in proportion to the requests of the path *route* that are expected to fail with *cause*.
+
+        The shape is (steps, reporting intervals).
+        """
         plan, weights, reaching = self.traffic.plan, [], np.ones(self.times_s.shape)
         for step, stop in enumerate(plan.stops[index] for index in route.stops):
             callers = None if is_external(plan, route, step) else plan.stops[route.stops[route.callers[step]]]
@@ -229,7 +236,10 @@ class RequestFailures:
         return np.array(weights)
 
     def _failure_shares(self, stop: RouteStop, callers: RouteStop | None) -> dict[int, NDArray]:
-        """Return, by cause, the (slots, samples) share of calls to *stop* that fails. *callers* is None if external."""
+        """Return, by failure cause, the share of calls from *callers* to the Service or pool *stop* that fails.
+
+        Each array is (reporting intervals, sample times). *callers* is None for calls from outside the cluster.
+        """
         shares = defaultdict[int, NDArray](lambda: np.zeros(self.times_s.shape))
         shares[tally.FULL] += stop.is_bounded
         if stop.is_pool or stop.edge is not None:
@@ -252,6 +262,6 @@ class RequestFailures:
 
 
 def _max_tries(stop: RouteStop) -> int:
-    """Return how many endpoints a call to *stop* may try: 1, unless an nginx upstream moves on to others."""
+    """Return how many endpoints of the Service *stop* one call may try: 1, unless an nginx upstream tries others."""
     upstream = stop.station.upstream
     return 1 if upstream is None else upstream.tries or max(1, int(stop.endpoints.count.max()))

@@ -34,9 +34,9 @@ BRIDGED = TableSchema(
 
 
 def bridged_tables(traffic: Traffic, health: Health) -> list[Table]:
-    """Return a list with the ``bridged`` table, or an empty list if it has no rows.
+    """Return a list with the ``bridged`` table of requests that succeed during an outage, or [] if there are none.
 
-    A slot that overlaps an outage only partly contributes that part of its requests.
+    A reporting interval that overlaps an outage only partly contributes that part of its requests.
     """
     plan, slots, tally, rows = traffic.plan, traffic.slots, traffic.tally, []
     paths = {vertex.key: vertex for vertex in health.graph.vertices if vertex.kind == PATH}

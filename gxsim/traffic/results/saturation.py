@@ -71,6 +71,7 @@ def saturation_table(traffic: Traffic, overloads: Table) -> Table:
 
 
 def _row(traffic: Traffic, capacities: TrafficCapacity, stop_index: int) -> dict[str, Any]:
+    """Build the ``saturation`` row of the Service, edge proxy or connection pool ``plan.stops[stop_index]``."""
     stop, node_names = traffic.plan.stops[stop_index], traffic.plan.node_names
     replicas, replica = stop.endpoints.replicas, int(capacities.replica[stop_index])
     rate, worst = float(capacities.saturation_rate[stop_index]), int(capacities.worst_node[stop_index])
@@ -109,9 +110,10 @@ def _row(traffic: Traffic, capacities: TrafficCapacity, stop_index: int) -> dict
 
 
 def measure_capacity(traffic: Traffic, *, at_peak: bool = False, baseline_s: float = math.inf) -> TrafficCapacity:
-    """Compute the capacity of each stop from the waits and connections measured before any fault and *baseline_s*.
+    """Compute the request rate that saturates each Service, edge proxy and pool, using values measured in the run.
 
-    Users send their average rates, or those at the peak of the run if *at_peak* is set.
+    Queueing times and connections are measured before any fault and before the time *baseline_s*. Users send their
+    average rates, or those at the peak of the run if *at_peak* is set.
     """
     first = np.flatnonzero(
         (traffic.slots.stretch == traffic.slots.stretch[0]) & (traffic.slots.edges_s[:-1] < baseline_s)

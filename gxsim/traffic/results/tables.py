@@ -268,23 +268,27 @@ def is_endless(row: Mapping[str, Any], name: str) -> bool:
 
 
 def _sum_group(traffic: Traffic, counts: NDArray, path: str, population: str) -> NDArray:
-    """Sum *counts* (routes, populations, slots) by slot for one path and one population. Either may be ``ALL``."""
+    """Sum *counts* (paths, populations, reporting intervals) per interval for one *path* and one *population*.
+
+    Either may be ``ALL``.
+    """
     routes = [path in (ALL, route.path.name) for route in traffic.plan.routes]
     users = [population in (ALL, candidate.name) for candidate in traffic.plan.model.populations]
     return counts[routes][:, users].sum(axis=(0, 1))
 
 
 def _attempts(traffic: Traffic, population: str) -> NDArray:
-    """Return the requests, including retries, that a population (or ``ALL``) sends in each slot."""
+    """Return the requests, including retries, that a *population* (or ``ALL``) sends in each reporting interval."""
     attempts = traffic.tally.attempts.reshape(-1, len(traffic.slots.phase))
     names = [users.name for users in traffic.plan.model.populations]
     return attempts[names.index(population)] if population in names else attempts.sum(axis=0)
 
 
 def _groups(traffic: Traffic) -> Iterator[tuple[str, str, NDArray, NDArray, NDArray]]:
-    """Yield the path and population names, outcomes (causes, slots), histogram (slots, bins) and latency sum per slot.
+    """Yield (path name, population name, outcome counts, latency histogram, latency sum) for each group of requests.
 
-    The totals over all paths come last.
+    The arrays are (causes, intervals), (intervals, bins) and (intervals,) over the reporting intervals. The totals over
+    all paths come last.
     """
     tally, slots = traffic.tally, len(traffic.slots.phase)
     populations = [population.name for population in traffic.plan.model.populations]
@@ -304,7 +308,10 @@ def _groups(traffic: Traffic) -> Iterator[tuple[str, str, NDArray, NDArray, NDAr
 def _by_population(
     path: str, populations: list[str], parts: list[NDArray]
 ) -> Iterator[tuple[str, str, NDArray, NDArray, NDArray]]:
-    """Yield the three *parts* for each population, followed by their sums if there are several populations."""
+    """Yield (*path*, population name, three arrays) for each population, and then for ``ALL`` if there are several.
+
+    *parts* holds the outcome counts, latency histograms and latency sums, each indexed by population first.
+    """
     for index, name in enumerate(populations):
         yield path, name, parts[0][index], parts[1][index], parts[2][index]
     if len(populations) > 1:
@@ -316,12 +323,18 @@ def _phases(traffic: Traffic) -> Iterator[tuple[int, NDArray]]:
 
 
 def _user_phases(traffic: Traffic, outcomes: NDArray) -> NDArray:
-    """Return the phase of each slot, including ``stopped``, for requests with these *outcomes* (causes, slots)."""
+    """Return the phase of each reporting interval, which is ``stopped`` where almost no request succeeds.
+
+    *outcomes* holds the number of requests as (causes, intervals).
+    """
     return user_phases(traffic.slots, sent=outcomes.sum(axis=0), answered=outcomes[ANSWERED])
 
 
 def _slots_by_phase(phases: NDArray) -> Iterator[tuple[int, NDArray]]:
-    """Yield each phase that occurs in *phases* (slots,) with its slot indices, in display order."""
+    """Yield each phase, such as before or outage, with the indices of its reporting intervals, in display order.
+
+    *phases* has the phase of each interval.
+    """
     for phase in DISPLAY_ORDER:
         slots = np.flatnonzero(phases == phase)
         if len(slots):
@@ -329,9 +342,9 @@ def _slots_by_phase(phases: NDArray) -> Iterator[tuple[int, NDArray]]:
 
 
 def _batch_splits(traffic: Traffic, slots: NDArray) -> int | list[int]:
-    """Return the ``np.array_split`` argument that divides *slots* into batches.
+    """Return the ``np.array_split`` argument that batches the reporting intervals *slots* for confidence bounds.
 
-    This is a count, or indices that give equal durations if load changes make the slots uneven.
+    This is a count, or indices that give equal durations if load changes make the intervals uneven.
     """
     if not len(traffic.load.steep):
         return BATCHES
@@ -341,7 +354,10 @@ def _batch_splits(traffic: Traffic, slots: NDArray) -> int | list[int]:
 
 
 def _success_interval(outcomes: NDArray, splits: int | list[int]) -> list[float | None]:
-    """Return the success percentage of *outcomes* (causes, slots) and its 95% confidence bounds; None where unknown."""
+    """Return the percentage of requests that succeed and its 95% confidence bounds; each is None if unknown.
+
+    *outcomes* counts requests as (causes, reporting intervals), and *splits* divides the intervals into batches.
+    """
     sent = outcomes.sum()
     if sent == 0:
         return [None, None, None]
@@ -355,7 +371,10 @@ def _success_interval(outcomes: NDArray, splits: int | list[int]) -> list[float 
 
 
 def _quantile_interval(histogram: NDArray, probability: float, splits: int | list[int] = BATCHES) -> list[float | None]:
-    """Return a quantile of *histogram* (slots, bins) and its 95% confidence bounds; None where samples are too few."""
+    """Return the latency quantile *probability* and its 95% confidence bounds; each is None with too few samples.
+
+    *histogram* is (reporting intervals, bins), and *splits* divides the intervals into batches.
+    """
     pooled = histogram.sum(axis=0)
     if pooled.sum() * (1 - probability) < MIN_TAIL_OBSERVATIONS:
         return [None, None, None]
@@ -510,7 +529,7 @@ def node_traffic_table(traffic: Traffic, state: ClusterState) -> Table:
 
 
 def time_series_table(traffic: Traffic) -> Table:
-    """Build the ``traffic_over_time`` table: rate, success and latency by population and slot."""
+    """Build the ``traffic_over_time`` table: rate, success and latency by population and reporting interval."""
     edges_s, lengths_s = traffic.slots.edges_s, traffic.slots.lengths_s
     rows = []
     for path, population, outcomes, histogram, _ in _groups(traffic):

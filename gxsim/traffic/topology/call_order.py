@@ -41,7 +41,7 @@ def expand_calls(path: Path, health: Health) -> list[PathCall]:
 
 
 def _count_queries(path: Path, call: PathCall, listed: list[PathCall], health: Health) -> int:
-    """Return the number of DNS queries that *call* stands for, or 1 if it is not a lookup."""
+    """Return the number of DNS queries that one *call* on a request *path* sends, or 1 if it is not a DNS lookup."""
     if not path.lookup or call.step not in DNS_SERVICES or call.caller == USER:
         return 1
     state, pods = health.timeline.state, health.intrinsic.pods(service_vertex(listed[call.caller].step))

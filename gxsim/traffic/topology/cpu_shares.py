@@ -44,7 +44,7 @@ def replica_cores(
     replicas: ReplicaLifetimes,
     threads: float,
 ) -> tuple[CoreSchedule, ...]:
-    """Return, for each replica, the cores that its *threads* share over time. *serving* picks the container.
+    """Return, for each pod in *replicas*, the cores that its *threads* share over time. *serving* picks the container.
 
     A CPU-bound pod takes what it can get, up to the container's limit and its fair share of the node, weighted by
     requests. Other pods and the host use what the Model says. CPU stress in a pod competes within that pod, thread by

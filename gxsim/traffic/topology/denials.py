@@ -94,11 +94,12 @@ class ProcessLifetimes:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HopDenials:
-    """The denied ``calls`` (epochs, callers, replicas) and DNS ``lookups`` (epochs, callers) of one hop.
+    """The calls and DNS lookups between two steps of a request path that NetworkPolicies deny.
 
-    Epochs start at ``times_s``. ``rows`` maps a node row, or ``nodes`` plus a pod row, to its position in ``callers``.
-    ``selected`` has the shape of ``calls`` and is False where a Service selects one of the two pods only at other
-    times. ``listed`` holds the reasons.
+    ``calls`` is (periods, callers, called pods) and ``lookups`` is (periods, callers). The periods start at
+    ``times_s``. ``rows`` maps a node row, or ``nodes`` plus a pod row, to its position in ``callers``. ``selected`` has
+    the shape of ``calls`` and is False where a Service selects one of the two pods only at other times. ``listed``
+    holds the reasons.
     """
 
     times_s: NDArray
@@ -112,14 +113,17 @@ class HopDenials:
     listed: tuple[CallDenial, ...]
 
     def at(self, callers: ProcessLocations, time_s: float) -> tuple[Mask, Mask]:
-        """Return the masks of denied calls (callers, replicas) and denied lookups (callers,) at *time_s*."""
+        """Return the masks of denied calls (callers, called pods) and denied DNS lookups (callers,) at *time_s*.
+
+        *callers* holds the node rows and pod rows of the calling processes.
+        """
         where = self.epochs(time_s), self._caller_rows(callers)
         return self.calls[where], self.lookups[where]
 
     def is_call_denied(self, callers: ProcessLocations, replica: NDArray, at_s: NDArray) -> Mask:
-        """Return a (calls,) mask of the denied calls.
+        """Return a mask of the calls from *callers* at the times *at_s* that a NetworkPolicy denies.
 
-        A call that found no replica (a negative *replica*) is not denied.
+        *replica* is the index of each called pod. A call that found no pod has a negative index and is not denied.
         """
         if not self.calls.size:
             return np.zeros(len(replica), bool)
@@ -130,7 +134,7 @@ class HopDenials:
         return self.lookups[self.epochs(at_s), self._caller_rows(callers)]
 
     def epochs(self, times_s: NDArray | float) -> NDArray:
-        """Return the index of the epoch that contains each of *times_s*."""
+        """Return the index of the period of unchanged denials that contains each of *times_s*."""
         return np.asarray(np.searchsorted(self.times_s, times_s, side="right") - 1)
 
     def exceeds_baseline(self, times_s: NDArray) -> Mask:
@@ -141,7 +145,7 @@ class HopDenials:
         return np.array([(self.denied_share(time_s) or 0.0) > mildest for time_s in times_s.tolist()])
 
     def denied_share(self, time_s: float) -> float | None:
-        """Return the share of serving (caller, replica) pairs that is denied at *time_s*, or None without a pair."""
+        """Return the share of running (caller, called pod) pairs that is denied at *time_s*, or None without a pair."""
         epoch, callers = self.epochs(time_s), self.callers.is_alive(time_s)
         pairs = np.outer(callers, self.replicas.is_alive(time_s)) & self.selected[epoch]
         calls = (self.calls[epoch] | self.lookups[epoch][:, None])[pairs]
@@ -152,7 +156,10 @@ class HopDenials:
 
 
 def evaluate_hop(health: Health, hop: ServiceHop) -> HopDenials | None:
-    """Evaluate the NetworkPolicies of a run for *hop*. Return None if they never deny it or put it at risk."""
+    """Evaluate the NetworkPolicies of a run for *hop*, the calls from one step of a request path to a Service.
+
+    Return None if they never deny these calls or put them at risk.
+    """
     evaluator = _HopEvaluator(health, hop)
     calls, denials = evaluator.denied_calls()
     lookup_times_s, lookups, lookup_denials = evaluator.denied_lookups()
@@ -181,9 +188,9 @@ def evaluate_hop(health: Health, hop: ServiceHop) -> HopDenials | None:
 
 
 def denied_by_node(hops: Sequence[HopDenials], time_s: float) -> Mask:
-    """Return a (nodes, replicas) mask that is True where any caller on the node is denied at *time_s*.
+    """Return a (nodes, called pods) mask that is True where any caller on the node is denied at *time_s*.
 
-    All *hops* must lead to the same stop. Callers that have already ended are ignored.
+    All *hops* must describe calls to the same Service. Callers that have already ended are ignored.
     """
     denied = np.zeros((hops[0].nodes, hops[0].calls.shape[2]), bool)
     for denials in hops:
@@ -234,9 +241,9 @@ def _merge_denials(denials: Sequence[CallDenial]) -> tuple[CallDenial, ...]:
 
 
 def _merge_lifetimes(replicas: Sequence[ReplicaLifetimes], node_count: int) -> ProcessLifetimes:
-    """Merge *replicas* into one lifetime per pod or host, from its first start to its last end.
+    """Merge the running intervals *replicas* into one lifetime per pod or host, from its first start to its last end.
 
-    Without replicas, users are the callers: return one unending process per node.
+    Without *replicas*, users are the callers: return one unending process per node.
     """
     if not replicas:
         return ProcessLifetimes(
@@ -272,7 +279,7 @@ class _HopEvaluator:
         self.selected = self._calling[:, :, None] & self._called[:, None]
 
     def denied_calls(self) -> tuple[Mask, list[CallDenial]]:
-        """Return the (periods, callers, replicas) mask of denied calls, and the reasons."""
+        """Return the (policy periods, callers, called pods) mask of denied calls, and the reasons."""
         targets = [self.refusals.get_end(pod) for pod in self.replicas.pod.tolist()]
         ports = [self._target_ports(self.refusals.periods[0], target) for target in targets]
         denied_by_period, denials = list[Mask](), list[CallDenial]()
@@ -342,7 +349,10 @@ class _HopEvaluator:
         return times_s, blocked[:, 0], blocked[:, 1]
 
     def _lookup_denials(self, row: int, steps: StateSeries) -> Iterator[CallDenial]:
-        """Yield a denial for each interval in which the caller in *row* runs and *steps* say that its lookups fail."""
+        """Yield a denial for each interval in which the caller with the index *row* runs and its DNS lookups fail.
+
+        *steps* is the state of its lookups over time.
+        """
         servers = self._dns_servers[0]
         times_s = np.union1d(steps.times_s, self.times_s)
         fails = (steps.at(times_s) == FAILS) & self._calling[np.searchsorted(self.times_s, times_s, "right") - 1, row]

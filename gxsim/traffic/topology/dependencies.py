@@ -19,9 +19,9 @@ from gxsim.util.kernels.uptime import Windows, intersect_windows, union_windows,
 def dependency_windows(
     health: Health, replicas: ReplicaLifetimes
 ) -> tuple[Mapping[int, Windows], tuple[CallDenial, ...]]:
-    """Return when the dependencies of each replica are up, and the calls to them that NetworkPolicies deny.
+    """Return when the dependencies of each pod in *replicas* are up, and the calls to them that NetworkPolicies deny.
 
-    The mapping is keyed by replica index and omits replicas whose dependencies are always up.
+    The mapping is keyed by index into *replicas*, and omits pods whose dependencies are always up.
     """
     pods, pod_workloads = replicas.pod.tolist(), health.intrinsic.pod_workloads
     workloads = dict.fromkeys(pod_workloads[pod] for pod in pods)
@@ -38,7 +38,10 @@ def dependency_windows(
 
 
 def replicas_without_data(health: Health, replicas: ReplicaLifetimes) -> Mapping[int, Windows]:
-    """Map each replica whose pod is not among the ``podsWithData`` of its store to no windows: it can never serve."""
+    """Find the pods that can never serve, because they are not among the ``podsWithData`` of their datastore.
+
+    The result maps their indices in *replicas* to an empty array of time windows.
+    """
     stores = [store for store in health.model.stores if store.in_force]
     if not any(store.pods_with_data for store in stores):
         return {}
@@ -80,7 +83,11 @@ def dns_reachability_by_pod(health: Health, callers: Iterable[ReplicaLifetimes])
 def connection_windows(
     health: Health, dns_works: Mapping[int, Windows], replicas: ReplicaLifetimes, step: str
 ) -> Mapping[int, Windows]:
-    """Return when each of *replicas* has a connection to *step* or can open one. Those that always can are omitted."""
+    """Return when each calling pod in *replicas* has a connection to the Service *step* or can open one.
+
+    *dns_works* has the time windows in which DNS lookups succeed, by node row. Pods that can always connect are
+    omitted.
+    """
     windows: dict[int, Windows] = {}
     for replica, (pod, node) in enumerate(zip(replicas.pod.tolist(), replicas.node.tolist(), strict=True)):
         if node not in dns_works:

@@ -84,10 +84,10 @@ FILTERED = -6  # a NetworkPolicy drops this caller's packets
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReplicaLifetimes:
-    """The lifetimes of the pods or hosts of a stop. All arrays are (replicas,).
+    """The uninterrupted lifetimes of the pods of a Service or the hosts of an edge proxy, one array element each.
 
-    ``node`` and ``pod`` are row indices; ``pod`` is ``OUTSIDE`` for a process on the host. ``owner`` indexes ``names``,
-    the names of the pods or hosts. ``end_s`` is inf for a replica that outlives the run.
+    A pod that restarts has several. ``node`` and ``pod`` are row indices; ``pod`` is ``OUTSIDE`` for a process on the
+    host. ``owner`` indexes ``names``, the names of the pods or hosts. ``end_s`` is inf for one that outlives the run.
     """
 
     node: NDArray
@@ -100,9 +100,10 @@ class ReplicaLifetimes:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EndpointHistory:
-    """The endpoints of a stop as callers see them in each epoch. Epochs start at ``times_s``.
+    """The endpoints of a Service or edge proxy as callers see them over time.
 
-    An owner is a pod or host of the stop. The arrays describe callers that can reach the control plane.
+    An epoch is a period without changes; epochs start at ``times_s``. An owner is a pod or host, and a replica is one
+    uninterrupted lifetime of it. The arrays describe callers that can reach the control plane.
 
     Attributes
     ----------
@@ -241,10 +242,11 @@ def terminated_templates(state: ClusterState, replicas: ReplicaLifetimes) -> tup
 def _read_service_history(
     timeline: Timeline, service: Service
 ) -> tuple[NDArray, NDArray, EndpointSlices, ReplicaLifetimes, NDArray]:
-    """Read the history of *service* from the timeline.
+    """Read the history of *service* from the timeline, divided into periods in which its pods do not change.
 
-    Return its pod rows, the epoch start times, its EndpointSlices in each epoch, its replicas, and the (epochs, pods)
-    replica index or target code of each pod.
+    Return its pod rows, the start time of each period, its EndpointSlices in each, the lifetimes of its pods, and a
+    (periods, pods) array. That holds the index of each pod's current lifetime, or a negative failure code such as
+    ``REFUSED``.
     """
     state = timeline.state
     membership = service_membership(state, service)
@@ -292,17 +294,20 @@ def _stops_listening_s(state: ClusterState, service: Service, pod: int) -> float
 
 
 def _node_values_by_pod(node_values: NDArray, node: NDArray) -> NDArray:
-    """Look up *node_values* (epochs, nodes) at the *node* (epochs, pods) of each pod."""
+    """Look up *node_values* (periods, nodes) for the node that each pod is on, given as *node* (periods, pods)."""
     return np.take_along_axis(node_values, node.clip(min=0), axis=1)
 
 
 def _last_synced_epoch(side: PartitionSide) -> NDArray:
-    """Return, for each epoch, the latest epoch so far in which the nodes of *side* could reach the control plane."""
+    """Return, for each period, the latest period so far in which the nodes of *side* could reach the control plane."""
     return np.maximum.accumulate(np.where(side.cut_off, 0, np.arange(len(side.cut_off))))
 
 
 def _isolated_pods(timeline: Timeline, epochs: NDArray, pods: NDArray) -> NDArray[np.bool_]:
-    """Return an (epochs, pods) mask of the pods that a network fault cuts off from all callers, running or not."""
+    """Return a (periods, pods) mask of the *pods* that a network fault cuts off from all callers, running or not.
+
+    *epochs* holds the start time of each period.
+    """
     severed = np.zeros((len(epochs), len(pods)), bool)
     for fault in timeline.degradations:
         if fault.severs and fault.far is None:
@@ -344,9 +349,10 @@ def _split_into_replicas(
     failure_code: NDArray,
     names: tuple[str, ...],
 ) -> tuple[ReplicaLifetimes, NDArray]:
-    """Create a replica for each uninterrupted run of epochs in which one of *pods* is *serving*.
+    """Split the history of each of *pods* into lifetimes: uninterrupted runs of periods in which it is *serving*.
 
-    Also return the (epochs, owners) replica index of each pod, or its *failure_code* where it is not serving.
+    *epochs* holds the start time of each period. Also return a (periods, pods) array with the index of each pod's
+    current lifetime, or its *failure_code* where it is not serving.
     """
     ends = np.append(epochs[1:], np.inf)
     replica = failure_code.copy()
@@ -369,7 +375,11 @@ def _split_into_replicas(
 def _build_endpoints(
     epochs: NDArray, replicas: ReplicaLifetimes, listed: NDArray, replica: NDArray, node: NDArray
 ) -> EndpointHistory:
-    """Build the endpoint history from the (epochs, owners) arrays *listed* (is an endpoint), *replica* and *node*."""
+    """Build the endpoint history for the periods that start at the times *epochs*.
+
+    Three (periods, pods) arrays describe each pod: whether it is *listed* as an endpoint, its *node*, and in *replica*
+    its index into the lifetimes *replicas* or a negative failure code.
+    """
     count = listed.sum(axis=1)
     front = np.argsort(~listed, axis=1, kind="stable")  # endpoints first, in their original order
     target = np.full((len(epochs), listed.shape[1] + 1), EMPTY)

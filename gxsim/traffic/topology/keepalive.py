@@ -38,7 +38,7 @@ class PinnedConnections:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class KeepAlive:
-    """How the callers of a stop keep ``connections`` open on each node. ``callers`` is empty if users call the stop.
+    """How the callers of a Service keep ``connections`` open on each node. ``callers`` is empty if users call it.
 
     A connection is closed after ``response_timeout_s`` without a response, or after ``connect_timeout_s`` if it cannot
     be opened. With ``round_robin``, each node assigns new connections in turn, as IPVS does. With ``affinity``, a new
@@ -55,7 +55,10 @@ class KeepAlive:
 
 
 def stop_connections(plan: TrafficPlan, stop_index: int, streams: Streams) -> dict[bool, PinnedConnections]:
-    """Simulate the persistent connections to a stop, keyed by whether callers are external. Empty if there are none."""
+    """Simulate the persistent connections to the Service ``plan.stops[stop_index]``.
+
+    The result is keyed by whether the callers are outside the cluster. It is empty without persistent connections.
+    """
     stop, keepalive, nodes = plan.stops[stop_index], keepalive_settings(plan, stop_index), len(plan.node_names)
     if keepalive is None:
         return {}
@@ -65,7 +68,7 @@ def stop_connections(plan: TrafficPlan, stop_index: int, streams: Streams) -> di
 
 
 def keepalive_settings(plan: TrafficPlan, stop_index: int) -> KeepAlive | None:
-    """Return how callers keep connections open to a stop, or None if they do not.
+    """Return how callers keep connections open to the Service ``plan.stops[stop_index]``, or None if they do not.
 
     The shortest timeout of all paths applies. It counts from the next call on the connection, which comes after the
     mean idle time. In a pool only that call fails, so the connection lasts for the idle time or the timeout, whichever
@@ -230,12 +233,12 @@ def simulate_connections(
 
 
 def _is_dead(target: NDArray) -> NDArray[np.bool_]:
-    """Return a mask of the target codes that never respond: unreachable or hung pods."""
+    """Return a mask of the connections whose *target* code means that no response comes: an unreachable or hung pod."""
     return (target == SILENT) | (target == HANGING)
 
 
 def _endpoint_mask(endpoints: EndpointHistory) -> NDArray[np.bool_]:
-    """Return an (epochs, owners) mask of the pods that are endpoints."""
+    """Return a mask of the pods that are endpoints, with one row per period of unchanged *endpoints*."""
     is_listed, columns = np.zeros_like(endpoints.owner, bool), np.arange(endpoints.owner.shape[1])
     np.put_along_axis(is_listed, endpoints.owner, columns < (endpoints.count - endpoints.dropped)[:, None], axis=1)
     return is_listed
@@ -251,7 +254,10 @@ def _first_caller_s(keepalive: KeepAlive, node_count: int, time_s: float) -> NDA
 
 
 def _pick_owners(endpoints: EndpointHistory, epoch: int, draws: NDArray, *, round_robin: bool) -> NDArray:
-    """Pick the pod of each new connection. *draws* are round-robin counters if *round_robin*, else uniform numbers."""
+    """Pick the pod of each new connection from the *endpoints* of the period with the index *epoch*.
+
+    *draws* are round-robin counters if *round_robin* is set, and otherwise random numbers in [0, 1).
+    """
     count = endpoints.count[epoch]
     if not count or endpoints.dropped[epoch]:
         return np.full(draws.shape, NO_POD)

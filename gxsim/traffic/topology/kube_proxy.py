@@ -21,9 +21,10 @@ NO_ZONE = -1
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EndpointSlices:
-    """The EndpointSlices of a Service as a caller knows them. All arrays are (epochs, pods).
+    """The EndpointSlices of a Service as a caller knows them.
 
-    ``terminating`` marks the pods that are terminating but still serving.
+    All arrays are (periods, pods), with one row per period without changes. ``terminating`` marks the pods that are
+    terminating but still serving.
     """
 
     ready: NDArray
@@ -31,7 +32,7 @@ class EndpointSlices:
     node: NDArray
 
     def at(self, epochs: NDArray) -> "EndpointSlices":
-        """Return the rows with the indices *epochs*."""
+        """Return the EndpointSlices of the periods with the indices *epochs*."""
         return EndpointSlices(ready=self.ready[epochs], terminating=self.terminating[epochs], node=self.node[epochs])
 
 
@@ -63,7 +64,11 @@ def routing_groups(policy: str, zones: NDArray, hosts: NDArray) -> NDArray:
 def usable_endpoints(
     slices: EndpointSlices, policy: str = ANYWHERE, *, node: int = 0, zones: NDArray | None = None
 ) -> NDArray:
-    """Return an (epochs, pods) mask of the endpoints that *node* uses: ready ones, or else serving terminating ones."""
+    """Return a (periods, pods) mask of the endpoints that *node* routes to under the traffic *policy*.
+
+    These are the ready ones, or else those that are terminating but still serving. *zones* has the zone ID of each
+    node.
+    """
     here = slices.node == node
     if policy == LOCAL:
         return _first_nonempty(slices.ready & here, slices.terminating & here)
@@ -76,7 +81,7 @@ def usable_endpoints(
 
 
 def _first_nonempty(*choices: NDArray) -> NDArray:
-    """Pick, for each epoch, the first of the (epochs, pods) masks *choices* that selects any pod."""
+    """Pick, for each row, the first of the (periods, pods) masks *choices* that selects any pod."""
     chosen = choices[0]
     for choice in choices[1:]:
         chosen = np.where(chosen.any(axis=1, keepdims=True), chosen, choice)

@@ -70,7 +70,7 @@ def healthy_hosts(plan: TrafficPlan, balancer: LoadBalancer, hosts: NDArray) -> 
 
 
 def has_local_policy(stop: RouteStop) -> bool:
-    """Return True if the Service of *stop* has externalTrafficPolicy Local."""
+    """Return True if *stop*, a called step of a request path, is a Service with externalTrafficPolicy Local."""
     return stop.endpoints.for_callers(external=True).policy == LOCAL
 
 
@@ -81,7 +81,7 @@ SPREAD_DRAW = 1  # index of the random draw that picks a request's node; draw 0 
 class NodeSpread:
     """The nodes over which a load balancer spreads requests evenly.
 
-    From each of ``times_s`` on, it uses the first ``count`` (epochs,) entries of ``nodes`` (epochs, hosts).
+    In the period that starts at ``times_s[i]``, it uses the first ``count[i]`` entries of ``nodes[i]``.
     """
 
     times_s: NDArray
@@ -102,7 +102,10 @@ class NodeSpread:
 
 
 def route_spreads(plan: TrafficPlan) -> tuple[NodeSpread, ...]:
-    """Return the node spread of each route. A Service with externalTrafficPolicy Local has its own health checks."""
+    """Return, for each request path, the nodes over which the load balancer spreads its requests.
+
+    A Service with externalTrafficPolicy Local has its own health checks.
+    """
     first_stops = [route.stops[0] for route in plan.routes]
     shared = _build_spread(plan, ())
     local_spreads = {

@@ -36,10 +36,10 @@ AFTER_PEAK = 2.0 ** np.arange(-2, 8)  # assumed: slots after a peak end at these
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TimeSlots:
-    """The intervals for which statistics are kept. ``edges_s`` is (slots + 1,), and ``phase`` indexes ``PHASES``.
+    """The reporting intervals (slots) for which statistics are kept. ``edges_s`` bounds them.
 
-    ``stretch`` (slots,) numbers the runs of consecutive slots in which nothing relevant changes: the phase, the
-    conditions that can stop a path, and whether pods are being replaced.
+    ``phase`` indexes ``PHASES``. ``stretch`` numbers the runs of consecutive intervals in which nothing relevant
+    changes: the phase, the conditions that can stop a path, and whether pods are being replaced.
     """
 
     edges_s: NDArray
@@ -52,7 +52,7 @@ class TimeSlots:
 
 
 def divide_into_slots(plan: TrafficPlan, horizon_s: float) -> TimeSlots:
-    """Divide the run up to *horizon_s* into slots, and assign a phase to each.
+    """Divide the run up to *horizon_s* into reporting intervals for statistics, and assign a phase to each.
 
     The first phase that applies is used:
 
@@ -121,7 +121,7 @@ def divide_into_slots(plan: TrafficPlan, horizon_s: float) -> TimeSlots:
 
 
 def split_at_load_changes(time_slots: TimeSlots, load: ConfiguredLoad) -> TimeSlots:
-    """Return *time_slots* with further edges where *load* changes steeply, and with short slots after a brief peak."""
+    """Split the reporting intervals *time_slots* where *load* changes steeply, and finely after a brief peak."""
     edges_s, steep_s, sent = time_slots.edges_s, load.steep_s, load.rates.sum(axis=1)
     slot_s = time_slots.lengths_s[np.searchsorted(edges_s, steep_s, side="right") - 1]
     after_s = np.outer(np.diff(steep_s, prepend=0.0), AFTER_PEAK)
@@ -149,9 +149,9 @@ def _pod_churn_windows(plan: TrafficPlan) -> NDArray:
 
 
 def _connection_starvation(stop: RouteStop, grid: NDArray) -> list[NDArray]:
-    """Return a list with the mask of *grid* times at which some pod newly gets no connection in its pool *stop*.
+    """Return a list with one mask of the times in *grid* at which a pod newly gets no connection in the pool *stop*.
 
-    The list is empty if the stop is not a pool that a configured database limit restricts.
+    The list is empty unless *stop* is a connection pool that a configured database limit restricts.
     """
     sizes, replicas = stop.pool_sizes, stop.endpoints.replicas
     if sizes is None or not sizes.accepted.is_configured:
@@ -161,9 +161,9 @@ def _connection_starvation(stop: RouteStop, grid: NDArray) -> list[NDArray]:
 
 
 def mark_cold_caches(time_slots: TimeSlots, plan: TrafficPlan, warm_s: Sequence[NDArray]) -> TimeSlots:
-    """Return *time_slots* with the phase ``after`` changed to ``degraded`` while a restarted cache warms up.
+    """Return the reporting intervals *time_slots* with ``after`` changed to ``degraded`` while a cache warms up.
 
-    *warm_s* holds, for each stop, the time at which each replica is warm.
+    *warm_s* holds, for each of ``plan.stops``, the time at which each pod's cache is warm.
     """
     begins_s, cold = time_slots.edges_s[:-1], np.zeros(len(time_slots.phase), bool)
     for stop, replica_warm_s in zip(plan.stops, warm_s, strict=True):
@@ -178,10 +178,11 @@ def mark_cold_caches(time_slots: TimeSlots, plan: TrafficPlan, warm_s: Sequence[
 
 
 def user_phases(time_slots: TimeSlots, *, sent: NDArray, answered: NDArray) -> NDArray:
-    """Return the phase of each slot as an index of ``USER_PHASES``, given the requests *sent* and *answered* in it.
+    """Return the phase of each reporting interval as users see it, as an index into ``USER_PHASES``.
 
-    Stretches of a failure in which almost no request succeeds become ``stopped``, so that the mean of a longer phase
-    does not hide them. A phase in which almost none succeeds overall keeps its name.
+    *sent* and *answered* count the requests of each interval. Periods of a failure in which almost no request succeeds
+    become ``stopped``, so that the mean of a longer phase does not hide them. A phase in which almost none succeeds
+    overall keeps its name.
     """
     phase = time_slots.phase.copy()
     sent_in, answered_in = (np.bincount(time_slots.stretch, counts)[time_slots.stretch] for counts in (sent, answered))
@@ -216,13 +217,13 @@ def _views_by_policy(plan: TrafficPlan) -> Iterator[EndpointHistory]:
 
 
 def _count_endpoints(endpoints: EndpointHistory) -> tuple[NDArray, NDArray]:
-    """Return the number of endpoints in each epoch, and the number of those that respond."""
+    """Return the number of endpoints in each period without changes, and the number of those that respond."""
     target = endpoints.target
     return (target != EMPTY).sum(axis=1), (target >= 0).sum(axis=1)
 
 
 def _subdivide(edges_s: NDArray, phase: NDArray) -> TimeSlots:
-    """Split each stretch between *edges_s* into slots of equal length, which inherit its *phase*."""
+    """Split each period between *edges_s* into reporting intervals of equal length, which inherit its *phase*."""
     per_stretch = max(1, min(SLOTS_PER_STRETCH, MAX_SLOTS // len(phase)))
     pieces = [np.linspace(begin, end, per_stretch, endpoint=False) for begin, end in pairwise(edges_s)]
     return TimeSlots(

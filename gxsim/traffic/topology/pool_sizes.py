@@ -29,7 +29,7 @@ class PoolSizes:
     accepted: ConnectionLimit
 
     def at(self, time_s: float) -> NDArray:
-        """Return the number of connections of each replica at *time_s*."""
+        """Return the number of connections that each calling pod has at *time_s*."""
         return self.connections[np.searchsorted(self.times_s, time_s, side="right") - 1]
 
 
@@ -79,7 +79,7 @@ def granted_connections(wanted: NDArray, accepted: Sequence[int] | NDArray) -> N
 
 
 def _share_round_robin(wanted: NDArray, free: int) -> NDArray:
-    """Hand out *free* connections one at a time in turn, up to what each replica *wanted*. Return the counts."""
+    """Hand out *free* connections to the pods in turn, up to the number that each *wanted*. Return the counts."""
     taken = np.zeros_like(wanted)
     while free and len(short := np.flatnonzero(taken < wanted)[:free]):
         more = np.minimum(free // len(short), (wanted - taken)[short])
@@ -89,12 +89,12 @@ def _share_round_robin(wanted: NDArray, free: int) -> NDArray:
 
 
 def _alive_mask(replicas: ReplicaLifetimes, times_s: NDArray) -> NDArray[np.bool_]:
-    """Return a (times, replicas) mask of the replicas that are serving, whether or not they are endpoints."""
+    """Return a (times, pods) mask of the pods in *replicas* that run at *times_s*, even if they are not endpoints."""
     return (replicas.begin_s <= times_s[:, None]) & (times_s[:, None] < replicas.end_s)
 
 
 def _step_replicas(model: Model, timeline: Timeline, step: str) -> ReplicaLifetimes | None:
-    """Return the replicas of the edge or Service named *step*, or None if there is neither."""
+    """Return the pod or host lifetimes of the Service or edge proxy named *step*, or None if there is neither."""
     for edge in model.edges:
         if edge.name == step:
             return edge_endpoints(timeline, edge).replicas

@@ -14,9 +14,9 @@ from gxsim.util.kernels.uptime import Windows
 
 
 def replica_writable_windows(timeline: Timeline, replicas: ReplicaLifetimes) -> Mapping[int, Windows]:
-    """Return when each replica accepts writes, by replica index. Replicas that always accept them are omitted.
+    """Return when each pod accepts writes, by index into *replicas*. Pods that always accept them are omitted.
 
-    A datastore that exits on its first failed write has no replica at such times (``kubelet.full_disk``).
+    A datastore that exits on its first failed write is not running at such times (``kubelet.full_disk``).
     """
     state = timeline.state
     by_replica: dict[int, Windows] = {}
@@ -30,9 +30,9 @@ def replica_writable_windows(timeline: Timeline, replicas: ReplicaLifetimes) -> 
 
 
 def is_outside_windows(windows_by_key: Mapping[int, Windows], key: NDArray, at_s: NDArray) -> NDArray[np.bool_]:
-    """Return a (visits,) mask that is True where *at_s* is outside the windows of the visit's *key*.
+    """Return a mask of the calls whose time *at_s* lies outside the time windows of their *key*.
 
-    A key, such as a replica or node index, that is not in *windows_by_key* is never outside.
+    A key is a pod or node index. One that is not in *windows_by_key* is never outside.
     """
     is_outside = np.zeros(len(key), bool)
     for windowed_key, windows in windows_by_key.items():

@@ -51,7 +51,10 @@ EXCLUDE_FROM_LOAD_BALANCERS = "node.kubernetes.io/exclude-from-external-load-bal
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RouteStop:
-    """The pods of a Service, the hosts of an edge proxy, or the connection pools of a caller, with their station.
+    """A stop on request paths: the pods of a Service, the hosts of an edge proxy, or a caller's connection pools.
+
+    Its ``station`` holds the queueing parameters. A replica is one uninterrupted lifetime of a pod or host, and a visit
+    is one call to it.
 
     Attributes
     ----------
@@ -93,7 +96,7 @@ class RouteStop:
     pool_sizes: PoolSizes | None = None
 
     def replica_name(self, replica: int) -> str:
-        """Return ``namespace/pod`` for the replica with this index, or the host name if the stop is an edge."""
+        """Return ``namespace/pod`` for the pod with the index *replica*, or the host name for an edge proxy."""
         replicas = self.endpoints.replicas
         name = replicas.names[replicas.owner[replica]]
         return name if self.edge is not None else f"{self.name.partition('/')[0]}/{name}"
@@ -105,19 +108,19 @@ class RouteStop:
 
     @property
     def is_bounded(self) -> bool:
-        """Whether a queue limit or a pool timeout rejects visits, so that the queue cannot grow without bound."""
+        """Whether a queue limit or a pool timeout rejects calls, so that the queue cannot grow without bound."""
         return self.station.places is not None or (self.is_pool and self.station.pool_timeout_s is not None)
 
     @property
     def initial_servers(self) -> NDArray:
-        """The servers or cores of each replica when it starts, as a (replicas,) array."""
+        """The threads or cores of each pod when it starts."""
         if self.cores is None:
             return np.full(len(self.endpoints.replicas.node), float(self.station.servers))
         return np.array([schedule[0][1] for schedule in self.cores], float)
 
     @property
     def server_schedules(self) -> Sequence[CoreSchedule] | None:
-        """The (time, cores or pooled connections) pairs of each replica. None if its servers are constant."""
+        """The (time, cores or pooled connections) pairs of each pod. None if these are constant."""
         sizes, replicas = self.pool_sizes, self.endpoints.replicas
         if sizes is None or not sizes.accepted.is_configured:
             return self.cores
@@ -131,11 +134,11 @@ class RouteStop:
         ]
 
     def total_capacity_s(self, begin_s: NDArray, end_s: NDArray) -> NDArray:
-        """Return the (replicas,) server-seconds available in all intervals from *begin_s* to *end_s* together."""
+        """Return each pod's thread-seconds or core-seconds, summed over the intervals from *begin_s* to *end_s*."""
         return self.capacity_per_interval_s(begin_s, end_s).sum(axis=1)
 
     def capacity_per_interval_s(self, begin_s: NDArray, end_s: NDArray) -> NDArray:
-        """Return the (replicas, intervals) server-seconds available in each interval from *begin_s* to *end_s*."""
+        """Return the (pods, intervals) thread-seconds or core-seconds in each interval from *begin_s* to *end_s*."""
         replicas = self.endpoints.replicas
         fixed = [[(begin, servers)] for begin, servers in zip(replicas.begin_s, self.initial_servers, strict=True)]
         schedules = self.server_schedules or fixed
@@ -150,7 +153,7 @@ class RouteStop:
 
     @property
     def peak_servers(self) -> NDArray:
-        """The most servers or cores that each replica ever has, as a (replicas,) array."""
+        """The most threads or cores that each pod ever has."""
         if self.cores is None:
             return self.initial_servers
         return np.array([max(cores for _, cores in schedule) for schedule in self.cores], float)
@@ -212,10 +215,11 @@ class RequestRoute:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TrafficPlan:
-    """The routes, stops, network delays and failures of a run: everything that no request can change.
+    """The request paths, network delays and failures of a run: everything that no request can change.
 
-    ``order`` lists the stop indices so that every route visits them in that order. It is None if there is no such
-    order, for example because a route visits a stop twice. ``node_s`` (nodes, nodes) and ``user_s`` (populations,
+    ``routes`` are the paths, and ``stops`` are the Services, edge proxies and connection pools that they call.
+    ``order`` lists the indices of ``stops`` so that every path calls them in that order. It is None if there is no such
+    order, for example because a path calls a Service twice. ``node_s`` (nodes, nodes) and ``user_s`` (populations,
     nodes) are one-way network delays.
     """
 
@@ -238,7 +242,7 @@ class TrafficPlan:
 
     @property
     def visited_stops(self) -> list[RouteStop]:
-        """The stops that at least one route visits."""
+        """The Services, edge proxies and connection pools that at least one request path calls."""
         return [self.stops[index] for index in sorted({index for route in self.routes for index in route.stops})]
 
     @property
@@ -280,7 +284,10 @@ def is_external(plan: TrafficPlan, route: RequestRoute, step: int) -> bool:
 
 
 def endpoints_seen_from(plan: TrafficPlan, route: RequestRoute, step: int, node: int) -> EndpointHistory:
-    """Return the endpoints of *step* as a caller on *node* sees them, with the same epochs and replicas as its stop."""
+    """Return the endpoints of a *step* of the request path *route* as a caller on *node* sees them over time.
+
+    Periods and pods have the same indices for every node.
+    """
     endpoints = plan.stops[route.stops[step]].endpoints
     return endpoints.for_callers(external=is_external(plan, route, step)).seen_from(node)
 
@@ -345,7 +352,10 @@ def _load_balanced_nodes(nodes: Sequence[Node]) -> NDArray:
 
 
 def _build_stop(model: Model, health: Health, name: str, *, written: bool) -> RouteStop:
-    """Build the stop for the edge or Service called *name*. *written* says whether some path writes to it."""
+    """Collect the endpoints, queueing parameters and failures of the Service or edge proxy called *name*.
+
+    *written* says whether some request path writes to it.
+    """
     timeline, state = health.timeline, health.timeline.state
     station = model.find_station(name)
     assert station is not None, name
@@ -407,7 +417,7 @@ def _with_called_ports(service: Service, graph: Graph) -> Service:
 
 
 def _apply_connection_limits(station: Station, endpoints: EndpointHistory) -> Station:
-    """Return *station* with the connections, servers and queue limit that its pool or ``max_connections`` implies.
+    """Return the queueing parameters *station* with the limits that its pool or ``max_connections`` implies.
 
     Pooled connections stay with the pods that they were opened to. Without a pool, each call opens a connection, which
     a full pod refuses. With persistent connections, calls wait for a free one instead.
@@ -430,7 +440,8 @@ def _apply_connection_limits(station: Station, endpoints: EndpointHistory) -> St
 def _insert_pools(path: Path, calls: Sequence[PathCall], stops_by_name: dict[str, RouteStop]) -> list[PathCall]:
     """Return the *calls* of *path* with a pool step before each pooled call, and add the pools to *stops_by_name*.
 
-    A pool is a stop inside the calling pod. Its servers are the connections, each held until the response arrives.
+    A connection pool is modelled as a queue inside the calling pod. A call holds one connection until its response
+    arrives.
     """
     expanded, new_position = list[PathCall](), {USER: USER}
     for position, call in enumerate(calls):
@@ -449,7 +460,7 @@ def _insert_pools(path: Path, calls: Sequence[PathCall], stops_by_name: dict[str
 
 
 def _build_pool_stop(name: str, caller: RouteStop, called: Station) -> RouteStop:
-    """Build the stop for the connection pool that each pod of *caller* keeps to the *called* station."""
+    """Build the queue for the connection pool that each pod of *caller* keeps to the step *called*."""
     connections = Station(
         step=name,
         service_time_s=0.0,
@@ -466,7 +477,7 @@ def _build_pool_stop(name: str, caller: RouteStop, called: Station) -> RouteStop
 
 
 def _limited_pools(model: Model, timeline: Timeline, stops_by_name: Mapping[str, RouteStop]) -> dict[str, RouteStop]:
-    """Return the pool stops that get fewer connections than configured, with the peak of any pod as their servers."""
+    """Return the connection pools that get fewer connections than configured, sized to the most that any pod gets."""
     limited = {}
     for step in (name for name, stop in stops_by_name.items() if stop.station.pool and not stop.is_pool):
         for caller, sizes in pool_sizes(model, timeline, step).items():
@@ -478,7 +489,10 @@ def _limited_pools(model: Model, timeline: Timeline, stops_by_name: Mapping[str,
 
 
 def _build_route(health: Health, path: Path, calls: Sequence[PathCall], stop_index: Mapping[str, int]) -> RequestRoute:
-    """Build the route of *path* from its *calls*. *stop_index* maps step names to the indices of their stops."""
+    """Resolve the *calls* of the request *path* to indices.
+
+    *stop_index* maps step names to indices of ``plan.stops``.
+    """
     model, steps = health.model, tuple(call.step for call in calls)
     parallel = {position: call.together for position, call in enumerate(calls) if call.together and call.is_first}
     return RequestRoute(
@@ -504,7 +518,7 @@ def _build_route(health: Health, path: Path, calls: Sequence[PathCall], stop_ind
 def _add_denials(
     health: Health, routes: Sequence[RequestRoute], stops: Sequence[RouteStop]
 ) -> tuple[RequestRoute, ...]:
-    """Return *routes* with the calls that NetworkPolicies deny. A hop that routes share is evaluated once."""
+    """Return the request paths *routes* with the calls that NetworkPolicies deny. Shared calls are evaluated once."""
 
     @cache
     def hop_denials(stop_index: int, caller_indices: tuple[int, ...], lookups: str) -> HopDenials | None:
@@ -556,9 +570,9 @@ def _sees_client_ip(health: Health, path: Path, call: PathCall) -> bool:
 
 
 def _sort_stops(routes: Sequence[RequestRoute], stop_count: int) -> tuple[int, ...] | None:
-    """Sort the stop indices topologically by the order in which *routes* visit them.
+    """Order the *stop_count* Services, edge proxies and pools so that all request paths *routes* call them in turn.
 
-    Return None if there is a cycle.
+    Return their indices, or None if the calls form a cycle.
     """
     import networkx as nx  # imported late: as slow to import as numpy, and only needed for requests
 

@@ -13,10 +13,10 @@ from gxsim.util.kernels.queueing import idle_servers
 def build_disrupted_queue(
     stop: RouteStop, replica: int, rng: np.random.Generator, horizon_s: float
 ) -> DisruptedStation:
-    """Build the queue of one *replica* with the station changes that affect it up to *horizon_s*.
+    """Build the queue of one pod with the pauses, crashes and thread changes that the Model schedules for it.
 
-    A pod that starts later has the number of servers that earlier changes set. A periodic change has a random phase for
-    each pod.
+    *replica* is the pod's index in the Service *stop*, and changes are listed up to *horizon_s*. A pod that starts
+    later has the number of threads that earlier changes set. A periodic change has a random phase for each pod.
     """
     replicas = stop.endpoints.replicas
     begin_s, name = float(replicas.begin_s[replica]), replicas.names[int(replicas.owner[replica])]

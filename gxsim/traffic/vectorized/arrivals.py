@@ -96,9 +96,11 @@ class RequestSource:
     def apply_rate_limit(
         self, edge: Edge, client: NDArray, node: NDArray, reached_s: NDArray
     ) -> tuple[NDArray, NDArray]:
-        """Return whether the rate limit of *edge* admits each request, and the seconds by which it delays each.
+        """Return whether the rate limit of the proxy *edge* admits each request, and by how many seconds it delays
+        each.
 
-        Each host of the edge keeps its own zone. Requests from one client to one host must be in order of time.
+        The arrays give each request's *client*, entry *node* and arrival time. Each host of the proxy keeps its own
+        nginx zone. Requests from one client to one host must be in order of time.
         """
         if edge.rate_limit is None:
             return np.ones(len(reached_s), bool), np.zeros(len(reached_s))
@@ -121,7 +123,7 @@ class RequestSource:
         )
 
     def _draw(self, begin_s: float, end_s: float) -> NDArray:
-        """Draw the sorted send times in one block, by thinning a Poisson process at the block's peak rate."""
+        """Draw the sorted send times from *begin_s* to *end_s*, by thinning a Poisson process at the peak rate."""
         inside = self.edges[(self.edges > begin_s) & (self.edges < end_s)]
         profile_steps = profile_changes_s(self.population, self.clock_s, begin_s, end_s)
         peak = float(self._rate(np.concatenate([[begin_s], inside, profile_steps])).max())

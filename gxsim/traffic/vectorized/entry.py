@@ -28,7 +28,10 @@ class RequestIntake:
         self.limited = {name: np.array([edge is limit for edge in edges]) for name, limit in self.limits.items()}
 
     def batches_before(self, until_s: float, tally: RequestCounts) -> Iterator[tuple[RequestBatch, NDArray]]:
-        """Yield a batch per population and route of what is sent before *until_s*, with its rate-limit pass mask."""
+        """Count the requests sent before *until_s* in *tally*, and yield them as one batch per population and path.
+
+        Each batch comes with a mask of the requests that pass the rate limit.
+        """
         for population, source in enumerate(self.sources):
             yield from self._batches_by_route(
                 population, source, source.requests_before(min(until_s, float(self.slot_edges_s[-1]))), tally
@@ -37,7 +40,10 @@ class RequestIntake:
     def _batches_by_route(
         self, population: int, source: RequestSource, sent: SentRequests, tally: RequestCounts
     ) -> Iterator[tuple[RequestBatch, NDArray]]:
-        """Count the *sent* requests of one population, and yield a batch and its admitted mask for each route."""
+        """Count the *sent* requests of one population.
+
+        Yield a batch per path, and a mask of those passing its rate limit.
+        """
         key = self._count_keys(sent.times_s, population)
         route_index = self._pick_routes(sent.ident)
         tally.count_sent(route_index * tally.keys + key)
@@ -68,7 +74,10 @@ class RequestIntake:
             yield batch, passes[rows]
 
     def _count_keys(self, times_s: NDArray, population: int) -> NDArray:
-        """Return the counter key of each request, from its population and the slot of its sorted send time."""
+        """Return the counter index of each request, from its *population* and the reporting interval of its send time.
+
+        *times_s* must be sorted.
+        """
         cuts = self.slot_edges_s[1:-1]
         ends = np.searchsorted(times_s, cuts)
         slot = np.repeat(np.arange(self.slots), np.diff([0, *ends, len(times_s)]))

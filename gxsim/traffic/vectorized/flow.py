@@ -89,7 +89,7 @@ class VectorizedEngine:
         self.order = plan.order
 
     def advance(self, until_s: float) -> None:
-        """Send the requests that start before *until_s*, and serve all visits that arrive before then."""
+        """Send the requests that start before *until_s*, and serve all calls that reach a pod before then."""
         for batch, passes in self.intake.batches_before(until_s, self.tally):
             self._count_failures(batch, RATE_LIMITED, ~passes)
             self.send_to_next_step(batch if passes.all() else batch.where(passes))
@@ -190,10 +190,10 @@ class VectorizedEngine:
     def _connect(
         self, stage: StopState, route: RequestRoute, caller: ProcessLocations, batch: RequestBatch
     ) -> tuple[NDArray, NDArray]:
-        """Return the replica index or target code that each request ends up with, and the time of that outcome.
+        """Connect each request of *batch* to a pod of the Service *stage*, and return the outcomes and their times.
 
-        A caller that hits a dead endpoint is refused at once or waits for its timeout. It then retries if the path
-        allows.
+        An outcome is the pod's index, or a negative failure code such as ``REFUSED``. A caller that hits a dead
+        endpoint is refused at once or waits for its timeout. It then retries if the path allows.
         """
         reached = partial(self._try_connect, route, batch.step)
         at_s, replica = batch.at_s, reached(caller, batch.at_s, batch.ident, 0)
@@ -216,7 +216,10 @@ class VectorizedEngine:
     def _try_connect(
         self, route: RequestRoute, step: int, caller: ProcessLocations, at_s: NDArray, ident: NDArray, attempt: int
     ) -> NDArray:
-        """Return the replica index or target code of one connection *attempt*, after partitions and NetworkPolicies."""
+        """Make connection attempt number *attempt* for each request, subject to partitions and NetworkPolicies.
+
+        Return the index of the pod that each reaches, or a negative failure code such as ``REFUSED``.
+        """
         stage, external = self.stages[route.stops[step]], is_external(self.plan, route, step)
         replica = pick_targets(stage, caller[0], at_s, ident, attempt, external=external)
         if self.network.link_faults and stage.stop.edge is None:
@@ -226,9 +229,9 @@ class VectorizedEngine:
         return replica
 
     def depart(self, batch: RequestBatch, departures: NDArray, failed: dict[int, NDArray]) -> None:
-        """Send served requests on to the next step or back to their users.
+        """Send requests that leave their pod at the times *departures* on to the next step, or back to their users.
 
-        *failed* maps causes to masks of failed visits.
+        *failed* maps each failure cause to a mask of the requests that failed at this step.
         """
         route = self.plan.routes[batch.route]
         last = batch.step + 1 == len(route.stops)
@@ -264,7 +267,7 @@ class VectorizedEngine:
         self.proceed(batch.where(~hit), departures[~hit])
 
     def proceed(self, batch: RequestBatch, departures: NDArray) -> None:
-        """Return responses that leave at *departures* to the caller of the next step, and make that call."""
+        """Pass responses that leave at the times *departures* to the caller of the next step, and make that call."""
         route = self.plan.routes[batch.route]
         caller = route.callers[batch.step + 1]
         at_s, alive = self._return_to(batch, departures, caller)
@@ -273,7 +276,10 @@ class VectorizedEngine:
         self.send_to_next_step(moved if alive.all() else moved.where(alive))
 
     def _complete_joins(self, position: int, until_s: float) -> None:
-        """Continue or fail the requests whose parallel calls are settled, for stops up to *position* in ``order``."""
+        """Continue or fail the requests whose parallel calls are decided by *until_s*.
+
+        Only calls to the Services up to *position* in ``plan.order`` are considered.
+        """
         for join in self.joins:
             stops = self.plan.routes[join.batch.route].stops[join.group.first : join.group.past]
             if max(map(self.order.index, stops)) > position:

@@ -63,7 +63,10 @@ class NetworkDelays:
     def to_replica(
         self, batch: RequestBatch, stage: StopState, caller: ProcessLocations, replica: NDArray, at_s: NDArray
     ) -> NDArray:
-        """Return when requests that leave their *caller* at *at_s* reach their *replica* of ``batch.step``."""
+        """Return when the requests of *batch* that leave their *caller* at *at_s* reach their pods, or inf if never.
+
+        *replica* holds the index of each request's pod in the called Service *stage*.
+        """
         replicas = stage.stop.endpoints.replicas
         receiver = (replicas.node[replica], replicas.pod[replica])
         return self.arrival_s(
@@ -88,7 +91,10 @@ class NetworkDelays:
         return self.link_faults.arrival_s(at_s, base_s, sender, receiver, np.full(len(at_s), size_bytes), random_key)
 
     def severed_indices(self, stage: StopState, caller: ProcessLocations, replica: NDArray, at_s: NDArray) -> NDArray:
-        """Return the indices of the connections that found a replica but that a network fault blocks."""
+        """Return the indices of the connections from *caller* that found a pod but that a network fault blocks.
+
+        *replica* holds the index of each connection's pod in the Service *stage*, and is negative if it found none.
+        """
         connected = np.flatnonzero(replica >= 0)
         replicas = stage.stop.endpoints.replicas
         ends = (replicas.node[replica[connected]], replicas.pod[replica[connected]])
@@ -97,6 +103,9 @@ class NetworkDelays:
         ]
 
     def locate(self, route: RequestRoute, step: int, trail: Sequence[NDArray]) -> ProcessLocations:
-        """Return the node and pod rows of each request at *step*, given its replica at each step in *trail*."""
+        """Return the node and pod rows of each request at *step*.
+
+        *trail* has the index of its pod at each step so far.
+        """
         replicas = self.plan.stops[route.stops[step]].endpoints.replicas
         return replicas.node[trail[step]], replicas.pod[trail[step]]

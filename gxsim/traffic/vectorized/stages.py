@@ -20,7 +20,7 @@ from gxsim.util.rng import Streams
 
 @dataclass(frozen=True, slots=True)
 class Salts:
-    """The salts that, together with the request ID, seed each kind of random draw at a stop."""
+    """The salts that, together with the request ID, seed each kind of random draw at one Service or edge proxy."""
 
     service: int
     pick: int
@@ -30,12 +30,12 @@ class Salts:
 
 @dataclass(slots=True)
 class ReplicaQueues:
-    """The queue state of all replicas of a stop. The station's kind decides which list is used.
+    """The queue state of all pods of a Service or edge proxy. Its queueing discipline decides which list is used.
 
-    ``free`` holds the times at which FIFO servers become free, or the latest departures if the queue is bounded.
-    ``sharing`` is set for CPU-bound stations, and ``disrupted`` for those with scheduled changes. ``turns`` (nodes,)
-    counts connections for round-robin balancing. ``inbox`` holds visits that are yet to be served, and ``in_flight``
-    those that have arrived but not finished.
+    ``free`` holds the times at which FIFO threads become free, or the latest departures if the queue is bounded.
+    ``sharing`` is set for CPU-bound pods, and ``disrupted`` for those with scheduled changes. ``turns`` (nodes,) counts
+    connections for round-robin balancing. ``inbox`` holds calls that are yet to be served, and ``in_flight`` those that
+    have arrived but not finished.
     """
 
     free: list[NDArray]
@@ -50,7 +50,10 @@ class ReplicaQueues:
 
 @dataclass(slots=True)
 class StopState:
-    """A stop during the simulation. ``number`` is its index in the plan, and only ``queues`` changes."""
+    """A Service, edge proxy or pool during the simulation.
+
+    ``number`` indexes ``plan.stops``; only ``queues`` changes.
+    """
 
     number: int
     stop: RouteStop
@@ -74,9 +77,9 @@ class StopState:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ServedVisits:
-    """The finished visits of ``batches``, as (visits,) arrays in batch order.
+    """The finished calls of ``batches``, as arrays in batch order.
 
-    ``starts`` is NaN for visits that a full queue rejected. ``lost`` marks those that a station change dropped.
+    ``starts`` is NaN for calls that a full queue rejected. ``lost`` marks those that a scheduled change dropped.
     """
 
     batches: list[RequestBatch]
@@ -87,7 +90,10 @@ class ServedVisits:
 
 
 def build_stop_state(plan: TrafficPlan, stop_index: int, streams: Streams, slot_edges_s: NDArray) -> StopState:
-    """Create the initial state of a stop, with its station changes scheduled up to the last of *slot_edges_s*."""
+    """Create the empty queues and random seeds of the Service, edge proxy or pool ``plan.stops[stop_index]``.
+
+    *slot_edges_s* bounds the reporting intervals. Pauses and crashes in the Model are scheduled up to its last value.
+    """
     stop = plan.stops[stop_index]
     endpoints, station, nodes = stop.endpoints, stop.station, len(plan.node_s)
     pinned = stop_connections(plan, stop_index, streams)
@@ -116,9 +122,11 @@ def build_stop_state(plan: TrafficPlan, stop_index: int, streams: Streams, slot_
 def pick_targets(
     stage: StopState, node: NDArray, at_s: NDArray, ident: NDArray, attempt: int = 0, *, external: bool = False
 ) -> NDArray:
-    """Pick the replica index or target code for each connection that a caller on *node* makes at *at_s*.
+    """Pick an endpoint of the Service *stage* for each connection that a caller on *node* makes at *at_s*.
 
-    Round-robin order is by time among the connections of this call, which all belong to one path.
+    Return pod indices, or negative failure codes such as ``REFUSED``. The request IDs *ident* and the *attempt* number
+    seed the choice. *external* means that the callers are outside the cluster. Round-robin order is by time among the
+    connections passed here, which all belong to one path.
     """
     endpoints = stage.stop.endpoints.for_callers(external=external)
     if len(at_s) == 0:
@@ -153,7 +161,10 @@ def pick_targets(
 
 
 def serve_batches(stage: StopState, batches: list[RequestBatch], until_s: float) -> ServedVisits:
-    """Serve *batches*, which hold all arrivals before *until_s*, and return the visits whose outcome is final."""
+    """Serve the calls in *batches* at the Service *stage*, and return those whose outcome is final.
+
+    *batches* must hold all calls that arrive before *until_s*.
+    """
     if stage.queues.sharing is not None:
         return _serve_processor_sharing(stage, batches, until_s)
     if stage.queues.disrupted is not None:
@@ -178,9 +189,9 @@ def concat_column(batches: list[RequestBatch], name: str) -> NDArray:
 
 
 def _serve_processor_sharing(stage: StopState, batches: list[RequestBatch], until_s: float) -> ServedVisits:
-    """Serve a CPU-bound stop, and return the visits that leave before *until_s*. Slowdown counts as waiting.
+    """Serve calls at the CPU-bound Service *stage*, and return those that finish before *until_s*.
 
-    The other visits stay in flight, because later arrivals can still slow them down.
+    Slowdown counts as waiting. The other calls stay in flight, because later arrivals can still slow them down.
     """
     assert stage.queues.sharing is not None
     at_s, replica, ident = (concat_column(batches, name) for name in ("at_s", "replica", "ident"))
@@ -207,7 +218,7 @@ def _serve_processor_sharing(stage: StopState, batches: list[RequestBatch], unti
 
 
 def _serve_with_changes(stage: StopState, batches: list[RequestBatch], until_s: float) -> ServedVisits:
-    """Serve a stop whose servers pause, crash or change in number. Return the visits that leave before *until_s*."""
+    """Serve calls at a Service whose threads pause, crash or change in number. Return those done before *until_s*."""
     assert stage.queues.disrupted is not None
     at_s, replica, ident = (concat_column(batches, name) for name in ("at_s", "replica", "ident"))
     services = stage.service_times_s(ident)
@@ -233,14 +244,14 @@ def _serve_with_changes(stage: StopState, batches: list[RequestBatch], until_s: 
 
 
 def _serve_until_s(stage: StopState, replica: int, until_s: float) -> float:
-    """Return how far to advance *replica*: *until_s*, or inf if it ends by then, since no more visits can arrive."""
+    """Return how far to simulate the pod *replica*: to *until_s*, or inf if it ends by then and gets no more calls."""
     return np.inf if stage.stop.endpoints.replicas.end_s[replica] <= until_s else until_s
 
 
 def take_finished(stage: StopState, idents: NDArray) -> tuple[list[RequestBatch], NDArray]:
-    """Remove the visits with the IDs *idents* from those in flight.
+    """Remove the calls with the request IDs *idents* from those in flight at the Service *stage*.
 
-    Return their batches and each one's index in *idents*.
+    Return their batches, and the index of each call in *idents*.
     """
     order = np.argsort(idents)
     sorted_idents = idents[order]
@@ -258,7 +269,10 @@ def take_finished(stage: StopState, idents: NDArray) -> tuple[list[RequestBatch]
 
 
 def _serve_fifo(stage: StopState, at_s: NDArray, services: NDArray, replica: NDArray) -> tuple[NDArray, NDArray]:
-    """Return the start and departure times of visits in the FIFO queue of their *replica*; NaN if the queue is full."""
+    """Serve calls in the FIFO queues of their pods. Return their start and end times, NaN if the queue is full.
+
+    Each call has an arrival time in *at_s*, a service time in *services* and a pod index in *replica*.
+    """
     station, free = stage.stop.station, stage.queues.free
     if station.places is None:
         starts = fifo_lanes(at_s, services, replica, free, stage.compiled)

@@ -32,7 +32,9 @@ VISITS, TRAVEL, WAIT, SERVICE = range(4)
 class RequestCounts:
     """The counters that both engines fill.
 
-    A *key* is ``population * slots + slot``, for the slot in which a request was sent. ``edges_s`` bounds the slots.
+    A slot is a reporting interval, bounded by ``edges_s``. A *key* is ``population * slots + slot``, for the slot in
+    which a request was sent. A route is a request path, a stop is a Service, edge proxy or connection pool, a replica
+    is one lifetime of its pod, and a visit is one call to a replica.
 
     Attributes
     ----------
@@ -80,20 +82,30 @@ class RequestCounts:
         self.last_s = [np.zeros(len(stop.endpoints.replicas.node)) for stop in plan.stops]
 
     def count_sent(self, cell: NDArray) -> None:
-        """Count requests that are sent for the first time. *cell* is ``route * keys + key`` for each."""
+        """Count requests that are sent for the first time.
+
+        *cell* holds each one's flat index into the array ``sent``.
+        """
         self.sent += np.bincount(cell, minlength=self.sent.size).reshape(self.sent.shape)
 
     def count_attempts(self, key: NDArray) -> None:
-        """Count one attempt for each *key*, whether it is the first or a retry."""
+        """Count first tries and retries. *key* has the counter index (population and reporting interval) of each."""
         self.attempts += np.bincount(key, minlength=self.keys)
 
     def count_misses(self, stop: int, key: NDArray, is_listed: NDArray) -> None:
-        """Count calls that no pod of *stop* serves. *is_listed* marks those that found an endpoint."""
+        """Count calls that no pod of the Service with the index *stop* serves.
+
+        *key* has the counter index (population and reporting interval) of each. *is_listed* marks those that found an
+        endpoint.
+        """
         self.unserved[stop] += np.bincount(key[is_listed], minlength=self.keys)
         self.unlisted[stop] += np.bincount(key[~is_listed], minlength=self.keys)
 
     def count_outcomes(self, route: int, cause: int, key: NDArray) -> None:
-        """Count requests of *route* that end with *cause*, one for each *key*."""
+        """Count requests on the path *route* that end with *cause*.
+
+        *key* has the counter index (population and reporting interval) of each.
+        """
         self.outcomes[route, cause] += np.bincount(key, minlength=self.keys)
 
     def count_responses(self, route: int, key: NDArray, latency_s: NDArray, travel_s: NDArray) -> None:
@@ -106,9 +118,9 @@ class RequestCounts:
     def count_visits(
         self, route: int, step: int, stop: int, cell: NDArray, sums: tuple[NDArray, NDArray, NDArray]
     ) -> None:
-        """Count visits to a step.
+        """Add calls to the totals of a *step* of the path *route*, and to those of the pods of the Service *stop*.
 
-        *cell* is ``replica * keys + key``, and *sums* are their travel, wait and service times.
+        *cell* has each call's flat (pod, counter) index. *sums* are the network, queueing and service times in seconds.
         """
         replicas = self.replicas[stop]
         size = replicas.shape[1] * self.keys
@@ -121,7 +133,10 @@ class RequestCounts:
         self.steps[route][step] += by_replica.sum(axis=1)
 
     def count_work(self, stop: int, replica: NDArray, done_s: NDArray, departures_s: NDArray) -> None:
-        """Add the service time *done_s* of each visit to its *replica*, and track each replica's latest departure."""
+        """Add each call's service time *done_s* to the busy time of its pod, and track when each pod was last busy.
+
+        *stop* is the index of the Service, and *replica* holds the pod index of each call.
+        """
         busy = self.busy_s[stop]
         busy += np.bincount(replica, done_s, len(busy))
         np.maximum.at(self.last_s[stop], replica, departures_s)
@@ -129,9 +144,10 @@ class RequestCounts:
     def shift_work(
         self, stop: int, replica: NDArray, key: NDArray, begin_s: NDArray, end_s: NDArray, work_s: NDArray
     ) -> None:
-        """Move work that ends after its request's slot to the slots in which it is done.
+        """Move work that outlasts the reporting interval of its request to the intervals in which it is done.
 
-        It is spread evenly over its interval.
+        *stop* is the index of the Service. Each call has a pod index in *replica* and a counter index in *key*. Its
+        *work_s* is spread evenly from *begin_s* to *end_s*.
         """
         late = np.flatnonzero(end_s > self.key_ends_s.take(key))
         if len(late) == 0:
@@ -152,9 +168,10 @@ class RequestCounts:
             moved_s += np.bincount(replica * shape[1] + slot, part_s, moved_s.size).reshape(shape)
 
     def shift_shared_work(self, stop: int, replica: int, noted_s: list[float], done_s: float) -> None:
-        """Move the work of a CPU-bound replica to the slots in which it was done.
+        """Move the work of one CPU-bound pod to the reporting intervals in which it was done.
 
-        *noted_s* is its cumulative work at each slot edge passed so far, and *done_s* its total.
+        *stop* and *replica* are the indices of the Service and the pod. *noted_s* is the pod's cumulative work at each
+        interval boundary passed so far, and *done_s* its total.
         """
         upto_s = np.full(len(self.edges_s), done_s)
         upto_s[: len(noted_s)] = noted_s
@@ -162,7 +179,7 @@ class RequestCounts:
         self.moved_s[stop][replica, :-1] = np.diff(upto_s) - by_request_s
 
     def check(self, plan: TrafficPlan) -> None:
-        """Raise InvariantError unless every request has ended exactly once and no replica has exceeded its capacity."""
+        """Raise InvariantError unless every request has ended exactly once and no pod has exceeded its capacity."""
         ended = self.outcomes.sum(axis=1)
         if not np.array_equal(ended, self.sent):
             raise InvariantError(f"{int(self.sent.sum())} requests were sent and {int(ended.sum())} ended")
@@ -174,5 +191,5 @@ class RequestCounts:
 
 
 def _holding_stops(plan: TrafficPlan) -> list[int]:
-    """List the indices of the stops whose servers stay busy during downstream calls."""
+    """List the indices of the Services and pools whose threads or connections stay busy during downstream calls."""
     return [index for index, stop in enumerate(plan.stops) if stop.station.holds]

@@ -14,7 +14,7 @@ ROUNDINGS = 4  # floating-point roundings per visit in the sums of the Little's 
 
 @dataclass(frozen=True, slots=True)
 class Departures:
-    """The finished visits of ``batch``, with their departure times and a mask of the failed ones for each cause."""
+    """The finished calls of ``batch``, with their departure times and a mask of the failed ones for each cause."""
 
     batch: RequestBatch
     at_s: NDArray
@@ -22,7 +22,7 @@ class Departures:
 
 
 def serve(stage: StopState, until_s: float, tally: RequestCounts) -> list[Departures]:
-    """Serve and count the visits that reach *stage* before *until_s*, and return those that have finished."""
+    """Serve the calls that reach the Service *stage* before *until_s*. Count and return those that have finished."""
     due, later = [], []
     for batch in stage.queues.inbox:
         now = batch.at_s < until_s
@@ -37,10 +37,7 @@ def serve(stage: StopState, until_s: float, tally: RequestCounts) -> list[Depart
 
 
 def _count_departures(stage: StopState, ended: ServedVisits, tally: RequestCounts) -> list[Departures]:
-    """Count finished visits in *tally* and return them by batch.
-
-    Visits that outlast their pod are cut short and lost.
-    """
+    """Count the finished calls *ended* in *tally*, and return them by batch. A call that outlasts its pod is lost."""
     if not ended.batches:
         return []
     at_s, replica = concat_column(ended.batches, "at_s"), concat_column(ended.batches, "replica")
@@ -72,6 +69,9 @@ def _count_departures(stage: StopState, ended: ServedVisits, tally: RequestCount
 
 
 def _add_time_in_system(stage: StopState, at_s: NDArray, left_s: NDArray) -> None:
-    """Add the time that visits spent at *stage*, and its rounding error, for the Little's law check."""
+    """Add the time from *at_s* to *left_s* that calls spent at the Service *stage*, for the Little's law check.
+
+    Its rounding error is tracked too.
+    """
     stage.queues.present_s += float((left_s - at_s).sum())
     stage.queues.rounding_s += ROUNDINGS * np.finfo(float).eps * len(left_s) * float(left_s.max(initial=0.0))

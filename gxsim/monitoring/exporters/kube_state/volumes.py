@@ -68,6 +68,7 @@ def _pv_info(volume: Volume) -> Iterator[Sample]:
 
 
 def _claim_reference(volume: Volume) -> Iterator[Sample]:
+    """Yield the ``kube_persistentvolume_claim_ref`` sample of a PV. It has no value if the PV names no PVC."""
     namespace, name = split_key(volume.claim)
     yield {"claim_namespace": namespace, "name": name}, 1 if name else None
 
