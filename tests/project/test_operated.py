@@ -173,8 +173,8 @@ def worker_drained():
 
 @pytest.mark.slow
 def test_a_drain_names_the_database_as_the_cause_of_failed_requests(worker_drained) -> None:
-    paths = [row for row in grid_rows(render(worker_drained).table) if row["Affected"].startswith("path ")]
-    assert "postgres-primary" in paths[0]["Cause"]
+    (paths,) = (row for row in grid_rows(render(worker_drained).table) if "request paths" in row["Affected"])
+    assert "postgres-primary" in paths["Cause"]
 
 
 @pytest.mark.slow
