@@ -258,7 +258,7 @@ def write_web_and_loss(**spec_of_loss):
     ("measure", "has_scenario", "verdict", "words"),
     [
         ("degraded(shop/web), at most", False, "depends", "name a Scenario"),
-        ("degraded(shop/web), at most", True, "depends", "a longer horizon"),
+        ("degraded(shop/web), at most", True, "depends", "increase the horizon"),
         ("rescheduled(shop/web), at most", True, "depends", "down for longer"),
         ("no_endpoint(shop/web), at most", True, "depends", "where the pods run"),
         ("pending", False, "holds", ""),
@@ -295,7 +295,7 @@ def test_the_answer_says_which_statements_are_not_about_the_input():
     ("times", "verdict", "words"),
     [
         ({"mtbf": "2h", "mttr": "1h"}, "contradicted", "At the scenario's rates"),
-        ({"mtbf": "300d", "mttr": "1h"}, "depends", "fails 0 times"),
+        ({"mtbf": "300d", "mttr": "1h"}, "depends", "no outage"),
         ({"at": "1h"}, "depends", "still down when the run ends"),
     ],
 )

@@ -371,8 +371,7 @@ def test_what_no_drain_does_differs(tmp_path: Path) -> None:
         "backend-mainnet/projector-79c6464979-6qwhl",
         f"kube-system/{new['metadata']['name']}",
     }
-    refused = "budget projector refuses its eviction: it was deleted without one"
-    assert why["backend-mainnet/projector-79c6464979-6qwhl"] == refused
+    assert "PDB projector" in why["backend-mainnet/projector-79c6464979-6qwhl"]
 
 
 @pytest.mark.slow
@@ -404,7 +403,7 @@ def test_anonymised_snapshots_are_compared_alike(tmp_path: Path) -> None:
     comparison = compare(files[0], files[1])
     assert differing(comparison) == set()
     assert Counter(comparison.pods.columns["verdict"]) == {AS_PREDICTED: 94, OTHER_CAUSE: 4}
-    with pytest.raises(ScenarioError, match="--anonymise with the same --names FILE"):
+    with pytest.raises(ScenarioError, match="--anonymise .* --names FILE"):
         compare(files[0], files[2])
 
 

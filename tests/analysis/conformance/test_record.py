@@ -38,10 +38,10 @@ def recording(name: str) -> Any:
 @pytest.mark.parametrize(
     ("before", "after", "detail"),
     [
-        ('"kind": "Pod", ', "", "steps[0].object: the field 'kind' is missing"),
+        ('"kind": "Pod", ', "", "steps[0].object: missing field 'kind'"),
         ('"metadata": {"name": "a"}', '"metadata": []', "steps[0].object: metadata: expected a mapping, got []"),
         ('"op"', '"opp"', "steps[0].opp: unknown field; did you mean 'op'?"),
-        ("201", "null", "steps[0].httpStatus: expected a whole number, got None"),
+        ("201", "null", "steps[0].httpStatus: expected an integer, got None"),
         ('"hard": {"pods": "2"}', '"hard": {"pods": "x"}', "setup[0]: spec.hard[pods]: ResourceQuota in version"),
     ],
 )

@@ -222,8 +222,8 @@ def _measure_availability(subject: AuditSubject, pattern: str) -> Measurement:
     caveat = "inferred dependencies, which may add downtime" if any(row["may_fail_s"] for row in rows) else ""
     return Measurement(
         value=(min(shares), max(shares)),
-        evidence=f"At the scenario's rates, {rows[0]['object']} goes down at least {fewest} times in {horizon} "
-        f"({counted(len(rows), 'run')}); other failures are not counted.",
+        evidence=f"At the scenario's rates, {rows[0]['object']} has {counted(fewest, 'outage')} in {horizon} "
+        f"(minimum over {counted(len(rows), 'run')}); other failures are not counted.",
         depends_on=caveat if fewest >= MIN_OUTAGES else f"random variation, until a run has {MIN_OUTAGES} outages",
         bounds=(0.0, max(shares)) if fewest >= MIN_OUTAGES else None,
         holding_depends_on=describe_assumed_placement(subject),

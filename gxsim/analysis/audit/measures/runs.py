@@ -159,7 +159,7 @@ def _describe_uncertainty(verdict: ExpectationResult) -> str:
         first, *others = verdict.may_fail_s
         more = f" and {len(others)} more" if others else ""
         return f"the inferred dependencies of {first}{more}"
-    return f"the scenario: {verdict.why_unknown}" if verdict.why_unknown else ""
+    return f"the scenario ({verdict.why_unknown})" if verdict.why_unknown else ""
 
 
 MEASURES = {
