@@ -152,7 +152,7 @@ class _RouteTiming(NamedTuple):
         return (DelayCause.MUTED, names) if names else None
 
     def edge_after(self, time_ms: int) -> int:
-        """Return the first time after *time_ms* at which a time interval or *punctual* period starts or ends."""
+        """Return the first time after *time_ms* at which a mute, active or ``punctual`` interval starts or ends."""
         return min(spans.edge_after(time_ms) for spans in (self.punctual, *self.mute.values(), *self.active.values()))
 
 
@@ -213,6 +213,7 @@ def _order_peers(routing: Routing, processes: Sequence[AlertmanagerProcess]) -> 
 def _route_timing(
     route: AlertmanagerRoute, spans: Callable[[str], IntervalSet], punctual: IntervalSet, until_ms: int
 ) -> _RouteTiming:
+    """Collect the timers of *route* in milliseconds. *spans* returns the active times of a named time interval."""
     return _RouteTiming(
         wait_ms=round(route.group_wait_s * 1000),
         interval_ms=round(route.group_interval_s * 1000),
@@ -253,7 +254,11 @@ class _AggregationGroup:
         self.schedule_flush(NEVER)
 
     def next_change_ms(self, after_ms: int) -> int:
-        """Return the time of the next unprocessed alert change, or of any other change after *after_ms* if earlier."""
+        """Return the earliest time at which the outcome of a flush may change.
+
+        That is the next unprocessed alert change, the end of the process or run, or the first start or end of a time
+        interval or receiver outage after *after_ms*.
+        """
         alert_ms = self.changes[0].at_ms if self.changes else NEVER
         return min(alert_ms, self.timing.edge_after(after_ms), self.outages.edge_after(after_ms), self.end_ms)
 
@@ -291,16 +296,21 @@ class _AggregationGroup:
         return (number, at_ms) if at_ms < deadline_ms else None
 
     def order_ms(self) -> int:
-        """Return the time by which the next flush is ordered among those of the peers."""
+        """Return when the next flush would be delivered or, if all attempts fail, when it reads the notification log.
+
+        The flushes of all Alertmanager replicas are simulated in this order.
+        """
         success = self.successful_attempt()
         return success[1] if success else self.turn_ms()
 
     def flush(
         self, entry: _LogEntry | None, peers_change_ms: int
     ) -> tuple[_LogEntry | None, list[Notification | NotificationDelay]]:
-        """Simulate the next flush, given the current log *entry*. Return the new entry, if any, and the events.
+        """Simulate the next flush and schedule the one after it.
 
-        Nothing changes for the peers before *peers_change_ms*.
+        *entry* is the group's current notification log entry. Return the entry that the flush writes, or None, and its
+        notifications and delays. *peers_change_ms* is the next change in another replica; repeats are counted only up
+        to it.
         """
         now_ms, timing, posted = self.next_flush_ms, self.timing, self.replica.alerts
         arrivals = self._apply_changes()

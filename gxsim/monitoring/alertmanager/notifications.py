@@ -215,7 +215,10 @@ def _merge_activations(replicas: EvaluatedReplicas, alertmanager: Alertmanager) 
 
 
 def _merge_overlapping(parts: Iterable[_MergedAlert]) -> list[_MergedAlert]:
-    """Merge the overlapping ones of *parts*, which share their labels, and link each result to the next."""
+    """Merge the *parts* of one alert that overlap in time, modifying them in place.
+
+    The ``next_ms`` of each result is set to the start of the following one.
+    """
     episodes: list[_MergedAlert] = []
     for part in sorted(parts, key=lambda part: part.from_ms):
         if episodes and part.from_ms < episodes[-1].to_ms:
@@ -392,7 +395,10 @@ class _AlertmanagerCluster:
         route: AlertmanagerRoute,
         integration: Integration,
     ) -> Delivery:
-        """Add the first cause of delay to *delivery* and, if it was never notified, the last one too."""
+        """Return *delivery* with ``why_not`` set to the reason why the notification is late or missing.
+
+        It names the first of *delays* and, if nothing was ever sent, the last one too.
+        """
         reasons = [self._explain_unreachable(episode)] if self._posted_ms[episode] > episode.from_ms else []
         is_unknown = False
         relevant = [delay for delay in delays if delay.cause is not DelayCause.STILL_NOTIFIED] or delays

@@ -26,7 +26,11 @@ class SeriesFocus(NamedTuple):
 
 
 def select_focus(timeline: Timeline) -> SeriesFocus:
-    """Select the nodes with a fault, the other nodes on which most pods change, and the related pods."""
+    """Select the nodes and pods that get series, which limits the cost of a large cluster.
+
+    These are up to MAX_NODES nodes with a fault, as many others on which most pods change, and the pods on them. Other
+    pods that change or start unhealthy are added if there are at most MAX_UNSTEADY_PODS.
+    """
     state = timeline.state
     is_changing, placements = (
         _find_changing_rows(timeline, POD_QUANTITIES, len(state.pod_names)),

@@ -83,7 +83,10 @@ class MonitoredRun:
         return step_signal(column.times_s, np.isin(column.values, values))
 
     def level(self, *key: str, before: float = 0.0) -> Signal:
-        """Return the Timeline level with *key* as a signal that is *before* until the first record."""
+        """Return the value that the Timeline records under *key*, such as ``etcd_quorum``, as a signal.
+
+        It is *before* until the first record.
+        """
         return step_signal(*self.timeline.levels(*key), before)
 
     def container_starts_s(self, pod: int) -> Floats:

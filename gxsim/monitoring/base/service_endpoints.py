@@ -69,7 +69,10 @@ def _membership_periods(run: MonitoredRun) -> dict[str, MemberPeriods]:
 
 
 def _is_member(periods: MemberPeriods, pod: int) -> Signal:
-    """Return a signal that is 1 while *pod* is a member according to *periods*."""
+    """Return a signal that is 1 while a Service selects *pod*.
+
+    *periods* pairs each start time with the selected pods.
+    """
     if len(periods) == 1:
         return ALWAYS
     finite_periods = [period for period in periods if np.isfinite(period[0])]

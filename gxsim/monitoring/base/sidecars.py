@@ -62,7 +62,10 @@ def sidecar_notes(run: MonitoredRun, endpoints: Iterable[ScrapeEndpoint]) -> Ite
 
 @lru_cache(maxsize=2**15)
 def _sidecar_names(template: PodTemplate) -> frozenset[str]:
-    """Return the names of the exporter containers of *template*, or none if it has no application container."""
+    """Return the names of the exporter containers of *template*.
+
+    The set is empty if it has no application container.
+    """
     if all(
         container.is_observer or not HELPER_CONTAINER_WORDS.isdisjoint(_name_words(container))
         for container in template.containers
@@ -80,7 +83,10 @@ def _name_words(container: Container) -> list[str]:
 
 
 def _has_whole_pod_fault(run: MonitoredRun, pod: int) -> Signal:
-    """Return a signal that is 1 while a whole-pod fault stalls *pod*, as its target or the target's replacement."""
+    """Return a signal that is 1 while a ``pod-failure`` fault stops all containers of *pod*.
+
+    The fault may target *pod* itself or a pod that it replaces.
+    """
     state, is_stalled = run.state, combine(np.sign, run.column("pod_stalled", pod))
     if is_stalled.is_never:
         return NEVER
@@ -93,7 +99,7 @@ def _has_whole_pod_fault(run: MonitoredRun, pod: int) -> Signal:
 
 
 def _whole_pod_faults_by_workload(run: MonitoredRun) -> dict[str, list[tuple[str, float, float]]]:
-    """Return the pod key, start and end in seconds of each whole-pod fault, by workload."""
+    """Return the target pod's key and the start and end in seconds of each ``pod-failure`` fault, by workload."""
     state, events = run.state, [event for event in run.timeline.fault_events if event.action == WHOLE_POD_FAULT]
     workloads = {state.pod_key(pod): pod_workload_key(state, pod) for pod in range(len(state.pod_names))}
     failures, ends_s = dict[str, list[tuple[str, float, float]]](), dict[tuple[str, str], float]()

@@ -195,7 +195,10 @@ def _parse_timer_s(duration: ConfigNode, inherited_s: float, *, may_be_zero: boo
 
 
 def _parse_matcher_fields(owner: ConfigNode, equal: str, regex: str, texts: str) -> tuple[Matcher, ...]:
-    """Collect the matchers of *owner* from the fields named *equal*, *regex* and *texts*."""
+    """Collect the matchers of the route or inhibition rule *owner* from three fields.
+
+    *equal*, *regex* and *texts* are the field names, such as ``match``, ``match_re`` and ``matchers``.
+    """
     matchers = [
         owner[field][name].parse_with(_matcher, name, operator)
         for field, operator in ((equal, "="), (regex, "=~"))

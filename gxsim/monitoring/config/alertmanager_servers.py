@@ -186,7 +186,11 @@ class _AlertmanagerReader:
         return None
 
     def _build_routing(self, file: StoredFile | None, parts: Sequence[_TranslatedConfig]) -> Routing | None:
-        """Build the routing from the override or else *file*, with the routes of *parts* in front."""
+        """Build the routing from the user's plain alertmanager.yml or else the stored *file*, and mark *file* as used.
+
+        The routes of the AlertmanagerConfigs *parts* come first. Return None if there is no configuration at all. Raise
+        _ConfigRejectedError if *file* is invalid.
+        """
         self.objects.used.update(filter(None, [file]))
         if self.override:
             if file:

@@ -63,7 +63,11 @@ _ENDPOINT_LABELS = (*_KNOWN_LABELS, _PORT, f"{META}endpointslice_port_name", f"{
 def resolve_alertmanagers(
     objects: MonitoringObjects, sender: PrometheusServer, servers: Sequence[AlertmanagerServer]
 ) -> tuple[Alertmanager, ...]:
-    """Return the Alertmanagers to which *sender* posts, from *servers* or unknown. Note all assumptions."""
+    """Return the Alertmanagers to which the Prometheus *sender* posts, adding a note for each assumption.
+
+    One that is not among *servers* has no routing. One that *sender* misses, or that rejects its posts, is included
+    with the reason.
+    """
     nearby = [server for server in servers if server.namespace == sender.defaults.namespace] or servers
     if sender.alerting is None:
         for server in nearby:
@@ -139,8 +143,9 @@ def _to_alertmanager(server: AlertmanagerServer, targets: ScrapeConfig | None) -
 def _match_entry(
     objects: MonitoringObjects, sender: PrometheusServer, entry: ScrapeConfig, servers: Sequence[AlertmanagerServer]
 ) -> Iterator[tuple[AlertmanagerServer | None, ScrapeConfig | None]]:
-    """Yield each server that *entry* addresses (None if unknown), with *entry* if the input shows the path to it.
+    """Yield (server, targets) for each of *servers* that an ``alerting.alertmanagers`` *entry* addresses.
 
+    The server is None if it is not in the input. The targets are *entry*, or None if the connection is only assumed.
     Yield nothing if *entry* misses the operator-managed Alertmanagers whose pods the input lacks.
     """
     services = {server: _selecting_services(objects, server) for server in servers}

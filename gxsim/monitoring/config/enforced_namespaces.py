@@ -31,6 +31,8 @@ def enforce_on_group(group: RuleGroup, rules: Document, prometheus: ConfigNode) 
 
 
 def _enforce_on_rule(rule: PrometheusRule, namespace_matcher: Matcher) -> PrometheusRule:
+    """Return *rule* with the namespace label forced onto all its selectors and its own labels."""
+
     def enforce(selector: VectorSelector) -> VectorSelector:
         return replace(
             selector,

@@ -233,6 +233,7 @@ def _assume_unmounted_file(
 def _note_missing_configuration(
     objects: MonitoringObjects, program: MonitoringProgram, path: str, file_format: str
 ) -> None:
+    """Note that the configuration of *program* at *path* is missing, naming its ConfigMap or Secret if known."""
     holders = [
         *program.holders_at(path),
         *program.holders_in_volume("config"),

@@ -86,7 +86,7 @@ class MonitorReader:
     service_jobs: set[str] = field(default_factory=set)
 
     def jobs(self, monitor: Document) -> list[ScrapeConfig]:
-        """Return the jobs of *monitor*. If the operator rejects it, return none and add a note."""
+        """Return the scrape jobs of *monitor*. If the operator rejects it, add a note and return an empty list."""
         readers = (self._service_monitor_jobs, self._pod_monitor_jobs, self._probe_jobs, self._scrape_config_jobs)
         with self.objects.errors_as_notes(describe_document(monitor), REJECTED):
             spec = ConfigNode.root(monitor)["spec"]
@@ -170,9 +170,9 @@ class MonitorReader:
     def _endpoint_job(
         self, monitor: Document, index: int, endpoint: ConfigNode, discoveries: list[Discovery], first: list[Relabeling]
     ) -> ScrapeConfig:
-        """Build the job for one *endpoint* of a ServiceMonitor or PodMonitor.
+        """Build the scrape job for *endpoint*, which is entry *index* of a ServiceMonitor or PodMonitor.
 
-        *first* are the relabelings of its kind.
+        *first* are the relabelings that the operator generates for that kind of monitor. They run before the user's.
         """
         pod_labels = (
             *ConfigNode.root(monitor)["spec"]["podTargetLabels"].texts(),

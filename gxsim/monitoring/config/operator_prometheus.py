@@ -84,6 +84,7 @@ def accepted_groups(objects: MonitoringObjects, rules: Sequence[Document], offse
 
 
 def _unsupported_field_notes(spec: ConfigNode, subject: str) -> list[Note]:
+    """Return a note for each field of the Prometheus *spec* that gxsim does not simulate, including sharding."""
     notes = [
         not_modelled_note(spec[name], f"{name} of {subject}", reason)
         for name, reason in _UNSUPPORTED_FIELDS.items()

@@ -242,7 +242,10 @@ def _alert_rows(baseline: AlertBaseline, outcome: FailureOutcome | None, firing:
 
 
 def _possible_alerts(baseline: AlertBaseline, outcomes: Sequence[FailureOutcome]) -> defaultdict[float, list[str]]:
-    """Map the start time of each failure to the alerts that it may have caused but that went to another."""
+    """Map each failure's start time to the names of alerts that it may have caused but that another failure got.
+
+    These come from attributions that no replay confirms.
+    """
     names = defaultdict[float, list[str]](list)
     for firing, guess in (pair for outcome in outcomes for pair in outcome.guesses.items()):
         for other in guess.others:

@@ -66,10 +66,11 @@ def attribute_firings(
     failures: Sequence[ObservedFailure],
     replay_before: Callable[[float], Replay | None],
 ) -> list[dict[Firing, UnconfirmedCause | None]]:
-    """Assign *firings* to *failures*. Return one dict per failure, with None as the value if the cause is confirmed.
+    """Attribute each of *firings* to the failure that caused it.
 
-    *replay_before* returns the replay with only the faults that start before a given time, or None if there is none. A
-    failure is not the cause of an alert that also fires without it.
+    Return one dict per entry of *failures*. It maps each firing to None if the cause is confirmed, or else to the other
+    possible causes. *replay_before* returns the replay with only the faults that start before a given time, or None if
+    there is none. A failure is not the cause of an alert that also fires without it.
     """
     caused: list[dict[Firing, UnconfirmedCause | None]] = [{} for _ in failures]
     positions = {failure.from_s: position for position, failure in enumerate(failures)}

@@ -32,6 +32,7 @@ def denied_notifications(run: MonitoredRun, setup: MonitoringSetup) -> Iterator[
 
 
 def _scrape_blocks(run: MonitoredRun, prometheus: Prometheus) -> Iterator[PolicyBlock]:
+    """Yield the NetworkPolicy denials that affect the discovery, scrapes and exporters of *prometheus*."""
     for pod in workload_pods(run, prometheus.workload):
         for listing in (listing for job in prometheus.jobs for listing in list_targets(run, job)):
             destination = resolve_target(run, listing, pod)
@@ -44,6 +45,7 @@ def _scrape_blocks(run: MonitoredRun, prometheus: Prometheus) -> Iterator[Policy
 
 
 def _notification_blocks(run: MonitoredRun, prometheus: Prometheus) -> Iterator[PolicyBlock]:
+    """Yield the NetworkPolicy denials from *prometheus* to its Alertmanagers, and from those to their receivers."""
     for alertmanager in prometheus.alertmanagers:
         for sender in workload_pods(run, prometheus.workload):
             yield from blocks_to_alertmanager(run, alertmanager, sender)

@@ -144,7 +144,7 @@ def _misspelling_hint(replica: PrometheusReplica, name: str) -> str:
 
 
 def _explain_partial_metric(replica: PrometheusReplica, selector: VectorSelector) -> str:
-    """Describe the limits of a partly simulated metric if *selector* asks for more, or return ""."""
+    """Explain what a partly simulated metric lacks for *selector*, such as a label that it matches on, or return ""."""
     exporters = (exporter for target in matching_targets(replica, selector) for exporter in target.exporters)
     if not (
         part := next(

@@ -178,7 +178,7 @@ def explain_unscraped(replica: PrometheusReplica, rule: PrometheusRule) -> str:
 
 
 def absence_operands(part: Expression) -> Iterator[Expression]:
-    """Yield the subexpressions of *part* whose absence makes it hold."""
+    """Yield the subexpressions that *part* tests for absence, with ``absent*()`` or on the right of ``unless``."""
     if isinstance(part, FunctionCall) and part.function.startswith("absent"):
         yield part.arguments[0]
     elif isinstance(part, Binary) and part.operator == "unless":
@@ -394,6 +394,7 @@ def _labels_agree(labels: Labels, others: dict[str, str]) -> bool:
 
 
 def _series_ends(part: Expression) -> NotFiringReason:
+    """Build the reason for a rule that does not fire because the series of *part* disappears."""
     if isinstance(part, VectorSelector) and part.name == "up":
         return NotFiringReason(SERIES_ENDS, "the target disappears from discovery, so up is absent instead of 0")
     return NotFiringReason(SERIES_ENDS, f"the series of {_abbreviate(part)} ends with its target or its object")

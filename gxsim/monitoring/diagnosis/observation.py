@@ -75,7 +75,10 @@ class PrometheusReplica:
         return self.groups[rule].interval_s or self.scraped.prometheus.evaluation_interval_s
 
     def evaluate_substitutes(self, substitutes: Mapping[PrometheusRule, PrometheusRule]) -> RuleEvaluation:
-        """Evaluate the values of *substitutes* on the same series, each in the group of the rule that is its key."""
+        """Evaluate replacement rules on this replica's series.
+
+        *substitutes* maps each original rule to its replacement, which runs with the settings of the original's group.
+        """
         in_groups = ((self.groups[rule], substitute) for rule, substitute in substitutes.items() if rule in self.groups)
         groups: tuple[RuleGroup, ...] = tuple(replace(group, rules=(substitute,)) for group, substitute in in_groups)
         return evaluate_run(self.run, replace(self.scraped, prometheus=replace(self.scraped.prometheus, groups=groups)))
@@ -105,7 +108,10 @@ class MonitoringObservation:
         return _merge_firings(firings)
 
     def substitute_firings(self, substitutes: Mapping[PrometheusRule, PrometheusRule]) -> list[Firing]:
-        """Return the firings of the values of *substitutes*, each under the index of the rule that it replaces."""
+        """Return the alerts that replacement rules would fire, without deliveries.
+
+        *substitutes* maps each original rule to its replacement. Each firing carries the index of the original.
+        """
         positions = {substitutes[rule]: position for position, rule in enumerate(self.rules) if rule in substitutes}
         replicas = self.replicas if substitutes else ()
         return _merge_firings(
@@ -124,7 +130,10 @@ class MonitoringObservation:
         positions: Mapping[PrometheusRule, int],
         sent: Mapping[Activation, tuple[Delivery, ...]],
     ) -> Iterator[Firing]:
-        """Convert the activations in *evaluated* that fire during the run. *positions* gives the index of each rule."""
+        """Yield a Firing for each activation in *evaluated* that fires during the run.
+
+        *positions* gives the index of each rule, and *sent* the deliveries of each activation.
+        """
         time_s = self.run.time_s
         for activation in evaluated.activations:
             ended_s = math.inf if activation.ended_ms is None else time_s(activation.ended_ms)

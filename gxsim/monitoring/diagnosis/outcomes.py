@@ -141,8 +141,9 @@ class AlertBaseline:
         return explain_unscraped(self._replicas[rule], self.watch.rules[rule]) if rule in self._replicas else ""
 
     def replays(self, watch: MonitoringObservation) -> Replays:
-        """Reduce the observation of a run with fewer faults to what ``outcomes`` needs, so that its series can be
-        freed.
+        """Index the alerts that the original and the corrected rules fire in *watch*, a run with fewer faults.
+
+        ``outcomes`` needs nothing else from that run, so its series can be freed.
         """
         failures = {failure.from_s: failure.name for failure in find_failures(watch.run)}
         both = watch.firings, watch.substitute_firings(self._corrected_rules)
@@ -251,7 +252,11 @@ class AlertBaseline:
     def _differs(
         self, rule: int, replica: PrometheusReplica, span_s: tuple[float, float], samples: Callable[..., Samples]
     ) -> bool:
-        """Return True if a series that the rule with index *rule* reads differs from the baseline during *span_s*."""
+        """Return True if a series that the rule with index *rule* reads differs between *replica* and the baseline.
+
+        *span_s* is the start and end of the compared period. *samples* samples a selector on *replica*, like
+        ``_samples``.
+        """
         baseline = self._replicas[rule]
         read_selectors = scraped_selectors(baseline, self.watch.rules[rule])
         return any(
@@ -287,7 +292,10 @@ def _explain_dropped_firings(watch: MonitoringObservation, firings: Iterable[Fir
 
 
 def _placement_warnings(watch: MonitoringObservation, failure: ObservedFailure) -> dict[str, str]:
-    """Warn of each monitoring process whose pods the input lacks and may all be on the nodes that fail."""
+    """Return a warning, by process name, for each Prometheus or Alertmanager that *failure* may take down unnoticed.
+
+    That is the case if the input lacks its pods and all its replicas could be on the failed nodes.
+    """
     nodes, down = watch.run.state.nodes, watch.run.timeline.changes("node_down")
     failed_nodes = set(down.rows[(down.times_s == failure.from_s) & (down.values > 0)].tolist())
     warnings = {}

@@ -69,6 +69,7 @@ def _quantile(share: float, histogram: str, by: str) -> str:
 
 
 def _response_time(percentile: int) -> DashboardPanel:
+    """Build the dashboard panel for a *percentile* of the response time of each Service."""
     query = _quantile(percentile / 100, "http_request_duration_seconds", "service")
     return DashboardPanel(
         f"Response time (p{percentile} of successful requests)", "seconds", query, "highest", needs=_NEEDS_TRAFFIC

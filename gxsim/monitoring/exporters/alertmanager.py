@@ -25,6 +25,7 @@ def _peers(run: MonitoredRun, endpoint: ScrapeEndpoint) -> dict[int, Signal]:
 
 
 def _members(run: MonitoredRun, endpoint: ScrapeEndpoint) -> list[ExposedSeries]:
+    """Count the members of the Alertmanager cluster that this pod can reach, including itself."""
     return [ExposedSeries({}, sum_signals([ALWAYS, *_peers(run, endpoint).values()]))]
 
 

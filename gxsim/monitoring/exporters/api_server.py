@@ -66,6 +66,7 @@ def _shares_by_code(run: MonitoredRun, endpoint: ScrapeEndpoint, requests: ApiRe
 
 
 def _requests(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    """Yield a counter for each kind of API request and each HTTP status code."""
     for requests in REQUESTS:
         for code, share in _shares_by_code(run, endpoint, requests).items():
             count = counter(share.scaled(requests.rate), restarts_s(run, endpoint))
@@ -73,6 +74,7 @@ def _requests(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSe
 
 
 def _terminations(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    """Yield a counter for each kind of API request of those that time out on etcd with status 504."""
     time_out = run.cached(etcd_failures, endpoint_node(run, endpoint)).time_out
     for requests in REQUESTS:
         count = counter(time_out.scaled(requests.rate), restarts_s(run, endpoint))

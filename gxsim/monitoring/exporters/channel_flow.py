@@ -56,7 +56,10 @@ class FluidQueue(NamedTuple):
 
 
 def compute_flow(run: MonitoredRun, ledger: Ledger) -> ChannelFlow:
-    """Compute the flow of *ledger*, whose orderers must be part of the run."""
+    """Compute the rates and backlogs of the Fabric channel of *ledger*, whose orderers must be part of the run.
+
+    They come from the ledger simulation if the run has one, and from a fluid queue model otherwise.
+    """
     if series := next((candidate for candidate in run.ledgers if candidate.name == ledger.name), None):
         return _simulated_flow(series, _fluid_flow(run, series.channel))
     history = next(candidate for candidate in run.histories if candidate.members.group.name == ledger.orderers)

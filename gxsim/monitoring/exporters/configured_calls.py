@@ -26,7 +26,7 @@ class CallRates(NamedTuple):
 
 
 def configured_call_rates(run: MonitoredRun, step: str, pod: int) -> CallRates:
-    """Return the rates of calls to *step* that *pod* receives under the configured load."""
+    """Return the successful and failed calls per second to *pod* through the Service *step*, at the Model's load."""
     is_called = product(run.column_in("pod_endpoint", pod, ENDPOINT_READY), run.column("pod_serving", pod))
     return CallRates(*(product(rate, is_called) for rate in run.cached(_rates_per_endpoint, step)))
 
@@ -52,7 +52,10 @@ def _is_up(states: StateSeries) -> Signal:
 
 
 def _answered_share(run: MonitoredRun, step: str) -> Signal:
-    """Return the fraction of calls that *step* itself answers. Dead endpoints get calls until they are removed."""
+    """Return the fraction of calls that the Service *step* itself answers.
+
+    Dead endpoints get calls until they are removed.
+    """
     health = run.health
     if "/" not in step:
         return ALWAYS
@@ -66,7 +69,7 @@ def _answered_share(run: MonitoredRun, step: str) -> Signal:
 
 
 def _outcomes(run: MonitoredRun, step: str) -> tuple[Signal, Signal]:
-    """Return the fractions of calls that *step* answers from its cache and that continue to the next step."""
+    """Return the fractions of the calls to *step* that are cache hits, and that continue along the request path."""
     answered, station = run.cached(_answered_share, step), run.case.model.find_station(step)
     hits = answered.scaled(station.hit_ratio if station else 0.0)
     return hits, hits.scaled(-1, 1) if station and station.passed_over else combine(np.subtract, answered, hits)
@@ -80,7 +83,7 @@ def is_descendant(calls: list[PathCall], position: int, caller: int) -> bool:
 
 
 def _shares(run: MonitoredRun, path: Path, position: int) -> tuple[Signal, Signal]:
-    """Return the fraction of all requests that reaches *position* of *path*, and their success rate."""
+    """Return the calls to entry *position* of *path* per user request, and the fraction whose onward calls succeed."""
     calls, succeeds = path.calls(), ALWAYS
     before = (_outcomes(run, call.step)[1] for call in calls[:position])
     for later in range(len(calls) - 1, position, -1):
@@ -91,7 +94,7 @@ def _shares(run: MonitoredRun, path: Path, position: int) -> tuple[Signal, Signa
 
 
 def _rates_per_endpoint(run: MonitoredRun, step: str) -> CallRates:
-    """Return the call rates at each ready endpoint of *step*."""
+    """Return the successful and failed calls per second at each ready endpoint of the Service *step*."""
     occurrences = [(path, at) for path in run.case.model.paths for at, name in enumerate(path.steps) if name == step]
     arriving = [_shares(run, *occurrence)[0] for occurrence in occurrences]
     good = [

@@ -49,7 +49,10 @@ def _pools(run: MonitoredRun) -> list[PoolDemand]:
 
 
 def _from_pools(value: Callable[[MonitoredRun, PoolDemand], Signal]) -> ServerValue:
-    """Derive a server's value from the Model's connection pools to it. It is None for a server without pools."""
+    """Build a function that applies *value* to the Model's connection pools to a database pod.
+
+    It returns None for a pod without pools.
+    """
 
     def server_value(run: MonitoredRun, pod: int) -> Signal | None:
         server_pools = (
@@ -77,6 +80,7 @@ def _postgresql_max_connections(run: MonitoredRun, pools: PoolDemand) -> Signal:
 
 
 def _saved_data(run: MonitoredRun) -> dict[str, tuple[float, float]]:
+    """Map each PVC key to its initial bytes and its growth in bytes per second, excluding WAL and backups."""
     return pvc_data_growth(run.state, run.case.model)
 
 
@@ -102,9 +106,11 @@ def _data_bytes(run: MonitoredRun, pod: int) -> Signal | None:
 
 
 def _call_counter(share: Callable[[Station | None], float | None]) -> ServerValue:
-    """Count a fraction of the calls that a server gets from request paths.
+    """Build a function that returns a database pod's counter of calls, such as commits or cache hits.
 
-    *share* returns that fraction for the station of a step, or None if it is unknown.
+    *share* receives the Model's settings (Station) for a Service of the pod, or None without any. It returns the
+    fraction of that Service's calls to count, or None if that is unknown. The built function returns None if no Service
+    of the pod has a known fraction.
     """
 
     def server_value(run: MonitoredRun, pod: int) -> Signal | None:
@@ -198,6 +204,7 @@ def _single_series_metric(database: DatabaseEngine, value: ServerValue) -> Metri
 
 
 def _build_exporter(database: DatabaseEngine) -> Exporter:
+    """Build the exporter of *database*, with its ``*_up`` metric and the METRIC_GROUPS metrics that have its prefix."""
     up = f"{database.prefix}_up"
     groups = {
         name: group for group in METRIC_GROUPS for name in group.metrics if name.startswith(f"{database.prefix}_")

@@ -37,7 +37,10 @@ NO_LEADER, ELSEWHERE = -2, -1  # Sentinels for the row of the leader's node.
 
 
 def _leader_node(run: MonitoredRun) -> Signal:
-    """Return the row of the leader's node over time, from the ``leaders`` table, or NO_LEADER or ELSEWHERE."""
+    """Return the row of the etcd leader's node over time, from the ``leaders`` table.
+
+    It is NO_LEADER while there is no leader, and ELSEWHERE while the leader is not on a node of the cluster.
+    """
     group = etcd_group(run)
     if group is None:
         leader = constant(ELSEWHERE)

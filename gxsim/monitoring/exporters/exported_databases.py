@@ -91,7 +91,10 @@ DATABASES = (
 
 
 def _configured_hosts(run: MonitoredRun, endpoint: ScrapeEndpoint) -> list[HostMention]:
-    """Return the hosts in the exporter's environment and command: the Services if there are any, else certain hosts."""
+    """Return the hosts that the exporter's environment and command mention.
+
+    If any is a Service, return only those. Otherwise return only the text that is certain to be a host name.
+    """
     settings, namespace = endpoint_settings(run, endpoint), pod_template(run, endpoint.pod).namespace
     texts = [*((value, name) for name, value in settings.variables.items()), (settings.command, "")]
     hosts = [host for text, name in texts for host in extract_hosts(text, name)]

@@ -83,5 +83,9 @@ def _broadcast_messages(others: Floats) -> Floats:
 
 
 def _pushed_blocks(others: Floats, from_orderers: Floats) -> Floats:
-    """Return the push messages per block. The block's sender is removed from the recipients (removeSelfLoop)."""
+    """Return how many of the *others* peers in its organisation a peer pushes each block to, on average.
+
+    *from_orderers* is above 0 while it gets its blocks from the orderers. Otherwise the peer that sent the block is
+    removed from the recipients (removeSelfLoop).
+    """
     return np.minimum(others, PUSH_FAN_OUT) * np.where(from_orderers > 0, 1.0, 1 - 1 / others.clip(min=1))

@@ -156,6 +156,7 @@ def _commits(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[Observatio
 
 
 def _gossip(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    """Yield the counter of gossip messages that a peer sends in all its channels."""
     from gxsim.monitoring.exporters.gossip import messages_sent  # Imported late: most clusters have no channel.
 
     members = run.cached(_members)[PEER, endpoint.pod]

@@ -47,6 +47,10 @@ def _since_boot(rate: NodeSignal, **labels: str) -> MetricFunction:
 
 
 def _cpu_seconds(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    """Yield the idle and user seconds of each core, with the load spread evenly.
+
+    Yield nothing if the cores are unknown.
+    """
     node = endpoint_node(run, endpoint)
     cores = node_cores(run, node)
     if math.isinf(cores):

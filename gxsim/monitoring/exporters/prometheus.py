@@ -84,6 +84,7 @@ def _alertmanagers(run: MonitoredRun, prometheus: Prometheus | None, pod: int) -
 
 
 def _discovered(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    """Yield the number of Alertmanagers that this Prometheus has discovered."""
     if endpoint.prometheus:
         by_address = run.cached(_alertmanagers, endpoint.prometheus, endpoint.pod)
         yield ExposedSeries({}, sum_signals(is_listed for is_listed, _ in by_address.values()))
@@ -98,6 +99,7 @@ def _notifications(run: MonitoredRun, endpoint: ScrapeEndpoint, *, failed: bool)
 
 
 def _discovery_failures(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    """Yield the counter of failed Kubernetes discovery requests, which grows while the API server is unreachable."""
     jobs = endpoint.prometheus.jobs if endpoint.prometheus else ()
     watches = any(discovery.role != "static" for job in jobs for discovery in job.discoveries)
     fails = reaches_api_server(run, endpoint.pod).scaled(-1.0, 1.0)
@@ -105,10 +107,12 @@ def _discovery_failures(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator
 
 
 def _appended(run: MonitoredRun, endpoint: ScrapeEndpoint) -> list[ExposedSeries]:
+    """Return the counter of ingested samples, which grows at the assumed SAMPLE_RATE."""
     return [ExposedSeries({"type": "float"}, process_counter(run, endpoint, constant(SAMPLE_RATE)))]
 
 
 def _rules(run: MonitoredRun, endpoint: ScrapeEndpoint) -> list[ExposedSeries]:
+    """Return the number of rules in each rule group."""
     groups = endpoint.prometheus.groups if endpoint.prometheus else ()
     return [ExposedSeries({"rule_group": group.name}, constant(len(group.rules))) for group in groups]
 

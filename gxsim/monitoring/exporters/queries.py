@@ -21,7 +21,7 @@ DURATION = "database_query_duration_seconds"
 
 
 def _is_database(run: MonitoredRun, step: str) -> bool:
-    """Return True if the pods of *step* run a database other than a cache."""
+    """Return True if the pods of the Service *step* run a database other than Redis."""
     pods = run.health.intrinsic.pods(service_vertex(step))[:1] if "/" in step else []
     return any(
         engine.runs_in(pod_template(run, pod)) for pod in pods for engine in DATABASES if engine.prefix != "redis"
@@ -29,7 +29,7 @@ def _is_database(run: MonitoredRun, step: str) -> bool:
 
 
 def _caller(route: RequestRoute, position: int) -> str:
-    """Return the step that makes the call at *position*, directly or through its pool, or "" for a user."""
+    """Return the Service that makes call *position* of *route*, skipping connection pools, or "" for a user."""
     position = route.callers[position]
     while position != USER and route.steps[position] not in route.path.steps:
         position = route.callers[position]
@@ -37,7 +37,10 @@ def _caller(route: RequestRoute, position: int) -> str:
 
 
 def _queries(run: MonitoredRun, step: str) -> list[NDArray]:
-    """Return the tally sums, each of shape (4, keys), of every database call that *step* makes."""
+    """Return the traffic totals of each database call that the Service *step* makes on a request path.
+
+    Each array has the rows VISITS, TRAVEL, WAIT and SERVICE, and a column per user population and reporting interval.
+    """
     assert run.traffic is not None
     return [
         sums[position]
@@ -48,7 +51,10 @@ def _queries(run: MonitoredRun, step: str) -> list[NDArray]:
 
 
 def _tally_counter(*rows: int) -> MetricFunction:
-    """Build a counter of the sum of the tally *rows*, such as visits or waiting time, over all queries of a pod."""
+    """Build a counter metric over a pod's database queries that adds up the given *rows* of the traffic totals.
+
+    VISITS counts the queries. TRAVEL, WAIT and SERVICE are the parts of their duration in seconds.
+    """
 
     def metric(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
         if (traffic := run.traffic) is None:

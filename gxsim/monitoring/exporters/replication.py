@@ -145,7 +145,10 @@ def _lag_s(endpoint: ScrapeEndpoint, group: ReplicationGroup, server: StoreMembe
 def _role_metric(
     value: Callable[[ScrapeEndpoint, ReplicationGroup, StoreMember], Signal], first: tuple[int, int]
 ) -> MetricFunction:
-    """Build a metric that exists from exporter version *first* on. It is 0 on a server without standbys."""
+    """Build a replication metric with the *value* of the PostgreSQL server that the exporter reads.
+
+    It exists from the exporter's (major, minor) version *first* on, and is 0 on a server without standbys.
+    """
 
     def series(run: MonitoredRun, endpoint: ScrapeEndpoint, pod: int) -> Iterator[ExposedSeries]:
         if not _has_min_version(endpoint, first):

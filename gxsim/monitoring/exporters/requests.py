@@ -15,7 +15,7 @@ DURATION = "http_request_duration_seconds"
 
 
 def steps_by_pod(run: MonitoredRun) -> dict[int, list[str]]:
-    """Map each pod row to the request path steps that it serves."""
+    """Map each pod row to the keys of its Services that are on a request path of the Model."""
     served: dict[int, list[str]] = {}
     for step in dict.fromkeys(step for path in run.case.model.paths for step in path.steps if "/" in step):
         for pod in run.health.intrinsic.pods(service_vertex(step)):
@@ -30,6 +30,7 @@ def _serves(run: MonitoredRun, endpoint: ScrapeEndpoint) -> bool:
 
 
 def _requests(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
+    """Yield the pod's request counters per Service, with status 200 for successes and 500 for failures."""
     for step in run.cached(steps_by_pod)[endpoint.pod]:
         for status, rate in zip(("200", "500"), call_rates(run, step, endpoint.pod), strict=True):
             labels = {"service": service_vertex(step).name, "status": status}
@@ -37,7 +38,10 @@ def _requests(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSe
 
 
 def _latency_metric(rates: Callable[[LatencyHistogram], Iterable[tuple[Mapping[str, str], Signal]]]) -> MetricFunction:
-    """Build a latency counter from the labeled per-second *rates* of each step's histogram."""
+    """Build a counter metric from the latency histogram of each Service of a pod.
+
+    *rates* extracts the extra labels and the per-second increase of each series from a histogram.
+    """
 
     def metric(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
         for step in run.cached(steps_by_pod)[endpoint.pod]:

@@ -25,7 +25,7 @@ class LatencyHistogram(NamedTuple):
 
 
 def call_rates(run: MonitoredRun, step: str, pod: int) -> CallRates:
-    """Return the rates of calls to *step* that *pod* receives.
+    """Return the successful and failed calls per second that *pod* receives through the Service *step*.
 
     They come from the traffic simulation. Before t = 0, or without one, the Model's configured rates apply.
     """
@@ -41,7 +41,10 @@ def call_rates(run: MonitoredRun, step: str, pod: int) -> CallRates:
 
 
 def latency_histogram(run: MonitoredRun, step: str, pod: int) -> LatencyHistogram | None:
-    """Return the latency histogram of *pod* for requests that enter the cluster at *step*, or None if not simulated."""
+    """Return the latency histogram of *pod* for requests that enter the cluster at the Service *step*.
+
+    Return None if no such request was simulated.
+    """
     if (traffic := run.traffic) is None or (counts := run.cached(_latency_counts, step)) is None:
         return None
     share = pod_share(traffic, step, pod)
@@ -50,17 +53,20 @@ def latency_histogram(run: MonitoredRun, step: str, pod: int) -> LatencyHistogra
 
 
 def pod_share(traffic: Traffic, step: str, pod: int) -> NDArray:
-    """Return the fraction of the visits to *step* that *pod* serves in each slot."""
+    """Return the fraction of the calls to the Service *step* that *pod* serves in each reporting interval."""
     return _visits(traffic, step, pod) / _visits(traffic, step).clip(min=1)
 
 
 def sum_by_slot(traffic: Traffic, counts: NDArray) -> NDArray:
-    """Sum *counts*, whose last axis holds the keys of the tally, into one value per slot."""
+    """Sum *counts* into one value per reporting interval.
+
+    Its last axis is indexed by user population, then interval.
+    """
     return counts.reshape(-1, len(traffic.slots.lengths_s)).sum(axis=0)
 
 
 def _visits(traffic: Traffic, step: str, pod: int | None = None) -> NDArray:
-    """Return the visits to *step* in each slot, at one *pod* or at all pods if it is None."""
+    """Count the calls to the Service *step* in each reporting interval, at one *pod* or at all pods if it is None."""
     visits = np.zeros(len(traffic.slots.lengths_s))
     for stop, sums in zip(traffic.plan.stops, traffic.tally.replicas, strict=True):
         if stop.name == step:
@@ -71,7 +77,7 @@ def _visits(traffic: Traffic, step: str, pod: int | None = None) -> NDArray:
 
 
 def _failing_share(run: MonitoredRun, step: str) -> NDArray:
-    """Return the fraction of the visits to *step* that fails in each slot."""
+    """Return the fraction of the calls to the Service *step* that fails in each reporting interval."""
     traffic = run.traffic
     assert traffic is not None
     middles_s = traffic.slots.edges_s[:-1] + traffic.slots.lengths_s / 2
@@ -90,9 +96,10 @@ def _failing_share(run: MonitoredRun, step: str) -> NDArray:
 
 
 def _determines_response(run: MonitoredRun, path: Path, positions: list[int]) -> bool:
-    """Return True if the user's response on *path* is always that of the single call at *positions*.
+    """Return True if a request on *path* succeeds exactly when its only call to a Service does.
 
-    The tally records only the outcomes that users see.
+    *positions* are the indices of that Service on *path*. The traffic simulation records only the outcomes that users
+    see.
     """
     position, calls = positions[0], path.calls()
     stations = [run.case.model.find_station(step) for step in path.steps[: position + 1]]
@@ -106,9 +113,10 @@ def _determines_response(run: MonitoredRun, path: Path, positions: list[int]) ->
 
 
 def _latency_counts(run: MonitoredRun, step: str) -> NDArray | None:
-    """Return the responses within each bound, then their total seconds, for the paths that enter at *step*.
+    """Count the responses within each of BOUNDS_S, for requests that enter the cluster at the Service *step*.
 
-    The shape is (bounds + 1, slots). Return None if no such request was sent.
+    The shape is (bounds + 1, reporting intervals); the last row is the total latency in seconds. Return None if no such
+    request was sent.
     """
     traffic = run.traffic
     assert traffic is not None

@@ -228,6 +228,7 @@ class PromQLEngine:
         return vectors.values[0] if vectors.is_scalar else vectors
 
     def _evaluate_call(self, node: FunctionCall, query: _Query) -> Vectors:
+        """Evaluate a PromQL function call. Time functions, ``absent*`` and ``timestamp`` are handled here directly."""
         context, name, times_s = self._context(node, query), node.function, query.times_ms / 1000
         histograms = _histogram_handling(node)
         match name, node.arguments:

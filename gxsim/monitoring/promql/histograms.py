@@ -53,6 +53,7 @@ def map_histograms(context: EvalContext, vectors: Vectors, function: Callable[[B
 
 
 def _index_buckets(all_labels: list[Labels]) -> _BucketIndex:
+    """Find the label sets with a valid ``le`` label, sort them by that bound, and group them by histogram."""
     bounds = np.array([_parse_bound(dict(labels).get("le", "")) for labels in all_labels])
     rows = np.argsort(bounds, kind="stable")[: np.count_nonzero(~np.isnan(bounds))]
     return _BucketIndex(
@@ -97,6 +98,7 @@ def histogram_quantile(context: EvalContext, phi: Floats, vectors: Vectors) -> V
 
 
 def _quantile(buckets: Buckets, phi: Floats, version: int) -> Floats:
+    """Interpolate the *phi* quantile of each histogram at each time, as Prometheus *version* does."""
     bounds, counts, size = buckets.bounds, buckets.counts.copy(), buckets.size
     tolerance = _SMALL_DELTA if version > 2 else 0
     for below, count in pairwise(counts):

@@ -31,7 +31,10 @@ def _midpoint(runs: RunTable, first: SamplePosition, count: Floats) -> SamplePos
 
 
 def _run_sum(runs: RunTable, first: SamplePosition, count: Floats, factor: float = 1) -> Floats:
-    """Return the sum of *count* samples from *first* on, times *factor*, and a rounding error of 0."""
+    """Sum *count* evenly changing samples from *first* on, times *factor*.
+
+    Return the rows (sum, rounding error) that ``_merge_sums`` takes. The error is 0.
+    """
     return np.stack([runs.values(_midpoint(runs, first, count)) * factor * count, np.zeros(len(count))])
 
 

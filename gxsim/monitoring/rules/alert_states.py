@@ -125,8 +125,9 @@ class AlertStates:
             yield episode
 
     def _find_firing_start(self, first: int, stop: int, stored: AlertEpisode | None) -> tuple[int, int]:
-        """Return the index at which an alert active from *first* to *stop* fires, and the start of its ``for`` timer.
+        """Return the index of the evaluation at which an alert fires, and the start of its ``for`` timer in Unix ms.
 
+        The alert is active from the evaluation *first* until before *stop*. The index is *stop* if it never fires.
         *stored* is the episode from which the timer may be restored after a restart.
         """
         active_ms = int(self._times_ms[first])
@@ -182,7 +183,10 @@ class AlertStates:
 
 
 def _find_cut_offs(schedule: EvaluationSchedule, cleared_ms: Ints) -> dict[int, int]:
-    """Map the index of each evaluation before which all alerts were forgotten to the earliest such time."""
+    """Find where Prometheus drops all alerts of a rule, because it exits or the rule exceeds its limit at *cleared_ms*.
+
+    Map the index of the next evaluation to the earliest such time in Unix milliseconds.
+    """
     ends_ms = np.array([end for _, end in schedule.lives_ms[:-1]], np.int64)
     cuts = [
         *zip(schedule.lifetime_bounds()[1:-1].tolist(), ends_ms.tolist(), strict=True),
@@ -192,9 +196,9 @@ def _find_cut_offs(schedule: EvaluationSchedule, cleared_ms: Ints) -> dict[int, 
 
 
 def _join_adjacent_spans(spans: Sequence[tuple[int, int]], position: int, bound: int) -> tuple[int, int]:
-    """Join the adjacent *spans* from *position* on, up to the index *bound*.
+    """Join ``spans[position]`` with the ranges of evaluations that follow it without a gap and start before *bound*.
 
-    Return the position of the next span and the end of the joined one.
+    Return the position of the next unjoined span, and the exclusive end of the joined range.
     """
     stop = spans[position][1]
     position += 1

@@ -180,7 +180,10 @@ class _RuleEvaluator:
         self._plain_engine = settings.engine(SeriesStore(self._all_names, self._ingested))
 
     def outcome(self, scheduled: ScheduledRule) -> RuleOutput | None:
-        """Return the outcome of a rule, or None if it cannot be evaluated or has no series to read."""
+        """Evaluate a rule, after the rules that it reads, and return its cached alerts and series.
+
+        Return None if it cannot be evaluated or has no series to read.
+        """
         if scheduled not in self._outcomes:
             reached = sorted(self._upstream[scheduled], key=lambda rule: (len(self._upstream[rule]), rule.position))
             cycle = [rule for rule in reached if scheduled in self._upstream[rule]]
@@ -300,7 +303,7 @@ class _RuleEvaluator:
 
 
 def _extend_backwards(series: Series, begin_ms: int, by_ms: int) -> Series:
-    """Extend the first run of *series* back by *by_ms* if it starts with the first scrapes at *begin_ms*."""
+    """Extrapolate *series* at least *by_ms* into the past if it starts with the first scrapes at *begin_ms*."""
     if not len(series.count) or series.count[0] < 2 or series.start_ms[0] > begin_ms + series.step_ms[0]:
         return series
     start_ms, count, value = series.start_ms.copy(), series.count.copy(), series.value.copy()

@@ -75,7 +75,7 @@ class ResultRuns(NamedTuple):
         return schedule.times_ms[covering[:-1] > limit]
 
     def overlaps_ms(self, interval_ms: int) -> Ints:
-        """Return the evaluation times at which two runs have the same row."""
+        """Return the evaluation times at which there is more than one result for the same label set."""
         times_ms = np.concatenate([self.start_ms, self.start_ms + self.count * interval_ms])
         change = np.repeat([1, -1], len(self.row))
         order = np.lexsort((change, times_ms, np.tile(self.row, 2)))
@@ -143,8 +143,9 @@ class RuleResults(NamedTuple):
 
 
 def expand_counts(counts: Ints) -> tuple[Ints, Ints]:
-    """Expand *counts* into one entry per item: the index ``i`` of its count, and its rank among those ``counts[i]``
-    items.
+    """Return the group index of each item and its position in the group, for groups of the sizes *counts*.
+
+    For example, ``[2, 1]`` gives ``[0, 0, 1]`` and ``[0, 1, 0]``.
     """
     owner = np.repeat(np.arange(len(counts)), counts)
     return owner, np.arange(len(owner)) - (np.cumsum(counts) - counts)[owner]

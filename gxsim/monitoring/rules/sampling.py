@@ -74,7 +74,10 @@ class ExpressionSampler:
         self._error = ""
 
     def results(self, *, needs_values: bool, step_by_step: bool) -> RuleResults:
-        """Return the results at all evaluations. Unless *needs_values* is set, all values are 0."""
+        """Return the results at all evaluations. Unless *needs_values* is set, all values are 0.
+
+        With *step_by_step*, every evaluation is computed and none is interpolated.
+        """
         schedule, parts = self._schedule, list[ResultRuns]()
         is_pending = np.ones(len(schedule.times_ms), bool)
         if not step_by_step and self._period <= MAX_PERIOD and all(map(_can_interpolate, walk(self._expression))):
@@ -104,7 +107,10 @@ class ExpressionSampler:
         return values
 
     def _interpolated_runs(self, is_pending: Bools, needs_values: bool) -> Iterator[ResultRuns]:
-        """Yield the runs of the segments that can be interpolated, and clear their evaluations in *is_pending*."""
+        """Yield interpolated results for long stretches of evaluations in which the results are constant or linear.
+
+        The evaluations that this covers are set to False in *is_pending*.
+        """
         breaks = self._segment_bounds()
         first, count = breaks[:-1], np.diff(breaks)
         consecutive = np.arange(1, self._period)
@@ -125,7 +131,11 @@ class ExpressionSampler:
             first, count = bounds[:, :-1].ravel(), np.diff(bounds).ravel()
 
     def _interpolate(self, probes: Ints, needs_values: bool) -> tuple[Bools, ResultRuns]:
-        """Evaluate *probes*, of shape (segments, probes). Return which segments can be interpolated, and their runs."""
+        """Evaluate a few points of each stretch (segment) of evaluations, and interpolate between them.
+
+        *probes* holds their schedule indices, with shape (segments, probes). Return a mask of the segments that can be
+        interpolated, and their results. Evaluations that fail in those segments are recorded.
+        """
         probed = self._probe(self._expression, probes.ravel())
         values, present, failed = _reshape_by_segment(probed, probes)
         is_interpolated = _is_uniform(failed) & _is_uniform(present).all(axis=0)
@@ -146,7 +156,7 @@ class ExpressionSampler:
 
     @cached_property
     def _margins(self) -> list[Binary]:
-        """The difference of the operands of each comparison that can flip within a segment."""
+        """The expression ``left - right`` for each comparison whose operands can drift between evaluations."""
         moving = {selector for selector, range_ms, runs in self._selected if range_ms or runs.increment.any()}
 
         def moves(node: Expression) -> bool:
@@ -161,7 +171,11 @@ class ExpressionSampler:
         ]
 
     def _keeps_sign(self, margin: Binary, probes: Ints) -> Bools:
-        """Return, per segment, whether *margin* is constant, or stays on one side of 0 and is linear or far from 0."""
+        """Return, for each row of schedule indices in *probes*, whether a comparison keeps its result between them.
+
+        *margin* is the difference of its operands. It must be constant, or stay on one side of 0 and be linear or far
+        from 0.
+        """
         probed = self._probe(margin, probes.ravel())
         values, present, failed = _reshape_by_segment(probed, probes)
         with np.errstate(all="ignore"):
@@ -172,7 +186,10 @@ class ExpressionSampler:
         return is_safe.all(axis=0) & ~failed.any(axis=-1)
 
     def _segment_bounds(self) -> Ints:
-        """Return the sorted indices at which segments start, followed by the number of evaluations."""
+        """Split the schedule wherever it has a gap or a selected series changes its trend, starts or ends.
+
+        Return the sorted index at which each part starts, followed by the number of evaluations.
+        """
         times_ms = [np.empty(0)]
         for selector, range_ms, runs in self._selected:
             reach_ms, has_samples = range_ms or self._engine.lookback_ms, runs.count > 0
@@ -186,12 +203,12 @@ class ExpressionSampler:
 
     @cached_property
     def _period(self) -> int:
-        """The number of evaluations after which all selected samples are in the same phase again."""
+        """The number of evaluations after which the offsets between evaluations and scrapes repeat."""
         steps_ms = {int(step) for _, _, runs in self._selected for step in np.unique(runs.step_ms)}
         return math.lcm(self._schedule.interval_ms, *steps_ms) // self._schedule.interval_ms
 
     def _chunks(self, indices: Ints, evaluations_each: int) -> Iterator[Ints]:
-        """Split *indices* into batches that are small enough for one query."""
+        """Split *indices* into batches that fit in one query. Each index takes *evaluations_each* evaluations."""
         size = max(self._chunk // evaluations_each, 1)
         return (indices[begin : begin + size] for begin in range(0, len(indices), size))
 
@@ -226,7 +243,7 @@ def _selectors_with_ranges(node: Expression) -> list[tuple[VectorSelector, int]]
 
 
 def _can_interpolate(node: Expression) -> bool:
-    """Return True if the results of *node* between probes can be inferred from the probes."""
+    """Return True if *node* itself allows interpolating between evaluations, unlike a subquery or periodic function."""
     match node:
         case Subquery():
             return False
@@ -260,9 +277,10 @@ def _is_uniform(array: Floats | Bools) -> Bools:
 
 
 def _fit_lines(values: Floats, probes: Ints) -> tuple[Floats, Floats, Bools]:
-    """Fit a line through the first and last probe of each series and segment.
+    """Fit a line through the first and last of *values*, which have the shape (series, segments, probes).
 
-    Return its first value, its increment per evaluation, and whether all probes lie on it.
+    *probes* holds the schedule index of each value. Return each line's first value, its increment per evaluation, and
+    whether all values lie on it.
     """
     with np.errstate(all="ignore"):
         first, k = values[..., 0], probes - probes[:, :1]

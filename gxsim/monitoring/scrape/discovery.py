@@ -383,6 +383,7 @@ def _api_server_targets(run: MonitoredRun, role: str) -> Iterator[DiscoveredTarg
 
 
 def _address_labels(role: str, condition: int, *, kind: str, name: str, node: str) -> LabelPairs:
+    """Build the meta labels of one endpoint address: its conditions, its node, and its target's *kind* and *name*."""
     ready, serving, terminating = CONDITIONS[condition]
     if role == "endpoints":
         return _meta_labels(

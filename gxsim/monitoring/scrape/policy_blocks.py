@@ -53,13 +53,13 @@ def blocks_to(run: MonitoredRun, pod: int, endpoint: ScrapeEndpoint) -> tuple[Po
 
 
 def blocks_to_api_server(run: MonitoredRun, pod: int) -> tuple[PolicyBlock, ...]:
-    """Return the denials of connections from *pod* to the API server that it is denied least."""
+    """Return the NetworkPolicy denials from *pod* to the API server instance that it can reach for the longest time."""
     servers = process_endpoints(run, API_SERVER) if pod != NONE and run.health.denials else ()
     return _least_denied(run, [blocks_to(run, pod, server) for server in servers])
 
 
 def blocks_to_dns(run: MonitoredRun, pod: int) -> tuple[PolicyBlock, ...]:
-    """Return the denials of DNS lookups by *pod*, at the cluster DNS pod that it is denied least."""
+    """Return the NetworkPolicy denials from *pod* to the cluster DNS pod that it can reach for the longest time."""
     refusals = run.health.denials
     if pod == NONE or not refusals or not uses_cluster_dns(pod_template(run, pod)):
         return ()
@@ -82,9 +82,10 @@ def blocks_to_dns(run: MonitoredRun, pod: int) -> tuple[PolicyBlock, ...]:
 
 
 def clip_to_offered(run: MonitoredRun, blocks: Sequence[PolicyBlock], offered: Signal) -> Sequence[PolicyBlock]:
-    """Clip *blocks* to the policy periods in which *offered* is 1 at some time.
+    """Keep the parts of the denials *blocks* during which their destination is in use, that is, *offered* is 1.
 
-    This matters only if Services change during the run.
+    Each period between two policy changes is kept or dropped as a whole. Nothing is dropped unless Services change
+    during the run.
     """
     if not blocks or not (periods := run.health.denials.periods)[0].services:
         return blocks

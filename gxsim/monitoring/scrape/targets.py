@@ -145,7 +145,7 @@ def _relabel_targets(run: MonitoredRun, job: ScrapeConfig) -> Iterator[tuple[Scr
 
 
 def _is_out_of_focus(run: MonitoredRun, origin: DiscoveredTarget) -> bool:
-    """Return True if *origin* is a per-node process on a node outside the SeriesFocus."""
+    """Return True if *origin* is a per-node process, such as a kubelet, on a node that gets no series."""
     if endpoint := origin.endpoint:
         return endpoint.process in ON_ALL_NODES and not run.is_node_in_focus(endpoint.node)
     pods, addresses = run.cached(_out_of_focus)
@@ -156,7 +156,7 @@ def _is_out_of_focus(run: MonitoredRun, origin: DiscoveredTarget) -> bool:
 
 
 def _out_of_focus(run: MonitoredRun) -> tuple[set[int], set[str]]:
-    """Return the pod rows and node IPs of the per-node processes outside the SeriesFocus."""
+    """Return the pod rows and node IPs of the per-node processes on the nodes that get no series."""
     endpoints = [
         endpoint
         for process in ON_ALL_NODES

@@ -53,7 +53,10 @@ class WorkloadHistory:
 
     @cached_property
     def object(self) -> KubeObject:
-        """The identifying labels and the lifetime. If pods are unready at the start, it appears with the first."""
+        """The workload's identifying labels and the times at which it has series.
+
+        If some of its pods are unready at the start of the run, its series begin with the earliest of theirs.
+        """
         kind, name = kind_and_name(self.owner)
         shown_s = min((pod.shown_s for pod in self.pods if pod.is_unready_at_start), default=-np.inf)
         labels = {"namespace": self.owner.namespace, "job_name" if kind == "Job" else kind.lower(): name}

@@ -62,14 +62,17 @@ class KubeObject(NamedTuple):
 
 
 def _is_at(position: Signal, index: int) -> Signal:
-    """Return a signal that is 1 while *position* equals *index*, 0 while it differs, and absent while it is."""
+    """Return a signal that is 1 while *position* equals *index* and 0 otherwise.
+
+    It is absent while *position* is absent.
+    """
     if len(position.values) == 1 and position.values[0] >= 0:
         return ALWAYS if position.values[0] == index else NEVER
     return combine(lambda at: np.where(np.isnan(at), ABSENT, at == index), position)
 
 
 def versions_by_key(log: Iterable[tuple[float, Mapping[Key, T | None]]]) -> dict[Key, list[tuple[float, T | None]]]:
-    """Regroup a *log* of the ObjectHistory into the versions of each object."""
+    """Regroup a *log* of (time, objects by key) into a list of (time, version) per key, omitting unchanged versions."""
     versions = defaultdict[Key, list[tuple[float, T | None]]](list)
     for time_s, objects in log:
         for key, version in objects.items():

@@ -39,7 +39,10 @@ def _final_status(job: WorkloadHistory) -> JobStatus:
 
 
 def _has_ended(job: WorkloadHistory, *, complete: bool | None = None) -> Signal:
-    """Return a signal that is 1 once *job* has finished. If *complete* is set, the outcome must match it."""
+    """Return a signal that is 1 once *job* has finished.
+
+    If *complete* is True only success counts, and if it is False only failure.
+    """
     final = _final_status(job)
     return since(final.ended_s) if final.ended_s is not None and complete in (None, final.complete) else NEVER
 
@@ -122,6 +125,7 @@ def _last_due_unix_s(cron_job: WorkloadHistory) -> float | None:
 
 
 def _next_schedule(cron_job: WorkloadHistory) -> Iterator[ExposedSeries]:
+    """Yield the Unix time at which *cron_job* is next due. It is absent while the CronJob is suspended."""
     if (schedule := _parse_schedule(cron_job)) is None:
         return
     created_unix_s = unix_s(cron_job.run, max(cron_job.owner.created_s, 0.0))
@@ -133,6 +137,10 @@ def _next_schedule(cron_job: WorkloadHistory) -> Iterator[ExposedSeries]:
 
 
 def _last_success(cron_job: WorkloadHistory) -> Iterator[ExposedSeries]:
+    """Yield the ``lastSuccessfulTime`` of *cron_job*.
+
+    Without a recorded one, its last due Job is assumed to have succeeded.
+    """
     ends_s = [
         final.ended_s for final in map(_final_status, cron_job.children) if final.complete and final.ended_s is not None
     ]

@@ -36,7 +36,10 @@ def node_objects(run: MonitoredRun) -> list[KubeObject]:
 
 
 def _is_condition_known(run: MonitoredRun, node: Node) -> Signal:
-    """Return a signal that is 1 from the time since which the snapshot vouches for the condition of *node*."""
+    """Return a signal that is 1 since the last transition of a NotReady *node*, and always 1 for a Ready one.
+
+    The snapshot does not show what the condition was before that transition.
+    """
     return since(-np.inf if node.ready else snapshot_s(run, node.condition_since_unix_s))
 
 

@@ -62,7 +62,7 @@ class PodHistory:
         self.object = KubeObject(labels, all_of(self.exists, since(self.shown_s)))
 
     def _unready_s(self) -> float:
-        """Return the time of the run since which the pod is known to be unready, or -inf if always."""
+        """Return since when an initially unready pod has been unready, in seconds of the run, or -inf if unknown."""
         pod, created_s = self.input_pod, float(self.run.state.pod_created_s[self.row])
         created_s = -np.inf if created_s == LONG_AGO_S else created_s
         if pod is None or self.run.state.details.pod_crashes_after_s[self.row] < np.inf:

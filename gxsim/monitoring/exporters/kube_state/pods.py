@@ -63,6 +63,7 @@ def _deletion(pod: PodHistory) -> Iterator[ExposedSeries]:
 
 
 def _reason(pod: PodHistory) -> Iterator[ExposedSeries]:
+    """Yield the status reason of *pod*: SchedulingGated until it is bound, and Evicted from its first eviction on."""
     if pod.template.scheduling_gates:
         yield pod.object.series_while(negate(pod.is_bound), reason="SchedulingGated")
     for event in [event for event in pod.events if event.reason == "Evicted"][:1]:
@@ -75,6 +76,7 @@ def _unschedulable(pod: PodHistory) -> Iterator[ExposedSeries]:
 
 
 def _claims(pod: PodHistory) -> Iterator[ExposedSeries]:
+    """Yield a series for each PVC of *pod*, labeled with the PVC and its volume name."""
     volumes = {
         (source.get("persistentVolumeClaim") or {}).get("claimName"): source.get("name")
         for source in pod.template.volumes

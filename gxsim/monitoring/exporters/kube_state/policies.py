@@ -39,6 +39,7 @@ TARGET_TYPES = {UTILIZATION: "utilization", AVERAGE_VALUE: "average", VALUE: "va
 
 
 def _hpas(run: MonitoredRun) -> list[tuple[KubeObject, Versions[HorizontalPodAutoscaler]]]:
+    """Return each HPA's identifying labels and lifetime, together with its versions during the run."""
     named = policy_versions(
         run, lambda policies: {(hpa.target[1], hpa.name): hpa for hpa in policies.cluster.autoscalers}
     )
@@ -116,6 +117,7 @@ def _expected_pods(run: MonitoredRun, pdb: PodDisruptionBudget, pods: list[PodHi
 
 
 def _pdb_status(run: MonitoredRun, pdb: PodDisruptionBudget) -> PDBStatusSignals:
+    """Compute the healthy, desired and expected pods and the allowed disruptions of *pdb* over time."""
     by_template = run.cached(_pods_by_template)
     pods = [pod for template in covered_templates(run.state, pdb) for pod in by_template.get(template, ())]
     healthy, expected = sum_counts(pod.is_healthy for pod in pods), _expected_pods(run, pdb, pods)
@@ -157,6 +159,8 @@ def _pdb_family(field: Callable[[PDBStatusSignals], Signal]) -> MetricFamily:
 
 
 def _namespace_family(samples: Callable[[dict[str, str]], Iterable[Sample]]) -> MetricFamily:
+    """Build a metric from the *samples* that the labels of each namespace give."""
+
     def family(run: MonitoredRun) -> Iterator[ExposedSeries]:
         for name, versions in policy_versions(run, attrgetter("cluster.namespaces")).items():
             yield from object_from_versions(versions, namespace=name).versioned_series(versions, samples)

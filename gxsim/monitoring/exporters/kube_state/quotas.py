@@ -95,6 +95,10 @@ def _used(run: MonitoredRun, namespace: str, quota: Quota, reported: Quantities)
 
 
 def _quotas(run: MonitoredRun) -> Iterator[ExposedSeries]:
+    """Yield the ``hard`` and ``used`` series of each ResourceQuota.
+
+    Usage freezes while the controller manager is down.
+    """
     for (namespace, name), versions in policy_versions(run, _quota_manifests).items():
         named = object_from_versions(versions, namespace=namespace, resourcequota=name)
         quotas = [(time_s, parse_quota(dict(manifest))) for time_s, manifest in versions if manifest is not None]

@@ -52,6 +52,7 @@ class MetricFilters(NamedTuple):
 
 
 def _parse_filters(run: MonitoredRun, endpoint: ScrapeEndpoint) -> MetricFilters:
+    """Parse the resource, namespace, metric and label filters from the flags of kube-state-metrics."""
     settings = endpoint_settings(run, endpoint)
     names = ("resources", "namespaces", "namespaces-denylist", "metric-allowlist", "metric-denylist")
     resources, namespaces, denied_namespaces, allowed, denied = (
@@ -154,7 +155,11 @@ def _is_telemetry(run: MonitoredRun, endpoint: ScrapeEndpoint) -> bool:
 
 
 def _request_counter(every_s: float | None) -> MetricFunction:
-    """Build the counter of pod watches that restart *every_s*, or of lists if None. Pods stand for all resources."""
+    """Build the metric that counts the successful and failed API requests of kube-state-metrics.
+
+    It counts watches that restart every *every_s* seconds, or lists if that is None. Only pods are reported, standing
+    for all resources.
+    """
 
     def metric(run: MonitoredRun, endpoint: ScrapeEndpoint) -> Iterator[ExposedSeries]:
         resets_s = () if endpoint.pod == NONE else run.container_starts_s(endpoint.pod)
