@@ -185,7 +185,7 @@ def _simulate_failure(runs: AlertRuns, failure: Failure) -> FailureOutcome:
 
 
 def _beginning(runs: AlertRuns, tables: Mapping[str, Table]) -> InputSummary:
-    """Return the description of the initial state, with the notes on monitoring and on *tables* added."""
+    """Summarize the input and its initial state, adding the notes on monitoring and on the result *tables*."""
     policy_notes = uncertain_denial_notes(tables["refused_connections"]) if "refused_connections" in tables else ()
     return summarise_monitored_input(runs.start, runs.setup).with_notes(
         [*attribution_notes(tables["alerts"]), *runs.notes, *policy_notes]
