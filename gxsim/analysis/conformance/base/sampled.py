@@ -100,7 +100,8 @@ def check_quantiles(
 ) -> ConformanceCheck:
     """Run a Kolmogorov-Smirnov test at the 1% level against the recorded *quantiles* of *count* values.
 
-    *slack* is added to the allowed distance. An atom has many probabilities at one value; the nearest one counts.
+    *probabilities* are the levels of the quantiles. *slack* is added to the allowed distance. A value that occurs
+    repeatedly spans a range of levels, of which the nearest counts.
     """
     ordered = np.sort(values)
     below = np.searchsorted(ordered, quantiles, side="left") / len(ordered)

@@ -120,7 +120,7 @@ def _build_routing(recording: AlertmanagerRecording) -> Routing:
 def _simulate_calls(routing: Routing, scenario: AlertGroupRecording) -> list[_SimulatedCall]:
     """Simulate the webhook calls for the posts of *scenario*.
 
-    If a repeat could fall on either of two wake-ups, the recorded one is used.
+    If a repeat is due exactly at a flush, the recording decides whether it is sent then or at the next flush.
     """
     common = {"alertname": scenario.scenario, "severity": scenario.severity or ""}
     posts = [

@@ -73,6 +73,10 @@ def replay(recording: CrashRecording) -> list[ConformanceCheck]:
 
 
 def _check_configuration(recorded: CrashResults) -> Iterator[ConformanceCheck]:
+    """Simulate ``TRIALS`` leader crashes with the *recorded* settings, and compare their statistics.
+
+    Yield checks of the mean and distribution of each time in TIMES, and of how often more than one term is needed.
+    """
     name = recorded.name
     results = simulate_leader_crashes(recorded.config, TRIALS, Streams(0).take(f"validate/{name}"))
     for metric, column in TIMES.items():

@@ -46,7 +46,10 @@ class LoggedTrial(Struct):
 
 
 def replay(trials: Sequence[LoggedTrial]) -> list[ConformanceCheck]:
-    """Check each rule in each trial, and the mean pause between unsuccessful campaigns per configuration."""
+    """Check the first campaign, the pauses between campaigns and election safety in the log of each trial.
+
+    Also check the mean pause between unsuccessful campaigns per configuration.
+    """
     checks: list[ConformanceCheck] = []
     pauses: dict[str, list[float]] = {}
     for trial in trials:

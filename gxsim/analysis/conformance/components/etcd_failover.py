@@ -138,7 +138,11 @@ def _check_all_trials(rows: Sequence[FailoverTrial]) -> list[ConformanceCheck]:
 
 
 def _check_summary(recorded: FailoverSummary) -> Iterator[ConformanceCheck]:
-    """Check a summary: the times to the first campaign and the new leader, single writes, and extra terms."""
+    """Simulate leader kills and compare them with the *recorded* summary.
+
+    Check the times to the first campaign and the new leader, each write without retry, and how often the election takes
+    more than one term.
+    """
     config = recorded.config
     name = config.label
     settings = settings_from_config(config)
@@ -162,7 +166,11 @@ def _check_summary(recorded: FailoverSummary) -> Iterator[ConformanceCheck]:
 
 
 def _check_trials(name: str, rows: Sequence[FailoverTrial]) -> Iterator[ConformanceCheck]:
-    """Check the trials of one configuration: three time distributions, each single write, and extra terms."""
+    """Simulate leader kills and compare them with the recorded trials of one configuration.
+
+    Check the times to the first campaign, the new leader and the first write, each write without retry, and how often
+    the election takes more than one term.
+    """
     first_row = rows[0]
     settings = EtcdSettings(
         members=first_row.members,

@@ -122,7 +122,10 @@ def _for_each_summary(
 def simulate_deaf_member(
     name: str, mode: DeafMode, settings: EtcdSettings, one_way_ms: float
 ) -> list[PartitionOutcome]:
-    """Simulate trials in which one member of the recorded cluster is deaf for a while and then recovers."""
+    """Simulate trials in which one etcd member receives no messages for a while and then recovers.
+
+    *mode* says whether it is the leader or a follower. *name* selects the random stream.
+    """
     config = PartitionConfig(
         scenario=mode,
         nodes=settings.members,
@@ -140,7 +143,10 @@ def simulate_deaf_member(
 
 
 def _check_deaf_summary(recorded: DeafSummary) -> Iterator[ConformanceCheck]:
-    """Check a summary: how often the returning member unseats the leader, the time to settle, and the terms gained."""
+    """Simulate a member that temporarily receives no messages, and compare with the *recorded* summary.
+
+    Check how often an election follows its recovery, the time until the last election, and the increase of the term.
+    """
     config, name = recorded.config, recorded.config.label
     trials = simulate_deaf_member(name, config.mode, settings_from_config(config), config.oneway_ms)
     unseated = np.array([outcome.elections_after_heal > 0 for outcome in trials])
@@ -153,7 +159,10 @@ def _check_deaf_summary(recorded: DeafSummary) -> Iterator[ConformanceCheck]:
 
 
 def _check_deaf_trials(name: str, rows: Sequence[DeafTrial]) -> Iterator[ConformanceCheck]:
-    """Check single trials: how often the returning member unseats the leader, the time to settle, and terms gained."""
+    """Simulate a member that temporarily receives no messages, and compare with the recorded trials in *rows*.
+
+    Check how often an election follows its recovery, the time until the last election, and the increase of the term.
+    """
     mode: DeafMode = "deaf_leader" if rows[0].deaf_member == "leader" else "deaf_follower"
     settings = replace(settings_from_name(name), members=rows[0].members, pre_vote=rows[0].prevote)
     trials = simulate_deaf_member(f"{name} trials", mode, settings, 0.0)

@@ -259,7 +259,11 @@ def _check_responses(trials: Sequence[TrialLog]) -> Iterator[ConformanceCheck]:
 
 
 def _leader_terms_seen_by(events: Sequence[OrdererEvent], orderer: int) -> LeaderTerms:
-    """Return the leader terms as *orderer* saw them: the old one until its first change, the new from its last."""
+    """Return the periods in which *orderer* knew a leader, according to its log *events*.
+
+    It follows the killed leader until its first logged leader change, and the new leader from the last one that names a
+    leader.
+    """
     changes = [event for event in events if event.orderer == orderer and event.event.startswith("leader_is_")]
     named = [event.t_ms / 1000 for event in changes if event.event != "leader_is_0"]
     first_s = changes[0].t_ms / 1000 if changes else np.inf

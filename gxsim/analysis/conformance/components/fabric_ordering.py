@@ -229,7 +229,10 @@ def _check_blocks(channel: str, rate: float, rows: Sequence[BlockRow]) -> Iterat
 
 
 def _lateness_ms(rules: BlockCutterRules, rate: float) -> float:
-    """Return the delay that the busy machine may add. It is smaller if blocks fill long before their timer."""
+    """Return the timing tolerance for delays on the busy recording machine.
+
+    It is smaller if blocks fill long before their batch timeout.
+    """
     return FULL_BLOCK_TOLERANCE_MS if rules.max_message_count < 0.5 * rate * rules.batch_timeout_s else NOISE_MS
 
 

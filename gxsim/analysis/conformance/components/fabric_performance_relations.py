@@ -196,7 +196,10 @@ RELATIONS: dict[str, Callable[[], Iterator[RelationValue]]] = {
 
 
 def check_relations() -> Iterator[ConformanceCheck]:
-    """Yield one check per relation. It agrees if all its values are within their tolerance."""
+    """Yield one check per published trend in RELATIONS, such as throughput by block size.
+
+    A check agrees if all its simulated values are within their tolerance.
+    """
     for name, values in RELATIONS.items():
         wrong = [str(value) for value in values() if not value.holds]
         yield ConformanceCheck(name=f"relation {name}", agreed=not wrong, detail="; ".join(wrong))

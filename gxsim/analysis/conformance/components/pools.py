@@ -53,11 +53,15 @@ class PoolRun(Struct):
 
 
 def replay(rows: Sequence[PoolRun]) -> list[ConformanceCheck]:
-    """Check the mean wait of each row with a known service against equally long runs from an empty pool."""
+    """Compare each row's mean wait for a pool connection with equally long simulations that start from an idle pool.
+
+    Rows whose service is not in SLEEPS are skipped.
+    """
     return [_check_mean_wait(row) for row in rows if row.service in SLEEPS]
 
 
 def _check_mean_wait(row: PoolRun) -> ConformanceCheck:
+    """Check that the recorded mean wait lies within the range of the simulated ones, widened by the tolerances."""
     waits_ms = _mean_waits_ms(row)
     low, high = float(waits_ms.min()) / TOLERANCE_FACTOR - FLOOR_MS, float(waits_ms.max()) * TOLERANCE_FACTOR + FLOOR_MS
     recorded = row.wait_mean_ms
@@ -111,7 +115,7 @@ def draw_stalls(rng: np.random.Generator, row: PoolRun) -> tuple[NDArray, NDArra
 
 
 def _mean_in_service(row: PoolRun) -> float:
-    """Return the mean number of visits in service."""
+    """Return the mean number of busy pool connections, by Little's law."""
     return min(row.offered_tps * row.service_mean_ms / 1000, row.pool)
 
 

@@ -214,6 +214,10 @@ def replay(recording: PartitionRecording) -> list[ConformanceCheck]:
 
 
 def _check_configuration(recorded: PartitionResults) -> Iterator[ConformanceCheck]:
+    """Simulate ``TRIALS`` network partitions with the *recorded* settings, and compare their statistics.
+
+    Yield a check for each proportion in SHARES, and for each mean in MEANS that both sides have.
+    """
     config, ticks = recorded.config, recorded.observed_after_heal_ticks
     rng = Streams(0).take(f"validate/{recorded.name}")
     trials = [simulate_partition(config, recorded.partition_ticks, ticks, rng) for _ in range(TRIALS)]

@@ -36,7 +36,7 @@ class LimitedRequest(Struct):
 
 
 def replay(rows: Sequence[LimitedRequest]) -> list[ConformanceCheck]:
-    """Check, in nginx's order, whether each request passes, its excess and its delay."""
+    """Replay *rows* through the ``limit_req`` model, and check each verdict, excess over the rate, and delay."""
     limit = LIMITS[rows[0].config]
     addresses = {ip: number for number, ip in enumerate(dict.fromkeys(row.ip for row in rows))}
     keys = np.array([addresses[row.ip] for row in rows])

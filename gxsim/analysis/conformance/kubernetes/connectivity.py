@@ -79,7 +79,7 @@ def _load_unvalidated(documents: Sequence[Document]) -> Cluster:
 
 
 def _ends_by_workload(cluster: Cluster, documents: Sequence[Document]) -> dict[str, list[NetworkPeer]]:
-    """Return the connection ends of each workload, by its name in the lists.
+    """Return the pods of each workload as NetworkPolicy peers, keyed by ``namespace/name[Kind]``.
 
     A pod is listed under its first owner, unless that is a Node.
     """

@@ -54,7 +54,7 @@ def replay(document: Object) -> list[ConformanceCheck]:
 
 
 def replay_fitted(document: Object) -> list[ConformanceCheck]:
-    """Replay *document* with all phases fitted, including kubelets, lost watches and controller starts."""
+    """Replay *document* like ``replay``, but also fit the timing of kubelets, watch retries and controller starts."""
     recording = FailureRecording(document)
     return _checks(recording, fit_all_phases(recording))
 
@@ -69,7 +69,11 @@ def _checks(recording: FailureRecording, comparisons: list[MilestoneComparison])
 
 
 def fit_strictly(recording: FailureRecording) -> tuple[FittedPhases, list[MilestoneComparison]]:
-    """Fit only the phases and races that the ``failures`` family allows. Return the best fit and its comparisons."""
+    """Find the timer offsets and race outcomes with which the simulation best matches *recording*.
+
+    Only the node monitor, pod GC and the order of simultaneous events are fitted, as the ``failures`` family requires.
+    Return the best fit and its comparisons.
+    """
     nodes = recorded_nodes(recording.run.summary)
     base = FittedPhases(raced=_raced_nodes(nodes), node_order=_node_order(nodes))
     return _fit_greedily(
@@ -78,7 +82,10 @@ def fit_strictly(recording: FailureRecording) -> tuple[FittedPhases, list[Milest
 
 
 def fit_all_phases(recording: FailureRecording) -> list[MilestoneComparison]:
-    """Fit all phases in turn, and return the comparisons. Keep the strict fit if that is no worse."""
+    """Extend ``fit_strictly`` to the timing of kubelets, watch retries and controller starts.
+
+    Return the comparisons of the extended fit, or those of the strict fit if that is no worse.
+    """
     nodes, pods = recorded_nodes(recording.run.summary), recording.run.summary.pods
     strict, comparisons = fit_strictly(recording)
     status_s, reconcile_s = _kubelet_phases(nodes, pods)
@@ -90,7 +97,11 @@ def fit_all_phases(recording: FailureRecording) -> list[MilestoneComparison]:
 def _fit_greedily(
     recording: FailureRecording, phases: FittedPhases, candidates: list[list[dict[str, Any]]]
 ) -> tuple[FittedPhases, list[MilestoneComparison]]:
-    """Improve *phases* greedily: from each list in *candidates*, apply the values that disagree least."""
+    """Improve *phases* by simulating alternative values, and return the best fit and its comparisons.
+
+    Each list in *candidates* holds alternative updates of the fields of *phases*. From each list in turn, the update
+    that most reduces the disagreements with *recording* is kept.
+    """
     best = list(_simulate_and_compare(recording, phases))
     for values in candidates:
         fixed = phases
@@ -105,7 +116,10 @@ def _fit_greedily(
 
 
 def _monitor_phases(recording: FailureRecording) -> list[dict[str, Any]]:
-    """Return the node monitor phases to try: near its observed passes, or its whole period after an API outage."""
+    """Return the offsets of the node monitor's timer to try.
+
+    They are near its recorded passes, or cover its whole period after an API server outage.
+    """
     passes_s = _observed_pass_times(recording)
     period_s = recording.control_plane.node_monitor_period_s
     if passes_s and "kube-apiserver" in _stopped_components(recording):
@@ -118,7 +132,11 @@ def _monitor_phases(recording: FailureRecording) -> list[dict[str, Any]]:
 
 
 def _centered_pass_starts(recording: FailureRecording) -> list[float]:
-    """Return, for each pass that marked a node and its pods, the start of a simulated pass with the same midpoint."""
+    """Estimate the start in seconds of each node monitor pass that set a node to Ready=Unknown.
+
+    A simulated pass that starts then has the same midpoint as the recorded one, which ends when the node's last pod is
+    marked not Ready.
+    """
     summary, middles_s = recording.run.summary, []
     marking_s = recording.control_plane.node_monitor_marking_s
     for node, milestones in recorded_nodes(summary).items():
@@ -130,7 +148,10 @@ def _centered_pass_starts(recording: FailureRecording) -> list[float]:
 
 
 def _pod_gc_phases(recording: FailureRecording) -> list[dict[str, Any]]:
-    """Return the pod GC phases to try. If a Node was deleted, also try both orders of quarantine and pass."""
+    """Return the offsets of pod GC's timer to try.
+
+    If a Node was deleted, try each with the node's quarantine ending before and after a simultaneous GC pass.
+    """
     failed = [pod for pod in recording.run.summary.pods if pod.phaseAtEnd == "Failed"]
     # a finalizer keeps some pods longer
     swept = [(pod.finished_ms or pod.gone_ms) / 1000 for pod in failed if pod.gone_ms]
@@ -141,7 +162,10 @@ def _pod_gc_phases(recording: FailureRecording) -> list[dict[str, Any]]:
 
 
 def _job_races(recording: FailureRecording) -> list[dict[str, Any]]:
-    """Return the reverse order of Job sync and pod exit to try, if a pod exited one batch period after deletion."""
+    """Return the option to let a pod exit before its Job syncs, or an empty list if the two never race.
+
+    They race if a pod exits one batch period of the Job controller after its deletion.
+    """
     stops_s = [
         (pod.finished_ms - pod.deletionTimestamp_ms) / 1000
         for pod in recording.run.summary.pods
@@ -188,7 +212,7 @@ def _stopped_components(recording: FailureRecording) -> set[str]:
 
 
 def _candidate_phases(times_s: list[float], delays_s: tuple[float, ...], period_s: float) -> list[float]:
-    """Return the distinct phases of a loop with *period_s* that acts each of *delays_s* before each of *times_s*."""
+    """Return the distinct offsets at which a timer with *period_s* fires one of *delays_s* before one of *times_s*."""
     return list(dict.fromkeys(round((time_s - delay_s) % period_s, 2) for delay_s in delays_s for time_s in times_s))
 
 
@@ -202,7 +226,7 @@ def _kubelet_phases(
 
 
 def _raced_nodes(nodes: Mapping[str, Milestones]) -> frozenset[str]:
-    """Return the nodes that got a NoExecute taint during a pass that marked nodes, and so raced with that pass."""
+    """Return the nodes that got the unreachable NoExecute taint during a node monitor pass that set Ready=Unknown."""
     marked_s = [time_s for milestones in nodes.values() for time_s in milestones.get(UNKNOWN, ())]
     return frozenset(
         node

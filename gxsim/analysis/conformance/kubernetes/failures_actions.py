@@ -246,6 +246,7 @@ def _rollout_undo(replay: ReplayContext, action: OperatorAction) -> None:
 
 
 def _delete(replay: ReplayContext, action: OperatorAction) -> None:
+    """Delete the pod, Node, PVC or workload that *action* names."""
     state = replay.sim.state
     if action.kind == "Pod":
         delete_pod(state, replay.pod(action.name), replay.now, action.gracePeriodSeconds)

@@ -184,6 +184,7 @@ class RecordedTieScheduler(Framework):
         return ([self.decide(pod)] for pod in pods)
 
     def decide(self, pod: int) -> Decision:
+        """Schedule *pod*, breaking a tie in favor of the node of a matching recorded pod, and remember that match."""
         decision = super().decide(pod)
         if not self._started:
             return decision
