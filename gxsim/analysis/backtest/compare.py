@@ -269,10 +269,10 @@ class _PodComparer:
 
     @cached_property
     def _swapped_pods(self) -> dict[int, int]:
-        """Pairs of pod rows in which the first pod got the outcome predicted for the second, an equivalent pod.
+        """A map from each mispredicted pod row to an equivalent pod for which its outcome was predicted.
 
-        A drain requests all evictions at once (evictPods in k8s.io/kubectl pkg/drain/drain.go), so it is random which
-        of them a PDB allows.
+        Equivalent pods share their PodSlot and node. A drain requests all evictions at once (evictPods in
+        k8s.io/kubectl pkg/drain/drain.go), so it is random which of them a PDB allows.
         """
         alike = defaultdict[tuple[PodSlot, str], list[int]](list)
         for row, pod in enumerate(self.pair.before.cluster.pods):
@@ -342,9 +342,10 @@ class _PodComparer:
     # ---- new pods -----------------------------------------------------------------------------------------------
 
     def _new_pod_rows(self, new: dict[PodSlot, list[int]]) -> Iterator[dict[str, Any]]:
-        """Yield the rows of the *new* pods, given by slot, and of predicted pods that are missing.
+        """Yield a table row for each new pod of the second snapshot, and for each predicted pod that is missing.
 
-        An exhausted quota admits only some replacements, at random, so the slots of its namespace are counted together.
+        *new* holds the indices of the new pods by workload and ordinal or node (PodSlot). An exhausted quota admits
+        only some replacements, at random, so the workloads of its namespace are counted together.
         """
         slots = dict.fromkeys([*new, *(slot for counts in self.predicted.new for slot in counts)])
         groups = defaultdict[str | PodSlot, list[PodSlot]](list)
@@ -381,12 +382,12 @@ class _PodComparer:
 
     @cached_property
     def _ended_slots(self) -> set[PodSlot]:
-        """The slots of pods that ended for a reason other than the node changes, and therefore get replacements."""
+        """The PodSlot of each pod that needs a replacement after a force deletion or a kubelet eviction."""
         return {self.pair.before.slot(row) for row in self.runs.ended}
 
     @cached_property
     def _deleted_counts(self) -> Counter[PodSlot]:
-        """The number of pods per slot that some run deletes."""
+        """The number of pods that at least one simulated run deletes, by PodSlot."""
         return Counter(self.pair.before.slot(row) for row in self.predicted.deleted_s)
 
     @cached_property
@@ -439,7 +440,10 @@ class _PodComparer:
         return f"{name} is a new node" if name and name not in self.pair.kept_nodes else ""
 
     def _describe_quota_race(self, members: Sequence[PodSlot], quota: str, count: int) -> str:
-        """Describe the random choice among the slots *members* if *quota* admits only *count* new pods. May be ""."""
+        """Explain that *quota* admits any *count* new pods of the workloads in *members*.
+
+        Return "" if there is no quota, or if all runs admit the same pods.
+        """
         varying = [slot for slot in members if len({counts[slot] for counts in self.predicted.new}) > 1]
         if not quota or not varying:
             return ""
@@ -447,7 +451,10 @@ class _PodComparer:
         return f"quota {quota} admits any {count} new pods of {names}"
 
     def _missing_slots(self, members: Sequence[PodSlot], new: dict[PodSlot, list[int]], count: int) -> list[PodSlot]:
-        """Pick the slots of *count* predicted pods that are absent, preferring slots that lack one in most runs."""
+        """Decide to which of the workloads *members* the *count* predicted but absent pods belong.
+
+        Return one entry per pod, preferring those whose actual *new* pods fall furthest short of the prediction.
+        """
         lacking = Counter[PodSlot]()
         for counts in self.predicted.new:
             for slot in members:
@@ -460,14 +467,17 @@ class _PodComparer:
         return missing
 
     def _predicted_status(self, slot: PodSlot) -> str:
-        """Return the predicted status of a new pod of *slot* once it has had time to start."""
+        """Return the predicted status of a replacement pod for *slot* once it has had time to start."""
         not_ready_reason = self.predicted.not_ready_reason(slot)
         if not_ready_reason == NO_NODE:
             return IS_PENDING
         return NOT_READY if not_ready_reason else IS_READY
 
     def _predicted_pod_row(self, row: int, randomness: str) -> dict[str, Any]:
-        """Build the row of a predicted new pod, checking that the scheduler could have chosen its node."""
+        """Build the table row of a predicted new pod, checking that the scheduler could have chosen its node.
+
+        *row* is its index in the second snapshot. *randomness* is the remark to show if it matches the prediction.
+        """
         pod, slot, choice = self.pair.after.cluster.pods[row], self.pair.slot_after(row), self.choices.get(row)
         actual = observed_state(pod)
         best = choice.best if choice else ()

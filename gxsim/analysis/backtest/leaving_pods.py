@@ -53,10 +53,10 @@ class PodDepartures:
                 self.state.delete(row)
 
     def create_intermediate_pods(self, later: Sequence[NodeChange]) -> list[tuple[int, int]]:
-        """Create the intermediate replacements that the second snapshot lacks, and return them as (row, node).
+        """Create the replacement pods that were displaced again before the second snapshot. Return them as (row, node).
 
-        They replace the pods that left in the last step. Each goes to the best of the nodes that the *later* changes
-        empty.
+        They replace the pods that left in the last ``advance_to``. The node of each is the best-scoring one among those
+        that the *later* changes empty. The pods are not bound yet.
         """
         emptied = {self.state.node_index[change.node]: change for change in later if change.what in EMPTYING_CHANGES}
         if not emptied:
@@ -74,7 +74,7 @@ class PodDepartures:
         return new
 
     def _unreplaced_pods(self, until_unix_s: float) -> list[int]:
-        """Return the pods that left in the last step and have no replacement from before *until_unix_s*."""
+        """Return the pod rows that left in the last ``advance_to`` and got no replacement before *until_unix_s*."""
         gone = defaultdict[WorkloadKey, list[int]](list)
         for row in self._left:
             kind, name = pod_slot(self.state, int(self.state.pod_owner[row]), self.state.pod_key(row), "").key

@@ -79,7 +79,7 @@ def check_placements(runs: ChangeSimulator) -> dict[int, PlacementVerdict]:
 def _check_variant(
     runs: ChangeSimulator, pods: Sequence[int], deleted: Sequence[int], pressured: Sequence[str]
 ) -> dict[int, PlacementVerdict]:
-    """Replay the scheduling of the new *pods* in one variant, and return the verdict on each.
+    """Replay the scheduling of the new *pods* under one set of assumptions, and return the verdicts by pod index.
 
     The first snapshot's pods *deleted* are removed first, and the nodes *pressured* get the DiskPressure taint.
     """
@@ -137,7 +137,7 @@ def _scheduling_time(runs: ChangeSimulator, pod: int) -> tuple[float, bool]:
 
 
 def _is_visible(runs: ChangeSimulator, change: NodeChange, burst: Sequence[int]) -> bool:
-    """Return True if the scheduler knew of *change* when it placed the pods of *burst*."""
+    """Return True if the scheduler knew of *change* when it placed *burst*, a group of pods scheduled together."""
     if change.what == UNCORDONED:
         return any(_node_name(runs, pod) == change.node for pod in burst)
     return (change.since_unix_s or 0.0) <= _scheduling_time(runs, burst[-1])[0] + TIMESTAMP_RESOLUTION_S

@@ -117,7 +117,7 @@ class PredictedPods:
     blocked_by_pdb: set[str] = field(default_factory=set)
 
     def not_ready_reason(self, slot: PodSlot) -> str:
-        """Return why the new pods of *slot* are not Ready, or "" if one is Ready in any run."""
+        """Return why the replacement pods for *slot* are not Ready, or "" if one is Ready in any run."""
         reasons = self.not_ready_reasons.get(slot, [""])
         return reasons[0] if all(reasons) else ""
 
@@ -200,11 +200,14 @@ class ChangeSimulator:
 
     @cached_property
     def second_snapshot_s(self) -> float:
-        """The simulated time from the alignment point until the second snapshot."""
+        """The simulated time from the first node change that moves pods until the second snapshot."""
         return self.elapsed_s(self.pair.after.taken_unix_s)
 
     def elapsed_s(self, unix_s: float) -> float:
-        """Convert *unix_s* to simulated time since the alignment point, with long idle periods shortened."""
+        """Convert *unix_s* to simulated seconds since the first node change that moves pods.
+
+        Long idle periods are shortened.
+        """
         if unix_s <= self.since_unix_s:
             return unix_s - self.since_unix_s
         times = [change.since_unix_s or 0.0 for change in self.changes]
@@ -243,7 +246,11 @@ class ChangeSimulator:
         return result
 
     def simulate(self, seed: int, until_s: float) -> tuple[Timeline, float]:
-        """Simulate one run until *until_s*. Return its Timeline and the time of the alignment point in it."""
+        """Simulate one run until *until_s*.
+
+        Return its Timeline, and the run time at which the first node change that moves pods becomes visible (0 if there
+        is none).
+        """
         get_graph(self.start.state, self.start.case.model)  # builds the cached graph once for all seeds
         start = self.start.with_seed(seed)
         run = create_simulation(start, start.state.copy(), Streams(seed), [*self._faults()])
@@ -285,7 +292,10 @@ class ChangeSimulator:
         return max(BEGIN_S, self.begin_s + noticed_s + self.elapsed_s(unix_s))
 
     def _visible_time_s(self, timeline: Timeline, change: NodeChange) -> float:
-        """Return the run time at which *change* becomes visible, by the sign that dates it in the snapshot."""
+        """Return the run time at which the cluster first shows *change*, or its start if it never does.
+
+        A failure or recovery shows in the node's Ready condition, and any other change in its first terminating pod.
+        """
         node, acts_s = timeline.state.node_index[change.node], self._begin_time_s(change)
         if change.what in (LOST, UNREADY, BACK):
             times_s, conditions = timeline.changes("node_ready").for_row(node)
@@ -304,7 +314,10 @@ class ChangeSimulator:
         return [first_s, *between.tolist()]
 
     def _record_deletion_times(self, result: PredictedPods, timeline: Timeline, aligned_s: float) -> None:
-        """Widen ``result.deleted_s`` by the pod deletion times of one run."""
+        """Widen each pod's range of deletion times in ``result.deleted_s`` to include those of one run.
+
+        Times count from when the change of the pod's node became visible, or else from *aligned_s*.
+        """
         changes, pods = timeline.changes("pod_terminating"), self.pair.before.cluster.pods
         changed_s = {
             node: self._visible_time_s(timeline, change) for node, change in self._first_change_by_node.items()

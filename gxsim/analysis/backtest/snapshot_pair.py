@@ -42,9 +42,9 @@ class PodSlot(NamedTuple):
 
 
 def pod_slot(state: ClusterState, owner: int, pod_key: str, node_name: str) -> PodSlot:
-    """Return the slot of the pod *pod_key* (``namespace/name``) with the controller row *owner*.
+    """Return the identity that a pod shares with its replacement: its workload, plus its ordinal or DaemonSet node.
 
-    A bare pod has a slot of its own.
+    *pod_key* is ``namespace/name``, and *owner* is the row of its controller. A bare pod is identified by its own key.
     """
     root = top_owner(state, owner)
     if root == NO_OWNER:
@@ -86,7 +86,7 @@ class LoadedSnapshot:
         return taken_unix_s(self.case)
 
     def slot(self, row: int) -> PodSlot:
-        """Return the slot of the pod with the index *row*."""
+        """Return the identity that the pod with the index *row* shares with its replacement (see ``pod_slot``)."""
         pod = self.cluster.pods[row]
         return pod_slot(self.state, self.owners[row], pod.key, pod.node_name)
 
@@ -183,7 +183,7 @@ class SnapshotPair:
         return sorted(new, key=lambda row: (pods[row].created_unix_s or 0.0, row))
 
     def slot_after(self, row: int) -> PodSlot:
-        """Return the slot of the pod with the index *row* in the second snapshot."""
+        """Return the identity that the second snapshot's pod *row* shares with the pod that it replaces."""
         return self.after.slot(row)
 
     def _counterpart(self, snapshot: LoadedSnapshot, owner: Owner) -> Owner | None:
