@@ -62,6 +62,7 @@ def next_command(answer: Answer, input_options: Sequence[str]) -> str:
 
 
 def _table(grid: Grid, screen: Screen, max_lines: int | None) -> list[Line]:
+    """Lay out *grid* for *screen*. Rows beyond *max_lines* lines are replaced by their count."""
     header, rows, hidden = lay_out(grid, screen.width, wide=screen.wide)
     shown = len(rows)
     if max_lines is not None and len(header) + sum(map(len, rows)) > max_lines:
@@ -86,6 +87,7 @@ def _titled_table(grid: Grid, screen: Screen) -> list[Line]:
 
 
 def _closing(answer: Answer, screen: Screen) -> Iterator[Line]:
+    """Yield the lines below the table: facts, fixes, the next command and caveats."""
     for fact in answer.facts:
         yield from _paragraph(fact, screen.width)
     fixes = answer.fixes if screen.verbose else answer.fixes[:MAX_FIXES]

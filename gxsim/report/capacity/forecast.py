@@ -98,6 +98,7 @@ def quantiles(values: NDArray) -> list[float]:
 
 
 def _urgency(levels: Forecast, index: int) -> tuple[float, ...]:
+    """Return a sort key for row *index*: the days until its usage alert, then the fullest first. NaN sorts last."""
     order = [*levels.dates[0, index], -float(levels.levels_bytes[index, -1, 1] / levels.rows[index].size_bytes)]
     return tuple(np.nan_to_num(order, nan=np.inf, posinf=np.inf))
 
@@ -113,6 +114,7 @@ def _dates_cell(days: NDArray, start: date | None) -> Cell:
 
 
 def _levels_grid(levels: Forecast, groups: Sequence[list[int]], start: date | None, *, name: str, title: str) -> Grid:
+    """Tabulate the size, growth and fill dates of disks or volumes, with one row per group of row indexes."""
     growth_bytes, rows = levels.first_month_bytes(), []
     for group in groups:
         index = group[0]
@@ -192,6 +194,7 @@ def _outages_grid(result: StorageForecast) -> Grid:
 
 
 def _standby_grid(standbys: Sequence[LostStandby], start: date | None) -> Grid:
+    """Tabulate when retained WAL fills the PVC and disk of each primary if its standby fails today."""
     rows = tuple(
         row(
             standby.workload,
@@ -230,6 +233,7 @@ def traffic_growth_grid(couplings: Sequence[TrafficGrowth], *, from_traffic: boo
 
 
 def _moves_grid(moves: Sequence[VolumeMove]) -> Grid:
+    """Tabulate the downtime of copying each volume that cannot be expanded to a larger one."""
     groups = defaultdict(list)
     for move in moves:
         groups[str(move.level_bytes), move.restart_s].append(move)
@@ -251,6 +255,7 @@ def _time_range(times_s: tuple[float, float]) -> str:
 
 
 def _recovery_grid(exposures: Sequence[Exposure], without_store: Sequence[str]) -> Grid:
+    """Tabulate RPO and RTO by kind of storage failure. The workloads *without_store* are shown as unknown."""
     examples: dict[tuple[str, str], str] = {}  # a store with a pattern covers several workloads alike
     rows = []
     for exposure in exposures:
@@ -295,6 +300,7 @@ def _median_and_p90(times_s: NDArray) -> str:
 
 
 def _second_failure_grid(failures: Sequence[DoubleDiskFailure], pairs_left_out: int) -> Grid:
+    """Tabulate what is lost if a second node's disk fails while the first is being restored."""
     rows = tuple(
         row(
             f"{failure.first}, {failure.second}",
@@ -324,6 +330,7 @@ def _data_loss_cell(workloads: Sequence[str], failure: DoubleDiskFailure) -> Cel
 
 
 def _statements_grid(findings: Sequence[StatementCheck]) -> Grid:
+    """Compare the documented storage values with those derived from the Model."""
     rows = tuple(
         row(
             finding.statement.text,

@@ -38,6 +38,7 @@ def _disk(disk: Disk) -> dict[str, Any]:
 
 
 def _levels(levels: Forecast, index: int) -> dict[str, Any]:
+    """Return the forecast usage of row *index* and the days until it alerts and is full, for JSON."""
     return {
         **_disk(levels.rows[index]),
         "shown_days": levels.shown_days,
@@ -49,6 +50,7 @@ def _levels(levels: Forecast, index: int) -> dict[str, Any]:
 
 
 def _purchase(purchase: Purchase) -> dict[str, Any]:
+    """Return the size that a disk or PVC needs and the deadline for resizing it, for JSON."""
     return {
         **_disk(purchase.row),
         "by_days": purchase.by_days,
@@ -63,6 +65,7 @@ def _statement(finding: StatementCheck) -> dict[str, Any]:
 
 
 def _exposure(exposure: Exposure) -> dict[str, Any]:
+    """Return a workload's data loss and recovery time after one kind of storage failure, for JSON."""
     return {
         "workload": f"{exposure.namespace}/{exposure.workload}",
         "variant": exposure.store.name,

@@ -98,6 +98,7 @@ def answer_figure(forecast: Forecast, paper: Paper, title: str, start: date | No
 
 
 def _panels(forecast: Forecast) -> list[tuple[int, str]]:
+    """Return the forecast row and title of each disk and volume to draw. Raises ScenarioError without rows."""
     if not forecast.rows:
         raise ScenarioError("plot", "there is no disk usage to draw; add growth to a Model")
     nodes = [i for i, row in enumerate(forecast.rows) if row.kind == "node"]
@@ -127,6 +128,7 @@ def _urgency(forecast: Forecast, i: int) -> list[float]:
 def _fan(
     axes: "Axes", forecast: Forecast, row: int, title: str, start: date | None, *, size_pt: float = 8, ticks: int = 4
 ) -> None:
+    """Plot the median usage of forecast *row* in its p10 to p90 band, with lines at its size and alert level."""
     days, levels = forecast.shown_days, forecast.levels_bytes[row]
     size = forecast.rows[row].size_bytes
     filled = float(np.max(np.nan_to_num(levels[:, 2])))

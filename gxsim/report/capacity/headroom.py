@@ -71,7 +71,7 @@ def free_capacity_grid(result: Headroom) -> Grid:
 
 
 def situations_grid(result: Headroom) -> Grid:
-    """Tabulate the copies that fit in each situation, by each measure that is known."""
+    """Tabulate how many more copies fit now, at peak and with nodes down, by requests, usage, limits and so on."""
     fits = {(fit["situation"], fit["counting"]): fit for fit in result.fits.typed_rows()}
     measures = {
         measure: title

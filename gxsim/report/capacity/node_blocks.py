@@ -87,6 +87,7 @@ def nodes_picture(sides: Sequence[Contents], paper: Paper, title: str = "", *, a
 
 
 def _summary(node: NodeContents) -> object:
+    """Return a value that is equal for nodes with the same capacity, condition and pods."""
     return node.offered, node.condition, sorted(node.blocks)
 
 
@@ -209,7 +210,10 @@ def _draw_node(sheet: Sheet, box: Box, node: NodeContents, style: _Style, *, lab
 
 
 def _draw_bar(sheet: Sheet, bar: Box, blocks: Sequence[Block], style: _Style, *, resource: int, scale: float) -> None:
-    """Draw the pods in the order of the legend, moved pods last, and number each namespace."""
+    """Draw the pods in the order of the legend, moved pods last, and number each namespace.
+
+    *resource* is the index of CPU or memory in a pod's requests. *scale* is in pixels per unit of it.
+    """
     x, order = bar.left, {name: place for place, name in enumerate(style.keys)}
     signed = ""
     for block in sorted(blocks, key=lambda b: (b.has_arrived, order.get(b.namespace, len(order)), -b.requests[0])):

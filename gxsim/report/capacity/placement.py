@@ -101,6 +101,10 @@ def change_tone(improvement: float) -> Tone:
 
 
 def _share(node: Row, side: str, amount: str) -> str | None:
+    """Format the requests of *node* as a percentage of allocatable, or return None if nothing is allocatable.
+
+    *side* and *amount* are the prefix and suffix of the columns to read.
+    """
     requested, allocatable = node[f"{side}_requests_{amount}"], node[f"{side}_allocatable_{amount}"]
     return f"{requested / allocatable:.0%}" if allocatable else None
 

@@ -35,7 +35,7 @@ def limit_label(limit: SizeLimit) -> str:
 
 
 def resilience_grid(result: Sizing) -> Grid:
-    """Tabulate the nodes and the cost of each level."""
+    """Tabulate the nodes and the cost needed to survive each kind of node or zone failure."""
     assert result.resilience is not None
     rows = []
     for level in result.resilience.rows():
@@ -66,7 +66,10 @@ def resilience_grid(result: Sizing) -> Grid:
 
 
 def resilience_picture(result: Sizing, paper: Paper) -> Picture:
-    """Draw a bar per level: its price if known, otherwise its nodes. Raises ScenarioError without the levels."""
+    """Draw the price, or else the node count, needed to survive each kind of failure.
+
+    Raises ScenarioError if *result* has no resilience comparison.
+    """
     if result.resilience is None:
         raise ScenarioError("plot", "the figure shows the resilience table; pass resilience=True")
     levels = list(result.resilience.rows())
@@ -98,6 +101,7 @@ def _cost_change(level: Level) -> str:
 
 
 def _plan(result: Sizing, level: Level) -> str:
+    """Say which nodes to add or remove to survive the failure in the row *level*."""
     if level["nodes_added"] > 0:
         return f"add {level['mix']}" if result.present else str(level["mix"])
     nodes = [node["shape"] for node in result.levels[level["survive"]].rows_of(REMOVED)]
@@ -105,6 +109,7 @@ def _plan(result: Sizing, level: Level) -> str:
 
 
 def _why_unreachable(result: Sizing, level: Level) -> str:
+    """Say why no set of nodes was found that survives the failure in the row *level*."""
     sizing = result.levels.get(level["survive"])
     if sizing is None or (shortage := sizing.shortage) is None:
         return str(level["why_not"])

@@ -81,6 +81,7 @@ def effects_grid(difference: Difference) -> Grid:
 
 
 def _effects(difference: Difference) -> Iterator[tuple[str, str, str]]:
+    """Yield (object, effect, detail) for each rejection, outage or other disruption that the change meets."""
     for update in difference.refused_updates.rows():
         yield update["object"], "update rejected" if update["exists"] else "creation rejected", update["why"]
     for outage in difference.interrupted_services.rows():
@@ -131,7 +132,7 @@ def _value_cell(value: float | None, before: float | None, better: str) -> Cell:
 
 
 def steps_grid(result: WhatIf) -> Grid:
-    """Tabulate what each of the changes moves."""
+    """Tabulate how many pods each change moves, creates, deletes and leaves Pending."""
     rows = tuple(
         row(
             f"{number}. {step['change']}",
@@ -166,6 +167,7 @@ def _can_empty_cell(node: Mapping[str, Any]) -> Cell:
 
 
 def _obstacles(node: Mapping[str, Any]) -> Iterator[str]:
+    """Yield a phrase for each obstacle to emptying or scaling down *node*."""
     yield from (f"{node[name]} {label}" for name, label in EMPTYING_OBSTACLES.items() if node[name])
     if node["out_of_memory"]:
         yield f"{node['out_of_memory']} would run out of memory"

@@ -78,7 +78,7 @@ def row_height(sheet: Sheet, height: float, count: int) -> float:
 
 
 def draw_rows(sheet: Sheet, rows: Sequence[BarRow], scale: Callable[[float], Scale]) -> None:
-    """Draw *rows* and their legend. *scale* returns the axis for the longest bar."""
+    """Draw *rows* as a horizontal bar chart with a legend. *scale* builds the axis from the largest bar end."""
     sheet.legend([*dict.fromkeys(bar.key for row in rows for bar in row.bars if bar.end > bar.start)])
     gaps = 6 * sum(row.begins_group for row in rows)
     if (count := rows_that_fit(sheet, len(rows), reserved=gaps)) < len(rows):

@@ -64,6 +64,7 @@ def junit(suite: str, findings: Sequence[MetricComparison]) -> str:
 
 
 def _check(finding: MetricComparison) -> JUnitCase:
+    """Convert the comparison of one metric to a JUnit test case."""
     if not has_failure([finding]):
         return JUnitCase(finding.case, finding.figure)
     return JUnitCase(finding.case, finding.figure, failure=describe_failure(finding), detail=finding.detail)

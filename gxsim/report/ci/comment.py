@@ -34,6 +34,7 @@ def format_comment(answer: Answer, namespace: str = "") -> str:
 
 
 def _table_blocks(answer: Answer, max_length: int) -> list[str]:
+    """Return the main table as Markdown blocks. Rows beyond *max_length* characters give way to a notice."""
     if answer.table is None or not answer.table.rows:
         return []
     table = table_markdown(answer.table)

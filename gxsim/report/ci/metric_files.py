@@ -7,9 +7,10 @@ from gxsim.analysis.review.bench import QUORUM, CaseMeasurement, direction_and_t
 
 
 def benchmark_json(measured: Sequence[CaseMeasurement], better: str) -> str:
-    """Return the metrics that are *better* lower, or higher, for customSmallerIsBetter or customBiggerIsBetter.
+    """Return JSON for github-action-benchmark with the metrics that improve in the direction *better*.
 
-    Source: extractCustomBenchmarkResult in src/extract.ts of https://github.com/benchmark-action/github-action-benchmark.
+    Lower is for customSmallerIsBetter, and higher for customBiggerIsBetter. Source: extractCustomBenchmarkResult in
+    src/extract.ts of https://github.com/benchmark-action/github-action-benchmark.
     """
     entries = [
         {"name": f"{case.name}: {figure}", "unit": _unit(figure), "value": value, "extra": title}

@@ -97,6 +97,7 @@ def _main_grid(gains: Sequence[Row]) -> Grid:
 
 
 def _benefit(gain: Row) -> str:
+    """Format what a change achieves: a monthly saving, more headroom, or the downtime before and after."""
     if gain["goal"] == PRICE:
         return (
             "saving unknown" if gain["saved_per_month"] is None else f"saves {_monthly(gain['saved_per_month'], gain)}"

@@ -82,6 +82,7 @@ def alerts_checks(result: Alerting) -> list[JUnitCase]:
 
 
 def _expectations(result: Alerting) -> Iterator[Statement]:
+    """Yield a verdict and a sentence on the failed expectations, if there are any."""
     if failed := [outcome for outcome in result.verdicts if not outcome.holds]:
         first = f"{failed[0].expectation.text} (observed: {failed[0].observed_text})"
         total = f"{len(failed)} of {counted(len(result.verdicts), 'expectation')}"
@@ -111,7 +112,7 @@ def _missing_prometheus(result: Alerting) -> Iterator[Statement]:
 
 
 def _coverage(result: Alerting, failures: Sequence[Row]) -> Iterator[Statement]:
-    """Yield how many *failures* are reported, and the reason for the worst miss."""
+    """Yield sentences with verdicts on how many *failures* notify someone, and why the worst one does not."""
     if not failures:
         return
     worst = max(failures, key=lambda failure: (judge_failure(failure), len(failure["services"])))
@@ -169,6 +170,7 @@ def _no_failures(result: Alerting) -> Statement:
 
 
 def _side_findings(result: Alerting) -> Iterator[Statement]:
+    """Yield sentences with verdicts on denied connections, faulty alerts and rules, and passed expectations."""
     if result.refused_connections is not None and (denied := sum(result.refused_connections.columns["is_certain"])):
         yield Verdict.WARNING, f"NetworkPolicies deny {counted(denied, 'monitoring connection')}."
     if noisy := _rules_with(result, WITHOUT_NEED):

@@ -49,7 +49,7 @@ def audit_answer(result: Audit, arguments: Sequence[str] | None = None) -> Answe
 
 
 def _worst_verdict(claim: Row) -> str:
-    """Combine the model with the record. As for the exit code, the record counts only where it contradicts."""
+    """Return the verdict on *claim*. As for the exit code, the recorded cluster counts only if it contradicts."""
     return CONTRADICTED if claim["record_verdict"] == CONTRADICTED else claim["verdict"]
 
 
@@ -151,7 +151,7 @@ def _assertions_by_id(result: Audit) -> dict[str, list[Row]]:
 
 
 def _assertions(result: Audit, claims: Sequence[Row]) -> Iterator[tuple[Row, Row]]:
-    """Pair each assertion with its statement. In a long audit, the statement stands for all its assertions."""
+    """Yield (claim, assertion) pairs. Above ``MAX_DETAILED`` claims, each is its own single assertion."""
     if len(claims) > MAX_DETAILED:
         return ((claim, {**claim, "part": "", "read_from": ""}) for claim in claims)
     by_id = _assertions_by_id(result)

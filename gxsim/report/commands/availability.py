@@ -139,13 +139,13 @@ def _headline(result: Availability) -> str:
 
 
 def _count_subjects(keys: Collection[str]) -> str:
-    """Count subjects by kind: ``4 paths and 2 Services``."""
+    """Count the Services, request paths and other objects in *keys* by kind: ``4 paths and 2 Services``."""
     counts = {kind: sum(key.startswith(f"{kind} ") for key in keys) for kind in SUBJECT_KINDS.values()}
     return listed([counted(count, NOUNS.get(kind, kind)) for kind, count in counts.items() if count], len(counts))
 
 
 def _subjects_table(result: Availability) -> Grid:
-    """Group the subjects that have the same main cause and a similar availability, worst first."""
+    """Tabulate the availability of Services and paths, worst first. Similar ones with one main cause share a row."""
     subjects = [subject for subject in result.availability.rows() if subject["kind"] != PRODUCT]
     main_causes = {_name(cut_set): _short_cause(cut_set) for cut_set in _top_of_each(result.cut_sets.rows(), 1)}
     groups = defaultdict[tuple[str, int], list[Row]](list)
@@ -216,6 +216,7 @@ def _facts(result: Availability) -> Iterator[str]:
 
 
 def _node_parts(result: Availability) -> set[str]:
+    """Return the name of each node as a fault tree component, such as ``node worker-1``."""
     return {f"node {node.name}" for node in result.case.cluster.nodes}
 
 
@@ -227,6 +228,7 @@ def _control_plane_cut_set(result: Availability) -> Row | None:
 
 
 def _manual_recoveries(result: Availability) -> list[str]:
+    """List the workloads that do not recover by themselves from a node failure."""
     nodes = _node_parts(result)
     rows = (recovery for recovery in result.recovery_times.rows() if recovery["slowest_part"] in nodes)
     return list(dict.fromkeys(recovery["workload"] for recovery in rows if recovery["back"] == NOT_BY_ITSELF))
@@ -243,6 +245,7 @@ def _fixes(result: Availability) -> Iterator[Fix]:
 
 
 def _saving_fixes(result: Availability) -> Iterator[Fix]:
+    """Yield fixes for the component whose removal as a dependency saves the most downtime, if it saves enough."""
     fix = next(result.fix_first.rows(), None)
     if fix is None or fix["gain_minutes"] < MIN_SAVING_MINUTES:
         return
@@ -290,6 +293,7 @@ def _sentence(clause: str) -> str:
 
 
 def _top_of_each(rows: Iterable[Row], count: int) -> Iterator[Row]:
+    """Yield the first *count* rows about each Service or other object. Its rows must be adjacent."""
     for _, of_subject in groupby(rows, key=itemgetter("kind", "subject")):
         yield from islice(of_subject, count)
 
@@ -365,6 +369,7 @@ def _causes_grid(result: Availability) -> Grid:
 
 
 def _importance_grid(result: Availability) -> Grid:
+    """Tabulate the Birnbaum and Fussell-Vesely importance of components for the overall availability."""
     return Grid(
         name=IMPORTANCE.name,
         title="Overall importance of components",

@@ -75,6 +75,7 @@ def _dangling_bindings(access: CanIResult) -> Iterator[str]:
 
 
 def _decide(access: CanIResult, answer: Answer) -> Answer:
+    """Return *answer* with the verdict on the request, and the rules that allow it or come closest."""
     verdict, word = DECISIONS[access.allowed]
     request = _format_request(access, "in all namespaces")
     answer = replace(answer, verdict=verdict, status=word.upper())
@@ -94,6 +95,7 @@ def _decide(access: CanIResult, answer: Answer) -> Answer:
 
 
 def _list_subjects(access: CanIResult, answer: Answer) -> Answer:
+    """Return *answer* with the RBAC subjects that can make the request."""
     grants = sorted(access.grants.typed_rows(), key=lambda grant: grant["built_in"])
     subjects = {(grant["subject_kind"], grant["subject"]) for grant in grants}
     custom = [grant for grant in grants if not grant["built_in"]]
@@ -117,6 +119,7 @@ def _list_subjects(access: CanIResult, answer: Answer) -> Answer:
 
 
 def _list_permissions(access: CanIResult, answer: Answer) -> Answer:
+    """Return *answer* with the RBAC rules of the subject, except built-in ones."""
     if MASTERS in access.groups:
         return replace(answer, headline=f"{access.subject} can do everything, as a member of {MASTERS}.")
     custom = [grant for grant in access.grants.typed_rows() if not grant["built_in"]]
@@ -132,6 +135,7 @@ def _list_permissions(access: CanIResult, answer: Answer) -> Answer:
 
 
 def _format_request(access: CanIResult, without_namespace: str) -> str:
+    """Format the request as in ``get pods in shop``. *without_namespace* ends it if no namespace was given."""
     request = access.request
     assert request is not None
     resource = f"{request.resource}.{request.group}" if request.group else request.resource

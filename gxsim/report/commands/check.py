@@ -123,7 +123,10 @@ def _group_by_root_cause(findings: Sequence[Finding]) -> list[Group]:
 
 
 def _group_by_problem(causes: Sequence[Group]) -> list[Group]:
-    """Merge the causes that read alike. Of each cause, only objects with its leading problem are named."""
+    """Merge the groups of findings in *causes* whose first findings share severity, rule and problem text.
+
+    Each group contributes only the findings that have the rule of its first one.
+    """
     groups = defaultdict[Hashable, Group](list)
     for cause in causes:
         first = cause[0]

@@ -139,10 +139,12 @@ def _fixes(findings: Sequence[Finding]) -> list[Fix]:
 
 
 def _edits_first(findings: Sequence[Finding]) -> list[Finding]:
+    """Sort the findings of the rule ``replicas`` before the others."""
     return sorted(findings, key=lambda finding: finding.rule != "replicas")
 
 
 def _plan(review: DiffResult) -> str:
+    """Count the objects to add, change and remove, the findings, and the expectations that hold, as sentences."""
     counts = Counter(change.action for change in review.object_changes)
     sentences = []
     if counts:
@@ -185,6 +187,7 @@ def _concerns_rollout(finding: Finding) -> bool:
 
 
 def _side_effects(review: DiffResult) -> str:
+    """Say how many connections the change opens and closes, and what it improves."""
     pairs = Counter[str]()
     for change in review.connection_changes.rows():
         pairs[change["change"]] += change["pairs"]

@@ -97,6 +97,7 @@ def _answer(
     with_fixes: bool,
     **fields: Any,
 ) -> Answer:
+    """Build the Answer for a drain or an upgrade. *fields* are further fields of it, such as the headline."""
     advice = plan.advice if with_fixes else {}
     down = [impact.name for impact in impacts if impact.verdict is Verdict.PERMANENT_OUTAGE]
     endpoints = {pod for service in down for pod in plan.affected_pods.endpoints.get(service, ())}
@@ -138,7 +139,7 @@ def _fixes(plan: Plan, impacts: Sequence[DrainImpact], simulated: Sequence[Fix])
 
 
 def _outcome(plan: Plan, impacts: Sequence[DrainImpact], namespace: str) -> str:
-    """Return the predicate of the headline."""
+    """Return the end of the headline, such as "times out" or "takes ~2m; no Service goes down"."""
     harm = _worst_harm(impacts, f" in {namespace}" if namespace else "")
     if plan.done_runs < plan.runs:
         return f"{_blockage(plan)} and {harm}" if harm else _blockage(plan)
@@ -149,6 +150,7 @@ def _outcome(plan: Plan, impacts: Sequence[DrainImpact], namespace: str) -> str:
 
 
 def _blockage(plan: Plan) -> str:
+    """Say why or how often *plan* does not finish, as a phrase such as "is blocked in 2 of 5 runs"."""
     if plan.done_runs:
         return f"is blocked in {plan.runs - plan.done_runs} of {plan.runs} runs"
     causes = {obstacle["cause"] for obstacle in plan.obstacles.rows() if obstacle["blocks"]}
@@ -158,6 +160,11 @@ def _blockage(plan: Plan) -> str:
 
 
 def _worst_harm(impacts: Sequence[DrainImpact], where: str) -> str:
+    """Describe the worst of *impacts*, as in "takes down 2 Services", or return "" if none is harmful.
+
+    *where* follows a count of Services, and is " in NAMESPACE" or empty.
+    """
+
     def names(kind: ImpactKind, *verdicts: Verdict) -> list[str]:
         matches = (impact for impact in impacts if impact.kind is kind and impact.verdict in verdicts)
         return list(dict.fromkeys(impact.name for impact in matches))
@@ -216,6 +223,7 @@ def _drain_facts(plan: DrainPlan, impacts: Sequence[DrainImpact]) -> Iterator[st
 
 
 def _upgrade_course(plan: UpgradePlan) -> Iterator[str]:
+    """Yield sentences on the nodes at which the upgrade stops, and on how long it takes."""
     nodes = [node for node in plan.nodes.rows() if node["outcome"] != NOT_READY]
     stops = [node for node in nodes if node["blocked"] or node["ends_s"] is None]
     if stops:
@@ -242,6 +250,7 @@ def _quorum_summary(plan: UpgradePlan) -> str:
 
 
 def _remedies(impacts: Iterable[DrainImpact]) -> Iterator[Fix]:
+    """Yield one fix per distinct remedy of the harmful *impacts*."""
     workloads = defaultdict(list)
     for impact in impacts:
         if impact.remedy and impact.remedy not in NO_ACTION and impact.verdict is not Verdict.OK:

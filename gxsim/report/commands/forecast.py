@@ -100,6 +100,7 @@ def _storage_answer(result: StorageForecast, start: date | None) -> Answer:
 
 
 def _has_date(levels: Forecast, index: int) -> bool:
+    """Return True if row *index* is of a kind that is reported and its median day of filling up is known."""
     return levels.rows[index].kind in NOUNS and not np.isnan(levels.dates[FULL, index, P50])
 
 
@@ -150,6 +151,7 @@ def _fill_grid(result: StorageForecast, start: date | None) -> Grid:
 
 
 def _impact(result: StorageForecast, index: int) -> Cell:
+    """Say what happens when the disk or volume in row *index* is full."""
     disk = result.levels.rows[index]
     if not has_hard_limit(disk):
         return Cell("not enforced", "quiet")
@@ -218,10 +220,12 @@ def _storage_caveats(result: StorageForecast, filling: list[int]) -> Iterator[st
 
 
 def _first_month(growth: PodGrowthForecast) -> int | None:
+    """Return the first month with a capacity shortage in any situation, or None."""
     return min((shortage.month for shortage in growth.shortages.values() if shortage.month is not None), default=None)
 
 
 def _month_of_interest(growth: PodGrowthForecast) -> int:
+    """Return the month to size the cluster for: the first shortage with all nodes up, or else the horizon."""
     month = growth.shortages[NOW].month
     return growth.months if month is None else max(month, 1)
 

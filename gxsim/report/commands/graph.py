@@ -68,6 +68,7 @@ def graph_headline(result: GraphAnswer) -> str:
 
 
 def _denied(result: GraphAnswer, edges: Sequence[Dependency]) -> list[Dependency]:
+    """Return the *edges* that a NetworkPolicy certainly denies."""
     return [
         edge for edge in edges if describe_policy_denial(edge, result.graph)[0] not in ("", DENIAL_LABELS[MAY_FAIL])
     ]

@@ -89,6 +89,7 @@ def headroom_answer(result: Headroom, namespace: str = "", *, by_domain: bool = 
 
 
 def _fits(result: Headroom, measure: str) -> Fits | None:
+    """Return the headroom now and at N-1 by *measure*, such as requests or usage. Return None if it is unknown."""
     rows = {row["situation"]: row for row in result.fits.typed_rows() if row["counting"] == measure}
     now = read_capacity(rows["now"]) if rows else None
     if now is None:
@@ -182,7 +183,7 @@ def _facts(result: Headroom, fits: Fits, namespace: str) -> Iterator[str]:
 
 
 def _other_measures(result: Headroom, fits: Fits) -> Iterator[str]:
-    """Yield the measures that contradict the headline."""
+    """Yield a sentence wherever usage, disk space, preemption or p95 requests qualify the count in the headline."""
     for measure, label in ((USAGE, "actual usage"), (VOLUMES, "disk space")):
         if (other := _fits(result, measure)) and other.now.count < fits.now.count:
             yield f"By {label}, {_summary(other)}."
@@ -194,6 +195,7 @@ def _other_measures(result: Headroom, fits: Fits) -> Iterator[str]:
 
 
 def _capped_hpas(result: Headroom, namespace: str) -> list[str]:
+    """List the HPAs in *namespace* for which fewer than maxReplicas fit."""
     hpas = (hpa for hpa in result.autoscalers.rows() if is_in_namespace(hpa["autoscaler"], namespace))
     return [hpa["autoscaler"] for hpa in hpas if hpa["fit"] < hpa["max_replicas"]]
 

@@ -103,7 +103,7 @@ def _find_problems(result: LedgerAnswer, series: LedgerSeries) -> Iterator[Chann
 
 
 def _outages(result: LedgerAnswer, series: LedgerSeries) -> Iterator[ChannelProblem]:
-    """Yield the stalls of a channel, or else what the dependency graph says about it."""
+    """Yield the longest stall of a channel, or else its outage according to the dependency graph, if any."""
     name, clock_s = series.name, result.result.case.scenario.clock_s
     failures = (failure for failure in result.tables["failing"].rows() if failure["kind"] == CHANNEL)
     failure = next((failure for failure in failures if failure["object"] == name), None)

@@ -335,6 +335,7 @@ def _pod_fixes(result: LossAnswer) -> Iterator[Fix]:
 
 
 def _default_arguments(result: LossAnswer) -> list[str]:
+    """Rebuild the ``lose`` arguments that give *result*, without the input options."""
     arguments = ["lose", *(target.qualified_name for target in result.targets)]
     options = {"--at": result.at, "--for": result.duration_s and duration_argument(result.duration_s)}
     options["-n"] = result.namespace
@@ -443,6 +444,7 @@ def _job_legend(result: LossAnswer) -> str:
 
 
 def _range_rows(result: LossAnswer) -> Iterator[tuple[str, ...]]:
+    """Yield (object, metric, range over the runs, runs above zero, seed of the highest value) for each metric."""
     for figure in result.ranges.rows() if result.ranges else ():
         bounds = (figure["low"], figure["high"])
         texts = [duration(value) if figure["unit"] == DURATION else f"{value:g}" for value in bounds]

@@ -75,6 +75,7 @@ def _headline(result: Optimised, goal: Row) -> str:
 
 
 def _optimality(result: Optimised, goal: Row) -> str:
+    """Say how long the moves take, and whether a better placement for *goal* exists."""
     duration = f"The moves take {approximate_duration(result.took_s)}. " if goal["moves"] else ""
     if goal["reached"] == goal["bound"]:
         return f"{duration}No placement is better (proven)."
@@ -84,6 +85,7 @@ def _optimality(result: Optimised, goal: Row) -> str:
 
 
 def _risks(result: Optimised) -> Iterator[str]:
+    """Yield a sentence on each drawback of the moves, such as downtime, lost data or less redundancy."""
     if result.failure:
         yield f"The plan stops early: {result.failure}."
     down = {entry["name"]: entry["without_s"] or inf for entry in result.disrupted.rows() if not entry["fewest_ready"]}
@@ -124,6 +126,7 @@ def _patch_facts(result: Optimised, goal: Row) -> Iterator[str]:
 
 
 def _steps(result: Optimised) -> Iterator[Fix]:
+    """Yield the instructions for carrying out the moves."""
     if not len(result.planned_moves):
         return
     if result.goal == NODES:

@@ -135,6 +135,7 @@ def _describe_paths_at_risk(result: PathsAnswer, failures: Sequence[FailureGroup
 
 
 def _describe_other_runs(result: PathsAnswer, failures: Sequence[FailureGroup]) -> Iterator[str]:
+    """Yield a sentence if requests fail only in runs with other seeds."""
     for figure in table_rows(result.tables, "ranges"):
         if figure["measure"] == FAILED_REQUESTS and figure["high"] > (figure["first"] or 0) and not failures:
             runs = f"{figure['runs_above_zero']} of {result.runs} runs"

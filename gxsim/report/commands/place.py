@@ -44,6 +44,7 @@ def place_answer(placed: Placed, namespace: str = "") -> Answer:
 
 
 def _all_placed(pods: Rows, namespace: str) -> str:
+    """Return the headline for a placement without Pending pods."""
     where = f" in {namespace}" if namespace else ""
     if not pods:
         return f"There are no pods{where}."
@@ -52,6 +53,7 @@ def _all_placed(pods: Rows, namespace: str) -> str:
 
 
 def _problems(placed: Placed, pods: Rows, rejected: Rows, namespace: str) -> Iterator[str]:
+    """Yield headline clauses on Pending and rejected pods, volumes that cannot attach, and overfull nodes."""
     where = f" in {namespace}" if namespace else ""
     if pending := sum(not pod["node"] for pod in pods):
         yield f"{pending} of {counted(len(pods), 'pod')}{where} {plural(pending, 'is', 'are')} Pending"

@@ -67,6 +67,8 @@ def _find_critical_nodes(result: QuorumAnswer, groups: Sequence[Group]) -> dict[
 
 
 def _judge(groups: Sequence[Group]) -> tuple[Verdict, str]:
+    """Return the verdict and the headline for the consensus *groups*, which must be sorted weakest first."""
+
     def subject(affected: Sequence[Group]) -> str:
         return affected[0]["group"] if len(affected) == 1 else f"{len(affected)} of {len(groups)} consensus groups"
 

@@ -84,6 +84,7 @@ def _format_ports(ports: OpenPorts) -> str:
 
 
 def _report_connection(answer: Answer, connection: ConnectionResult) -> Answer:
+    """Return *answer* with the verdict on one *connection* and the policies that decide it."""
     ports = str(connection.asked or "any port")
     if not connection.asked and connection.ports.certain:
         ports = _format_ports(connection.ports)
@@ -108,6 +109,7 @@ def _report_connection(answer: Answer, connection: ConnectionResult) -> Answer:
 
 
 def _ruling_row(ruling: Ruling) -> tuple[Cell, ...]:
+    """Build the table row that shows how a policy, or the lack of one, treats the egress or ingress side."""
     action = ACTIONS.get(ruling.action, Cell("passes"))
     if ruling.policy is None:
         return row(ruling.side, action, _format_port_set(ruling.ports), "none applies", "")
@@ -131,6 +133,7 @@ def _connection_facts(connection: ConnectionResult) -> Iterator[str]:
 
 
 def _allow(policies: Sequence[Mapping[str, Any]]) -> Fix:
+    """Build the fix that applies the NetworkPolicy manifests *policies* to allow a denied connection."""
     names = listed([policy["metadata"]["name"] for policy in policies])
     return Fix(
         f"To allow it, apply {plural(len(policies), 'NetworkPolicy', 'NetworkPolicies')} {names} (see -v).",
@@ -139,6 +142,7 @@ def _allow(policies: Sequence[Mapping[str, Any]]) -> Fix:
 
 
 def _report_expectations(answer: Answer, expected: Table) -> Answer:
+    """Return *answer* with the verdict on the *expected* connections, and a table of the unmet ones."""
     results = sorted(expected.typed_rows(), key=lambda result: list(EXPECTATION_TONES).index(result["verdict"]))
     failing, unknown = (sum(result["verdict"] == verdict for result in results) for verdict in (FAILS, UNKNOWN))
     total = counted(len(results), "expectation")
@@ -213,6 +217,7 @@ def _report_peers(answer: Answer, reach: ReachResult, pairs: ReachMatrix) -> Ans
 
 
 def _report_overview(answer: Answer, reach: ReachResult, pairs: ReachMatrix, isolation: Table) -> Answer:
+    """Return *answer* with a summary of which workloads can connect to each other."""
     workloads, in_scope = len(pairs.sources) - 1, len(isolation)
     if not in_scope:
         return replace(answer, headline=f"{reach.namespace or 'The input'} has no workloads.")

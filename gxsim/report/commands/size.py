@@ -133,6 +133,7 @@ def _no_fit_headline(result: Sizing) -> str:
 
 
 def _failures(result: Sizing) -> str:
+    """Name the failures that the plan must survive, as in "a node failure or a zone failure"."""
     nodes, failures = result.survive.nodes, []
     if nodes:
         failures.append(plural(nodes, "a node failure", f"{nodes} node failures"))
@@ -157,6 +158,7 @@ def _facts(result: Sizing) -> Iterator[str]:
 
 
 def _limit_fact(result: Sizing, state: ClusterState) -> str:
+    """Say which resource or scheduling rule prevents a smaller cluster, or else which resource is fullest."""
     limit = result.limit
     if limit and limit.kind == RESOURCE:
         is_subset = limit.nodes < np.count_nonzero(state.node_exists)
@@ -249,6 +251,7 @@ def _workload_counting_failed_nodes(result: Sizing) -> str:
 
 
 def _counts_failed_nodes(template: PodTemplate) -> bool:
+    """Return True if a required topology spread of *template* ignores taints, and so counts failed nodes."""
     rules = template.topology_spread_constraints
     return any(rule.when_unsatisfiable == "DoNotSchedule" and rule.node_taints_policy != "Honor" for rule in rules)
 
@@ -339,6 +342,7 @@ def _risks_grid(result: Sizing) -> Grid:
 
 
 def _colocated_workloads(state: ClusterState) -> Iterator[str]:
+    """Yield the replicated workloads whose scheduled pods all share one node."""
     has_node = state.pod_active & (state.pod_node != PENDING)
     for pods in pods_by_top_owner(state).values():
         bound = [pod for pod in pods if has_node[pod]]
@@ -348,6 +352,7 @@ def _colocated_workloads(state: ClusterState) -> Iterator[str]:
 
 
 def _ineffective_zone_spreads(state: ClusterState) -> list[str]:
+    """List the replicated workloads with a zone topology spread, if all nodes are in one zone."""
     zones = {zone_of(node) for node, exists in zip(state.nodes, state.node_exists, strict=True) if exists}
     if len(zones) != 1 or not all(zones):
         return []

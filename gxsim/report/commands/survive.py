@@ -143,6 +143,7 @@ def _single_points(count: int) -> str:
 
 
 def _unsafe_areas(result: Survival) -> list[str]:
+    """Count the zones and regions that are single points of failure, as phrases such as "1 of 3 zones"."""
     counts = {kind: len(result.unsafe(kind)) for kind in (ZONES, REGIONS)}
     return [
         f"{count} of {counted(result.asked[kind], area_noun(result, kind))}" for kind, count in counts.items() if count
@@ -183,6 +184,7 @@ def _facts(result: Survival) -> Iterator[str]:
 
 
 def _resilience(result: Survival) -> Iterator[str]:
+    """Yield a sentence on how many Services survive every single node failure."""
     if result.resilient_percent is not None:
         count = len(result.resilient_services)
         bound = "At most " if count and result.count(ONE_NODE, EvaluationMethod.INCONCLUSIVE) else ""
@@ -198,12 +200,14 @@ def _resilience(result: Survival) -> Iterator[str]:
 
 
 def _area_outages(result: Survival) -> Iterator[str]:
+    """Yield a sentence on the zones and regions that are single points of failure, if any."""
     if areas := _unsafe_areas(result):
         count = len(result.unsafe(ZONES)) + len(result.unsafe(REGIONS))
         yield f"{listed(areas)} {_single_points(count)}."
 
 
 def _unsafe_pairs(result: Survival) -> Iterator[str]:
+    """Yield a sentence on how many node pairs cause outages that neither node causes alone, if any."""
     if pairs := [pair for pair in harmful_pairs(result) if pair.outages]:
         possible = result.possible[TWO_NODES]
         is_complete = result.count(TWO_NODES, EvaluationMethod.SIMULATED, EvaluationMethod.SCREENED) == possible

@@ -63,17 +63,17 @@ def sweep_answer(result: Sweep) -> Answer:
 
 
 def _has_study(result: Sweep) -> bool:
-    """Return False if the axes are the values that the run assumed."""
+    """Return True if a Study defines the axes, and False if the sweep varies gxsim's assumed values."""
     return result.plan.not_varied is None
 
 
 def _metrics(result: Sweep) -> list[int]:
-    """Return the indexes of the first measure and of the other numeric ones."""
+    """Return the indexes in ``plan.measures`` of the first entry and of all others that are not pass/fail."""
     return [index for index, measure in enumerate(result.plan.measures) if not index or measure.unit != HOLDS]
 
 
 def _expectations(result: Sweep) -> dict[int, list[bool]]:
-    """Map the index of each remaining measure to whether every run meets it, by point."""
+    """Map the index of each pass/fail measure after the first to whether all runs meet it, per point."""
     indexes = sorted(set(range(len(result.plan.measures))).difference(_metrics(result)))
     return {index: [point["least"] == 1 for point in result.of_measure(index)] for index in indexes}
 
@@ -141,6 +141,7 @@ def _point_numbers(points: Sequence[int]) -> str:
 
 
 def _is_noise(influence: Row) -> bool:
+    """Return True if an axis has an effect that is no larger than the random variation between runs."""
     return 0 < (influence["effect"] or 0) <= (influence["by_chance"] or 0)
 
 
@@ -278,6 +279,7 @@ def _axis_values(axis: ResolvedAxis) -> str:
 
 
 def _effects_grid(result: Sweep, index: int) -> Grid:
+    """Tabulate how strongly each axis affects the measure at *index*."""
     plan = result.plan
     axes = {axis.name: axis for axis in plan.dimensions}
     rows = []
@@ -308,6 +310,7 @@ def _effects_grid(result: Sweep, index: int) -> Grid:
 
 
 def _variance_shares(influence: Row) -> tuple[str, str]:
+    """Format the share of the variance that an axis explains alone, and with its interactions."""
     if influence["total_percent"] is None:
         return "–", "–"
     error = f" ± {influence['total_error_percent']:.0f}" if influence["total_error_percent"] else ""

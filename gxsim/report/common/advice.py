@@ -177,6 +177,7 @@ def short_instruction(change: FixCell) -> str:
 
 
 def _fill(template: str, fix: fixes.Fix, label: str, names: str = "") -> str:
+    """Fill in the placeholders of an instruction *template* for *fix*."""
     return template.format(names=names, name=fix.target.name, argument=fix.argument, label=label, seconds=TOLERATION_S)
 
 
@@ -218,6 +219,10 @@ def _shortest_names(group: Sequence[Row]) -> list[str]:
 
 
 def _change_fix(group: Sequence[Row], command: Sequence[str]) -> Fix:
+    """Word a *group* of equivalent configuration changes as one fix, with the downtime before and after.
+
+    If *command* is given, the fix includes commands that simulate the changes.
+    """
     change = group[0]["change"]
     workloads = list(dict.fromkeys(name_in(advice["workload"] or advice["object"]) for advice in group))
     effect = _effect([(_seconds(advice["none_s"]), _seconds(advice["none_with_change_s"])) for advice in group])
@@ -247,6 +252,7 @@ def _lose_command(nodes: Sequence[str], command: Sequence[str]) -> list[str]:
 
 
 def _recovery_fix(group: Sequence[Row]) -> Fix:
+    """Word a *group* of identical recovery actions as one destructive fix, with its commands and risks."""
     action = group[0]["action"]
     nodes = list(dict.fromkeys(node for item in group for node in item["nodes"].items))
     step = RECOVERY_INSTRUCTIONS[action].format(nodes=plural(len(nodes), "the node", "the nodes"))
@@ -269,7 +275,7 @@ def _recovery_fix(group: Sequence[Row]) -> Fix:
 
 
 def _fit(describe: Callable[[str], str], names: Sequence[str]) -> str:
-    """Return the description with as many of *names* as fit one line."""
+    """Call *describe* with the longest listing of *names* whose result fits one line, and return that text."""
     texts = [describe(listed(names, count)) for count in (4, 3, 2)]
     return next((text for text in texts if len(text) <= MAX_FIX_LENGTH), min(texts, key=len))
 

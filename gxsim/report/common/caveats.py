@@ -122,6 +122,7 @@ def _subject(note: Note) -> str:
 
 
 def _baseline_problems(beginning: InputSummary) -> Iterator[str]:
+    """Yield a sentence on each kind of problem that the cluster has before any fault."""
     if beginning.taken_down:
         yield f"The manifests take down {listed(beginning.taken_down, 2)}."
     if denied := [need for need in beginning.refused_needs if need.fails]:
@@ -136,6 +137,7 @@ def _baseline_problems(beginning: InputSummary) -> Iterator[str]:
 
 
 def _uncertainties(beginning: InputSummary, about: Collection[str]) -> Iterator[str]:
+    """Yield caveats on simulated pod placement and on unknown dependencies."""
     is_simulated = beginning.placed and not (beginning.running or beginning.given)
     if ABOUT_START_UPS in about and (is_simulated or beginning.keeps_simulated_nodes):
         yield "Pod placement is simulated and may differ in a real cluster."

@@ -13,6 +13,7 @@ def describe_fault(fault: Fault, start_s: float) -> str:
 
 
 def _steps(fault: Fault) -> str:
+    """Describe the nested steps of a serial or parallel *fault*, in parentheses."""
     steps = [_steps(step) if step.steps else f"{step.action} {_targets(step)}".rstrip() for step in fault.steps]
     return f"({(' then ' if fault.action == 'serial' else ' with ').join(steps)})"
 

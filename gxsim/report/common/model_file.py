@@ -62,6 +62,7 @@ def _default(field: Field) -> Any:
 
 
 def _block(value: Mapping[str, Any] | list[Any]) -> Iterator[str]:
+    """Yield *value* as lines of block-style YAML. Short items use flow style."""
     if isinstance(value, Mapping):
         entries = [(f"{scalar(key)}:", item) for key, item in value.items()]
     else:
@@ -76,6 +77,7 @@ def _block(value: Mapping[str, Any] | list[Any]) -> Iterator[str]:
 
 
 def _flow(value: Any) -> str:
+    """Format *value* as one line of flow-style YAML."""
     if isinstance(value, Mapping):
         return "{" + ", ".join(f"{scalar(key)}: {_flow(item)}" for key, item in value.items()) + "}"
     return f"[{', '.join(map(_flow, value))}]" if isinstance(value, list) else scalar(value)

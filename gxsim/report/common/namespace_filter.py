@@ -58,6 +58,7 @@ class NamespaceFilter:
         return {**table, "rows": sum(keep), "columns": kept_columns}
 
     def _should_keep(self, values: Iterable[Any]) -> bool:
+        """Return False if the row with these *values* is about another namespace and does not mention this one."""
         texts: Sequence[str] = [value for value in values if isinstance(value, str)]
         if not texts:
             return True

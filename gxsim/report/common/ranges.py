@@ -101,6 +101,7 @@ def _metric_name(metric: Row) -> str:
 
 
 def _repeats_downtime(metric: Row, by_key: Mapping[Any, Row]) -> bool:
+    """Return True if *metric* is a Service's time without endpoints and has the same range as its downtime."""
     downtime = by_key.get((SERVICE, metric["object"], metrics.UNAVAILABLE))
     return metric["measure"] == metrics.NO_ENDPOINT and downtime is not None and span(downtime) == span(metric)
 
@@ -124,7 +125,7 @@ def format_availability(percent: float) -> str:
 
 
 def uptime_grid(result: Result) -> Grid:
-    """Tabulate the availability of all that goes down in some run, except what never works."""
+    """Tabulate the availability of each object that goes down in some run, unless it is always down."""
 
     def lowest(item: Row) -> float:
         return float(item["available_low_percent" if result.runs > 1 else "available_percent"] or 0.0)

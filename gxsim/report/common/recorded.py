@@ -5,7 +5,7 @@ from gxsim.report.text.grid import Grid, Heading, row
 
 
 def recorded_lines(scenario: Scenario) -> list[str]:
-    """Return what happened with its source, and how reality differs from the simulation."""
+    """Describe the real incident that *scenario* replays, with its source and how the simulation differs."""
     incident = scenario.incident
     if incident is None:
         return []
@@ -17,6 +17,6 @@ def recorded_lines(scenario: Scenario) -> list[str]:
 
 
 def recorded_grid(scenario: Scenario) -> Grid:
-    """Tabulate ``recorded_lines``."""
+    """Tabulate the description of the real incident that *scenario* replays."""
     rows = tuple(map(row, recorded_lines(scenario)))
     return Grid(name="recorded", title="Recorded incident", columns=(Heading("Record"),), rows=rows)

@@ -81,6 +81,7 @@ def filter_error(why: Reason | str) -> FitError | None:
 
 
 def _labels(counts: Iterable[tuple[Violation, int]], all_nodes: bool) -> list[str]:
+    """List the violated constraints. Those of ineligible nodes count only with *all_nodes*, or if no others exist."""
     violations = [violation for violation, _ in counts]
     eligible = [violation for violation in violations if all_nodes or violation.constraint not in INELIGIBLE_NODES]
     return list(dict.fromkeys(map(constraint_label, eligible or violations)))

@@ -16,7 +16,10 @@ MAX_GROUPS = 6  # named in one sentence
 
 
 def usage_note(coverage: UsageCoverage, others: str) -> str:
-    """Say for how many pods usage is known, and how the *others* count. Empty if it is known for all."""
+    """Say for how many pods usage is known. Return "" if it is known for all.
+
+    *others* completes the clause "the others …", as "count as idle" does.
+    """
     remedy = f"{TAKE_USAGE}, or set usage in a Model"
     if coverage.is_unknown:
         return f"Usage is unknown: {remedy}."

@@ -132,7 +132,10 @@ def _rank(impact: DrainImpact) -> tuple[bool, bool, int, int, bool, float]:
 def _outage(
     outage: Row, kind: ImpactKind, name: str, *, effect: str, cause: str, until: str, dependency: str = ""
 ) -> DrainImpact:
-    """Build the impact of a row with the columns ``OUTAGES``."""
+    """Convert a row with the columns ``OUTAGES`` to an impact on *name*, and derive its verdict.
+
+    *until* is appended to *effect* if the outage does not end. *dependency* names what causes an indirect outage.
+    """
     fastest_s, slowest_s = outage["fastest_away_s"], outage["slowest_away_s"]
     verdict, downtimes_s = Verdict.OUTAGE, tuple[float, ...]()
     if slowest_s is None:
@@ -212,11 +215,13 @@ def _service_impacts(plan: Plan, outages: Sequence[Row]) -> Iterator[DrainImpact
 
 
 def _stops_pod(obstacle: Row) -> bool:
+    """Return True if *obstacle* leaves its pod down, rather than only blocking the drain or having a side effect."""
     is_deleted = obstacle["cause"] in (Cause.BARE_POD, OUT_OF_MEMORY)
     return is_deleted or not (obstacle["blocks"] or obstacle["cause"] in SIDE_EFFECTS)
 
 
 def _endpoint_cause(endpoints: Sequence[str], obstacles: Mapping[str, Row]) -> str:
+    """Say why a Service with the pods *endpoints* goes down. *obstacles* holds the problems by pod."""
     for pod in endpoints:
         if pod in obstacles:
             return obstacle_cause(obstacles[pod])
@@ -305,6 +310,7 @@ def _join_whole_names(names: Sequence[str], width: int, namespace: str) -> str:
 
 
 def _last_name(dependency: str) -> str:
+    """Return the name of *dependency* without its prefix, or "cluster DNS"."""
     return "cluster DNS" if dependency == DNS.qualified_name else dependency.rpartition("/")[2]
 
 

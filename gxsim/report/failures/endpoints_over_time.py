@@ -32,7 +32,7 @@ class Course(NamedTuple):
 
 
 def course_of_loss(answer: LossAnswer) -> Course:
-    """Collect the Services of *answer*, and its workloads without a Service."""
+    """Collect the endpoint counts over time of the Services and workloads that the failure affects, for a chart."""
     health = answer.health
     alone = workloads_without_service(health.timeline.state)
     names = {*answer.services.columns["service"], *answer.workloads.columns["workload"]} - {*answer.anyway}
@@ -54,7 +54,7 @@ def course_of_loss(answer: LossAnswer) -> Course:
 
 
 def course_of_run(result: Result) -> Course:
-    """Collect the Services and workloads of a run, from its first failure on."""
+    """Collect the endpoint counts over time of a run, from its first failure on, for a chart."""
     first_s = first_failure_s(result)
     alone = ready_series(result.timeline, workloads_without_service(result.timeline.state))
     series = [series_since(service, first_s or 0.0) for service in (*service_series(result.timeline), *alone)]
@@ -112,12 +112,14 @@ def _downtime_s(series: ServiceSeries, course: Course) -> float:
 
 
 def _state_key(answering: int, expected: int) -> Key:
+    """Return the legend entry for a Service with *answering* of its *expected* endpoints up."""
     if answering >= expected:
         return WHOLE
     return FEWER if answering else NONE
 
 
 def _draw_band(sheet: Sheet, box: Box, series: ServiceSeries, from_s: float, length_s: float) -> None:
+    """Draw the share of working endpoints of one Service for *length_s* seconds from *from_s* on."""
     changes = np.flatnonzero(np.diff(series.answering, prepend=-1) | np.diff(series.expected, prepend=-1))
     times_s = np.append(series.times_s[changes] - from_s, length_s).clip(0, length_s)
     edges = (box.left + box.width * times_s / max(length_s, 1)).tolist()
@@ -131,7 +133,10 @@ def _draw_band(sheet: Sheet, box: Box, series: ServiceSeries, from_s: float, len
 
 
 def _draw_marks(sheet: Sheet, box: Box, marks: Sequence[tuple[float, str]], after_s: float, length_s: float) -> None:
-    """Mark each event whose label fits. Later labels sit lower, so that no line crosses a label."""
+    """Mark each (time, name) event after *after_s* whose label fits. *box* spans *length_s* seconds.
+
+    Later labels sit lower, so that no line crosses a label.
+    """
     ends = [-np.inf] * MARK_LINES
     for second, name in marks:
         x = box.left + box.width * second / max(length_s, 1)

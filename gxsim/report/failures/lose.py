@@ -174,7 +174,10 @@ def impact_details(impacts: Sequence[Impact]) -> Grid:
 
 
 def short_cause(reason: Reason | str, here: str = "on this node", *, outlasts_failure: bool = False) -> str:
-    """Reduce *reason* to a few words. Where the pods ran matters only if nothing else keeps them down."""
+    """Reduce *reason* to a few words. *here* is the phrase for the failed nodes.
+
+    If the outage *outlasts_failure*, where the pods ran is mentioned only if nothing else keeps them down.
+    """
     if isinstance(reason, str):
         return brief_text(reason)
     parts = list(_split_reason(reason))
@@ -189,6 +192,7 @@ def short_cause(reason: Reason | str, here: str = "on this node", *, outlasts_fa
 
 
 def _split_reason(reason: Reason) -> Iterator[Reason]:
+    """Flatten a compound *reason* into its individual reasons."""
     if reason.code is ReasonCode.SEVERAL:
         inner = reason.details["reasons"]
     elif reason.code in COMBINING_CODES:
@@ -222,7 +226,7 @@ def _fit_cause(cause: str) -> str:
 
 
 def _magnitude(impact: Impact) -> int:
-    """Class a temporary downtime as under 2 minutes, under 15 minutes, or longer."""
+    """Return 0, 1 or 2 for a temporary downtime under 2 minutes, under 15 minutes, or longer."""
     return bisect(DOWNTIME_CLASSES_S, max(impact.downtimes_s, default=0.0))
 
 
@@ -281,6 +285,7 @@ class _OutageImpacts:
             yield replace(impact, cause=f"{impact.cause}; name lookups fail")
 
     def _impact(self, outage: Outage, **fields: Any) -> Impact:
+        """Build the impact of *outage* with its severity and downtime. *fields* add to or override these."""
         label = ""
         if outage.name in self.result.on_new_nodes:
             label = "until new node"
@@ -311,6 +316,7 @@ class _OutageImpacts:
         return _dependency_name(needed[-1]) if needed else ""
 
     def _dependant(self, outage: Outage, **fields: Any) -> Impact:
+        """Build the impact of an *outage* that a dependency causes, naming the root cause."""
         chain, root_cause = self.chains[outage.vertex], self._root_cause(outage)
         detail = brief_text(immediate_reason(chain)) if chain else ""
         if afterwards := self.result.afterwards.get(outage.name):
@@ -324,6 +330,7 @@ class _OutageImpacts:
         return self._impact(outages[0], cause="no pod is rescheduled while it is down", **fields)
 
     def _paths(self, outages: Sequence[Outage]) -> Iterator[Impact]:
+        """Yield one impact per group of request paths with a similar downtime, named by its share of requests."""
         shares = {path.name: path.share for path in self.result.case.model.paths}
         by_downtime: dict[str, list[Outage]] = {}
         for outage in (outage for outage in outages if shares[outage.name] > 0):
@@ -344,12 +351,14 @@ class _OutageImpacts:
             yield self._impact(group[0], severity=Severity.USERS, name=name, cause=cause, detail=detail, vertices=())
 
     def _entry_point(self, outage: Outage) -> Impact:
+        """Build the impact on the users whose entry point is on a failed node."""
         rates = {users.name: users.rate for users in active_populations(self.result.case.model)}
         share = f" ({rates[outage.name] / sum(rates.values()):.0%} of requests)" if all(rates.values()) else ""
         name = f"users in {outage.name}{share}"
         return self._impact(outage, severity=Severity.USERS, name=name, cause=f"their entry point is {self.here}")
 
     def _quorum(self, outage: Outage) -> Impact:
+        """Build the impact of a consensus group that loses its quorum or its leader."""
         votes = self.result.health.intrinsic.votes(outage.vertex)
         fewest = int(votes.up.min())
         cause = f"{fewest} of {votes.members} members left" if fewest < votes.quorum else "no leader"
@@ -368,6 +377,7 @@ class _OutageImpacts:
         return impact
 
     def _service_or_workload(self, outage: Outage) -> Impact:
+        """Build the impact of *outage*, attributing it to missing data, its own pods or a dependency."""
         is_service = outage.kind is OutageKind.SERVICE
         fields: dict[str, Any] = {"name": outage.vertex.name, "namespace": outage.vertex.namespace}
         fields["services"] = (outage.name,) if is_service else ()
@@ -418,10 +428,12 @@ def _dependency_name(vertex: Vertex) -> str:
 
 
 def _named(key: str, **fields: Any) -> Impact:
+    """Build an Impact on the object with the ``namespace/name`` *key*."""
     return Impact(name=name_in(key), namespace=namespace_in(key), **fields)
 
 
 def _unconfirmed(result: LossAnswer) -> Iterator[Impact]:
+    """Yield the outages that depend on a simulated pod placement, or occur only with other seeds."""
     for service in result.outages_as_placed:
         downtime_s = math.inf if service["none_to_s"] is None else service["none_s"]
         cause = "if its pods run where gxsim places them"
@@ -440,6 +452,8 @@ def _unconfirmed(result: LossAnswer) -> Iterator[Impact]:
 
 
 def _degraded(result: LossAnswer) -> Iterator[Impact]:
+    """Yield the impacts short of an outage, such as missing pods, OOM kills, failed Jobs and denied connections."""
+
     def degraded(key: str, cause: str, detail: str = "", label: str = "degraded") -> Impact:
         return _named(key, severity=Severity.DEGRADED, label=label, cause=cause, detail=detail)
 
@@ -471,6 +485,7 @@ def _degraded(result: LossAnswer) -> Iterator[Impact]:
 
 
 def _at_risk(result: LossAnswer) -> Iterator[Impact]:
+    """Yield an impact for each object that the dependency graph says may go down."""
     causes = RootCauseFinder(result.health)
     vertices = {(vertex.kind, vertex.key): vertex for vertex in result.health.graph.vertices}
     for failing in result.failing_objects.where(lambda item: item["state"] == STATES[MAY_FAIL]).typed_rows():

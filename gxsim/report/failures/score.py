@@ -83,6 +83,7 @@ def _score_cells(scores: Mapping[str, Any]) -> tuple[str, str]:
 
 
 def _stopped_by(service: Mapping[str, Any]) -> Cell:
+    """Name the failures that take down *service*."""
     if service["fails_anyway"]:
         return Cell("down without any failure", "bad")
     return Cell(listed(service["stopped_by"], MAX_NAMES) if service["stopped_by"] else "–")

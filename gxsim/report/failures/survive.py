@@ -203,6 +203,7 @@ def _causes_grid(result: Survival) -> Grid:
 
 
 def _recovery_grid(result: Survival) -> Grid:
+    """Tabulate the lost quorums, missing pods and peak node load after each simulated failure."""
     kinds = list(result.asked)
     simulated = (failure for failure in result.matrix.typed_rows() if failure["method"] == EvaluationMethod.SIMULATED)
     rows = tuple(
@@ -227,6 +228,7 @@ def _recovery_grid(result: Survival) -> Grid:
 
 
 def _load_cell(failure: Mapping[str, Any], load: str, *, is_partial: bool) -> Cell:
+    """Format the requests, limits or usage (*load*) of the fullest node. *is_partial* marks it as a lower bound."""
     share = failure[f"{load}_percent"]
     if share is None:
         return UNKNOWN_CELL

@@ -153,6 +153,7 @@ def _merge_rows(rows: list[BarRow]) -> BarRow:
 
 
 def _drain_row(node: Mapping[str, Any], open_end_s: float) -> BarRow:
+    """Build the bar for the drain of *node*. A blocked drain extends to *open_end_s*."""
     start_s, end_s = node["starts_s"], node["ends_s"]
     if start_s is None:
         return BarRow(node["node"], (), "not started")

@@ -97,6 +97,7 @@ def build_drawing(answer: GraphAnswer, *, verbose: bool = False) -> Drawing:
 
 
 def _box(vertex: Vertex, needs: str, *, shows_namespace: bool) -> Box:
+    """Build the box for *vertex*. *needs* says how its dependencies are known, and selects the fill colour."""
     detail = f"{vertex.kind} in {vertex.namespace}" if shows_namespace and vertex.namespace else vertex.kind
     if needs:
         fill = "starting" if needs == UNKNOWN else "whole"
@@ -196,7 +197,10 @@ def _columns(links: Any) -> dict[Hashable, int]:
 
 
 def _heights(stops: Sequence[Hashable], columns: Mapping[Hashable, int], passing: Any) -> dict[Hashable, float]:
-    """Return the vertical offset of each of *stops*, ordering each column by the offsets of its neighbours."""
+    """Return the vertical offset of each box and arrow waypoint in *stops*.
+
+    Each column is ordered by the mean offset of its members' neighbours in the graph *passing*.
+    """
     by_column = defaultdict[int, list[Hashable]](list)
     for stop in stops:
         by_column[columns[stop]].append(stop)

@@ -73,6 +73,7 @@ def describe_field(field: dataclasses.Field) -> str:
 
 
 def _used(spec: Schema, definitions: Mapping[str, Schema]) -> dict[str, Schema]:
+    """Return the *definitions* that *spec* or a definition refers to."""
     text = json.dumps([spec, definitions])
     return {name: definitions[name] for name in sorted(definitions) if f'"#/definitions/{name}"' in text}
 
@@ -161,6 +162,10 @@ def _value(hint: Any, field: dataclasses.Field, definitions: dict[str, Schema], 
 
 
 def _scalar(hint: type, field: dataclasses.Field, *, in_fault: bool) -> Schema:
+    """Return the schema for a scalar *field* of type *hint*.
+
+    With *in_fault*, other spellings such as "5" are allowed.
+    """
     declared = field.metadata
     if declared["choices"]:
         return {"enum": list(declared["choices"])}
@@ -197,6 +202,7 @@ def _amount(unit: str, field: dataclasses.Field) -> Schema:
 
 
 def _expectation() -> Schema:
+    """Return the schema for an expectation string such as ``pending == 0``."""
     with_name = "|".join(measure for measure, (takes_name, _, _) in MEASURES.items() if takes_name)
     alone = "|".join(measure for measure, (takes_name, _, _) in MEASURES.items() if not takes_name)
     pattern = rf"(({with_name})\s*\([^()]+\)|{alone})\s*({'|'.join(COMPARISONS)})\s*[^<>=\s][^<>=]*"

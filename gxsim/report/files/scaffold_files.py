@@ -106,6 +106,7 @@ def _entries(field: str, examples: Sequence[str], entries: Sequence[str] = ()) -
 
 
 def _with_source(entries: Sequence[str]) -> list[str]:
+    """Format each of *entries* as a YAML flow mapping with a placeholder ``source`` field."""
     return [f"{{{entry}, source: {PLACEHOLDER}}}" for entry in entries]
 
 

@@ -62,6 +62,7 @@ def _star(point: Row) -> str:
 
 
 def _scale(low: float, high: float, start: float, end: float) -> Callable[[float], float]:
+    """Return a linear function from values between *low* and *high* to positions between *start* and *end*."""
     return lambda value: start + (end - start) * ((value - low) / (high - low) if not math.isclose(low, high) else 0.5)
 
 
@@ -70,7 +71,10 @@ def _label_width(labels: Sequence[str], most: float) -> float:
 
 
 def _shade_limits(means: Sequence[float], best: float) -> dict[str, float]:
-    """Return the worst value of each shade. The steps are equal, except that outliers get the last shade alone."""
+    """Map each heat map colour to the worst of the *means* that it covers.
+
+    The colours divide the distance from *best* equally, except that outliers get the last colour alone.
+    """
     finite = sorted(filter(math.isfinite, means), key=lambda mean: abs(mean - best))
     if not finite:
         return {}
@@ -83,6 +87,7 @@ def _shade_limits(means: Sequence[float], best: float) -> dict[str, float]:
 
 
 def _draw_map(sheet: Sheet, answer: Sweep, *both: ResolvedAxis) -> None:
+    """Draw a heat map of the best mean for each pair of values of the two axes *both*."""
     across, down = sorted(both, key=lambda axis: sum(len(format_axis_value(value)) + 4 for value in axis.values))
     ranking = answer.ranking
     cells = {
@@ -142,6 +147,7 @@ def _label(answer: Sweep, point: Row, axes: Sequence[ResolvedAxis]) -> str:
 
 
 def _draw_ranking(sheet: Sheet, answer: Sweep, points: Sequence[Row], axes: Sequence[ResolvedAxis]) -> None:
+    """Draw the mean and confidence interval of the leading *points* and of the baseline."""
     baseline, unit = answer.of_measure()[0], points[0]["unit"]
     sheet.legend([*KEYS, Key("worse", OTHER), Key("baseline", BASELINE)])
     sheet.write(f"Point: {' · '.join(axis.name for axis in axes)}")
@@ -164,6 +170,7 @@ def _draw_ranking(sheet: Sheet, answer: Sweep, points: Sequence[Row], axes: Sequ
 
 
 def _draw_effects(sheet: Sheet, influences: Sequence[Row]) -> None:
+    """Draw a bar for the effect of each axis on the metric."""
     shown = influences[: min(MAX_BARS, int(sheet.free.height / ROW))]
     box = _labelled_rows(sheet, [row["axis"] for row in shown], [format_column(row, "effect") for row in shown])
     effects = [row["effect"] for row in shown]
@@ -175,6 +182,7 @@ def _draw_effects(sheet: Sheet, influences: Sequence[Row]) -> None:
 
 
 def _draw_panels(sheet: Sheet, answer: Sweep, points: Sequence[Row], axes: Sequence[ResolvedAxis]) -> None:
+    """Draw one scatter plot per axis, with the mean of each point against its value on that axis."""
     sheet.legend([*KEYS, Key("other points", OTHER)])
     means, unit = [point["mean"] for point in points], points[0]["unit"]
     levels = {format_amount(level, unit): level for level in (min(means), (min(means) + max(means)) / 2, max(means))}

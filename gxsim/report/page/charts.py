@@ -92,6 +92,7 @@ def service_picture(result: Result, span: Span, shown: Sequence[str]) -> Picture
 
 
 def _endpoints(intervals: Sequence[dict[str, Any]]) -> Steps:
+    """Return (time, tooltip) for each change in a Service's endpoints, given its degraded or down *intervals*."""
     whole = "all endpoints are up"
     steps = [(0.0, whole)]
     for row in intervals:
@@ -187,12 +188,12 @@ def load_picture(result: Result, resource: str, shown: Sequence[str]) -> Picture
 
 
 def bases(shown: Sequence[Any]) -> range:
-    """Return the height at which each row begins, top row first."""
+    """Return the y coordinate of the bottom of each row in *shown*, top row first. Rows are one unit high."""
     return range(len(shown) - 1, -1, -1)
 
 
 def _row_of(row: dict[str, Any], rows: list[dict[str, Any]], shown: Sequence[str]) -> float:
-    """Return the height of the bar for one node at one moment."""
+    """Return the y coordinate of the bar for *row*, which is the load of one node at one moment."""
     moments = list(dict.fromkeys(load["moment"] for load in rows))
     return len(shown) - 1 - shown.index(row["node"]) + 0.7 - 0.27 * moments.index(row["moment"])
 

@@ -149,6 +149,7 @@ def _find_zones(survival: Survival) -> tuple[str, dict[str, str]]:
 
 
 def _node_labels(names: Sequence[str]) -> list[str]:
+    """Shorten the node *names* to fit their tiles, keeping the parts that differ."""
     if len(names) <= MAX_LARGE_TILES:
         return shorten_labels(names, LARGE_LABEL_LENGTH)
     hosts = [name.partition(".")[0] for name in names]
@@ -162,6 +163,7 @@ def _node_labels(names: Sequence[str]) -> list[str]:
 
 
 def _map_item(item_id: str, name: str, label: str, damage: Damage | None, impacts: Mapping[Vertex, Impact]) -> MapItem:
+    """Build the tile and detail panel of a node or zone. *damage* is None if its failure was not simulated."""
     if damage is None:
         facts = ["Single node failures were not simulated."]
         return MapItem(id=item_id, name=name, label=label, level=Level.UNKNOWN, summary="not simulated", facts=facts)

@@ -75,6 +75,7 @@ def _text(note: Note, result: Result) -> str:
 
 
 def _section(result: Result) -> Section:
+    """Evaluate the dashboards over the run, and draw each panel that has data as SVG."""
     from gxsim.analysis.scenario.dashboards import evaluate_dashboards
     from gxsim.report.page.panel_pictures import Sampling, panel_picture  # start-up time: only a page needs series
 
@@ -112,7 +113,10 @@ def _section(result: Result) -> Section:
 
 
 def _times_s(result: Result) -> tuple[NDArray[np.float64], str]:
-    """Return the evaluation times and their description. They are denser for ten minutes after each mark."""
+    """Return the times at which to evaluate the dashboards, and a phrase that describes their spacing.
+
+    They are denser for ten minutes after each marked event, such as a node failure.
+    """
     horizon_s = result.timeline.horizon_s
     step_s = next((step for step in STEPS_S if step >= max(FINE_S, horizon_s / MAX_COARSE)), horizon_s / MAX_COARSE)
     after_s, fine_s = np.arange(0.0, CLOSE_S + FINE_S, FINE_S), np.empty(0)

@@ -27,6 +27,7 @@ def page_details(result: Result) -> list[Grid]:
 
 
 def _each_pod(result: Result) -> Grid:
+    """Tabulate when each failed pod was detected, deleted and replaced."""
     columns: Columns = {
         "Pod": "pod",
         "Node": "node",
@@ -44,6 +45,7 @@ def _each_pod(result: Result) -> Grid:
 
 
 def _timeline_objects(result: Result) -> Grid:
+    """Tabulate the timeline with one row per affected object."""
     entries = {entry["entry"]: entry for entry in table_rows(result, "incident")}
     rows = ({**entries[item["entry"]], **item} for item in table_rows(result, "incident_objects"))
     columns: Columns = {"Time": "@time_s", "Event": "event", "Kind": "kind", "Object": "object", "Node": "node"}
@@ -51,6 +53,7 @@ def _timeline_objects(result: Result) -> Grid:
 
 
 def _events(result: Result) -> Grid:
+    """Tabulate the Kubernetes events, grouped by reason and object kind."""
     groups = defaultdict[tuple[str, str], list[Row]](list)
     for event in table_rows(result, "events"):
         groups[event["reason"], event["kind"]].append(event)
@@ -75,6 +78,7 @@ def _events(result: Result) -> Grid:
 
 
 def _placement(result: Result) -> Grid:
+    """Compare the given initial placement of each workload with the scheduler's choice."""
     columns: Columns = {
         "Workload": "workload",
         "Given": "given",
@@ -87,6 +91,8 @@ def _placement(result: Result) -> Grid:
 
 
 def _documented_load(result: Result) -> Grid:
+    """Compare the documented load of each node with the usage and requests of its pods."""
+
     def share(amount: int | None, allocatable: int) -> str | Cell:
         return UNKNOWN_CELL if amount is None or not allocatable else percent(100.0 * amount / allocatable)
 
@@ -103,6 +109,7 @@ def _documented_load(result: Result) -> Grid:
 
 
 def _catalogue(result: Result) -> Grid:
+    """List the result tables that are written to tables/."""
     rows = tuple(row(name, str(len(table)), table.about) for name, table in sorted(result.tables.items()))
     columns = (Heading("Table"), Heading("Rows", numeric=True), Heading("Content"))
     return Grid(name="tables", title="Files in tables/", columns=columns, rows=rows)

@@ -85,7 +85,11 @@ def table_files(tables: Mapping[str, Table]) -> dict[str, str]:
 
 
 def write_texts(texts: Mapping[str, str], folder: Path, case: Case, *, replaces_run: bool = True) -> list[Path]:
-    """Write *texts* by file name into *folder*, with the guarantees of ``write``."""
+    """Write *texts* by file name into *folder*, and return the paths. Raises ScenarioError.
+
+    No file is replaced until all are complete. Earlier generated patches are removed, and with *replaces_run* so are
+    the other files of an earlier run.
+    """
     contents = {folder / name: (text.encode(),) for name, text in texts.items()}
     if link := next((path for path in (folder / TABLES, folder / PATCHES, *contents) if path.is_symlink()), None):
         raise ScenarioError(str(link), "is a symbolic link, which gxsim does not follow; remove it")

@@ -72,7 +72,7 @@ def _is_sum(panel: DashboardPanel, line: ChartLine) -> bool:
 
 
 def _heights(panel: DashboardPanel, values: Floats, scale: Floats) -> Floats:
-    """Normalise *values* to the maximum of *scale*. Block heights start at the minimum instead of 0.
+    """Normalise *values* to the maximum of *scale*. Ledger block heights start at its minimum instead of 0.
 
     A share is scaled to 100%, unless it measures failures, where even 1% must be visible.
     """
@@ -83,7 +83,7 @@ def _heights(panel: DashboardPanel, values: Floats, scale: Floats) -> Floats:
 
 
 def _outlines(sampling: Sampling, base: int, heights: Floats) -> list[list[Point]]:
-    """Return an outline for each gapless stretch of *heights*."""
+    """Return a polygon above the y coordinate *base* for each stretch of *heights* without NaN."""
     stretches = (slice(first, past + 1) for first, past in zip(*runs(~np.isnan(heights[:-1])), strict=True))
     floor = np.full(len(heights), float(base))
     return [step_outline(sampling.times_s[part], floor[part], base + BAND * heights[part]) for part in stretches]

@@ -90,9 +90,11 @@ class Extent(NamedTuple):
     time: float = 1.0
 
     def limit(self, rows: int) -> int:
+        """Scale down the row limit *rows*, to no fewer than ``MIN_ROWS``."""
         return max(MIN_ROWS, int(rows * self.rows))
 
     def cut_s(self, result: Result) -> float:
+        """Return the time in the run at which drawing stops, or inf to draw all of it."""
         first_s = first_failure_s(result) or 0.0
         return first_s + self.time * (result.timeline.horizon_s - first_s) if self.time < 1 else math.inf
 
@@ -195,7 +197,7 @@ def svg(panel: Panel, name: str, label: str = "") -> str:
 
 
 def _over_time(result: Result, draw: Draw, shown: Sequence[Any], row_height: int, extent: Extent) -> tuple[Panel, ...]:
-    """Return a panel per time span, with a row for each of *shown*."""
+    """Return a panel per time span, in which *draw* plots a row of *row_height* pixels for each of *shown*."""
 
     def panel(span: Span) -> Panel:
         is_whole = (span.from_s, span.to_s) == (0, result.timeline.horizon_s)
@@ -209,6 +211,7 @@ def _left_out(shown: int, total: int, which: str) -> str:
 
 
 def _nodes(result: Result, extent: Extent) -> Chart:
+    """Build the chart of the pods on each node over time."""
     legend = tuple((words, *CONDITIONS[kind]) for kind, words in CONDITION_WORDS.items())
     caption = "Terminating pods count until their node confirms the deletion."
     limit = extent.limit(MAX_NODES)
@@ -219,7 +222,7 @@ def _nodes(result: Result, extent: Extent) -> Chart:
 
 
 def _timeline(result: Result, extent: Extent) -> Chart:
-    """Return the chart of the first screen: the worst Services, or else the pods that fail."""
+    """Build the chart at the top of the page: the worst Services, or else the pods that fail."""
     chart = _services(result, extent, MAX_TIMELINE_ROWS)
     if not any(panel.height for panel in chart.panels):
         chart = _failed_pods(result, extent, MAX_TIMELINE_ROWS)
@@ -227,6 +230,7 @@ def _timeline(result: Result, extent: Extent) -> Chart:
 
 
 def _services(result: Result, extent: Extent, max_rows: int = MAX_SERVICES) -> Chart:
+    """Build the chart of the Services that lose endpoints over time, worst first."""
     legend = (
         ("up", "whole", False),
         ("degraded", "warn", False),
@@ -253,6 +257,7 @@ def _services(result: Result, extent: Extent, max_rows: int = MAX_SERVICES) -> C
 
 
 def _failed_pods(result: Result, extent: Extent, max_rows: int = MAX_PODS) -> Chart:
+    """Build the chart that follows each failed pod and its replacements over time."""
     legend = (
         ("serving", "answering", False),
         ("serving on another node", "arrived", False),
@@ -268,6 +273,7 @@ def _failed_pods(result: Result, extent: Extent, max_rows: int = MAX_PODS) -> Ch
 
 
 def _quorum(result: Result, extent: Extent) -> Chart:
+    """Build the chart of how many members of each consensus group are up over time."""
     legend = (("members up, with quorum", "answering", False), ("members up, no quorum", "bad", False))
     groups, limit = result.quorum, extent.limit(MAX_GROUPS)
     shown = groups if len(groups) <= limit else sorted(groups, key=lambda group: group.up.min() / group.voters)[:limit]
@@ -278,6 +284,7 @@ def _quorum(result: Result, extent: Extent) -> Chart:
 
 
 def _ledger(result: Result, extent: Extent) -> Chart:
+    """Build the chart of each Fabric channel's commit rate, outbox backlog and p99 commit latency over time."""
     legend = (("committed", "answering", False), ("backlog and delay", "warn", False))
     channels = result.ledgers[: extent.limit(MAX_CHANNELS)]
     shown = [(series, quantity) for series in channels for quantity in LEDGER_QUANTITIES]
@@ -288,6 +295,7 @@ def _ledger(result: Result, extent: Extent) -> Chart:
 
 
 def _load(result: Result, extent: Extent) -> Chart:
+    """Build the chart of the CPU and memory requests, usage and limits of each node."""
     nodes = result.tables["nodes"]
     legend = [("requests", "arrived", False)]
     if not initial_usage_coverage(nodes).is_unknown:

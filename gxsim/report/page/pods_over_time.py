@@ -55,7 +55,11 @@ def node_pods(timeline: Timeline, max_nodes: int) -> list[NodePods]:
 
 
 def _conditions(state: ClusterState, rows: NDArray, values: NDArray) -> NDArray[np.int64]:
-    """Return the condition of the pod from each point on, or -1 if it does not exist."""
+    """Classify each recorded pod state as a condition such as STARTING or DEAD, or -1 if the pod is gone or finished.
+
+    *rows* holds the pod of each record, sorted. *values* holds its existence, node, phase, readiness and whether it
+    serves.
+    """
     exists, ready, serving = values[:, 0] > 0, values[:, 3] > 0, values[:, 4] > 0
     bound = values[:, 1] != PENDING
     served = np.maximum.accumulate(np.where(serving, rows, -1)) == rows if len(rows) else serving  # rows are sorted
@@ -71,12 +75,16 @@ def _conditions(state: ClusterState, rows: NDArray, values: NDArray) -> NDArray[
 
 
 def busiest(node: NDArray, times: NDArray, nodes: int) -> list[int]:
-    """Rank all nodes by their number of changes after the start."""
+    """Return the indexes of all *nodes*, those with the most pod changes after the start first.
+
+    *node* and *times* hold the node and time of each change. *nodes* is the number of nodes.
+    """
     points = np.bincount(node[(node >= 0) & (times > 0)], minlength=nodes)
     return np.argsort(-points, kind="stable").tolist()
 
 
 def _pods_on(name: str, times: NDArray, rows: NDArray, condition: NDArray) -> NodePods:
+    """Count the pods of the node *name* by condition over time, from the time, pod and condition of each change."""
     levels = [count(*_stepped(times, rows, condition == kind)) for kind in range(6)]
     grid = np.unique(np.concatenate([[0.0], *(moments for moments, _ in levels)]))
     return NodePods(
@@ -85,6 +93,7 @@ def _pods_on(name: str, times: NDArray, rows: NDArray, condition: NDArray) -> No
 
 
 def _stepped(times: NDArray, rows: NDArray, holds: NDArray) -> tuple[NDArray, NDArray]:
+    """Return the sorted times at which *holds* changes for a pod in *rows*, with +1 or -1 for each change."""
     moments, _, step = steps(times, rows, holds)
     order = np.argsort(moments, kind="stable")
     return moments[order], step[order]
@@ -114,6 +123,7 @@ def failed_replicas(fates: Table) -> list[Replica]:
 
 
 def _replica(chain: list[Mapping[str, Any]]) -> Replica:
+    """Build a Replica from the *chain* of a failed pod and its replacements, labelled with their nodes."""
     nodes = [chain[0]["node"]]
     for fate in chain:
         if fate["successor_node"] not in ("", nodes[-1]):

@@ -30,7 +30,10 @@ class Tile(NamedTuple):
 
 
 def tiles(impact: Impact, *, is_until_repair: bool = False) -> list[Tile]:
-    """Return the tiles of the first run. With *is_until_repair*, its end stands for a repair that is still to come."""
+    """Return the headline metrics of the first run for the page.
+
+    With *is_until_repair*, an outage that outlasts the run reads "until repair" instead of "ongoing".
+    """
     longest = _longest_outage(impact, is_until_repair=is_until_repair)
     return [_services_down(impact), longest, _detection(impact), _pending(impact), _data_loss(impact)]
 
@@ -71,6 +74,7 @@ def _longest_outage(impact: Impact, *, is_until_repair: bool) -> Tile:
 
 
 def _detection(impact: Impact) -> Tile:
+    """Build the tile with the longest time to detect a failed node, or else a dead pod."""
     title, result = "Detected after", impact.result
     failures = [item for item in result.tables["node_losses"].rows() if not is_down_from_start(result, item)]
     if undetected := [item["node"] for item in failures if item["noticed_s"] is None]:
@@ -86,6 +90,7 @@ def _detection(impact: Impact) -> Tile:
 
 
 def _pending(impact: Impact) -> Tile:
+    """Build the tile that counts the pods that are Pending at the end of the run."""
     title, workloads = "Pods Pending at the end", impact.result.tables["workloads"].rows()
     if pending := {impact.short_name(item["workload"]): item["pending"] for item in workloads if item["pending"]}:
         return Tile(title, str(sum(pending.values())), fit_names(list(pending), NOTE_WIDTH), "bad")

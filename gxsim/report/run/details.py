@@ -96,6 +96,7 @@ def _timeline(result: Result) -> Grid:
 
 
 def _recovery_order(result: Result) -> Grid:
+    """Tabulate when objects recover and what they waited for. Similar recoveries share a row."""
     groups, latest = list[list[Row]](), dict[tuple[str, str, bool], list[Row]]()
     for item in table_rows(result, "returns"):
         key = item["kind"], item["why"], item["back_s"] is None

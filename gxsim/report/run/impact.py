@@ -131,6 +131,7 @@ class Impact:
         return f"{text if starts_with_name else text[0].upper() + text[1:]}."
 
     def _clause(self, worst: Effect) -> str:
+        """Return the headline clause of *worst*, filled in with the names of all objects that share it."""
         alike = [effect for effect in self.caused if (effect.verdict, effect.clause) == (self.verdict, worst.clause)]
         names = list(dict.fromkeys(map(self.title, alike)))
         fitting = (text for count in (3, 2) if len(text := listed(names, count)) <= CLAUSE_NAMES_WIDTH)
@@ -142,6 +143,7 @@ class Impact:
         return f"{ongoing}; {next(self._outage_clauses(), 'nothing else goes down')}."
 
     def _all_clear(self) -> str:
+        """Return the headline for a run in which nothing goes down."""
         if degraded := sum(effect.topic is Topic.ENDPOINTS for effect in self.caused):
             return (
                 f"Nothing goes down, but {counted(degraded, 'Service')} {plural(degraded, 'loses', 'lose')} endpoints."
@@ -210,6 +212,7 @@ def _share_of_requests(share: float) -> str:
 
 
 def _lasts(outages: Sequence[Effect]) -> str:
+    """Say how long *outages* last, as in "for up to ~6m", or how many last until the end of the run."""
     if permanent := sum(outage.verdict is Verdict.PERMANENT_OUTAGE for outage in outages):
         return UNTIL_THE_END if permanent == len(outages) else f"({permanent} {UNTIL_THE_END})"
     downtimes = {approximate_duration(outage.downtime_s) for outage in outages}

@@ -68,6 +68,8 @@ def node_grids(result: Result) -> Iterator[Grid]:
 
 
 def _failures(result: Result) -> Grid:
+    """Tabulate when each node fails, is marked NotReady and recovers."""
+
     def detection(failure: Row) -> Cell:
         if is_down_from_start(result, failure):
             return Cell("already NotReady", "quiet")
@@ -87,6 +89,8 @@ def _failures(result: Result) -> Grid:
 
 
 def _quorum(result: Result) -> Grid:
+    """Tabulate the members that are up and the failures tolerated by each consensus group, per interval."""
+
     def tolerance(count: int) -> Cell:
         return NO_VALUE if count < 0 else Cell(str(count), "" if count else "warn")
 
@@ -103,6 +107,7 @@ def _quorum(result: Result) -> Grid:
 
 
 def _load(result: Result) -> Grid:
+    """Tabulate the requests, limits and usage of each node as percentages of allocatable."""
     nodes = result.tables["nodes"]
     loads, rows = _loads_by_node(nodes), []
     for node in rank_nodes(nodes).names:
@@ -129,7 +134,10 @@ def _load(result: Result) -> Grid:
 
 
 def _shares(moments: Sequence[Row], amount: str, allocatable: str) -> Cell:
-    """Format a load as ``45→0→45%``. Limits get a milder tone, because they may exceed 100%."""
+    """Format the column *amount* as a percentage of the column *allocatable* at each of *moments*: ``45→0→45%``.
+
+    Limits get a milder tone, because they may exceed 100%.
+    """
     shares = [_percent(load[amount], load[allocatable]) for load in moments]
     highest = max((share for share in shares if share is not None), default=None)
     if highest is None:
@@ -151,6 +159,8 @@ def _percent(amount: int | None, total: int | None) -> float | None:
 
 
 def _headroom(result: Result) -> Grid:
+    """Tabulate whether the pods of each node could be rescheduled if it failed at the start of the run."""
+
     def worst_first(failure: Row) -> tuple[float, ...]:
         fullest = max(failure["largest_cpu_percent"], failure["largest_memory_percent"])
         return -failure["pending"], not failure["first_refusal"], -fullest

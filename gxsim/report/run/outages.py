@@ -92,6 +92,10 @@ class RunOutages:
         yield Effect(Verdict.WARNING, Topic.SERVICE, outage.name, "no pods", cause, clause, is_baseline=is_baseline)
 
     def _effect(self, outage: Outage) -> Effect:
+        """Describe *outage* with its verdict and cause.
+
+        Uncertain, partial and pre-existing outages are marked as such.
+        """
         longest = max(outage.intervals, key=lambda interval: interval.to_s - interval.from_s)
         # A dependant may lose several dependencies at once. The one that it still lacks halfway is the main cause.
         time_s = longest.from_s if outage.is_direct else (longest.from_s + longest.to_s) / 2
@@ -122,6 +126,7 @@ class RunOutages:
         return effect
 
     def _is_baseline(self, outage: Outage) -> bool:
+        """Return True if the pre-existing *outage* is known not to result from a fault."""
         is_start_up = not self.result.timeline.fault_events and not outage.is_permanent
         return is_start_up or has_baseline(self.result)
 
@@ -162,6 +167,7 @@ class RunOutages:
         return replace(effect, cause=f"{verb} {needs}", needs=needs)
 
     def _describe_root(self, outage: Outage, step: CausalStep) -> str:
+        """Describe *step*, the root cause of *outage*, in a few words."""
         root, fails = step.vertex, step.state == FAILS
         if root.kind == graph.NODE:
             return self._describe_node(outage, step)
@@ -200,6 +206,7 @@ class RunOutages:
 
 
 def _fix_by_rule(root: graph.Vertex) -> str:
+    """Return the standard fix if the root cause *root* is a wrong address or a NetworkPolicy, or else ""."""
     if root.kind == graph.WRONG_ADDRESS:
         return f"Correct the address {root.name}."
     return "Allow the denied connections in a NetworkPolicy (-v lists them)." if is_policy(root.qualified_name) else ""

@@ -57,6 +57,7 @@ def _scenario(case: Case) -> dict[str, Any]:
 
 
 def _not_modelled(case: Case) -> list[dict[str, Any]]:
+    """List the parts of the input that gxsim does not simulate, for JSON."""
     objects = (
         dataclasses.replace(item, source=portable_source(item.source, case.file_names))
         for item in case.cluster.unmodelled

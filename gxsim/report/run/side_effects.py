@@ -83,6 +83,7 @@ def _ineffective_faults(result: Result) -> Iterator[Effect]:
 
 
 def _unready_pods(result: Result, explained_workloads: Collection[str]) -> Iterator[Effect]:
+    """Yield an effect for each workload whose pods are not ready at the end, except the *explained_workloads*."""
     groups = defaultdict[tuple[str, str, bool], list[Row]](list)
     for pods in _rows(result, "unrecovered"):
         is_baseline = has_baseline(result) and pods["since_s"] <= SOONEST_S
@@ -108,6 +109,7 @@ def _unready_pods(result: Result, explained_workloads: Collection[str]) -> Itera
 
 
 def _killed_pods(result: Result) -> Iterator[Effect]:
+    """Yield an effect for each workload whose pods are OOMKilled, are evicted for memory, or restart repeatedly."""
     kills = Counter[tuple[str, str]]()
     for (_, workload), events in memory_events(result.timeline, 0.0).items():
         kills.update((workload, "OOMKilled" if event.reason == "OOMKilling" else "evicted") for event in events)
@@ -122,6 +124,7 @@ def _killed_pods(result: Result) -> Iterator[Effect]:
 
 
 def _drains(result: Result) -> Iterator[Effect]:
+    """Yield an effect for each drained node: how long the drain took, or why it is blocked."""
     starts_s = dict[str, float]()
     for fault in result.timeline.fault_events:
         if fault.effect is faults.FaultEffect.DRAINS_NODES and fault.begins:
@@ -139,6 +142,7 @@ def _drains(result: Result) -> Iterator[Effect]:
 
 
 def _rollouts(result: Result) -> Iterator[Effect]:
+    """Yield an effect for each rollout that finishes, stalls, remains unfinished or exceeds maxSkew."""
     stuck = set[str]()
     for stall in stalled_rollouts(result.timeline):
         name, cause = stall.workload.key, brief_text(stall.why) or "it exceeds its progress deadline"
@@ -170,6 +174,7 @@ def _rollouts(result: Result) -> Iterator[Effect]:
 
 
 def _autoscalers(result: Result) -> Iterator[Effect]:
+    """Yield an effect for each workload that an HPA scales, as a warning if it cannot scale far enough."""
     by_workload = defaultdict[str, list[Row]](list)
     for scaling in _rows(result, "scalings"):
         by_workload[scaling["workload"]].append(scaling)
@@ -195,6 +200,7 @@ def _rejected_claims(result: Result) -> Iterator[Effect]:
 
 
 def _jobs(result: Result) -> Iterator[Effect]:
+    """Yield effects for CronJobs that miss their schedule, failed or unfinished Jobs, and completed standalone Jobs."""
     for cron_job in _rows(result, "cron_jobs"):
         never_ends = cron_job["why_skipped"] == STILL_RUNNING and not cron_job["succeeded"]
         name, clause = cron_job["cron_job"], f"CronJob {NAMES} misses its schedule"
@@ -234,6 +240,7 @@ def _quorums(result: Result) -> Iterator[Effect]:
 
 
 def _etcd(result: Result) -> Iterator[Effect]:
+    """Yield an effect if etcd commits slowly, and one if it reaches its quota and rejects writes."""
     _, commits_s = result.timeline.levels("etcd_commit_s")
     if commits_s.any():
         cause = f"a write takes up to {duration(float(commits_s.max()))}"
@@ -244,6 +251,7 @@ def _etcd(result: Result) -> Iterator[Effect]:
 
 
 def _lags(result: Result) -> Iterator[Effect]:
+    """Yield effects for ledger projections that fall behind, and for probes that will soon fail on stale data."""
     horizon_s = result.timeline.horizon_s
     for projection in _rows(result, "projections"):
         if projection["cut"] and projection["stage"] != WRITES:
@@ -294,6 +302,8 @@ def _requests(result: Result) -> Iterator[Effect]:
 
 
 def _failed_requests(phases: Collection[Row], before: Row | None) -> Effect:
+    """Describe the share of requests that fail in *phases*, compared with the phase *before* the faults."""
+
     def failed_share(phase: Row) -> float:
         return float(1 - phase["answered"] / phase["sent"])
 
@@ -312,6 +322,7 @@ def _failed_requests(phases: Collection[Row], before: Row | None) -> Effect:
 
 
 def _slow_requests(phases: Collection[Row], before: Row | None) -> Iterator[Effect]:
+    """Yield an effect if p99 latency in *phases* exceeds ``MIN_SLOWDOWN`` times that *before* the faults."""
     worst_s = max((phase["p99_s"] for phase in phases if phase["p99_s"] is not None), default=0.0)
     if before and before["p99_s"] and worst_s > MIN_SLOWDOWN * before["p99_s"]:
         usual, worst = latency(before["p99_s"]), latency(worst_s) if worst_s < math.inf else "unbounded"
@@ -320,6 +331,7 @@ def _slow_requests(phases: Collection[Row], before: Row | None) -> Iterator[Effe
 
 
 def _connections(result: Result) -> Iterator[Effect]:
+    """Yield effects for denied connections, database connection limits, and replicas that lack their Service's data."""
     for denial in _rows(result, "refused_connections"):
         is_baseline = has_baseline(result) and not denial["from_s"]
         if denial["is_certain"] and not is_baseline:
@@ -343,6 +355,7 @@ def _connections(result: Result) -> Iterator[Effect]:
 
 
 def _scrape_targets(result: Result) -> Iterator[Effect]:
+    """Yield an effect for each target that Prometheus cannot scrape."""
     for target in _rows(result, "scrape_targets"):
         if not target["is_up"]:
             clause = f"Prometheus cannot scrape {NAMES}"
@@ -350,6 +363,7 @@ def _scrape_targets(result: Result) -> Iterator[Effect]:
 
 
 def _fewer_endpoints(result: Result) -> Iterator[Effect]:
+    """Yield an effect for each Service that loses endpoints but stays up."""
     for service in _rows(result, "services"):
         if service["degraded_s"] and not service["none_s"] and not service["failing_s"]:
             impact = f"degraded {approximate_duration(service['degraded_s'])}"
@@ -358,6 +372,7 @@ def _fewer_endpoints(result: Result) -> Iterator[Effect]:
 
 
 def _other_runs(result: Result) -> Iterator[Effect]:
+    """Yield the effects that occur with other seeds but not in the first run."""
     for metric in _rows(result, "ranges"):
         is_new = metric["high"] and not metric["first"] and metric["kind"] != ranges.EXPECTATION
         if is_new and metric["measure"] in OTHER_RUN_EFFECTS:

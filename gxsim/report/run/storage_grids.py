@@ -25,6 +25,8 @@ def storage_grids(result: Result) -> Iterator[Grid]:
 
 
 def _disks(result: Result) -> Grid:
+    """Tabulate the node disks that reach the usage alert or cause DiskPressure."""
+
     def usage(disk: Row) -> str:
         shares = (100 * disk[f"used_{when}_bytes"] / disk["size_bytes"] for when in ("start", "most", "end"))
         return "→".join(f"{share:.0f}" for share in shares) + "%"
@@ -44,6 +46,7 @@ def _disks(result: Result) -> Grid:
 
 
 def _full_disks(result: Result) -> Grid:
+    """Tabulate how pods behave when their node's disk is full, and when they recover."""
     groups = defaultdict[tuple[object, ...], list[Row]](list)
     for pod in table_rows(result, "full_disks"):
         groups[tuple(pod[name] for name in ("node", "from_s", "to_s", "software", "at_full"))].append(pod)
@@ -63,6 +66,7 @@ def _full_disks(result: Result) -> Grid:
 
 
 def _volumes(result: Result) -> Grid:
+    """Tabulate the volumes that are lost or unreachable during the run."""
     rows = [volume for volume in table_rows(result, "volumes") if volume["lost"] or volume["unreachable_s"]]
     rows.sort(key=lambda item: (not item["lost"], bool(item["replicated"]), bool(item["backup"]), item["claim"]))
     columns: Columns = {
@@ -76,6 +80,7 @@ def _volumes(result: Result) -> Grid:
 
 
 def _data_at_risk(result: Result) -> Grid:
+    """Tabulate the worst-case RPO and RTO of the volumes by kind of failure, whether or not the run has it."""
     groups = defaultdict[tuple[Cell, ...], list[str]](list)
     for volume in sorted(table_rows(result, "volumes"), key=_worst_loss_first):
         losses = (_loss_cell(volume[column]) for column in RPO_COLUMNS.values())

@@ -26,6 +26,7 @@ def workload_grids(result: Result) -> Iterator[Grid]:
 
 
 def _services(result: Result) -> Grid:
+    """Tabulate the Services that lose endpoints, longest downtime first."""
     services = [item for item in table_rows(result, "services") if item["none_s"] or item["degraded_s"]]
     services.sort(key=lambda service: (-service["none_s"], -service["degraded_s"], service["service"]))
     columns: Columns = {
@@ -47,6 +48,7 @@ def _fewest_endpoints(service: Row) -> Cell:
 
 
 def _dependants(result: Result) -> Grid:
+    """Tabulate the objects that are down or at risk because of a dependency."""
     groups = defaultdict[tuple[str, ...], list[Row]](list)
     for item in table_rows(result, "failing"):
         if item["needs"]:
@@ -67,6 +69,7 @@ def _dependants(result: Result) -> Grid:
 
 
 def _unrecovered(result: Result) -> Grid:
+    """Tabulate the pods that are not ready at the end of the run, with cause and fix."""
     groups = defaultdict[tuple[str, ...], list[Row]](list)
     for pods in table_rows(result, "unrecovered"):
         groups[pods["workload"], pods["cause"], pods["why"], pods["remedy"]].append(pods)
@@ -79,6 +82,7 @@ def _unrecovered(result: Result) -> Grid:
 
 
 def _pods(result: Result) -> Grid:
+    """Tabulate the failed pods, grouped by workload, outcome and cause."""
     groups = defaultdict[tuple[str, Cell, str], list[float]](list)
     for fate in table_rows(result, "pods"):
         outcome = f"moved to {fate['successor_node']}" if fate["outcome"] == "moved" else fate["outcome"]
@@ -100,6 +104,7 @@ def _pods(result: Result) -> Grid:
 
 
 def _workloads(result: Result) -> Grid:
+    """Tabulate the workloads that lack pods at the end or have restarts."""
     rows = (
         workload
         for workload in table_rows(result, "workloads")
@@ -118,6 +123,7 @@ def _workloads(result: Result) -> Grid:
 
 
 def _cron_jobs(result: Result) -> Grid:
+    """Tabulate how many Jobs of each CronJob were due, late, skipped, failed and successful."""
     with_jobs = set(result.tables["jobs"].columns["cron_job"])
     rows = [item for item in table_rows(result, "cron_jobs") if item["due"] or item["cron_job"] in with_jobs]
     rows.sort(key=lambda item: (-item["failed"] - item["skipped"] + item["skipped_suspended"], -item["late"]))
@@ -153,6 +159,7 @@ def _run_time_legend(rows: Sequence[Row], name_column: str) -> str:
 
 
 def _lags(result: Result) -> Grid:
+    """Tabulate the probes that check stale data: when the data catches up, and when the probe fails."""
     columns: Columns = {
         "Workload": "workload",
         "Probe": "probe",
@@ -165,6 +172,7 @@ def _lags(result: Result) -> Grid:
 
 
 def _scrape_targets(result: Result) -> Grid:
+    """Tabulate the Prometheus targets that are down."""
     rows = (target for target in table_rows(result, "scrape_targets") if not target["is_up"])
     columns: Columns = {"Job": "job", "Instance": "instance", "Why": "why"}
     return table_grid(result, "scrape_targets", "Scrape targets that are down", columns, rows=rows)

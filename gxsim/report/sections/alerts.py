@@ -190,6 +190,7 @@ def _delays(rows: Sequence[Row], column: str) -> str:
 
 
 def _notified(rows: Sequence[Row], *, is_unknown: bool) -> Cell:
+    """Format the delay until a notification. Without one, show "never", or "unknown" if *is_unknown*."""
     if any(values["notified_after_s"] is not None for values in rows):
         return Cell(_delays(rows, "notified_after_s"))
     return Cell("unknown", "warn") if is_unknown else Cell("never", "bad")

@@ -81,6 +81,7 @@ def _trace_caveats(name: str, trace: Trace, scenario: Scenario) -> Iterator[str]
 
 
 def _late_rows(name: str, rows: int, late: int, scenario: Scenario, hint: str) -> Iterator[str]:
+    """Yield a caveat if *late* of the *rows* rows of the trace *name* fall after the end of the run."""
     if late:
         after = f"after the end of the run ({duration(scenario.horizon_s)})"
         yield f"{name}: {late:,} of {rows:,} trace rows {plural(late, 'is', 'are')} {after}.{hint}"

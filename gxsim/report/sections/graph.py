@@ -50,11 +50,13 @@ def unknown_need_entries(answer: GraphAnswer) -> list[str]:
 
 
 def _workload_namer(answer: GraphAnswer) -> Callable[[Vertex], str]:
+    """Return a function that names a workload, with its namespace only if the graph has several."""
     spans_namespaces = len({workload.namespace for workload in answer.graph.workloads}) > 1
     return lambda workload: workload.qualified_name if spans_namespaces else format_vertex(workload)
 
 
 def _need(edge: Dependency, workload: str) -> Need:
+    """Convert the dependency *edge* of *workload* to a Model entry that is labelled as inferred."""
     return Need(
         workload=workload,
         to=format_vertex(edge.target),

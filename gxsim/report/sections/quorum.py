@@ -40,7 +40,7 @@ def groups_grid(tables: Tables) -> Grid:
 
 
 def subsets_grid(tables: Tables, losing: str) -> Grid:
-    """Tabulate whether quorum survives each combination of failed ``members`` or ``nodes``."""
+    """Tabulate whether quorum survives each combination of failures. *losing* is "members" or "nodes"."""
     rows = tuple(
         row(
             subset["group"],

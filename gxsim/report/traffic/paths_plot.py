@@ -89,7 +89,7 @@ def _over_time(axes: Axes, table: Table) -> None:
 
 
 def _retries(axes: Axes, whole: list[dict[str, object]]) -> None:
-    """Shade the request rate including retries, if users retry."""
+    """Shade the request rate including retries, if users retry. *whole* has one row per time interval."""
     if any(interval["attempts_rate"] is None for interval in whole):
         return
     rows = [
@@ -137,6 +137,7 @@ def _has_responses(lines: list[dict[str, object]], path: str) -> bool:
 
 
 def _load(axes: Axes, table: Table) -> None:
+    """Plot p50, mean and p99 latency against the request rate."""
     rates = table.columns["rate"]
     for number, (name, label) in enumerate({"p50_s": "p50", "mean_s": "mean", "p99_s": "p99"}.items()):
         axes.plot(rates, [_ms(value) for value in table.columns[name]], color=_hue(number), marker="o", label=label)
@@ -149,6 +150,7 @@ def _hue(number: int) -> str:
 
 
 def _finish(axes: Axes, title: str) -> None:
+    """Add *title* and a legend to *axes*, and apply the common style."""
     axes.set_title(title, fontsize=10, loc="left", color=LIGHT["ink"])
     if axes.get_legend_handles_labels()[0]:
         axes.legend(frameon=False, fontsize=8)

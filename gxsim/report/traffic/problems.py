@@ -120,6 +120,7 @@ def _load(overload: Row) -> float:
 
 
 def _overload(overload: Row, clock_s: float) -> Problem:
+    """Describe an interval in which a step is overloaded. *clock_s* is the time of day at which the run starts."""
     step, name = overload["step"], step_name(overload["step"])
     when = f"from {time_of_day(overload['from_s'], clock_s) if overload['from_s'] else 'the start'}"
     if overload["ended_by"]:
@@ -172,6 +173,7 @@ def _growing_queues(tables: Tables, overloaded: set[str], *, has_service_times: 
 
 
 def _connection_limits(tables: Tables, clock_s: float) -> Iterator[Problem]:
+    """Yield a problem for each database that accepts fewer connections than its clients' pools need."""
     for database in table_rows(tables, "connections"):
         if database["refused_from_s"] is None:
             continue
@@ -200,7 +202,7 @@ def _thin_margins(tables: Tables) -> Iterator[Problem]:
 
 
 def _routing_problem(caller: Row) -> Problem:
-    """Describe a row of the table ``callers``."""
+    """Describe how routing leaves pods idle or sends requests where no pod serves, from a row of ``callers``."""
     step, cause, places = caller["step"], caller["cause"], caller["where"].split()
     if cause in (KEPT, AFFINITY):
         pods = counted(len(places), "new pod" if caller["new_pods"] == len(places) else "pod")
@@ -244,6 +246,7 @@ def _pre_stop_fix(caller: Row) -> str:
 
 
 def _cold_caches(tables: Tables) -> Iterator[Problem]:
+    """Yield a problem for each cache that restarts, with the time that it takes to warm up."""
     all_starts = table_rows(tables, "caches")
     for step in dict.fromkeys(start["step"] for start in all_starts):
         starts = [start for start in all_starts if start["step"] == step]

@@ -117,6 +117,7 @@ def _outcome_headings() -> tuple[Heading, ...]:
 
 
 def _outcome(phase: Row) -> tuple[Cell, ...]:
+    """Return the cells for the success rate, main latency quantiles and failures of *phase*."""
     return _success(phase), *(_quantile(phase, name) for name in MAIN_QUANTILES), Cell(_failures(phase))
 
 
@@ -137,6 +138,7 @@ def _failures(phase: Row) -> str:
 
 
 def _quantile(phase: Row, name: str, *, with_interval: bool = False) -> Cell:
+    """Format the latency quantile *name* of *phase*. *with_interval* adds its margin of error if that exceeds 1%."""
     if not phase["answered"]:
         return NO_VALUE
     if is_endless(phase, name):
@@ -169,6 +171,7 @@ def _latency_grid(table: Table) -> Grid:
 
 
 def _waterfall_grid(table: Table, *, has_network: bool) -> Grid:
+    """Tabulate the mean network, queueing and service time of each step before any fault."""
     users = all_users(table)
     rows = tuple(
         row(
@@ -186,6 +189,7 @@ def _waterfall_grid(table: Table, *, has_network: bool) -> Grid:
 
 
 def _stations_grid(table: Table) -> Grid:
+    """Tabulate the request rate, utilisation and queueing time of each step of the request paths."""
     rows = tuple(
         row(
             step["step"],

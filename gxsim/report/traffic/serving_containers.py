@@ -26,12 +26,14 @@ def serving_fixes(plan: TrafficPlan) -> list[str]:
 
 
 def _stopping_pods(plan: TrafficPlan) -> Iterator[tuple[Service, PodTemplate]]:
+    """Yield the Service and template of the pods that terminate during the run and then refuse connections."""
     for stop in plan.visited_stops:
         if stop.service is not None and not stop.station.accepts_while_stopping:
             yield from ((stop.service, template) for template in stop.terminated_templates)
 
 
 def _guesses(service: Service, template: PodTemplate) -> Iterator[str]:
+    """Yield a sentence per assumption about which container serves *service* and when it stops listening."""
     serving, *candidates = service.serving_containers(template)
     different = [container for container in candidates if container.listens_for_s != serving.listens_for_s]
     earlier = [
