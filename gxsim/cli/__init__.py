@@ -139,6 +139,7 @@ def _reject_empty_paths(command: Command) -> None:
 
 
 def _register(name: str, summary: str) -> None:
+    """Add the subcommand *name* to the app, with the live cluster options if it takes them."""
     command = COMMANDS[name]
     _reject_empty_paths(command)
     if "filename" in command.__annotations__ and name not in WITHOUT_LIVE_OPTIONS:

@@ -31,6 +31,7 @@ def annotations(findings: Mapping[str, list[Any]]) -> Iterator[str]:
 
 
 def _command(name: str, message: str, **properties: object) -> str:
+    """Format a GitHub Actions workflow command: ``::name key=value::message``."""
     given = (
         f"{key}={_escaped(str(value)).replace(':', '%3A').replace(',', '%2C')}"
         for key, value in properties.items()
@@ -44,7 +45,10 @@ def _escaped(text: str) -> str:
 
 
 def post(text: str, *, pull_request: int, name: str, may_be_new: bool) -> None:
-    """Create or update the comment called *name*. Raises OSError, HTTPException or ValueError if that fails."""
+    """Update the pull request comment tagged *name*, or create it if it is missing and *may_be_new* is set.
+
+    Raises OSError, HTTPException or ValueError if that fails.
+    """
     mark = f"<!-- gxsim: {quote(name)[:200]} -->"
     body = f"{mark}\n{text}"
     old = next((comment for comment in _comments(pull_request) if (comment.get("body") or "").startswith(mark)), None)
@@ -63,6 +67,7 @@ def _comments(pull_request: int) -> Iterator[dict[str, Any]]:
 
 
 def _call_api(method: str, path: str, body: str = "") -> Any:
+    """Send a request to *path* under the repository's GitHub issues API, and return the decoded JSON response."""
     request = Request(
         f"{os.environ['GITHUB_API_URL']}/repos/{os.environ['GITHUB_REPOSITORY']}/issues/{path}",
         data=json.dumps({"body": body}).encode() if body else None,
@@ -75,7 +80,10 @@ def _call_api(method: str, path: str, body: str = "") -> Any:
 
 
 def main(comment: Path, result: Path) -> None:
-    """Annotate and comment. A rejected comment, as on a pull request from a fork, does not fail the job."""
+    """Print annotations for the findings in the JSON file *result*, and post the file *comment* to the pull request.
+
+    A rejected comment, as on a pull request from a fork, does not fail the job.
+    """
     document = json.loads(result.read_text(encoding="utf-8") or "{}")
     for line in annotations(document["tables"]["findings"]["columns"] if document else {}):
         print(line)

@@ -84,6 +84,7 @@ def alerts(
 
 
 def _show_alerts(answer: Alerting, junit: Path | None, view: View) -> int:
+    """Print *answer*, write the *junit* file if requested, and return the exit code."""
     from gxsim.cli.common.answers import show_answer
     from gxsim.report.commands.alerts import alerts_checks
     from gxsim.report.render import render
@@ -95,6 +96,7 @@ def _show_alerts(answer: Alerting, junit: Path | None, view: View) -> int:
 
 
 def _run_tests(files: list[Path], prometheus_version: int | None, junit: Path | None, view: View) -> int:
+    """Run the promtool rule tests in *files*, report the results, and return the exit code."""
     from gxsim.analysis.alerts.rule_tests import rule_tests
     from gxsim.cli.common.answers import show_answer
     from gxsim.report.commands.rule_tests import junit_checks

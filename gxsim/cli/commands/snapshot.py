@@ -121,6 +121,11 @@ def _save(
     anonymise: bool,
     keep_values: bool,
 ) -> None:
+    """Write the snapshot to *path*, or to standard output if it is None, and print a summary to standard error.
+
+    Credentials are redacted unless *keep_values* is set. With *anonymise*, the mapping file *names* is read and
+    updated.
+    """
     from gxsim.analysis.snapshot.anonymise import anonymise_snapshot
     from gxsim.analysis.snapshot.redact import redact
     from gxsim.analysis.snapshot.snapshot_file import read_names, write_file, write_names, write_stream

@@ -135,6 +135,7 @@ def _check_badge(badge: Path, *, has_score: bool) -> None:
 
 
 def _preview(singles: "Survival") -> None:
+    """Print the result for single node failures to standard error if many larger failures remain to be simulated."""
     from gxsim.analysis.outage.damage import ONE_NODE
     from gxsim.report.commands.survive import survive_headline
 
@@ -145,6 +146,7 @@ def _preview(singles: "Survival") -> None:
 def _show_cluster(
     result: "Survival", case: "Case", view: View, *, options: Sequence[str], command: Sequence[str]
 ) -> None:
+    """Print the report on one cluster. With quiet or machine-readable output, warnings go to standard error."""
     from gxsim.cli.common.answers import show_answer
     from gxsim.report.commands.survive import survive_answer
     from gxsim.report.common.advice import in_documents

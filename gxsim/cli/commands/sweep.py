@@ -103,6 +103,7 @@ def _show(result: Sweep, folder: Path, plot: Path | None, view: View) -> None:
 
 
 def _run_point(plan: StudyPlan, point: int, out: Path | None, view: View) -> None:
+    """Simulate one *point* of the study and print its report. Write its files to the folder *out* if one is given."""
     from gxsim.analysis.run.run import run
     from gxsim.analysis.sweep.store import FILE
     from gxsim.cli.common.answers import show_answer

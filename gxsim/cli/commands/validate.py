@@ -52,6 +52,7 @@ def validate(
 
 
 def _compare(paths: list[Path], scheduler: Path | None, drained: str, view: View) -> None:
+    """Compare the prediction from the first snapshot with the second, print the report, and exit with 0 or 1."""
     from gxsim.analysis.backtest.compare import compare
     from gxsim.cli.common.answers import show_answer
     from gxsim.report.render import render
@@ -63,6 +64,7 @@ def _compare(paths: list[Path], scheduler: Path | None, drained: str, view: View
 
 
 def _replay(paths: list[Path], view: View) -> None:
+    """Check gxsim against the recordings in *paths*, print the report, and exit with 0 or 1. Raises ScenarioError."""
     from gxsim.analysis.conformance import validate as replay
     from gxsim.cli.common.answers import show_answer
     from gxsim.report.render import render

@@ -31,6 +31,7 @@ def show_answer(answer: Answer, view: View) -> None:
 
 
 def _show_report(answer: Answer, view: View, row_filter: NamespaceFilter | None) -> None:
+    """Print *answer* for a person: as the verdict alone, as Markdown, or as terminal text."""
     if row_filter:
         answer = _filter_answer(answer, row_filter)
     namespace = view.namespace if answer.cluster_wide_parts or answer.is_namespace_filtered else ""
@@ -76,6 +77,7 @@ def _filter_answer(answer: Answer, row_filter: NamespaceFilter) -> Answer:
 
 
 def _namespace_filter(answer: Answer, view: View) -> NamespaceFilter | None:
+    """Return the row filter for ``-n``, or None if none is needed. Raises ScenarioError for an unknown namespace."""
     if not view.namespace or answer.is_namespace_filtered or answer.beginning is None:
         return None
     namespaces = answer.beginning.namespaces.union(answer.new_namespaces)
@@ -106,6 +108,7 @@ def _warn_about_input(answer: Answer) -> None:
 
 
 def _show_data(answer: Answer, view: View, row_filter: NamespaceFilter | None) -> None:
+    """Print the tables of *answer* as CSV, YAML or JSON."""
     content: dict[str, Any] = answer.document() | {"answer": [answer.headline, *answer.facts]}
     if answer.beginning is not None:
         notes = document.to_json_types(input_summary_document(answer.beginning, about=answer.about))

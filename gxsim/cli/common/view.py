@@ -70,7 +70,10 @@ class View(NamedTuple):
 def with_view(
     *, more_formats: tuple[str, ...] = (), formats_help: str = "", has_namespaces: bool = True
 ) -> Callable[[Command], Command]:
-    """Add ``-o``, ``--table``, ``-n``, ``-q`` and ``-v`` to a command, which receives them as ``view``."""
+    """Return a decorator that adds ``-o``, ``--table``, ``-n``, ``-q`` and ``-v`` to a command.
+
+    The command receives them as ``view``. *more_formats* are further values of ``-o``, which *formats_help* describes.
+    """
     formats: Any = StrEnum("Format", [*Format, *more_formats]) if more_formats else Format
     output_help = "; ".join(filter(None, (FORMATS_HELP, formats_help)))
     options = [
@@ -135,6 +138,7 @@ def option(name: str, kind: Any, default: Any, short: str, text: str) -> inspect
 
 
 def _input_options(arguments: dict[str, Any]) -> tuple[str, ...]:
+    """Rebuild the options, such as ``-f FILE``, that give another command the same input as these *arguments*."""
     clusters = arguments.get("clusters") or ()  # several are alternatives, which -f would merge
     options = {
         "-f": [
