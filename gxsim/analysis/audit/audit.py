@@ -36,7 +36,7 @@ def simulated_runs(subjects: Iterable[AuditSubject]) -> tuple[Result, ...]:
 
 
 def scenario_notes(cluster: AuditSubject, subjects: Iterable[AuditSubject]) -> list[Note]:
-    """Return the distinct notes of the scenario *subjects* that *cluster* lacks, each naming its scenarios."""
+    """Return the notes that the scenarios in *subjects* add to those of *cluster*, each naming its scenarios."""
     known = {_note_key(note) for note in cluster.placed.beginning.notes}
     by_key = dict[tuple[str, ...], tuple[Note, dict[str, None]]]()
     for subject in subjects:

@@ -42,7 +42,10 @@ def judge_claim(claim: DocumentedClaim, cluster: AuditSubject) -> JudgedClaim:
 
 
 def _apply_assumption(part: JudgedAssertion, assumptions: Mapping[str, str]) -> JudgedAssertion:
-    """Judge *part* again as dependent on its entry in *assumptions*, if any. An assumed input proves nothing."""
+    """Change the verdict on *part* to "depends" if *assumptions* covers it. An assumed input proves nothing.
+
+    *assumptions* is keyed by assertion label, and the key "" covers all.
+    """
     if not (assumption := assumptions.get(part.assertion.label) or assumptions.get("")):
         return part
     depends_on = f"{assumption}, {ASSUMPTION_SUFFIX if part.measured.command else 'which is assumed'}"
@@ -50,9 +53,10 @@ def _apply_assumption(part: JudgedAssertion, assumptions: Mapping[str, str]) -> 
 
 
 def _weaken_if_unmatched(assertion: Assertion, measured: Measurement) -> Measurement:
-    """Weaken *measured* if one of its names matches nothing.
+    """Mark the count *measured* as inconclusive if a name in its arguments matches no object.
 
-    Such a count never proves a claim. It contradicts one only if the documentation itself gives the name.
+    Such a count never proves a claim. It contradicts one only if the documentation itself gives the name, or if the
+    objects that do match already exceed the stated value.
     """
     if not measured.unmatched:
         return measured

@@ -102,9 +102,9 @@ def _recorded_assertions(claim: DocumentedClaim, entry: RecordOptions) -> Iterat
 
 
 def _judge_assertion(assertion: Assertion, subject: AuditSubject, entry: RecordOptions) -> JudgedAssertion:
-    """Judge *assertion* on the record.
+    """Judge *assertion* on the recorded cluster *subject*.
 
-    A measure written for the model may name what the record lacks; it then depends.
+    If a measure written for the model names something that the recording lacks, the verdict is "depends".
     """
     _ = subject.placed
     try:

@@ -86,7 +86,7 @@ def _normalize_text(text: object) -> str:
 
 
 def _compare(assertion: Assertion, measured: Measurement) -> str:
-    """Compare the stated value with the measured one, or with its bounds if it depends on an open input."""
+    """Return the verdict on the stated value. If *measured* depends on missing input, only its bounds can decide."""
     stated, value = assertion.stated, measured.value
     if measured.depends_on or value is None:
         return _compare_ranges(accepted_range(assertion), measured.bounds) if measured.bounds else DEPENDS

@@ -91,7 +91,7 @@ def _missing_from_model(section: str, patterns: str) -> Measurement:
 
 
 def _without_backup(subject: AuditSubject, patterns: str, value: float) -> Measurement:
-    """Return *value* if the Model says that no matching workload has a backup. Otherwise the result is unknown."""
+    """Return a measurement of *value* if the Model sets noBackup for all matching workloads, or else an unknown one."""
     stores = [
         _entries_for(subject.case.model.stores, [workload])[:1]
         for workload in sorted(require_pvc_owners(subject, patterns))

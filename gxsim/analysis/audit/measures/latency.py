@@ -59,7 +59,7 @@ def format_ms(time_s: float) -> str:
 
 
 def lower_bound_range(least_s: float, value_s: float | None) -> Range | None:
-    """Return the bounds from *least_s* to infinity, or None if the Model's own *value_s* is below that limit."""
+    """Return the range (*least_s*, inf), or None if the Model's own *value_s* is below *least_s*."""
     return (least_s, math.inf) if value_s is None or least_s <= value_s else None
 
 

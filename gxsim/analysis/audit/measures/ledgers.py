@@ -129,7 +129,7 @@ def _measure_block_interval(subject: AuditSubject, ledger: Ledger) -> Measuremen
 
 
 def _measure_write_latency(subject: AuditSubject, ledger: Ledger, span: str, statistic: str = "p50") -> Measurement:
-    """Measure the p50 or p99 of the write latency *span* of *ledger* in the baseline."""
+    """Measure the baseline p50 or p99 write latency of *ledger* over *span*, such as ``created_to_committed``."""
     look_up(span, LATENCIES, "latency")
     probability, network = look_up(statistic, QUANTILES, "statistic"), subject.case.model.network
     series = subject.cached(_simulate_channels, False).get(ledger.name)

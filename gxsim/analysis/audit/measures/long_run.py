@@ -132,7 +132,10 @@ def has_used_failure_rates(subject: AuditSubject) -> bool:
 
 
 def _build_fault_tree(subject: AuditSubject, *kinds: str) -> ClusterFaultTree | ScenarioError:
-    """Build the fault tree in which only parts of *kinds* fail, or all without any. Return the error if that fails."""
+    """Build the fault tree in which only components of *kinds* fail, or all components if *kinds* is empty.
+
+    A ScenarioError is returned instead of raised.
+    """
     rates = {kind: rate for kind, rate in resolve_rates(subject.case).items() if kind in (kinds or KINDS)}
     try:
         return build_fault_tree(subject.case, rates)

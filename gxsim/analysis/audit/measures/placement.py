@@ -31,7 +31,10 @@ NodeMaskFunction = Callable[[AuditSubject, PodTemplate], NDArray[np.bool_]]
 
 
 def _assumed_placement_source(subject: AuditSubject, pods: Sequence[DesiredPod]) -> str:
-    """Return what placed *pods* where neither the input nor a rule did (the Placement, the scheduler), or ""."""
+    """Say whether the Placement or the simulated scheduler chose the nodes of *pods*.
+
+    Return "" if the input or a scheduling rule determines all of them.
+    """
     return listed(sorted({placement_source(subject, pod) for pod in pods if pod.node} - {BY_INPUT, BY_RULE}) or [""])
 
 

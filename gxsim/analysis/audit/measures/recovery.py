@@ -184,7 +184,10 @@ def _measure_repair_time(subject: AuditSubject, target: str) -> Measurement:
 
 
 def _measure_daily_failures(subject: AuditSubject, target: str) -> Measurement:
-    """Measure the fraction of *target* components that fail per day. It is only an input, so it depends."""
+    """Measure the fraction of *target* components that fail per day.
+
+    It is only an input, so the verdict is "depends".
+    """
     rate, lacking = _failure_rate(subject, target), f"how often a {target} fails in production"
     if rate is None or rate.mtbf_s is None:
         return not_measured(f"The Model's failureRates have no mtbf for {target}.", lacking=lacking)
@@ -232,7 +235,7 @@ def _measure_availability(subject: AuditSubject, pattern: str) -> Measurement:
 
 
 def _explain_single_failure(subject: AuditSubject, pattern: str) -> Measurement:
-    """Return no value, with evidence on the availability if the Scenario's failure came yearly or monthly."""
+    """Return an unknown result whose evidence gives the availability if the Scenario recurred yearly or monthly."""
     result = subject.cached(simulate_once)
     tables, worst = result.tables, _worst_uptime_row(result, pattern)
     name, down_s = worst["object"].split("/")[-1], (worst["failing_s"],) * 2

@@ -51,7 +51,10 @@ def simulate_once(subject: AuditSubject) -> Result:
 
 
 def simulate_with_seeds(subject: AuditSubject) -> list[Result]:
-    """Simulate the Scenario with ``SEEDS`` seeds. Run it only once without faults, or with a slow data plane."""
+    """Simulate the Scenario with ``SEEDS`` seeds.
+
+    Run it only once if it has no faults, or if it simulates traffic or a ledger, which is slow.
+    """
     scenario, first = subject.case.scenario, subject.cached(simulate_once)
     offsets = range(1, SEEDS) if scenario.faults and not scenario.data_plane else ()
     return [first, *(simulate(subject.case, seed=scenario.seed + offset) for offset in offsets)]
@@ -71,7 +74,7 @@ def run_command(subject: AuditSubject, results: Sequence[Result]) -> str:
 
 
 def describe_assumed_placement(subject: AuditSubject) -> str:
-    """Describe the placement as an open input if gxsim chose it and the faults hit nodes. Else return ""."""
+    """Name the pod placement as a missing input if gxsim chose it and the faults hit nodes. Otherwise return ""."""
     hits_nodes = any(fault.kind != "PodChaos" for fault in subject.case.scenario.faults)
     pods = (pod for pod in matching_pods(subject, "*") if pod.node)
     is_open = hits_nodes and any(placement_source(subject, pod) == BY_SCHEDULER for pod in pods)
@@ -154,7 +157,7 @@ def _describe_runs(name: str, argument: str, results: Sequence[Result]) -> str:
 
 
 def _describe_uncertainty(verdict: ExpectationResult) -> str:
-    """Describe what keeps the observed value of *verdict* from being a bound, or return ""."""
+    """Name the uncertain input behind the observed value of *verdict*, such as inferred dependencies, or return ""."""
     if verdict.may_fail_s:
         first, *others = verdict.may_fail_s
         more = f" and {len(others)} more" if others else ""

@@ -13,7 +13,7 @@ from gxsim.util.units import listed
 
 
 def qualify_by_startup_time(subject: AuditSubject, workloads: Iterable[str], measured: Measurement) -> Measurement:
-    """Mark the recovery time *measured* as dependent if any of *workloads* has an assumed startup time."""
+    """Reduce the recovery time *measured* to a lower bound if any of *workloads* has an assumed startup time."""
     value = measured.value
     assert isinstance(value, float | int | tuple)
     low_s, high_s = value if isinstance(value, tuple) else (value, value)
