@@ -128,7 +128,7 @@ def anonymise_snapshot(
 
 
 def _build_context(objects: Sequence[Object]) -> Context:
-    """Collect what the actions need to know about all *objects* before the first is rewritten."""
+    """Collect the facts about all *objects* that anonymising any one of them needs, such as Service names and ports."""
     services = {(object_namespace(obj), obj["metadata"]["name"]) for obj in objects if obj["kind"] == "Service"}
     stateful_sets = {obj["metadata"]["name"] for obj in objects if obj["kind"] == "StatefulSet"}
     members = {

@@ -260,6 +260,6 @@ KINDS = frozenset(  # the kinds that gxsim reads; the other structs are not kind
 
 @cache
 def structs() -> dict[str, dict[str, str]]:
-    """Return the action for each field of each struct."""
+    """Return the fields that an anonymised snapshot keeps, as API struct name → field → how its value is treated."""
     by_struct = parse_structs(_STRUCTS)
     return by_struct | dict.fromkeys(WORKLOADS, by_struct["Workload"])

@@ -29,7 +29,7 @@ def live_snapshot(connection: Connection, warn: Callable[[str], None], namespace
 def list_cluster(
     connection: Connection, namespace: str, warn: Callable[[str], None]
 ) -> tuple[list[Any], SnapshotHeader]:
-    """Call ``list_objects``, and report the pending kinds as progress."""
+    """Fetch the objects and snapshot header of a live cluster, showing the remaining kinds as progress."""
     with step(LOAD) as progress:
 
         def advance(finished: int, pending: Sequence[ExportedKind]) -> None:
@@ -40,6 +40,7 @@ def list_cluster(
 
 
 def _read(connection: Connection, namespace: str, warn: Callable[[str], None]) -> bytes:
+    """Fetch a live cluster and return it as snapshot JSON with credentials redacted."""
     objects, origin = list_cluster(connection, namespace, warn)
     # Redact even though nothing is saved, because reports can quote values.
     return b"".join(encode_snapshot(redact(objects).objects, origin))

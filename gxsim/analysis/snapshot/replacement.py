@@ -152,7 +152,10 @@ def _letter_prefix_between(low: str, high: str) -> str:
 
 @cache
 def _boundary_names() -> tuple[str, ...]:
-    """Return the public names that bound pseudonyms, skipping those too close to their predecessor to fit one."""
+    """Return the sorted public names between which pseudonyms must sort.
+
+    A name is skipped if no pseudonym fits between it and its predecessor.
+    """
     names = [""]
     for name in sorted(NAMES):
         if _letter_prefix_between(names[-1], name):

@@ -81,6 +81,7 @@ def _in_namespace(obj: Object) -> Mapping[str, Any]:
 
 
 def _annotated(obj: Object, text: str) -> Object:
+    """Return a copy of *obj* with *text* as its ``SAVED_DEPENDENCIES`` annotation."""
     metadata = obj["metadata"]
     return {
         **obj,
