@@ -36,6 +36,7 @@ def normalize_for_comparison(value: Any, kind: str, *, spelled: bool = False) ->
 
 
 def _normalize_fields(value: Mapping[str, Any], struct: str, *, spelled: bool) -> dict[str, Any]:
+    """Normalize each field of the API *struct*, dropping nulls and the empty values of non-pointer fields."""
     fields = {}
     for name, inner in value.items():
         kind = structs()[struct].get(name, "any")

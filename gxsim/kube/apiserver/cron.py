@@ -55,6 +55,7 @@ def starts_per_day(schedule: str) -> float:
 
 
 def _parse_field(text: str, bounds: tuple[int, int, tuple[str, ...], int]) -> CronField:
+    """Expand a valid cron field, such as ``1-5,*/10``, into the values that it allows."""
     numbers: set[int] = set()
     star = False
     for part in text.split(","):
@@ -94,6 +95,7 @@ def schedule_problem(schedule: str) -> str | None:
 
 
 def _duration_problem(schedule: str) -> str | None:
+    """Return the parser's error if the duration in an ``@every`` schedule is invalid, otherwise None."""
     duration = schedule.removeprefix(EVERY)
     try:
         duration_s(duration)

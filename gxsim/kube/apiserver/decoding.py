@@ -174,6 +174,7 @@ def _value_problems(value: Any, kind: str, path: str, go_field: str) -> Iterator
 
 
 def _scalar_problems(value: Any, kind: str, path: str, go_field: str) -> Iterator[FieldError]:
+    """Yield the decoding error if *value* is not a valid scalar of the schema type *kind*."""
     number = isinstance(value, int) and not isinstance(value, bool)
     if kind == "quantity":
         problem = quantity_problem(value)
@@ -250,6 +251,7 @@ def _pairs_to_dicts(value: Any, path: str, repeated: list[str]) -> Any:
 
 
 def _mismatch(value: Any, kind: str, path: str, go_field: str) -> FieldError:
+    """Build Go's "cannot unmarshal" error for a *value* that does not have the schema type *kind*."""
     message = f"json: cannot unmarshal {_json_kind(value)} into Go struct field {go_field} of type {_go_type(kind)}"
     return FieldError(path, message, UNDECODABLE)
 

@@ -141,6 +141,7 @@ def _bound_errors(limit: Mapping[str, Any], requests: Quantities, limits: Quanti
 
 
 def _pvc_errors(limit: Mapping[str, Any], requests: Quantities) -> Iterator[str]:
+    """Yield the ways in which a PVC's *requests* violate the min and max of the LimitRange item *limit*."""
     for name, bound in read_resources(limit.get("min")).items():
         text = f"minimum {name} usage per PersistentVolumeClaim is {bound}"
         yield from _minimum_errors(text, bound, requests.get(name), None)
@@ -154,6 +155,7 @@ def _pvc_errors(limit: Mapping[str, Any], requests: Quantities) -> Iterator[str]
 
 
 def _minimum_errors(text: str, bound: Quantity, request: Quantity | None, limited: Quantity | None) -> Iterator[str]:
+    """Yield an error starting with *text* if the request is missing, or it or the limit is below *bound*."""
     if request is None:
         yield f"{text}.  No request is specified"
     elif request.value < bound.value:

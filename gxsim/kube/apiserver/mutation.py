@@ -59,7 +59,7 @@ def _set_priority(spec: Object, context: AdmissionContext) -> None:
 
 
 def _priority_fields(spec: Object, context: AdmissionContext) -> Object:
-    """Return the pod spec fields that its PriorityClass or the default determines, or none for an unknown class."""
+    """Return the pod spec fields set by its PriorityClass or the default, or ``{}`` for an unknown class."""
     class_name = spec.get("priorityClassName") or ""
     priority_class = context.priority_class(class_name) or {}
     if class_name and not priority_class:

@@ -95,6 +95,7 @@ def referenced_name(reference: Object) -> str:
 
 
 def _keys_in(reference: Object) -> list[str]:
+    """Return the ConfigMap or Secret keys that *reference* names in its ``key`` or ``items``."""
     return [entry["key"] for entry in (reference, *(reference.get("items") or ())) if entry.get("key")]
 
 

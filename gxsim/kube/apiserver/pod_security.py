@@ -119,6 +119,7 @@ def validate_pod_security_labels(namespace: Object) -> FieldErrors:
 
 
 def _minor(version: str) -> int:
+    """Return the minor number of a version such as ``v1.33``, or the newest known one for any other text."""
     match = VERSION.fullmatch(version)
     return int(match[1]) if match else NEWEST_MINOR
 

@@ -187,7 +187,10 @@ def _fixes(settings: Iterable[FieldSetting], advice: str) -> list[FieldFix]:
 
 
 def _failure(reason: str, settings: Sequence[FieldSetting], requirement: str, advice: str) -> CheckFailure | None:
-    """Build a failure that names the owners of *settings* followed by *requirement*, or None if there are none."""
+    """Build a failure for the offending *settings*, or return None if there are none.
+
+    Its detail lists the pod and containers that have them, followed by *requirement*.
+    """
     return CheckFailure(reason, f"{_setters(settings)} {requirement}", _fixes(settings, advice)) if settings else None
 
 
@@ -412,7 +415,10 @@ def _check_volume_types(pod: CheckedPod) -> CheckFailure | None:
 
 
 def _require_field(reason: str, settings: Sequence[FieldSetting], requirement: str, advice: str) -> CheckFailure | None:
-    """Fail if a field is set neither on a container nor on the pod, which comes first in *settings*."""
+    """Return a failure if a container leaves a field unset and the pod does too, otherwise None.
+
+    *settings* holds the pod's value of the field, followed by each container's.
+    """
     pod_setting, *container_settings = settings
     unset = [setting for setting in container_settings if setting.value is None and pod_setting.value is None]
     return (

@@ -129,7 +129,7 @@ def check_exceeded(quotas: Iterable[Quota], used: UsageByQuota, request: UsageBy
 def quota_headroom(quotas: Sequence[Quota], used: UsageByQuota, request: UsageByQuota) -> tuple[int, Denial | None]:
     """Return how many objects with the usage *request* fit on top of *used*, and the denial for one more.
 
-    The denial is None if no quota limits them.
+    The result is (0, None) if no quota limits them.
     """
     copies = [
         (quota.hard[name].value - used.get(quota.name, {}).get(name, _ZERO).value) // amount.value

@@ -18,7 +18,10 @@ _LABEL_MAPS = frozenset({"labels", "matchLabels", "nodeSelector", "selector"})  
 
 
 def mask_object(obj: Object, on_masked: OnMasked | None = None) -> Object:
-    """Return a copy of *obj* with its credentials replaced by the placeholder."""
+    """Return a copy of *obj* with its credentials replaced by the ``REDACTED`` placeholder.
+
+    *on_masked* is called with (name, original, masked) for each redacted value and returns the text to store.
+    """
     return _Masker(on_masked).mask_mapping(obj, is_settings=False)
 
 
@@ -39,6 +42,10 @@ def keep_redactions(live: Object, updated: Object, last_applied: Any = None) -> 
 
 
 def _restore(live: Any, masked_live: Any, updated: Any, masked_updated: Any, last: Any) -> Any:
+    """Return *updated* with the redacted strings of *live* wherever both are equal after masking.
+
+    *last* is the last applied value. If it is unredacted and differs, the credential changed and the update is kept.
+    """
     if isinstance(live, str):
         is_rotated = isinstance(last, str) and REDACTED not in last and last != updated
         return live if REDACTED in live and masked_live == masked_updated and not is_rotated else updated
@@ -64,6 +71,7 @@ class _Masker:
         self._on_masked = on_masked
 
     def mask_mapping(self, mapping: Object, *, is_settings: bool) -> Object:
+        """Return a copy of *mapping* with the credentials in its fields redacted."""
         commands = self._mask_command(mapping) if "command" in mapping or "args" in mapping else {}
         result = {}
         for key, value in mapping.items():
@@ -76,6 +84,7 @@ class _Masker:
         return result
 
     def mask(self, name: str, value: Any, *, is_settings: bool) -> Any:
+        """Return *value*, the content of the field *name*, with its credentials redacted at any depth."""
         if isinstance(value, str):
             if is_settings or name in _TEXT_FIELDS:
                 return self._report(name, value, _mask_value(name, value))
@@ -95,6 +104,7 @@ class _Masker:
         return {name: [self._report(name, word, next(masked)) for word in words] for name, words in fields.items()}
 
     def _report(self, name: str, original: str, masked: str) -> str:
+        """Return *masked*, passed through the ``on_masked`` callback if it contains a redaction."""
         return self._on_masked(name, original, masked) if self._on_masked and REDACTED in masked else masked
 
 

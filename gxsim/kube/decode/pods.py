@@ -144,7 +144,7 @@ def _last_run_s(container: kubernetes.ContainerStatus) -> float | None:
 
 
 def _is_ready_by_containers(status: kubernetes.PodStatus) -> bool:
-    """Return True if a pod counts as Ready by its containers, for exports that omit the Ready condition."""
+    """Return True if the pod is Running and no container is unready, for exports without a Ready condition."""
     return status.phase == "Running" and all(c.ready is not False for c in status.container_statuses or ())
 
 
@@ -283,6 +283,7 @@ def requested_bytes(resources: kubernetes.Resources | None) -> int:
 
 
 def claim_template(obj: Object) -> ClaimTemplate:
+    """Decode the PVC template of a StatefulSet or a generic ephemeral volume."""
     decoded = decode_struct(kubernetes.PersistentVolumeClaim, obj)
     spec = decoded.spec or kubernetes.ClaimSpec()
     return ClaimTemplate(

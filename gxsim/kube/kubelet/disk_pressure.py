@@ -64,7 +64,10 @@ class DiskPressure:
         return self._due_s(self._next_checks_s(now), now)
 
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
-        """Return when a kubelet next has work, ignoring fruitless checks since the last change at *still_s*."""
+        """Return when a kubelet next has work, ignoring nodes where eviction checks keep freeing nothing.
+
+        Those are the nodes with such a check since the cluster last changed, at *still_s*.
+        """
         return self._due_s(self._next_checks_s(now)[~self._idle(still_s)], now)
 
     def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
@@ -76,12 +79,13 @@ class DiskPressure:
                 self._next_s[node] = checks.last_s + period_s
 
     def _idle(self, still_s: float) -> NDArray[np.bool_]:
-        """Return a mask of the nodes whose last check freed nothing and whose disk usage is not shrinking."""
+        """Mask the online nodes whose check after *still_s* freed nothing and whose disk usage is not falling."""
         levels = self.disks.levels
         starved = self.pressure.starved_after(np.maximum(still_s, levels.since_s))
         return starved & (levels.rate >= 0) & self.leases.online
 
     def _due_s(self, checks_s: NDArray[np.float64], now: float) -> float:
+        """Return the earliest of the eviction *checks_s*, image garbage collections and pending pressure updates."""
         first_s = min(checks_s.min(initial=math.inf), self._next_image_gc_s(now).min(initial=math.inf))
         return min(float(first_s), self.pressure.due_s(self.leases.online))
 

@@ -51,7 +51,7 @@ class NoSpace:
         return min(next_full_s(self.disks, self.full, now), self.disks.due_s(now))
 
     def levels(self, state: ClusterState) -> dict[LevelKey, float]:
-        """Return the ``("writable", node)`` Timeline level of every node whose disk has ever been full."""
+        """Return 1 if writable and 0 if full for each node whose disk has ever been full, by Timeline key."""
         full = np.flatnonzero(self.since_s >= 0).tolist()
         return {("writable", state.nodes[node].name): float(self.writable[node]) for node in full}
 

@@ -154,7 +154,7 @@ class ImagePulls:
         self._waiting.discard(pod)
 
     def woken(self) -> list[int]:
-        """Return the waiting pods if the registry's availability changed since the last call."""
+        """Return the pods waiting for a pull, but only if the registry's availability changed since the last call."""
         if self.images.registry_back_s == self._seen_s:
             return []
         self._seen_s = self.images.registry_back_s
@@ -163,7 +163,7 @@ class ImagePulls:
     def ready_s(self, state: ClusterState, pod: int, tries_s: float, pull_s: float) -> float:
         """Return when the pod's images are available if pulls begin at *tries_s*, or inf while they cannot succeed.
 
-        Pulling the missing images takes *pull_s*.
+        Pulling the missing images takes *pull_s*. A pod that cannot pull is marked as waiting and gets an Event.
         """
         node, containers = int(state.pod_node[pod]), _containers(state, pod)
         if unpullable := self.images.unpullable(state, state.templates[state.pod_template[pod]], node):

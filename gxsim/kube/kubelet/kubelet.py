@@ -96,6 +96,7 @@ class Kubelet:
     # ---- controller interface -----------------------------------------------------------------------------------
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Sync the pods affected by recent changes and run the due pod actions. Return True on any change."""
         self.informer.sync(state)
         changed = False
         online, alive = self.leases.online, self.leases.alive
@@ -165,6 +166,7 @@ class Kubelet:
         return float(next_tick_s(self.status_s[node], self.parameters.status_period_s, now))
 
     def _is_current(self, time_s: float, pod: int) -> bool:
+        """Return True if the pod's next action is still planned for *time_s*."""
         plan = self._plans.get(pod)
         return plan is not None and plan[0] == time_s
 
@@ -387,7 +389,7 @@ class Kubelet:
         return max(now, self._start_s(state, pod, timing)), "start"
 
     def _exit_plans(self, state: ClusterState, pod: int, timing: PodLifecycle) -> list[PodPlan]:
-        """Return a plan for each way in which the pod's running containers can exit."""
+        """Return a (time, action) pair for each way in which the pod's running containers can exit."""
         started_s, natural_end_s = float(state.pod_started_s[pod]), self._natural_end_s(state, pod, timing)
         ends = [(max(natural_end_s, self._recovered_s(state, pod) + self.parameters.resync_s), "finish")]
         if not timing.never_restarts and natural_exit_code(state, pod, timing.configured):
@@ -457,7 +459,7 @@ class Kubelet:
         )
 
     def _relists_s(self, state: ClusterState, pod: int, time_s: float) -> float:
-        """Return the relist at which the kubelet notices a container change that happened at *time_s*."""
+        """Return the time of the PLEG relist at which the kubelet notices a container change made at *time_s*."""
         if self.parameters.relist_s == 0:
             return time_s
         return float(next_tick_s(self.relist_s[state.pod_node[pod]], self.parameters.relist_s, time_s))
@@ -524,6 +526,7 @@ class Kubelet:
     # ---- actions ------------------------------------------------------------------------------------------------
 
     def _start(self, state: ClusterState, pod: int, now: float) -> None:
+        """Start the pod's containers, count the restart if it is one, and plan its next action."""
         if (state.details.pod_rebooted[pod] or state.details.pod_exits[pod]) and pod not in self._counted:
             state.restart(pod)
         self._counted.discard(pod)
@@ -535,7 +538,7 @@ class Kubelet:
         self._sync_pod(state, pod, now)
 
     def _count_restart(self, state: ClusterState, pod: int, now: float) -> None:
-        """Count the pod's next restart before its containers start again."""
+        """Increment the pod's restart count now, rather than when its containers start again."""
         self._counted.add(pod)
         state.restart(pod)
 
@@ -571,6 +574,7 @@ class Kubelet:
         self._sync_pod(state, pod, now)
 
     def _exit(self, state: ClusterState, pod: int, now: float) -> None:
+        """Make the pod's containers exit with an error or as killed, clearing the hangs that a restart fixes."""
         state.crash(pod, EXIT_KILLED if state.details.pod_killed_s[pod] < math.inf else EXIT_ERROR)
         while state.pod_stalled[pod] > state.details.pod_broken[pod]:  # A restart clears a hang.
             state.unstall(pod)

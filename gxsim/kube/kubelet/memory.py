@@ -180,7 +180,7 @@ class NodeMemory:
         return float(amounts(self._pod_ramps(state, pod, self._growing[node][pod]), now).sum())
 
     def _ramps(self, state: ClusterState, node: int) -> Ramps:
-        """Return the linear ramps of all time-varying memory usage on *node*."""
+        """Return the start, end, initial bytes and growth rate of each time-varying allocation on *node*."""
         rows = [row for pod, share in sorted(self._growing[node].items()) for row in self._pod_rows(state, pod, share)]
         return _ramps(rows + [hog.ramp(0.0) for hog in self._hogs[node].values()])
 
@@ -188,7 +188,10 @@ class NodeMemory:
         return _ramps(self._pod_rows(state, pod, share))
 
     def _pod_rows(self, state: ClusterState, pod: int, share: PodMemory) -> list[tuple[float, float, float, float]]:
-        """Return the ramps of the pod's usage and stresses. A pod that predates the run starts growing at t = 0."""
+        """Return (start, end, initial bytes, bytes per second) for the pod's own usage and each memory stress.
+
+        A pod that predates the run starts growing at t = 0.
+        """
         started_s = max(0.0, float(state.pod_started_s[pod]))
         grown = (started_s, math.inf, share.used_bytes, share.rate_bytes_per_s)
         return [grown, *(stress.ramp(started_s) for stress in self._stress.get(pod, {}).values())]
@@ -219,6 +222,7 @@ class NodeMemory:
             self.revised.append(node)
 
     def _share(self, state: ClusterState, pod: int) -> PodMemory:
+        """Return the cached memory usage, request and limit of *pod*."""
         key = int(state.pod_template[pod]), self.usage.for_pod(state, pod)
         if key not in self._shares:
             share = pod_memory(state.templates[key[0]], key[1])

@@ -88,7 +88,7 @@ class NetworkVolumes:
         return next_full_s(self.disks, self.full, now)
 
     def levels(self, now: float) -> dict[LevelKey, float]:
-        """Return the Timeline levels of the volumes, keyed by level name and PVC key.
+        """Return the volumes' current values for the Timeline, keyed by time series name and PVC key.
 
         ``writable_claim`` is 0 while a volume is full and is recorded only once it has been. ``disk_used`` and
         ``disk_rate`` mean the same as for a node.

@@ -85,7 +85,7 @@ def empty_dirs(state: ClusterState, pod: int, *, in_memory: bool = False) -> lis
 
 
 def working_dirs(state: ClusterState, pod: int, *, in_memory: bool) -> list[str]:
-    """Return the names of the pod's non-scratch emptyDirs that are in memory or, unless *in_memory*, on disk."""
+    """Return the names of the pod's non-scratch emptyDirs: the tmpfs ones if *in_memory*, else those on disk."""
     manifest, tmpfs = state.templates[state.pod_template[pod]].manifest, empty_dirs(state, pod, in_memory=True)
     names = (name for name in empty_dirs(state, pod) if (name in tmpfs) == in_memory)
     return [name for name in names if not all(_is_scratch(path) for path in _mount_paths(manifest, name))]

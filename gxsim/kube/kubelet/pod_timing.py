@@ -307,6 +307,7 @@ class Applications:
         self.timings, self._pods, self._answers = timings, starting.pods, starting.answers
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Mark the pods whose startup time has passed as responding, and return True if there were any."""
         for pod in self._pods.read_new(state.touched):
             waits = state.pod_running[pod] and not state.pod_answering[pod] and not state.details.pod_stuck[pod]
             if waits and not math.isinf(ready_s := self.timings.for_pod(state, pod).ready_s):

@@ -81,7 +81,7 @@ class NodePressure:
         return changed
 
     def reject_new_pods(self, state: ClusterState, now: float, should_reject: Callable[[PodTemplate], bool]) -> bool:
-        """Fail new, non-critical pods on nodes under pressure if *should_reject* accepts their template.
+        """Fail new, non-critical pods on nodes under pressure if *should_reject* is True for their template.
 
         Return True if any rejection was due.
         """
@@ -108,6 +108,7 @@ class NodePressure:
         return min([*posts_s, *self.rejecting.values()], default=math.inf)
 
     def _unreported(self, online: NDArray[np.bool_]) -> list[int]:
+        """Return the *online* nodes whose pressure condition differs from the one last posted."""
         if not arrays_differ(self.condition, self.reported):
             return []
         return np.flatnonzero((self.condition != self.reported) & online).tolist()
@@ -116,6 +117,7 @@ class NodePressure:
         return float(next_tick_s(self.status_s[node], self.parameters.status_period_s, self._changed_s[node]))
 
     def _taint(self, state: ClusterState, node: int, now: float) -> None:
+        """Add or remove the pressure taint of *node* to match its posted condition, and emit the Event."""
         taint, reported = self.pressure.taint, bool(self.reported[node])
         if reported:
             state.taint(node, taint, now)

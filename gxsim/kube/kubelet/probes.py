@@ -86,7 +86,10 @@ def _first(failures: Iterable[ProbeFailure]) -> ProbeFailure:
 
 
 def _passes_s(probe: Probe, run: ContainerRun, first_s: float, started_up_s: float) -> float:
-    """Return when a readiness *probe* reaches its success threshold."""
+    """Return when a readiness *probe* reaches its success threshold.
+
+    *first_s* is when probing begins in a new container, and *started_up_s* is when the startup probes have passed.
+    """
     passes_s = _tick_s(probe, run, _readiness_base_s(probe, run, first_s), max(run.answers_s, started_up_s))
     return passes_s + (probe.success_threshold - 1) * probe.period_s
 
@@ -98,12 +101,12 @@ def _fails_s(probe: Probe, run: ContainerRun, base_s: float, silent_s: float) ->
 
 
 def _base_s(probe: Probe, run: ContainerRun) -> float:
-    """Return the time of the first tick of a worker that started with the pod."""
+    """Return the time of the first tick of the probe's timer, a random fraction of a period after the start."""
     return run.started_s + run.share * probe.period_s
 
 
 def _readiness_base_s(probe: Probe, run: ContainerRun, first_s: float) -> float:
-    """Return the first tick of a readiness worker: *first_s*, or a random offset if the container predates t = 0."""
+    """Return the first tick of a readiness probe's timer: *first_s*, or a random offset if started before t = 0."""
     return first_s if run.started_s >= 0 else _base_s(probe, run)
 
 

@@ -69,6 +69,7 @@ class ReplicationSlots:
         self.slots = [slots.by_store.setdefault(number, ReplicationSlot()) for number in range(len(replications))]
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Promote standbys and update WAL retention. Return True if any retained WAL was freed."""
         self.informer.sync(state)
         serving, released = state.pod_serving, False
         for replication, slot in zip(self.replications, self.slots, strict=True):
@@ -173,7 +174,10 @@ def slot_dropped_s(replication: Replication, slot: ReplicationSlot, disks: Disks
 
 
 def promote_standby(replication: Replication, slot: ReplicationSlot, serves: Sequence[bool], now: float) -> None:
-    """Promote the first serving standby once the primary has been down for the failover time."""
+    """Promote the first serving standby in *slot* once the primary has been down for the failover time.
+
+    *serves* says for each member of *replication* whether it is serving.
+    """
     slot.primary_down_s = math.inf if serves[slot.primary] else min(slot.primary_down_s, now)
     if any(serves) and now >= slot.primary_down_s + replication.failover_s - TOLERANCE_S:
         slot.primary, slot.primary_down_s, slot.retaining_since_s = serves.index(True), math.inf, math.inf

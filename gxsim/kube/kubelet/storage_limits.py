@@ -56,6 +56,7 @@ class StorageLimits:
         self.disks, self.parameters, self.leases, self.eviction_s = disks, parameters, leases, phases.eviction_s
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Evict the pods that a due check finds over their storage limit, and return True if there were any."""
         self.disks.sync(state, now)
         over_limit = [
             pod for pod in self._evictable_writers(state) if self._next_check_s(state, pod, now) <= now + TOLERANCE_S

@@ -125,6 +125,7 @@ class PeerClassifier:
         return known
 
     def _build_class(self, end: NetworkPeer) -> PeerClass:
+        """Reduce *end* to the properties that the policies test, and return the shared class that has them."""
         namespace = end.namespace if end.is_on_pod_network else ""
         labels = tuple(pair for pair in end.labels if pair[0] in self._keys) if namespace else ()
         ports = tuple(port for port in end.named_ports if port[0] in self._port_names) if namespace else ()

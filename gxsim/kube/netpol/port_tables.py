@@ -42,7 +42,10 @@ def port_table(policies: Sequence[NetworkPolicy], sources: PeerPopulation, targe
 
 
 def _distinct(groups: NDArray[np.intp], as_peers: NDArray[np.int32]) -> tuple[NDArray[np.intp], NDArray[np.intp]]:
-    """Merge the classes with the same group and column of *as_peers*. Return one per set, and each class's set."""
+    """Merge the peer classes that have the same entry in *groups* and the same column in *as_peers*.
+
+    Return the index of one representative per merged set, and the set number of each class.
+    """
     numbers: dict[tuple[int, bytes], int] = {}
     keys = zip(groups.tolist(), (column.tobytes() for column in np.ascontiguousarray(as_peers.T)), strict=True)
     sets = np.array([numbers.setdefault(key, len(numbers)) for key in keys], np.intp)
@@ -52,7 +55,7 @@ def _distinct(groups: NDArray[np.intp], as_peers: NDArray[np.int32]) -> tuple[ND
 def _side_table(
     policies: Sequence[NetworkPolicy], side: str, subjects: PeerPopulation, peers: PeerPopulation
 ) -> tuple[NDArray[np.int32], NDArray[np.intp], list[OpenPorts]]:
-    """Evaluate one *side* for all *subjects* against all *peers*.
+    """Compute the ports that the ingress or egress *side* of each of *subjects* opens to each of *peers*.
 
     Subjects that are selected by the same policies form a group. Return a (groups, peer classes) array of indices, each
     subject's group, and the list of open ports that the indices refer to.
@@ -112,7 +115,7 @@ class _SideEvaluator:
         return np.array(port_ids, np.int32)[indices]
 
     def _effects_and_matches(self, policy: NetworkPolicy) -> list[tuple[int, NDArray[np.int8]]]:
-        """Return each rule's effect ID and its match per peer class.
+        """Return, for each rule of *policy*, an ID for what it does and NO, MAYBE or YES for each peer class.
 
         NetworkPolicy rules with equal ports share an ID.
         """
@@ -129,7 +132,10 @@ class _SideEvaluator:
 def _group_columns(
     matches: NDArray[np.int8], kinds: NDArray[np.intp] | None
 ) -> tuple[NDArray[np.intp], NDArray[np.intp]]:
-    """Group the columns that are equal in both *matches* and *kinds*. Return one per group, and each column's group."""
+    """Group the columns of *matches* that are equal and, if *kinds* is given, have the same entry there.
+
+    Return the index of one column per group, and the group number of each column.
+    """
     pattern = np.zeros(matches.shape[1], np.int64) if kinds is None else kinds
     for first in range(0, len(matches), DIGITS):
         if first:

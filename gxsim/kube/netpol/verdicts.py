@@ -136,6 +136,7 @@ def _near_miss(side: ConnectionSide, policies: Sequence[NetworkPolicy]) -> tuple
 
 
 def _ports_text(rule: PolicyRule, side: ConnectionSide) -> str:
+    """Describe the ports that *rule* covers, or its named ports if the target has none of them."""
     ports = resolve_rule_ports(rule.ports, side.named_ports)
     if ports != NO_PORTS:
         return str(ports)

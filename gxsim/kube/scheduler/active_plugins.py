@@ -118,7 +118,7 @@ class ActivePlugins:
         return {p.name: v for p in self._claim_filters if (v := p.filter(template)) is not None}
 
     def prepare(self, demand: Demand) -> None:
-        """Let the plugins that depend on other pods store their working data in *demand*."""
+        """Store in *demand* the inter-pod plugins' working data, and the filters and scores that apply to it."""
         for plugin in self._prepared.values():
             part = plugin.prepare(demand)
             if part is not None:

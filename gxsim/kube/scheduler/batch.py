@@ -40,6 +40,7 @@ class Normalization(NamedTuple):
 
     @classmethod
     def of(cls, outlook: BatchScore, weight: int) -> "Normalization":
+        """Measure the lowest and highest raw score of *outlook* before the batch, and count the nodes at each."""
         raw = outlook.raw(ALL, 0)
         low, high = bounds(raw, outlook.counted)
         at_low, at_high = (int(np.count_nonzero((raw == bound) & outlook.counted)) for bound in (low, high))
@@ -58,7 +59,7 @@ class NodeSlots(NamedTuple):
 def prepare_batch(
     plugins: ActivePlugins, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]
 ) -> "PodBatch | None":
-    """Prepare a batch of pods of *demand*, or return None if they must be scheduled one by one.
+    """Prepare to schedule identical pods of *demand* in one step, or return None if they must go one by one.
 
     *feasible* masks the nodes on which the first pod fits.
     """
@@ -108,14 +109,17 @@ class PodBatch:
         return nodes[taken[: self._count_valid(slots, taken)] // depth].tolist()
 
     def _candidate_nodes(self, pods: int, ranked: NDArray[np.int64], *, with_ties: bool) -> NDArray[np.intp]:
-        """Return the *pods* best nodes, which suffice because one of them is still unused for the last pod."""
+        """Return the rows of the best feasible nodes, as many as there are *pods*, plus ties if *with_ties*.
+
+        They suffice because one of them is still unused for the last pod.
+        """
         if np.count_nonzero(self.feasible) <= pods:
             return np.flatnonzero(self.feasible)
         lowest = np.partition(ranked, -pods)[-pods]
         return np.flatnonzero(ranked >= (lowest - lowest % self.nodes.count if with_ties else lowest))
 
     def _rank_slots(self, nodes: NDArray[np.intp], depth: int) -> NodeSlots:
-        """Rank *depth* slots on each of *nodes*."""
+        """Rank each of *nodes* as it would be after receiving 0, 1, ..., *depth* - 1 pods of the batch."""
         rows, extra_pods = np.repeat(nodes, depth), np.tile(np.arange(depth), len(nodes))
         fits, ranks = self.cached.rank(
             NodeLoad.with_pod(self.nodes.state, self.demand, rows).after(self.demand, extra_pods)
@@ -135,7 +139,10 @@ class PodBatch:
         return NodeSlots(nodes, ranks.reshape(shape), last.reshape(shape), [raw.reshape(shape) for raw in raws])
 
     def _count_valid(self, slots: NodeSlots, taken: NDArray[np.intp]) -> int:
-        """Return how many *taken* slots are valid: up to one that ends the batch or moves a normalization bound."""
+        """Return how many leading placements in *taken* equal those of scheduling the pods one by one.
+
+        The last is the one that ends the batch or moves a normalization bound. *taken* holds flat indices into *slots*.
+        """
         ends = slots.last.take(taken)
         for scale, raw in zip(self.scales, slots.raw, strict=True):
             counted = scale.outlook.counted[slots.nodes[taken // raw.shape[1]]]
@@ -147,7 +154,10 @@ class PodBatch:
 
 
 def _take_best_slots(ranks: NDArray[np.int64], count: int) -> NDArray[np.intp]:
-    """Return the flat indices of the first *count* slots in the order they are taken, or fewer if no more fit."""
+    """Place up to *count* pods, each on the node that then ranks best, and return flat indices into *ranks*.
+
+    ``ranks[node, n]`` is the node's rank after it has received n pods. The result is shorter if no more pods fit.
+    """
     lowest = np.minimum.accumulate(ranks, axis=1).ravel()
     cutoff = max(0, np.partition(lowest, -count)[-count])
     best = np.flatnonzero(lowest >= cutoff)
@@ -155,7 +165,10 @@ def _take_best_slots(ranks: NDArray[np.int64], count: int) -> NDArray[np.intp]:
 
 
 def _take_slots_with_ties(slots: NodeSlots, pods: Sequence[int], choose: TieBreaker) -> NDArray[np.intp]:
-    """Return the flat indices of the slots that *pods* take when *choose* breaks each tie."""
+    """Place *pods* in turn on the node that *choose* picks, and return flat indices into ``slots.ranks``.
+
+    The result is shorter than *pods* if no more fit or the batch ends.
+    """
     depth, taken = slots.ranks.shape[1], []
     ranks, extra_pods = slots.ranks[:, 0].copy(), [0] * len(slots.nodes)
     for pod in pods:

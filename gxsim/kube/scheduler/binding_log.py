@@ -35,7 +35,7 @@ class PodCounts(ABC):
 
     @abstractmethod
     def counted_signatures(self) -> Iterable[int]:
-        """Return the signatures whose pods affect the counts."""
+        """Return the IDs of the template signatures (see ``signatures``) whose pods affect the counts."""
 
     @abstractmethod
     def adjust(self, signature: int, node: int, sign: int) -> None:
@@ -137,7 +137,7 @@ class PodTally(PodCounts):
 
     @abstractmethod
     def increments(self, signature: int) -> Iterable[Increment]:
-        """Return the increments for one pod of *signature*.
+        """Return what one bound pod with this template *signature* adds to the counters.
 
         It is called once per signature. Signatures that return the same tuple object are counted together.
         """
@@ -176,7 +176,7 @@ class PodTally(PodCounts):
         self._count(signature, node, sign)
 
     def _learn(self) -> None:
-        """Compute the increments of the signatures added since the last call."""
+        """Compute what a pod adds to the counters for each template signature registered since the last call."""
         unseen = {number for numbers in self._among for number in numbers[bisect_left(numbers, self._learned) :]}
         self._learned = len(self._templates)
         for number in sorted(unseen):

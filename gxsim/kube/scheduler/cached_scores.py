@@ -49,12 +49,15 @@ class CachedScores:
             self._update(np.array(changed) if len(changed) < len(self.feasible) // 3 else ALL)
 
     def settle(self) -> None:
-        """Replace the upper bounds of the overrated nodes with their exact ranks."""
+        """Compute the exact ranks of the nodes that currently hold only an upper bound."""
         if self.overrated:
             self._update(np.array([*self.overrated]))
 
     def rank(self, load: NodeLoad) -> tuple[NDArray[np.bool_], NDArray[np.int64]]:
-        """Compute the feasibility mask and ranks of the nodes in *load*."""
+        """Return which nodes in *load* are feasible, and their ranks: the score, with ties broken by node name.
+
+        A higher rank is better. Infeasible nodes get INFEASIBLE.
+        """
         plugins, demand = self._plugins, self._demand
         feasible, passes = demand.mask[load.rows], plugins.fit.passes(demand, load)
         if passes is not True:

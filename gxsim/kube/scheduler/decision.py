@@ -84,7 +84,7 @@ class Diagnosis:
 
     @cached_property
     def fit_error(self) -> FitError:
-        """The number of nodes that each violation rules out."""
+        """The FitError, with the number of nodes that each violation rules out."""
         if self.pod is not None:
             violation = self.pod.violations[0]
             return FitError(self.node_count, blocking=((violation, self.node_count),), pod_violation=violation)

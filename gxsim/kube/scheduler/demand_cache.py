@@ -45,7 +45,7 @@ class DemandCache:
             self._scores.clear()
 
     def look_up(self, pod: int) -> tuple[Demand, CachedScores]:
-        """Return the demand of *pod* and its node scores, both updated to the current state."""
+        """Return the scheduling inputs of *pod* and its node scores, both updated to the current state."""
         state = self._state
         key = (state.pod_template.item(pod), state.pod_owner.item(pod))
         known = self._known.get(key)
@@ -62,7 +62,7 @@ class DemandCache:
         return demand, cached
 
     def build_demand(self, pod: int, template: PodTemplate) -> Demand:
-        """Build a demand from the requests and owner of *pod* and the scheduling rules of *template*."""
+        """Build the plugins' inputs from the requests and owner of *pod* and the scheduling rules of *template*."""
         state, plugins = self._state, self._plugins
         index = state.pod_template.item(pod)
         constraints = self._cached_constraints(template)
@@ -110,6 +110,7 @@ class DemandCache:
         return constraints
 
     def _cached_scores(self, demand: Demand) -> CachedScores:
+        """Return the node scores for *demand*, shared with pods of equal requests and node rules where possible."""
         if not self._plugins.scores_by_load(demand) or demand.mask is not demand.constraints.mask:
             return CachedScores(self._plugins, self._bindings, demand)
         key = (demand.constraints, demand.requests.tobytes(), demand.scored_requests.tobytes(), demand.unknown)

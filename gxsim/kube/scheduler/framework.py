@@ -268,7 +268,10 @@ class Framework:
     def _ranked(
         self, cached: CachedScores, feasible: NDArray[np.bool_], scores: list[WeightedScore]
     ) -> NDArray[np.int64]:
-        """Add the relative *scores* to the cached node ranks. Nodes that are not *feasible* get INFEASIBLE."""
+        """Add the weighted *scores* that depend on the feasible set to the cached node ranks.
+
+        Nodes that are not *feasible* get INFEASIBLE.
+        """
         ranked = cached.ranked
         for _, weight, score in scores:
             ranked = ranked + score * (weight * self._nodes.count)
@@ -346,6 +349,7 @@ class Framework:
         return decision
 
     def _diagnose(self, pod: int, demand: Demand) -> Diagnosis:
+        """Find each node's first rejection of *pod*, including observed failures and capacity reserved for others."""
         diagnosis = self._plugins.diagnose(demand, FilterContext(self.state.requested))
         if self._observed_rejections.requested and diagnosis.pod is None:
             rejecting = nodes_still_rejecting(self.state, pod, self._observed_rejections)
@@ -357,13 +361,14 @@ class Framework:
         return diagnosis
 
     def _gated(self, pod: int, template: PodTemplate) -> Decision:
+        """Build the decision for a pod that its scheduling gates keep Pending."""
         diagnosis = Diagnosis(np.where(self.state.node_exists, 0, -1), (), gated_rejection(template))
         return Decision(pod, PENDING, self._nodes.names, diagnosis, gated=True)
 
     # ---- caches ------------------------------------------------------------------------------------------------
 
     def _look_up(self, pod: int) -> tuple[Demand, CachedScores]:
-        """Return the demand of *pod* and its node scores, both updated to the current state."""
+        """Return the scheduling inputs of *pod* and its node scores, both updated to the current state."""
         self._refresh_caches()
         return self._demands.look_up(pod)
 

@@ -53,7 +53,10 @@ class PinnedPods:
         return True
 
     def _unpinned(self, pod: int, build_demand: Callable[[int, PodTemplate], Demand]) -> Demand | None:
-        """Return the pod's demand without its pin, or None if removing the pin could change the result."""
+        """Return the pod's scheduling inputs without the node affinity that pins it to one node.
+
+        Return None if removing the affinity could change the result on that node.
+        """
         template, owner = self._state.templates[self._state.pod_template.item(pod)], self._state.pod_owner.item(pod)
         rest, known = _all_but_the_pin(template), self._demands.get(owner)
         if known is None or known[0] != rest:

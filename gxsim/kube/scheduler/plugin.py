@@ -245,7 +245,10 @@ class PodFilter(_InterPodPlugin, Filter):
         return True
 
     def pods_per_node(self, demand: Demand) -> float:
-        """Return how many pods of *demand* a passing node can take, or 0 if they affect other nodes' verdicts."""
+        """Return how many pods of *demand* this filter lets a passing node take, which may be inf.
+
+        Return 0 if placing one can change the verdict on other nodes, so that the pods cannot be batched.
+        """
         return 0
 
 

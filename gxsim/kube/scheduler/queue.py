@@ -77,6 +77,7 @@ class Scheduler:
         self._backoffs = state.records.get_or_create(Backoffs)
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Requeue the pods that may now fit, and try each that is not in back-off. Return True on any change."""
         self._on_pod_updates(state, now)
         events = self._read_cluster_events(state)
         if not (self._unschedulable or self._active or self._waiting):
@@ -122,7 +123,10 @@ class Scheduler:
                     self._back_off(pod, entry.tried_s)
 
     def _idle_from_s(self, still_s: float) -> float:
-        """Return *still_s* if retries happen exactly at flushes and can be skipped, otherwise inf."""
+        """Return the time after which a failed attempt means that the pod's retries can be fast-forwarded.
+
+        It is *still_s*, the cluster's last change, if retries happen exactly at queue flushes, and inf otherwise.
+        """
         parameters = self.control_plane
         is_prompt = (
             not self.processes.write_latency_s and parameters.pod_max_backoff_s <= parameters.unschedulable_flush_s
@@ -232,6 +236,7 @@ class Scheduler:
         return True
 
     def _bind(self, state: ClusterState, pod: int, node: int, now: float) -> bool:
+        """Bind *pod* to *node* and emit the Scheduled Event. Always return True, since the state changed."""
         key = state.pod_key(pod)
         self.framework.bind(pod, node)
         message = f"Successfully assigned {key} to {state.nodes[node].name}"

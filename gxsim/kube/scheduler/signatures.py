@@ -44,7 +44,7 @@ class Signatures:
         self._by_labels, self._by_terms = LabelIndex(), LabelIndex()
 
     def register(self, template: PodTemplate) -> int:
-        """Return the signature ID of *template*, registering it if it is new."""
+        """Return the ID shared by all templates that look like *template* to inter-pod plugins, adding it if new."""
         affinity, anti_affinity = template.pod_affinity, template.pod_anti_affinity
         has_terms = affinity.required or affinity.preferred or anti_affinity.required or anti_affinity.preferred
         has_disks = not all(map(DISKS.isdisjoint, template.volumes))
@@ -82,11 +82,17 @@ class Signatures:
         return term_id
 
     def for_selector(self, namespace: str, selector: LabelSelector) -> list[list[int]]:
-        """Return live lists of signatures that include every match of *selector* in *namespace*, and few others."""
+        """Return lists of signature IDs that include every match of *selector* in *namespace*, and few others.
+
+        The lists grow as signatures are registered.
+        """
         return self._by_labels.buckets(self._by_labels.selector_keys(namespace, selector))
 
     def for_terms(self, terms: Iterable[PodAffinityTerm]) -> list[list[int]]:
-        """Return live lists of signatures that include every match of any of *terms*."""
+        """Return lists of signature IDs that include every match of any of *terms*.
+
+        The lists grow as signatures are registered.
+        """
         return self._by_labels.buckets(self._by_labels.affinity_term_keys(terms))
 
     def candidate_terms(self, template: PodTemplate) -> list[list[int]]:

@@ -151,10 +151,10 @@ class FitTrial:
         return self._state.template_requests[:, self.demand.requested]
 
     def diagnose_without(self, pods: NDArray[np.intp]) -> Diagnosis:
-        """Diagnose all nodes at once as if *pods* were removed.
+        """Find the first rejection of every node at once as if *pods* were removed.
 
-        A node also gets code 0 if it needs an individual trial, because a filter counts its reserved pods or one of
-        *pods*.
+        A node is also left unrejected if it needs an individual trial, because a filter counts its reserved pods or one
+        of *pods*.
         """
         state = self._state
         if "NodeVolumeLimits" in self.demand.prepared:
@@ -177,6 +177,7 @@ class FitTrial:
             self._adjust(pod, node, -sign)
 
     def _adjust(self, pod: int, node: int, sign: int) -> None:
+        """Hypothetically add (*sign* +1) or remove (-1) *pod* on *node*, and remember the change for ``undo``."""
         template = self._state.pod_template.item(pod)
         requested = self._requested
         for resource, amount in enumerate(self._state.template_requests[template].tolist()):

@@ -92,7 +92,10 @@ def revert_policy_changes(state: ClusterState, fault: str) -> None:
 
 
 def store_objects(state: ClusterState, objects: Cluster) -> None:
-    """Add the *objects* that have no columns to ``state.cluster``, replacing any with the same name."""
+    """Add the Services, HPAs, namespaces and policies in *objects* to ``state.cluster``, replacing by name.
+
+    Changes to Services are also logged in the ``AppliedObjects`` record.
+    """
     cluster, record = state.cluster, state.records.get_or_create(AppliedObjects)
     services = {service.key: service for service in cluster.services}
     for service in objects.services:

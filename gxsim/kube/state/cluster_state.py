@@ -319,14 +319,17 @@ class ClusterState(PodColumns):
     def stall(self, pod: int, *, broken: bool = False) -> None:
         """Make *pod* stop responding while its containers keep running.
 
-        Stalls are counted because faults can overlap. A container restart clears a stall unless it is *broken*.
+        Stalls are counted because faults can overlap. With *broken*, the stall survives container restarts.
         """
         self._touch_pod(pod, True, "")
         self.pod_stalled[pod] += 1
         self.details.pod_broken[pod] += broken
 
     def unstall(self, pod: int, *, broken: bool = False) -> None:
-        """End one stall of *pod*. If a restart has already cleared it, the stalls marked *broken* remain."""
+        """End one ``stall`` of *pod*, given the same *broken* flag that started it.
+
+        If a container restart has already cleared it, the stalls that survive restarts remain.
+        """
         self.details.pod_broken[pod] -= broken
         self.pod_stalled[pod] = max(self.details.pod_broken[pod], self.pod_stalled[pod] - 1)
         self.touched.append(pod)
@@ -536,7 +539,7 @@ class ClusterState(PodColumns):
         self.touched.extend(degradation.near.pods)
 
     def recover(self, fault: str, near: FaultTargets, now: float) -> Degradation:
-        """End the oldest active degradation that *fault* caused at *near*, and return it."""
+        """End the oldest active degradation that *fault* caused on the targets *near*, and return it."""
         self.touched.extend(near.pods)
         return self.degradations.end(fault, near, now)
 
@@ -649,6 +652,7 @@ class ClusterState(PodColumns):
         self.revised_nodes.append(node)
 
     def _free_resources(self, pod: int) -> None:
+        """Subtract the pod's requests from its node, if it has one, and log that in the binding journal."""
         node = int(self.pod_node[pod])
         if node == PENDING:
             return

@@ -89,6 +89,7 @@ class Degradation:
         return affected if in_pods else affected & (node != to_node)
 
     def _is_near_to_far(self, node: NDArray, pod: NDArray, to_node: NDArray, to_pod: NDArray) -> NDArray[np.bool_]:
+        """Return a mask of the links that lead from ``near`` to ``far``, or to anything else if ``far`` is None."""
         beyond = ~self.near.has(to_node, to_pod) if self.far is None else self.far.has(to_node, to_pod)
         return self.near.has(node, pod) & beyond
 
@@ -116,7 +117,7 @@ class Degradations:
         self.silent[node] = False
 
     def end(self, fault: str, near: FaultTargets, now: float) -> Degradation:
-        """End the oldest active degradation that *fault* caused at *near*, and return it."""
+        """End the oldest active degradation that *fault* caused on the targets *near*, and return it."""
         oldest = next(
             (degradation for degradation in self.open if (degradation.fault, degradation.near) == (fault, near)), None
         )

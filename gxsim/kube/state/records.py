@@ -35,7 +35,7 @@ class Records:
         return record
 
     def read(self, kind: type[Record]) -> Record:
-        """Return the record of class *kind*, or an unstored default so that its owner can still create it."""
+        """Return the record of class *kind*, or a default instance without storing it if there is none."""
         return self._records.get((kind, "")) or kind()
 
     def forget(self, process: str) -> None:

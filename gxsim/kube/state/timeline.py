@@ -165,7 +165,7 @@ class Timeline:
         values.append(value)
 
     def _is_growing(self, key: LevelKey) -> bool:
-        """Return True if the level *key* has a nonzero rate, so that repeating its last value is a change."""
+        """Return True if the time series *key* has a nonzero growth rate, so that a repeated value is a change."""
         rates = self._levels.get((RATES[key[0]], *key[1:])) if key[0] in RATES else None
         return bool(rates and rates[1][-1])
 

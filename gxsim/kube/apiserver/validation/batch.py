@@ -100,6 +100,7 @@ def _job_spec_violations(path: str, spec: Object) -> FieldErrors:
 
 
 def _index_violations(path: str, spec: Object) -> FieldErrors:
+    """Yield the errors of a Job's ``completionMode`` and of the fields that require Indexed mode."""
     mode = spec.get("completionMode")
     yield from one_of(f"{path}.completionMode", mode, ("NonIndexed", "Indexed"))
     if mode == "Indexed":

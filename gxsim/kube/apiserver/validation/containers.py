@@ -73,6 +73,7 @@ def containers_violations(path: str, spec: Object) -> FieldErrors:
 
 
 def _name_violations(path: str, name: str, seen: set[str]) -> FieldErrors:
+    """Yield the errors of a container *name*, and add it to the names *seen* so far."""
     if not name:
         yield required(f"{path}.name")
     elif name in seen:
@@ -85,6 +86,7 @@ def _name_violations(path: str, name: str, seen: set[str]) -> FieldErrors:
 def _container_violations(
     path: str, container: Object, spec: Object, *, volumes: Sequence[str], claims: list[str]
 ) -> FieldErrors:
+    """Yield the errors of one container. *volumes* and *claims* name the pod's volumes and resource claims."""
     if not container.get("image"):
         yield required(f"{path}.image")
     yield from required_one_of(f"{path}.imagePullPolicy", container.get("imagePullPolicy"), _PULL_POLICIES)
@@ -108,6 +110,7 @@ def _container_violations(
 
 
 def _port_violations(path: str, ports: Sequence[Object], *, host: bool) -> FieldErrors:
+    """Yield the errors of a container's *ports*. *host* means that the pod uses ``hostNetwork``."""
     names: set[str] = set()
     for index, port in enumerate(ports):
         field_path, name = f"{path}[{index}]", port.get("name")
@@ -144,6 +147,7 @@ def _host_port_violations(path: str, containers: Sequence[Object]) -> FieldError
 
 
 def _variable_violations(path: str, variable: Object) -> FieldErrors:
+    """Yield the errors of one entry of a container's ``env``."""
     name = variable.get("name") or ""
     if not name:
         yield required(f"{path}.name")
@@ -165,6 +169,7 @@ def _variable_violations(path: str, variable: Object) -> FieldErrors:
 
 
 def _source_violations(path: str, kind: str, source: Object) -> FieldErrors:
+    """Yield the errors of an environment variable's ``valueFrom`` source of type *kind*."""
     if kind == "fieldRef":
         yield from field_path_violations(path, source.get("fieldPath") or "")
     elif kind == "resourceFieldRef":
@@ -258,6 +263,7 @@ def _probe_violations(path: str, probe: Object, kind: str) -> FieldErrors:
 
 
 def _handler_violations(path: str, handler: Object, kinds: Sequence[str]) -> FieldErrors:
+    """Yield the errors of a probe or lifecycle hook, which must have exactly one of the action *kinds*."""
     types = [kind for kind in kinds if handler.get(kind) is not None]
     if not types:
         yield required(path, "must specify a handler type")

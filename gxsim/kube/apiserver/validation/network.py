@@ -105,6 +105,7 @@ def _peer_violations(path: str, peer: Object) -> FieldErrors:
 
 
 def _block_violations(path: str, block: Object) -> FieldErrors:
+    """Yield the errors of a NetworkPolicy ``ipBlock``."""
     text = block.get("cidr") or ""
     if not text:
         yield required(f"{path}.cidr")
@@ -139,6 +140,7 @@ def _host_violations(path: str, host: str) -> FieldErrors:
 
 
 def _paths_violations(path: str, entries: Sequence[Object]) -> FieldErrors:
+    """Yield the errors of the ``http.paths`` *entries* of an Ingress rule."""
     if not entries:
         yield required(path)
     for index, entry in enumerate(entries):
@@ -156,6 +158,7 @@ def _paths_violations(path: str, entries: Sequence[Object]) -> FieldErrors:
 
 
 def _path_violations(path: str, value: str) -> FieldErrors:
+    """Yield the errors of the URL path *value* of an Exact or Prefix Ingress path."""
     if not value.startswith("/"):
         yield invalid(path, value, "must be an absolute path")
     for sequence in _PATH_SEQUENCES:

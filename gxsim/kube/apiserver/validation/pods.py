@@ -77,6 +77,7 @@ def _dns_violations(path: str, spec: Object) -> FieldErrors:
 
 
 def _naming_violations(path: str, spec: Object) -> FieldErrors:
+    """Yield the errors of a pod's hostname, subdomain and hostAliases, and of the names that it refers to."""
     for field in ("hostname", "subdomain"):
         if spec.get(field):
             yield from each_invalid(f"{path}.{field}", spec[field], dns_label(spec[field]))

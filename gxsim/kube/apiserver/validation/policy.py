@@ -72,6 +72,10 @@ def quota_violations(obj: Object) -> FieldErrors:
 
 
 def _scope_violations(path: str, reported_value: Any, scopes: set[str], limited_resources: Any) -> FieldErrors:
+    """Yield the errors of quota *scopes* that are unknown, conflict, or do not support *limited_resources*.
+
+    *reported_value* is the value to print in the messages.
+    """
     for scope in sorted(scopes):
         if scope not in _SCOPES:
             yield invalid(path, reported_value, "unsupported scope")
@@ -82,6 +86,7 @@ def _scope_violations(path: str, reported_value: Any, scopes: set[str], limited_
 
 
 def _scope_term_violations(path: str, term: Object, limited_resources: Any) -> FieldErrors:
+    """Yield the errors of one ``scopeSelector`` expression in a quota that limits *limited_resources*."""
     scope, operator, values = term.get("scopeName") or "", term.get("operator"), term.get("values") or []
     if scope not in _SCOPES:
         yield invalid(f"{path}.scopeName", scope, "unsupported scope")

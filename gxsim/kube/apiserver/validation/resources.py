@@ -116,6 +116,7 @@ def _name_violations(path: str, name: str) -> FieldErrors:
 
 
 def _request_violations(path: str, name: str, request: Quantity, limits: Quantities) -> FieldErrors:
+    """Yield an error if *request* exceeds its limit, or differs from it where overcommit is not allowed."""
     limit = limits.get(name)
     if limit is None:
         if not _can_overcommit(name):

@@ -83,6 +83,7 @@ def _metric_violations(path: str, metric: Object) -> FieldErrors:
 
 
 def _source_violations(path: str, kind: str, source: Object) -> FieldErrors:
+    """Yield the errors of an HPA metric *source* of type *kind*, such as Resource or External."""
     target = source.get("target") or {}
     usage, average, value = (target.get(field) for field in ("averageUtilization", "averageValue", "value"))
     yield from _target_violations(f"{path}.target", target)
@@ -126,6 +127,7 @@ def _target_violations(path: str, target: Object) -> FieldErrors:
 
 
 def _scaling_violations(path: str, rules: Object) -> FieldErrors:
+    """Yield the errors of an HPA's ``scaleUp`` or ``scaleDown`` *rules*."""
     window = rules.get("stabilizationWindowSeconds")
     if window is not None and window < 0:
         yield invalid(f"{path}.stabilizationWindowSeconds", window, "must be greater than or equal to zero")

@@ -118,6 +118,7 @@ def _weight_violations(path: str, preferred: Object) -> FieldErrors:
 
 
 def _label_key_violations(path: str, term: Object, fields: Sequence[str]) -> FieldErrors:
+    """Yield the errors in the *fields* of *term* that list label keys, such as ``matchLabelKeys``."""
     selector = term.get("labelSelector")
     for field in fields:
         keys = term.get(field) or ()

@@ -128,6 +128,7 @@ def _repeated_port_violations(ports: Sequence[Object]) -> FieldErrors:
 
 
 def _affinity_violations(spec: Object) -> FieldErrors:
+    """Yield the errors of a Service's session affinity."""
     affinity, config = spec.get("sessionAffinity"), spec.get("sessionAffinityConfig")
     yield from required_one_of("spec.sessionAffinity", affinity, ("ClientIP", "None"))
     if affinity == "None" and config is not None:
@@ -144,6 +145,7 @@ def _affinity_violations(spec: Object) -> FieldErrors:
 
 
 def _address_violations(spec: Object) -> FieldErrors:
+    """Yield the errors of a Service's cluster IP, external IPs and IP families."""
     kind, address = spec.get("type"), spec.get("clusterIP")
     if address == "None" and kind in ("LoadBalancer", "NodePort"):
         yield invalid("spec.clusterIPs[0]", "None", f"may not be set to 'None' for {kind} services")
@@ -159,6 +161,7 @@ def _address_violations(spec: Object) -> FieldErrors:
 
 
 def _traffic_violations(spec: Object) -> FieldErrors:
+    """Yield the errors of a Service's traffic policies and ``healthCheckNodePort``."""
     external, internal = spec.get("externalTrafficPolicy"), spec.get("internalTrafficPolicy")
     exposed = spec.get("type") in ("NodePort", "LoadBalancer") or spec.get("externalIPs")
     if external is not None and not exposed:

@@ -136,6 +136,7 @@ def _access_mode_violations(path: str, spec: Object) -> FieldErrors:
 
 
 def _source_violations(spec: Object) -> FieldErrors:
+    """Yield the errors of a PV's ``hostPath`` or ``local`` source."""
     host_path, local = spec.get("hostPath"), spec.get("local")
     if host_path is not None:
         yield from host_path_violations("spec.hostPath", host_path)

@@ -153,6 +153,7 @@ def _validate_binding_update(old: Object, new: Object) -> FieldErrors:
 
 
 def _validate_data_update(old: Object, new: Object) -> FieldErrors:
+    """Yield the errors of changing a Secret's type, or the content of an immutable ConfigMap or Secret."""
     if new.get("kind") == "Secret":
         yield from _require_unchanged(old, new, "", "type")
     if not old.get("immutable"):

@@ -86,7 +86,7 @@ def _empty_dir_violations(path: str, source: Object) -> FieldErrors:
 
 
 def _require_fields(*names: str) -> Callable[[str, Object], FieldErrors]:
-    """Return a rule that requires the fields *names*."""
+    """Build a validator of (path, volume source) that yields an error for each missing field in *names*."""
 
     def rule(path: str, source: Object) -> FieldErrors:
         for name in names:
@@ -97,7 +97,7 @@ def _require_fields(*names: str) -> Callable[[str, Object], FieldErrors]:
 
 
 def _key_volume_rule(name: str) -> Callable[[str, Object], FieldErrors]:
-    """Return the rule for a Secret or ConfigMap volume whose object is named in the field *name*."""
+    """Build a validator of (path, source) for a Secret or ConfigMap volume, named in its field *name*."""
 
     def rule(path: str, source: Object) -> FieldErrors:
         if not source.get(name):

@@ -109,7 +109,10 @@ def max_percent_violations(path: str, value: int | str | None) -> FieldErrors:
 
 
 def _replica_violations(spec: Object, owner: str) -> FieldErrors:
-    """Yield the errors of a workload's selector and, if the selector is valid, of its pod template."""
+    """Yield the errors of a workload's selector and, if the selector is valid, of its pod template.
+
+    *owner* is the workload's kind as the messages spell it, such as ``statefulset``.
+    """
     selector = spec.get("selector")
     problems = list(selector_violations("spec.selector", selector))
     if selector is None:

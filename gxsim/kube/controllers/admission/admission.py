@@ -151,6 +151,7 @@ class Admission:
         self._new_claims: dict[str, list[tuple[Claim, Combine]]] = defaultdict(list)
 
     def _read_policies(self, cluster: Cluster) -> None:
+        """Load the quotas, LimitRanges, classes and namespaces of *cluster*, keeping changed quota limits."""
         self.quotas: dict[str, dict[str, Quota]] = defaultdict(dict)
         for manifest in cluster.quotas:
             self.quotas[object_namespace(manifest)][object_name(manifest)] = parse_quota(dict(manifest))
@@ -335,6 +336,7 @@ class Admission:
         return self._validate_new_pod(state, template, owner).denial
 
     def _with_defaults(self, original: PodTemplate, stored: PodTemplate) -> PodTemplate:
+        """Return *stored*, the mutated form of *original*, with the current LimitRange and priority defaults."""
         if not (self._applied.has_defaults or self._has_new_defaults):
             return stored
         if stored not in self._defaulted:
@@ -447,6 +449,7 @@ class Admission:
             self._adjust_usage(namespace, self._claim_demands(claim), combine)
 
     def _queue_claim_changes(self, state: ClusterState) -> None:
+        """Queue the PVCs created or deleted since the last call for their namespace's next quota update."""
         keys, claims = self._claim_keys.read_new(state.storage.touched_claims), state.storage.claims
         for key in keys:
             if key in self._claims and key not in claims:
@@ -467,6 +470,7 @@ class Admission:
         return self.sync_phase_s + syncs * self.sync_period_s
 
     def _charge_pod(self, state: ClusterState, pod: int) -> None:
+        """Add *pod* to the quota usage of its namespace, unless it is already counted."""
         if pod in self._counted:
             return
         index = self._counted[pod] = int(state.pod_template[pod])

@@ -82,6 +82,7 @@ def allowed_nodes(template: PodTemplate, nodes: Sequence[Node]) -> set[int]:
 
 
 def _add_note(state: ClusterState, pod: int, reason: str) -> None:
+    """Record the assumption *reason* once in the state's notes, for the pod's workload or the bare pod."""
     is_bare = state.pod_owner[pod] == NO_OWNER
     subject = f"Pod {state.pod_key(pod)}" if is_bare else state.owners[pod_top_owner(state, pod)].subject
     note = Note(category=ASSUMED, subject=subject, reason=reason, first=True)

@@ -212,7 +212,10 @@ class WorkQueue:
         self._queue.refused.pop(owner, None)
 
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
-        """Return when the next sync is due, ignoring retries that failed since the last change at *still_s*."""
+        """Return when the next sync is due, not counting retries that are bound to fail again.
+
+        Those are retries at the maximum back-off that have failed since the cluster last changed, at *still_s*.
+        """
         idle = self._idle_retries(still_s)
         if not idle:
             return self.due_s
@@ -220,7 +223,7 @@ class WorkQueue:
         return min((time_s for time_s, owner in later if idle.get(owner) != time_s), default=math.inf)
 
     def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
-        """Fast-forward to *until_s*, counting the retries that would fail as they have since *still_s*."""
+        """Fast-forward to *until_s* over the retries that ``busy_s`` ignores, emitting their Events in aggregate."""
         queue, backoff_s = self._queue, self.control_plane.requeue_cap_s
         idle = self._idle_retries(still_s)
         if queue is None or not idle:

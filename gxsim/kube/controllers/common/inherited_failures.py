@@ -63,7 +63,7 @@ def _cannot_start(template: PodTemplate) -> bool:
 
 
 def _inherit_stall(state: ClusterState, pod: int) -> None:
-    """Stall the new *pod* if it replaces a pod whose fault carries over to replacements."""
+    """Make the new *pod* unresponsive if it replaces a pod whose fault carries over to replacements."""
     owner, replacements = state.pod_owner[pod], state.records.get_or_create(FailingReplicas).pods
     if owner == NO_OWNER or not replacements:
         return

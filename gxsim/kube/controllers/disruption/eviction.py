@@ -74,6 +74,7 @@ class Eviction:
         self.drains.pop(node, None)
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Attempt the due evictions and end the finished or timed-out drains. Return True if a pod was evicted."""
         changed = False
         for drain in list(self.drains.values()):
             if drain.deadline_s <= now + TOLERANCE_S:
@@ -187,6 +188,7 @@ def can_evict_unready(pdb: PodDisruptionBudget, status: PDBStatus) -> bool:
 
 
 def _is_idle(drain: NodeDrain, pod: int, still_s: float) -> bool:
+    """Return True if the eviction of *pod* has been blocked since the cluster last changed, at *still_s*."""
     return pod in drain.blocked and drain.blocked[pod].time_s > still_s
 
 

@@ -42,14 +42,17 @@ def out_of_bounds_reason(hpa: HorizontalPodAutoscaler, replicas: int) -> str:
 
 
 def interrupt_syncs(state: ClusterState, control_plane: ControlPlane, now: float) -> None:
-    """Stop skipped syncs from renewing recommendations, because the API server has become unavailable."""
+    """Stop renewing the HPAs' last recommendations at *now*, because the API server has become unavailable.
+
+    Syncs that would only repeat a recommendation are not simulated, but normally count as renewing it.
+    """
     for history in state.records.get_or_create(SyncHistories).by_key.values():
         _catch_up(history, control_plane.horizontal_pod_autoscaler_sync_period_s, now)
         history.wake_s = now
 
 
 def _catch_up(history: SyncHistory, period_s: float, now: float) -> None:
-    """Update the time of the last recommendation to account for the syncs skipped before *now*."""
+    """Move the last recommendation's timestamp to the latest sync before *now* that would have repeated it."""
     if history.stands:
         last_s = max(history.synced_s, float(next_tick_s(history.phase_s, period_s, now)) - period_s)
         history.recommendations[-1] = last_s, history.recommendations[-1][1]
@@ -92,7 +95,7 @@ class HorizontalAutoscaler:
         return min((self._next_s(tracked.history, now) for tracked in self._tracked), default=math.inf)
 
     def _next_s(self, history: SyncHistory, now: float) -> float:
-        """Return the time of the HPA's next sync that is not skipped, or inf."""
+        """Return the time of the HPA's next sync that could change anything, or inf."""
         if math.isinf(history.wake_s):
             return math.inf
         from_s = max(history.wake_s, now, history.synced_s + self.period_s / 2)
@@ -125,7 +128,7 @@ class HorizontalAutoscaler:
             self._tracked.append(TrackedHPA(hpa, load, ScalingBehavior(hpa, self.control_plane), history))
 
     def _wake_affected(self, state: ClusterState, now: float) -> None:
-        """Wake the HPAs whose replica count, pods or node heartbeats have changed."""
+        """Schedule the next periodic sync of each HPA whose replica count, pods or node heartbeats changed."""
         if not self._tracked:
             return
         were_ready = state.records.get_or_create(HPAStatus).were_ready
@@ -206,7 +209,7 @@ class HorizontalAutoscaler:
     ) -> bool:
         """Record and apply *decision*, a pair (desired replicas, limiting factor).
 
-        Return True if the replicas changed.
+        *rate* is the current user requests per second. Return True if the replicas changed.
         """
         hpa, load, _, history = tracked
         (desired, limited_by), replicas, now = decision, history.replicas, history.synced_s

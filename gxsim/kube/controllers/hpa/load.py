@@ -81,7 +81,10 @@ class ConfiguredLoad:
         return sum([*configured, *(at(*trace, times_s, blank=0.0) for trace in self._traces)], np.zeros(len(times_s)))
 
     def changes_after(self, now: float) -> tuple[NDArray, float]:
-        """Return the upcoming times at which the rate changes, and the time until which it takes no other values."""
+        """Return the times within a day of *now* at which the request rate changes, and when to look again.
+
+        Until that second result, which may be inf, the rate takes only its current value and those at the listed times.
+        """
         end_s, first = now + DAY_S, int(np.searchsorted(self._changes_s, now, side="right"))
         once = self._changes_s[first : first + MAX_LOOKAHEAD_CHANGES + 1]
         daily = [profile_changes_s(population, self.clock_s, now, end_s + 1.0) for population in self.populations]
@@ -146,9 +149,9 @@ class ConfiguredLoad:
     def _with_cpu_times(
         self, steps: list[ServiceLoad], hpa: HorizontalPodAutoscaler, replicas: int
     ) -> tuple[tuple[ServiceLoad, ...], str]:
-        """Return *steps* with a CPU time per visit, and a description of its source.
+        """Return *steps* with a CPU time per visit, and a description of its source (empty if there is none).
 
-        If any station lacks a CPU time, it is estimated from the configured usage of *replicas* pods.
+        If the Model omits the CPU time of any step, all are estimated from the configured usage of *replicas* pods.
         """
         if all(step.cpu_time_s for step in steps):
             times = listed([human_duration(time_s) for time_s in {step.cpu_time_s or 0.0: None for step in steps}])
@@ -176,7 +179,11 @@ class ConfiguredLoad:
         return sum(float(request_rates(population, np.zeros(1), self.clock_s)[0]) for population in baseline)
 
     def _metric_visits(self, metric: HpaMetric, steps: tuple[ServiceLoad, ...]) -> float:
-        """Return the visits per user request that *metric* counts, in *steps* or else in any station with it."""
+        """Return how many calls *metric* counts per user request.
+
+        These are the calls to the Services in *steps* that list it as a rate metric. If there are none and the metric
+        is not per pod, the calls to all Services that list it count.
+        """
         workload_visits = sum(step.visits for step in steps if metric.name in step.station.rate_metrics)
         if workload_visits or metric.is_per_pod:
             return workload_visits

@@ -85,7 +85,10 @@ class PodMetrics:
     def _recommend_for_metric(
         self, metric: HpaMetric, visits: float, rate: float, tolerances: Tolerances
     ) -> Recommendation | None:
-        """Return the recommendation of one *metric*, or None if it has no value."""
+        """Return the recommendation of one *metric* at *rate* user requests per second, or None without a value.
+
+        *visits* is the number of calls that the metric counts per user request.
+        """
         if not metric.is_per_pod:
             total = _milli(rate * visits)
             return recommend_by_total(

@@ -20,6 +20,7 @@ class CloudNodes:
         self._check_s: dict[int, float] = {}  # Node of a terminated instance -> time of the pass that checks it
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Delete the Nodes that are not Ready and whose instance is gone. Return True if there were any."""
         terminated = [
             node for node in sorted(self._gone) if state.node_exists[node] and state.node_ready[node] != READY
         ]

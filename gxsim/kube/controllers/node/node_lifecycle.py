@@ -118,7 +118,7 @@ class NodeLifecycle:
     # ---- clock skew ---------------------------------------------------------------------------------------------
 
     def _track_clock_skew(self, state: ClusterState, now: float) -> None:
-        """Pin the last renewal of each node whose clock changed, until a renewal has a later renewTime.
+        """Ignore the Lease renewals of each node whose clock changed until their renewTime exceeds the last one.
 
         Only such a renewal counts (tryUpdateNodeHealth), and the kubelet uses its own clock for it (newLease in
         component-helpers apimachinery/lease/controller.go).
@@ -186,7 +186,7 @@ class NodeLifecycle:
         return np.where(renewed_s == self.seen.before[0], self.seen.before[1], probed_s)
 
     def _overdue_s(self, state: ClusterState, now: float) -> NDArray[np.float64]:
-        """Return the grace period deadlines of the silent nodes that are not yet Unknown."""
+        """Return when the grace period ends for each node whose heartbeats are missing but that is not yet Unknown."""
         silent = self.leases.silent(now)
         for node in self._stale_lease_nodes(now):
             silent[node] = True
@@ -305,6 +305,7 @@ class NodeLifecycle:
         return False
 
     def _mark_reachable(self, state: ClusterState, node: int, now: float) -> bool:
+        """Remove the node's queued or applied not-ready and unreachable NoExecute taints. Return True if it had one."""
         self._zone(node).waiting.pop(node, None)
         removed = [_set_taint(state, node, key, NO_EXECUTE, now, present=False) for key in TAINT_KEYS.values()]
         return any(removed)
@@ -404,11 +405,15 @@ class NodeLifecycle:
         return named and node in zone.waiting and zone.has_token(now + self.control_plane.taint_retry_s)
 
     def _taint_before_rate_cut(self, state: ClusterState, zone: ZoneTaintQueue, now: float) -> bool:
-        """Taint the first node that wins the race against the zone's rate being lowered, if any."""
+        """Taint the first queued node that the NoExecute worker reaches before the zone's eviction rate drops.
+
+        Return True if a taint changed.
+        """
         node = next((node for node in zone.waiting if self._wins_taint_race(state, node, zone, now)), None)
         return node is not None and self._taint_race_winner(state, node, zone, now)
 
     def _taint_race_winner(self, state: ClusterState, node: int, zone: ZoneTaintQueue, now: float) -> bool:
+        """Dequeue *node* and taint it NoExecute, spending a rate limiter token. Return True if a taint changed."""
         zone.tokens -= 1
         del zone.waiting[node]
         return self._apply_no_execute_taint(state, node, now)

@@ -84,7 +84,7 @@ class PodGC:
         return [pod for pod in self.informer.pods_on(node) if not state.details.pod_static[pod]]
 
     def _stuck(self, state: ClusterState, node: int) -> list[int]:
-        """Return the terminating pods on an out-of-service node, or none if the node is Ready."""
+        """Return the terminating pods on an out-of-service node, or an empty list if the node is Ready."""
         if state.node_ready[node] == READY:
             return []
         return [pod for pod in self.informer.pods_on(node) if state.pod_terminating[pod]]

@@ -43,6 +43,7 @@ class AttachedVolumes:
         return set(self._changed_nodes[first:]) if first >= 0 else None
 
     def put(self, volume: str, node: int, since_s: float) -> None:
+        """Record that *volume* has been attached to *node* since *since_s*."""
         self.since_s.setdefault(volume, {})[node] = since_s
         self.on_node[node].add(volume)
         self._revise(node)
@@ -175,6 +176,7 @@ class AttachDetach:
                 self.attachments.put(volume, node, -math.inf)  # A running pod's PV was attached before t = 0.
 
     def _begin(self, attachment: Attachment, until_s: float, *, attaches: bool) -> None:
+        """Start an attach operation, or a detach unless *attaches*, that completes at *until_s*."""
         self._under_way[attachment] = (until_s, attaches)
         self._moving[attachment[0]] += 1
         heapq.heappush(self._ends, (until_s, next(self._turns), attachment))

@@ -28,6 +28,7 @@ class VolumeBinder:
         self._orphans: list[str] = []  # PVs to delete once their node is online.
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Bind or provision the PVCs that are due, and delete released PVs. Return True if there were any."""
         if state.storage.revision != self._revision:
             self._revision = state.storage.revision
             new = (claim for claim in state.storage.claims.values() if claim.selected_node and not claim.bound)

@@ -44,6 +44,10 @@ class CronJob:
         return self.queue.due_s
 
     def _sync(self, state: ClusterState, owner: int, now: float) -> bool:
+        """Prune the CronJob's history and start its due run, or delete its Jobs if it was deleted.
+
+        Return True if a Job was created or deleted.
+        """
         controller = state.owners[owner]
         jobs = self._jobs[owner] = [job for job in self._jobs.get(owner, ()) if not state.owners[job].deleted]
         if controller.deleted:

@@ -51,7 +51,7 @@ class DaemonRollout:
         self.maturing: dict[int, list[int]] = {}  # by node
 
     def update_node(self, state: ClusterState, node: int, pods: Sequence[int], now: float, *, is_wanted: bool) -> None:
-        """Recount *node*, which currently has *pods*."""
+        """Update the rollout status with the current *pods* of *node*. *is_wanted* means it should run a pod."""
         before = self._nodes.get(node, _NodeStatus(()))
         self.counts.subtract(before.counts)
         if before.old is not None and before.bucket is not None:
@@ -66,6 +66,10 @@ class DaemonRollout:
             insort(after.bucket, after.old)
 
     def _classify_node(self, state: ClusterState, node: int, pods: Sequence[int], now: float) -> _NodeStatus:
+        """Determine which rollout counts *node* adds to, and whether its only live pod is an old one to replace.
+
+        Its Ready pods that are still within minReadySeconds are also recorded in ``maturing``.
+        """
         daemon_set = state.owners[self._owner]
         old = [pod for pod in pods if pod_revision_hash(state, pod) != revision_name(daemon_set)]
         live = [pod for pod in pods if not state.pod_terminating[pod]]

@@ -255,6 +255,7 @@ class DaemonSet:
         return sum(self._create(state, owner, node, now) for node in nodes) > 0 or bool(to_delete)
 
     def _create(self, state: ClusterState, owner: int, node: int, now: float) -> bool:
+        """Create the DaemonSet's pod for *node* and return True. If it is rejected, queue a retry instead."""
         if try_create_pod(state, new_daemon(state, owner, node), self.admission, now) is None:
             self.queue.retry(state, owner, now)
             return False

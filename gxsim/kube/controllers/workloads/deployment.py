@@ -49,6 +49,7 @@ class Deployment:
         return self.queue.due_s
 
     def _sync(self, state: ClusterState, deployment: int, now: float) -> bool:
+        """Scale, roll out or clean up the Deployment's ReplicaSets by one step. Return True if any changed."""
         controller = state.owners[deployment]
         children = self.informer.children_of(state, deployment)
         replica_sets = [rs for rs in children if state.owners[rs].kind == "ReplicaSet" and not state.owners[rs].deleted]
@@ -226,6 +227,7 @@ class Deployment:
             self.queue.hold(deployment, now + writes * self.processes.write_latency_s)
 
     def _match_replicas(self, state: ClusterState, deployment: int, new: int) -> bool:
+        """Scale the ReplicaSet *new* to the Deployment's replica count, and return True if that changed it."""
         if state.owners[new].replicas == state.owners[deployment].replicas:
             return False
         state.scale(new, state.owners[deployment].replicas)

@@ -156,6 +156,7 @@ class Job:
                     self.queue.add_batched(owner, now)
 
     def _sync(self, state: ClusterState, job: int, now: float) -> None:
+        """Advance, expire or clean up *job*, then delete the pods that only its finalizer was keeping."""
         status = self.statuses.setdefault(job, JobStatus())
         pods = self.informer.pods_of(job)
         if state.owners[job].deleted:  # The garbage collector does this in a real cluster.
@@ -431,7 +432,10 @@ def _surplus(
 
 
 def _release_replaced(state: ClusterState, status: JobStatus, active: Sequence[int]) -> None:
-    """Release the failed pods whose index is running again or is done (getPodsWithDelayedDeletionPerIndex)."""
+    """Remove the finalizer of each failed pod whose index is running again or is done.
+
+    See getPodsWithDelayedDeletionPerIndex.
+    """
     running = {int(state.pod_ordinal[pod]) for pod in active} if status.awaiting_replacement else set()
     for index in list(status.awaiting_replacement):
         if index in running or index in status.completed_indexes or index in status.failed_indexes:

@@ -24,9 +24,9 @@ MAX_FAILED_INDEXES = JobEnd(
 
 
 def track_job_pod(state: ClusterState, status: JobStatus, pod: int, now: float) -> None:
-    """Track an uncounted *pod*, and record when its Ready condition became False.
+    """Track a *pod* that is not yet counted as succeeded or failed, and record when it became not Ready.
 
-    A pod that no kubelet has seen has no Ready condition.
+    The time is inf while it is Ready or has no Ready condition because no kubelet has seen it.
     """
     if pod in status.counted or pod in status.awaiting_replacement.values():
         return
@@ -115,6 +115,7 @@ def _restarts(state: ClusterState, workload: Workload, pods: Sequence[int]) -> i
 
 
 def _count_success(state: ClusterState, workload: Workload, status: JobStatus, pod: int) -> None:
+    """Count the succeeded *pod*, at most once per completion index, and reset the consecutive failures."""
     status.counted.add(pod)
     status.failures = 0
     index = int(state.pod_ordinal[pod])

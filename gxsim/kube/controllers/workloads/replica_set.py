@@ -43,6 +43,7 @@ class ReplicaSet:
         return self.queue.due_s
 
     def _sync(self, state: ClusterState, owner: int, now: float) -> bool:
+        """Create or delete pods to reach the desired replica count, and return True if any changed."""
         desired = 0 if state.owners[owner].deleted else state.owners[owner].replicas
         replicas = self.informer.replicas_of(state, owner)
         missing = min(desired - len(replicas.active), self.control_plane.burst_replicas)

@@ -38,6 +38,7 @@ class StatefulSet:
         return self.queue.due_s
 
     def _sync(self, state: ClusterState, owner: int, now: float) -> bool:
+        """Create missing pods, delete excess ones, then continue a rolling update. Return True on any change."""
         pods = {int(state.pod_ordinal[pod]): pod for pod in self.informer.pods_of(owner)}
         stateful_set = state.owners[owner]
         if stateful_set.deleted:
@@ -237,7 +238,10 @@ def _extended(
     labels: tuple[tuple[str, str], ...],
     claims: tuple[str, ...],
 ) -> PodTemplate:
-    """Return *template* with additional labels and PVCs. Its own labels override those in *roles*."""
+    """Return *template* with the additional *labels* and the PVCs *claims*.
+
+    *roles* are further labels, which are added only where the template does not set them.
+    """
     return replace(
         template, labels={**dict(roles), **template.labels, **dict(labels)}, claims=(*template.claims, *claims)
     )

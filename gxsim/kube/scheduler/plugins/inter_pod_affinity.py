@@ -67,7 +67,7 @@ class AffinityTerms:
         return self._codes[key]
 
     def zeros(self, key: str) -> NDArray[np.int64]:
-        """Return zeroed counters for the domains of *key*, plus one spare slot."""
+        """Return a zeroed counter for each domain of the topology *key*, plus a last one for nodes without it."""
         return np.zeros(self._nodes.topology(key).size + 1, np.int64)
 
     def for_signature(self, signature: int) -> list[ResolvedTerm]:
@@ -104,6 +104,7 @@ class DomainTally(PodTally):
         return bool(self._keyed[0])
 
     def _add(self, key: str, weight: int) -> tuple[Increment, Increment]:
+        """Return the increments by which a pod adds *weight* to its domain of *key*, and 1 to the overall count."""
         if key not in self.counts:
             self.counts[key] = self._terms.zeros(key)
         domains, keyed = self._terms.codes(key)
@@ -197,7 +198,10 @@ class InterPodAffinity(PodFilter, PodScore):
         self._terms.forget()
 
     def prepare(self, demand: Demand) -> AffinityCounts | None:
-        """Return the tallies for *demand*, or None if it has no terms and no other pod's term can match it."""
+        """Return the counts of the existing pods whose placement matters to *demand* by affinity or anti-affinity.
+
+        Return None if it has no terms and no other pod's term can match it.
+        """
         signatures = self._terms.signatures
         if not signatures.terms:
             return None
@@ -266,10 +270,10 @@ class InterPodAffinity(PodFilter, PodScore):
         return (BatchScore(feasible, lambda rows, further: raw[rows] + further * step[rows], by_range),)
 
     def _build_counts(self, demand: Demand, candidate_terms: list[list[int]]) -> AffinityCounts:
-        """Build the tallies for *demand*. *candidate_terms* lists the IDs of other pods' terms that may match it.
+        """Build the per-domain counters of the pods that match the terms of *demand*, or whose terms match it.
 
-        The terms in one list are counted together. A pod therefore reads few tallies, and workloads with a common label
-        share one.
+        *candidate_terms* lists the IDs of other pods' terms that may match it. The terms in one list are counted
+        together. A pod therefore reads few counters, and workloads with a common label share one.
         """
         terms, pod_terms = self._terms, self._terms.for_signature(demand.signature)
         affinity_terms = tuple([term for term, sign, required in pod_terms if required and sign > 0])
@@ -305,6 +309,7 @@ class InterPodAffinity(PodFilter, PodScore):
         return tally
 
     def _pods_with_terms(self, weights: dict[int, int]) -> TermOwners:
+        """Return the shared counter of the pods that have the terms in *weights*, which maps term IDs to weights."""
         key = tuple(weights)
         if key not in self._holders:
             self._holders[key] = TermOwners(self._terms, weights)
@@ -319,6 +324,7 @@ class InterPodAffinity(PodFilter, PodScore):
         ]
 
     def _skips(self, template: PodTemplate) -> bool:
+        """Return True if *template* has no preferred terms and the profile ignores those of existing pods."""
         preferred_terms = template.pod_affinity.preferred or template.pod_anti_affinity.preferred
         return self._profile.ignore_preferred_terms_of_existing_pods and not preferred_terms
 

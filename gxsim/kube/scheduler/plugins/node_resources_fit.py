@@ -96,7 +96,10 @@ class NodeResourcesFit(PodFilter, ResourceScore):
         return True
 
     def spare(self, demand: Demand, node: int, requested: NDArray[np.int64]) -> list[int] | None:
-        """Return what *node* would have left of each resource in *demand*, or None if that is not decisive."""
+        """Return what *node* would have left of each resource in *demand* after taking the pod; negative if short.
+
+        Return None if the filter is disabled, or the pod requests nothing or a resource that no node offers.
+        """
         if not self._filters or demand.unknown or not demand.requested:
             return None
         allocatable, pod_requests = self._state.allocatable, demand.requests

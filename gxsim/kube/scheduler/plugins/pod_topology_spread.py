@@ -185,7 +185,10 @@ class PodTopologySpread(PodFilter, PodScore):
         self._last = None
 
     def prepare(self, demand: Demand) -> SpreadState | None:
-        """Return the constraints of *demand*, or None. Those that count the same pods and domains share a tally."""
+        """Return the spread constraints of *demand* with their pod counts per domain, or None if it has none.
+
+        Constraints that count the same pods and domains share their counters.
+        """
         selections = self._selections(demand)
         if not selections:
             return None
@@ -255,6 +258,7 @@ class PodTopologySpread(PodFilter, PodScore):
         return tuple([(selector, selector is not None and selector.matches(template.labels)) for selector in selectors])
 
     def _spread(self, demand: Demand, selections: tuple[SpreadSelector, ...]) -> SpreadState:
+        """Build the pod's hard and soft spread constraints, or the default ones, with their pod counters."""
         pod_rules = demand.template.topology_spread_constraints
         rules = pod_rules or self._profile.default_spread
         hard: list[SpreadRule] = []
@@ -272,13 +276,14 @@ class PodTopologySpread(PodFilter, PodScore):
     def _selected_by(
         self, namespace: str, selector: LabelSelector | None, layouts: tuple[DomainLayout, ...]
     ) -> SelectorCounts:
+        """Return the shared per-domain counters of the pods in *namespace* that match *selector*."""
         known = self._selected.setdefault((namespace, selector), {})
         if layouts not in known:
             known[layouts] = SelectorCounts(self._bindings, namespace, selector, layouts)
         return known[layouts]
 
     def _build_layouts(self, demand: Demand) -> tuple[tuple[DomainLayout, ...], NDArray[np.bool_] | None]:
-        """Return each constraint's layout, and the mask of scored nodes (None for all).
+        """Return the nodes and domains that each constraint counts, and the mask of scored nodes (None for all).
 
         A node is eligible for the hard constraints only if it has all of their keys, and likewise for the soft ones.
         """
@@ -296,7 +301,10 @@ class PodTopologySpread(PodFilter, PodScore):
         return self._layouts[key]
 
     def _layout(self, rule: TopologySpreadConstraint, template: PodTemplate, keyed: NDArray[np.bool_]) -> DomainLayout:
-        """Build the layout of *rule* over the *keyed* nodes. A soft hostname constraint ignores inclusion policies."""
+        """Determine the nodes and domains in which *rule* counts pods, among the nodes in the mask *keyed*.
+
+        A soft hostname constraint ignores inclusion policies.
+        """
         nodes, topology = self._nodes, self._nodes.topology(rule.topology_key)
         by_node = not _is_hard(rule) and rule.topology_key == HOSTNAME
         codes = np.where(nodes.state.node_exists & keyed & self._included(rule, template), topology.codes, -1)
@@ -341,7 +349,7 @@ def _counts_pods(selector: LabelSelector | None) -> TypeGuard[LabelSelector]:
 
 
 def _exceeds_max_skew(constraint: SpreadRule) -> NDArray[np.bool_]:
-    """Return a mask of the domains in which one more pod would exceed maxSkew. The spare slot is unused."""
+    """Return a mask of the domains in which one more pod would exceed maxSkew, with an unused last entry."""
     counts = constraint.counts
     rule = constraint.rule
     fewest = global_minimum(counts[:-1], constraint.layout.domains, rule.min_domains or 1)

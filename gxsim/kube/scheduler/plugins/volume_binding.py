@@ -133,7 +133,7 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
         return BindingPlan(problems, choices, selected)
 
     def _check_bound_claims(self, claims: list[Claim]) -> NDArray[np.int8]:
-        """Return each node's first problem with the bound *claims*, in the pod's order."""
+        """Return the bit of each node's first problem with the bound *claims*, in the pod's order, or 0 for none."""
         problems = np.zeros(self._nodes.count, np.int8)
         for claim in claims:
             volume = self._state.storage.volumes.get(claim.volume)
@@ -144,7 +144,10 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
         return problems
 
     def _check_provisioning(self, selected: tuple[Claim, ...], choices: tuple[VolumeChoice, ...]) -> NDArray[np.int8]:
-        """Return each node's first problem with provisioning the PVCs that match no PV there."""
+        """Return the bit of each node's first problem with provisioning the PVCs that match no PV there, or 0.
+
+        The *selected* PVCs need provisioning on every node. *choices* holds the matching PVs of the others.
+        """
         problems = np.zeros(self._nodes.count, np.int8)
         for claim, chosen in [(claim, -1) for claim in selected] + [(c.claim, c.chosen) for c in choices]:
             possible, has_capacity = self._finder.check_provisioning(claim)
