@@ -302,7 +302,8 @@ class Service(NamespacedName):
     def serving_containers(self, template: PodTemplate) -> list[Container]:
         """Return the containers of *template* that may serve this Service, most likely first.
 
-        Candidates declare a called port, or any port of the Service if no called port is known.
+        Candidates declare the target of a port that routes or clients refer to, or of any port if none is known. If no
+        container declares such a target, all containers are candidates.
         """
         called = [port for port in self.ports if port.port in self.called_ports or port.name in self.called_ports]
         ports = sorted(called or self.ports, key=lambda port: (not port.is_user_facing, port.port not in WEB_PORTS))
@@ -552,7 +553,11 @@ class Cluster:
         return bool(self.applied_kinds & (PLACING_KINDS | ADMITTING_KINDS | CONFIGURING_KINDS | {"Pod"}))
 
     def as_update_of(self, services: Iterable[Service], nodes: Iterable[Node]) -> "Cluster":
-        """Return the cluster with ``live`` Services and ``new_taints``, given the old *services* and *nodes*."""
+        """Return this cluster with its changes from the previous *services* and *nodes* recorded.
+
+        Each Service whose pods may differ gets its previous version in ``live``, and ``new_taints`` gets the added
+        NoExecute taints by node name.
+        """
         live = {(service.namespace, service.name): service for service in services}
         old_taints = {node.name: node.taints for node in nodes}
         taints = {

@@ -82,7 +82,7 @@ class Violation(NamedTuple):
         return cls(Constraint.POD_COUNT) if resource == "pods" else cls(Constraint.RESOURCE, (resource,))
 
     def text(self, subject: str = "node(s) ") -> str:
-        """Render the message. kube-scheduler uses the default subject."""
+        """Render the message, with *subject* as the words for the nodes. kube-scheduler uses the default."""
         return self.constraint.value.format(*self.names, subject=subject)
 
     def __str__(self) -> str:
@@ -93,7 +93,7 @@ NodeCounts = tuple[tuple[Violation, int], ...]  # each violation with the number
 
 
 def count_violations(groups: Iterable[tuple[Iterable[Violation], int]]) -> NodeCounts:
-    """Add up groups of nodes by violation, sorted as text like kube-scheduler's histogram."""
+    """Count the nodes per violation from (violations, node count) pairs, sorted like kube-scheduler's message."""
     counts = Counter[Violation]()
     for violations, node_count in groups:
         for violation in violations if node_count else ():
@@ -127,7 +127,7 @@ class FitError(TypedCell):
 
     @property
     def constraints(self) -> frozenset[Constraint]:
-        """The constraints that really block the pod."""
+        """The constraints that block the pod, including rules that a node's lack of capacity hides in the message."""
         return frozenset(violation.constraint for violation, _ in self.blocking)
 
     @property
@@ -141,7 +141,7 @@ class FitError(TypedCell):
 
     @property
     def summary(self) -> str:
-        """The result of the filters, without a full stop."""
+        """The ``0/N nodes are available: ...`` part of the message or its equivalent, without a full stop."""
         if self.is_gated:
             return str(self.pod_violation)
         if not self.node_count:

@@ -92,7 +92,7 @@ class NetworkPolicy(NamespacedName):
 
     @property
     def selections(self) -> list[PodSelection]:
-        """The subject, followed by the pod peers of all rules."""
+        """The pods that the policy applies to, followed by the pod selections in the peers of all its rules."""
         rules = (*(self.ingress or ()), *(self.egress or ()))
         return [self.subject, *(pods for rule in rules if rule.peers for pods in rule.peers.pods)]
 

@@ -361,7 +361,7 @@ class PodTemplate:
         )
 
     def added_placement_fields(self, other: "PodTemplate") -> tuple[str, ...]:
-        """Return the names of the placement fields in which the pod template *other* goes beyond this one."""
+        """Return the names of the scheduling fields, such as ``tolerations``, to which *other* adds entries."""
         tolerations = {toleration for toleration in other.tolerations if not toleration.key.startswith(NODE_CONDITIONS)}
         added = {
             "nodeSelector": other.node_selector.keys() - self.node_selector.keys(),

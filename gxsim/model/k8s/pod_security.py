@@ -39,9 +39,9 @@ class NamespaceSecurity:
     workloads: Mapping[Key, WorkloadSecurity] = field(default_factory=dict)
 
     def workload(self, key: Key | None, labels: Mapping[str, str]) -> WorkloadSecurity | None:
-        """Return the workload with *key*.
+        """Return the workload with *key*, or None if there is none.
 
-        If *key* is None, return the one with the largest label subset of *labels*.
+        If *key* is None, choose the workload with the most labels among those whose labels are all in *labels*.
         """
         if key is not None:
             return self.workloads.get(key)

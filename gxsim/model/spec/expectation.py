@@ -192,6 +192,7 @@ class CitedExpectation:
 
 
 def _parse_value(unit: str, text: str, measure: str) -> float | str:
+    """Parse *text*, the right side of a comparison with the metric *measure*, in its *unit*. Raise ValueError."""
     if unit == "word":
         if text not in WORDS:
             raise ValueError(f"{measure!r} must be compared with {' or '.join(WORDS)}, got {text!r}")

@@ -297,7 +297,7 @@ class Model:
     pod_timings: tuple[PodTiming, ...] = spec((), doc="Startup, run and shutdown times of pods")
 
     def find_station(self, step: str) -> Station | None:
-        """Return the first station whose pattern matches the path step *step*, or None."""
+        """Return the first entry of ``stations`` whose pattern matches the request path's *step*, or None."""
         position = self._station_steps.first(step)
         return None if position is None else self.stations[position]
 

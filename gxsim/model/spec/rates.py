@@ -59,7 +59,10 @@ def trace_request_times_s(population: Population) -> NDArray:
 
 
 def visits_by_step(model: Model) -> dict[str, float]:
-    """Return the mean visits to each step per request without failures, from path shares and cache hit ratios."""
+    """Return how often each step of the request paths is called per user request, on average without failures.
+
+    The result follows from the paths' shares and repeats, and from cache hit ratios.
+    """
     visits = defaultdict[str, float](float)
     total = sum(path.share for path in model.paths)
     for path in (path for path in model.paths if path.share > 0):
@@ -84,7 +87,7 @@ def writing_paths(model: Model, ledger: Ledger) -> list[Path]:
 
 
 def write_rate(model: Model, ledger: Ledger) -> float:
-    """Return a channel's commands per second without failures: its own rate, or else that of its writing paths."""
+    """Return the writes per second to *ledger* without failures: its own rate, or else that of its writing paths."""
     if ledger.rate is not None:
         return ledger.rate
     shares = sum(path.share for path in writing_paths(model, ledger))

@@ -30,7 +30,7 @@ class Parallel:
             raise ValueError(f"waitFor: {self.wait_for} exceeds the {count} steps; use at most {count}")
 
     def first_in(self, steps: Sequence[str]) -> int | None:
-        """Return the index, at least 1, at which this group occurs consecutively in *steps*, or None."""
+        """Return the first index from 1 on at which this group's steps appear consecutively in *steps*, or None."""
         count = len(self.steps)
         starts = (i for i in range(1, len(steps)) if count and tuple(steps[i : i + count]) == self.steps)
         return next(starts, None)
@@ -141,7 +141,10 @@ class Path:
                 raise ValueError(f"parallel: {problem}")
 
     def calls(self) -> list[PathCall]:
-        """Return one call per step. A repeated step keeps its caller, and parallel steps share one."""
+        """Return the call to each step, in order, with the index of its caller (-1 for the first step).
+
+        A repeated step keeps its caller, and parallel steps share one.
+        """
         groups = {
             (parallel.first_in(self.steps) or 0) + n: parallel
             for parallel in self.parallel

@@ -74,7 +74,7 @@ class Growth:
 
     @property
     def is_wal(self) -> bool:
-        """True if it is a write-ahead log by name, and it grows and has a retention."""
+        """True if the entry's name denotes a write-ahead log, and it grows and has a retention."""
         return bool(_WAL.search(self.name)) and self.retention_s is not None and self._rates_bytes()[1] > 0
 
     def _rates_bytes(self) -> tuple[int, int]:
