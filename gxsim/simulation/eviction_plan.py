@@ -55,6 +55,7 @@ class EvictionPlan:
         return float(self.run.env.now)
 
     def _execute(self, at_s: float) -> Process:
+        """Wait *at_s*, cordon the closed nodes, and execute the moves until one fails (SimPy process)."""
         yield self.run.env.timeout(at_s)
         self._cordon(self.closed)
         for move in self.orders:

@@ -84,6 +84,10 @@ class RollingUpgrade:
         return float(self.run.env.now)
 
     def _execute(self, at_s: float) -> Process:
+        """Wait *at_s*, then upgrade each batch after its replacement nodes have joined (SimPy process).
+
+        A batch is skipped if the API server stays down for the whole timeout.
+        """
         env = self.run.env
         yield env.timeout(at_s)
         for batch in self.batches:
@@ -111,6 +115,10 @@ class RollingUpgrade:
         )
 
     def _upgrade_node(self, turn: NodeUpgrade, batch: Sequence[int], *, uncordons: bool) -> Process:
+        """Drain the node of *turn*, then remove, replace or reboot it, and record the outcome (SimPy process).
+
+        With *uncordons*, uncordon a rebooted node if the API server is up.
+        """
         node, turn.cordoned_s = turn.node, self._now
         yield from self._drain(turn, batch)
         turn.drained_s = self._now

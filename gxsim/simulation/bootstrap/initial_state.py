@@ -422,6 +422,7 @@ class InitialStateBuilder:
         self.state.details.pod_origin[pod] = origin
 
     def _provision(self, template: PodTemplate, node: int) -> None:
+        """Provision a volume on *node* for each unbound PVC of *template* that has a StorageClass."""
         for key in template.claim_keys:
             pvc = self.state.storage.claims.get(key)
             if pvc is not None and not pvc.bound and has_class(self.state, pvc):
@@ -470,6 +471,7 @@ class InitialStateBuilder:
             self._bind(run[0].pod, run[0].node, ORIGIN_SCHEDULER)
 
     def _decide_unschedulable(self, pod: int) -> list[Decision]:
+        """Keep *pod* off the snapshot's nodes, and return the scheduler's decision for it as a batch of one."""
         self._keep_unschedulable(pod)
         return [self.framework.decide(pod)]
 
@@ -544,6 +546,7 @@ class InitialStateBuilder:
 
 
 def _draw_key(pod: Pod) -> int:
+    """Return the stable key that identifies *pod* in random draws."""
     return object_key(pod.uid, "Pod", pod.template.namespace, pod.name)
 
 

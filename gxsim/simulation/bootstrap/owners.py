@@ -71,10 +71,12 @@ class OwnerResolver:
 
     @cached_property
     def _selectors(self) -> tuple[list[Key], LabelIndex]:
+        """The keys of all workloads, and an index of their selectors in the same order."""
         return list(self.workloads), build_selector_index((w.namespace, w.selector) for w in self.workloads.values())
 
     @cached_property
     def _standalone_services(self) -> tuple[list[Service], LabelIndex]:
+        """The Services without an owner, and an index of their selectors in the same order."""
         services = [service for service in self.state.cluster.services if service.owner is None]
         return services, build_selector_index((service.namespace, service.selector) for service in services)
 

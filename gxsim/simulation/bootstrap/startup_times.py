@@ -78,7 +78,7 @@ def _estimate_startup(pods: Sequence[Pod]) -> ObservedStartup:
 
 
 def _samples(pods: Sequence[Pod], field: str) -> list[Sample]:
-    """Return a sample of the duration *field* for each of *pods* that has it, shortest first."""
+    """Return (duration, container start time) for each of *pods* that has the duration *field*, shortest first."""
     return sorted((getattr(pod, field), pod.started_unix_s or 0.0) for pod in pods if getattr(pod, field) is not None)
 
 

@@ -148,7 +148,10 @@ def _build(
     ever_inferred: Collection[Dependency],
     removed: Collection[Dependency] = (),
 ) -> Graph:
-    """Combine the edges from all sources into a graph, leaving out those in *removed*."""
+    """Combine the edges from all sources into a graph, leaving out those in *removed*.
+
+    *inferred* holds the edges that the manifests imply now, and *ever_inferred* those implied at any time in the run.
+    """
     groups, group_edges = _consensus_groups_and_edges(state, model, workloads)
     all_groups = [*groups, *(group_vertex(group.name) for group in model.consensus_groups)]
     projections = {projection_vertex(ledger): ledger for ledger in model.ledgers}
@@ -232,7 +235,8 @@ def _sync_with_manifests(
 ) -> Iterator[Dependency]:
     """Yield the Model's *entries*, replacing each one that merely repeats an inferred edge by that edge.
 
-    Such an entry disappears once the manifests no longer imply the edge.
+    Such an entry disappears once the manifests no longer imply the edge. *inferred* holds the edges that they imply
+    now, and *ever_inferred* those implied at any time in the run.
     """
     present = defaultdict[Dependency, list[Dependency]](list)
     for dependency in inferred:

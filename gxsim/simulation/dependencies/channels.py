@@ -71,7 +71,10 @@ def _default_ports(
 
 
 def projection_vertex(ledger: Ledger) -> Vertex:
-    """Return the vertex of the projection of *ledger*. It is down while it receives no new events."""
+    """Return the vertex of the projection of *ledger*: the read model that is built from the channel's events.
+
+    It is down while it receives no new events.
+    """
     return Vertex(PROJECTION, "", ledger.name)
 
 

@@ -119,6 +119,7 @@ class Connections:
 
     @cached_property
     def _proxies(self) -> dict[str, tuple[str, ...]]:
+        """The node names of each proxy in the Model's ``edges``, by proxy name."""
         return {edge.name: edge.nodes for edge in self.model.edges}
 
     def caller_nodes(self, caller: Vertex) -> list[int]:
@@ -271,7 +272,10 @@ def _external_end(name: str) -> NetworkPeer:
 
 
 def _group_by_template(ends: Sequence[NetworkPeer]) -> dict[NetworkPeer, list[int]]:
-    """Group the indices of *ends* by pod template, ignoring pod name and node. Nodes and hosts stay separate."""
+    """Group the indices of *ends* (sources or targets of connections) by pod template.
+
+    Pod name and node are ignored. Nodes and hosts stay separate.
+    """
     positions: dict[NetworkPeer, list[int]] = {}
     for position, end in enumerate(ends):
         template = _template_end(end.namespace, end.labels, end.named_ports, end.host_network) if end.pod else end
@@ -289,9 +293,10 @@ def _template_end(
 def _pick_representatives(
     policies: NetworkPolicies, ends: Sequence[NetworkPeer], *, by_node: bool
 ) -> tuple[list[NetworkPeer], list[int]]:
-    """Return an anonymous representative of each policy class in *ends*, and the representative's index for each end.
+    """Pick one of each set of *ends* that *policies* treat alike, so that each set is evaluated only once.
 
-    With *by_node*, ends on different nodes get different representatives.
+    Return the representatives without their pod names, and the index of each end's representative. With *by_node*, ends
+    on different nodes get different representatives.
     """
     keys = [(policies.classify(end), by_node and end.node) for end in ends]
     examples = dict(zip(keys, ends, strict=True))

@@ -69,6 +69,7 @@ def _delays_from_distance(network: Network, coordinates: list[tuple[float, float
 
 
 def _find_region(network: Network, node: Node) -> tuple[int, Region]:
+    """Return the index and entry in ``network.regions`` for the label of *node*, or raise ScenarioError."""
     name = node.labels.get(network.region_label, "")
     for index, region in enumerate(network.regions):
         if region.name == name:

@@ -122,19 +122,24 @@ class DependencyPolicyChecker:
         return [vertex] if vertex in self._graph.workloads else list(self._graph.backends.get(vertex, ()))
 
     def _non_pod_ends(self, vertex: Vertex) -> list[NetworkPeer]:
-        """Return the ends of *vertex* that are node processes or external users."""
+        """Return the network peers of *vertex* that are not pods: processes on nodes, or external users."""
         calls = self._calls
         nodes = (edge.target.name for edge in self._graph.direct_dependencies(vertex)) if vertex.kind == GROUP else ()
         rows = [*calls.caller_nodes(vertex), *(calls.state.node_index[name] for name in nodes)]
         return [calls.get_end(OUTSIDE, row) for row in ([OUTSIDE] if vertex == USERS else rows)]
 
     def _find_possible_ends(self, vertex: Vertex) -> list[NetworkPeer]:
+        """Return a network peer for each pod template behind *vertex*, plus its peers that are not pods."""
         templates = (
             template for workload in self._backing_workloads(vertex) for template in self._workloads.templates[workload]
         )
         return [*dict.fromkeys(map(template_peer, templates)), *self._non_pod_ends(vertex)]
 
     def _find_current_ends(self, vertex: Vertex) -> list[NetworkPeer]:
+        """Return a network peer for each pod behind *vertex*, plus its peers that are not pods.
+
+        If it has no pods, the current templates of its workloads stand in for them.
+        """
         calls, workloads = self._calls, self._backing_workloads(vertex)
         pods = [pod for workload in workloads for pod in self._pods.get(workload, ())]
         if vertex.kind == SERVICE and pods:

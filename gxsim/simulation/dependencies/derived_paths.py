@@ -67,7 +67,11 @@ class CallGraph:
         )
 
     def _find_callees(self, service: str) -> dict[str, bool]:
-        """Map each Service that the pods of *service* need for serving to whether all of them certainly need it."""
+        """Return the Services that the pods of *service* call to serve requests.
+
+        Each maps to True if every workload behind *service* certainly depends on it. A Service without pods, or one
+        with alternatives, is recorded as omitted instead.
+        """
         graph, workloads = self.services.graph, self.services.workloads(service)
         certain = dict[str, set[object]]()
         for workload in workloads:
@@ -94,7 +98,10 @@ class CallGraph:
         return {called: len(callers) == len(workloads) for called, callers in certain.items()}
 
     def _rank_services(self, entries: Sequence[EntryPoint], declared: Iterable[Path]) -> dict[str, int]:
-        """Rank the Services so that each caller comes as shortly as possible before the Services that it calls."""
+        """Give each Service a sort key that puts a caller as shortly as possible before the Services that it calls.
+
+        The order of steps in the *declared* paths takes precedence, unless they form a cycle.
+        """
         rooted = self.graph.copy()
         largest = sorted(entries, key=lambda entry: -len(nx.descendants(self.graph, entry.service)))
         rooted.add_edges_from(("", entry.service) for entry in largest)

@@ -229,7 +229,10 @@ class PodCounter:
 def _count_endpoints(
     name: str, periods: MemberPeriods, believed_pods: PodCounter, answering_pods: PodCounter
 ) -> ServiceSeries:
-    """Build the series of one Service, whose member pods may differ between *periods*."""
+    """Build the series of one Service, whose member pods may differ between *periods*.
+
+    *believed_pods* counts the pods that are listed as ready endpoints, and *answering_pods* those that really serve.
+    """
     from_s, pods = periods[0]
     if len(periods) == 1 and believed_pods.changing.isdisjoint(pods) and answering_pods.changing.isdisjoint(pods):
         grid = np.array([from_s])
@@ -274,7 +277,11 @@ def series_since(service: ServiceSeries, time_s: float) -> ServiceSeries:
 
 
 def classify_endpoints(service: ServiceSeries, endpoints: NDArray) -> NDArray[np.int64]:
-    """Classify each count in *endpoints* as ``WHOLE``, ``DEGRADED`` or ``NONE`` for *service*."""
+    """Classify each count in *endpoints*, one per change of *service*, against the expected count.
+
+    A count is ``NONE`` if it is 0 although the Service has had endpoints. Otherwise it is ``DEGRADED`` if it is below
+    the expected count, and ``WHOLE`` if not.
+    """
     nonzero_state = np.where(endpoints < service.expected, DEGRADED, WHOLE)
     had_endpoints = np.maximum.accumulate(endpoints) > 0 if service.added else service.answering_at_start > 0
     return np.where((endpoints == 0) & had_endpoints, NONE, nonzero_state)

@@ -141,6 +141,7 @@ class EntryPointFinder:
         yield from (key for key, product in self.products.items() if product in named or not named)
 
     def _product(self, service: str) -> str:
+        """Return the name of the ingress controller that runs behind *service*; "" if there is none."""
         images = [container.image for template in self._templates(service) for container in template.containers]
         return min(filter(None, map(detect_ingress_controller, images)), key=list(CONTROLLERS).index, default="")
 

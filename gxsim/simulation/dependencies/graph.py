@@ -262,7 +262,10 @@ class Graph:
         return target, pods
 
     def onward_dependencies(self, dependency: Dependency) -> list[Dependency]:
-        """Return the edge from each backend of the target to ``dependency.onward``; empty unless all have one."""
+        """Return the edges by which the target's backends reach what they need to serve *dependency*.
+
+        That is the vertex ``dependency.onward``. The list is empty unless every backend has such an edge.
+        """
         backends = self.backends.get(dependency.target, ()) if dependency.onward else ()
         edges = {
             backend: edge

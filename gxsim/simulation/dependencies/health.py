@@ -174,6 +174,7 @@ class Health:
 
     @cached_property
     def _blocks(self) -> dict[Dependency, list[BlockedDependency]]:
+        """The partitions and policies that block each dependency, directly or between its target and ``onward``."""
         blocks: dict[Dependency, list[BlockedDependency]] = {}
         by_partitions = find_blocked_by_partitions(self.intrinsic, self.model, self.partitions)
         for dependency, block in (*by_partitions, *find_blocked_by_policies(self.intrinsic, self.model, self.denials)):

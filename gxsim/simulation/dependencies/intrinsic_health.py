@@ -129,6 +129,7 @@ class IntrinsicHealth:
         return self._pods[vertex]
 
     def _find_member_pods(self, vertex: Vertex) -> list[int]:
+        """Return the rows of all pods that a Service or consensus group has had; empty for other vertices."""
         if vertex.kind == SERVICE and vertex.key in self.services:
             return np.flatnonzero(service_membership(self.state, self.services[vertex.key]).ever).tolist()
         if vertex in self.groups:
@@ -144,6 +145,7 @@ class IntrinsicHealth:
 
     @cached_property
     def _first_points(self) -> list[int]:
+        """The index of each pod's first entry in ``serving_changes``, followed by the total number of entries."""
         return np.searchsorted(self.serving_changes[1], np.arange(len(self.state.pod_names) + 1)).tolist()
 
     def serving_changes_for(self, pods: Sequence[int]) -> tuple[NDArray, NDArray, NDArray]:
@@ -166,6 +168,10 @@ class IntrinsicHealth:
         return times_s[step < 0][order], rows[step < 0][order]
 
     def _workload_state(self, workload: Vertex) -> StateSeries:
+        """Return FAILS while no pod of *workload* serves, and DEGRADED while fewer do than at first or writes fail.
+
+        Jobs and CronJobs always work.
+        """
         if workload.kind in BATCH_KINDS:
             return WORKING
         pods = self.pods(workload)
@@ -191,6 +197,11 @@ class IntrinsicHealth:
         return _state_from_counts(*count(np.append(0.0, times_s), np.append(0, step)), 1) if pods else WORKING
 
     def _service_state(self, service: Vertex) -> StateSeries:
+        """Return FAILS while no endpoint of *service* serves, and DEGRADED while fewer do than at first.
+
+        A Service that never has a pod fails throughout if it has a selector and no owner, unless the input lacks the
+        pods of its namespace.
+        """
         series = self.series.get(service.key)
         if series is not None and len(series.times_s) == 1 and series.answering[0]:
             return WORKING
@@ -234,6 +245,7 @@ class IntrinsicHealth:
         return Votes(member_count(self.state, self.stores[group]), times_s, up)
 
     def _group_state(self, group: Vertex) -> StateSeries:
+        """Return FAILS while *group* lacks quorum or cannot keep a leader, and DEGRADED while it has lost voters."""
         if group not in self.groups and group not in self.stores:
             return WORKING
         votes = self.votes(group)
@@ -298,6 +310,7 @@ class IntrinsicHealth:
         return [Vertex(NODE, "", state.nodes[row].name) for row in rows]
 
     def _zone_state(self, zone: Vertex) -> StateSeries:
+        """Return the state of the healthiest node of *zone*, but at least DEGRADED while any node is unhealthy."""
         times_s, states = align_series([self(node) for node in self.nodes(zone)])
         return StateSeries.from_changes(
             times_s, np.maximum(states.min(axis=0), np.minimum(states.max(axis=0), DEGRADED))

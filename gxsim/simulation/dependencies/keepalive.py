@@ -120,7 +120,10 @@ def _failed_path_lookups(
 def _all_disconnected_state(
     intrinsic: IntrinsicHealth, pods: Sequence[int], gaps: Sequence[StateSeries]
 ) -> StateSeries:
-    """Return a state that fails while some of *pods* serve and all of those are disconnected, as given by *gaps*."""
+    """Return a state that fails while some of *pods* serve and all of those are disconnected.
+
+    *gaps* has one series per pod, which fails while that pod has neither an open connection nor DNS.
+    """
     if all(gap is WORKING for gap in gaps):
         return WORKING
     times_s, _, change = intrinsic.serving_changes

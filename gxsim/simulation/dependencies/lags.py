@@ -33,7 +33,11 @@ class ProjectionState(NamedTuple):
     has_blocks: bool = False
 
     def advance(self, stages: PipelineStages, now: float) -> "ProjectionState":
-        """Return the state from *now* on with these *stages*. Draining a backlog refreshes the projection once."""
+        """Return the projection's state from *now* on, given which *stages* of the ledger work.
+
+        If queued commands or blocks can reach the projector, it saves an event at *now*, even if an earlier stage is
+        down.
+        """
         has_commands = self.has_commands or stages.written
         has_blocks = self.has_blocks or (has_commands and stages.commits)
         is_saved = has_blocks and stages.projects
@@ -45,7 +49,10 @@ class ProjectionState(NamedTuple):
 
 
 def pipeline_stages(dependencies: Sequence[Dependency], states: PropagatedStates, time_s: float) -> PipelineStages:
-    """Return which stages work at *time_s*, given the *dependencies* of one projection."""
+    """Return whether commands are written, committed and projected at *time_s*.
+
+    *dependencies* are the outgoing edges of one ledger's projection.
+    """
     projection = dependencies[0].source
     targets = [(d.target.kind, states.overall(d.target).at(time_s) != FAILS) for d in dependencies]
     paths = [works for kind, works in targets if kind == PATH]

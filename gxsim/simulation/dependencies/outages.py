@@ -177,10 +177,7 @@ def evaluated_stores(health: Health) -> Iterator[tuple[QuorumStore, str]]:
 
 
 def _prefer_new(preexisting: Outage | None, other: Outage | None) -> Outage | None:
-    """Return the outage *other* unless it also occurs in the baseline.
-
-    Otherwise return *preexisting*, or else *other*.
-    """
+    """Return the outage *other* if it is absent from the baseline; otherwise *preexisting*, or else *other*."""
     return other if other and not other.is_preexisting else preexisting or other
 
 
@@ -193,7 +190,12 @@ def _compare_with_baseline(
     measure: Callable[[Health, Vertex], Iterable[HealthInterval]],
     state: int,
 ) -> Outage | None:
-    """Return the time that *vertex* spends in *state* according to *measure*, marked as new or pre-existing."""
+    """Return the outage in which *vertex* has *state* from *from_s* on; None if it never has.
+
+    *measure* yields the unhealthy intervals of a vertex in a run. If the failure adds downtime to that of the baseline,
+    the outage holds only the added intervals. Otherwise it is marked as pre-existing. *get_baseline* is called only if
+    needed.
+    """
     horizon_s = health.timeline.horizon_s
     whole = [interval for interval in measure(health, vertex) if interval.state == state]
     intervals = _clip(whole, from_s, horizon_s)

@@ -81,6 +81,10 @@ class _SampledPeriod:
         return np.array([self.own.timeline.at(quantity, time_s) for time_s in self.times_s]).T
 
     def _voters(self, group: Vertex) -> Voters | None:
+        """Return where the voters of *group* run and at which sample times they are up.
+
+        Return None if *group* is not a consensus group. Members outside the cluster reduce the number that must be up.
+        """
         intrinsic = self.own
         if group.kind != GROUP or not (group in intrinsic.groups or group in intrinsic.stores):
             return None
@@ -254,9 +258,9 @@ def find_blocked_by_policies(
 
 
 def inherit_onward_blocks(by_workload: Sequence[Sequence[BlockedDependency]]) -> Iterator[BlockedDependency]:
-    """Yield the blocks that a Service's caller inherits while all backends are blocked from the onward target.
+    """Yield the blocks that affect a Service's caller because no backend can reach what it needs to serve the call.
 
-    *by_workload* holds the blocks of each backend's onward dependency.
+    *by_workload* holds, for each backend, the partitions and policies that block its edge to ``Dependency.onward``.
     """
     times_s, states = align_series([worst(*(block.steps for block in cuts)) for cuts in by_workload])
     all_blocked = StateSeries.from_changes(times_s, states.min(axis=0))

@@ -34,7 +34,7 @@ def needs_lookup_per_call(model: Model, path: Path, step: str) -> bool:
     """Return True if every call to *step* starts with a DNS lookup, because the calling pod keeps no connection.
 
     Users and proxies outside Kubernetes call by address. So does an nginx ``upstream``, which resolves names at
-    start-up. The result is False for a step without a station, as nothing is known about it.
+    start-up. The result is False for a step without an entry in the Model's ``stations``, as nothing is known about it.
     """
     station, proxies = model.find_station(step), {edge.name for edge in model.edges}
     if station is None or step in proxies or calling_step(path, step) in ("", *proxies):
@@ -43,9 +43,10 @@ def needs_lookup_per_call(model: Model, path: Path, step: str) -> bool:
 
 
 def is_lookup_certain(model: Model, path: Path, step: str) -> bool:
-    """Return True if the Model declares both the call to *step* and its station.
+    """Return True if the Model says for certain whether calls to *step* need a DNS lookup.
 
-    Otherwise its callers may keep their connections open.
+    It must declare both the call and an entry for *step* in ``stations``. Otherwise the callers may keep their
+    connections open.
     """
     station = model.find_station(step)
     return step not in path.inferred and station is not None and not station.assumed

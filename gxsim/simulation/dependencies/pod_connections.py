@@ -85,7 +85,10 @@ def clip_denials(denials: Sequence[TimedDenial], from_s: float, to_s: float) -> 
 def clip_to_scheduled_pods(
     timeline: Timeline, denials: Sequence[TimedDenial], *sides: Sequence[int]
 ) -> Iterator[TimedDenial]:
-    """Trim each denial to the first and last time at which all *sides* have a pod on a node."""
+    """Trim each denial to the first and last time at which each of *sides* (lists of pod rows) has a pod on a node.
+
+    A denial without any such time is dropped.
+    """
     for denial in denials:
         windows = np.array([[denial.from_s, denial.to_s]])
         for pods in sides:

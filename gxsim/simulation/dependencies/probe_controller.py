@@ -151,6 +151,10 @@ class ProbeController:
                     self._watched[dependency.target] = None
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Recheck the dependencies if the cluster or a lag has changed, and crash the containers whose exit is due.
+
+        Return True if anything changed.
+        """
         if (graph := get_graph(state, self.model)) is not self.graph:
             self._watch(state, graph)
         if not self._watched:

@@ -249,7 +249,10 @@ def _solve_steady_state(
     cut: Collection[Dependency] = (),
     down: Collection[Vertex] = (),
 ) -> dict[Vertex, int]:
-    """Return the final state of each unhealthy vertex in *concerned* after the vertices in *failed* go down."""
+    """Return the final state of each unhealthy vertex in *concerned* after the vertices in *failed* go down.
+
+    The dependencies in *cut* lose their targets at the same time. The vertices in *down* have failed earlier.
+    """
     fails_later = StateSeries(np.array([0.0, 1.0]), np.array([WORKS, FAILS]))
     edges = [
         dependency.as_serving_dependency() for vertex in concerned for dependency in graph.direct_dependencies(vertex)

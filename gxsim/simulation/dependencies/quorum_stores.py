@@ -52,6 +52,7 @@ def find_quorum_stores(state: ClusterState) -> list[QuorumStore]:
 
 
 def _scan_owners(state: ClusterState) -> list[QuorumStore]:
+    """Detect the quorum-based datastores among the workloads of *state*, without using the cache."""
     rows: dict[str, list[int]] = {}
     kinds: dict[str, tuple[str, Quorum]] = {}
     for row, owner in enumerate(state.owners):

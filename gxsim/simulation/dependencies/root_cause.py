@@ -190,6 +190,10 @@ class RootCauseFinder:
         return causes
 
     def _generate_causes(self, vertex: Vertex, time_s: float) -> Iterator[_Cause]:
+        """Yield the explanations of *vertex* at *time_s*, from its dependencies or its own state, whichever is worse.
+
+        An explanation from its own state is repeated without a next vertex, so that a chain can end there.
+        """
         intrinsic, dependency_state = self.intrinsic(vertex), int(self.states.from_dependencies(vertex).at(time_s))
         state = int(intrinsic.at(time_s))
         if (
@@ -226,6 +230,7 @@ class RootCauseFinder:
             yield self._policy_cause(dependency, time_s) or self._follow_dependency(dependency, time_s, reason)
 
     def _rank(self, dependency: Dependency, time_s: float) -> tuple[int, float, bool]:
+        """Return a sort key: the worst target first, then the earliest to fail, then one that failed itself."""
         target = self.states.target_state(dependency)
         return (
             -int(target.at(time_s)),

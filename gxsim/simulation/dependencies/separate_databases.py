@@ -264,6 +264,11 @@ def add_data_pod_dependencies(
 
 
 def _is_for_clients(service: Service, members: Sequence[_DatabasePod]) -> bool:
+    """Return True if *service* appears to be meant for clients of the databases *members*.
+
+    It must not be headless. If the Model lists one of the databases, it must not be for metrics only. Otherwise it
+    needs a well-known client port.
+    """
     if service.headless:
         return False
     if declared := [member.template for member in members if member.store]:

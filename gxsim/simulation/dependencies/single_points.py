@@ -87,7 +87,10 @@ class SinglePoints:
         self.points = list(self._find())
 
     def _find(self) -> Iterator[SinglePoint]:
-        """Yield the single points, smallest first. Skip a node or zone whose impact smaller points already cover."""
+        """Yield the single points of failure: pods and consensus groups, then volumes, nodes and zones.
+
+        Skip a node or zone whose whole impact is already reported for something inside it.
+        """
         covered = defaultdict[Vertex, set[Vertex]](set)  # the impact of the smaller points in each node or zone
         for point in self._pod_points():
             yield point
@@ -107,11 +110,12 @@ class SinglePoints:
     # ---- members ------------------------------------------------------------------------------------------------
 
     def _one_required(self, pods: Iterable[int]) -> Redundancy:
-        """Describe an object that works while at least one of *pods* is up."""
+        """Return the redundancy of an object that works while at least one of *pods* is up."""
         up = [pod for pod in pods if self._is_up[pod]]
         return Redundancy(up, len(up) - 1)
 
     def _workload_redundancy(self) -> dict[Dependent, Redundancy]:
+        """Return the redundancy of each long-running workload that has active pods."""
         state, pods = self.state, defaultdict[Vertex, list[int]](list)
         for pod in np.flatnonzero(state.pod_active & ~one_off_pods(state)).tolist():
             pods[self.workloads[pod]].append(pod)
@@ -120,6 +124,7 @@ class SinglePoints:
         }
 
     def _service_redundancy(self) -> dict[Dependent, Redundancy]:
+        """Return the redundancy of each Service that relies on long-running pods and has no external endpoints."""
         members = dict[Dependent, Redundancy]()
         services = {service.key: service for service in self.state.cluster.services}
         is_active = self.state.pod_active
@@ -155,6 +160,7 @@ class SinglePoints:
         return Redundancy(pods, len(pods) + outside - int(majority(self.voters[group])))
 
     def _named_pod_redundancy(self) -> dict[Dependent, Redundancy]:
+        """Return the redundancy of each dependency that names specific pods of a Service."""
         members = dict[Dependent, Redundancy]()
         for dependency in (
             dependency
@@ -181,7 +187,10 @@ class SinglePoints:
             yield self._build_point(self._pod_vertex(pod), dict.fromkeys(subjects, (pod,)))
 
     def _affected_by_domain(self, kind: str) -> dict[Vertex, dict[Dependent, Sequence[int]]]:
-        """Map each volume, node or zone (by *kind*) to the objects with too many pods in it, and those pods."""
+        """Map each volume, node or zone (by *kind*) to the objects that go down with it, and their pods in it.
+
+        An object goes down if it has more pods there than it can spare.
+        """
         affected = defaultdict[Vertex, dict[Dependent, Sequence[int]]](dict)
         for subject, (pods, spare) in self.members.items():
             counts = Counter(domain for pod in pods for domain in self._domains(pod) if domain.kind == kind)
@@ -214,7 +223,11 @@ class SinglePoints:
     def _build_point(
         self, lost: Vertex, hit: dict[Dependent, Sequence[int]], nodes: Collection[Vertex] = ()
     ) -> SinglePoint:
-        """Propagate the failure of *lost*, with the objects it has *hit* and its *nodes*, through the graph."""
+        """Build the single point of failure for *lost* by propagating its failure through the graph.
+
+        *hit* maps each object that goes down directly to the pods that it loses. *nodes* are the nodes that fail with
+        *lost*.
+        """
         vertices = [subject for subject in hit if isinstance(subject, Vertex)]
         cut = [subject for subject in hit if isinstance(subject, Dependency)]
         failed = {*vertices, *nodes}
@@ -286,7 +299,10 @@ class SinglePoints:
 
 
 def _without_covered(point: SinglePoint, covered: set[Vertex]) -> SinglePoint | None:
-    """Remove from *point* the objects that smaller points have *covered*. Return None if nothing is left."""
+    """Remove from the impact of *point* the objects in *covered*, which are reported for something inside it.
+
+    Return None if no object that goes down is left.
+    """
     hit, fails, may_fail = (
         tuple(vertex for vertex in vertices if vertex not in covered)
         for vertices in (point.hit, point.fails, point.may_fail)

@@ -105,7 +105,10 @@ class TimersOnly:
 
 
 def _without_watches(controllers: list[Controller]) -> list[Controller]:
-    """Return what still acts of *controllers* that can write to the API server but receive no watch events."""
+    """Return those of *controllers* that still act while they can write to the API server but get no watch events.
+
+    Periodic controllers run as usual. Taint eviction and Jobs only fire the timers that they have already set.
+    """
     periodic = [controller for controller in controllers if isinstance(controller, NodeLifecycle | CronJob)]
     return [
         *periodic,
@@ -221,6 +224,7 @@ class Components:
         return self._live[condition]
 
     def _select_controllers(self, now: float) -> list[Controller]:
+        """Build the list that ``active_controllers`` returns, in reconcile order."""
         storage = self.storage
         physics: list[Controller] = [self.applications, self.memory, self.lost_voters]
         if storage.watched:

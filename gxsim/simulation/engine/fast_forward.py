@@ -31,10 +31,16 @@ class Retrier(Protocol):
     """A controller that retries periodically. A retry is idle if it has already failed after *still_s*."""
 
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
-        """Return the next time at which the controller has work other than idle retries."""
+        """Return the next time at which the controller has work other than retries that are certain to fail.
+
+        Those are the retries that have already failed since *still_s*, when the cluster last changed.
+        """
 
     def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
-        """Account for the idle retries before *until_s* without running them."""
+        """Count the retries before *until_s* that are certain to fail, with their Events, without running them.
+
+        *still_s* is when the cluster last changed.
+        """
 
 
 class FastForward:
@@ -56,7 +62,11 @@ class FastForward:
         self._step_s = now
 
     def skip_idle_retries(self, now: float, until_s: float) -> bool:
-        """Skip the idle retries from *now* up to at most *until_s*. Return True if nothing is left to do at *now*."""
+        """Skip the retries that are certain to fail, from *now* up to at most *until_s*.
+
+        Return True if they were skipped, so that nothing is left to do at *now*. Return False if the step must be
+        simulated.
+        """
         if self._step_s <= self._changed_s:
             return False
         state, components = self._state, self._components

@@ -50,7 +50,7 @@ class Heartbeats:
         self.due_s = float(self._toggle_s.min(initial=math.inf))  # when the next node is muted or unmuted
 
     def update(self, now: float) -> None:
-        """React to changed links, and mute or unmute the nodes that are due at *now*."""
+        """React to changed links, and stop or resume the Lease renewals of the nodes that are due at *now*."""
         if self._state.degradations.revision != self._renewals.revision:
             self._renewals.revision = self._state.degradations.revision
             self._refresh_probabilities(now)
@@ -61,7 +61,7 @@ class Heartbeats:
         self.due_s = float(self._toggle_s.min(initial=math.inf))
 
     def _refresh_probabilities(self, now: float) -> None:
-        """Redraw the next gap for each node whose failure probability has changed."""
+        """Resume Lease renewals on nodes whose failure probability changed, and redraw when they next stop."""
         probability = self._failure_probabilities(now)
         for node in np.flatnonzero(probability != self._probability).tolist():
             self._probability[node] = probability[node]
@@ -69,6 +69,7 @@ class Heartbeats:
             self._toggle_s[node] = self._draw_gap_start_s(node, now)
 
     def _toggle(self, node: int, now: float) -> None:
+        """Stop or resume the Lease renewals of *node*, and draw the time of the next switch."""
         degradations = self._state.degradations
         if degradations.silent[node]:
             degradations.unmute_heartbeats(node)
@@ -92,6 +93,7 @@ class Heartbeats:
         return probability
 
     def _link_failure_probability(self, loss: NDArray, delay_s: NDArray, node: int, server: int) -> float:
+        """Return the probability that a Lease renewal from *node* to the API server on the node *server* times out."""
         there, back = float(loss[node, server]), float(loss[server, node])
         round_trip_s = float(delay_s[node, server] + delay_s[server, node])
         if there == back == round_trip_s == 0:
@@ -99,7 +101,10 @@ class Heartbeats:
         return timeout_probability(there, back, round_trip_s, self._leases.period_s)
 
     def _draw_gap_start_s(self, node: int, now: float) -> float:
-        """Draw the time of the last successful renewal of *node* before its next noticeable gap."""
+        """Draw when *node* last renews its Lease before more than ``MAX_HARMLESS_FAILURES`` renewals in a row fail.
+
+        Return inf if failures are too unlikely for that.
+        """
         probability = float(self._probability[node])
         if probability < MIN_FAILURE_PROBABILITY:
             return math.inf
@@ -107,7 +112,7 @@ class Heartbeats:
         return max(now, last_s + self._leases.period_s * renewals_before_silence(probability, self._rng(node)))
 
     def _draw_gap_length(self, node: int) -> float:
-        """Draw the number of failed renewals in a gap of *node*, given that the gap is noticeable."""
+        """Draw how many Lease renewals of *node* fail in a row, given that more than ``MAX_HARMLESS_FAILURES`` do."""
         probability = float(self._probability[node])
         return (
             math.inf if probability >= 1 else MAX_HARMLESS_FAILURES + float(self._rng(node).geometric(1 - probability))

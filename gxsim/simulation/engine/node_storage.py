@@ -147,6 +147,7 @@ class NodeStorage:
         return sorted(changed)
 
     def _exit(self, node: int, now: float) -> None:
+        """Stop the etcd member on *node*, which cannot write its log. In K3s the kubelet stops with it."""
         self.exited.add(node)
         name = self.state.nodes[node].name
         self.state.emit(Event(now, "Node", name, "ServerExited", "etcd cannot write its log"))

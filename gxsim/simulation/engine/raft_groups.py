@@ -70,7 +70,12 @@ class RaftProcess:
             self._catch_up()
 
     def _is_settled(self) -> bool:
-        """Return True if the group has settled, so that every election timeout looks like the next."""
+        """Return True if the group's messages can be skipped, because nothing changes until the next ``act``.
+
+        That holds if it has a stable leader, reliable links and disks, and has had time to react to the last action. It
+        also holds with PreVote after ``FUTILE_TIMEOUTS`` election timeouts without a leader. As a side effect, record
+        when the group last had a leader.
+        """
         group, timeout_s = self.group, self.group.profile.election_timeout_s
         if group.leader != NO_MEMBER:
             self._led_s = group.now_s
@@ -82,7 +87,11 @@ class RaftProcess:
         return is_futile or (group.now_s - self._acted_s >= settles_s and group.is_steady() and not is_unstable)
 
     def _catch_up(self) -> None:
-        """Skip the sleep in whole election timeouts, the period of a leader's checks, and simulate the rest."""
+        """Advance the group to the current time, and pass its state changes to ``on_moments``.
+
+        If the group was asleep, skip most of that time in whole election timeouts, the period of a leader's quorum
+        checks.
+        """
         if self._asleep:
             timeout_s = self.group.profile.election_timeout_s
             self.group.fast_forward(max(0, int((self.now_s - self.group.now_s) / timeout_s) - 1) * timeout_s)
@@ -144,10 +153,12 @@ class ConditionDriver:
             self.record.record(float(self.env.now), self.current)
 
     def write(self, moments: Iterable[VoterChange]) -> None:
+        """Record the group's leadership at the time of each voter change in *moments*."""
         for moment in moments:
             self.record.record(moment.time_s - self.raft.ahead_s, self.current)
 
     def _change(self, change: GroupConditions) -> Iterable[VoterChange]:
+        """Apply the conditions in *change*, crash or restart members to match, and yield voter changes."""
         before, self.current = self.current, change
         group = self.raft.group
         _apply_conditions(group, change)

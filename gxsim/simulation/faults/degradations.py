@@ -136,11 +136,16 @@ def end_degradation(context: FaultContext, rows: Sequence[int]) -> None:
 
 
 def _near_side(fault: Fault, rows: Sequence[int]) -> FaultTargets:
+    """Return *rows* as the pods or the nodes that *fault* is applied to, depending on its selector."""
     return FaultTargets(pods=tuple(rows)) if selects_pods(fault.selector) else FaultTargets(nodes=tuple(rows))
 
 
 def _far_side(context: FaultContext, target: FaultSelector, near: FaultTargets, *, severs: bool) -> FaultTargets:
-    """Resolve *target* to the far side of a link fault. If it selects only *near*, the fault applies within *near*."""
+    """Return the pods or nodes that *target* selects as the other end of the faulty links from *near*.
+
+    If it selects only *near*, the fault applies within *near*. The exception is a partition between nodes (*severs*),
+    which needs two sides: the result is then empty for one node, and ScenarioError is raised for several.
+    """
     if selects_pods(target):
         pods = tuple(select_pods(context.state, target))
         return FaultTargets(pods=tuple(pod for pod in pods if pod not in near.pods) or pods)

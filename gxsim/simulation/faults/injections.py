@@ -175,6 +175,10 @@ def _validate_and_split(
 
 
 def _build_injection(state: ClusterState, fault: Fault, kind: FaultKind, path: str) -> Injection:
+    """Parse and check the parameters of *fault*, resolve its fixed targets, and adapt *kind* to it.
+
+    Raise ScenarioError at *path* if it is invalid.
+    """
     fault = replace(fault, action=kind.action)
     if kind.targets == "nodes or pods":
         kind = replace(kind, targets="pods" if selects_pods(fault.selector) else "nodes")
@@ -222,12 +226,14 @@ def _check_duration(fault: Fault, kind: FaultKind, path: str) -> None:
 
 
 def _check_link(fault: Fault, path: str) -> None:
+    """Raise ScenarioError if a fault other than NetworkChaos sets ``direction`` or ``target``."""
     for name, is_set in (("direction", fault.direction != "both"), ("target", fault.target is not None)):
         if is_set and fault.kind != "NetworkChaos":
             raise ScenarioError(f"{path}.{name}", f"{name} is only valid for NetworkChaos, not for {fault.kind}")
 
 
 def _check_mode(fault: Fault, path: str) -> None:
+    """Raise ScenarioError if the mode of *fault* needs a ``value`` and has no valid one."""
     if fault.mode not in ("one", "all"):
         try:
             parse_mode_value(fault)
@@ -250,6 +256,10 @@ def _fixed_target_rows(state: ClusterState, fault: Fault, kind: FaultKind, param
 
 
 def _node_rows(state: ClusterState, fault: Fault, path: str) -> list[int]:
+    """Return the rows of the nodes that *fault* selects.
+
+    Raise ScenarioError if there are none, or if an empty selector would hit every node.
+    """
     selector = fault.selector
     if not (selector.nodes or selector.node_selectors or selector.field_selectors) and fault.mode == "all":
         raise ScenarioError(
@@ -262,6 +272,7 @@ def _node_rows(state: ClusterState, fault: Fault, path: str) -> list[int]:
 
 
 def _owner_rows(state: ClusterState, fault: Fault, path: str) -> list[int]:
+    """Return the rows of the top-level workloads that *fault* names. Raise ScenarioError if it names none."""
     workloads = fault.selector.workloads
     if not workloads:
         raise ScenarioError(f"{path}.selector.workloads", "must not be empty; name a workload such as Deployment/web")

@@ -40,6 +40,7 @@ def stress_memory(context: FaultContext, row: int) -> None:
 
 
 def relieve_memory(context: FaultContext, row: int) -> None:
+    """Remove the memory load that ``stress_memory`` added to the pod or node in *row*."""
     fault, memory = context.fault, context.components.memory
     if selects_pods(fault.selector):
         memory.relieve(context.state, row, fault.name, context.now)

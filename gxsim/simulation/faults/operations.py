@@ -175,6 +175,7 @@ def set_quota(context: FaultContext, _: int) -> None:
 
 
 def _check_namespace(state: ClusterState, fault: Fault, quota: Quota, rows: Sequence[int]) -> tuple[str, str] | None:
+    """Return the offending field and the problem if the namespace of *quota* does not exist; else None."""
     clusters = (state.cluster, *state.cluster.later_manifests.values())
     known = sorted({DEFAULT_NAMESPACE, *(name for cluster in clusters for name in cluster.namespaces)})
     problem = f"namespace {quota.namespace!r} not found; {suggest_name(quota.namespace, known)}"
@@ -206,7 +207,10 @@ def apply_manifests(context: FaultContext, _: int) -> None:
 
 
 def _make_revertible(kind: FaultKind, state: ClusterState, parameters: Apply) -> FaultKind:
-    """Return *kind* with an end if the file has revertible changes: NetworkPolicies or namespace labels."""
+    """Return *kind*, changed to revert the file's NetworkPolicies and namespace labels when the fault ends.
+
+    Return it unchanged if the file has no such changes.
+    """
     objects = state.cluster.later_manifests[parameters.file]
     clusters = (state.cluster, *state.cluster.later_manifests.values())
     relabels = any(
@@ -221,6 +225,7 @@ def _make_revertible(kind: FaultKind, state: ClusterState, parameters: Apply) ->
 
 
 def _apply_temporarily(context: FaultContext, row: int) -> None:
+    """Apply the file, first saving the policies and namespace labels that ``_revert`` restores."""
     cluster = context.state.cluster
     replaced = back_up_policies(cluster.later_manifests[context.parameters.file], cluster)
     context.state.records.get_or_create(PolicyBackups).by_fault[context.fault.name] = replaced
@@ -249,6 +254,7 @@ def delete_policy(context: FaultContext, _: int) -> None:
 def _check_policy(
     state: ClusterState, fault: Fault, policy: DeletePolicy, rows: Sequence[int]
 ) -> tuple[str, str] | None:
+    """Return the offending field and the problem if no manifest of the run defines *policy*; else None."""
     clusters = (state.cluster, *state.cluster.later_manifests.values())
     known = sorted({existing.key for cluster in clusters for existing in cluster.network_policies})
     problem = f"network policy {policy.name!r} not found; {suggest_name(policy.name, known)}"
@@ -332,6 +338,7 @@ def _rejection_as_event(context: FaultContext, kind: str, name: str) -> Iterator
 
 
 def _check_file(state: ClusterState, fault: Fault, parameters: Apply, rows: Sequence[int]) -> tuple[str, str] | None:
+    """Return the offending field and the problem if the file to apply was not loaded; else None."""
     is_read = parameters.file in state.cluster.later_manifests
     return None if is_read else ("parameters.file", "expected a manifest file referenced from a scenario file")
 

@@ -28,6 +28,7 @@ def crash_pod(context: FaultContext, pod: int) -> None:
 
 
 def stall_pod(context: FaultContext, pod: int) -> None:
+    """Make *pod* stop responding while its containers keep running."""
     context.state.stall(pod)
 
 

@@ -98,6 +98,10 @@ class FaultRunner:
         return self.components.api_reads if kind.only_deletes and not run.open else self.components.api_up
 
     def _begin(self, key: FaultKey, run: FaultRun, injection: Injection, kind: FaultKind) -> None:
+        """Start the fault on newly selected targets, let the controllers react, and schedule its end.
+
+        An instantaneous fault finishes at once.
+        """
         now, run.refused_s = float(self.env.now), math.inf
         run.targets = tuple(injection.select_targets(self.state, self.streams, run.count))
         context = FaultContext(injection.fault, injection.parameters, self.components, float(self.env.now))
@@ -178,6 +182,7 @@ class FaultRunner:
         self._register((*key, i), FaultRun(due_s=due_s, duration_s=step.duration_s, count=run.count))
 
     def _on_step_finished(self, key: FaultKey) -> None:
+        """Count a finished step of the workflow *key*. Finish the workflow, or start its next step if it is serial."""
         run, workflow = self.runs.by_key[key], self.injections[str(key[0])].resolve(key)
         run.steps_over += 1
         if run.steps_over == len(workflow.steps):

@@ -153,6 +153,7 @@ def check_selector(state: ClusterState, selector: FaultSelector, path: str) -> N
 
 
 def _check_pods(state: ClusterState, selector: FaultSelector, path: str, namespaces: Sequence[str]) -> None:
+    """Raise ScenarioError if the labels, workloads or pod names in *selector* match nothing."""
     if selector.label_selectors or selector.expression_selectors:
         templates = (*state.templates, *(owner.template for owner in state.owners if owner.template is not None))
         if not any(_matches_template(selector, template) for template in templates):

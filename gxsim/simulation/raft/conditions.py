@@ -44,9 +44,10 @@ class GroupConditions:
 def condition_changes(
     members: Members, delays_s: PairMatrix, degradations: Sequence[Degradation] = ()
 ) -> list[GroupConditions]:
-    """Return the successive conditions of the group of *members*. *delays_s* holds the one-way node delays.
+    """Return which *members* run, and the state of their links and disks, at each time when any of that changes.
 
-    A member that never ran is placed on the first node. Bandwidth limits are ignored, because Raft messages are small.
+    *delays_s* holds the one-way node delays. A member that never ran is placed on the first node. Bandwidth limits are
+    ignored, because Raft messages are small.
     """
     relevant = [degradation for degradation in degradations if degradation.action in RAFT_FAULT_ACTIONS]
     changes: list[GroupConditions] = []
@@ -60,6 +61,7 @@ def condition_changes(
 def _conditions_at(
     members: Members, delays_s: PairMatrix, degradations: Sequence[Degradation], time_s: float
 ) -> GroupConditions:
+    """Return which *members* run at *time_s*, with their link delays, packet loss and disk write times."""
     change = int(np.searchsorted(members.times_s, time_s, side="right")) - 1
     node, pod = np.maximum(members.node[change], 0), members.pod[change]
     links = links_at(degradations, time_s, node, pod)

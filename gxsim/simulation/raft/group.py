@@ -246,7 +246,10 @@ class RaftCluster:
         yield from self._apply(member, *tick(voter, self._offered, ticks))
 
     def _count_ticks(self, member: int) -> None:
-        """Apply the idle ticks of *member* before a message. A tick due at this instant follows the message."""
+        """Bring the tick count of *member* up to now, without firing a timer, before it handles a message.
+
+        A tick that is due at this instant follows the message.
+        """
         passed = self._ticks_until(member, self.now_s) - self._ticked[member]
         if passed > 0 and (ticks := min(passed, self.voters[member].due_ticks - 1)) > 0:
             self._ticked[member] += ticks
@@ -320,6 +323,7 @@ class RaftCluster:
         return math.floor((time_s - self.phases_s[member]) / self.profile.tick_s + 1e-6)
 
     def _draw_timeouts(self) -> Iterator[Timeout]:
+        """Yield random election timeouts forever, from ``election_ticks`` to just under twice that."""
         low = self.profile.election_ticks
         while True:
             yield from map(Timeout, self.rng.integers(low, 2 * low, DRAWS).tolist())

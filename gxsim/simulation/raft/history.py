@@ -52,7 +52,7 @@ class HistoryRecorder:
     def record(self, time_s: float, current: GroupConditions) -> None:
         """Record the group's state at *time_s* under the *current* conditions, if it has changed.
 
-        The last call wins.
+        A later call with the same *time_s* replaces this one.
         """
         group = self.group
         leader, writable = group.leader, group.is_writable()

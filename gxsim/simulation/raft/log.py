@@ -36,11 +36,14 @@ class RaftLog:
         return RaftLog((*runs, (term, self.last_index + count)))
 
     def after(self, index: int) -> tuple[TermRun, ...]:
-        """Return the runs that extend beyond *index*, for an append message."""
+        """Return the entries after *index* for an append message, as one (term, last index) pair per term."""
         return tuple([run for run in self.runs if run[1] > index])
 
     def spliced(self, index: int, runs: tuple[TermRun, ...]) -> "RaftLog":
-        """Return a log with *runs* placed after the existing entry *index*, dropping conflicting entries."""
+        """Return a log with new entries placed after the existing entry *index*, dropping conflicting entries.
+
+        *runs* gives the new entries as one (term, last index) pair per term.
+        """
         if not runs or self.term_at(runs[-1][1]) == runs[-1][0]:
             return self  # the same term at the same index means equal logs up to there
         if len(runs) == 1 and self.runs and self.runs[-1] == (runs[0][0], index):

@@ -42,7 +42,7 @@ def node_subsets(node: NDArray, up: NDArray) -> FailureSubsets:
 
 
 def without_failure(node: NDArray, up: NDArray) -> FailureSubsets:
-    """Return only the empty subset, for a group of any size."""
+    """Evaluate only the case in which no further member fails. This works for a group of any size."""
     return _evaluate(np.zeros((1, len(node)), bool), node, up)
 
 

@@ -27,10 +27,10 @@ def voter_name_for_pod(state: ClusterState, pod: int) -> str:
 
 
 def _find_original_pod(state: ClusterState, pods: list[int], replicas: int) -> int:
-    """Return the original pod whose slot the last of *pods*, all from one workload, occupies.
+    """Return the first pod in the chain of replacements that ends with the last of *pods*, all from one workload.
 
-    A new pod takes a free slot, preferably on its own node. A surge pod beyond *replicas* takes the slot of the old pod
-    that ends next. Any other pod is an additional member.
+    A new pod replaces one that has ended, preferably on its own node. A surge pod beyond *replicas* replaces the old
+    pod that ends next. Any other pod is an additional member, and is its own original.
     """
     is_active, since_s = state.pod_active, state.records.read(EndedMembers).since_s
     ends_s = {pod: math.inf if is_active[pod] else since_s.get(pod, 0.0) for pod in pods}

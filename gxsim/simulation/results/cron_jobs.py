@@ -168,7 +168,10 @@ class _CronJobRuns:
         return CONTROL_PLANE_IS_DOWN if column == DEADLINE else why
 
     def _obstacle(self, due_s: float) -> tuple[str, str]:
-        """Explain why the run due at *due_s* did not start on time. Return the column that counts it, and a clause."""
+        """Explain why the run due at *due_s* did not start on time.
+
+        Return the name of the ``cron_jobs`` column that counts such runs, and the explanation as a clause.
+        """
         if self.cron.suspend:
             return SUSPENDED, IS_SUSPENDED
         if self._is_control_plane_down(due_s + 1.0):

@@ -78,7 +78,10 @@ def degradation_table(timeline: Timeline) -> Table:
 
 
 def far_side_names(state: ClusterState, fault: Degradation) -> list[str]:
-    """Return the names on the far side of a network *fault*; empty for other faults."""
+    """Return the names of the nodes and pods at the other end of the links that *fault* affects.
+
+    Return ``["everything else"]`` for a network fault without a ``target``, and an empty list for other kinds of fault.
+    """
     if fault.action not in LINK_ACTIONS:
         return []
     return ["everything else"] if fault.far is None else end_names(state, fault.far)
@@ -132,6 +135,7 @@ ETCD_QUOTA_CAVEAT = (
 
 
 def _slow_etcd_caveat(timeline: Timeline, model: Model) -> str:
+    """Return a caveat on the effects of slow etcd writes; "" if the run has none."""
     worst_s = float(timeline.levels("etcd_commit_s")[1].max(initial=0.0))
     if not worst_s:
         return ""
@@ -175,6 +179,7 @@ def empty_disk_caveat(timeline: Timeline, model: Model) -> str:
 
 
 def _lost_voter_caveat(timeline: Timeline) -> str:
+    """Return a caveat on the assumptions about members that lose their Raft log; "" if none does."""
     groups = sorted({event.related for event in timeline.events if event.reason == VOTER_LOST})
     if not groups:
         return ""
@@ -187,6 +192,7 @@ def _lost_voter_caveat(timeline: Timeline) -> str:
 
 
 def _reinstall_caveat(timeline: Timeline) -> str:
+    """Return a caveat on what a reinstalled node is assumed to keep; "" if no node is reinstalled."""
     disks = timeline.state.records.get_or_create(LostDisks)
     if not disks.reinstalls:
         return ""

@@ -128,7 +128,10 @@ def _explanation_columns(
 
 
 def dependent_counts(failing: Iterable[Mapping[str, Any]]) -> Counter[str]:
-    """Count the typed rows of *failing* that are certainly down because of each object in their ``chain``."""
+    """Count, for each object, how many others are certainly down because of it, directly or indirectly.
+
+    *failing* holds the rows of the table ``failing``, with ``chain`` as a list of items rather than text.
+    """
     chains = (row["chain"].items for row in failing if row["chain"] and row["state"] == STATES[FAILS])
     return Counter(name for chain in chains for name in chain[1:])
 

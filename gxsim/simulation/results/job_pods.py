@@ -49,13 +49,17 @@ class JobPods:
         self.interrupted = self._find_interrupted() & (np.minimum(self.ended_s, self.deleted_s) > 0)
 
     def _first_s(self, quantity: str, value: int, *, equal: bool = True) -> NDArray:
-        """Return when the column *quantity* of each pod first equals *value*, or first differs unless *equal*."""
+        """Return when the Timeline column *quantity* of each pod first equals *value*; inf if it never does.
+
+        With ``equal=False``, return when it first differs from *value*.
+        """
         changes, first_s = self.timeline.changes(quantity), np.full(len(self.state.pod_names), np.inf)
         matching = (changes.values == value) == equal
         np.minimum.at(first_s, changes.rows[matching], changes.times_s[matching])
         return first_s
 
     def _find_replaced(self) -> NDArray[np.bool_]:
+        """Return a mask of the unfinished pods that a CronJob with ``concurrencyPolicy: Replace`` deleted."""
         owners, replaced = self.state.owners, np.zeros(len(self.deleted_s), bool)
         jobs_by_parent = defaultdict[int, list[int]](list)
         for job in self.pods_by_job:
@@ -82,6 +86,10 @@ class JobPods:
         return overdue
 
     def _find_interrupted(self) -> NDArray[np.bool_]:
+        """Return a mask of the pods that failed, restarted, lost their node or otherwise stopped before succeeding.
+
+        Deletion by ``concurrencyPolicy: Replace`` or activeDeadlineSeconds does not count.
+        """
         serving, restarts = (self.timeline.changes(quantity) for quantity in ("pod_serving", "pod_restarts"))
         times_s, rows, values = combine([(serving.times_s, serving.rows, serving.values)], [0])
         times_s, rows, step = steps(times_s, rows, values[:, 0] > 0)

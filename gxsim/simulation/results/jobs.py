@@ -108,6 +108,7 @@ def _events_by_job(timeline: Timeline) -> dict[int, list[Event]]:
 
 
 def _row(pods: JobPods, job: int, events: Sequence[Event]) -> dict[str, Any]:
+    """Build the ``jobs`` row of the Job in owner row *job*, given its *events*."""
     owners, pod_rows = pods.state.owners, pods.pods_by_job[job]
     owner, created_s = owners[job], max(0.0, owners[job].created_s)
     end = _final_event(events)

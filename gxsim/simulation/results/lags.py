@@ -104,6 +104,7 @@ def _request_shares(health: Health) -> defaultdict[str, float]:
 
 
 def _row(lag: Lag, pods: Sequence[int], finder: RootCauseFinder) -> dict[str, Any]:
+    """Build the ``lags`` row for *lag*, which affects *pods*. ``EVERY_POD`` among them means all replicas."""
     health, dependency = finder.health, lag.dependency
     last_s = float(np.nextafter(min(lag.until_s, health.timeline.horizon_s), 0.0))
     is_live = (health.timeline.at("pod_exists", last_s) > 0) & (health.timeline.at("pod_terminating", last_s) == 0)

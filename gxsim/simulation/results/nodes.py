@@ -125,7 +125,10 @@ def node_load(timeline: Timeline, model: Model, times_s: NDArray) -> NodeLoad:
 
 
 def _peak_requests(timeline: Timeline, requests: NDArray, until_s: NDArray) -> NDArray:
-    """Return the (moments, nodes, 2) peak sums of the (pods, 2) *requests* up to each time in *until_s*."""
+    """Return each node's peak CPU and memory requests up to each time in *until_s*, with shape (times, nodes, 2).
+
+    *requests* holds the requests of each pod, with shape (pods, 2).
+    """
     changes = [timeline.changes(quantity) for quantity in ("pod_node", "pod_exists", "pod_phase")]
     times_s, pods, values = combine(
         [(change.times_s, change.rows, change.values) for change in changes], [PENDING, 0, 0]

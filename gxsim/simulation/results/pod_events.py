@@ -71,9 +71,10 @@ def find_pod_events(timeline: Timeline) -> dict[str, PodEvents]:
 
 
 def _latest_marked_s(times: NDArray, first: NDArray[np.bool_], marked: NDArray[np.bool_]) -> NDArray:
-    """Return, for each point, the time of the latest *marked* point of the same pod; NaN before the first.
+    """Return, for each of *times*, the latest time so far at which the mask *marked* is True for the same pod.
 
-    *first* marks each pod's first point.
+    *times* is sorted by pod, and *first* is True at each pod's first entry. The result is NaN before a pod's first
+    mark.
     """
     if not len(times):
         return times

@@ -181,7 +181,11 @@ def _outcome(
     node: int,
     new_node: int,
 ) -> tuple[str, Reason | None]:
-    """Return the ``outcome`` of *pod*, and the reason that kept it down or on its node, if any."""
+    """Return the ``outcome`` of *pod*, and the reason that kept it down or on its node, if any.
+
+    *replacement* is PENDING if there is none, and *pod* itself if it recovered. *serving_s* is None if neither serves
+    again. *node* and *new_node* are the node rows of the two.
+    """
     if serving_s is None:
         if replacement == PENDING:
             outcome = "stuck"
@@ -214,7 +218,10 @@ class ReplacementMatcher:
         self._slots: dict[tuple[int, int], NDArray[np.intp]] = {}
 
     def _slot_pods(self, pod: int) -> NDArray[np.intp]:
-        """Return the rows of all pods in the slot of *pod*. A workload's pods are indexed on first use."""
+        """Return the rows of all pods that can replace *pod* or be replaced by it, including itself.
+
+        A workload's pods are indexed on first use.
+        """
         slots = defaultdict[tuple[int, int], list[int]](list)
         for row in self._pods_by_root.pop(int(self.root[pod]), ()):
             slots[self._slot(row)].append(row)
@@ -222,13 +229,16 @@ class ReplacementMatcher:
         return self._slots[self._slot(pod)]
 
     def _unmatched_after(self, pod: int) -> NDArray[np.intp]:
-        """Return the later pods in the slot of *pod* that are not matched yet."""
+        """Return the later pods that could replace *pod* and do not yet replace another."""
         rows = self._slot_pods(pod)
         later = rows[rows.searchsorted(pod, "right") :]
         return later[~self.taken[later]]
 
     def _match(self, rows: NDArray[np.intp], preferred: NDArray[np.bool_]) -> int:
-        """Match and return the first of *rows* that is *preferred*, or else the first. PENDING if *rows* is empty."""
+        """Mark as taken, and return, the first of *rows* that is *preferred*, or else the first.
+
+        Return PENDING if *rows* is empty.
+        """
         if not len(rows):
             return PENDING
         row = int(rows[preferred.argmax()])
@@ -236,7 +246,10 @@ class ReplacementMatcher:
         return row
 
     def _slot(self, pod: int) -> tuple[int, int]:
-        """Return the slot of *pod*: its Deployment across all ReplicaSets, or else its owner and ordinal."""
+        """Return a key that is shared by the pods which can replace each other.
+
+        It identifies the Deployment of *pod* across all ReplicaSets, or else its owner and ordinal.
+        """
         root, owner = int(self.root[pod]), int(self.state.pod_owner[pod])
         if root != owner and self.state.owners[owner].kind == "ReplicaSet":
             return root, NO_OWNER
@@ -264,10 +277,10 @@ class ReplacementMatcher:
         return self._match(rows, ~self._never_ran[rows])
 
     def match_next(self, replacement: int, lost_s: float) -> int:
-        """Match the pod that follows a *replacement* which ended without serving, as after a rollback.
+        """Match and return the pod that follows a *replacement* which ended without serving, as after a rollback.
 
-        Return PENDING if there is none. A ReplicaSet pod that comes much later does not count, as the slot was scaled
-        away.
+        *lost_s* is when the original pod stopped serving. Return PENDING if there is none. A ReplicaSet pod that comes
+        much later does not count, as the workload was scaled down in between.
         """
         state = self.state
         if self._active[replacement] or replacement in self._scaled_away:
@@ -281,7 +294,7 @@ class ReplacementMatcher:
         return self._match(rows, state.pod_template[rows] != state.pod_template[replacement])
 
     def is_needed(self, pod: int) -> bool:
-        """Return True if the controller of *pod*, which has no replacement, still wants a pod in its slot.
+        """Return True if the controller of *pod*, which has no replacement, still wants this replica.
 
         It does not after a scale-down, or once the pod's Job or the node of a DaemonSet pod has been deleted.
         """

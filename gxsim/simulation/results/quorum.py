@@ -71,6 +71,7 @@ def quorum_series(timeline: Timeline, groups: tuple[ConsensusGroup, ...]) -> lis
 
 
 def _series(group_members: Members, nodes: int) -> QuorumSeries:
+    """Count the voters of one group that are up over time, in total and on each of the cluster's *nodes* nodes."""
     by_node = np.zeros((len(group_members.times_s), nodes), np.int64)
     moment, member = np.nonzero(group_members.up & (group_members.node >= 0))
     np.add.at(by_node, (moment, group_members.node[moment, member]), 1)

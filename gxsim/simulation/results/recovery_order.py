@@ -88,6 +88,7 @@ class _RecoveryAnalysis:
         self.root_causes = RootCauseFinder(health)
 
     def rows(self) -> Iterator[dict[str, Any]]:
+        """Yield a ``returns`` row for each object that was down. A Service stands for the workloads that it selects."""
         graph = self.health.graph
         selected = {workload for workloads in graph.backends.values() for workload in workloads}
         unselected = {
@@ -113,6 +114,7 @@ class _RecoveryAnalysis:
         return None if failed_before and failures[-1].to_s >= outage.next_s else failures[-1]
 
     def _row(self, vertex: Vertex, failure: HealthInterval) -> dict[str, Any]:
+        """Build the ``returns`` row that says when *vertex* recovered from *failure* and what it waited for."""
         back_s = failure.to_s if failure.to_s < self.outage.next_s else None
         waited_for, text = self._explain_no_recovery(vertex) if back_s is None else self._last_awaited(vertex, back_s)
         unsure = (interval for interval in self.health.intervals(vertex, failure.to_s) if interval.state == MAY_FAIL)
@@ -241,6 +243,7 @@ def _in_order(*reasons: Reason) -> Reason:
 
 
 def _awaited_dependency(target: Vertex, *then: Reason) -> Reason:
+    """Return the reason that an object waited for *target*, followed by the reasons in *then*."""
     if target.kind == SERVICE:
         return _in_order(Reason(ReasonCode.AWAITS_SERVICES, details={"names": (target.key,)}), *then)
     return _in_order(Reason(ReasonCode.AWAITS_DEPENDENCY, target.title), *then)

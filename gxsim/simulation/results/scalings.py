@@ -122,6 +122,7 @@ def _pods_by_scaling(state: ClusterState, scalings: Sequence[ScalingDecision | R
 
 
 def _metric_columns(scaling: ScalingDecision) -> dict[str, object]:
+    """Return the ``scalings`` columns for the metric behind an HPA decision, in percent, millicores or per second."""
     metric = scaling.metric
     if metric is None:
         return {"metric": "", "value": None, "target": None, "unit": ""}

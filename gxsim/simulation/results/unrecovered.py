@@ -161,6 +161,7 @@ def _uncreated_replicas(state: ClusterState, owner: int, pods: int, reasons: Pod
 
 
 def _down_pod(timeline: Timeline, pod: int, reasons: PodReasons) -> DownReplica:
+    """Describe *pod*, which does not serve at the end of the run: since when, why, and how to fix it."""
     state = timeline.state
     node = int(state.pod_node[pod])
     node_name = state.nodes[node].name if node != PENDING else ""

@@ -106,4 +106,5 @@ def _stop_loss_s(location: VolumeLocation, store: Store | None) -> float | None:
 
 
 def _worst(seconds: NDArray) -> float | None:
+    """Return the largest of *seconds*; None if any of them is unknown (NaN)."""
     return None if np.isnan(seconds).any() else float(np.max(seconds))

@@ -90,7 +90,7 @@ def _first_day(planned: StoragePlan) -> tuple[NDArray, NDArray]:
 
 
 def _level_and_rate_per_unit(entries: Sequence[HostGrowth], each: str) -> tuple[float, float]:
-    """Return the mid-range bytes and bytes per second for *each* container or emptyDir."""
+    """Return the mid-range bytes and bytes per second that *entries* give one container or emptyDir, as *each* says."""
     matching = [entry for entry in entries if entry.each == each]
     amount = sum(sum(entry.level_bytes) / 2 for entry in matching)
     return amount, sum(sum(entry.per_day_bytes) / 2 for entry in matching) / DAY_S

@@ -162,10 +162,12 @@ def _days_kept(entry: Growth) -> float:
 
 
 def _multiplicity(inputs: StorageInputs, entry: Growth) -> int:
+    """Return how many times *entry* applies: once per container in the cluster if it is per container, or else once."""
     return int(container_counts(inputs.state).sum()) if entry.each == "container" else 1
 
 
 def _retained_bytes(inputs: StorageInputs, entry: Growth) -> Range:
+    """Return the range of bytes that *entry* holds once its retention is reached, or after a year without one."""
     days, times = _days_kept(entry), _multiplicity(inputs, entry)
     low, high = (
         times * (day * days + level) for day, level in zip(entry.per_day_bytes, entry.level_bytes, strict=True)
@@ -174,6 +176,7 @@ def _retained_bytes(inputs: StorageInputs, entry: Growth) -> Range:
 
 
 def _describe_retention(inputs: StorageInputs, entry: Growth) -> str:
+    """Format the arithmetic of ``_retained_bytes``, as in ``logs 2 GB per day × 30 days``."""
     times = _multiplicity(inputs, entry)
     amount = (
         f"{times} × {format_byte_range(*entry.per_day_bytes)}" if times > 1 else format_byte_range(*entry.per_day_bytes)

@@ -184,7 +184,10 @@ def forecast_storage(
     paths: int = 10_000,
     from_traffic: bool = False,
 ) -> Forecast:
-    """Forecast every volume, every node disk and the cluster total, using *paths* draws of the Model's ranges."""
+    """Forecast every volume, every node disk and the cluster total.
+
+    *paths* is the number of Monte Carlo draws of the Model's ranges.
+    """
     return forecast_plan(
         build_storage_plan(state, model, RandomDraws(streams, paths), from_traffic=from_traffic), horizon_days, paths
     )
@@ -212,7 +215,10 @@ def forecast_image_gc(
 
 
 def forecast_plan(planned: StoragePlan, horizon_days: int, paths: int) -> Forecast:
-    """Forecast the rows of *planned* in blocks. Rows that fill identically are computed once."""
+    """Forecast the usage of each disk and volume in *planned* from *paths* Monte Carlo draws.
+
+    They are computed in batches to limit memory. Those that fill identically are computed once.
+    """
     months = np.arange(0, horizon_days / MONTH_DAYS + 1e-9)
     shown = np.unique(np.append(np.round(months * MONTH_DAYS), horizon_days)).astype(int)
     count = len(planned.rows)
@@ -243,9 +249,9 @@ def forecast_plan(planned: StoragePlan, horizon_days: int, paths: int) -> Foreca
 
 
 def _group_equivalent_rows(planned: StoragePlan) -> list[list[int]]:
-    """Group the indices of the rows with known growth by equal size and drivers.
+    """Group the indices of the disks and volumes in *planned* that fill identically, skipping unknown growth.
 
-    Groups that share their last drivers are adjacent, because those are backups, which cost the most to compute.
+    Groups that hold the same backups are adjacent, because backups cost the most to compute.
     """
     groups: dict[tuple[tuple[int, ...], bytes, str], list[int]] = {}
     for i, (row, weights) in enumerate(zip(planned.rows, planned.weights, strict=True)):
@@ -257,7 +263,11 @@ def _group_equivalent_rows(planned: StoragePlan) -> list[list[int]]:
 
 
 def _blocks(planned: StoragePlan, groups: list[list[int]], shown: int, paths: int) -> Iterator[list[list[int]]]:
-    """Split the row *groups* into the largest blocks that ``walk`` can hold. Each block recomputes its drivers."""
+    """Split *groups* of identically filling disks and volumes into the largest batches that fit in memory.
+
+    *shown* is the number of reported days, and *paths* the number of Monte Carlo draws. The growth of data sources and
+    backups is computed again for each batch.
+    """
     budget = 2 * BLOCK_BYTES // (8 * paths)  # values per path; a row's two dates take as much memory as one level
     is_copies = np.array([isinstance(driver, BackupCopies) for driver in planned.drivers], bool)
     block, used = list[list[int]](), np.zeros(len(is_copies), bool)
@@ -311,11 +321,13 @@ def forecast_lost_standbys(
 
 
 def walk(planned: StoragePlan, horizon_days: int, paths: int, shown: NDArray) -> Iterator[tuple[NDArray, NDArray]]:
-    """Yield, for each row, the (2, paths) first days at 85% and full, and the (shown, paths) levels on the days
-    *shown*.
+    """Simulate daily growth, and yield when each disk or volume in *planned* fills and how much it holds.
 
-    A source's level has a closed form, but a backup's depends on all earlier days. The search for the first days
-    therefore keeps the backup levels, or the row levels if there are fewer rows.
+    Each result is a pair of arrays over *paths* Monte Carlo draws: the (2, paths) first days at 85% and full, and the
+    (shown, paths) bytes used on the days *shown*.
+
+    A data source's size has a closed form, but a backup's depends on all earlier days. The search for the first days
+    therefore keeps the sizes of the backups, or the usage of the plan's rows if there are fewer of those.
     """
     rows, (planned, needed) = planned.rows, _with_needed_rows(planned)
     sizes = np.nan_to_num([row.size_bytes for row in planned.rows], nan=np.inf, posinf=np.inf)
@@ -356,7 +368,10 @@ def walk(planned: StoragePlan, horizon_days: int, paths: int, shown: NDArray) ->
 
 
 def _with_needed_rows(planned: StoragePlan) -> tuple[StoragePlan, dict[int, int]]:
-    """Add a row without unused images for each disk that has some. Return the plan and the new row indices."""
+    """Add a row for each disk with unused images that counts only what image garbage collection cannot remove.
+
+    Return the new plan, and a map from each such disk's row index to that of its added row.
+    """
     disks = [row for row, storage_row in enumerate(planned.rows) if storage_row.unused_images]
     in_use = np.array(
         [1 - driver.unused_share if isinstance(driver, DataSource) else 1.0 for driver in planned.drivers]
@@ -369,7 +384,10 @@ def _with_needed_rows(planned: StoragePlan) -> tuple[StoragePlan, dict[int, int]
 
 
 def _daily_levels(planned: StoragePlan, horizon_days: int, paths: int) -> Iterator[tuple[slice, NDArray]]:
-    """Yield slices of paths with their (drivers, paths, days) levels from day 0. The buffer is reused."""
+    """Yield batches of Monte Carlo draws, with the bytes of each data source and backup on each day from day 0.
+
+    Each batch is a slice of the *paths* draws and a (drivers, paths, days) array, which the next batch overwrites.
+    """
     days = np.arange(-planned.lead_days, horizon_days + 1, dtype=float)
     batch_size = min(PATHS_AT_ONCE, max(1, BLOCK_BYTES // (8 * len(days) * (len(planned.drivers) + SPARE_LEVELS))))
     # allocating per batch would cost a third more

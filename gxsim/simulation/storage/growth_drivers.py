@@ -36,7 +36,7 @@ class DataSource:
     unused_share: float = 0.0  # the share that the kubelet's image garbage collection can remove
 
     def levels(self, days: NDArray, paths: slice, out: NDArray | None = None) -> NDArray:
-        """Return the (paths, days) bytes stored on *days*, writing into *out* if it is given."""
+        """Return the (paths, days) bytes stored on *days* in the Monte Carlo draws *paths*, in *out* if it is given."""
         per_day, trend, constant = self.per_day[paths], self.trend[paths], self.level[paths, None]
         level = np.empty((len(per_day), len(days))) if out is None else out
         if not per_day.any():
@@ -51,7 +51,7 @@ class DataSource:
         return level
 
     def is_equivalent(self, other: "DataSource") -> bool:
-        """Return True if both sources grow identically in every path, so that one driver can represent both."""
+        """Return True if both sources grow identically in every Monte Carlo draw, so that one can represent both."""
         drawn = ("per_day", "trend", "level")
         plain = ("name", "age_days", "retention_days", "purge_days", "saved")
         return all(getattr(self, name) == getattr(other, name) for name in plain) and all(
@@ -75,7 +75,10 @@ class BackupCopies:
     away: bool
 
     def levels(self, days: NDArray, paths: slice, drivers: NDArray, out: NDArray | None = None) -> NDArray:
-        """Return the (paths, days) bytes of the copies on consecutive *days*, given the levels of all *drivers*."""
+        """Return the (paths, days) bytes of the copies on consecutive *days* in the Monte Carlo draws *paths*.
+
+        *drivers* is the array that ``driver_levels`` builds, from which the sizes of the backed-up data are read.
+        """
         data = weighted_sum(
             (drivers[source] for source, _ in self.of), (times for _, times in self.of), drivers.shape[1:]
         )
@@ -87,7 +90,11 @@ class BackupCopies:
 def driver_levels(
     drivers: Sequence[DataSource | BackupCopies], days: NDArray, paths: slice, out: NDArray | None = None
 ) -> NDArray:
-    """Return the (drivers, paths, days) bytes of every driver on consecutive whole *days*, in *out* if it is given."""
+    """Return the bytes that each data source and backup in *drivers* holds on consecutive whole *days*.
+
+    The result has the shape (drivers, paths, days), where *paths* selects Monte Carlo draws. It is written into *out*
+    if that is given.
+    """
     result = np.empty((len(drivers), paths.stop - paths.start, len(days))) if out is None else out
     for number, driver in enumerate(drivers):
         if isinstance(driver, DataSource):
@@ -180,6 +187,7 @@ def with_traffic_growth(model: Model, *, every: bool = False) -> Model:
 
 
 def _by_day(growth: Growth, writes: float, *, every: bool) -> Growth:
+    """Return *growth* with a daily rate derived from *writes* per day, as ``with_traffic_growth`` describes."""
     if growth.per_write_bytes is None or not (every or growth.per_day_bytes == (0, 0)):
         return growth
     if not writes:

@@ -78,7 +78,7 @@ class StoragePlan:
     lead_days: int = 0
 
     def select_rows(self, rows: Sequence[int]) -> "StoragePlan":
-        """Return the plan restricted to the given row indices and the drivers that they need."""
+        """Return the plan restricted to the given row indices and the data sources and backups that fill those rows."""
         weights = self.weights[list(rows)]
         needed = set(np.flatnonzero(weights.any(axis=0)).tolist())
         copies = [driver for number in needed if isinstance(driver := self.drivers[number], BackupCopies)]
@@ -195,7 +195,7 @@ class _PlanBuilder:
         self._filled: dict[FillTarget, dict[int, float]] = {}  # the weight of each driver, by fill target
 
     def fill(self, target: FillTarget, driver: int, times: float = 1.0) -> None:
-        """Add *times* to the weight with which the driver of index *driver* fills *target*."""
+        """Record that *target* holds *times* more copies of the data source or backup with the index *driver*."""
         drivers = self._filled.setdefault(target, {})
         drivers[driver] = drivers.get(driver, 0.0) + times
 
@@ -281,7 +281,7 @@ class _PlanBuilder:
         self._reserved.append(self._row(location, "copies", f"{location.claim} ({backup.name})", backup.reserved_bytes))
 
     def _source(self, source: DataSource) -> int:
-        """Return the driver index of *source*, adding it unless an equivalent one exists."""
+        """Add *source* to the plan unless an equivalent one exists, and return its index in ``drivers``."""
         for number, known in self._sources[source.name]:
             if known.is_equivalent(source):
                 return number
@@ -290,7 +290,10 @@ class _PlanBuilder:
         return len(self._drivers) - 1
 
     def _copies(self, backup: Backup, data: Mapping[int, float]) -> int:
-        """Return the driver index for *backup* of *data* (weights by driver index), adding it if it is new."""
+        """Add the retained copies of *backup* to the plan unless they exist, and return their index in ``drivers``.
+
+        *data* maps the index of each backed-up data source to how many times it is included.
+        """
         sources = tuple(data.items())
         for number, known in enumerate(self._drivers):
             if isinstance(known, BackupCopies) and (known.name, known.of) == (backup.name, sources):
@@ -354,6 +357,7 @@ class _PlanBuilder:
         )
 
     def _weights(self, target: FillTarget) -> NDArray:
+        """Return how many copies of each data source and backup *target* holds."""
         drivers = self._filled.get(target, {})
         weights = np.zeros(len(self._drivers))
         weights[list(drivers)] = list(drivers.values())
@@ -377,6 +381,10 @@ def _days(seconds: float | None) -> float | None:
 def _sum_row(
     name: str, kind: str, size_bytes: float, promised_bytes: float = 0.0, *, unknown: bool = False
 ) -> StorageRow:
+    """Build a row that belongs to no single workload, such as a node's disk or the cluster total.
+
+    *unknown* means that it holds PVCs whose growth is unknown.
+    """
     return StorageRow(
         name=name,
         kind=kind,
@@ -389,6 +397,9 @@ def _sum_row(
 
 
 def _with_driver_names(row: StorageRow, names: Sequence[str], filled: NDArray) -> StorageRow:
-    """Return *row* with ``holds`` set to the *names* of the drivers that have a non-zero weight in *filled*."""
+    """Return *row* with ``holds`` set to the *names* of the data sources and backups that fill it.
+
+    *filled* has one weight per name, which is 0 for those that do not.
+    """
     drivers = dict.fromkeys(names[driver] for driver in np.flatnonzero(filled).tolist())
     return dataclasses.replace(row, holds=tuple(drivers))

@@ -80,6 +80,7 @@ def recovery_notes(state: ClusterState, model: Model) -> Iterator[Note]:
 
 
 def _active_stores(state: ClusterState, model: Model) -> Iterator[tuple[WorkloadKey, Store, StartTimes]]:
+    """Yield the key, the Store entry in force and the start times of each workload that has such an entry."""
     for key, times in start_times(state, model).items():
         store = find_deployed_store(model.stores, *key)
         if store is not None:

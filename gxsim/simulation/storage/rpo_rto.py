@@ -103,7 +103,7 @@ def newest_backup_age_s(ages_s: NDArray) -> NDArray:
 def compute_exposures(
     state: ClusterState, model: Model, draws: RandomDraws | RangeEnds, sizes_bytes: dict[str, float] | None = None
 ) -> list[Exposure]:
-    """Compute an ``Exposure`` for each workload with a Store entry, each of its variants and each kind of failure.
+    """Compute the RPO and RTO of each workload with a Store entry, for each storage variant and kind of failure.
 
     *sizes_bytes* maps PVC keys to their data size, which sets the restore time. Without it, the documented time
     applies.
@@ -197,6 +197,10 @@ class _ExposureCalculator:
         )
 
     def exposure(self, namespace: str, workload: str, loss: StorageFailure) -> Exposure:
+        """Compute the RPO, RTO and time until all copies exist again for the failure *loss*.
+
+        The method for each kind of failure returns these three in seconds, with one value per draw, and an explanation.
+        """
         lost, outage, exposed, how = {
             "pod crash": self.pod_crash,
             "node lost, disk kept": self.node_lost,
@@ -217,7 +221,10 @@ class _ExposureCalculator:
         )
 
     def pod_crash(self) -> tuple[NDArray, NDArray, NDArray, str]:
-        """Evaluate a process crash, after which the kubelet restarts the container with its data."""
+        """Evaluate a process crash, after which the kubelet restarts the container with its data.
+
+        Like the methods below, return the RPO, the RTO, the time until all copies exist again, and an explanation.
+        """
         back = self.between("restart", POD_RESTART_S) + self.recovery_s()
         lost, how = self.crash_rpo("process", self.store.process_loss_s)
         if self.store.failover_s is not None and self.store.replica_lag_s[1] == 0 and self.store.replicas:
@@ -278,10 +285,10 @@ class _ExposureCalculator:
     def from_backups(
         self, restored: NDArray, *, empty_s: NDArray | None = None, beside: bool = False
     ) -> tuple[NDArray, NDArray, NDArray, str]:
-        """Evaluate recovery from backups, which takes *restored*.
+        """Evaluate recovery from backups, where *restored* holds the draws of the restore time in seconds.
 
-        On-node backups count only with *beside*. If none is usable, the workload starts empty after *empty_s* (default:
-        the disk repair time).
+        *beside* means that backups on the same node have survived and can be used. If no backup is usable, the workload
+        starts empty after *empty_s* (default: the disk repair time).
         """
         if self.store.archive_lag_s is not None:
             lag = self.between("archive lag", self.store.archive_lag_s)
@@ -443,7 +450,11 @@ def find_double_disk_failures(state: ClusterState, model: Model, exposures: Sequ
 
 
 def _pairs_sharing_data(holders: Iterable[Iterable[int]], restored_s: Mapping[int, float]) -> list[tuple[int, int]]:
-    """Return the node pairs within each set of *holders*, limited to the nodes that are slowest to restore."""
+    """Return the pairs of node rows that are together in one of the sets *holders*.
+
+    *restored_s* maps each storage node to its restore time. Only the ``MAX_HOLDERS`` slowest nodes of each set are
+    paired.
+    """
     pairs = set[tuple[int, int]]()
     for nodes in holders:
         storage_nodes = sorted({node for node in nodes if node in restored_s})
@@ -453,6 +464,7 @@ def _pairs_sharing_data(holders: Iterable[Iterable[int]], restored_s: Mapping[in
 
 
 def _severity(loss: DoubleDiskFailure) -> tuple[float, ...]:
+    """Return a sort key that grows with the data and quorums lost in *loss*, and then with its restore time."""
     alone = len(loss.gone_with_first) + len(loss.gone_with_second)
     return (
         len(loss.gone_together),

@@ -131,6 +131,7 @@ def slot_notes(state: ClusterState, model: Model) -> Iterator[Note]:
 
 
 def _has_slots(store: Store, location: VolumeLocation) -> bool:
+    """Return True if *store* uses replication slots: as configured, or else if it has WAL settings or is PostgreSQL."""
     if store.slots is not None:
         return store.slots
     limited = store.max_slot_wal_keep_bytes is not None or store.slot_timeout_s is not None

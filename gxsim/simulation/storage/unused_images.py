@@ -23,7 +23,10 @@ class UnusedImages:
     limit: float
 
     def usage_after_gc(self, levels_bytes: NDArray, needed_bytes: NDArray, size_bytes: float) -> NDArray:
-        """Return disk usage after garbage collection, given the usage without it and the unremovable bytes."""
+        """Return the usage of a disk of *size_bytes* after image garbage collection.
+
+        *levels_bytes* is the usage without garbage collection, and *needed_bytes* the part that it cannot remove.
+        """
         return np.asarray(np.maximum(np.minimum(levels_bytes, self.limit * size_bytes), needed_bytes))
 
 

@@ -118,7 +118,10 @@ def _without_routine(by_type: dict[str, PodEvents], jobs: JobPods) -> dict[str, 
 
 
 def split_into_bursts(events: PodEvents, keys: NDArray | None = None) -> Iterator[PodEvents]:
-    """Split *events* into bursts. If *keys* (one per event) are given, split each key's events separately."""
+    """Split *events* into bursts: series of events that follow each other within ``BURST_GAP_S``.
+
+    If *keys* (one per event) are given, split each key's events separately.
+    """
     for key in [None] if keys is None else np.unique(keys).tolist():
         matching = events if keys is None else events[keys == key]
         for first, past in zip(*bursts(matching.times_s, BURST_GAP_S), strict=True):

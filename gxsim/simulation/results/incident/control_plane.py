@@ -111,7 +111,10 @@ def node_status_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
 def _node_status_entry(
     context: IncidentContext, times: list[float], nodes: list[int], since: Sequence[float | None], event: str
 ) -> IncidentEntry:
-    """Build the entry for a burst of *nodes* whose Ready status changed. *since* holds when each really changed."""
+    """Build the entry for *nodes* that are marked NotReady (*event* is ``noticed``) or Ready again at *times*.
+
+    *since* holds when each node really failed or recovered, or None if that is unknown.
+    """
     names = context.node_names(nodes)
     is_single = len(names) == 1
     delays_s = [t - s for t, s in zip(times, since, strict=True) if s is not None and t >= s]

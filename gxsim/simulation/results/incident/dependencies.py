@@ -36,6 +36,7 @@ def dependency_entries(health: Health) -> Iterator[IncidentEntry]:
 
 
 def _entry(event: str, kind: str, root_cause: str, changes: Sequence[Transition]) -> IncidentEntry:
+    """Build the entry for objects of one *kind* that fail through *root_cause*, or recover, as *event* says."""
     names = list(dict.fromkeys(vertex.key for _, vertex, _ in changes))
     shown, is_single = listed(names, MAX_LISTED_NAMES), len(names) == 1
     subject = f"{NOUNS[kind]} {shown}" if is_single else f"{counted(len(names), NOUNS[kind])} ({shown})"

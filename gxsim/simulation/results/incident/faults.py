@@ -160,7 +160,10 @@ def undetected_failure_entries(context: IncidentContext) -> Iterator[IncidentEnt
 
 
 def _detection_delay_s(timeline: Timeline, pod: int, dead_s: float) -> float:
-    """Return how long *pod* stays Ready after it fails at *dead_s*; inf if it is never marked unready or recovers."""
+    """Return the time from the failure of *pod* at *dead_s* until it is marked unready or serves again.
+
+    Whichever comes first counts. Return inf if neither happens.
+    """
     ends = []
     for quantity, value in (("pod_ready", 0), ("pod_serving", 1)):
         times, values = timeline.changes(quantity).for_row(pod)

@@ -91,6 +91,7 @@ def _independent_unready(context: IncidentContext) -> PodEvents:
 
 
 def _endpoint_removal_entries(context: IncidentContext) -> Iterator[IncidentEntry]:
+    """Yield entries for endpoints that are removed from Services, with how long after their pods failed."""
     for burst in split_into_bursts(context.pod_events["withdrawn"]):
         services = context.services_for_pods(burst.pods, selecting=True)
         dead_s = burst.times_s - burst.since_s

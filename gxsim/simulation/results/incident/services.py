@@ -54,6 +54,10 @@ def service_entries(context: IncidentContext, series: Sequence[ServiceSeries]) -
 
 
 def _entry(key: tuple[int, int], burst: Sequence[ServiceTransition], names: Sequence[str]) -> IncidentEntry:
+    """Build the entry for a *burst* of Services that make the transition *key* between two endpoint levels.
+
+    *names* holds the names of all Services by index.
+    """
     event, text = TRANSITION_TEMPLATES[key]
     affected = list(dict.fromkeys(names[number] for _, number, _ in burst))
     is_single = len(affected) == 1

@@ -159,6 +159,7 @@ def _final_entries(
 
 
 def _tables(entries: Iterable[IncidentEntry]) -> list[Table]:
+    """Build the tables ``incident``, with one row per entry, and ``incident_objects``, with what each affects."""
     rows: list[dict[str, Any]] = []
     objects: list[dict[str, Any]] = []
     for number, entry in enumerate(entries):
