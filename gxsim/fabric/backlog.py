@@ -144,9 +144,9 @@ class PauseDetector:
         return tuple(self.pauses)
 
     def _record_gaps(self, committed: NDArray, to_s: NDArray) -> None:
-        """Record the pauses among the gaps that end at *to_s*.
+        """Record an idle or stalled pause for each unusually long gap between commits.
 
-        *committed* counts this span's commits before each gap.
+        *to_s* holds the end of each gap, and *committed* the number of commands of this time span committed before it.
         """
         from_s = np.append(self._commit_s, to_s[:-1])
         waiting_s = np.maximum(from_s, self._created_s[committed + RECENT_COMMANDS + 1])
@@ -162,9 +162,9 @@ class PauseDetector:
                 self.pauses.append(Pause(state=STALLED, from_s=float(waiting_s[gap]), to_s=float(to_s[gap])))
 
     def _record_recovery(self, committed: NDArray, commits_s: NDArray) -> None:
-        """Set ``caught_up_s`` of the open stalls from *commits_s*.
+        """Set ``caught_up_s`` of earlier stalls to the first of *commits_s* that leaves no command waiting too long.
 
-        *committed* counts this span's commands after each commit.
+        *committed* holds the number of commands of this time span committed after each commit.
         """
         oldest_s = np.append(self._created_s, np.inf)[committed + RECENT_COMMANDS + 1]
         normal_s = commits_s[commits_s - oldest_s <= self.usual_s]

@@ -181,6 +181,7 @@ class _ReportParser(HTMLParser):
             table.rows = [(line, [" ".join(cell.split()) for cell in cells]) for line, cells in table.rows]
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        """Start a table, row or cell, or the benchmark config. The first row of a table is its header."""
         line = self.getpos()[0]
         if tag == "table":
             self._is_new_table = True

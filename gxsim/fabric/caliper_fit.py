@@ -156,6 +156,7 @@ class CaliperFit:
         return LEDGER_FIT.table([row]), LEDGER_FIT_ROUNDS.table(map(self._row, self.readings))
 
     def _row(self, reading: RoundAssessment) -> dict[str, Any]:
+        """Build the ``ledger_fit_rounds`` row for the round that *reading* assesses."""
         round_ = reading.round
         return {
             "number": round_.number,
@@ -520,7 +521,10 @@ def _drop_contradicted_costs(
 
 
 def _cost_field_subsets(commit_s: float | None, block_s: float | None) -> Iterator[tuple[str, ...]]:
-    """Yield the subsets of the configured cost fields to try dropping, the smallest first."""
+    """Yield the combinations of the field names ``commit_s`` and ``block_s`` to try unsetting, the smallest first.
+
+    A field whose value is None is left out.
+    """
     configured = tuple(name for name, value in (("commit_s", commit_s), ("block_s", block_s)) if value is not None)
     yield from ((), *((name,) for name in configured), configured)
 

@@ -120,7 +120,10 @@ def gateway_rejection_rate(channel: Channel, pace: ChannelSpeed) -> float:
 
 
 def needed_peers(channel: Channel, pace: ChannelSpeed) -> list[str]:
-    """Return the peers that throughput depends on: the event peer and each endorsing organisation's fastest."""
+    """Return the peers that limit throughput: the one that sends commit events, and each endorser's fastest.
+
+    An endorser is an organisation that is asked to endorse at least some proposals.
+    """
     return [channel.ledger.event_peer, *(pace.best[name] for name, share in pace.asked.items() if share)]
 
 

@@ -112,9 +112,10 @@ def _window_end_s(windows: Windows, time_s: float) -> float:
 
 
 def gossip_push_s(received_s: Sequence[NDArray], up: Sequence[Windows], to: Windows, delay_s: float) -> NDArray:
-    """Return when gossip first pushes each block to a peer that is up during *to*, or inf if it never does.
+    """Return when gossip first pushes each block to one receiving peer, or inf if it never does.
 
-    *received_s* and *up* give the block arrival times and availability of each source peer.
+    *to* holds the windows in which that peer is up. *received_s* and *up* give the block arrival times and availability
+    of each source peer.
     """
     best_s = np.full(len(received_s[0]), np.inf)
     for times_s, windows in zip(received_s, up, strict=True):

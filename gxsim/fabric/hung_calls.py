@@ -43,9 +43,10 @@ class ServerPool:
         return any(from_s <= last_s and to_s > first_s for from_s, to_s in self.hanging.tolist())
 
     def passed_s(self, sent_s: NDArray, draws: NDArray) -> NDArray:
-        """Return when each call gets past the unresponsive servers.
+        """Return when each call sent at *sent_s* can proceed: at once, or after hanging on an unresponsive server.
 
-        *draws* are uniform random numbers, one per call.
+        *draws* are uniform random numbers, one per call. Hung calls are counted, and once they reach
+        ``max_concurrent``, later calls wait too.
         """
         meets = (self.hanging[:, :1] <= sent_s) & (sent_s < self.hanging[:, 1:])  # shape (hanging, calls)
         count, answering = meets.sum(axis=0), sum(within(sent_s, up).astype(int) for up in self.up)

@@ -29,7 +29,10 @@ def allowed_routes(ledger: Ledger, health: Health) -> dict[str, Windows]:
 
 
 def channel_links(ledger: Ledger, health: Health) -> Iterator[tuple[str, PodConnection]]:
-    """Yield each link with the route that needs it: one of ``Channel.open``, or ``state/PEER`` for a peer's CouchDB."""
+    """Yield each pod-to-pod connection that *ledger* needs, with the name of the message route that uses it.
+
+    The name is a key of ``Channel.open``, such as ``submit``, or ``state/PEER`` for a peer's CouchDB.
+    """
     endorsers = (peer for peers in ledger.endorsers.values() for peer in peers)
     services = {ledger.event_peer, ledger.chaincode, *ledger.peers, *endorsers, *ledger.state_databases.values()}
     for period in health.denials.merged_periods(services):

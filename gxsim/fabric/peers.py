@@ -96,7 +96,10 @@ class Peers:
         return np.maximum(np.maximum.accumulate(arrival_s), self.latest_s[peer])
 
     def _apply_gossip(self, streamed_s: dict[str, NDArray]) -> dict[str, NDArray]:
-        """Return each peer's block arrivals, improved by gossip push and pull within its organisation."""
+        """Return when each peer first gets each block: from the orderers, or by gossip within its organisation.
+
+        *streamed_s* holds each peer's arrival times from the orderers alone.
+        """
         organisation, arrival_s = self.ledger.peers, dict(streamed_s)
         for peer, source in permutations(streamed_s, 2):
             if organisation[peer] == organisation[source] and (streamed_s[source] < streamed_s[peer]).any():

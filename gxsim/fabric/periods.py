@@ -24,7 +24,10 @@ Periods = tuple[list[float], list[Speed]]  # the end time of each period (inf fo
 
 
 def build_periods(times_s: NDArray, speeds: Sequence[Speed]) -> Periods[Speed]:
-    """Convert *speeds*, which hold from each of *times_s* on, into periods. Consecutive equal speeds are merged."""
+    """Return the end time and the speed of each period of constant speed, as two lists. The last end is inf.
+
+    Each of *speeds* holds from the matching entry of *times_s* on.
+    """
     changes = [number for number, speed in enumerate(speeds) if number == 0 or speed != speeds[number - 1]]
     return [*times_s[changes[1:]].tolist(), np.inf], [speeds[number] for number in changes]
 
@@ -32,7 +35,10 @@ def build_periods(times_s: NDArray, speeds: Sequence[Speed]) -> Periods[Speed]:
 def process_in_periods(
     station: FifoServer[Speed], periods: Periods[Speed], arrival_s: NDArray, amounts: NDArray
 ) -> NDArray:
-    """Return when *station* completes each job, given sorted arrivals and the speed in each of *periods*."""
+    """Return when the server *station* completes each job, given sorted arrivals and the job sizes *amounts*.
+
+    A job is processed at the speed of the period in which it starts.
+    """
     (ends_s, speeds), parts = periods, []
     while len(amounts):
         period = min(bisect_right(ends_s, max(arrival_s[0], station.done_s)), len(speeds) - 1)

@@ -82,7 +82,8 @@ class Pipeline:
     def advance(self, until_s: float) -> TransactionSpan | None:
         """Simulate up to *until_s* and return the transactions that entered blocks.
 
-        Return None if an assumption about free slots was wrong. The state is then invalid and must be discarded.
+        For speed, this assumes that the limit on commands in flight is not reached, or that commands are admitted at
+        regular intervals. Return None if that was wrong. The state is then invalid and must be discarded.
         """
         self.lost, self.held_up, self.left_outbox_s = 0, 0, [np.empty(0)]
         self.submitters.begin_span(self.now_s)
@@ -104,9 +105,9 @@ class Pipeline:
         return self._build_span(parts) if parts else None
 
     def backlog_release_s(self) -> float:
-        """Return when the current stall ends, if it leaves more commands in the outbox than there are slots.
+        """Return when the submitters resume polling, if the outbox then holds more commands than may be in flight.
 
-        Otherwise inf.
+        Return inf if it does not, or if they are polling now.
         """
         end_s = float(next_up(np.array([self.now_s]), self.submitters.polling_windows)[0])
         is_long = end_s > self.now_s and 0 < self.slots.count < self.submitters.outbox_s.searchsorted(end_s)
@@ -115,11 +116,10 @@ class Pipeline:
     # ---- while all slots are in use ---------------------------------------------------------------------------------
 
     def _simulate_rounds(self, round_s: float, end_s: float) -> list[CommittedBlocks]:
-        """Simulate up to *end_s*, assuming that each slot is free again every *round_s*.
+        """Simulate up to *end_s* at the concurrency limit, assuming that each slot is free again every *round_s*.
 
-        Return an empty list if that is wrong.
-
-        A slot's release depends only on earlier commands, so a prediction that is consistent with its result is exact.
+        Return an empty list if that is wrong. A slot's release depends only on earlier commands, so a prediction that
+        is consistent with its result is exact.
         """
         submitters, predicted_s = self.submitters, self.slots.predict_free_s(round_s, end_s)
         submitters.prepare(len(predicted_s), end_s)
@@ -192,7 +192,10 @@ class Pipeline:
         return min(self._batch_timer_s(), float(handled_s) + ROUNDING_S)
 
     def _send_in_slots(self, begin_s: NDArray) -> int:
-        """Send the first ready commands at the times *begin_s*. Return how many were not already committed."""
+        """Send one ready command at each of the times *begin_s*, when the concurrency limit admits it.
+
+        Return how many were really sent, which excludes resubmissions of commands that have committed meanwhile.
+        """
         if not len(begin_s):
             return 0
         rows, ledger = self.submitters.take(len(begin_s)), self.channel.ledger
@@ -232,8 +235,9 @@ class Pipeline:
         return begun_s
 
     def _acknowledge(self, rows: Transactions, answered_s: NDArray) -> NDArray:
-        """Record first acknowledgements, which remove commands from the outbox, and return that time for each of
-        *rows*.
+        """Record the commands that leave the outbox because *answered_s* is their first acknowledgement.
+
+        Return the time of the first acknowledgement of each of *rows*.
         """
         first = np.isnan(rows.acknowledged_s)
         self.left_outbox_s.append(answered_s[first])
@@ -408,13 +412,14 @@ class Pipeline:
 def simulate_transactions(
     channel: Channel, created_s: Iterable[NDArray], horizon_s: float, rng: np.random.Generator | None = None
 ) -> Iterator[TransactionSpan]:
-    """Simulate the commands created at *created_s* (sorted chunks), and yield those that enter blocks, span by span.
+    """Simulate the commands created at *created_s* (sorted chunks), and yield those that enter blocks.
 
-    Commands still in flight at *horizon_s* are omitted. *rng* picks orderers and keys.
+    Each result covers one time span. Commands still in flight at *horizon_s* are omitted. *rng* picks orderers and
+    keys.
 
     Spans end on multiples of half the commit timeout (*cells*), so a resubmission always falls into a later span. A
-    long span is rolled back and shortened if it contains a resubmission or exceeds the slots. A span with mispredicted
-    slot rounds is repeated block by block.
+    long span is rolled back and shortened if it contains a resubmission or exceeds the limit on commands in flight. If
+    commands at that limit are not admitted at the predicted times, the span is repeated block by block.
     """
     cell_s = channel.ledger.patience.commit_timeout_s / 2
     pipeline = Pipeline(channel, rng or np.random.default_rng(0))

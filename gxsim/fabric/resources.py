@@ -171,7 +171,10 @@ def _find_container(template: PodTemplate, pattern: str) -> Container | None:
 
 
 def _hosts(demand: CpuDemand, timeline: Timeline, all_pods: list[_ServicePods], time_s: float) -> dict[int, PeerHost]:
-    """Return, by node index, each node of known size that hosts one of *all_pods* at *time_s*, with their CPU share."""
+    """Return the nodes that host *all_pods* at *time_s*, by node index, with the CPUs that those pods get there.
+
+    Nodes of unknown size are omitted.
+    """
     by_node = defaultdict[int, set[int]](set)
     for node, pod in (pods.locate(time_s) for pods in all_pods):
         by_node[node].add(pod)

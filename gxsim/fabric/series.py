@@ -250,8 +250,9 @@ class _SeriesBuilder:
         self.sums["void"] += int((is_original & ~span.valid).sum())
 
     def _record_projections(self, ordered_s: NDArray, projected_s: NDArray) -> None:
-        """Count the sorted projections per bin, and update the peak lag, which occurs just before one or at a bin's
-        end.
+        """Count the transactions that the projector saves in each bin, and update its peak lag behind the orderers.
+
+        *projected_s* is sorted. The lag peaks just before a transaction is saved, or at the end of a bin.
         """
         done = projected_s < self.horizon_s
         bins = (projected_s[done] / self.bin_s).astype(np.int64)

@@ -17,23 +17,24 @@ class Slots:
         self.count, self.free_s, self.used_s = count, np.full(count, -np.inf), np.empty(0)
 
     def begin_s(self, ready_s: NDArray) -> NDArray:
-        """Return when the first commands, ready at *ready_s*, get a slot.
+        """Return when the first commands, ready at *ready_s*, can be sent without exceeding the concurrency limit.
 
-        Commands whose slot is not yet known are omitted.
+        The result omits the commands that wait for a slot whose release time is not known yet.
         """
         count = min(len(ready_s), len(self.free_s))
         return np.maximum(ready_s[:count], self.free_s[:count])
 
     def take(self, free_s: NDArray) -> None:
-        """Occupy the earliest slots, one for each of their release times *free_s*."""
+        """Occupy the ``len(free_s)`` earliest slots, and remember that they became free at *free_s*."""
         self.free_s, self.used_s = self.free_s[len(free_s) :], np.append(self.used_s, free_s)[-2 * self.count :]
 
     def forget_rounds(self) -> None:
+        """Discard the history of slot reuse, so that ``round_s`` is None until there is a new one."""
         self.used_s = np.empty(0)
 
     @property
     def round_s(self) -> float | None:
-        """The interval at which every slot was reused between the last two rounds, or None if it was not uniform."""
+        """The period with which every slot was last reused; None if the slots differ or the history is too short."""
         if not 0 < 2 * self.count == len(self.used_s) or not np.isfinite(self.used_s).all():
             return None
         before_s, last_s = self.used_s.reshape(2, -1)
@@ -41,13 +42,13 @@ class Slots:
         return round_s if round_s > 0 and _are_close(before_s + round_s, last_s) else None
 
     def predict_free_s(self, round_s: float, until_s: float) -> NDArray:
-        """Predict the next release times until past *until_s*, assuming that the last round repeats every *round_s*."""
+        """Predict when slots become free until past *until_s*, assuming that each is reused every *round_s*."""
         last_s = self.used_s[self.count :]
         rounds = max(int((until_s - last_s[0]) / round_s), 0) + 2
         return (last_s + round_s * np.arange(1, rounds + 1)[:, None]).ravel()
 
     def matches_prediction(self, predicted_s: NDArray, begun: int) -> bool:
-        """Return True if the slots of the *begun* commands, and the next if known, were freed at *predicted_s*."""
+        """Return True if the next *begun* slots, and one more if known, really became free at *predicted_s*."""
         free_s = self.free_s[: begun + 1]
         return begun <= len(free_s) and _are_close(free_s, predicted_s[: len(free_s)])
 

@@ -46,9 +46,7 @@ class Submitters:
 
     @property
     def is_steady(self) -> bool:
-        """Whether this span scheduled no resubmission, and no queued one duplicates a command that is already in a
-        block.
-        """
+        """Whether this time span has no new resubmissions, and no queued ones that are already in a block."""
         return not self.has_new_retries and not self._has_duplicates()
 
     def _has_duplicates(self) -> bool:
@@ -78,7 +76,7 @@ class Submitters:
         self._propose(len(self.queued), until_s)
 
     def prepare(self, count: int, until_s: float) -> None:
-        """Prepare commands before *until_s* until at least *count* are ready.
+        """Poll the outbox and prepare proposals until at least *count* commands are ready, or *until_s* is reached.
 
         Deferring the rest does not change their times.
         """
