@@ -403,7 +403,7 @@ def test_anonymised_snapshots_are_compared_alike(tmp_path: Path) -> None:
     comparison = compare(files[0], files[1])
     assert differing(comparison) == set()
     assert Counter(comparison.pods.columns["verdict"]) == {AS_PREDICTED: 94, OTHER_CAUSE: 4}
-    with pytest.raises(ScenarioError, match="--anonymise .* --names FILE"):
+    with pytest.raises(ScenarioError, match=r"--anonymise .* --names FILE"):
         compare(files[0], files[2])
 
 

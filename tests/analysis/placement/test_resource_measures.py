@@ -204,7 +204,7 @@ def calls_of_headroom(nodes: int) -> Counter[str]:
     )
     state = running(cluster)
     with (
-        patch.object(ClusterState, "requests_of", autospec=True, side_effect=ClusterState.request_vector) as amounts,
+        patch.object(ClusterState, "request_vector", autospec=True, side_effect=ClusterState.request_vector) as amounts,
         patch.object(Requirement, "matches", autospec=True, side_effect=Requirement.matches) as matches,
         patch("gxsim.analysis.headroom.headroom.shape_table"),
         patch("gxsim.analysis.headroom.failure_cases.MAX_NODE_SETS", nodes),
@@ -224,7 +224,7 @@ def test_losses_share_the_indexes_of_a_state_that_no_scheduler_has_seen() -> Non
     workloads = tuple(deployment(name, 2, template(name, 100, 64)) for name in "xyz")
     placed = running(Cluster(nodes=tuple(map(node, "abcd")), workloads=workloads))
     state = RequestRewriter(resource_measures(MODEL)[1]).state(placed)  # bound like the pods of a snapshot
-    with patch.object(Signatures, "number", autospec=True, side_effect=Signatures.register) as numbered:
+    with patch.object(Signatures, "register", autospec=True, side_effect=Signatures.register) as numbered:
         for lost in choose_node_sets(state, 2):
             simulate_rescheduling(state, lost)
     assert numbered.call_count == len(state.templates)

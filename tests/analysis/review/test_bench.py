@@ -359,7 +359,7 @@ def test_the_action_fails_on_a_worse_change_and_writes_its_summary(tmp_path: Pat
         subprocess.run(
             ["bash", "-eo", "pipefail", "-c", shell_of(step)], env=environment, capture_output=True
         ).returncode
-        for step in ("Compare the placements", "Compare the figures")
+        for step in ("Compare the placements", "Compare the metrics")
     ]
     assert codes == [1, 1]
     summary = (tmp_path / "summary.md").read_text(encoding="utf-8")

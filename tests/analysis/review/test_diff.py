@@ -280,7 +280,7 @@ def test_a_label_of_nodes_counts_only_if_something_selects_it(tmp_path, monkeypa
     pods = WEB.replace("topologyKey: topology.kubernetes.io/zone", "topologyKey: rack") if is_selected else WEB
     nodes = CLUSTER.replace("labels: {", "labels: {rack: one, ")
     found_between(tmp_path, nodes + pods, nodes.replace("rack: one", "rack: two") + pods)
-    assert seen[0].has_other_nodes == is_selected
+    assert seen[0].changes_nodes == is_selected
 
 
 @pytest.mark.parametrize(
