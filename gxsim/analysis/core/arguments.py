@@ -113,6 +113,7 @@ def select_nodes(nodes: Sequence[Node], selector: str) -> list[str]:
 
 
 def _parse_requirement(term: re.Match[str]) -> Requirement:
+    """Convert one matched term of a label selector, such as ``zone in (a,b)``, to a Requirement."""
     operator = _SELECTOR_OPERATORS[term["sign"] or term["word"] or term["negation"] or ""]
     values = (term["value"] or term["values"] or "").split(",")
     return Requirement(term["absent"] or term["key"], operator, tuple(value.strip() for value in values))

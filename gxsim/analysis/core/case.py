@@ -125,6 +125,7 @@ def _add_fault_notes(case: Case) -> Case:
 
 
 def _roll_out_if_changed(case: Case) -> Case:
+    """Simulate the rollout of the manifests that change the snapshot of *case*. Without any, return *case*."""
     if not case.cluster.changes_snapshot:
         return case
     # the simulator takes longer to import than most inputs take to load

@@ -216,10 +216,9 @@ class InputSummary:
         return replace(self, one_run=SingleRun(seed, command) if runs == 1 else None)
 
     def with_dependencies(self, graph: Graph, *, has_outage: bool = True) -> "InputSummary":
-        """Extend ``with_graph`` with the Services that depend on unready ones.
+        """Return a copy with the notes of *graph* and the Services that fail because they depend on unready ones.
 
-        If the result has an outage, also count the workloads whose dependencies are unknown, as they may fail
-        unnoticed.
+        With *has_outage*, also count the workloads whose dependencies are unknown, as they may fail unnoticed.
         """
         unknown = sum(known == UNKNOWN_NEEDS for known in graph.known.values()) if has_outage else 0
         unready = set(map(service_vertex, self.unready_services))
@@ -525,6 +524,7 @@ class _TemplateIndex:
 
     @cached_property
     def _indexed(self) -> tuple[list[PodTemplate], LabelIndex]:
+        """The distinct pod templates, and an index from namespace and labels to their positions in that list."""
         used = (self._state.templates[row] for row in np.unique(self._state.pod_template[self._pods]).tolist())
         distinct = {(template.namespace, *template.labels.items(), template.named_ports): template for template in used}
         templates = list(distinct.values())

@@ -20,7 +20,7 @@ _HAS_WORKERS = ContextVar("has_workers", default=True)
 
 @contextmanager
 def without_workers() -> Iterator[None]:
-    """Start no workers unless a caller asks for a specific number."""
+    """Keep ``parallel_map`` in this process within the block, unless its caller asks for several jobs."""
     token = _HAS_WORKERS.set(False)
     try:
         yield

@@ -300,6 +300,7 @@ def recreate(state: ClusterState, pod: int) -> int:
 
 
 def _create_replacement(state: ClusterState, pod: int) -> int:
+    """Create an unscheduled pod with the name, template, owner and ordinal of *pod*, and return its row."""
     template = state.templates[state.pod_template[pod]]
     owner, ordinal = int(state.pod_owner[pod]), int(state.pod_ordinal[pod])
     return create_trial_pod(state, state.pod_names[pod], template, owner=owner, ordinal=ordinal)

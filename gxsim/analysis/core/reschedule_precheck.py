@@ -34,7 +34,10 @@ class ReschedulePrecheck:
         return hosts >= displaced
 
     def count_hosts(self, failed_nodes: Nodes) -> tuple[int, int]:
-        """Count the displaced pods, and the remaining nodes that surely fit the most demanding of them."""
+        """Return the number of displaced pods, and the fewest surviving nodes that any one of them fits on.
+
+        The second number is 0 if a pod has constraints that this shortcut cannot check.
+        """
         state = self._state
         displaced = [pod for pod in pods_on_nodes(state, failed_nodes) if is_reschedulable(state, pod, failed_nodes)]
         if not all(self._is_local(state.templates[state.pod_template[pod]]) for pod in displaced):

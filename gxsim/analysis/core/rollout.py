@@ -172,7 +172,7 @@ def _owners_by_parent(state: ClusterState) -> defaultdict[int, list[int]]:
 
 
 def _group_by_root(pods: Sequence[int], root: NDArray[np.int64]) -> defaultdict[int, list[int]]:
-    """Group *pods* by their top-level owner."""
+    """Group *pods* by the row of their top-level owner, which *root* holds for each pod."""
     grouped = defaultdict[int, list[int]](list)
     for pod in pods:
         grouped[int(root[pod])].append(pod)
@@ -290,7 +290,10 @@ class Rollout:
                 owner.template = replace(deployment.template, labels=labels)
 
     def _has_settled(self, now: float) -> bool:
-        """Return True once no watched pod has appeared, disappeared or changed readiness for a whole deadline."""
+        """Return True if no pod of an affected workload has appeared, gone or changed readiness for ``deadline_s``.
+
+        Each call records the current pods for the next. The time counts only once the drains are over.
+        """
         watched = (*self.changed, *self.incomplete, *self.evicted)
         pods = np.isin(pod_top_owners(self.state), [row for row in watched if not self._is_cron_job(row)])
         observed = np.flatnonzero(pods & self.state.pod_exists), np.flatnonzero(pods & self.state.pod_ready)
@@ -374,6 +377,7 @@ class Rollout:
 
     @cached_property
     def _victims(self) -> frozenset[str]:
+        """The keys of the pods that were preempted during the run."""
         return frozenset(event.name for event in self.state.events if event.reason == "Preempted")
 
     def _measure_progress(self) -> dict[int, tuple[int, int, int]]:
@@ -636,6 +640,7 @@ class Rollout:
 
     @cached_property
     def _event_rows(self) -> dict[str, list[int]]:
+        """The positions in ``state.events`` of the Events about each object, by its name."""
         rows = defaultdict[str, list[int]](list)
         for row, event in enumerate(self.state.events):
             rows[event.name].append(row)

@@ -104,6 +104,7 @@ class RunTables(Mapping[str, Table]):
 
     @cached_property
     def causes(self) -> PodReasons:
+        """The lookup for why a pod is not serving."""
         return PodReasons(self.timeline, self.health)
 
     @cached_property
@@ -121,6 +122,7 @@ class RunTables(Mapping[str, Table]):
 
 
 def _incident(run: RunTables) -> Sequence[Table]:
+    """Build the tables of the incident timeline."""
     from gxsim.simulation.results.incident.timeline import incident_tables
 
     return incident_tables(run.timeline, run.services, run.quorum, run["unrecovered"], run.health)
