@@ -99,7 +99,8 @@ def _allocatable(machine: MachineType) -> tuple[int, int, int]:
 def try_cost_changes(before: Resilience, original: Revision, shapes: Sequence[str], *, tries: int) -> Iterator[Trial]:
     """Try removing nodes, and replacing the workers with up to *tries* of the *shapes*.
 
-    Each proposal keeps capacity for a node failure, and for a zone failure if the cluster has that today.
+    Yield a recommendation or a rejection for each attempt. Each proposal keeps capacity for a node failure, and for a
+    zone failure if the cluster has that today.
     """
     zones = [failure for failure in before.failures if failure.kind == ZONE]
     survives_zones = bool(zones) and all(map(before.has_capacity_without, zones))
@@ -120,9 +121,10 @@ def try_cost_changes(before: Resilience, original: Revision, shapes: Sequence[st
 def _try_removing_nodes(
     before: Resilience, original: Revision, *, survive: Sequence[str], later: FuturePods, tries: int
 ) -> Iterator[Trial]:
-    """Try removing the nodes that ``size`` finds unnecessary.
+    """Try removing the nodes that ``size`` finds unnecessary, in up to *tries* attempts.
 
-    If that does harm, retry with only those that can be drained, or else with half of them.
+    If that does harm, retry with only those that can be drained, or else with half of them. *survive* names the
+    failures to keep capacity for, and *later* checks that Job pods and HPA scale-ups still fit.
     """
     sizing = size(original.case, survive=survive)
     names, command = [row["shape"] for row in sizing.rows_of(REMOVED)], ["size", *_repeat_option("--survive", survive)]
@@ -248,9 +250,10 @@ def _apply_together(original: Revision, name: str, steps: Sequence[Edit]) -> Rev
 def _evaluate_replacement(
     before: Resilience, swap: NodeReplacement, description: str, *, shown: Sequence[str], caveats: Sequence[str] = ()
 ) -> Trial:
-    """Recommend or reject *swap*. *shown* is the gxsim command that reproduces it.
+    """Recommend the node replacement *swap*, or reject it if it does harm or saves no money.
 
-    New nodes are recommended only if they are known to cost less.
+    New nodes are recommended only if they are known to cost less. *shown* holds the words of the gxsim command that
+    reproduces the result.
     """
     no_advice, start = partial(NoAdvice, PRICE, change=description), swap.changed.start
     saved = saving_cells(swap.old, swap.new)

@@ -41,10 +41,11 @@ class NodeReplacement:
 
     @cached_property
     def changed_later(self) -> FuturePods:
+        """The check of whether future pods, such as those of Jobs and HPA scale-ups, fit after the change."""
         return FuturePods(self.changed.placed)
 
     def _drain_obstacles(self) -> Sequence[dict[str, Any]]:
-        """Return the rows of the drain obstacles.
+        """Return a table row for everything that blocks the drain of an old node or is lost with it.
 
         With more nodes than ``whatif`` drains, only those most likely to block are drained, each on its own.
         """

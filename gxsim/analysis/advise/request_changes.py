@@ -93,7 +93,7 @@ def _explain_memory_kept(row: Mapping[str, Any]) -> str:
 
 
 def _measure_headroom(revision: Revision, median: PodIncrement) -> tuple[int, int]:
-    """Count the *median* pods that fit now and at N-1, as ``whatif`` does."""
+    """Count how many more pods of the *median* size fit now and at N-1, as ``whatif`` does."""
     metrics = measure_quality(revision.placed, median).metrics
     return int(metrics["headroom"]), int(metrics["headroom_n1"])
 

@@ -89,7 +89,10 @@ class Resilience:
         return [failure.name for failure in self.failures if failure.kind == NODE]
 
     def downtimes_s(self, failure: FailureKey, *, include_preexisting: bool = True) -> dict[OutageSubject, float]:
-        """Return the downtime of each subject that goes down in *failure*; inf if it never recovers."""
+        """Return the downtime of each subject that goes down in *failure*; inf if it never recovers.
+
+        With *include_preexisting*, outages that the failure did not cause count too.
+        """
         outages = self.outages(failure)
         down = {
             subject: down_s

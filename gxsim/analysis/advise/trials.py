@@ -91,7 +91,10 @@ Trial = Recommendation | NoAdvice
 def build_recommendation(
     goal: str, merit: tuple[float, ...], patches: Sequence[Patch] = (), **cells: Any
 ) -> Recommendation:
-    """Build a Recommendation from the given *cells*, leaving the other columns empty."""
+    """Build a Recommendation from the *cells* of its row in ``gains``, with defaults for the other columns.
+
+    *merit* is its sort key among the recommendations for the same *goal*; higher ranks first.
+    """
     empty = {column.name: "" if column.type is str else None for column in GAINS.columns}
     return Recommendation({**empty, "goal": goal, "also_helps": (), "saved_per_month": 0.0, **cells}, merit, patches)
 
