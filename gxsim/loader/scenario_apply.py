@@ -82,7 +82,10 @@ def _applied_files(faults: Sequence[Fault]) -> Iterator[str]:
 
 
 def _without_known_namespaces(objects: Cluster, documents: Sequence[Document], before: Sequence[Cluster]) -> Cluster:
-    """Drop the namespaces that exist *before* and that *documents* use but do not define, so their labels stay."""
+    """Return *objects* without the namespaces that already exist in a cluster in *before*, so that their labels stay.
+
+    Namespaces that *documents* define with a Namespace object are kept.
+    """
     described = {key[3] for key in map(identity_of, documents) if key and key[1] == "Namespace"}
     kept = {name for cluster in before for name in cluster.namespaces} - described
     return replace(

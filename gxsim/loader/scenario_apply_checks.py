@@ -166,6 +166,7 @@ def _custom_labels(labels: Mapping[str, str]) -> dict[str, str]:
 
 
 def _selects_namespaces(cluster: Cluster) -> bool:
+    """Return True if any pod affinity or anti-affinity term has a non-empty ``namespaceSelector``."""
     templates = cluster.templates
     affinities = (affinity for t in templates for affinity in (t.pod_affinity, t.pod_anti_affinity))
     terms = (term for affinity in affinities for term in (*affinity.required, *affinity.preferred))
@@ -185,6 +186,7 @@ def is_no_op(manifest: Object, present: Object | None) -> bool:
 
 
 def _adds_nothing(manifest: Object, present: Object) -> bool:
+    """Return True if *manifest* only repeats fields of *present*, or if applying it leaves *present* unchanged."""
     manifest = as_manifest(convert_to_current_version(manifest))
     present = convert_to_current_version(present)
     if _is_subset(manifest, present):

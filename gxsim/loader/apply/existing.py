@@ -57,7 +57,7 @@ def find_retained(documents: Sequence[Document], notes: list[Note]) -> list[Docu
 
 
 def _manifests_among(documents: Sequence[Document]) -> dict[Identity, Document]:
-    """Index the documents that are neither live objects nor part of a snapshot file by identity."""
+    """Index the manifests by identity, leaving out live objects and everything in a snapshot file."""
     objects = [document for document in documents if document.identity]
     snapshots = snapshot_files(objects) & {document.file for document in objects if document.is_live}
     manifests = (document for document in objects if not document.is_live and document.file not in snapshots)

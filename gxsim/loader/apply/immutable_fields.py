@@ -53,7 +53,10 @@ class RejectedUpdate(NamedTuple):
 
 
 def find_rejected_updates(before: Sequence[Document], after: Sequence[Document]) -> dict[Key, RejectedUpdate]:
-    """Return the rejected updates from *before* to *after*, except for objects that a tool recreates."""
+    """Return the updates from *before* to *after* that the API server would reject, by object key.
+
+    Objects that a deployment tool deletes and recreates are left out.
+    """
     return {
         key: update
         for key, update in _iter_rejected_updates(before, after)
@@ -103,7 +106,7 @@ def find_left_out_objects(
 
 
 def demote_rejection_notes(notes: Iterable[Note], rejected: Mapping[Key, RejectedUpdate]) -> Iterator[Note]:
-    """Yield *notes* with ``first`` cleared on those about *rejected* objects, which the verdict already leads with."""
+    """Yield *notes*, with those about *rejected* objects no longer shown first. The verdict already reports them."""
     subjects = {describe_document(update.document) for update in rejected.values()}
     return (replace(note, first=False) if note.subject in subjects else note for note in notes)
 

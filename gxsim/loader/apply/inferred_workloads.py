@@ -72,7 +72,10 @@ def infer_live_workloads(cluster: Cluster, without_replicas: Collection[Key]) ->
 
 
 def _with_live(workload: Workload, pods: Sequence[Pod]) -> Workload:
-    """Return *workload* with ``live`` inferred from *pods*, or unchanged if they already match it."""
+    """Return *workload* with ``live``, its version in the cluster, inferred from its running *pods*.
+
+    It is returned unchanged if the pods already match its template and replica count.
+    """
     same_template = any(workload.template.matches_running_pod(pod.template) for pod in pods)
     replicas = workload.replicas if workload.kind == "DaemonSet" else len(pods)
     if same_template and replicas == workload.replicas:

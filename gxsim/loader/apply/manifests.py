@@ -237,7 +237,10 @@ def _build_uncached(documents: list[Document], overlays: list[Document], flaws: 
 
 
 def _from_manifests(applied: Applied, replaced: Applied) -> Applied:
-    """Return the entries of *applied* that a manifest adds or changes. All others are live objects."""
+    """Return the entries of *applied* that a manifest adds or changes. All others are live objects.
+
+    *replaced* has the live objects that manifests supersede.
+    """
     return {key: entry for key, entry in applied.items() if not entry[0].is_live or (replaced and key in replaced)}
 
 
@@ -277,7 +280,10 @@ def _snapshot_headers(objects: Applied) -> list[SnapshotHeader]:
 
 
 def _applied_kinds(applied: Applied, written: Applied, replaced: Applied) -> frozenset[str]:
-    """Return the kinds that manifests add to a snapshot or change in it. The set is empty without a snapshot."""
+    """Return the kinds that manifests add to a snapshot or change in it. The set is empty without a snapshot.
+
+    *applied* has all objects, *written* those from manifests, and *replaced* the live objects that they supersede.
+    """
     if not any(is_live(obj) for _, obj in applied.values()):
         return frozenset()
     return frozenset(key[1] for key, (_, obj) in written.items() if key in replaced or not _was_in_cluster(obj))
@@ -387,6 +393,7 @@ def _apply_manifest_uncached(
 
 
 def _add_assumption(document: Document, reason: str, flaws: ProblemCollector, code: NoteCode | None = None) -> None:
+    """Add a note to *flaws* that *reason* was assumed about *document*. Do nothing if *reason* is empty."""
     if reason:
         flaws.notes.append(
             Note(
@@ -426,7 +433,10 @@ def _can_create(
 def _reject_over_quota(
     written: Applied, replaced: Applied, stored: dict[Identity, Object], flaws: ProblemCollector
 ) -> None:
-    """Remove the new objects that exceed a ResourceQuota from *stored*, and record the rejections."""
+    """Remove the new objects that exceed a ResourceQuota from *stored*, and record the rejections in *flaws*.
+
+    *written* has the objects from manifests. Those in *replaced* update a live object, so they are not new.
+    """
     if not any(key[1] == "ResourceQuota" for key in stored):
         return
     created = written.keys() - existing_objects() - replaced.keys()
@@ -584,6 +594,7 @@ def _generated_names(prefix: str) -> Iterator[str]:
 
 
 def _note_duplicate(before: Document, later: Document, flaws: ProblemCollector) -> None:
+    """Add a note to *flaws* that an object is defined twice with different content, and that *later* is used."""
     resolution = (
         f"using the one in {later.file}" if later.file != before.file else f"using the last one, at {later.source}"
     )
@@ -639,6 +650,7 @@ def _cache_key(obj: Object) -> bytes | int:
 def _admit_uncached(
     document: Document, obj: Object, context: AdmissionContext, flaws: ProblemCollector
 ) -> Object | None:
+    """Validate and admit *obj* as ``_admit`` describes, recording any rejection in *flaws*."""
     if not is_from_server(obj):
         written, undecoded = _drop_unknown_fields(document, obj, flaws)
         obj, problems = (written, undecoded) if undecoded else _default_and_validate(written, context)

@@ -134,6 +134,7 @@ class EnforcingNamespace:
 
     @property
     def minor(self) -> int:
+        """The minor Kubernetes version of the cluster, such as 33."""
         return self.release.release.minor
 
     def security(self) -> NamespaceSecurity:
@@ -159,6 +160,10 @@ class EnforcingNamespace:
         return _top_level_owner(workload, self.objects.workloads[self.name]) is workload
 
     def _workload_security(self, workload: Workload, repairs: frozenset[WebhookMutation] | None) -> WorkloadSecurity:
+        """Collect the workload's pod labels and the source line of each field that violates the enforced level.
+
+        *repairs* are the violations that a mutating webhook was seen to fix, or None if that is unknown.
+        """
         document, path = self.objects.documents.get(workload.full_key), template_path(workload.kind)
         violations = self.standard.violations(new_pod(workload.template), self.minor)
         fixes = [violation.fixes[0] for violation in violations]

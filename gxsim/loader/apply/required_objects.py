@@ -42,8 +42,9 @@ User = TypeVar("User", Workload, Pod)
 
 
 def find_complete_lists(objects: Iterable[tuple[Document, Object]]) -> frozenset[tuple[str, str]]:
-    """Return the (kind, namespace) pairs that *objects* list completely.
+    """Return the (kind, namespace) pairs for which the input has every object, so that an absent one does not exist.
 
+    The sign is an exported object that every namespace has or, for Secrets, most of those that running pods need.
     ``gxsim snapshot`` keeps only some ConfigMaps.
     """
     lists = set[tuple[str, str]]()
@@ -160,9 +161,9 @@ def _mark_missing(template: PodTemplate, required: RequiredObject) -> PodTemplat
 
 
 def _note(required: RequiredObject, source: str, *, missing: bool, first: bool) -> Note:
-    """Build the note that *required* is *missing* or assumed to exist.
+    """Build the note that the object *required* is known to be *missing*, or else assumed to exist.
 
-    Missing objects and *first* notes lead the answer.
+    The note is shown first if the object is missing or *first* is set.
     """
     effect = "are rejected" if required.kind == ACCOUNT else "cannot start"
     if missing:

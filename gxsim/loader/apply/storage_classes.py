@@ -166,7 +166,10 @@ def _likely_default_class(cluster: Cluster, names: Collection[str]) -> str:
 
 
 def _needed_classes(cluster: Cluster, default: str) -> dict[str, bool]:
-    """Map each class that PVC templates or unbound PVCs need to True if a manifest creates new volumes of it."""
+    """Map each StorageClass that PVC templates or unbound PVCs need to whether a manifest creates new volumes of it.
+
+    *default* is the class of PVCs that name none.
+    """
     classes: dict[str, bool] = {}
     for workload in cluster.workloads:
         for template in (*workload.claim_templates, *workload.template.ephemeral_volumes):

@@ -97,7 +97,10 @@ def _quota_note(database: HostGrowth, default_bytes: int) -> Note:
 def _notes_on_rule(
     rule: VersionRule, values: Mapping[str, Any], cluster_release: ClusterRelease, context: RuleContext
 ) -> Iterator[Note]:
-    """Yield a note wherever *rule* affects the input: on the *values* it set, or that it is not simulated."""
+    """Yield a note for each part of the input that the version-specific behaviour *rule* affects.
+
+    The note lists the Model *values* assumed from the rule or, if the rule has none, says that it is not simulated.
+    """
     reason = f"{rule.effect}; {cluster_release.reason}"
     for subject, source, about in rule.concerns(context) if rule.concerns else ():
         if not rule.values:

@@ -168,6 +168,7 @@ def _label_caveat(cluster: Cluster, nodes: Sequence[str]) -> str:
 
 
 def _external_reason(cluster: Cluster) -> str:
+    """Explain why the control plane is assumed to run outside the cluster's nodes."""
     if cluster.api_servers:
         addresses = listed(cluster.api_servers, 3)
         return f"assumed external and always up, because no node has an API server address ({addresses})"

@@ -149,6 +149,7 @@ class _SchedulerConfigParser:
         return {plugin.name: plugin.weight or 1 for plugin in given.enabled}, {plugin.name for plugin in given.disabled}
 
     def _check_name(self, path: Steps, name: str) -> None:
+        """Raise ScenarioError unless *name* is a known scheduler plugin."""
         if name not in self._known:
             raise self._document.error((*path, "name"), f"unknown plugin {name!r}; {suggest_name(name, self._known)}")
 
@@ -211,6 +212,7 @@ class _SchedulerConfigParser:
     # ---- unmodelled settings -----------------------------------------------------------------------------------
 
     def _list_percentage(self, path: Steps, percentage: int) -> None:
+        """Record ``percentageOfNodesToScore`` as not simulated, unless it is 0 or 100."""
         if percentage not in (0, 100):
             self._list_unmodelled((*path, "percentageOfNodesToScore"), "every node is scored")
 
@@ -221,6 +223,7 @@ class _SchedulerConfigParser:
                 self._list_unmodelled((*path, field.encode_name), reason.format(field.encode_name))
 
     def _list_unmodelled(self, path: Steps, reason: str) -> None:
+        """Record that the setting at *path* is not simulated."""
         name = ".".join(str(step) for step in path)
         self._unmodelled.append(
             Unmodelled(kind="KubeSchedulerConfiguration", name=name, source=self._document.at(path), reason=reason)

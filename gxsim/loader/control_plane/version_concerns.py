@@ -49,27 +49,30 @@ ConcernFinder = Callable[[RuleContext], list[Concern]]
 
 
 def answers_about(about: str) -> ConcernFinder:
-    """Return a finder that reports the rule for any input, in answers on the topic *about*."""
+    """Return a function for ``VersionRule.concerns`` that applies to any input.
+
+    The rule's note is then shown only in output on the topic *about*.
+    """
     return lambda context: [Concern(about=about)]
 
 
 def shortages(context: RuleContext) -> list[Concern]:
-    """Report the rule in every answer if a fault consumes memory or disk, otherwise only under node pressure."""
+    """Return a Concern for all output if a fault consumes memory or disk, else for output on node pressure only."""
     return [Concern(about="" if context.faults(*SHORTAGES) else ABOUT_PRESSURE)]
 
 
 def kubelet_restarts(context: RuleContext) -> list[Concern]:
-    """Report the rule if a fault affects a kubelet."""
+    """Return one Concern if a fault affects a kubelet, otherwise []."""
     return [Concern()] if context.faults("kubelet") else []
 
 
 def reboots(context: RuleContext) -> list[Concern]:
-    """Report the rule if a fault reboots a node."""
+    """Return one Concern if a fault reboots a node, otherwise []."""
     return [Concern()] if context.faults(*REBOOTS) else []
 
 
 def local_schedules(context: RuleContext) -> list[Concern]:
-    """Report the rule if an active CronJob without a time zone runs only at certain hours or on certain days."""
+    """Return one Concern if an active CronJob without a time zone runs only at certain hours or on certain days."""
     for cron in (workload.cron for workload in context.cluster.workloads):
         if cron is None or cron.time_zone or cron.suspend or cron.schedule.startswith((EVERY, "@hourly")):
             continue
@@ -79,12 +82,12 @@ def local_schedules(context: RuleContext) -> list[Concern]:
 
 
 def storage_capacities(context: RuleContext) -> list[Concern]:
-    """Report the rule if the cluster has CSIStorageCapacity objects."""
+    """Return one Concern if the cluster has CSIStorageCapacity objects, otherwise []."""
     return [Concern()] if context.cluster.csi_storage_capacities else []
 
 
 def parallel_rollouts(context: RuleContext) -> list[Concern]:
-    """Report each StatefulSet with ``podManagementPolicy: Parallel`` that a manifest or fault may roll out."""
+    """Return a Concern per StatefulSet with ``podManagementPolicy: Parallel`` that a manifest or fault may roll out."""
     return [
         Concern(f"StatefulSet {workload.key}", workload.source)
         for workload in context.cluster.workloads
@@ -95,7 +98,7 @@ def parallel_rollouts(context: RuleContext) -> list[Concern]:
 
 
 def wide_outages(context: RuleContext) -> list[Concern]:
-    """Report the rule if a fault partitions the network or may stop the control plane, a zone or a region."""
+    """Return one Concern if a fault partitions the network or may stop the control plane, a zone or a region."""
     control_plane_nodes = {node.name for node in context.cluster.nodes if has_control_plane_label(node)}
     targets = [fault.selector.nodes for fault in context.faults(*NODE_STOPS)]
     stops_control_plane = any(control_plane_nodes.intersection(nodes or control_plane_nodes) for nodes in targets)
@@ -103,7 +106,7 @@ def wide_outages(context: RuleContext) -> list[Concern]:
 
 
 def resizing_pods(context: RuleContext) -> list[Concern]:
-    """Report each pod of the snapshot with an unfinished in-place resize."""
+    """Return a Concern for each pod of the snapshot with an unfinished in-place resize."""
     pods = (document for document in context.documents if document.kind == "Pod")
     return [Concern(describe_document(pod), pod.source) for pod in pods if _is_resizing(pod.value)]
 
@@ -116,7 +119,10 @@ def _is_resizing(obj: Any) -> bool:
 
 
 def features_of_newer_nodes(context: RuleContext) -> list[Concern]:
-    """Report the workloads with ``restartPolicyRules`` if node versions differ. Older nodes may lack the feature."""
+    """Return a Concern for each workload with ``restartPolicyRules`` if node versions differ.
+
+    Older nodes may lack the feature.
+    """
     if len({release.minor for _, release in node_releases(context.cluster.nodes)}) < 2:
         return []
     return [

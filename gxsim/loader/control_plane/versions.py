@@ -54,6 +54,7 @@ class VersionRule:
 def _eviction_thresholds(
     memory_mebibytes: int, nodefs: float, imagefs: float, inodes: float, reclaim: float
 ) -> dict[str, Any]:
+    """Return the kubelet's eviction thresholds and minimum reclaim, keyed by their Model field paths."""
     return {
         "kubelet.memoryAvailable": memory_mebibytes * MEBIBYTE,
         "kubelet.nodefsAvailable": nodefs,

@@ -28,7 +28,11 @@ def use_bundle(files: FileBundle, *, has_disk: bool) -> Iterator[None]:
 
 
 def read_bundled(purpose: str, path: Path, read: Callable[[], T]) -> T:
-    """Call *read* for *path*, or replay its recorded result within ``use_bundle``. Raises ScenarioError."""
+    """Return the result of *read*, which loads *path*. Raises ScenarioError.
+
+    Within ``use_bundle``, the result or error is recorded under *purpose* and *path*, and worker processes that cannot
+    read files get that record instead.
+    """
     if (context := _BUNDLE.get()) is None:
         return read()
     (files, has_disk), key = context, (purpose, path.as_posix())

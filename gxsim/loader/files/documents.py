@@ -387,7 +387,10 @@ def _substitute_variable(variable: re.Match[bytes], variables: Mapping[str, str]
 def _parse_or_skip(
     text: InputText, variables: Mapping[str, str], notes: list[Note], pages: PaginationTracker
 ) -> Iterable[Document]:
-    """Parse *text*. Custom resources in a support bundle are optional, and its redactor can break their syntax."""
+    """Parse *text*, but skip it with a note if it is an invalid file of custom resources in a support bundle.
+
+    Those files are optional, and the bundle's redactor can break their syntax.
+    """
     documents = _parse(text, variables, notes, pages)
     if text.named or not _BUNDLED_CUSTOM_RESOURCES.search(Path(text.name).absolute().as_posix()):
         return documents
@@ -401,7 +404,10 @@ def _parse_or_skip(
 def _parse(
     text: InputText, variables: Mapping[str, str], notes: list[Note], pages: PaginationTracker
 ) -> Iterator[Document]:
-    """Substitute *variables* in *text* and parse it as JSON or YAML. Lists are reported to *pages*."""
+    """Substitute *variables* in *text* and parse it as JSON or YAML.
+
+    Each list is recorded in *pages*, so that a missing last page can be detected.
+    """
     data = text.data
     if variables:
         data = VARIABLE.sub(lambda match: _substitute_variable(match, variables), data)
@@ -513,9 +519,9 @@ def _is_gxsim_document(value: Any) -> bool:
 
 
 def _duplicate_key_notes(name: str, value: Any, repeated: Sequence[tuple[int, str]], problem: str = "") -> list[Note]:
-    """Return a note per (line, key) in *repeated*.
+    """Return a note for each duplicate (line, key) in *repeated*, found in the document *value* of the file *name*.
 
-    In gxsim's own documents, raise with the prefix *problem* instead.
+    In gxsim's own documents, raise ScenarioError instead, with a message that starts with *problem*.
     """
     if repeated and _is_gxsim_document(value):
         line, key = repeated[0]
@@ -730,6 +736,7 @@ def _skip_separator(data: bytes, offset: int) -> int:
 
 
 def _to_json_error(error: msgspec.DecodeError, data: bytes, begin: int) -> _JsonError:
+    """Convert a msgspec *error* to one with a line number. *begin* is the offset in *data* where decoding began."""
     if "truncated" in str(error):
         return _JsonError(_ENDS_EARLY, data.count(b"\n") + 1, True)
     position = _AT_BYTE.search(str(error))

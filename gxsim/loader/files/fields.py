@@ -178,6 +178,7 @@ def _read_union(hints: list[Any], value: Any, field: dataclasses.Field, document
 
 
 def _read_tuple(hints: tuple[Any, ...], value: Any, field: dataclasses.Field, document: Document, path: Path) -> Any:
+    """Decode a list as a tuple whose type arguments are *hints*, of fixed length or ending in ``...``."""
     if not isinstance(value, list):
         is_range = hints == (float, float) and isinstance(value, str | int | float)
         hint = f"; give both ends of the range, as in [{value}, {value}]" if is_range else ""
@@ -227,6 +228,7 @@ def _require_type(hint: type, value: Any) -> Any:
 
 
 def _check_bounds(value: Any, field: dataclasses.Field, document: Document, path: Path) -> None:
+    """Raise ScenarioError if *value* is outside the choices or numeric bounds that *field* declares."""
     declared = field.metadata
     choices = declared.get("choices")
     if choices and value not in choices:

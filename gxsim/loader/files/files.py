@@ -164,6 +164,7 @@ def nearest_file(path: Path) -> str:
 
 
 def _standard_input() -> bytes:
+    """Read all of standard input. Within ``shared_load_cache``, later calls return the same bytes."""
     if sys.stdin is None:
         raise ScenarioError(STDIN, "standard input is closed")
     cached, stream = cache_for("standard input"), getattr(sys.stdin, "buffer", None)
@@ -239,7 +240,10 @@ def _is_in_unused_kustomization(path: Path, folder: Path, substitute: FolderOver
 
 
 def _link_to_file(text: InputText, file: Path, content: bytes) -> InputText:
-    """Set ``stored`` on a large *text* that is the unchanged *content* of a regular file. Pipes cannot be reread."""
+    """Record in a large *text* which *file* holds it, so that it can be reread instead of kept in memory.
+
+    This applies only if the text is the unchanged *content* of a regular file. Pipes cannot be reread.
+    """
     if text.data is not content or len(content) < LARGE_BYTES or not file.is_file():
         return text
     return replace(text, stored=_stat(file.absolute()))
@@ -268,9 +272,9 @@ def _why_not_followed(parts: tuple[str, ...], *, is_folder: bool) -> str:
 
 
 def _why_skipped(parts: tuple[str, ...], read_head: Callable[[], bytes]) -> str:
-    """Return the reason for skipping a file, or "" unless its name or first bytes look like input.
+    """Explain why a file that looks like input is skipped, or return "" if it does not look like input.
 
-    kubectl skips such files silently.
+    *parts* are the components of its path, and *read_head* returns its first bytes. kubectl skips such files silently.
     """
     name = parts[-1].lower()
     if _is_hidden(parts):

@@ -29,7 +29,8 @@ class ProblemCollector:
     ) -> None:
         """Note that the object is left out because of the field at *path*.
 
-        Raise if it is *needed* for a right answer.
+        Raise ScenarioError instead in strict mode, or if the object is *needed* for a right answer. *rejection* is the
+        message of the API server, if it would reject the object.
         """
         subject, reason = describe_document(document), abbreviate_long_numbers(reason)
         where = f"{document.at(path)}: {subject}" if isinstance(document.value, dict) else document.source

@@ -135,7 +135,7 @@ def check_horizon(horizon_s: float, where: str | Argument) -> None:
 
 
 def check_forecast(days: int, draws: int) -> None:
-    """Raise ScenarioError if *days* times *draws* is too large for a forecast."""
+    """Raise ScenarioError if a forecast of *days* days with *draws* random samples is too large."""
     drawn = max(days, 365) * draws  # the cost of a failure is sampled as often for a short horizon
     if drawn > MAX_SAMPLED_DAYS:
         problem = f"{draws:,} samples of {max(days, 365):,} days make {drawn:,} days per disk"
@@ -162,7 +162,10 @@ def check_jobs(cluster: Cluster, horizon_s: float) -> None:
 
 
 def check_requests(model: Model, horizon_s: float) -> None:
-    """Raise ScenarioError if *model* has too many requests or station changes within *horizon_s*."""
+    """Raise ScenarioError if *model* sends too many requests, or repeats a change too often, within *horizon_s*.
+
+    The changes are those under ``stations`` in the Model.
+    """
     for index, station in enumerate(model.stations):
         for number, change in enumerate(station.changes):
             starts = max(0.0, horizon_s - change.at_s) / change.every_s if change.every_s else 0.0

@@ -20,7 +20,11 @@ _EXPORT_MARKERS = (b"\nitems:", b"\n  uid:", b"\n  resourceVersion:")
 
 
 def parse_manifests_cached(text: bytes) -> list[YamlDocument]:
-    """Parse *text* like ``yaml_documents``, with caching. Return [] if there is no cache or it must be parsed whole."""
+    """Parse *text* like ``yaml_documents``, one document at a time, reusing the results for identical documents.
+
+    Return [] if there is no cache or the documents cannot be parsed separately. The caller must then parse the whole
+    text.
+    """
     cached = cache_for("yaml")
     if cached is None or any(mark in text for mark in _EXPORT_MARKERS):
         return []
@@ -40,7 +44,10 @@ def parse_manifests_cached(text: bytes) -> list[YamlDocument]:
 
 
 def _parse_part(part: bytes) -> list[YamlDocument] | None:
-    """Parse one part of a stream. Return None unless it is a plain manifest: errors and aliases need the whole file."""
+    """Parse the text of one document of a YAML stream, or return None if the whole file must be parsed instead.
+
+    That is so for errors, aliases, duplicate keys, Lists and live objects.
+    """
     try:
         documents = yaml_documents(part, has_aliases=False)
     except YamlError:

@@ -106,6 +106,10 @@ def can_split_by_lines(text: bytes) -> bool:
 
 
 def _documents(loader_class: Any, text: bytes, *, has_aliases: bool) -> Iterator[YamlDocument]:
+    """Yield the non-empty documents of *text*, parsed with the PyYAML *loader_class*.
+
+    Objects concatenated without ``---`` are split. Any alias raises YamlError unless *has_aliases* is set.
+    """
     loader = loader_class(text)
     expanded = Counter[str]()
     lines = text.splitlines(keepends=True) if loader_class is _KubernetesLoader and can_split_by_lines(text) else []
@@ -222,6 +226,7 @@ class _ValueBuilder:
         self.has_aliases = False
 
     def value(self, node: yaml.Node) -> Any:
+        """Convert a YAML *node* to plain Python values. Sets ``has_aliases`` if a list or mapping occurs twice."""
         tag = node.tag
         if tag == _PLAIN:
             return _resolve_scalar(node.value)
@@ -240,6 +245,7 @@ class _ValueBuilder:
         return result
 
     def _mapping(self, node: yaml.Node) -> dict[str, Any]:
+        """Convert a mapping *node* to a dict, applying ``<<`` merges and recording duplicate keys."""
         result: dict[str, Any] = {}
         merged: list[yaml.Node] = []
         for key_node, value_node in node.value:

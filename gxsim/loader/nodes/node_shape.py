@@ -92,6 +92,7 @@ def _machine_type(shape: str, fields: Mapping[str, str]) -> MachineType | None:
 
 
 def _machine_type_fields(machine: MachineType | None) -> dict[str, str]:
+    """Return the node shape fields that *machine* supplies, such as ``cpu`` and ``pods``, omitting unknown ones."""
     if machine is None:
         return {}
     fields = {
@@ -111,6 +112,7 @@ def split_shape(shape: str) -> list[tuple[str, str]]:
 
 
 def _with_named_type(shape: str) -> str:
+    """Prefix *shape* with ``type=`` if it starts with a bare machine type, as in ``m5.large,count=3``."""
     first = shape.partition(",")[0].strip()
     return f"{TYPE}={shape}" if re.fullmatch(r"[A-Za-z][\w./-]*", first) and first not in REQUIRED else shape
 

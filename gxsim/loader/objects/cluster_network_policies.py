@@ -193,6 +193,7 @@ def _rules(rules: Sequence[_AnyRule], side: str, peers: str) -> tuple[PolicyRule
 
 
 def _peers(peers: Sequence[_PolicySubject], path: Path) -> Peers:
+    """Convert a rule's *peers* to pod selections, node selectors, CIDRs and domain names. Raises InvalidFieldError."""
     if not peers:
         raise InvalidFieldError(path, "expected at least one peer; use {namespaces: {}} to match every pod")
     pods, blocks, nodes, names = [], list[IPBlock](), [], list[str]()

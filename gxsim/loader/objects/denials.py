@@ -41,6 +41,7 @@ def parse_denial(message: str) -> Denial:
 
 
 def _parse_rule(text: str) -> Denial:
+    """Build a Denial from an API error, identifying the webhook, quota, LimitRange or Pod Security check behind it."""
     if unanswered := UNANSWERED.search(text):
         return Denial(problem=text, rule=WEBHOOK, rule_name=unanswered["webhook"])
     forbidden = FORBIDDEN.match(text)

@@ -67,6 +67,10 @@ def with_routed_ports(cluster: Cluster, documents: Iterable[Document]) -> Cluste
 
 
 def _ingress_backends(ingress: Object, classes: Mapping[str, Object]) -> Iterator[RouteBackend]:
+    """Yield the Service backends of the rules of *ingress* or, if there are none, its default backend.
+
+    *classes* are the IngressClass objects by name.
+    """
     namespace = object_namespace(ingress)
     defaults = [
         name for name, obj in classes.items() if "true" in _values_at(obj, "metadata", "annotations", DEFAULT_CLASS)
@@ -102,6 +106,7 @@ def _http_route_backends(route: Object) -> Iterator[RouteBackend]:
 
 
 def _port(values: Iterable[Any]) -> int | str:
+    """Return the first port number or name among *values*, or 0 if there is none."""
     return next((value for value in values if value and isinstance(value, int | str)), 0)
 
 

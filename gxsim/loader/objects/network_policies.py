@@ -74,6 +74,7 @@ def notes_on_missing_namespaces(cluster: Cluster, documents: Iterable[Document])
 
 
 def _parser_for(obj: Object) -> Callable[[Object, str], NetworkPolicy] | None:
+    """Return the function that converts a policy of the kind of *obj*, or None if the kind is unsupported."""
     group = str(obj.get("apiVersion")).rpartition("/")[0]
     if group == GROUP and obj["kind"] in CLUSTER_KINDS:
         from gxsim.loader.objects.cluster_network_policies import (
@@ -106,6 +107,7 @@ def _rules(spec: Object, side: str, namespace: str) -> tuple[PolicyRule, ...]:
 
 
 def _rule(rule: Object, path: str, field: str, namespace: str) -> PolicyRule:
+    """Convert the ingress or egress *rule* at *path*. *field* names its list of peers: ``from`` or ``to``."""
     peers = rule.get(field) or ()
     blocks = [peer["ipBlock"] for peer in peers if peer.get("ipBlock")]
     selected = Peers(

@@ -88,6 +88,7 @@ def _service_reasons(spec: Object, annotations: Object) -> Iterator[tuple[str, s
 
 
 def _stateful_set_reasons(spec: Object) -> Iterator[str]:
+    """Yield a description of what is not simulated in a StatefulSet's *spec*: PVC templates with a data source."""
     if any(_has_pending_data_source(claim.get("spec") or {}) for claim in spec.get("volumeClaimTemplates") or ()):
         yield NO_SOURCE
 
@@ -98,6 +99,7 @@ def _has_pending_data_source(claim: Object) -> bool:
 
 
 def _job_reasons(spec: Object) -> Iterator[str]:
+    """Yield a description of each field in a Job's *spec* that is not simulated."""
     if spec.get("managedBy") not in (None, JOB_CONTROLLER):
         yield "its managedBy"
     rules = (spec.get("podFailurePolicy") or {}).get("rules") or ()

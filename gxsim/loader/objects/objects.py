@@ -527,7 +527,10 @@ def assemble_cluster(
 
 
 def _convert(obj: Object, source: str, cached: dict[Hashable, Any] | None) -> tuple[float, Any]:
-    """Return the newest timestamp of *obj* and its converted form, or None. *cached* holds earlier results by id."""
+    """Return the newest timestamp of *obj* in Unix seconds, and its typed form, which is None for an unsupported kind.
+
+    *cached* holds earlier results by ``id(obj)``, and receives this one.
+    """
     if cached and id(obj) in cached:
         newest_s, typed, _ = cached[id(obj)]
         return newest_s, typed if getattr(typed, "source", source) == source else replace(typed, source=source)

@@ -126,6 +126,7 @@ def _webhook(config: FailClosedConfiguration, hook: kubernetes.Webhook) -> Webho
 
 
 def _unmodelled(config: FailClosedConfiguration) -> Iterator[Unmodelled]:
+    """Yield what is not simulated about the webhooks: their decisions, and some requests that their outage blocks."""
     yield config.unmodelled(DECISIONS)
     requests = [
         name for name, asked in UNSIMULATED_REQUESTS.items() if any(_is_called(hook, asked) for hook in config.closed)

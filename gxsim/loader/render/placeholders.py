@@ -100,7 +100,10 @@ def _values_required_by(action: TemplateAction) -> list[str]:
 
 
 def _secrets_in(template: str, line: int, path: str) -> list[str]:
-    """Return *path*, or else the values used on *line* of *template*, if that line concerns a secret."""
+    """Return the Helm value paths that *line* of *template* needs if it concerns a secret, otherwise [].
+
+    These are *path* if it is not empty, and otherwise all ``.Values`` references on that line.
+    """
     text = "".join(template.split("\n")[line - 1 : line])
     if not _SECRET.search(text) and not re.search(r"^kind: *Secret\b", template, re.MULTILINE):
         return []

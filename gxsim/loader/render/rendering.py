@@ -585,6 +585,7 @@ def _has_per_release_name(rendered: RenderedObject) -> bool:
 
 
 def _mark_renamed(value: dict[str, Any]) -> dict[str, Any]:
+    """Return the object *value* with an annotation that says that its name changes with every release."""
     metadata = value.get("metadata")
     if not isinstance(metadata, dict) or not isinstance(annotations := metadata.get("annotations") or {}, dict):
         return value

@@ -59,7 +59,10 @@ def parse_actions(template: str) -> Iterator[TemplateAction]:
 
 
 def _chains(pipeline: str, bindings: Mapping[str, str | None]) -> Iterator[str | None]:
-    """Yield each operand as a field chain from the root, or None if unknown. *bindings* resolves dot and variables."""
+    """Yield the path of each field that a Go template *pipeline* reads, or None if it is unknown.
+
+    A path looks like ``.Values.auth.key``. *bindings* maps ``.`` and each variable to the path that it stands for.
+    """
     while _GROUPED.search(pipeline):
         pipeline = _GROUPED.sub(r"\1", pipeline)
     for operand in _OPERAND.finditer(pipeline):

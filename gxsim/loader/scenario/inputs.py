@@ -277,5 +277,6 @@ def _is_within(file: str, path: Input) -> bool:
 
 
 def _rank(file: str) -> tuple[int, int, str]:
+    """Return a sort key that puts shallower files first, then those with shorter names."""
     path = PurePath(file)
     return len(path.parts), len(path.name), path.name

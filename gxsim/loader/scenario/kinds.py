@@ -39,6 +39,10 @@ def resolve_times_of_day(scenario: Document) -> Document:
 
 
 def _with_offset(fault: Any, index: int, scenario: Document) -> Any:
+    """Return *fault* with a time-of-day ``at`` converted to seconds from the start.
+
+    *index* is its position, for errors.
+    """
     at = fault.get("at") if isinstance(fault, dict) else None
     if not isinstance(at, str) or not _AM_PM_TIME.fullmatch(at.strip()):
         return fault
@@ -51,6 +55,7 @@ def _with_offset(fault: Any, index: int, scenario: Document) -> Any:
 
 
 def _clock_s(text: object, scenario: Document, path: tuple[str | int, ...]) -> int:
+    """Parse a time of day into seconds since midnight. Raises ScenarioError at *path*."""
     try:
         return parse_time_of_day_s(str(text))
     except ValueError as error:
@@ -82,7 +87,10 @@ def find_scenario(path: str | Path) -> Path:
 
 
 def bundled_files() -> dict[str, Path]:
-    """Map each bundled name to its file: the cluster, its scenarios, and the unlisted days before incidents."""
+    """Map each bundled name to its file: the example cluster, its scenarios, and its state before each incident.
+
+    The last group is not in ``scenario_names``.
+    """
     files = {name: bundled_folder() / f"{Path(name).name}.yaml" for name in (CLUSTER, *scenario_names())}
     return files | {BEFORE + file.stem: file for file in sorted((bundled_folder() / BEFORE_FOLDER).glob("[0-9]*.yaml"))}
 

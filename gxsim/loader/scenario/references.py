@@ -105,7 +105,11 @@ def _find_conflicts(list_path: Path, entries: Iterable[tuple[str, Any]]) -> Iter
 
 
 def _find_step_problems(model: Model) -> Iterator[tuple[Path, str]]:
-    """Yield problems for misspelled steps, steps without a station, and populations at a node without their edge."""
+    """Yield the field path and message of each problem with the steps of the Model's request paths.
+
+    These are misspelled step names, steps without a service time under ``stations``, and populations whose ``edge``
+    node does not run the first step.
+    """
     for wrong in _unmatched_steps(model):
         if nearest_name(wrong.name, wrong.known):
             yield wrong.path, wrong.problem
@@ -279,7 +283,11 @@ def _shadowed_notes(part: str, entries: Iterable[tuple[int, str, Any]], document
 def _unmatched(
     patterns: Sequence[str], names: Collection[str], field: tuple[str, str], kind: str
 ) -> Iterator[UnknownReference]:
-    """Yield the *patterns* that match none of *names*. Names that another specific pattern covers are not suggested."""
+    """Yield an UnknownReference for each of the glob *patterns* that matches none of *names*.
+
+    *field* is the Model list and the field of its entries that holds the patterns. Names that another specific pattern
+    covers are not suggested.
+    """
     narrow, every = (
         GlobPatterns(pattern for pattern in patterns if pattern.rpartition("/")[2] != "*"),
         GlobPatterns(patterns),
@@ -292,6 +300,7 @@ def _unmatched(
 
 
 def _unmatched_steps(model: Model) -> Iterator[UnknownReference]:
+    """Yield the entries under ``stations`` whose ``step`` matches no step of any request path."""
     steps = sorted({step for route in model.paths for step in route.steps})
     return _unmatched([station.step for station in model.stations], steps, ("stations", "step"), "path step")
 

@@ -42,6 +42,7 @@ class PatchedDocument(Document):
         return PatchedDocument(value, self, self._places)
 
     def written_at(self, path: Sequence[str | int]) -> tuple[Document, Path]:
+        """Return the original or the patch, whichever defines the field at *path*, and the path there."""
         length = next(length for length in range(len(path), -1, -1) if tuple(path[:length]) in self._places)
         document, there = self._places[tuple(path[:length])]
         return document.written_at((*there, *path[length:]))
@@ -111,6 +112,7 @@ class _Merge:
         self.places[at.result] = (self.original, at.original) if is_old else (self.patch, at.patch)
 
     def _merge_mapping(self, old: Mapping[str, Any], new: Mapping[str, Any], at: _MergePaths) -> dict[str, Any]:
+        """Merge the patch mapping *new* into a copy of *old*. A null or ``$patch: delete`` removes the field."""
         patch_directive(self.patch, new, at.patch)
         result = dict(old)
         for name, value in new.items():

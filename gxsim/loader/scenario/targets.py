@@ -213,7 +213,10 @@ def node_location(node: Node, kind: str) -> str:
 
 
 def _group_owners(named: Iterable[tuple[int, ObjectTarget]]) -> Iterator[ObjectTarget]:
-    """Merge the owner rows that share a target. Pods with their own volumes each have a separate owner row."""
+    """Yield each distinct target in the (owner row index, target) pairs *named*, with ``owners`` set to its rows.
+
+    A workload can have several rows, because pods with their own volumes each have one.
+    """
     rows: dict[ObjectTarget, list[int]] = {}
     for index, target in named:
         rows.setdefault(target, []).append(index)
@@ -221,7 +224,10 @@ def _group_owners(named: Iterable[tuple[int, ObjectTarget]]) -> Iterator[ObjectT
 
 
 def _owner_target(owner: Owner) -> ObjectTarget:
-    """Return the target that names *owner*. A stand-in for an unknown controller takes that controller's name."""
+    """Return the kind, namespace and name by which users refer to *owner*.
+
+    A placeholder for a controller that the input lacks takes that controller's kind and name.
+    """
     reference = owner.workload.owner
     if reference is None or owner.workload.selector is not None or reference.kind == owner.kind:
         kind = owner.kind_in_cluster

@@ -100,6 +100,7 @@ def _note_on_deleted(pods: Sequence[Pod]) -> Note:
 
 
 def _notes_on_rescheduled(cluster: Cluster, pods: Sequence[Pod]) -> Iterator[Note]:
+    """Yield notes on *pods* whose nodes the input lacks: which are left out, and that the others are rescheduled."""
     controllers = {workload.full_key for workload in cluster.workloads}
     for pod in pods:
         if unbind(pod) is None and pod.owner_key not in controllers:

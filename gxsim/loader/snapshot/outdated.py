@@ -131,7 +131,10 @@ def _find_earlier_states(exports: Sequence[_Export]) -> Iterator[_Outdated]:
 
 
 def _order_by_generation(earlier: Iterable[_Outdated]) -> None:
-    """Make each file count as newer than those with *earlier* workload states, even without a newer timestamp."""
+    """Raise ``newest_unix_s`` of each file with later workload states above that of files with *earlier* ones.
+
+    Two files that each have a later state of some workload are not reordered.
+    """
     pairs = {(entry.older.file, entry.newer.file): entry for entry in earlier}
     for (older, newer), entry in pairs.items():
         if (newer, older) not in pairs:
@@ -141,7 +144,11 @@ def _order_by_generation(earlier: Iterable[_Outdated]) -> None:
 def _find_objects_of_earlier_exports(
     exports: Sequence[_Export], earlier: Mapping[int, _Outdated]
 ) -> Iterator[_Outdated]:
-    """Yield the other objects of a file that has *earlier* workloads and pods. Nobody exports pods to edit them."""
+    """Yield the remaining objects that a newer file supersedes, in files that have both pods and outdated workloads.
+
+    *earlier* has those workloads, by document id. Such a file is an old export rather than an edited one, because
+    nobody exports pods to edit them.
+    """
     for export in exports:
         newer = next((entry.newer for entry in earlier.values() if entry.older is export), None)
         if newer is None or export.is_snapshot or not export.pods:
@@ -202,9 +209,10 @@ def _find_deleted(older: _Export, newer: _Export) -> Iterator[Document]:
 def _missing_nodes(
     exports: Sequence[_Export], outdated: Mapping[int, _Outdated], files: Mapping[str, ClusterFile]
 ) -> Iterator[_Outdated]:
-    """Yield the Nodes that a newer file of Nodes lacks, marked ``gone`` if they are empty and it would have had them.
+    """Yield the Nodes that a newer file of Nodes lacks, with ``gone`` set on those that were evidently deleted.
 
-    It would if the Node has all labels common to that file's Nodes, or if the Node's pods are outdated too.
+    A deleted Node has no current pods. It also has outdated pods, or has all labels common to the newer file's Nodes,
+    so that no selector excluded it. *outdated* is keyed by document id.
     """
     vacated, occupied = set[str](), set[str]()
     for export in exports:
@@ -239,7 +247,10 @@ def _selector_terms(obj: Object) -> set[tuple[str, str]]:
 
 
 def _find_surplus_pods(exports: Sequence[_Export], outdated: Collection[int]) -> Iterator[_Outdated]:
-    """Yield the pods from older files of each workload that has more pods than it wants."""
+    """Yield the pods from older files, as deleted, for each workload that has more pods than replicas.
+
+    *outdated* has the ids of the documents that are already superseded and do not count.
+    """
     desired = defaultdict[Key, int](int)
     for _, document in _workloads(exports):
         if id(document) not in outdated:

@@ -72,6 +72,7 @@ class _Metrics(Struct):
 
     @property
     def parts(self) -> list[_Usage]:
+        """The usage of the node, or of each container of the pod."""
         return [self.usage] if self.usage else [container.usage for container in self.containers or ()]
 
     @property
@@ -153,7 +154,7 @@ def _notes_on_missing_resource(workloads: Mapping[str, Amounts]) -> Iterator[Not
 
 
 def _notes_on_hosts(cluster: Cluster, running: Sequence[Pod], measured: MeasuredUsage) -> Iterator[Note]:
-    """Yield a note if usage attributed to hosts may really belong to unmeasured pods."""
+    """Yield a note if node usage that is counted as host overhead may really belong to unmeasured pods."""
     parents = workload_owners(cluster)
     nodes = {pod.node_name for pod in running if owning_workloads(pod, parents)[0] not in measured.workloads}
     hosts = [host for node, host in measured.hosts.items() if node in nodes and (host.cpu_milli or host.memory_bytes)]
@@ -165,6 +166,7 @@ def _notes_on_hosts(cluster: Cluster, running: Sequence[Pod], measured: Measured
 
 
 def _top_workloads(cluster: Cluster) -> set[str]:
+    """Return ``namespace/name`` of each top-level workload and bare pod."""
     parents = workload_owners(cluster)
     tops = {workload.key for workload in cluster.workloads if workload.owner is None}
     return tops | {owning_workloads(pod, parents)[0] for pod in cluster.pods}
@@ -263,6 +265,7 @@ def _estimate_usage(pod: Pod, parents: Mapping[Key, Key | None], means: Mapping[
 
 
 def _entries(amounts: Mapping[str, Amounts], source: str) -> dict[str, Usage]:
+    """Convert (millicores, bytes) *amounts*, keyed by ``namespace/name``, to Usage records with the same keys."""
     entries = {}
     for key, (cpu, memory) in amounts.items():
         namespace, _, name = key.partition("/")

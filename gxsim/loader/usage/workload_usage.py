@@ -158,7 +158,11 @@ def _workloads(names: WorkloadLookup, subject: UsageSubject) -> Mapping[str, lis
 def _reinterpret_as_containers(
     names: WorkloadLookup, subjects: Mapping[UsageSubject, UsageSubject]
 ) -> dict[UsageSubject, UsageSubject]:
-    """Read the two name columns as pod and container, not namespace and pod, if that matches more pods."""
+    """Read the two name columns as pod and container, not namespace and pod, if that matches more pods.
+
+    *subjects* and the result map each subject as written to its interpretation. Pause containers are dropped when the
+    columns are reinterpreted.
+    """
     pairs = [subject for subject in subjects if subject.namespace and not subject.container]
     if (
         sum(
@@ -241,7 +245,10 @@ def _accumulate(usage: SampledUsage, names: WorkloadLookup, series: Iterable[Usa
 
 
 def _complete_containers(containers: Mapping[str, UsageSamples], expected: Set[str]) -> dict[str, UsageSamples]:
-    """Return the containers with samples. If any in *containers* or *expected* has none, return only the pod total."""
+    """Return a pod's non-empty samples by container name, where "" is the pod's total.
+
+    If a container in *containers* or *expected* has no samples, return only the total, or {} without one.
+    """
     sampled = {name: samples for name, samples in containers.items() if len(samples.values)}
     named = sampled.keys() - {""}
     if named < containers.keys() - {""} or named < expected:
@@ -250,7 +257,7 @@ def _complete_containers(containers: Mapping[str, UsageSamples], expected: Set[s
 
 
 def _group_by_pod(all_series: Iterable[UsageSeries]) -> Iterator[tuple[UsageSubject, int, dict[str, UsageSamples]]]:
-    """Yield each pod, workload or node with a resource and its samples by container."""
+    """Yield (pod, workload or node; CPU or MEMORY; merged samples by container name) for *all_series*."""
     parts = defaultdict[tuple[UsageSubject, int], dict[str, list[UsageSeries]]](dict)
     for series in all_series:
         parts[series.subject._replace(container=""), series.resource].setdefault(series.subject.container, []).append(

@@ -129,6 +129,10 @@ def _headings(cells: Sequence[str]) -> list[str]:
 
 
 def _amount_columns(headings: Sequence[str]) -> dict[str, tuple[int, int]]:
+    """Map the CPU and memory *headings* to their resource and unit multiplier.
+
+    Raises ValueError for none or duplicates.
+    """
     columns = {name: _AMOUNTS[name] for name in headings if name in _AMOUNTS}
     resources = [_AMOUNTS[name][0] for name in headings if name in _AMOUNTS]
     if not resources or len(set(resources)) < len(resources):
@@ -137,6 +141,7 @@ def _amount_columns(headings: Sequence[str]) -> dict[str, tuple[int, int]]:
 
 
 def _subject(row: Mapping[str, str]) -> UsageSubject:
+    """Return the pod, workload or node that *row* measures. Raises ValueError if it names none."""
     for name in ("pod", "workload"):
         if row.get(name):
             namespace, _, object_name = row[name].rpartition("/")
