@@ -472,7 +472,7 @@ class _SolvedSubjects:
         return shlex.join(["gxsim", "lose", *arguments, *self.options]) if arguments else ""
 
     def lose_arguments(self, parts: Sequence[int]) -> list[str]:
-        """Return the targets and times that make ``gxsim lose`` fail *parts*, or nothing if it cannot."""
+        """Return the arguments that make ``gxsim lose`` fail *parts*, or an empty list if it cannot target them all."""
         if not parts or not self.targets.keys() >= set(parts):
             return []
         duration = human_duration(max(self.structure.failures[part].duration_s for part in parts))

@@ -126,10 +126,10 @@ class CapacityConflicts:
         return is_reschedulable(self._state, pod, nodes, Disruption.FAILURE)
 
     def _select_pairs(self) -> Iterator[tuple[Nodes, Nodes]]:
-        """Yield the pairs of failed node sets that may lack capacity, each in both orders.
+        """Yield the pairs of node sets whose joint failure may leave pods Pending, each in both orders.
 
-        Pairs with the highest probability per scheduling cost come first. Those beyond the budget add to
-        ``untested_share``.
+        Pairs with the highest probability per scheduling cost come first. Those beyond ``MAX_PLACEMENTS`` pod
+        placements are skipped, and their probability is added to ``untested_share``.
         """
         costs = {
             (first, second): len(self._displaced[first]) + len(self._displaced[second]) + 2 * SETUP_COST_PODS

@@ -39,9 +39,9 @@ class BasicEvents:
         self.observed = defaultdict[ReplicaSlot | Vertex, list[FailureEffect]](list)
 
     def add(self, part: int, failure: PartFailure, recovery: ObservedRecovery, restores_s: Mapping[int, float]) -> None:
-        """Record the effects that the *failure* of the part with index *part* had in *recovery*.
+        """Record the downtime that one simulated *failure* caused as effects of the part with the index *part*.
 
-        *restores_s* is the extra time that each pod needs to restore its data.
+        *recovery* holds the observed downtime. *restores_s* is the extra time that each pod needs to restore its data.
         """
         self.part_down[part] = FailureEffect(part, after_repair_s=recovery.start_s)
         for vertex, gaps in recovery.vertices.items():

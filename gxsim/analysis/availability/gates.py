@@ -48,7 +48,10 @@ class DependencyGates:
         self._effective = dict[Vertex, dict[Dependency, Dependency]]()
 
     def solve(self, vertices: Sequence[Vertex]) -> dict[Vertex, int]:
-        """Return the gate of each of *vertices*. A cycle is unrolled from "nothing fails", once per vertex in it."""
+        """Return, for each of *vertices*, the gate that is true while it is down.
+
+        In a dependency cycle, all vertices start as up, and failures are propagated once per vertex in the cycle.
+        """
         for component in strong_components(
             self._unsolved(vertices), lambda vertex: self._unsolved(self._targets(vertex))
         ):
@@ -92,7 +95,10 @@ class DependencyGates:
         return self.formula.any_of([self.direct_gate(vertex), self._dependency_gates.get(vertex, FALSE)])
 
     def _effective_dependencies(self, vertex: Vertex) -> Mapping[Dependency, Dependency]:
-        """Return the dependencies that can take *vertex* down, each mapped from its long-term form to the original."""
+        """Return the dependencies that can take *vertex* down in a long failure.
+
+        Each key is the dependency as it acts once probes have failed, and its value is the original dependency.
+        """
         if vertex not in self._effective:
             dependencies = {
                 _long_term_form(dependency): dependency for dependency in self.graph.direct_dependencies(vertex)

@@ -38,7 +38,9 @@ class FailureOrder:
         self._split_cache = dict[tuple[int, int | None], dict[int, RepairRange]]()
 
     def before_move(self, obstacle: int, part: int) -> int:
-        """Return the gate that is true while *part* is down and the gate *obstacle* has held since before its pods
+        """Return the gate that is true while the pods of the failed *part* cannot be rescheduled.
+
+        That is so if the gate *obstacle*, such as a control-plane outage, has been true since before they would have
         moved.
         """
         return self._overlap_gate(obstacle, part, lambda repair_s: self._early_effect(part, repair_s))
@@ -65,15 +67,18 @@ class FailureOrder:
         return events.formula.all_of(map(events.event, (lower_down, moved)))
 
     def _early_effect(self, part: int, other_repair_s: RepairRange) -> FailureEffect:
-        """Return the effect for the early part of the failure of *part*, while an obstacle is likely to predate the
-        move.
+        """Return an effect that lasts from the failure of *part* for as long as an earlier failure blocks its pods.
+
+        *other_repair_s* is the range of repair times of that earlier failure. The effect matches the mean duration.
         """
         until_s = _blocked_until_s(self.parts[part].repair_s, other_repair_s, self.events.moved_s[part])
         return self.events.part_down[part]._replace(until_s=until_s)
 
     def _overlap_gate(self, obstacle: int, part: int, effect_for: Callable[[RepairRange], FailureEffect | None]) -> int:
-        """Return the gate that is true while *obstacle* coincides with the effect that *effect_for* gives for its
-        repair class.
+        """Return the gate that is true while the gate *obstacle* and an effect of *part* hold together.
+
+        The effect depends on how long the obstacle lasts: *effect_for* maps a range of repair times to it, or to None
+        to skip that range.
         """
         formula = self.events.formula
         return formula.any_of(
@@ -83,9 +88,10 @@ class FailureOrder:
         )
 
     def _split_by_repair_class(self, obstacle: int, part: int) -> dict[int, RepairRange]:
-        """Split *obstacle* by repair class, and map each resulting gate to its class.
+        """Split the gate *obstacle* by how long its causes last, and map each new gate to its repair class.
 
-        Each gate keeps only the effects of *part* and those that last at least as long as the class.
+        A repair class is a range of repair times that similar kinds of parts share. Each gate keeps only the effects of
+        *part* and those that last at least as long as its class.
         """
         effects = self.events.below(obstacle)
         key = obstacle, part if any(effect.part == part for effect in effects.values()) else None
@@ -103,6 +109,7 @@ class FailureOrder:
         return self._repair_classes.index(self._nearest_repair_class(age_s))
 
     def _nearest_repair_class(self, age_s: float) -> RepairRange:
+        """Return the range of repair times whose mean time since the failure is closest to *age_s*, by ratio."""
         return min(self._repair_classes, key=lambda repair_s: _ratio(age_s, mean_age_s(repair_s)))
 
 

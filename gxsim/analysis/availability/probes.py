@@ -34,7 +34,10 @@ class ProbeEffects:
         self.parts = defaultdict[Vertex, set[int]](set)
 
     def delay(self, dependency: Dependency, gate: int) -> int:
-        """Return *gate*, the failure of the target of *dependency*, delayed until the probe has failed."""
+        """Return a copy of *gate* whose events begin later, by the time that the probe on *dependency* takes to fail.
+
+        *gate* is true while the target of the dependency is down.
+        """
         events, delay_s = self.events, self.timers.probe_delay_s(dependency)
 
         def delay_event(event: int) -> int:

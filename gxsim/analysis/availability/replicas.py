@@ -108,8 +108,9 @@ class ReplicaGates:
     ) -> Iterator[int]:
         """Yield the gates that are true while the node of *replica* is down and it cannot be rescheduled.
 
-        Either all its failover nodes are down, or an obstacle came first, or an obstacle came with the failure of the
-        node that it moved to. With *in_any_order*, any overlap with an obstacle counts.
+        Either all nodes that could host it are down, or one of the *obstacles* (such as a control-plane outage) began
+        first, or one began with the failure of the node that it moved to. With *in_any_order*, any overlap with an
+        obstacle counts.
         """
         if not (parts := self.events.moving.get(replica)):
             return

@@ -158,9 +158,10 @@ class _TreeBuilder:
         return [*(part for part in range(len(self.single_failures.failures)) if part not in placed), *placed]
 
     def subject_gates(self, *, counts_uncertain: bool) -> dict[AvailabilitySubject, int]:
-        """Build the gate of the product and of every other subject.
+        """Build, for the product and every other subject, the gate that is true while it is down.
 
-        A subject that is down without any fault gets ``TRUE``.
+        A subject that is down without any fault gets ``TRUE``. Uncertain dependencies count only with
+        *counts_uncertain*.
         """
         control_plane = self._control_plane_obstacles()
         build_gates = partial(self._dependency_gates, frozen=self._frozen, counts_uncertain=counts_uncertain)
@@ -260,7 +261,11 @@ class _TreeBuilder:
     def _dependency_gates(
         self, obstacles: Callable[[int], RecoveryObstacles], *, frozen: int = FALSE, counts_uncertain: bool = False
     ) -> DependencyGates:
-        """Create the gate builder for the dependency graph, given the recovery *obstacles* of each pod."""
+        """Create the builder of the gates that propagate outages along the dependency graph.
+
+        *obstacles* maps a pod to the gates that block its recovery. The gate *frozen* is true while endpoints are not
+        updated. Uncertain dependencies count only with *counts_uncertain*.
+        """
         formula, denied = self.events.formula, self.single_failures.baseline_health.states.cuts
 
         def replicas_gate(owner: Vertex | Dependency) -> int:

@@ -15,7 +15,10 @@ NOT_BY_ITSELF, AFTER_REPAIR, BEFORE_REPAIR = RECOVERY_KINDS = ("not by itself", 
 
 
 def _slowest_slots(recovery: ObservedRecovery) -> Iterator[ReplicaSlot]:
-    """Yield, for each pod, the replica slot that recovers later. A voter can be Ready and still have no vote."""
+    """Yield, for each pod that goes down, whichever recovers later: its role as an endpoint or as a voter.
+
+    A voter can be Ready and still have no vote.
+    """
     for ready in (replica for replica in recovery.replicas if replica.needs_readiness):
         both = (replica for replica in (ready, ReplicaSlot(ready.pod, False)) if replica in recovery.replicas)
         yield max(both, key=lambda replica: recovery.replicas[replica][-1].to_s)

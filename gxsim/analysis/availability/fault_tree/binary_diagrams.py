@@ -87,6 +87,7 @@ class _BddBuilder:
         return self._built[gate]
 
     def _build_gate(self, gate: int) -> Function:
+        """Build the BDD of *gate* from those of its inputs, without looking in the cache for *gate* itself."""
         kind, number, inputs = self.formula.gates[gate]
         if kind == "event":
             return _build_event(self.manager, self.events[number].levels, self.events[number].codes)

@@ -73,14 +73,18 @@ class UnionEstimator:
         return UnavailabilitySample(*map(self._total_unavailability, (mean, mean - half, min(mean + half, 1.0))))
 
     def _total_unavailability(self, distinct_fraction: float) -> float:
-        """Return the unavailability if *distinct_fraction* of the sum over gates remains without overlaps."""
+        """Return the fraction of time during which any diagram is true, given how much they overlap.
+
+        *distinct_fraction* is the ratio of their union to their sum, for outages that no single part causes alone. 0
+        gives the lower bound, and 1 the upper bound.
+        """
         multi_part_share = min(
             max(distinct_fraction * math.fsum(self._gate_shares), float(self._gate_shares.max())), 1.0
         )
         return self._single_part_share + (1 - self._single_part_share) * multi_part_share
 
     def _node_probabilities(self, diagram: DecisionDiagram) -> Floats:
-        """Return the probability of TRUE below each node of *diagram*, given that no part is in a fatal state."""
+        """Return the probability of reaching TRUE from each node of *diagram*, if no part causes an outage alone."""
         shares = (
             np.bincount(_state_columns(layer), self._shares[layer.part], len(layer.columns)) for layer in diagram.layers
         )
@@ -118,7 +122,7 @@ def _evaluate(diagram: DecisionDiagram, states: SampledStates, moment_count: int
 
 
 def _state_columns(layer: DiagramLayer) -> NDArray[np.int64]:
-    """Return the column of *layer* for each state of its part, in the order of the part's shares."""
+    """Return the column of ``layer.children`` for each state of its part, in the order of ``shares.by_state``."""
     return np.array([layer.column_for(state) for state in layer.states.shares.by_state])
 
 

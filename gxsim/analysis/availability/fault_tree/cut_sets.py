@@ -82,7 +82,10 @@ def find_minimal_cut_sets(diagram: DecisionDiagram, order: int) -> CutSets:
 
 
 def _states_over_time(diagram: DecisionDiagram) -> list[Members]:
-    """Return the distinct combinations of layer columns that occur after all parts fail at the same moment."""
+    """Return the distinct combinations of part states that occur after all parts fail at the same moment.
+
+    Each combination has, for every layer of *diagram*, the column that its part's state selects.
+    """
     times = {0.0}
     for layer in diagram.layers:
         before = 0

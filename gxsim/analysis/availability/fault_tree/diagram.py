@@ -39,6 +39,7 @@ class DiagramLayer:
     children: NDArray[np.int64]
 
     def column_for(self, state: int) -> int:
+        """Return the column of ``children`` to follow while the part is in *state*, a bit mask of its effects."""
         return self.columns[state & self.mask]
 
     def sum_by_column(self, shares: StateShares) -> NDArray[np.float64]:
@@ -48,6 +49,7 @@ class DiagramLayer:
 
     @cached_property
     def probabilities(self) -> NDArray[np.float64]:
+        """The probability of following each column of ``children``."""
         return self.sum_by_column(self.states.shares)
 
 

@@ -124,9 +124,10 @@ def _solve_diagram(diagram: DecisionDiagram, order: int) -> ExactSolution:
 
 
 def _importance(layer: DiagramLayer, excess: NDArray[np.float64], unavailability: float) -> Importance:
-    """Compute the importance of the layer's part.
+    """Compute how much the part that *layer* tests contributes to the subject's *unavailability*.
 
-    The unavailability is linear in the probabilities of the part's states, and *excess* holds the slopes.
+    *excess* holds, per column of the layer, how much higher the unavailability is in those states of the part than
+    while it is up.
     """
     gain = min(float((layer.probabilities * excess).sum()), unavailability)
     faster = float(((layer.probabilities - layer.sum_by_column(layer.states.faster)) * excess).sum())
@@ -148,9 +149,10 @@ def _transition_rates(layer: DiagramLayer) -> dict[tuple[int, int], float]:
 
 
 def _outages_per_s(diagram: DecisionDiagram, transitions: list[NodeTransitions], down: NDArray[np.float64]) -> float:
-    """Return the rate at which *transitions* start an outage, for transitions that can also end one.
+    """Return the rate at which outages begin through state changes of parts that could also end one.
 
-    The nodes before and after each transition are followed down the diagram side by side.
+    Each of *transitions* has the diagram nodes before and after a change, and its rate. Both nodes are followed down
+    the diagram side by side. *down* is the probability of reaching TRUE from each node.
     """
     total = 0.0
     waiting: dict[int, list[NodeTransitions]] = defaultdict(list, {-1: transitions} if transitions else {})

@@ -62,6 +62,7 @@ class SubjectTree:
 
     @cached_property
     def times_s(self) -> Floats:
+        """The ``from_s``, ``until_s`` and ``after_repair_s`` of all effects, with the shape (3, effects)."""
         return effect_times_s(self.effects)
 
     @cached_property

@@ -65,6 +65,7 @@ class WeightedEstimate:
 
     @property
     def interval(self) -> tuple[float, float]:
+        """The 95% confidence interval of the unavailability, clipped to the range from 0 to 1."""
         return max(self.unavailability - self.half_width, 0.0), min(self.unavailability + self.half_width, 1.0)
 
 
@@ -122,7 +123,7 @@ def _concatenate_moments(pieces: list[_Moments]) -> _Moments:
 
 
 def part_phases(subject: SubjectTree, index: int) -> FailurePhases:
-    """Return the phases of the part *index* of *subject*."""
+    """Split the time after a failure of the part *index* of *subject* into intervals with constant effects."""
     relevant = subject.effects[subject.first_effect[index] : subject.first_effect[index + 1]]
     effects = (tuple(effect._replace(part=0) for effect in group) for group in (relevant, subject.last_effects[index]))
     return _compute_phases(replace(subject.parts[index], name=""), *effects)
@@ -322,7 +323,10 @@ class _ConditionalHistories:
         return lengths_s
 
     def _extend(self, is_open: Flags) -> bool:
-        """Draw the failures of the open cases up to the horizon. Return False if there are too many."""
+        """Draw more failures before and after time 0, out to the current horizon, for the cases in the mask *is_open*.
+
+        Return False if the total exceeds ``MAX_FAILURES``.
+        """
         count = sum(map(len, self._cases))
         for index, part in enumerate(self._subject.parts):
             reached_s = self._reached_s[index]

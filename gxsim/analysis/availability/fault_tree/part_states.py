@@ -60,14 +60,20 @@ def compute_part_states(part: RepairablePart, effects: Sequence[FailureEffect]) 
 
 
 def compensate_for_aftermath(part: RepairablePart, effects: Sequence[FailureEffect]) -> RepairablePart:
-    """Return *part* with its MTBF shortened, so that aftermath *effects* do not lower its failure frequency."""
+    """Return *part* with its MTBF shortened by the time that its ``is_aftermath`` *effects* outlast the others.
+
+    These only remember a past failure, and would otherwise lengthen each cycle and lower the failure frequency.
+    """
     acute = [effect for effect in effects if not effect.is_aftermath]
     longer_s = _state_sequence(effects, part.mean_repair_s)[-1][0] - _state_sequence(acute, part.mean_repair_s)[-1][0]
     return replace(part, mtbf_s=part.mtbf_s - longer_s)
 
 
 def _state_sequence(effects: Sequence[FailureEffect], repair_s: float) -> list[tuple[float, int]]:
-    """Return (time, new state) for each time after a failure at which the state may change, given one repair time."""
+    """Return (time, new state) for each time after a failure at which the state may change, given one repair time.
+
+    A state is a bit mask in which bit i is set while ``effects[i]`` holds.
+    """
     flips = defaultdict(int, {0.0: 0, repair_s: 0})
     for bit, effect in enumerate(effects):
         end_s = min(effect.until_s, repair_s + effect.after_repair_s)

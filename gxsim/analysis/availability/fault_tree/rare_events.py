@@ -81,7 +81,10 @@ def _solve_or_terms(
 
 
 def _worst_terms(terms: list[ExactSolution], order: int) -> dict[Members, ExactSolution]:
-    """Map each minimal cut set among those of *terms* to the term that it takes down the longest."""
+    """Map each minimal cut set of up to *order* parts to the one of *terms* in which it causes most downtime.
+
+    *terms* are the solved inputs of an OR gate. A cut set that contains a smaller one of any term is dropped.
+    """
     worst: dict[Members, ExactSolution] = {}
     for term in terms:
         for parts, share in term.cut_sets.unavailability.items():

@@ -77,10 +77,10 @@ def estimate(
 
 
 def _estimate_subject(subject: SubjectTree, streams: Streams, *, precision: float, events: int) -> AvailabilityEstimate:
-    """Estimate one subject with a short count, then importance sampling, then a long count, stopping when precise
-    enough.
+    """Estimate the unavailability of *subject* to the relative *precision*, within a budget of *events*.
 
-    The long count is skipped unless it is expected to narrow the interval.
+    Try a short simulation, then importance sampling, then a long simulation, and stop when precise enough. The long
+    simulation is skipped unless it is expected to narrow the interval.
     """
     rate = failure_rate(subject)
     longest_s = min(events / 2 / rate, MAX_YEARS * YEAR_S)
@@ -100,11 +100,13 @@ def _estimate_subject(subject: SubjectTree, streams: Streams, *, precision: floa
 
 
 def _constant_estimate(unavailability: float) -> AvailabilityEstimate:
+    """Return the exact result for a subject whose state never changes."""
     minutes: Quantiles = dict.fromkeys(QUANTILES, unavailability * YEAR_S / 60)
     return AvailabilityEstimate(unavailability, unavailability, unavailability, "constant", 0.0, year_minutes=minutes)
 
 
 def _estimate_from_count(count: OutageCount) -> AvailabilityEstimate:
+    """Convert the outages counted in a simulation to an estimate with yearly rates and quantiles."""
     years = count.duration_s / YEAR_S
     return AvailabilityEstimate(
         count.unavailability,
