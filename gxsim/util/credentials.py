@@ -168,6 +168,7 @@ def _find_passwords(command: str) -> Sequence[int]:
 
 
 def _mask_argument(argument: str, previous: str) -> str:
+    """Mask the credentials in one command-line *argument*, which may be the value of the option *previous*."""
     if assignment := _WHOLE_ASSIGNMENT.fullmatch(argument):
         return f"{assignment[1]}={mask_setting(assignment[1], assignment[2])}"
     if _FLAG.fullmatch(previous) and not argument.startswith("-"):
@@ -176,6 +177,7 @@ def _mask_argument(argument: str, previous: str) -> str:
 
 
 def _mask_last_group(match: re.Match[str]) -> str:
+    """Return the matched text with its last group redacted, unless that group is not a literal value."""
     text = match.string
     start, end = match.span(match.lastindex or 0)
     if _NOT_A_LITERAL.fullmatch(text, start, end):

@@ -144,12 +144,14 @@ class CsvTable:
         return ScenarioError(self.field, f"{place}: {problem}") if self.field else ScenarioError(place, problem)
 
     def _in_seconds(self, column: str) -> list[float]:
+        """Parse the time *column* and convert it from the unit in its header to seconds."""
         index = self._index(column)
         unit_s = column_unit_s(self.header[index]) or 1.0
         times = [self._number(cells[index], column, line, unit_s) for line, cells in self.rows]
         return times if unit_s == 1 else [round(time * unit_s, 9) for time in times]
 
     def _index(self, column: str) -> int:
+        """Return the position of *column* in the header. Raises ScenarioError if it is missing or repeated."""
         indices = _find_column(self.header, column)
         if len(indices) == 1:
             return indices[0]
@@ -194,7 +196,7 @@ class CsvTable:
 
     @cached_property
     def _decimal_signs(self) -> dict[bool, set[str]]:
-        """The decimal signs of the unambiguous numbers, by whether they have a unit.
+        """The decimal separators of the unambiguous numbers, keyed by True for those with a unit, else False.
 
         A spreadsheet localises plain numbers but leaves ``1.5Gi`` alone, so neither kind tells about the other.
         """
@@ -239,7 +241,7 @@ def parse_table(
 
 
 def split_line(line: str, separator: str) -> list[str]:
-    """Return the cells of a single *line*; none if it is empty or not CSV."""
+    """Return the cells of a single *line*, or [] if it is empty or not CSV."""
     try:
         return next((cells for _, cells in _lines(line, separator, strict=False)), [])
     except csv.Error:
@@ -256,6 +258,7 @@ class _Header(NamedTuple):
 
 
 def _find_header(text: str, score: Callable[[Sequence[str]], int]) -> _Header:
+    """Try each separator on the first lines of *text*, and return the candidate header with the highest *score*."""
     candidates = []
     for separator in SEPARATORS:
         lines = islice(_lines(text, separator, strict=False), MAX_TITLE_LINES + 1)

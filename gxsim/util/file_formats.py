@@ -14,7 +14,10 @@ class FileFormat:
     version: int
 
     def check(self, version: object, source: str) -> int:
-        """Return the *version* found at *source*, 1 if it is None. Raises ScenarioError if it cannot be read."""
+        """Return the format *version* of the file *source*, or 1 if it is None.
+
+        Raises ScenarioError if it is not an integer, or is newer than this gxsim can read.
+        """
         if version is None:
             return 1
         if not isinstance(version, int):

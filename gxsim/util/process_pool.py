@@ -51,6 +51,7 @@ def without_ctrl_c() -> Iterator[None]:
 
 
 def _call(parent: int, packed: bytes, item: object) -> Any:
+    """Call the pickled function *packed* on *item* in a worker, which is set to exit when the process *parent* does."""
     exit_with_parent(parent)
     return _unpack(packed)(item)
 

@@ -43,7 +43,11 @@ class Streams:
         self._salts: dict[str, int] = {}
 
     def draw(self, purpose: str, keys: NDArray[np.uint64], count: int = 0) -> NDArray[np.float64]:
-        """Return one uniform number in [0, 1) per key: the *count*-th that each object draws for *purpose*."""
+        """Return one uniform random number in [0, 1) for each object key in *keys*.
+
+        Within a run, the same *purpose*, key and *count* always give the same number. Raise *count* to get an object's
+        next one.
+        """
         return uniforms(self._salt(purpose), keys, count)
 
     def draw_one(self, purpose: str, key: int = NO_OBJECT, count: int = 0) -> float:
@@ -65,6 +69,7 @@ class Streams:
         return np.random.default_rng(np.random.SeedSequence(self.seed, spawn_key=(self.replication, *key)))
 
     def _salt(self, purpose: str) -> int:
+        """Return the hash of the seed, the replication number and *purpose*."""
         if purpose not in self._salts:
             self._salts[purpose] = _digest(f"{self.seed}/{self.replication}/{purpose}")
         return self._salts[purpose]

@@ -360,6 +360,10 @@ def human_duration(seconds: float) -> str:
 
 
 def _two_parts(amount: int, size: int, larger: str, smaller: str) -> str:
+    """Format *amount* of the *smaller* unit as in ``5m07s``, or ``5m`` without a rest.
+
+    *size* of them make one *larger*.
+    """
     big, small = divmod(amount, size)
     return f"{big}{larger}{small:02d}{smaller}" if small else f"{big}{larger}"
 
