@@ -80,7 +80,10 @@ class ExactPlacementSolver:
         return model, metric
 
     def _solve(self, model: AssignmentProgram, objective: list[int], limit: int) -> PlacementSolution:
-        """Minimise the sum of the *objective* variables. The returned bound is at most *limit*."""
+        """Minimise the sum of the *objective* variables.
+
+        Return the best placement found, if any, and a proven lower bound on that sum, capped at *limit*.
+        """
         model.program.minimise(objective)
         solution = model.program.solve(MAX_BRANCHES)
         bound = math.ceil(min(limit, max(0.0, solution.bound)) - 1e-6)

@@ -137,9 +137,10 @@ class MixChecker:
         return np.ones(len(self.zones), bool) if size is None else np.asarray(self._patterns.allowed[size], bool)
 
     def enumerate_failures(self, counts: Ints) -> Iterator[SurvivingNodes]:
-        """Yield the surviving nodes after each failure to tolerate, and the mix *counts* itself.
+        """Yield the nodes that survive each failure to tolerate, given the node *counts* per kind.
 
-        With more than ``MAX_KINDS`` kinds in use, only failures of the largest are considered.
+        The case without a failure is included, unless only zone failures are to be tolerated. With more than
+        ``MAX_KINDS`` kinds in use, only the kinds with the most free CPU or memory have node failures.
         """
         used_kinds, zones = np.flatnonzero(counts).tolist(), np.array(self.zones)
         for zone in sorted({self.zones[kind] for kind in used_kinds} - {""}) if self.survive.zone else ():
@@ -165,9 +166,10 @@ class MixChecker:
         ]
 
     def cheapest(self, mixes: MixSolver, *, by_patterns: bool = False) -> Ints | None:
-        """Return the cheapest of *mixes* that passes the resource totals, or None if there is none.
+        """Return the cheapest node counts per kind that have enough total resources, or None if there are none.
 
-        With *by_patterns*, up to ``MAX_CUTS`` mixes are also checked by column generation.
+        Each mix that falls short adds constraints to the solver *mixes*. With *by_patterns*, up to ``MAX_CUTS`` mixes
+        are also checked by column generation, which accounts for how pods fit on single nodes.
         """
         for _ in range(MAX_CUTS):
             while (counts := mixes.cheapest()) is not None and self.is_ruled_out(counts, mixes):
@@ -209,10 +211,10 @@ class MixChecker:
         return False
 
     def is_unlikely_to_pack(self, counts: Ints) -> bool:
-        """Return True if the problem is too large for a greedy packing and the patterns leave pods over on the mix
-        *counts*.
+        """Return True if rounding the LP relaxation leaves pods without a node, given the node *counts* per kind.
 
-        This is much faster than trying a packing, but proves nothing.
+        This is much faster than trying a packing, but proves nothing. With at most ``MAX_GREEDY_PODS`` pods, it is
+        always False.
         """
         if self._demand.sum() <= MAX_GREEDY_PODS:
             return False
@@ -256,9 +258,9 @@ class MixChecker:
     def _build_anti_affinity_cuts(
         self, probe: PackingProblem, group: PodGroup, allowed: NDArray[np.bool_]
     ) -> Iterator[Cut]:
-        """Yield cuts that give each pod of *group* its own node or zone, if anti-affinity or host ports require that.
+        """Yield inequalities on node counts that give each pod of *group* its own node or zone, if it needs one.
 
-        *allowed* is the group's mask of kinds.
+        Anti-affinity or host ports can require that. *allowed* is a mask of the node kinds that accept the group.
         """
         if probe.is_one_per_domain(group):
             yield Cut(allowed.astype(float), len(group.pods))
@@ -272,9 +274,10 @@ class MixChecker:
         return np.bincount(self._class_by_kind, counts).astype(np.int64)
 
     def _cover(self, demand: Ints, counts: Ints) -> Cut | list[tuple[Pattern, float]]:
-        """Run ``PatternSolver.cover`` on classes of kinds, with caching.
+        """Solve the LP relaxation of packing *demand* (pods per size) onto *counts* (nodes per kind), with caching.
 
-        A cover that was found for fewer nodes is reused, and the extra nodes take what it leaves over.
+        The result is that of ``PatternSolver.cover`` with equivalent kinds merged, or an empty list if the problem is
+        too large or has no pods. A solution for fewer nodes is reused, and the extra nodes take what it leaves over.
         """
         known, counts = self._covers.setdefault(demand.tobytes(), []), self._by_class(counts)
         for fewer, cover in known:

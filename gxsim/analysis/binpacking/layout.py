@@ -67,9 +67,9 @@ class PodLayout:
         return free
 
     def metric(self, goal: str, places: Ints, used: Ints | None = None) -> int:
-        """Return the metric of *goal* for *places*; lower is better.
+        """Return the value that *goal* minimises: nodes in use, Pending pods, or the fullest node's load in percent.
 
-        Pass *used* if it is already computed for *places*.
+        *places* holds each pod's node. Pass *used*, the requests per node, if it is already computed for *places*.
         """
         if goal == NODES:
             return self.nodes - int(self.emptied(places).sum())

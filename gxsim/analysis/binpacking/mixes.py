@@ -32,9 +32,9 @@ class MixSolver:
         self._disjunctions.append(alternatives)
 
     def exclude(self, mix: Ints) -> None:
-        """Rule out *mix* and all smaller mixes of the same kinds.
+        """Rule out the node counts *mix*, and all smaller counts that use the same kinds of node.
 
-        Dropping a kind entirely stays allowed, as it may help a spread.
+        Dropping a kind entirely stays allowed, as it may help a topology spread constraint.
         """
         larger = [Cut(self._unit_vector(kind), mix[kind] + 1.0) for kind in np.flatnonzero(mix < self.max_counts)]
         self._disjunctions.append(
@@ -58,6 +58,7 @@ class MixSolver:
         return mix if tie_break.values is None else self._to_mix(tie_break.values)
 
     def _to_mix(self, values: Floats) -> Ints:
+        """Extract the node count of each kind from the solver's variable *values*."""
         return np.rint(values[: len(self.max_counts)]).astype(np.int64)
 
     def _unit_vector(self, kind: int | np.integer) -> Floats:

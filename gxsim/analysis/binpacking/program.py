@@ -85,6 +85,7 @@ class LinearProgram:
         return Solution(Status.INCONCLUSIVE, None, -np.inf, np.zeros(0))
 
     def _run(self) -> highspy.HighsModelStatus:
+        """Run HiGHS and return the model status. After an error, retry once with the existing thread pool."""
         if self._highs.run() == highspy.HighsStatus.kError:
             # HiGHS keeps the thread pool of its first run and rejects any other size (jump-dev/HiGHS.jl#130).
             # 0 accepts the existing pool, which may belong to another library.
