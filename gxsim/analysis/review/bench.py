@@ -564,6 +564,10 @@ def read_baseline(path: str | Path) -> dict[str, CaseMeasurement]:
 
 
 def _decode_case(name: str, case: _Case, document: Document) -> CaseMeasurement:
+    """Convert a *case* stored in a baseline to its measurements.
+
+    Raises ScenarioError at the invalid field in *document*.
+    """
     known = [*ALL_FIGURES]
     metrics = with_current_names(case.figures)
     for metric in metrics:

@@ -278,7 +278,7 @@ def _sort_key(finding: Finding) -> tuple[int, float]:
 
 
 def _obstacles(findings: Sequence[Finding]) -> tuple[tuple[str, str], ...]:
-    """List the distinct (object, restart obstacle) pairs, errors first."""
+    """List the distinct (object, reason why its pods could not be recreated) pairs, errors first."""
     blocked = (
         finding
         for severity in (ERROR, WARNING)

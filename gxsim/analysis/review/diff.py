@@ -408,7 +408,10 @@ def _describe_missing_input(change: Change, named: Sequence[str]) -> Iterator[st
 
 
 def _survival_against_baseline(change: Change, survival: Table) -> Table:
-    """Rebuild the table *survival* against the restart baseline, if any failure leaves pods Pending."""
+    """Return the table of Pending pods per node failure, with a plain restart of the same pods as its old side.
+
+    *survival* is returned unchanged if nothing restarts, or if no failure leaves pods Pending.
+    """
     if change.restarted is change.old or not any(survival.columns["new_pending"]):
         return survival
     after = {row["node_lost"]: row["new_pending"] for row in survival.rows() if row["new_pending"] is not None}

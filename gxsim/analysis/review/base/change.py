@@ -122,6 +122,7 @@ class ClusterView:
 
     @cached_property
     def _roots(self) -> np.ndarray:
+        """The row index of each pod's top-level owner."""
         return pod_top_owners(self.state)
 
 
@@ -185,7 +186,7 @@ class Change:
 
     @cached_property
     def workloads_without_pods(self) -> dict[Key, tuple[str, str]]:
-        """The status and reason of each affected workload that wants pods but runs none on either side."""
+        """The (status, reason) of each affected workload that wants pods but runs none before or after the change."""
         podless = [key for key in self.affected_workloads if key in self.old.workloads and key[0] != "CronJob"]
         podless = [key for key in podless if not (self.old.pods[key] or self.new.pods[key])]
         rows = build_still_waiting_rows(self.old.placed, self.new.placed) if podless else ()
@@ -226,7 +227,7 @@ class SimulatedChange(NamedTuple):
 
 
 def simulate_change(sides: ChangeInputs, applied: SimulatedChange | None = None) -> Change:
-    """Roll out the change between *sides* and its baseline restart.
+    """Simulate the rollout of the change between *sides* and, as a baseline, a plain restart of the same pods.
 
     If the rollout is already simulated, pass it as *applied*. Raises ScenarioError if neither side has nodes.
     """
@@ -304,7 +305,11 @@ def _find_predecessors(old: ClusterView, new: ClusterView, edits: ObjectEdits) -
 
 
 def _similarity(old: ClusterView, before: Key, new: ClusterView, key: Key) -> tuple[bool, ...]:
-    """List the signs that the new workload *key* replaces the old workload *before*, strongest first."""
+    """Test the signs that the new workload *key* replaces the old workload *before*, strongest first.
+
+    They are: same name, same Job apart from a version in its name, matched by the old selector, shared Service, and
+    Jobs with the same images.
+    """
     selector, labels = old.workloads[before].workload.selector, new.workloads[key].workload.template.labels
     has_service = not _selecting_services(old, before).isdisjoint(_selecting_services(new, key))
     is_same_job = before[0] == key[0] == "Job" and _container_images(old, before) == _container_images(new, key)
@@ -323,6 +328,7 @@ def _stem(name: str) -> list[str]:
 
 
 def _selecting_services(side: ClusterView, key: Key) -> set[str]:
+    """Return the names of the Services that select the pods of the workload *key*."""
     labels, services = side.workloads[key].workload.template.labels, side.state.cluster.services
     return {
         service.name
@@ -354,6 +360,7 @@ def _models_differ(sides: ChangeInputs) -> bool:
 
 
 def _is_equal_except_template(old: ClusterView, new: ClusterView, key: Key) -> bool:
+    """Return True if the workload differs between *old* and *new* only in its template, labels, revisions or source."""
     before, after = old.workloads[key].workload, new.workloads[key].workload
     ignored_fields = {
         name: getattr(before, name) for name in ("template", "labels", "source", "update_revision", "current_revision")
@@ -396,9 +403,10 @@ def _never_pulled(template: PodTemplate, side: ClusterView) -> list[tuple[str, s
 
 
 def _defects(template: PodTemplate, cluster: Cluster) -> tuple[object, ...]:
-    """Summarise the faults in the raw manifest of *template*, for comparison between sides.
+    """Return a value for comparing the problems of *template* before and after a change.
 
-    Missing Secrets are ignored, because repositories seldom contain them.
+    It covers readiness, broken liveness probes, missing referenced objects and Pod Security. Missing Secrets are
+    ignored, because repositories seldom contain them.
     """
     spec = template.manifest.get("spec") or {}
     missing = {

@@ -52,7 +52,10 @@ class ObjectEdits(dict[Key, ObjectEdit]):
         return [self._locate(finding, by_workload, known) for finding in findings]
 
     def _locate(self, finding: Finding, by_workload: dict[Key, Finding], known: Sequence[Finding]) -> Finding:
-        """Locate one finding. *known* are those with an edited cause, which *by_workload* indexes."""
+        """Return *finding* with the edited object that most likely causes it, and the file and line of that edit.
+
+        *known* are the findings whose cause is already an edited object, and *by_workload* indexes them.
+        """
         if finding.file:
             return finding
         cause, path = finding.cause, finding.path

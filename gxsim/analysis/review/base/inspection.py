@@ -80,6 +80,7 @@ class Inspection:
 
     @cached_property
     def single_points(self) -> SinglePoints:
+        """The cluster's single points of failure."""
         return SinglePoints(self.state, self.case.model)
 
     @property
@@ -108,9 +109,9 @@ class Inspection:
 
     @cached_property
     def node_outages(self) -> dict[str, frozenset[Vertex]]:
-        """The objects that each Ready node's failure takes down, by node name.
+        """The objects that each Ready node's failure takes down, by node name. Empty if the input lacks some nodes.
 
-        A few failures that the quick screen cannot decide are simulated, within SIMULATIONS.
+        Most results come from a static check. A few failures that it cannot decide are simulated, within SIMULATIONS.
         """
         if not self.has_all_nodes:
             return {}
@@ -129,10 +130,12 @@ class Inspection:
 
     @cached_property
     def groups(self) -> list[WorkloadPods]:
+        """The pods of each workload, grouped by their security settings."""
         return group_pods(self.state, self.accounts)
 
     @cached_property
     def escalation(self) -> EscalationGraph:
+        """The graph of privilege escalation steps from pods to cluster-admin."""
         return EscalationGraph(
             cluster=self.cluster,
             permissions=self.permissions,

@@ -121,7 +121,7 @@ class SelectorIndex:
             )
 
     def matching(self, selector: LabelSelector, namespaces: Namespaces) -> Iterator[LabelledObject]:
-        """Yield the members in *namespaces* that *selector* matches."""
+        """Yield the indexed objects that *selector* matches in *namespaces*, which is None for all."""
         scope = next(iter(namespaces)) if namespaces is not None and len(namespaces) == 1 else ANYWHERE
         numbers = chain.from_iterable(self._index.nonempty_buckets(self._index.selector_keys(scope, selector)))
         members = (self.members[number] for number in numbers)
@@ -152,7 +152,7 @@ class SelectorIndex:
         return min(misses, key=lambda miss: not miss.is_typo, default=None)
 
     def _respelt(self, selector: LabelSelector) -> Iterator[LabelSelector]:
-        """Yield variants of *selector* in which one label has a similar spelling that some member uses."""
+        """Yield variants of *selector* with one label changed to a similar spelling that an indexed object uses."""
         for wanted, rest in zip(selector.requirements, _leave_one_out(selector), strict=True):
             for value in wanted.values if wanted.operator == "In" else ():
                 labels = [(wanted.key, other) for other in self._spellings.similar_to(value)]

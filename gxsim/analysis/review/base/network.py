@@ -75,7 +75,10 @@ class ClusterNetwork:
         return {pod_workload_key(self.state, pod) for group_links in links for pod in group_links.dns_denials}
 
     def party(self, vertex: Vertex) -> ConnectionPeer:
-        """Return the workload or Service *vertex*; anything else is outside the pod network."""
+        """Return the ConnectionPeer of the workload or Service *vertex*.
+
+        Any other vertex is treated as an external host.
+        """
         return (
             self.parties.workloads.get(vertex)
             or self.parties.services.get(vertex)
@@ -126,7 +129,7 @@ class ClusterNetwork:
         return None if call.source is OUTSIDE else EntryDenial(connection.verdict, why)
 
     def resolve(self, party: ConnectionPeer) -> ConnectionPeer | None:
-        """Return this cluster's version of *party*, which may come from the other side; None if it is missing here."""
+        """Return this cluster's version of a peer from before or after the change, or None if it is missing here."""
         if party.vertex == self.connections.dns.vertex:
             return self.connections.dns
         if not party.vertex.namespace:

@@ -57,7 +57,11 @@ def rollout_bounds(side: ClusterView, key: Key, size: int | None = None) -> tupl
 
 
 def rollout_effect(spare_pods: int, surge: int, unavailable: int) -> int:
-    """Classify a rollout with these *surge* and *unavailable* limits when only *spare_pods* more are admitted."""
+    """Return how a quota that admits only *spare_pods* more pods affects a rollout.
+
+    *surge* and *unavailable* are maxSurge and maxUnavailable in pods. The result is FINE, SMALLER_SURGE, NO_SURGE or
+    STUCK.
+    """
     if spare_pods >= surge:
         return FINE
     if spare_pods:
@@ -115,7 +119,7 @@ class NodeFilter:
         return {SELECTOR: self._selected[selection], TAINTS: tolerated, SIZE: fits}
 
     def filter_replacements(self, key: Key, template: PodTemplate) -> list[dict[str, np.ndarray]]:
-        """Return the filter masks for the replacement pods of a workload, including the location of their volumes.
+        """Return the masks of ``filter_template`` for the workload's replacement pods, plus one for volume access.
 
         There is one entry per distinct set of PVCs.
         """
@@ -210,7 +214,7 @@ class SurgeCheck:
         return int(np.count_nonzero(self._free_slots.count(self.side.workloads[key].template)[0]))
 
     def may_be_stuck(self, key: Key) -> bool:
-        """Return False if so many nodes have capacity that the scheduler need not be asked."""
+        """Return True if so few nodes fit a surge pod of *key* that ``is_stuck`` must run the scheduler to decide."""
         return self.count_nodes_with_capacity(key) <= max(FEW_NODES, len(self.side.pods[key]))
 
     def is_stuck(self, key: Key) -> bool:

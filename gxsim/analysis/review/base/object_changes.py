@@ -71,6 +71,7 @@ def _action(old: object, new: object) -> Action:
 
 
 def _changed_fields(kind: str, old: Document, new: Document) -> Iterator[FieldChange]:
+    """Yield the fields that differ between *old* and *new*, without their values if those may be secret."""
     is_public_kind = kind in PUBLIC_KINDS or bool(pod_spec_path(kind))
     for path, before, after in _differences(old.value, new.value, (), compares_status=kind == "Node"):
         action = _action(before, after)

@@ -101,7 +101,11 @@ def strictest_pdb(side: ClusterView, coverage: PdbCoverage) -> PdbCoverage:
 
 
 def _coverage(side: ClusterView, pdbs_by_template: list[list[PodDisruptionBudget]], pods: int) -> PdbCoverage:
-    """Build the coverage of so many *pods* from the PDBs that match each of their templates."""
+    """Work out how many evictions the PDBs allow for a group of pods.
+
+    *pdbs_by_template* lists the PDBs that match each of their templates. *pods* is their count, all of which may be
+    evicted if there is no PDB.
+    """
     pdbs = tuple({id(pdb): pdb for matching in pdbs_by_template for pdb in matching}.values())
     if not pdbs:
         return PdbCoverage((), pods, pods)
@@ -113,7 +117,7 @@ def _coverage(side: ClusterView, pdbs_by_template: list[list[PodDisruptionBudget
 
 
 def _expected_pods(side: ClusterView, pdb: PodDisruptionBudget) -> tuple[int, str]:
-    """Return how many pods the PDB expects once all workloads are at full size, and why it cannot count them."""
+    """Return the PDB's ``expectedPods`` once all workloads are at full size, and the error in counting them, if any."""
     state, selector = side.state, pdb.selector
     owners = side.workloads_by_namespace.get(pdb.namespace, ())
     selected = {

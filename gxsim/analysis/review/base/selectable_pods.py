@@ -50,7 +50,10 @@ class SelectablePods(SelectorIndex):
             self.first.setdefault(member.key, member)
 
     def selected(self, selector: LabelSelector | None, namespaces: Namespaces) -> Iterator[LabelledObject]:
-        """Yield the members that *selector* matches, or may match once their controller has added its labels."""
+        """Yield the groups of pods that *selector* matches, or may match once their controller has added its labels.
+
+        *namespaces* is None for all.
+        """
         if selector is None:
             return
         yield from self.matching(selector, namespaces)

@@ -134,7 +134,10 @@ def _grant_locations(subject: RbacSubject, grant: Grant) -> Sequence[ObjectField
 
 
 def group_by_privilege(holdings: Iterable[HeldPrivilege]) -> Iterator[list[HeldPrivilege]]:
-    """Group *holdings*, which must be sorted by privilege, into one list each, widest scope first."""
+    """Yield one list of *holdings* per privilege, each with the widest scope first.
+
+    They must be sorted by privilege.
+    """
     for _, group in groupby(holdings, key=lambda holding: holding.privilege):
         yield sorted(
             group, key=lambda holding: (bool(holding.grant.rule.resource_names), bool(holding.grant.namespace))
@@ -163,6 +166,10 @@ def implicit_grant_finding(inspection: Inspection, subject: RbacSubject, grant: 
 
 
 def _finding(inspection: Inspection, subject: RbacSubject, phrase: str, *, grant: Grant, severity: str) -> Finding:
+    """Build the finding that *subject* has a permission through *grant*.
+
+    *phrase* describes it, as in ``can read Secrets``.
+    """
     return Finding(
         object=subject.key,
         rule=OPEN_GRANT if is_implicit_subject(subject) else PRIVILEGE,
@@ -268,7 +275,10 @@ def describe_access_gaps(inspection: Inspection) -> Iterator[str]:
 
 
 def _assumed_tokens(inspection: Inspection) -> list[str]:
-    """List the ServiceAccounts on the user's paths whose automountServiceAccountToken matters but is unknown."""
+    """List the ServiceAccounts on escalation paths whose token is only assumed to be mounted.
+
+    The snapshot lacks them, so their automountServiceAccountToken is unknown. Paths from system workloads are ignored.
+    """
     paths = (path for path in inspection.escalation.paths.values() if not path.group.is_shipped)
     groups = (holder for path in paths for holder in (path.group, *(step.target for step in path.steps)))
     pairs = (

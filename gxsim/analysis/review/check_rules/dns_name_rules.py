@@ -69,9 +69,10 @@ def _unresolved(references: ReferenceFinder, template: PodTemplate) -> Iterator[
 def _findings(
     side: ClusterView, key: Key, reference: Reference, target: Vertex, needed: Sequence[str] = ()
 ) -> Iterator[Finding]:
-    """Yield a finding if the input has the name in another namespace, or a similar one in the same.
+    """Yield a finding if the workload *key* calls the missing Service *target* and a likely intended one exists.
 
-    The input may be a part of the cluster, so the name is surely wrong only if it replaces a *needed* Service.
+    That is one with the same name in another namespace, or a similar name in the same. The input may be a part of the
+    cluster, so it is an error only if the intended Service is among the workload's *needed* ones.
     """
     services = side.state.cluster.services
     near = nearest_name(target.name, [service.name for service in services if service.namespace == target.namespace])

@@ -152,7 +152,10 @@ def _is_scaled_to_zero(inspection: Inspection, workload: Key) -> bool:
 
 
 def _find_problems(inspection: Inspection) -> dict[Key, dict[_Problem, int]]:
-    """Return the problems of each workload with the number of pods that have them; 0 stands for future pods."""
+    """Return why each workload's pods are not Ready, with the number of pods that have each problem.
+
+    A count of 0 means that only pods created later would have it.
+    """
     state, diagnoser = inspection.state, _PodDiagnoser(inspection)
     problems = defaultdict[Key, dict[_Problem, int]](lambda: defaultdict(int))
     is_stranded = np.isin(state.pod_node, _failed_nodes(state))
@@ -195,6 +198,7 @@ def _template_problems(inspection: Inspection) -> Iterator[tuple[Key, _Problem]]
 
 
 def _why_template_fails(inspection: Inspection, template: PodTemplate) -> str:
+    """Explain why the pods of *template* can never become Ready, or return "" if no reason is known."""
     if missing := missing_configuration(inspection.cluster, template):
         return missing.message
     for required in find_absent_references(inspection.cluster, template):
@@ -240,6 +244,7 @@ class _PodDiagnoser:
         return _Problem(status="Pending", why=pod.unschedulable, severity=WARNING) if pod.unschedulable else None
 
     def _diagnose_pending(self, pod: int, template: PodTemplate) -> _Problem:
+        """Explain why *pod* is Pending by running the scheduler on it, including preemption."""
         state, inspection = self._state, self._inspection
         decision = self._framework.decide(pod)
         reason = pending_reason(decision)
@@ -252,6 +257,7 @@ class _PodDiagnoser:
         return _Problem(status="Pending", why=brief_text(reason), severity=severity, is_transient=may_resolve)
 
     def _diagnose_bound(self, pod: int, node: int) -> _Problem:
+        """Explain why *pod*, which is bound to *node*, is not Ready. Both are row indices."""
         state = self._state
         template, reported = state.templates[state.pod_template[pod]], self._reported.get(state.pod_key(pod))
         if reported and is_crash_looping(state, reported):

@@ -168,9 +168,9 @@ def _mentions_workload(miss: SelectorMiss, member: LabelledObject) -> bool:
 
 
 def _colocation_effect(topology: _Topology, workload: Key, rule: PlacementRule) -> tuple[str, float]:
-    """Return the effect and weight of a *rule* that fails to separate the pods of *workload*.
+    """Describe the effect of a *rule* that fails to separate the pods of *workload*, and return its ranking weight too.
 
-    Sharing a domain is no damage if the pods outnumber the domains and already use all of them.
+    Sharing a topology domain is no damage if the pods outnumber the domains and already use all of them.
     """
     key = rule.term.topology_key if rule.term.topology_key in topology.values else HOSTNAME
     if not (sharing := topology.describe_colocation(workload, key)):

@@ -108,6 +108,7 @@ def _ignored_object_finding(checker: SelectorChecker, ignored: IdleObject) -> Fi
 def _check_service_monitor(
     checker: SelectorChecker, monitor: MonitorSelection, services: SelectorIndex
 ) -> SelectorResults:
+    """Report a ServiceMonitor that selects none of *services*, or yield a note if the input may lack its Service."""
     place, namespaces = ObjectField(monitor.key, ("spec", "selector")), monitor.namespaces or None
     if any(services.matching(monitor.selector, namespaces)):
         return
@@ -124,6 +125,7 @@ def _check_service_monitor(
 
 
 def _check_pod_monitor(checker: SelectorChecker, monitor: MonitorSelection) -> SelectorResults:
+    """Report a PodMonitor that selects no pod, or that names a port which its pods do not declare."""
     key, namespaces = monitor.key, monitor.namespaces or None
     if miss := checker.find_pod_miss(key, monitor.selector, namespaces, checker.pods.with_same_name(key)):
         weight = UNMONITORED if miss.is_mistake else HARMLESS

@@ -73,7 +73,10 @@ def _namespaces(checker: SelectorChecker, selection: PodSelection) -> Namespaces
 def _find_miss(
     checker: SelectorChecker, key: Key, selection: PodSelection, likely: Sequence[LabelledObject] = ()
 ) -> tuple[str, SelectorMiss] | None:
-    """Return ("namespace" or "pod", the miss) if *selection* matches no namespace or no pod, and otherwise None."""
+    """Return ("namespace" or "pod", details) for the part of *selection* that matches nothing, or else None.
+
+    *key* is the policy, and *likely* are the pods that it was probably meant to select.
+    """
     if not selection.namespace and (miss := checker.find_namespace_miss(selection.namespaces)):
         return "namespace", miss
     if not selection.pods.requirements:
@@ -89,7 +92,10 @@ def _unmatched_result(
     unmatched: tuple[str, SelectorMiss],
     effect: tuple[str, float],
 ) -> SelectorResult:
-    """Build the finding or note on a selector that matches nothing. *effect* is its text and weight."""
+    """Build the finding or note on a selector that matches nothing.
+
+    *unmatched* is a result of ``_find_miss``. *effect* is the text and ranking weight of the consequence.
+    """
     noun, miss = unmatched
     if noun == "pod":
         return checker.report_unmatched(place, subject, miss, *effect)
@@ -147,7 +153,10 @@ def _find_split_peer(checker: SelectorChecker, peer: PodSelection, peers: Sequen
 def _check_named_ports(
     checker: SelectorChecker, place: ObjectField, rule: PolicyRule, *, targets: Targets, missed_name: MissedName
 ) -> SelectorResults:
-    """Report the named ports of *rule*, listed at *place*, that none of its *targets* declares."""
+    """Report the named ports of *rule*, listed at *place*, that none of its *targets* declares.
+
+    *missed_name* looks up one port and returns what ``_find_missing_port`` does.
+    """
     for index, port in enumerate(rule.ports):
         missed, doubt = missed_name(targets, port) if port.name else ("", "")
         port_place, what = (

@@ -119,6 +119,10 @@ def rejection_finding(key: Key, update: RejectedUpdate) -> Finding:
 def _finding(
     key: Key, severity: str, states: tuple[str, str], text: str, *, summary: str, path: FieldPath, fix: str
 ) -> Finding:
+    """Build a finding on the field at *path* of a manifest.
+
+    *states* are the values before and after, and *text* is the message.
+    """
     return Finding(
         object=qualified_name(key),
         rule=RULE,
@@ -136,7 +140,11 @@ def _finding(
 
 
 def api_version_findings(placed: Placed, key: Key, version: str, *, before: str, is_in_use: bool) -> Iterator[Finding]:
-    """Report a removed or unknown apiVersion. An unnamed release is assumed recent unless the version is in use."""
+    """Report a removed or unknown apiVersion of the object *key*. *before* is its apiVersion before the change.
+
+    If the cluster's release is unknown, a recent one is assumed. A removed *version* is then only a warning if it
+    *is_in_use*.
+    """
     minor, current = (
         REMOVED_IN.get(f"{version} {key[0]}", REMOVED_IN.get(version)),
         current_api_version(version, key[0]),

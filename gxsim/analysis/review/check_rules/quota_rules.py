@@ -28,7 +28,10 @@ RULE, QUOTA = "quota", "ResourceQuota"
 
 
 def quota_findings(inspection: Inspection) -> Iterator[Finding]:
-    """Report what quotas deny each workload once terminating pods are gone, with all other workloads unchanged."""
+    """Report the workloads whose pods, rollouts or Jobs a ResourceQuota blocks.
+
+    Each is checked as it will be once terminating pods are gone, with all other workloads unchanged.
+    """
     if not inspection.cluster.quotas:
         return
     state = inspection.state.copy()
@@ -110,7 +113,10 @@ def _finding(
     clause: str,
     admitted: tuple[int, int, str],
 ) -> Finding:
-    """Build a quota finding from *text* and *clause*. *admitted* is (number admitted, number needed, noun)."""
+    """Build the finding that a quota blocks the workload *key*. *admitted* is (number admitted, number needed, noun).
+
+    *text* states the problem, and *clause* follows it in the full message only.
+    """
     (limit, needed, noun), quota = admitted, (QUOTA, key[1], denial.rule_name)
     share = f"{limit} of {counted(needed, noun)}"
     why = f"ResourceQuota {denial.rule_name} admits {share}, limited by {listed(denial.resources)}"

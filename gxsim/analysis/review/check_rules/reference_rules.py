@@ -36,7 +36,7 @@ class ObjectReference(NamedTuple):
 
 
 def find_references(document: Document | None, namespace: str) -> Iterator[ObjectReference]:
-    """Yield the classes and the HPA target that *document* refers to."""
+    """Yield the PriorityClass, RuntimeClass, StorageClasses, IngressClass or HPA target that *document* names."""
     if document is None or lookup_kind(value := document.value) is None:
         return
     kind, fields = value["kind"], list[tuple[str, FieldPath]]()
@@ -71,7 +71,10 @@ def reference_findings(inspection: Inspection) -> Iterator[Finding]:
 
 
 def defined_objects(*cases: Case) -> set[Key]:
-    """Return the objects of *cases*. Pods imply their PriorityClass, and PVs of the last case their StorageClass."""
+    """Return the keys of the objects in *cases*.
+
+    Pods imply their PriorityClass, and the last case's PVs their StorageClass.
+    """
     keys = {identity[1:] for case in cases for document in case.objects if (identity := identity_of(document))}
     keys |= {(PRIORITY, "", priority.name) for case in cases for priority in case.cluster.priority_classes}
     return keys | {("StorageClass", "", pv.storage_class) for pv in cases[-1].cluster.volumes if pv.storage_class}

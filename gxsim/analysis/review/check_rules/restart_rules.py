@@ -87,6 +87,7 @@ def _finding(inspection: Inspection, workload: Key, pods: list[int], impacts: "_
 
 
 def _obstacle_summary(obstacle: RestartObstacle) -> str:
+    """Name in a few words what prevents a pod from being recreated, such as ``quota full``."""
     if obstacle.denial and obstacle.denial.exceeded_quota:
         return "quota full"
     if obstacle.constraint is Constraint.PVC_NOT_FOUND:
@@ -95,6 +96,7 @@ def _obstacle_summary(obstacle: RestartObstacle) -> str:
 
 
 def _effect(obstacle: RestartObstacle) -> str:
+    """Return the phrase for what happens to a deleted pod, such as ``could not be recreated``."""
     if obstacle.stage == CONTROLLER:
         return "would not be recreated"
     return "could not be recreated" if obstacle.stops else "may not restart as before"

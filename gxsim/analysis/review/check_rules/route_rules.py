@@ -66,7 +66,11 @@ def route_findings(inspection: Inspection) -> Iterator[Finding]:
 
 
 def broken_route_finding(link: BackendLink, path: FieldPath, services: Services, *, absence: str) -> Finding:
-    """Return the finding on a backend that does not resolve. *absence* is given if its Service surely is missing."""
+    """Return the finding on a route backend whose Service or port does not exist.
+
+    *absence* is the phrase for a Service that is surely missing. If it is empty, the Service may exist outside the
+    input, and its absence is only a warning.
+    """
     service, exists = qualified_name(link.service), link.service in services
     problem = f"has no port {link.port}" if exists else absence
     is_certain = bool(problem)

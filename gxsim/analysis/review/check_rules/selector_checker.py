@@ -125,7 +125,10 @@ class SelectorChecker:
         return self._selected[selector]
 
     def find_namespace_miss(self, selector: LabelSelector) -> SelectorMiss | None:
-        """Return the miss if *selector* matches no namespace, or None if it may match one."""
+        """Return a SelectorMiss, with the closest namespace, if *selector* matches none.
+
+        Return None if it may match one.
+        """
         if self.select_namespaces(selector) != frozenset():
             return None
         near = self.namespaces.nearest(selector, None)
@@ -136,7 +139,7 @@ class SelectorChecker:
     def find_pod_miss(
         self, key: Key, selector: LabelSelector | None, namespaces: Namespaces, likely: Sequence[LabelledObject] = ()
     ) -> SelectorMiss | None:
-        """Return the miss if the *selector* of the object *key* matches no pod in *namespaces*, and otherwise None.
+        """Return the closest match if the *selector* of the object *key* matches no pod in *namespaces*, else None.
 
         The *likely* pods are assumed to be the intended target, unless a typo points to others.
         """
@@ -204,7 +207,10 @@ class SelectorChecker:
     def report_unmatched(
         self, place: ObjectField, subject: str, miss: SelectorMiss, effect: str, weight: float = HARMLESS
     ) -> SelectorResult:
-        """Build the finding that *subject* at *place* selects no pod, or a note if the miss is in doubt."""
+        """Build the finding that *subject* at *place* selects no pod, or a note if the input may lack the pods.
+
+        *effect* describes the consequence. *weight* ranks the finding, and makes it an error if positive.
+        """
         if miss.doubt:
             return self.inconclusive_note(
                 place, f"{format_selector(miss.selector)} matches no pod of the input", miss.doubt
@@ -236,7 +242,10 @@ class SelectorChecker:
         return self._with_weight(finding, place, weight)
 
     def inconclusive_note(self, place: ObjectField, what: str, doubt: str) -> Note:
-        """Build the note that *what* would be a finding on the field at *place*, were it not for *doubt*."""
+        """Build a note on a possible problem with the field at *place*.
+
+        *what* states it, and *doubt* says why it is uncertain.
+        """
         file, line = self.inspection.locate(self._places(place))
         subject = f"selector of {place.key[0]} {qualified_name(place.key)}"
         source = f"{file}:{line}" if file else ""

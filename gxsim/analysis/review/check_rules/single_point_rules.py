@@ -170,6 +170,7 @@ def _format_vertices(vertices: Sequence[Vertex]) -> str:
 
 
 def _weight(vertices: Iterable[Vertex]) -> float:
+    """Sum the ranking weights of *vertices*: CRITICAL_WEIGHT for the control plane, a quorum or DNS, else 1."""
     return sum(CRITICAL_WEIGHT if vertex.kind in (CONTROL_PLANE.kind, GROUP, DNS.kind) else 1.0 for vertex in vertices)
 
 

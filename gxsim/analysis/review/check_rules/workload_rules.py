@@ -31,6 +31,7 @@ def workload_findings(inspection: Inspection) -> Iterator[Finding]:
 
 
 def _ineffective_probes(inspection: Inspection) -> Iterator[Finding]:
+    """Report the liveness probes that have no effect."""
     for key, owner in inspection.active_workloads.items():
         for why in find_broken_liveness_probes(owner.workload.template.manifest.get("spec") or {}):
             path = *pod_spec_path(key[0]), "containers"
@@ -38,6 +39,7 @@ def _ineffective_probes(inspection: Inspection) -> Iterator[Finding]:
 
 
 def _rejected_cron_jobs(inspection: Inspection) -> Iterator[Finding]:
+    """Report the active CronJobs whose next pod admission would reject, ignoring quotas and Pod Security."""
     state = inspection.state
     admission = Admission(state)
     admission.quotas.clear()  # they have their own rule

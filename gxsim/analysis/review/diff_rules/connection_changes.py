@@ -74,7 +74,7 @@ def find_connection_changes(sides: NetworkChange) -> list[ConnectionChange]:
 
 
 def _newly_open_ports(before: OpenPorts, after: OpenPorts) -> tuple[PortSet, bool]:
-    """Return the ports that are more open *after* than *before*, and whether all go from denied to surely allowed."""
+    """Return the ports that become possibly or surely allowed, and whether all go from denied to surely allowed."""
     ports = (after.possible - before.possible) | (after.certain - before.certain)
     return ports, ports - (after.certain - before.possible) == NO_PORTS
 

@@ -80,6 +80,7 @@ def _critical_domains(side: ClusterView) -> dict[str, tuple[FailureKey, str]]:
 
 
 def _finding(kind: str, cause: Key | None, message: str, summary: str) -> Finding:
+    """Build the error that one failure takes down the control plane. *kind* is the kind of failure: node or zone."""
     return Finding(
         object=CONTROL_PLANE,
         rule=f"{kind}-loss",

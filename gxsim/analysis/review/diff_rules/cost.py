@@ -68,6 +68,10 @@ def _request_cost_findings(change: Change, prices: Iterable[Price | None]) -> It
 
 
 def _finding(summary: str, detail: str, states: tuple[str, str], cause: Key | None = None) -> Finding:
+    """Build the cost warning, whose message is *summary* followed by *detail*.
+
+    *states* are the values before and after.
+    """
     return Finding(
         object=CLUSTER,
         rule="cost",

@@ -78,7 +78,8 @@ def find_denied_connections(
 ) -> tuple[list[NewDenial], list[Note]]:
     """Return the newly denied connections, one per source and target, and notes on what cannot be checked.
 
-    The consensus, channel and monitoring links are slow to evaluate, and are checked only on request.
+    *blocks* come from ``find_connection_changes``. The consensus, channel and monitoring links are slow to evaluate,
+    and are checked only if *check_links* is set.
     """
     denials, notes = dict[tuple[Vertex, Vertex], NewDenial](), list[Note]()
     for denial in (

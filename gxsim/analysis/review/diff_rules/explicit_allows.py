@@ -18,7 +18,10 @@ from gxsim.simulation.dependencies.graph import ALL_STATED, Vertex
 
 
 def find_revoked_allows(sides: NetworkChange, blocks: Sequence[ConnectionChange]) -> Iterator[ConnectionResult]:
-    """Yield each such connection as it is after the change. Callers with fully declared dependencies are skipped."""
+    """Yield the new verdict on each closed connection in *blocks* that a rule had allowed by pod label.
+
+    Only ports that the target declares count. Callers with fully declared dependencies are skipped.
+    """
     names, known = _AllowedPeers(sides.old), sides.new.graph.known
     for block in (change for change in blocks if not change.opens):
         sources = {party.vertex: party for party in block.sources if not party.is_outside}

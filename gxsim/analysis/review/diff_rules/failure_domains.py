@@ -38,7 +38,10 @@ class PodDistribution:
         return get_graph(self.side.state, self.side.placed.case.model)
 
     def max_shares(self, workloads: Iterable[Key]) -> dict[FailureKey, float]:
-        """Return the largest share that each domain has of any of *workloads*, in ascending order."""
+        """Map each node or zone to the largest fraction that it runs of the ready pods of any of *workloads*.
+
+        The result is in ascending order. Only domains from ``critical_shares`` count, and DaemonSets are ignored.
+        """
         shares = (entry for key in workloads if key[0] != "DaemonSet" for entry in self.critical_shares(key).items())
         return dict(sorted(shares, key=lambda entry: entry[1]))
 
@@ -79,7 +82,7 @@ class PodDistribution:
         ]
 
     def find_substitutes(self, workloads: Collection[Key]) -> set[Key]:
-        """Return the substitutes of *workloads* in a Service, consensus group or dependency group."""
+        """Return the workloads that give *workloads* redundancy in a Service, consensus group or dependency group."""
         graph, vertices = self.graph, [Vertex(*key) for key in workloads]
         substitutes = {
             member
@@ -102,7 +105,7 @@ class PodDistribution:
 
 
 def related_workloads(change: Change, old: PodDistribution, new: PodDistribution, edited: Collection[Key]) -> set[Key]:
-    """Return the *edited* workloads, those behind edited Services or dependencies, and all their substitutes."""
+    """Return the *edited* workloads, those behind edited Services or dependencies, and their redundant peers."""
     related = {
         *edited,
         *_behind_edited_services(change),

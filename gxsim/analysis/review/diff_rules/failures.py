@@ -92,6 +92,7 @@ class FailureSimulations(PodDistribution):
 
     @cached_property
     def start(self) -> SimulationStart:
+        """The initial state that all simulations of this side share."""
         placed = self.side.placed
         return (
             SimulationStart(as_snapshot_case(placed))
@@ -117,6 +118,7 @@ class FailureSimulations(PodDistribution):
         return self.simulated.get(domain, {})
 
     def _find_outages(self, domain: FailureKey) -> dict[OutageKey, FailureOutage]:
+        """Simulate the failure of a node or zone, and return each reportable outage with its duration and cause."""
         health = self.sweep.simulate(self._failures[domain])
         outages = self.sweep.find_outages(health)
         stops_control_plane = any(outage.kind == OutageKind.CONTROL_PLANE and outage.is_permanent for outage in outages)
@@ -183,7 +185,7 @@ def failure_findings(
     moved: Collection[Key],
     crowded: Collection[str],
 ) -> tuple[list[Finding], list[Note]]:
-    """Return the findings on new or longer outages, and a note if the budget left some failures out.
+    """Return the findings on new or longer outages, and a note if only the riskiest failures were simulated.
 
     *findings* are those of the workload and network rules so far. *moved* are the workloads whose pods are added,
     removed or moved. *crowded* are the nodes whose failure leaves more pods Pending than before.
@@ -314,7 +316,10 @@ class FailureComparison:
         return outage.duration_s > before.duration_s + (DOWNTIME_NOISE_S if is_same else NODE_TIMING_TOLERANCE_S)
 
     def _worst_before(self, subject: OutageKey, outage: FailureOutage) -> FailureOutage | None:
-        """Return the longest outage of *subject* without the change, or the first one as long as *outage*."""
+        """Return the longest outage that a failure causes to *subject* without the change, or None if there is none.
+
+        The search stops early at an outage that is as long as *outage*.
+        """
         worst = None
         for old in self.baselines:
             for domain in self._domains_before(old, outage):
@@ -354,6 +359,10 @@ class FailureComparison:
         return outage.stops_control_plane or (is_together and outage.duration_s < inf)
 
     def _finding(self, subject: OutageKey, outage: FailureOutage, before: FailureOutage | None) -> Finding:
+        """Build the finding that *outage* of *subject* is new or longer than *before*.
+
+        It is only a warning if the subject is new, or if scheduler scoring alone explains it.
+        """
         change = self.change
         is_new = bool(outage.workloads) and not any(change.restarted.pods.get(key) for key in outage.workloads)
         is_new = is_new and not (subject.kind == OutageKind.SERVICE and _has_service(change.old, subject.name))

@@ -134,6 +134,7 @@ def _reported_end(denial: NewDenial) -> ConnectionPeer:
 
 
 def _find_cause(sides: NetworkChange, denial: NewDenial) -> EditLocation:
+    """Find the edit that closes the connection in *denial*."""
     before, after = (side.connection(denial.source, denial.target, None) for side in (sides.old, sides.new))
     closed = before.ports.possible - after.ports.certain if before and after else None
     return sides.find_cause(denial.source, denial.target, closed or None, opens=False)
@@ -142,7 +143,10 @@ def _find_cause(sides: NetworkChange, denial: NewDenial) -> EditLocation:
 def _group_finding(
     sides: NetworkChange, cause: EditLocation, denials: Sequence[NewDenial], *, is_lookup: bool, severity: str
 ) -> Finding:
-    """Build the finding on *denials* that share a cause and are sorted by weight."""
+    """Build one finding on *denials* that share a *cause* and are sorted by weight.
+
+    *is_lookup* says that they are DNS lookups.
+    """
     first = denials[0]
     pair, likewise = _describe_dns_denials(denials) if is_lookup else _describe_pairs(denials)
     purpose = f" ({first.purpose})" if first.purpose and not first.shares else ""

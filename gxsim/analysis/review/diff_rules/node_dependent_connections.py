@@ -20,7 +20,10 @@ OPEN = 2  # the value of ``_openness`` for an allowed connection
 
 
 def find_node_dependent_denials(sides: NetworkChange) -> Iterator[tuple[Dependency, ConnectionPeer, ConnectionPeer]]:
-    """Yield each such dependency with its source and target. A consensus member's target is its own workload."""
+    """Yield the dependencies that policies allow where pods run now, but newly deny on other eligible nodes.
+
+    Each comes with its source and target. A consensus member's target is its own workload.
+    """
     old, new = sides.old.graph.restrictions, sides.new.graph.restrictions
     node_pairs = _NodePairs(sides)
     for dependency in sides.new.graph.dependencies if new.deniable else ():

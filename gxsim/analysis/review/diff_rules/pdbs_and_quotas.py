@@ -113,7 +113,8 @@ def _admission_effect(
 ) -> tuple[int, Denial | None]:
     """Return the effect of admission on the workload's next rollout or replacement pod, and the denial behind it.
 
-    For a CronJob, the next pod is tested. Unless *whole_surge* is set, only the first surge pod is.
+    The effect ranges from FINE to NOT_REPLACED, and higher is worse. For a CronJob, the next pod is tested. Unless
+    *whole_surge* is set, only the first surge pod is.
     """
     state, pods = side.state, side.pods[key]
     if not pods:

@@ -100,7 +100,10 @@ def _was_pinned(nodes: np.ndarray, old: NodeFilter, new: NodeFilter, eligible_be
 def _cause(
     pair: WorkloadChange, before: Sequence[dict[str, np.ndarray]], after: dict[str, np.ndarray]
 ) -> tuple[str, Key | None]:
-    """Return the filter whose eligible nodes shrink the most, and the edited object behind it."""
+    """Return the name of the scheduling filter whose eligible nodes shrink the most, and the edited object behind it.
+
+    *before* and *after* map filter names to masks of the nodes that pass.
+    """
     why = min(after, key=lambda cause: after[cause].sum() / max(1, *(masks[cause].sum() for masks in before)))
     edits, kinds = pair.change.edits, VOLUME_KINDS if why == VOLUME else NODE_KINDS
     others = (key for key in edits if key[0] in kinds and key[1] in ("", pair.key[1]))

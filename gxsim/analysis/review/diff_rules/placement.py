@@ -59,6 +59,7 @@ def _selected(side: ClusterView, owner: Owner, term: PodAffinityTerm) -> list[Ke
 
 
 def _anti_affinities(side: ClusterView, owner: Owner) -> list[SeparationRule]:
+    """List one SeparationRule per anti-affinity term of *owner* and workload that the term selects."""
     rules = owner.workload.template.pod_anti_affinity
     terms = [*((term, True) for term in rules.required), *((term, False) for term in rules.preferred)]
     return [
@@ -69,6 +70,7 @@ def _anti_affinities(side: ClusterView, owner: Owner) -> list[SeparationRule]:
 
 
 def _spreads(owner: Owner) -> list[SeparationRule]:
+    """List the topology spread constraints of *owner* that select its own pods."""
     template = owner.workload.template
     return [
         SeparationRule(rule.topology_key, owner.full_key, rule.when_unsatisfiable == "DoNotSchedule", rule.max_skew)

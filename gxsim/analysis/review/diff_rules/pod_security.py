@@ -66,6 +66,7 @@ class PodSecurityView:
 
     @cached_property
     def _server(self) -> NamespaceSecurity:
+        """The default Pod Security settings for the cluster's Kubernetes version, without exemptions."""
         release = detect_release(self.side.placed.case.model, self.cluster.nodes).release
         return NamespaceSecurity(server_minor=release.minor)
 
@@ -153,7 +154,7 @@ def _violation_finding(
 
 
 def _new_violations(violations: Sequence[PodViolation], known: Sequence[PodViolation]) -> list[PodViolation]:
-    """Return the *violations* that have a fault which the *known* ones lack, ignoring positions in lists."""
+    """Return the *violations* that need a fix which the *known* ones do not, ignoring positions in lists."""
 
     def faults(violation: PodViolation) -> list[tuple[str, str]]:
         return [(violation.reason, fix.advice) for fix in violation.fixes]

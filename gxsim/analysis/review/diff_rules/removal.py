@@ -50,6 +50,10 @@ def removal_findings(change: Change) -> Iterator[Finding]:
 
 
 def _removed(key: Key, before: str, text: str, severity: str = WARNING) -> Finding:
+    """Build the finding that the object *key* is removed.
+
+    *before* describes its old state, and *text* is the message.
+    """
     return Finding(
         object=qualified_name(key),
         rule="removed",

@@ -66,6 +66,10 @@ def rollout_findings(change: Change, known: Sequence[Finding] = ()) -> Iterator[
 def _finding(
     key: Key, rule: str, severity: str, states: tuple[str, str], text: str, summary: str, why: Reason | str = ""
 ) -> Finding:
+    """Build a rollout finding on the object *key*.
+
+    *states* are the values before and after, and *text* is the message.
+    """
     return Finding(
         object=qualified_name(key),
         rule=rule,
@@ -189,6 +193,7 @@ def _outage_findings(change: Change) -> Iterator[Finding]:
 
 
 def _describe_outage(outage: Interruption) -> str:
+    """Return a phrase such as ``goes down for 30s during the rollout``."""
     missing = "goes down" if outage.vertex.kind == SERVICE else "loses quorum"
     if outage.is_permanent:
         return f"{missing} permanently" if outage.is_direct else "loses a dependency permanently"

@@ -13,10 +13,10 @@ from gxsim.kube.state import PODS
 
 
 def find_newly_stranded(old: ClusterView, new: ClusterView, crowded: Collection[str]) -> dict[str, set[Key]]:
-    """Map each node name to the workloads that its failure strands on the *new* side but not on the *old*.
+    """Map each node to the workloads of which its failure leaves half or more Pending in *new* but not in *old*.
 
-    A workload is stranded if at least half of its pods stay Pending. Only the *crowded* nodes and those whose pods have
-    the fewest alternatives are tested.
+    Only the nodes whose pods have the fewest alternatives are tested, and the *crowded* ones, whose failure leaves more
+    pods Pending than before.
     """
     stranded = {}
     for node in dict.fromkeys([*_tight_nodes(old, new)[:MAX_NODE_SETS], *crowded]):
@@ -34,10 +34,10 @@ def _stranded(side: ClusterView, node: str) -> set[Key]:
 
 
 def _tight_nodes(old: ClusterView, new: ClusterView) -> list[str]:
-    """List the nodes whose failure is most likely to strand a workload, tightest first.
+    """List the nodes whose failure is most likely to leave half of a workload's pods Pending, most likely first.
 
-    Such a node has at least half of a workload that has fewer free slots than before, and fewer on other nodes than
-    this node has pods.
+    Such a node runs at least half of a workload of which fewer extra pods fit than before, and fewer on the other nodes
+    than this node has pods.
     """
     state, before, after = new.state, FreeSlots(old.state), FreeSlots(new.state)
     fewest, pods_on = defaultdict[int, float](lambda: np.inf), state.requested[:, PODS].tolist()

@@ -49,7 +49,10 @@ def _is_edited(change: Change, key: Key) -> bool:
 
 
 def _may_be_stuck(change: Change, old: SurgeCheck, new: SurgeCheck, key: Key) -> bool:
-    """Return True if the scheduler must be asked about *key*. In a large cluster, few workloads need that."""
+    """Return True if the change may leave no capacity for a surge pod of *key*, so that the scheduler must be run.
+
+    In a large cluster, few workloads need that.
+    """
     if key in change.edits or key not in change.old.workloads:
         return True
     nodes = new.count_nodes_with_capacity(key)

@@ -20,10 +20,11 @@ READ_ELSEWHERE = ("serviceAccountName", "serviceAccount", "runtimeClassName", "o
 
 
 def edited_unread_fields(edit: ObjectEdit, *, replaces_pods: bool) -> list[str]:
-    """List the names of the unread fields that differ in *edit*, ignoring defaults and the order of named items.
+    """List the pod and Service fields that differ in *edit* and that gxsim does not read, so their effect is unknown.
 
-    A live object has fields that its manifest lacks, and a snapshot omits others. A manifest is therefore compared with
-    a live object only if it *replaces_pods*, and only in the fields that it sets.
+    Defaults and the order of named items are ignored. A live object has fields that its manifest lacks, and a snapshot
+    omits others. A manifest is therefore compared with a live object only if it *replaces_pods*, and only in the fields
+    that it sets.
     """
     old, new = edit
     if not (old and new) or lookup_kind(new.value) is None:
@@ -60,7 +61,7 @@ def _differing(old: dict[str, Any], new: dict[str, Any], *, ignores_removed: boo
 
 
 def _unread_fields(obj: dict[str, Any]) -> set[tuple[tuple[str, ...], str]]:
-    """Return (path, JSON text) for each unread field in the pod spec or Service spec of *obj*."""
+    """Return (path, JSON text) for each field in the pod spec or Service spec of *obj* that gxsim does not read."""
     is_service = obj["kind"] == "Service"
     if not (path := ("spec",) if is_service else pod_spec_path(obj["kind"])):
         return set()

@@ -13,7 +13,10 @@ from gxsim.util.units import counted
 
 
 def unchecked_workload_findings(change: Change, known: Sequence[Finding]) -> Iterator[Finding]:
-    """Warn that edits to these workloads are unchecked, and report added replicas unless a *known* finding does."""
+    """Warn that edits to workloads that run no pod before or after the change cannot be checked.
+
+    Added replicas are reported as Pending, unless a *known* finding already does.
+    """
     reported = {
         key
         for finding in known

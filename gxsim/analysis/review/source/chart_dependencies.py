@@ -23,7 +23,11 @@ from gxsim.model.base.notes import Note
 
 
 def resolve_dependencies(tree: BaseTree, files: Sequence[Path], ignored: Sequence[Path]) -> list[Note]:
-    """Adapt the old side of each chart among *files* to the *ignored* archives, and note what is thus unchecked."""
+    """Edit the old copy of each chart among *files* so that it renders with the available dependency archives.
+
+    *ignored* are the git-ignored archives, which exist only in the working tree. Return notes on what is thus
+    unchecked.
+    """
     notes = list[Note]()
     for new in dict.fromkeys(file.parent for file in files if file.name == CHART):
         old = tree.old_path(new)

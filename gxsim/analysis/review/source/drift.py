@@ -62,7 +62,7 @@ def reconcile_with_snapshot(old: Case, new: Case) -> tuple[Case, Case, Drift]:
 
 
 def align_redactions(case: Case, other: Case) -> Case:
-    """Redact in *case* what a different snapshot in *other* has redacted, so that it is no change between them."""
+    """Return *case* with the same values redacted as in a different snapshot in *other*, so they compare equal."""
     files = {document.file for document in case.objects}
     snapshot = _by_key(document for document in other.objects if document.is_live and document.file not in files)
     aligned = {}

@@ -171,7 +171,10 @@ def _is_ignored(tree: BaseTree, name: str) -> bool:
 
 
 def _add_input(tree: BaseTree, path: Path, inputs: Sequence[Path]) -> None:
-    """Add *path*, one of *inputs*, to the sides of *tree* that have it. An untracked path is added to both."""
+    """Append *path*, one of *inputs*, to ``tree.old`` and ``tree.new`` where it exists, following git moves.
+
+    An untracked path is added to both.
+    """
     name = "." if path.resolve() == tree.top else tree.relative_name(str(path))
     old = _resolve_in_old_tree(tree, path)
     is_new = has_manifests(path) and not (old and has_manifests(old))

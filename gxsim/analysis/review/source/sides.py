@@ -180,7 +180,7 @@ def _capabilities(
 
 
 def _read_beside_charts(paths: Sequence[str | Path], variables: Variables) -> list[Document]:
-    """Read the documents in *paths* that need no rendering; none if there is no chart."""
+    """Read the documents in *paths* that need no rendering, such as a snapshot. Return [] if *paths* have no chart."""
     with suppress(ScenarioError):  # raised again when the side is loaded
         files_by_input = files_to_render(paths)
         files = [file for input_files in files_by_input.values() for file in input_files]
@@ -194,6 +194,7 @@ def _read_beside_charts(paths: Sequence[str | Path], variables: Variables) -> li
 
 
 def _check_values(values: Sequence[Path], sources: RenderedSources) -> None:
+    """Raise ScenarioError if *values* files are given but neither side has a Helm chart."""
     if values and not any(rendering.release for side in sources for rendering in side):
         raise ScenarioError(
             Argument("values", str(values[0])), "applies to Helm charts, but no folder has a Chart.yaml"
@@ -253,6 +254,7 @@ def _load_both(
 
 
 def _files(sources: RenderedSources) -> list[str]:
+    """List the source files of all charts and kustomizations of both sides."""
     renderings = (*sources.old, *sources.new)
     return [
         str(file)

@@ -153,9 +153,9 @@ def _words_in(line: EditedLine) -> set[str]:
 
 
 def _best_for_name(lines: Sequence[EditedLine], name: str, values: Sequence[Path]) -> list[EditedLine]:
-    """Keep the *lines* whose keys best match the object's *name*.
+    """Keep the edited *lines* whose YAML keys in a values file best match the object's *name*.
 
-    Its end counts most, as it starts with the release.
+    The end of the name counts most, because it starts with the release name.
     """
     parts = re.split(r"[-.]", name)
     ranks = {"".join(parts[begin:end]): (end, end - begin) for end in range(len(parts) + 1) for begin in range(end)}
@@ -181,7 +181,10 @@ def _keys_by_line(lines: Sequence[str]) -> list[tuple[str, ...]]:
 
 
 def _line_in_block(best: Sequence[EditedLine], edited: Sequence[EditedLine], path: FieldPath) -> int | None:
-    """Return the number of the *best* line that names most of *path*; None unless all are in one *edited* block."""
+    """Return the number of the line among the tied *best* ones that names most of *path*.
+
+    Return None unless they all lie in one contiguous run of *edited* lines.
+    """
     block = {line.line for line in edited if line.file == best[0].file}
     if not block.issuperset(range(best[0].line, best[-1].line)):
         return None

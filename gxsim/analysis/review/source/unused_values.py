@@ -16,7 +16,10 @@ _CHART_FOLDERS = {"templates", "crds", "charts"}  # subfolders of a chart
 
 
 def notes_on_unused_values(sources: RenderedSources, tops: Sequence[tuple[Path, Path]] = ()) -> Iterator[Note]:
-    """Note each edited, unused values file in the input folders of the charts and in the (old, new) *tops*."""
+    """Yield a note for each edited Helm values file that no chart was rendered with.
+
+    The charts' input folders are searched, and so are the further (old, new) folder pairs in *tops*.
+    """
     pairs = [(old, new) for old in sources.old for new in sources.new if old.chart and old.match_key == new.match_key]
     if not pairs:
         return

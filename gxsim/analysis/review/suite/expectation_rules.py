@@ -57,7 +57,9 @@ def check_expectations(
     *,
     has_effect: bool,
 ) -> ExpectationResults:
-    """Evaluate the expectations of *policy* before and after a change. One without effect is not measured.
+    """Evaluate the expectations of *policy* before and after a change.
+
+    Nothing is measured unless the change *has_effect*.
 
     Failures of the *affected* workloads are simulated first. Raises ScenarioError for an expectation that matches
     nothing on either side.

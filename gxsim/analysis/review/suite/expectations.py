@@ -125,6 +125,7 @@ class ExpectationEvaluator:
         return {CLUSTER: Observation(value, f"{value:.1f}%" if "percent" in expectation.measure else f"{value:g}")}
 
     def _names(self, expectation: Expectation) -> list[str]:
+        """List all objects that have the metric of *expectation*: Services, consensus groups or the cluster."""
         if expectation.measure == UNAVAILABLE:
             return sorted(service.key for service in self.state.cluster.services)
         if expectation.measure in (SCORE, SERVICE_SCORE):
@@ -153,6 +154,7 @@ class ExpectationEvaluator:
 
     @cached_property
     def _tolerances(self) -> dict[str, int]:
+        """The quorum failure tolerance of each consensus group, by name."""
         return dict(quorum_tolerance(self.state, self.model))
 
     @cached_property

@@ -292,6 +292,7 @@ def grow_cluster(cluster: Cluster, factor: int) -> Cluster:
 
 
 def _copy(node: Node, number: int) -> Node:
+    """Return *node* renamed to ``NAME-number``, with a matching hostname label. Number 0 is the original."""
     if number == 0:
         return node
     name = f"{node.name}-{number}"
@@ -327,6 +328,7 @@ def _trace_pods(table: CsvTable) -> tuple[Pod, ...]:
 
 
 def _trace_template(gpu_spec: str, cpu_milli: int, memory_mib: int, num_gpu: int, gpu_milli: int) -> PodTemplate:
+    """Build the pod template for one row of a trace. *gpu_spec* lists the allowed GPU models, separated by ``|``."""
     requests = {"cpu": cpu_milli, "memory": memory_mib * MEBIBYTE}
     if num_gpu * gpu_milli:
         requests[GPU] = num_gpu * gpu_milli
