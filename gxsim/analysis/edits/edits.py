@@ -54,7 +54,10 @@ def grow_replicas(replicas: Sequence[int], requests: Sequence[Mapping[str, int]]
 
 
 def _apportion(exact: Mapping[int, Fraction], weights: Mapping[int, Fraction]) -> dict[int, int]:
-    """Apply the largest remainder method with weights. With equal weights the total is rounded up."""
+    """Round the *exact* replica counts to at least 1, so that their sum weighted by *weights* stays close.
+
+    This is the largest remainder method. With equal weights the total is rounded up.
+    """
     counts = {index: max(1, math.floor(exact[index])) for index in weights}
     deficit = sum((exact[index] - counts[index]) * weight for index, weight in weights.items())
     lightest = min(weights.values(), default=0)
@@ -308,6 +311,7 @@ def notes_on_growth(texts: Sequence[str], cluster: Cluster) -> list[Note]:
 
 
 def _set(text: str, documents: Documents) -> Documents:
+    """Return *documents* with the assignment *text* (``WORKLOAD:PATH=VALUE``) applied."""
     return _set_together([text], documents)
 
 

@@ -195,7 +195,10 @@ def place_sides(old: Case, new: Case, rejected: Container[Key] = ()) -> tuple[Pl
 
 
 def _with_rollout_notes(new: Case, before: Case, after: Case) -> Case:
-    """Return *new* with the notes added by the rollout from *before* to *after*, and with what ran before it."""
+    """Return *new* with the notes that the rollout from *before* to *after* added.
+
+    Also carry over which Services and workloads were up before the rollout.
+    """
     return replace(
         new,
         notes=(*new.notes, *after.notes[len(before.notes) :]),

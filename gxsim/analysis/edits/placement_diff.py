@@ -260,6 +260,7 @@ def _pair_nodes(old_counts: Counter, new_counts: Counter) -> Iterator[tuple[str,
 
 
 def _build_nodes_table(old: Placed, new: Placed) -> Table:
+    """Build the table that shows each node's requests in the *old* and the *new* placement side by side."""
     sides = {side: {row["node"]: row for row in placed.nodes().rows()} for side, placed in (("old", old), ("new", new))}
     names = [column.name for column in NODE_REQUESTS.columns[1:]]
     return NODES_BEFORE_AND_AFTER.table(

@@ -173,10 +173,12 @@ def _find_manually_scaled(before: Sequence[Document], after: Sequence[Document])
 
 
 def _replicas(value: object) -> object:
+    """Return ``spec.replicas`` of the manifest *value*, or None if it has none."""
     spec = value.get("spec") if isinstance(value, dict) else None
     return spec.get("replicas") if isinstance(spec, dict) else None
 
 
 def _key(value: object) -> Key:
+    """Return the kind, namespace and name of the manifest *value*."""
     namespace, name = (value_at(value, ("metadata", field)) for field in ("namespace", "name"))
     return value_at(value, ("kind",)), namespace or "default", name

@@ -294,7 +294,10 @@ def _simulated_interruptions(
 
 
 def _as_interruption(outage: Outage, turns: Sequence[NodeUpgrade]) -> Interruption:
-    """Convert *outage* to an Interruption, excluding the time spent waiting for blocked drains in *turns*."""
+    """Convert *outage* to an Interruption, excluding the time spent waiting for blocked drains.
+
+    *turns* has one record per drained node.
+    """
     waiting_s = sum(blocked_s(turns, interval.from_s, interval.to_s) for interval in outage.intervals)
     return Interruption(
         vertex=outage.vertex,
