@@ -172,7 +172,7 @@ class Permissions:
         return dict(sorted(grants.items()))
 
     def bound_rules(self, binding: Binding) -> tuple[RbacRule, ...]:
-        """Return the rules of the role of *binding*; none if the role does not exist."""
+        """Return the rules of the role of *binding*, or () if the role does not exist."""
         role = self.roles.get(binding.role_key)
         return role.rules if role else ()
 
@@ -223,7 +223,10 @@ class Permissions:
         rule_among: Callable[[tuple[RbacRule, ...]], RbacRule | None],
         in_any_namespace: bool,
     ) -> list[Grant]:
-        """List a grant for each subject bound to a role in whose rules *rule_among* finds one for *request*."""
+        """List a grant for each subject of each binding in scope for *request* whose role has a matching rule.
+
+        *rule_among* takes a role's rules and returns the matching one, or None.
+        """
         patterns = (_URLS,) if request.url else request.patterns
         keys = {key for pattern in patterns for key in self._by_resource.get(pattern, ())}
         rules = {key: rule for key in keys if (rule := rule_among(self.roles[key].rules))}
@@ -320,7 +323,10 @@ DIFFERENCES = (ACCOUNT_NAMESPACE, NAME, API_GROUP, NAMESPACE, SUBRESOURCE, VERB)
 def nearest_grants(
     permissions: Permissions, subject: RbacSubject, groups: Iterable[str], request: AccessRequest
 ) -> list[tuple[str, Grant]]:
-    """List the grants that miss the denied *request* in exactly one respect, each with the name of that respect."""
+    """List the grants that would allow the denied *request* if one attribute differed, such as its verb or namespace.
+
+    Each is paired with the name of that attribute.
+    """
     near = [
         (difference, grant)
         for grant in permissions.grants(subject, groups)

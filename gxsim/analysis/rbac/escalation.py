@@ -99,6 +99,7 @@ class EscalationPath(NamedTuple):
 
     @property
     def by_placement(self) -> bool:
+        """Whether any step needs a pod to be on a node that gxsim chose for it."""
         return any(step.by_placement for step in self.steps)
 
     @property
@@ -178,9 +179,9 @@ class EscalationGraph:
         return self._search(fix, goal, joint) if joint else first
 
     def _start_vertex(self, group: WorkloadPods, fix: EscalationFix | None) -> Vertex:
-        """Return the vertex to search from for *group*.
+        """Return the target of the only step that *group* has once *fix* is applied, or else the group itself.
 
-        Many groups have only a token, and share that ServiceAccount.
+        Many groups have only a token, so they can share one search from that ServiceAccount.
         """
         steps = [step for step in self._steps_from.get(group, ()) if fix not in step.fixes]
         return steps[0].target if len(steps) == 1 else group
@@ -208,7 +209,11 @@ class EscalationGraph:
         return joint, came_by
 
     def _search(self, fix: EscalationFix | None, goal: Vertex, joint: Edges) -> dict[Vertex, EscalationStep]:
-        """Map each vertex to the first step of its shortest path to *goal*, using Dijkstra's algorithm backwards."""
+        """Map each vertex to the first step of its shortest path to *goal*, using Dijkstra's algorithm backwards.
+
+        Steps that *fix* removes are skipped. *joint* has extra incoming edges, for steps that need several subjects
+        together.
+        """
         first, costs = dict[Vertex, EscalationStep](), dict[Vertex, int]({goal: 0})
         queue: list[tuple[int, int, Vertex]] = [(0, 0, goal)]
         pushed = 0
@@ -386,7 +391,10 @@ class EscalationGraph:
     def _joint_uses(
         self, subjects: Iterable[RbacSubject], fix: EscalationFix | None
     ) -> Iterator[tuple[Vertex, str, Mapping[RbacSubject, Sequence[Grant]]]]:
-        """Yield the uses that need several of *subjects*, with the grants of each, once *fix* is applied."""
+        """Yield (target, description, grants by subject) for each step that needs the grants of several of *subjects*.
+
+        Grants that *fix* removes are left out.
+        """
         holders = {subject: self._self_grants[subject].holder for subject in subjects if subject in self._self_grants}
         owners = {id(grant): subject for subject, holder in holders.items() for grant in holder.grants}
 
@@ -423,7 +431,10 @@ class EscalationGraph:
         return EscalationStep(target, f"{who} {words} through {bindings}", places, cuts)
 
     def _multi_request_uses(self, holder: GrantIndex | CombinedGrants) -> Iterator[GrantUse]:
-        """Yield the uses that take several requests, which need not be made as the same subject."""
+        """Yield (target, description, grants) for each step that takes several API requests.
+
+        The requests need not be made as the same subject.
+        """
         for approval, request in product(holder.approvals(), holder.allowing(privileges.REQUEST_CERTIFICATES)):
             words = f"can issue itself a certificate as {CONTROLLER_MANAGER.name}"
             yield CONTROLLER_MANAGER, words, (*approval, request)  # admission rejects requests for system:masters
@@ -434,7 +445,7 @@ class EscalationGraph:
         yield from self._to_nodes(holder)
 
     def _to_roles(self, holder: GrantIndex) -> Iterator[GrantUse]:
-        """Yield the uses of grants that give every permission in the cluster or in a namespace."""
+        """Yield (target, description, grants) for gaining every permission in the cluster or in a namespace."""
         for grant in holder.allowing(*privileges.EVERYTHING.actions):
             if is_cluster_wide(grant):
                 yield ADMIN, "is cluster-admin", (grant,)
@@ -442,7 +453,7 @@ class EscalationGraph:
                 yield (OWNER, grant.namespace), f"can do everything {_scope_phrase(grant.namespace)}", (grant,)
 
     def _to_identities(self, holder: GrantIndex) -> Iterator[GrantUse]:
-        """Yield the uses of grants that obtain another subject's credentials, by impersonation or token creation."""
+        """Yield (target, description, grants) for impersonating another subject or creating its token."""
         ways = (
             (privileges.AS_ACCOUNT, BOUND, "impersonate"),
             (privileges.TOKENS.actions[0], ACCOUNTS, "create tokens of"),
@@ -477,7 +488,7 @@ class EscalationGraph:
                 )
 
     def _to_secrets(self, holder: GrantIndex) -> Iterator[GrantUse]:
-        """Yield the uses of grants that read a token Secret."""
+        """Yield (target, description, grants) for reading a token Secret."""
         for grant in holder.allowing(privileges.SEE_SECRETS):
             if not grant.rule.resource_names:
                 yield (SECRETS, grant.namespace), f"can read Secrets {_scope_phrase(grant.namespace)}", (grant,)
@@ -486,7 +497,10 @@ class EscalationGraph:
                     yield (SECRETS, namespace, name), f"can read Secret {namespace}/{name}", (grant,)
 
     def _new_secrets(self, holder: GrantIndex | CombinedGrants) -> Iterator[tuple[str, GrantUse]]:
-        """Yield (namespace, use) for creating and reading a Secret into which the control plane writes a token."""
+        """Yield the ways to create and read a Secret into which the control plane writes a token.
+
+        Each is (namespace, (target, description, grants)).
+        """
         for namespace, grants in combine_grants(
             holder.allowing(privileges.SEE_SECRETS), holder.allowing(privileges.CREATE_SECRETS)
         ):
@@ -506,7 +520,7 @@ class EscalationGraph:
                         yield secret_namespace, ((ACCOUNTS, secret_namespace), words, (*grants, delete))
 
     def _to_new_accounts(self, holder: GrantIndex | CombinedGrants) -> Iterator[GrantUse]:
-        """Yield the uses of grants that create a ServiceAccount which a binding already names, and obtain its token."""
+        """Yield (target, description, grants) for creating an already bound ServiceAccount and getting its token."""
         for create in holder.allowing(privileges.CREATE_ACCOUNTS) if self._absent_accounts else ():
             uses = (*self._new_pods(holder), *self._revisions(holder), *self._new_secrets(holder))
             ways = [(namespace, "", grants) for namespace, (_, _, grants) in uses]
@@ -518,7 +532,7 @@ class EscalationGraph:
                     yield account, f"can create {account} and get its token", (create, *grants)
 
     def _to_pods(self, holder: GrantIndex) -> Iterator[GrantUse]:
-        """Yield the uses of grants that give control of a new or running pod."""
+        """Yield (target, description, grants) for gaining control of a new or running pod."""
         for _, (target, words, grants) in self._new_pods(holder):
             yield target, f"{words}{_ANY_ACCOUNT}", grants
         for grant in holder.allowing(privileges.MUTATE):
@@ -540,7 +554,7 @@ class EscalationGraph:
                 yield (KUBELET, name), f"can run commands in the pods of node {name} through nodes/proxy", (grant,)
 
     def _to_nodes(self, holder: GrantIndex | CombinedGrants) -> Iterator[GrantUse]:
-        """Yield the uses of grants that get a new pod with host access past Pod Security."""
+        """Yield (target, description, grants) for getting a new pod with host access past Pod Security."""
         labels, volumes = holder.allowing(*privileges.LABELS.actions), holder.allowing(*privileges.VOLUMES.actions)
         if not (labels or volumes):
             return
@@ -557,7 +571,7 @@ class EscalationGraph:
                     yield ANY_NODE, "can mount any node's disk in a pod as a PersistentVolume", (*grants, *pods)
 
     def _new_pods(self, holder: GrantIndex | CombinedGrants) -> Iterator[tuple[str, GrantUse]]:
-        """Yield (namespace, use) for each single request that controls the spec of a new pod."""
+        """Yield (namespace, (target, description, grants)) for each request that alone controls a new pod's spec."""
         for grant in holder.allowing(*privileges.CREATE_PODS.actions):
             yield (
                 grant.namespace,
@@ -569,7 +583,10 @@ class EscalationGraph:
                     yield key[1], ((TEMPLATE, key), f"can change the pods of {words}", (grant,))
 
     def _revisions(self, holder: GrantIndex | CombinedGrants) -> Iterator[tuple[str, GrantUse]]:
-        """Yield (namespace, use) for each way to make a StatefulSet use a forged ControllerRevision."""
+        """Yield the ways to make a StatefulSet use a forged ControllerRevision.
+
+        Each is (namespace, (target, description, grants)).
+        """
         creates = holder.allowing(privileges.CREATE_REVISIONS)
         for namespace, grants in combine_grants(creates, holder.allowing(privileges.DELETE_REVISIONS)):
             names = common_names(grants)
@@ -587,6 +604,7 @@ class EscalationGraph:
 
     @cached_property
     def _accounts_named(self) -> Mapping[str, list[RbacSubject]]:
+        """The ServiceAccounts of all namespaces, by name."""
         accounts = defaultdict(list)
         for subject in (subject for subject in self._subjects if subject.kind == ACCOUNT):
             accounts[subject.name].append(subject)
@@ -594,6 +612,10 @@ class EscalationGraph:
 
 
 def _cost(step: EscalationStep) -> int:
+    """Return the length of *step* in the shortest-path search.
+
+    Hidden steps are free, and relying on placement adds 1.
+    """
     return STEP_COST * bool(step.sentence) + step.by_placement
 
 

@@ -136,7 +136,10 @@ def _by_mount(
 
 
 def _dangerous_identity(context: Object, folder: str, *, is_read_only: bool) -> str:
-    """Return a clause on the identity that lets a container take over the node through *folder*; empty if it cannot."""
+    """Say which user or group lets a container take over the node through *folder*, or return "" if none does.
+
+    The result is a phrase such as ``may run as root``. *context* is the container's effective securityContext.
+    """
     if _may_be_root(context):
         paths = (*SOCKETS, *READ_PATHS) if is_read_only else (*SOCKETS, *READ_PATHS, *WRITE_PATHS)
         return "may run as root" if _contains(folder, paths) else ""

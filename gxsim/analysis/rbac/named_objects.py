@@ -65,6 +65,7 @@ class WorkloadObjectIndex:
                 self._add_hashed(REVISION, key)
 
     def _add(self, key: Key, owner: Key | None) -> None:
+        """Index the object *key* under its *owner* if that is a known workload, and otherwise as its own workload."""
         kind, namespace, name = key
         made = WorkloadObject(owner if owner and owner in self._workloads else key, f"{kind} {namespace}/{name}")
         self._first[kind].setdefault(namespace, made)
@@ -87,13 +88,17 @@ class WorkloadObjectIndex:
         return [made for made in named if namespace in ("", made.workload[1])]
 
     def _with_name(self, kind: str, name: str) -> Iterator[WorkloadObject]:
+        """Yield the objects of *kind* called *name*, including generated ones whose hash suffix could match."""
         yield from self._named.get((kind, name), ())
         start = name.rpartition("-")[0]
         for owner in self._hashed.get((kind, start), ()) if re.fullmatch(_HASH, name[len(start) :]) else ():
             yield WorkloadObject(owner, f"{kind} {owner[1]}/{name}{GENERATED_NAME_CAVEAT}")
 
     def pods(self, namespace: str, name: str) -> Iterator[tuple[WorkloadPods, str]]:
-        """Yield (group, phrase) for the groups in *namespace* (empty for all) that may have a pod called *name*."""
+        """Yield the pod groups in *namespace* (empty for all) that may have a pod called *name*.
+
+        Each comes with a phrase for messages, such as ``pod shop/db-0``.
+        """
         groups = dict.fromkeys(self._groups_by_pod.get(name, ()), "")
         for start in (name[: dash.start()] for dash in re.finditer("-", name)):
             for group in self._groups_by_workload.get(start, ()):

@@ -213,6 +213,10 @@ def _group(
     accounts: Mapping[Key, Object],
     claimed: ClaimedFolders,
 ) -> WorkloadPods:
+    """Build the WorkloadPods for *template*, with its ServiceAccount, token, Secrets and host access.
+
+    *source* is the object that holds the template, and *claimed* has the host folders behind its PVCs.
+    """
     spec, is_static = template.manifest.get("spec") or {}, MIRROR in template.annotations
     account = service_account_for(template)
     return WorkloadPods(

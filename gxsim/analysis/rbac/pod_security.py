@@ -28,9 +28,10 @@ class FailedCheck(NamedTuple):
 def failures_by_workload(
     cluster: Cluster, groups: Iterable[WorkloadPods], server_minor: int
 ) -> list[list[FailedCheck]]:
-    """List the distinct failed checks of each workload that has any. Only its first pod group can be rejected.
+    """List the distinct failed Pod Security checks, with one list for each workload that has any.
 
-    Baseline is evaluated separately, because restricted replaces some of its checks with stricter ones.
+    Only a workload's first pod group is checked for rejection. Baseline is evaluated separately, because restricted
+    replaces some of its checks with stricter ones.
     """
     workloads: dict[Key, dict[str, FailedCheck]] = {}
     for group in groups:

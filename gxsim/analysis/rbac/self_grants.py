@@ -57,7 +57,10 @@ class SelfGrantClosure:
             )
 
     def trace(self, grants: Iterable[Grant]) -> tuple[list[str], list[Grant]]:
-        """Return the self-grant steps that lead to *grants*, in words and in order, and the real grants they need."""
+        """Describe, in order, how the subject gives itself *grants*, and return the existing grants that this takes.
+
+        A grant that it already has needs no step and is returned as it is.
+        """
         words, needed = list[str](), list[Grant]()
         for grant in grants:
             self_grant = self._by_binding.get(grant.binding)
@@ -74,7 +77,7 @@ class SelfGrantClosure:
         return [Grant(self._subject, binding, rule) for rule in self_grant.rules]
 
     def _new_self_grants(self, known: Collection[Outcome]) -> list[SelfGrant]:
-        """Return up to MAX_WAYS self-grants for each outcome that is not yet *known*."""
+        """Return up to MAX_WAYS ways for the subject to grant itself each (scope, rules) pair not in *known*."""
         ways = defaultdict[Outcome, list[SelfGrant]](list)
         for self_grant in self._candidate_self_grants():
             if (outcome := (self_grant.scope, self_grant.rules)) not in known and len(ways[outcome]) < MAX_WAYS:
@@ -82,6 +85,7 @@ class SelfGrantClosure:
         return [self_grant for self_grants in ways.values() for self_grant in self_grants]
 
     def _candidate_self_grants(self) -> Iterator[SelfGrant]:
+        """Yield every way in which the subject can grant itself rules with the verbs ``bind`` and ``escalate``."""
         for kind in ROLE_KINDS:
             for bind in self._may(privileges.BIND_ROLES[kind]):
                 yield from self._by_new_binding(kind, bind)
