@@ -157,7 +157,7 @@ def _recovery_time_s(health: Health, step: CausalStep, at_s: float) -> float | N
 
 
 def _with_current_cause(original: Reason, current: Reason | None) -> Reason:
-    """Explain a failure that outlasts its original cause."""
+    """Combine the *original* cause of a failure, which has ended, with the *current* one, if there is any."""
     if original.code is ReasonCode.BECAUSE:
         symptom, original = original.details["reason"], original.details["other"]
         current = symptom.wrap(ReasonCode.BECAUSE, other=current) if current else symptom
