@@ -187,6 +187,7 @@ def can_i(
 
 
 def _check_arguments(verb: str, resource: str, *, has_subject: bool, has_both: bool) -> None:
+    """Raise ScenarioError for an incomplete request, or if it *has_both* a namespace and all namespaces."""
     if bool(verb) != bool(resource) or not (verb or has_subject):
         raise ScenarioError("can-i", "expected a verb and a resource, such as: get secrets")
     if has_both:
@@ -194,7 +195,10 @@ def _check_arguments(verb: str, resource: str, *, has_subject: bool, has_both: b
 
 
 def _groups(members: Sequence[RbacSubject]) -> tuple[str, ...]:
-    """Return the groups of a user who is all of *members*. An unauthenticated user is never also authenticated."""
+    """Return the combined groups of the user and groups in *members*.
+
+    An unauthenticated user is never also authenticated.
+    """
     groups = dict.fromkeys(group for member in members for group in member.groups)
     return tuple(group for group in groups if group != AUTHENTICATED or UNAUTHENTICATED not in groups)
 
@@ -202,7 +206,10 @@ def _groups(members: Sequence[RbacSubject]) -> tuple[str, ...]:
 def _evaluate(
     question: CanIResult, permissions: Permissions
 ) -> tuple[CanIResult, list[Grant], list[tuple[str, Grant]]]:
-    """Return *question* with its verdict, the grants that answer it, and the near misses with how each differs."""
+    """Return *question* with its verdict, the grants that answer it, and the grants that almost allow its request.
+
+    Each of the last is paired with the attribute in which it differs, such as the verb.
+    """
     subject, request, namespace = question.subject, question.request, question.namespace
     if subject and request:
         decision = permissions.decide(subject.user, question.groups, request)

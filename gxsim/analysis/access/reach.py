@@ -340,12 +340,14 @@ def _name_cells(source: ConnectionPeer, target: ConnectionPeer) -> dict[str, str
 
 
 def _port_cells(ports: OpenPorts, asked: PortSet | None) -> dict[str, str]:
+    """Return the table cells for the verdict, and for the ports among *asked* that are surely or only possibly open."""
     certain, maybe = (port_set & (asked or ALL_PORTS) for port_set in (ports.certain, ports.possible - ports.certain))
     texts = {"ports": str(certain) if certain else "", "maybe_ports": str(maybe) if maybe else ""}
     return {"verdict": port_verdict(ports, asked), **texts}
 
 
 def _rows(pairs: ReachMatrix, asked: PortSet | None) -> Iterator[dict[str, str]]:
+    """Yield a row of the table ``connections`` for each pair that may have an open port."""
     cells = [_port_cells(ports, asked) for ports in pairs.matrix.ports]
     targets = [{"to": target.key, "to_kind": target.vertex.kind} for target in pairs.targets]
     for source, codes, are_open in zip(pairs.sources, pairs.matrix.codes, pairs.are_open, strict=True):
