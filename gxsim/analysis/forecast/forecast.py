@@ -446,6 +446,10 @@ def _disk_cells(row: StorageRow) -> dict[str, Any]:
 
 
 def _disks_table(levels: Forecast, assumes: Mapping[int, Sequence[str]]) -> Table:
+    """Build the table of when each disk or volume is nearly full and full.
+
+    *assumes* holds the assumptions behind each row of *levels*, by its index.
+    """
     rows = [
         {
             **_disk_cells(row),
@@ -474,6 +478,7 @@ def _legacy_rows_table(levels: Forecast) -> Table:
 
 
 def _levels_table(levels: Forecast) -> Table:
+    """Build the table of the bytes used on each disk or volume on selected days."""
     rows = [
         {"name": row.name, "day": float(day), **_quantile_cells("bytes", levels.levels_bytes[i, shown])}
         for i, row in enumerate(levels.rows)
@@ -483,6 +488,7 @@ def _levels_table(levels: Forecast) -> Table:
 
 
 def _purchases_table(purchases: Sequence[Purchase]) -> Table:
+    """Build the table of the disks and volumes to resize, with their deadlines."""
     rows = [
         {
             **_disk_cells(purchase.row),
@@ -498,6 +504,7 @@ def _purchases_table(purchases: Sequence[Purchase]) -> Table:
 
 
 def _moves_table(moves: Sequence[VolumeMove]) -> Table:
+    """Build the table of the copy time and downtime for moving each volume that cannot be expanded."""
     rows = [
         {
             "claim": move.claim,
@@ -514,6 +521,7 @@ def _moves_table(moves: Sequence[VolumeMove]) -> Table:
 
 
 def _exposures_table(exposed: Sequence[Exposure]) -> Table:
+    """Build the table of RPO, RTO and under-replicated time, by stateful workload and kind of failure."""
     rows = []
     for exposure in exposed:
         row = {
@@ -530,6 +538,7 @@ def _exposures_table(exposed: Sequence[Exposure]) -> Table:
 
 
 def _second_losses_table(losses: Sequence[DoubleDiskFailure]) -> Table:
+    """Build the table of what is lost if a second disk fails before the first is restored."""
     names = ("first", "second", "probability", "exposed_s")
     lists = ("gone_together", "gone_with_first", "gone_with_second", "quorums", "perhaps_gone")
     rows = [
@@ -540,6 +549,7 @@ def _second_losses_table(losses: Sequence[DoubleDiskFailure]) -> Table:
 
 
 def _failing_services_table(disk_outages: Sequence[FullDiskOutage], levels: Forecast) -> Table:
+    """Build the table of the Services that are down or at risk when a disk or volume is full."""
     return FAILING_SERVICES.table(
         {"name": levels.rows[i].name, "service": service, "state": STATES[state], "what": outage.what}
         for outage in disk_outages
@@ -550,6 +560,7 @@ def _failing_services_table(disk_outages: Sequence[FullDiskOutage], levels: Fore
 
 
 def _lost_standbys_table(standbys: Sequence[LostStandby]) -> Table:
+    """Build the table of when retained WAL fills a primary's storage after its standby fails."""
     rows = [
         {
             "workload": standby.workload,
@@ -566,6 +577,7 @@ def _lost_standbys_table(standbys: Sequence[LostStandby]) -> Table:
 
 
 def _statements_table(findings: Sequence[StatementCheck]) -> Table:
+    """Build the table that compares documented values with those derived from the Model."""
     return STATEMENTS.table(
         {
             "text": finding.statement.text,
@@ -580,6 +592,7 @@ def _statements_table(findings: Sequence[StatementCheck]) -> Table:
 
 
 def _growth_by_traffic_table(growth: Sequence[TrafficGrowth]) -> Table:
+    """Build the table that compares configured daily growth with that derived from write traffic."""
     return GROWTH_BY_TRAFFIC.table(
         {
             "name": coupling.growth.name,

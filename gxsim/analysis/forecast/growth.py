@@ -273,9 +273,10 @@ def _find_pinned_pods(state: ClusterState, failures: Sequence[Nodes]) -> Iterato
 
 
 def _bisect_months(is_short: Callable[[int], bool], last: int, stride: int) -> int | None:
-    """Find by bisection a month up to *last* that *is_short* while the one before is not, or return None.
+    """Find a month up to *last* that lacks capacity (*is_short*) while the one before does not, or return None.
 
-    The search advances *stride* months at a time, so that no month with far too many pods is simulated.
+    The search advances *stride* months at a time before it bisects, so that no month with far too many pods is
+    simulated.
     """
     fitting = -1
     for month in (*range(0, last, stride), last):
