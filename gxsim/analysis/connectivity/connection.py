@@ -217,7 +217,7 @@ def service_ports(target: ConnectionPeer, asked: PortSet | None) -> list[Service
 
 
 def _attempts(source: ConnectionPeer, target: ConnectionPeer, asked: PortSet | None) -> Iterator[_Attempt]:
-    """Yield each pair of ends with the pod ports to test, translating Service ports to targetPorts."""
+    """Yield each (source endpoint, target endpoint, pod ports) to test, translating Service ports to targetPorts."""
     for source_end, target_end in product(source.ends, target.ends):
         if not is_proxied(target):
             yield _Attempt(source_end, target_end, asked or ALL_PORTS)
@@ -240,7 +240,10 @@ def _evaluate_attempt(connections: ConnectionEvaluator, attempt: _Attempt) -> Co
 def _explain_verdict(
     verdict: str, pod_verdicts: Sequence[ConnectionVerdict], entrances: Sequence[object]
 ) -> tuple[str, str]:
-    """Refine the port-based *verdict* with the verdicts on the individual pods, and return it with a reason."""
+    """Refine the port-based *verdict* with the verdicts on the individual pods, and return it with a reason.
+
+    *entrances* are the NodePort and LoadBalancer ports through which traffic may arrive instead.
+    """
     denial = next((result for result in pod_verdicts if not result.allowed), None)
     uncertain = next((result for result in pod_verdicts if not result.is_certain), None)
     if verdict == ALLOWED:
@@ -276,7 +279,7 @@ def _sides(connections: ConnectionEvaluator, attempt: _Attempt) -> list[Connecti
 
 
 def _rulings(locations: SourceLocations, side: ConnectionSide, ports: PortSet) -> Iterator[Ruling]:
-    """Yield the rulings of one *side* on *ports*.
+    """Yield which policy rule allows or denies each part of *ports*, for the ingress or egress *side* of a connection.
 
     If any port will do and some are allowed, default denials are omitted.
     """

@@ -61,7 +61,10 @@ def pod_port_matrix(
 
 
 def _merge_rows(codes: Codes, parties: Sequence[ConnectionPeer], numbers: dict[OpenPorts, int]) -> Codes:
-    """Merge the rows of *codes* for the ends of each party into one. New combinations are added to *numbers*."""
+    """Reduce *codes* from one row per representative pod to one row for each of *parties*, as ``combine_pods`` does.
+
+    *numbers* maps each OpenPorts value to its code, and receives the new combinations.
+    """
     if len(codes) == len(parties):
         return codes
     counts = np.array([len(party.ends) for party in parties])
@@ -79,7 +82,10 @@ def _merge_rows(codes: Codes, parties: Sequence[ConnectionPeer], numbers: dict[O
 
 
 def uniform_blocks(codes: NDArray[np.integer]) -> Iterator[tuple[list[int], list[int], int]]:
-    """Cover the non-negative cells of *codes* with few blocks, and yield the (rows, columns, code) of each."""
+    """Group the cells of the matrix *codes* into few (rows, columns, code) sets whose cells all have that code.
+
+    Negative cells are skipped. The rows and columns need not be adjacent.
+    """
     equal_rows = defaultdict[bytes, list[int]](list)
     for row in np.flatnonzero((codes >= 0).any(axis=1)).tolist():
         equal_rows[codes[row].tobytes()].append(row)
@@ -93,7 +99,7 @@ def uniform_blocks(codes: NDArray[np.integer]) -> Iterator[tuple[list[int], list
 
 
 def resolve_target_port(end: NetworkPeer, port: ServicePort) -> int | None:
-    """Return the pod port at *end* that a Service *port* leads to; None if it lacks the named targetPort."""
+    """Return the port on the pod *end* that a Service *port* leads to, or None if it lacks the named targetPort."""
     if isinstance(port.target_port, int):
         return port.target_port
     return next((number for *name, number in end.named_ports if name == [port.target_port, port.protocol]), None)
@@ -195,7 +201,10 @@ class ConnectionEvaluator:
         return all(self._is_isolated(end, side) for end in party.ends)
 
     def _is_isolated(self, end: NetworkPeer, side: str) -> bool:
-        """Return True if *end* is restricted. An allow-all NetworkPolicy overrides the others and the Baseline tier."""
+        """Return True if a policy restricts the ingress or egress (*side*) of the pod *end*.
+
+        An allow-all NetworkPolicy overrides the others and the Baseline tier.
+        """
         policies = self.policies.selecting(end, side)
         has_allow_all = any(policy.tier == NAMESPACED and not policy.restricts(side) for policy in policies)
         return any(policy.restricts(side) and (policy.tier == ADMIN or not has_allow_all) for policy in policies)
@@ -212,7 +221,7 @@ class ConnectionEvaluator:
 
     @cached_property
     def _exposing(self) -> dict[Vertex, list[Service]]:
-        """The masquerading Services that select each workload."""
+        """The Services that select each workload and replace the address of external clients with a node's."""
         services = defaultdict(list)
         for service in filter(self.masquerades_clients, self.parties.state.cluster.services):
             for workload in self.parties.backends(service_vertex(service.key)):
@@ -230,6 +239,7 @@ class ConnectionEvaluator:
         return is_certain, any(ports.possible.has(number, port.protocol) for ports, number in answers)
 
     def _at_service_port(self, source: ConnectionPeer, target: ConnectionPeer, port: ServicePort) -> OpenPorts:
+        """Evaluate one Service *port* for *source*. An external host may also enter through the nodes."""
         is_certain, is_possible = self._is_admitted(source, target, port)
         if source.is_outside and target.service and self.masquerades_clients(target.service):
             is_certain = any(self._is_admitted(node, target, port)[0] for node in self._nodes)

@@ -73,7 +73,10 @@ class ConnectionPeers:
 
     @cached_property
     def workloads(self) -> dict[Vertex, ConnectionPeer]:
-        """The workloads, sorted by namespace and name, with the ends of their pods or else of their template."""
+        """The workloads as network peers, sorted by namespace and name.
+
+        One without pods is represented by its template.
+        """
         pod_ends, owners = defaultdict[Vertex, list[NetworkPeer]](list), workloads_by_owner(self._workloads.owners)
         for pod in np.flatnonzero(self.state.pod_active).tolist():
             pod_ends[pod_workload_vertex(self.state, pod, owners)].append(self._end_in_workload(pod))
@@ -88,7 +91,7 @@ class ConnectionPeers:
 
     @cached_property
     def services(self) -> dict[Vertex, ConnectionPeer]:
-        """The Services, with the ends of their pods and of their external endpoints."""
+        """The Services as network peers, each represented by its pods and its external endpoints."""
         services = {service_vertex(service.key): service for service in self.state.cluster.services}
         return {
             vertex: ConnectionPeer(vertex, self._service_ends(service), service) for vertex, service in services.items()
@@ -190,7 +193,7 @@ class ConnectionPeers:
         return self.state.templates[self.state.pod_template[pod]]
 
     def _end_in_workload(self, pod: int) -> NetworkPeer:
-        """Return the end that represents *pod* in its workload.
+        """Return the NetworkPeer that represents *pod* (a row index) among the pods of its workload.
 
         Its address or node is kept only if a policy needs it.
         """
@@ -201,7 +204,7 @@ class ConnectionPeers:
         return self._unplaced(self._template(pod))
 
     def _unplaced(self, template: PodTemplate) -> NetworkPeer:
-        """Return the end for any pod of *template*, on the nodes that its nodeName, selector and affinity allow."""
+        """Return a NetworkPeer for any pod of *template*, on the nodes that nodeName, selector and affinity allow."""
         end, nodes = template_peer(template), self.state.nodes
         key = template.node_name, template.node_affinity, *template.node_selector.items()
         if not (any(key) and self.policies.depends_on_placement):
@@ -212,7 +215,7 @@ class ConnectionPeers:
         return replace(end, possible_nodes=self._possible_nodes[key])
 
     def _distinct(self, ends: Iterable[NetworkPeer]) -> tuple[NetworkPeer, ...]:
-        """Keep one of *ends* for each class that neither a policy nor a named port tells apart."""
+        """Deduplicate *ends*, treating as equal the endpoints that no policy or named port tells apart."""
         unique = list(dict.fromkeys(ends))
         if len(unique) == 1:
             return tuple(unique)
@@ -220,6 +223,7 @@ class ConnectionPeers:
         return tuple({(row, end.named_ports): end for row, end in zip(classes, unique, strict=True)}.values())
 
     def _service_ends(self, service: Service) -> tuple[NetworkPeer, ...]:
+        """Return the distinct endpoints behind *service*: its pods and its external addresses."""
         pods = [end for party in self.backends(service_vertex(service.key)) for end in party.ends]
         selected = [end for end in pods if service.selector and service.selector.matches(dict(end.labels))]
         return self._distinct([*(selected or pods), *map(self._end_at, service.outside_endpoints)])
@@ -237,6 +241,7 @@ class ConnectionPeers:
         return external_host(address) if row is None else self.pod(row)
 
     def _nearest(self, text: str) -> str:
+        """Return an error hint with the peer name that is closest to *text*."""
         parties = (*self.workloads.values(), *self.services.values(), *self._nodes.values())
         names = dict.fromkeys(party.key if "/" in text else party.vertex.name for party in parties)
         return suggest_name(text, [*names, OUTSIDE.key])
