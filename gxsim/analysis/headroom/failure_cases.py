@@ -39,7 +39,8 @@ class FailureCases:
 def select_failure_cases(state: ClusterState, model: Model, webhooks: WebhookFailures) -> list[FailureCases]:
     """Return the one-node and two-node failures to check, as long as they leave a node.
 
-    If there are too many, keep the largest, plus one that takes down the control plane or a webhook if any does.
+    If there are too many, keep those that remove the most capacity, plus one that takes down the control plane or a
+    webhook if any does.
     """
     max_failures = min(MAX_NODE_SETS, max(MIN_FAILURES, MAX_POD_COPIES // max(1, len(state.pod_names))))
     control_plane = ControlPlaneFailures(state, model)
@@ -53,7 +54,10 @@ def select_failure_cases(state: ClusterState, model: Model, webhooks: WebhookFai
 def _classify_failures(
     control_plane: ControlPlaneFailures, webhooks: WebhookFailures, largest: Sequence[Nodes]
 ) -> FailureCases:
-    """Group the *largest* failures of one size by whether they take down the control plane, a webhook or neither."""
+    """Group node failures by whether they take down the control plane, a webhook or neither.
+
+    *largest* holds the equally large node sets whose failure removes the most capacity.
+    """
     size = len(largest[0])
     control_plane_down = _find_fatal_failures(control_plane, largest)
     webhook_down = [

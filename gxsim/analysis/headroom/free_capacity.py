@@ -200,7 +200,10 @@ class CapacityAfterFailures:
         return capacities
 
     def _count_complex_copies(self, rescheduled: Rescheduling, moves: PodMoves | None) -> list[Capacity]:
-        """Return the capacity by each measure for an increment that is not a plain pod."""
+        """Count, by each measure, the copies that fit after a failure if they compete for more than resources.
+
+        *moves* lists the pods that only changed nodes, or is None if the failure changed more than that.
+        """
         increment, search, lost = self._increment, self._search, rescheduled.nodes
         held = find_attached_volumes(self._state, lost)
 
@@ -226,6 +229,7 @@ class CapacityAfterFailures:
 
     @cached_property
     def _admitted_by_quota(self) -> Capacity | None:
+        """The copies that ResourceQuotas admit before any failure, or None if no quota applies."""
         return count_quota_capacity(self._state, self._increment, max_copies=self._search.max_copies)
 
 
@@ -400,9 +404,11 @@ def _fit_copies(
     held: Mapping[str, int] | None,
     count_admitted: Callable[..., Capacity | None],
 ) -> Capacity:
-    """Count the copies that fit in *trial*, whose requests follow *recount*. Use the closed form if possible.
+    """Count the copies of *increment* that fit in *trial*: by formula if possible, else by scheduling each.
 
-    *count_admitted* returns how many copies the quotas admit, and may stop at the limit that it is given.
+    *trial* may be modified. *recount* has rewritten its requests to the measure in use, and does so for the copies.
+    *lost* and *held* are as for ``count_capacity``. *count_admitted* returns how many copies the quotas admit, and may
+    stop at the limit that it is given.
     """
     if not search.by_node and not isinstance(increment, Tenant):
         counted = _count_copies(trial_state(trial), increment, recount, search, lost, count_admitted)
@@ -419,10 +425,11 @@ def _count_copies(
     failed_nodes: Collection[int],
     count_admitted: Callable[..., Capacity | None],
 ) -> Capacity | None:
-    """Compute the result of ``_place_copies`` for a single-pod increment in closed form, without ``by_node``.
+    """Count the copies of a single-pod *increment* that fit in *trial*, without scheduling them one by one.
 
-    Every node that accepts the first copy takes as many as fit, or one if the copies exclude each other. Return None if
-    this shortcut does not apply.
+    Every node that accepts the first copy takes as many as fit, or one if the copies exclude each other. The result
+    equals that of ``_place_copies``, without ``by_node``. Return None if this shortcut does not apply. *trial* is
+    modified.
     """
     admission, profile = Admission(trial), replace(search.profile, preemption=False)
     admission.quotas.clear()

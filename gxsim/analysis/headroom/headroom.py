@@ -467,10 +467,11 @@ def _requested_share(state: ClusterState, model: Model, candidates: list[int]) -
 def _record(
     worst: dict[tuple[str, str], _WorstCase], measure: str, situation: _Situation, capacity: Capacity
 ) -> Capacity:
-    """Add *capacity* to *worst* and return it, capped by the current headroom where a gain is only apparent.
+    """Update the *worst* result for (*measure*, *situation*) with *capacity*, and return the capacity recorded.
 
-    A node failure may free capacity by preempting large pods, but copies have to fit before it happens. Nor is it a
-    gain if the scheduler happens to choose the node to which a volume is attached.
+    It is capped by the current headroom where a gain is only apparent. A node failure may free capacity by preempting
+    large pods, but copies have to fit before it happens. Nor is it a gain if the scheduler happens to choose the node
+    to which a volume is attached.
     """
     if situation.name != "now":
         current = worst[measure, "now"].capacity

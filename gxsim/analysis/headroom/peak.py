@@ -48,7 +48,11 @@ class Peak:
 
 
 def scale_to_peak(state: ClusterState, profile: SchedulerProfile = DEFAULT_PROFILE) -> Peak:
-    """Return a copy of *state* at peak. A Deployment surges by ``maxSurge`` on top of the replicas from its HPA."""
+    """Add pods to a copy of *state* until every HPA is at maxReplicas, then add rollout surge and Job pods.
+
+    A Deployment surges by ``maxSurge`` on top of the replicas from its HPA. The result also counts the pods that do not
+    fit.
+    """
     growth = _ScaleUp(trial_state(state), profile)
     scaled = dict(find_autoscaled_workloads(state))
     wanted = {row: hpa.max_replicas - state.owners[row].replicas for row, hpa in scaled.items()}
@@ -134,6 +138,7 @@ class _ScaleUp:
                     del remaining[row]
 
     def _next_pod(self, row: int) -> NewPod:
+        """Return the next pod to add to the workload with the owner index *row*, without creating it."""
         owner = self.state.owners[row]
         if owner.kind == "StatefulSet":
             highest = (owner.ordinals or [owner.workload.first_ordinal - 1])[-1]

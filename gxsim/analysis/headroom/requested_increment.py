@@ -109,7 +109,10 @@ def median_pod(*states: ClusterState, namespace: str = "") -> PodIncrement:
 
 
 def _samples(states: Sequence[ClusterState], namespace: str) -> Iterator[tuple[ClusterState, NDArray[np.bool_], str]]:
-    """Yield the sets of pods that may define the median, the most representative first."""
+    """Yield the sets of pods that may define the median pod size, the most representative first.
+
+    Each is a state, a mask of its pods, and a phrase for where they run, such as ``in shop``.
+    """
     for state in states if namespace else ():
         in_namespace = np.array([template.namespace == namespace for template in state.templates], bool)
         yield state, state.pod_active & in_namespace[state.pod_template], f"in {namespace}"

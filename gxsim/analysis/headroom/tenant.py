@@ -86,4 +86,5 @@ def _find_long_running(state: ClusterState) -> tuple[list[Workload], list[Pod]]:
 
 
 def _unbound(pod: Pod) -> Pod:
+    """Return a new pod with the name and template of *pod*, but without a node or a status."""
     return Pod(name=pod.name, template=replace(pod.template, node_name=""))
