@@ -677,9 +677,10 @@ class _ResultBuilder:
                 yield name
 
     def _credit_interrupted_startups(self, unready: Sequence[ServiceSeries]) -> dict[str, ServiceSeries]:
-        """Return the series of the *unready* objects whose start-up the failure interrupts, by name.
+        """Return, by name, the endpoint series of the *unready* objects whose start-up the failure interrupts.
 
-        Each is credited with the endpoints that it reaches in the baseline, so that it counts as an outage.
+        Each series gets the most endpoints that it reaches in the baseline as its initial count, so that it counts as
+        an outage.
         """
         interrupted = {series.name: series for series in unready if series.name in self.directly_down}
         if not interrupted:
@@ -740,6 +741,7 @@ class _ResultBuilder:
 
     @cached_property
     def _baseline(self) -> Health:
+        """The status of every object in the run without the failure."""
         return Health(self.failure.baseline.timeline, self.failure.start.case.model)
 
     def _is_control_plane_down(self) -> bool:
@@ -747,6 +749,7 @@ class _ResultBuilder:
 
 
 def _append_remark(why: Reason | None, remark: str) -> Reason | str:
+    """Return *why* followed by *remark*, or whichever of the two is given."""
     if why is None or not remark:
         return why or remark
     return why.also(Reason(ReasonCode.VERBATIM, details={"message": remark}))
