@@ -47,7 +47,7 @@ class AffinityPatches(NamedTuple):
 def build_affinity_patches(
     placed: Placed, pods: MovablePods, goal: str, places: Ints, *, confine: bool
 ) -> AffinityPatches:
-    """Build and test the patches for the placement *places* of *pods*, measured by *goal*.
+    """Build node affinity patches that steer *pods* to the nodes *places*, and simulate their effect on *goal*.
 
     With *confine*, each workload is restricted to its nodes. Otherwise it is only kept off the emptied nodes.
     """

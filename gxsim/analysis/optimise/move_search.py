@@ -43,7 +43,7 @@ class MoveSearch:
     # ---- one generator per goal, which yields True after each improvement ---------------------------------------
 
     def _empty_nodes(self) -> Iterator[bool]:
-        """Empty nodes one at a time, starting with those that have few and small pods."""
+        """Empty nodes one at a time, starting with those that have few and small pods. Yield True after each."""
         layout, mover, failures = self.layout, self.mover, 0
         places, nodes = layout.places + 1, len(layout.removable) + 1
         pods, sizes = np.bincount(places, minlength=nodes)[1:], np.bincount(places, layout.sizes, nodes)[1:]
@@ -64,7 +64,7 @@ class MoveSearch:
                 return
 
     def _place_pending(self) -> Iterator[bool]:
-        """Free up capacity for the Pending pods one at a time, the smallest first."""
+        """Place the Pending pods, smallest first, moving other pods if necessary. Yield True after each."""
         layout, failed_groups, failures = self.layout, set[int](), 0
         for pod in sorted(np.flatnonzero(layout.places == PENDING).tolist(), key=layout.sizes.__getitem__):
             if layout.group[pod] in failed_groups or not self.mover.allowed(pod).any():
@@ -78,7 +78,10 @@ class MoveSearch:
                 return
 
     def _balance_load(self) -> Iterator[bool]:
-        """Repeatedly move the pod that best relieves the fullest node, displacing smaller pods if necessary."""
+        """Repeatedly move the pod that best relieves the fullest node, displacing smaller pods if necessary.
+
+        Yield True after each move, and stop when none helps.
+        """
         layout, mover = self.layout, self.mover
         for _ in range(len(layout.rows)):
             loads = layout.loads(mover.used)

@@ -42,7 +42,7 @@ class MovePlan(NamedTuple):
 
 
 def choose_node(node: int) -> NodeChooser:
-    """Return a chooser that always picks *node*."""
+    """Return a callback for ``Mover.move`` that always picks *node*, whichever nodes are feasible."""
     return lambda _: node
 
 
@@ -130,7 +130,7 @@ class Mover:
             self.places[pod] = node
 
     def scheduler_choice(self, pod: int) -> NodeChooser:
-        """Return a chooser that picks the node which the scheduler would pick for *pod*."""
+        """Return a callback for ``move`` that picks the node which the scheduler would pick for *pod*."""
         return lambda _: self.framework.decide(self.rows[pod]).node
 
     def place_pending(self) -> None:
@@ -149,11 +149,11 @@ class Mover:
 def plan_moves(
     layout: PodLayout, goal: str, targets: Mapping[int, int], *, is_steered: bool = True, is_whole: bool = False
 ) -> MovePlan:
-    """Order the moves of pods to their *targets* feasibly, and return the prefix with the best metric for *goal*.
+    """Order the moves of pods to their *targets* so that each fits, and cut the plan where *goal* is best met.
 
-    Pending pods are scheduled as soon as they fit. Unless *is_steered*, the scheduler also picks the node of each moved
-    pod. With *is_whole*, the plan has all moves or none, because a part of them could separate pods that belong
-    together.
+    *targets* maps pods to nodes. Pending pods are scheduled as soon as they fit. Unless *is_steered*, the scheduler
+    also picks the node of each moved pod. With *is_whole*, the plan has all moves or none, because a part of them could
+    separate pods that belong together.
     """
     mover, places = Mover(layout), layout.places.copy()
     places[[*targets]] = [*targets.values()]

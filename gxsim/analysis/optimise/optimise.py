@@ -230,9 +230,9 @@ def optimise(
 
 
 def _find_best_patches(placed: Placed, pods: MovablePods, result: Optimum) -> AffinityPatches:
-    """Return the first patches that reach the best placement, or else the best ones.
+    """Return the first node affinity patches that reach the best metric in *result*, or else the closest.
 
-    Without an improvement, return none.
+    The list of patches is empty if none improves on the current placement.
     """
     best = None
     placements = []

@@ -75,8 +75,9 @@ def lower_bound(layout: PodLayout, goal: str) -> int:
 
 
 def _initial_bound(layout: PodLayout, goal: str) -> tuple[int, int, ConsolidationSearch | None]:
-    """Return the current metric of *goal*, its bound from resource totals, and the consolidation search, if one was
-    used.
+    """Return the current metric of *goal*, a lower bound that needs no exact solver, and the search behind it.
+
+    The search for the fewest nodes is None for other goals, or if no movable pod has a node.
     """
     now, consolidation = (
         layout.metric(goal, layout.places),
@@ -87,6 +88,7 @@ def _initial_bound(layout: PodLayout, goal: str) -> tuple[int, int, Consolidatio
 
 
 def _rank(plan: MovePlan) -> tuple[int, int]:
+    """Return a sort key for plans: the lowest metric first, then the fewest moves."""
     return plan.metric, len(plan.moves)
 
 
