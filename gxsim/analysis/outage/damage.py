@@ -73,16 +73,17 @@ class Damage:
 
     @property
     def kind(self) -> str:
-        """The value of the column ``loss``."""
+        """The kind of failure: a zone, a region, or a number of nodes. It fills the column ``loss``."""
         return self.failure.kind.value if self._is_domain else size_label(len(self.nodes))
 
     @property
     def label(self) -> str:
-        """The value of the column ``lost``."""
+        """The name of what fails, with the node count for a zone or region. It fills the column ``lost``."""
         return f"{self.failure.name} ({len(self.nodes)})" if self._is_domain else self.failure.name
 
     @property
     def _is_domain(self) -> bool:
+        """True if a zone or region fails, rather than a set of nodes."""
         return self.failure.kind in (FailureKind.ZONE, FailureKind.REGION)
 
     @property
@@ -140,7 +141,7 @@ class Damage:
 
 
 def size_label(size: int) -> str:
-    """Return the value of the column ``loss`` for a set of *size* nodes."""
+    """Name the kind of failure in which *size* nodes fail, such as ``2 nodes``, for the column ``loss``."""
     return ONE_NODE if size == 1 else f"{size} nodes"
 
 
@@ -179,7 +180,11 @@ def simulate_damage(sweep: FailureSweep, failure: Failure, namespace: str = "") 
 
 
 def screen_damage(sweep: FailureSweep, failure: Failure, singles: Mapping[int, Damage], namespace: str = "") -> Damage:
-    """Predict the damage of *failure* from the graph, reusing what is known about its nodes in *singles*."""
+    """Predict the damage of *failure* from the dependency graph, without simulating it.
+
+    *singles* holds the damage of single-node failures by node row. The outages of the failed nodes are taken over from
+    it.
+    """
     screen, model = sweep.screen, sweep.start.case.model
     impact = screen.impact(failure.nodes)
     single_damages = [singles[node] for node in failure.nodes if node in singles]

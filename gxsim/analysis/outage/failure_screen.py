@@ -109,7 +109,10 @@ class FailureScreen:
         return self._impacts[failed]
 
     def added_outages(self, failure: Failure) -> tuple[frozenset[Vertex], frozenset[Vertex]]:
-        """Return what is down and what is at risk. For a set of nodes, leave out what one of them causes alone."""
+        """Return the objects that *failure* takes down, and those that it puts at risk.
+
+        For a set of nodes, leave out what one of them causes alone.
+        """
         impact = self.impact(failure.nodes)
         down, at_risk = impact.down, impact.at_risk
         for single in self._single_node_impacts(failure):
@@ -195,7 +198,7 @@ class FailureScreen:
         )
 
     def _list_replicas(self) -> Iterator[_Replicas]:
-        """Yield the replica group of every object or dependency that a node failure can break."""
+        """Yield the pods per node, and how many may fail, of each object or dependency that node failures can break."""
         state, intrinsic = self._state, self._baseline.intrinsic
         times_s, changed, _ = intrinsic.serving_changes
         unready = np.flatnonzero(state.pod_active & ~state.pod_ready & (state.pod_node != PENDING))

@@ -94,13 +94,14 @@ class FailureSweep:
 
     @cached_property
     def screen(self) -> FailureScreen:
-        """The screen for the cluster as it is when failures begin."""
+        """The predictor of outages from the dependency graph, for the cluster as it is when failures begin."""
         return FailureScreen(self.run((), self.begin_s).timeline.state, self.start.case, self.baseline, self.begin_s)
 
     def node_sets(self, size: int, limit: int = 0) -> list[Failure]:
         """List the failures of *size* nodes at once, provided that a node remains.
 
-        Of too many sets, list the pairs that the graph suspects and the *limit* sets that remove the most capacity.
+        Beyond ``MAX_ENUMERATED`` sets of several nodes, list only the *limit* sets that remove the most capacity, and
+        the pairs that may do more damage together than alone.
         """
         state = self.start.state
         count = math.comb(int(np.count_nonzero(state.node_exists)), size)
@@ -111,7 +112,11 @@ class FailureSweep:
         return [fail_nodes(state, nodes) for nodes in sorted(node_sets)]
 
     def select(self, failures: Sequence[Failure], limit: int, *, skip_harmless: bool = False) -> list[Failure]:
-        """Choose up to *limit* node failures to simulate. If any are left out, the riskiest come first."""
+        """Choose up to *limit* node failures to simulate. If any are left out, the riskiest come first.
+
+        With *skip_harmless* and many failures, those that the dependency graph shows to be safe are left out even below
+        the limit.
+        """
         if len(failures) <= (min(limit, MAX_EXHAUSTIVE) if skip_harmless else limit):
             return list(failures)
         flagged = [failure for failure in failures if any(self.screen.added_outages(failure))]

@@ -67,6 +67,7 @@ class IngressPaths:
         return ConnectionEvaluator(ConnectionPeers(self.state))
 
     def _party(self, service: str) -> ConnectionPeer:
+        """Return the Service with the key *service* as one end of a connection, for NetworkPolicy checks."""
         return self._connections.parties.services[service_vertex(service)]
 
     def _find_missing_backends(self) -> Iterator[BlockedIngress]:

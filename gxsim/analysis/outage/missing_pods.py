@@ -173,6 +173,7 @@ class _MissingPodFinder:
 
     @cached_property
     def _written(self) -> SourceLocations:
+        """The lookup for the file and line of each field in the input."""
         return SourceLocations(self.failure.start.case)
 
     @cached_property
@@ -194,6 +195,7 @@ class _MissingPodFinder:
 
 
 def _count_by_workload(rows: Collection[Mapping[str, Any]]) -> Counter[str]:
+    """Sum the column ``pods`` of *rows* by workload."""
     counts = Counter[str]()
     for row in rows:
         counts[row["workload"]] += row["pods"]

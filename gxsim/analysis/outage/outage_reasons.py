@@ -29,7 +29,10 @@ MAX_REASONS = 3
 
 
 def summarise_unready_pods(unrecovered: Iterable[Mapping[str, Any]]) -> Reason | None:
-    """Group the typed rows of the table ``unrecovered`` by reason, existing pods first."""
+    """Summarise why the pods in the typed rows of the table ``unrecovered`` are not serving, or return None.
+
+    Pods with the same reason are grouped. Existing pods come before those that were never created.
+    """
     existing, missing = defaultdict[Reason, list[str]](list), Counter[Reason]()
     for row in unrecovered:
         if row["why"] and row["pod"]:
@@ -89,7 +92,10 @@ class OutageReasons:
         self.failure, self.data_loss, self.state, self.timeline = failure, data_loss, failure.state, failure.timeline
 
     def explain(self, members: Sequence[int], row: Mapping[str, Any]) -> Reason | None:
-        """Explain the downtime in *row*, during the failure and after the repair. Return None if there is none."""
+        """Explain the downtime of a Service or workload, during the failure and after the repair.
+
+        *members* are its pod rows, and *row* is its table row. Return None if it has no downtime.
+        """
         return (
             self._explain_during_failure(members, row).also(self.explain_after_repair(members, row))
             if row["none_s"]

@@ -210,6 +210,7 @@ class RunOutages:
         )
 
     def _vertex(self, subject: OutageSubject) -> Vertex:
+        """Return the vertex of *subject* in the dependency graph."""
         if subject.kind == QUORUM:
             return group_vertex(subject.name)
         if subject.kind == WORKLOAD:
@@ -222,6 +223,7 @@ class RunOutages:
 
     @cached_property
     def _nodes_before(self) -> list[int]:
+        """The node row of each pod just before ``from_s``; PENDING if it was absent, Terminating or unscheduled."""
         before_s = float(np.nextafter(self.from_s, 0.0))
         exists, terminating, nodes = (
             self.timeline.at(name, before_s) for name in ("pod_exists", "pod_terminating", "pod_node")

@@ -55,7 +55,11 @@ def role_keys(state: ClusterState, selector: LabelSelector, pods: Iterable[int])
 def role_candidates(
     state: ClusterState, selector: LabelSelector, holders: NDArray[np.bool_], others: NDArray[np.bool_]
 ) -> NDArray[np.bool_]:
-    """Return a mask of the *others* that share a controller with *holders* and match *selector* except for the role."""
+    """Return a mask of the pods that could take over a role, such as ``role=primary``, from the pods *holders*.
+
+    They are the pods in the mask *others* that share a controller with *holders* and match *selector* except for the
+    role labels.
+    """
     pods = np.flatnonzero(holders).tolist()
     roles = role_keys(state, selector, pods)
     if not roles:

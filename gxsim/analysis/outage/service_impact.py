@@ -77,7 +77,7 @@ class FailureRuns:
 
     @property
     def full_run_count(self) -> int:
-        """The number of failures that need more than a shortcut."""
+        """The number of failures that may need their own run, because no cache or shared run decides their impact."""
         return len(self.failures) - len(self._shortcut_impacts)
 
     def build_cache(self, impacts: Sequence[ServiceImpact] = ()) -> ImpactCache:
@@ -99,7 +99,11 @@ class FailureRuns:
         return failure.title, self.start.settled.pod_key(failure.pods[0])
 
     def _reuse_cached(self, indices: Iterable[int]) -> Iterator[tuple[int, ServiceImpact]]:
-        """Yield the index and cached impact of each pod failure in *indices* that reaches nothing which has changed."""
+        """Yield the index and cached impact of each pod failure in *indices* that the change to the cluster cannot
+        affect.
+
+        That is so if neither the failed pods nor anything that depends on them belongs to a changed workload.
+        """
         if self.before is None:
             return
         current, graph = self.build_cache(), self.baseline.graph
@@ -119,7 +123,7 @@ class FailureRuns:
                 yield index, self.before.impacts[self._cache_key(failure)]
 
     def evaluate(self) -> list[ServiceImpact]:
-        """Return the ``working`` Services that each of the ``failures`` takes down."""
+        """Return, for each of ``failures`` in order, the working Services that it takes down or puts at risk."""
         results = {
             self.failures[index]: impact for index, impact in self._shortcut_impacts.items()
         } | self._screen_nodes()
@@ -180,7 +184,11 @@ class FailureRuns:
 
     @cached_property
     def _shortcut_impacts(self) -> dict[int, ServiceImpact]:
-        """The impact of each failure that needs no full run, by its index in ``failures``."""
+        """The impact of each failure that needs no full run of its own, by its index in ``failures``.
+
+        It affects no working Service, is cached, or is decided by a short run that it shares with unrelated pod
+        failures.
+        """
         if not self.working:
             return dict.fromkeys(range(len(self.failures)), ServiceImpact())
         changing = {name for name, time_s in self._last_change_s.items() if time_s >= self.begin_s}
@@ -237,6 +245,7 @@ def simulate_impact(sweep: FailureSweep, failure: Failure, services: Services) -
 
 
 def _find_impact(health: Health, services: Collection[str], from_s: float) -> ServiceImpact:
+    """Return which of *services* are down, and which are only at risk, at some time from *from_s* on."""
     find = partial(find_outages, health, from_s=from_s, include_preexisting=True)
     affected = [outage.vertex for outage in find(vertices=map(service_vertex, services), include_at_risk=True)]
     down = frozenset(outage.name for outage in find(vertices=affected))

@@ -275,6 +275,7 @@ class SimulatedFailure:
         return self._unrecovered_rows(self.baseline)
 
     def _unrecovered_rows(self, run: CompletedRun) -> list[dict[str, Any]]:
+        """Return the rows of the table ``unrecovered``: the pods that are not serving at the end of *run*."""
         from gxsim.analysis.core.tables import RunTables  # deferred: it imports all result tables
 
         return list(RunTables(self.start.case, run.timeline)["unrecovered"].typed_rows())
