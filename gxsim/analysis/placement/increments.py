@@ -50,6 +50,7 @@ class PodIncrement:
     size: str = ""
 
     def create(self, state: ClusterState, admission: Admission, number: int, recount: RequestRewriter) -> list[int]:
+        """Create one Pending pod from the template, with its PVCs, and return its index in a list."""
         for pvc in self.claims:
             _ensure_pvc(state, admission, pvc)
         template = recount.template(state, self.single, f"{self.single.namespace}/{self.name}")
@@ -75,6 +76,7 @@ class ReplicaIncrement:
     single: PodTemplate | None = None
 
     def create(self, state: ClusterState, admission: Admission, number: int, recount: RequestRewriter) -> list[int]:
+        """Create the Pending pod of the workload's extra replica *number* (from 1), and return its index in a list."""
         key, owner = (self.kind, self.namespace, self.workload), self.maker
         if owner == NO_OWNER:
             owner = find_pod_creators(state)[
@@ -96,6 +98,7 @@ class StatefulSetIncrement:
     single: PodTemplate | None = None
 
     def create(self, state: ClusterState, admission: Admission, number: int, recount: RequestRewriter) -> list[int]:
+        """Create the Pending pod *number* (from 1) of a new StatefulSet, and return its index in a list."""
         for pvc in self.claims:
             _ensure_pvc(state, admission, pvc)
         # an existing StatefulSet of that name owns those PVCs
@@ -173,6 +176,7 @@ class Tenant:
         return replace(self, cluster=replace(self.cluster, workloads=workloads))
 
     def _namespaces(self) -> set[str]:
+        """The names of all namespaces that the tenant defines or has objects in."""
         named = {workload.namespace for workload in self.cluster.workloads} | {
             pod.template.namespace for pod in self.cluster.pods
         }
@@ -232,6 +236,7 @@ def _provision_ephemeral_volumes(state: ClusterState, admission: Admission, pod:
 
 
 def _move_workload(workload: Workload, names: dict[str, str]) -> Workload:
+    """Return *workload* in another namespace. *names* maps old namespace names to new ones."""
     namespace = names[workload.namespace]
     return replace(workload, namespace=namespace, template=_move_template(workload.template, names))
 
@@ -243,6 +248,7 @@ def _move_template(template: PodTemplate, names: dict[str, str]) -> PodTemplate:
 
 @lru_cache(maxsize=1 << 12)  # every measure and failure needs the same copies, which then share cached results
 def _move_template_cached(template: PodTemplate, renamed: tuple[tuple[str, str], ...]) -> PodTemplate:
+    """Rename the namespaces of *template* and its affinity terms by the (old, new) pairs in *renamed*."""
     names = dict(renamed)
 
     def rename_namespaces(affinity: PodAffinity) -> PodAffinity:

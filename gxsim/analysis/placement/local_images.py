@@ -33,6 +33,7 @@ def notes_on_images(state: ClusterState, templates: Iterable[PodTemplate] | None
 
 
 def _movable_templates(state: ClusterState) -> list[PodTemplate]:
+    """Return the distinct templates of the active pods, except DaemonSet and static pods."""
     pods = np.flatnonzero(state.pod_active & ~state.pod_static)
     rows, first = np.unique(state.pod_template[pods], return_index=True)
     pairs = zip(rows.tolist(), pods[first].tolist(), strict=True)

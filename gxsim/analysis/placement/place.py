@@ -145,7 +145,7 @@ class Placed(CommandResult):
 
     @property
     def beginning(self) -> InputSummary:
-        """The origin of the initial placement, with notes on the input."""
+        """A summary of the cluster at time 0, with notes on the input."""
         return summarise_input(self.case, self.state)
 
     def unplaced(self, namespace: str = "") -> dict[str, int]:

@@ -94,6 +94,7 @@ def find_newly_rejected_replacements(old: ClusterState, new: ClusterState) -> It
 
 
 def _has_policies(state: ClusterState) -> bool:
+    """Return True if the cluster has a LimitRange, a ResourceQuota or Pod Security settings."""
     return bool(state.cluster.limit_ranges or state.cluster.quotas or state.cluster.pod_security)
 
 

@@ -74,6 +74,7 @@ class ReplacementFit:
         return failure
 
     def _check_kubelet(self, template: PodTemplate) -> SchedulingFailure | None:
+        """Return why the node in the ``nodeName`` of *template* would reject the pod, or None if it accepts it."""
         node = self._state.node_index.get(template.node_name)
         reason = "there is no such node" if node is None else kubelet_rejection_reason(self._state, template, node)
         return (
@@ -83,6 +84,10 @@ class ReplacementFit:
         )
 
     def _check_scheduler(self, pod: int, template: PodTemplate) -> SchedulingFailure | None:
+        """Return why the scheduler finds no node for a replacement of *pod*, even by preemption, or None if it does.
+
+        The failure names the plugin that rules out the pod's current node, if there is one.
+        """
         state = self._state
         name, owner = f"{state.pod_names[pod]}-successor", int(state.pod_owner[pod])
         replacement = state.create(name, template, owner=owner, draw_key=0)

@@ -114,6 +114,7 @@ def _without_disk(amounts: Amounts) -> Amounts:
 
 
 def _limit_amounts(state: ClusterState, template: PodTemplate, workload: str) -> Amounts:
+    """Return the limits of a pod of *template*, or its requests where it has none, without ephemeral storage."""
     return {**_without_disk(template.requests), **_without_disk(template.limits)}
 
 
@@ -345,6 +346,7 @@ class MeasuredState:
 
     @cached_property
     def _rewritten(self) -> ClusterState:
+        """A copy of the state in which each pod requests its amounts by the measure, such as its limits or usage."""
         return self.recount.state(self.state)
 
     def free_after(self, rescheduled: Rescheduling, moves: PodMoves | None) -> NDArray[np.int64]:

@@ -353,8 +353,10 @@ class _RestartChecker:
 
     @cached_property
     def _one_off(self) -> NDArray[np.bool_]:
+        """A mask of the bare pods that run to completion and back no Service."""
         return one_off_pods(self.state)
 
     @cached_property
     def _autoscaler(self) -> str:
+        """The name of the cluster's node autoscaler, or an empty string."""
         return detect_node_autoscaler(self.cluster)
