@@ -140,6 +140,8 @@ class AdviceTables(Mapping[str, Table]):
 
     @cached_property
     def _search(self) -> FixSearch:
+        """The search for fixes, which tests each candidate by repeating the same failure on the changed cluster."""
+
         def rerun(start: SimulationStart) -> Health:
             return Health(self.replay(start).timeline, start.case.model) if self.replay else _rerun(self.loss, start)
 
@@ -230,4 +232,5 @@ def advised_patches(advice: Mapping[str, Table]) -> list[Patch]:
 
 
 def _rerun(spec: RunSpec, start: SimulationStart) -> Health:
+    """Simulate the faults of *spec* from *start*, and return the status of every object in that run."""
     return Health(next(simulate_failures(start, (), [spec])).timeline, start.case.model)

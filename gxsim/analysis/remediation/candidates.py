@@ -66,7 +66,11 @@ class FixCandidates:
                     yield (Fix(kind, size=count),)
 
     def for_workload(self, subject: OutageSubject, target: ObjectTarget) -> Iterator[Fixes]:
-        """Yield redundancy, then a new node, then fixes that need judgement, and last those that only mitigate."""
+        """Yield the sets of fixes to try on the workload *target* for the outage of *subject*, best first.
+
+        Redundancy comes first, then a new node, then fixes that need judgement, such as moving volumes or relaxing node
+        constraints, and last those that only mitigate.
+        """
         workload, placement = self.workloads[target], self.run.nodes_before(subject)
         moves, is_pinned = self._volume_moves(subject), self._is_pinned(workload.template)
         redundancy = self._redundancy(subject, target, can_spread=not moves)
@@ -127,7 +131,10 @@ class FixCandidates:
         return {pod_workload_key(result.state, decision.pod) for decision in result.pending}
 
     def new_node(self, template: PodTemplate) -> Fixes:
-        """Add a copy of the largest node whose copy would take the pods, preferring an unaffected node."""
+        """Return a fix that adds a node for pods of *template*, or an empty tuple if no node's copy would take them.
+
+        It copies the suitable node with the most CPU, preferring one that the failure does not affect.
+        """
         copies = [replace(node, name="", labels={**node.labels, HOSTNAME: ""}) for node in self.nodes]
         rows = [
             row
@@ -156,7 +163,10 @@ class FixCandidates:
         return is_confined and len(allowed) < usable
 
     def _volume_moves(self, subject: OutageSubject) -> Fixes:
-        """Move half of the pods that volumes pin to the affected nodes, or the only pod."""
+        """Return fixes that move pods of *subject* off the affected nodes, together with the volumes that pin them.
+
+        They move half of the pinned pods, or the subject's only pod. A single pinned pod among several is not moved.
+        """
         placement, final = self.run.nodes_before(subject), self.run.state
         hit = (pod for pod, node in placement.items() if node in self.affected)
         pinned = [final.pod_key(pod) for pod in hit if pinning_volumes(final, pod)]

@@ -169,6 +169,7 @@ def apply_switchovers(case: Case, switches: Sequence[Switchover]) -> Case:
 
 
 def _copy_role_labels(pod: Pod, other: Pod, keys: Collection[str]) -> Pod:
+    """Return *pod* with the labels *keys* as they are on the pod *other*."""
     labels = _replace_labels(pod.template.labels, other.template.labels, keys)
     return replace(pod, template=replace(pod.template, labels=labels))
 

@@ -186,7 +186,10 @@ def recovery_actions_table(
 def _find_misfit(
     start: SimulationStart, after: RunOutages, subject: OutageSubject, stranded: StrandedPods
 ) -> Reason | None:
-    """Say why a replacement pod of *subject* is still Pending at the end of the run *after* an action."""
+    """Return why no node fits a pod of *subject* that is still Pending at the end of the run *after* an action.
+
+    Return None if it has no Pending pod. The nodes of the *stranded* pods count as failed.
+    """
     pending = set(after.state.pending_pods()).intersection(after.pods.get(subject, ()))
     if not pending:
         return None
@@ -245,6 +248,7 @@ def _merge_pods(by_subject: Mapping[OutageSubject, StrandedPods]) -> dict[int, i
 
 
 def _build_script(action: str, state: ClusterState, pods: Mapping[int, int]) -> RecoveryScript:
+    """Build the shell commands of *action* on *pods*. For a restore, first keep their PVs from being deleted."""
     safeguard = _retain_commands(state, pods) if action == RESTORE else ()
     return RecoveryScript(tuple(safeguard), tuple(_commands(action, state, pods)))
 
@@ -278,7 +282,10 @@ def _is_data_destroyed(state: ClusterState, stranded: StrandedPods) -> bool:
 
 
 def _risks(action: str, backup: Backup | None, *, is_lost: bool) -> tuple[str, ...]:
-    """Return the warnings for *action*. With a *backup*, the first one states how much data may be lost."""
+    """Return the warnings for *action*. With a *backup*, the first one states how much data may be lost.
+
+    *is_lost* means that the disk is already destroyed, so that this data is gone whatever the action.
+    """
     if backup is None:
         return RISKS[action]
     risk, *others = ("writes since the last backup are lost with the disk",) if is_lost else RISKS[action]

@@ -227,6 +227,7 @@ def _is_recreated(health: Health, workloads: list[Workload]) -> bool:
 
 
 def _has_pdb(health: Health, workloads: list[Workload]) -> bool:
+    """Return True if a PDB selects the pods of any of *workloads*."""
     return any(
         pdb.namespace == workload.namespace and pdb.selector and pdb.selector.matches(workload.template.labels)
         for pdb in health.timeline.state.cluster.disruption_budgets

@@ -55,7 +55,11 @@ def _restore_pod(pod: Pod, failed_unix_s: float) -> Pod:
 
 
 def _find_replacements(evicted: list[Pod], others: list[Pod], failed_unix_s: float) -> Iterator[str]:
-    """Yield the keys of the *others* that replace *evicted* pods, choosing each owner's least advanced new pods."""
+    """Yield the keys of the pods among *others* that were created to replace the *evicted* pods.
+
+    Among an owner's pods created since the failure at *failed_unix_s*, unready, unscheduled and newer ones are chosen
+    first.
+    """
     counts = Counter(
         pod.owner_key for pod in evicted if pod.owner and pod.owner.kind not in ("StatefulSet", "DaemonSet")
     )

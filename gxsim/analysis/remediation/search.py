@@ -90,7 +90,11 @@ class FixSearch:
         self._proposals = cache(self._propose)
 
     def advise_all(self, subjects: Sequence[OutageSubject], max_trials: float) -> list[Advice]:
-        """Return advice for each subject, by impact. The trials go to root causes and ordinary fixes first."""
+        """Return advice for each of *subjects*, those on which most objects depend first.
+
+        No further workload is started once *max_trials* fixes have been simulated. Root causes are searched first, then
+        outages whose first candidate is a replica, a PDB, a spread constraint or a node.
+        """
         causes = self.before.find_root_causes(subjects)
         results = [
             self.diagnose(subject, causes.get(subject)) for subject in self.before.sort_by_dependents(subjects, causes)
@@ -124,9 +128,9 @@ class FixSearch:
         return advice
 
     def search(self, advice: Advice, review: Review = lambda fixes: None) -> None:
-        """Complete *advice* with the first fix that avoids the outage, or else the one that shortens it most.
+        """Store in *advice* the first fix that avoids its outage, or else the one that shortens it most.
 
-        *review* may reject a fix that has passed all other checks.
+        Rejected candidates are stored too. *review* may reject a fix that has passed all other checks.
         """
         subject, target = advice.subject, advice.target
         safe, hazard = self._proposals(subject, target)
@@ -164,7 +168,10 @@ class FixSearch:
         return {target: pod for target, pod in pods.items() if target in self.candidates.workloads}
 
     def _propose(self, subject: OutageSubject, target: ObjectTarget | None) -> tuple[list[Fixes], Objection | None]:
-        """Return the safe candidates, and the objection to the first unsafe one."""
+        """Return the safe candidate fixes for *target*, and the objection to the first unsafe one, if any.
+
+        A *target* of None stands for the control plane.
+        """
         if target is None:
             return list(self.candidates.for_control_plane()), None
         state, pod = self.before.state, self._pods_by_workload(subject)[target]
@@ -173,7 +180,7 @@ class FixSearch:
         return [fixes for fixes in hazards if not hazards[fixes]], next(filter(None, hazards.values()), None)
 
     def _extra_capacity(self, fixes: Fixes, objection: Objection) -> Fixes:
-        """Return a node to add if *fixes* may have failed only for lack of capacity."""
+        """Return a fix that adds a node if *fixes* may have been rejected for lack of capacity, else an empty tuple."""
         first = fixes[0]
         if objection.code == ObjectionCode.USES_HEADROOM and first.kind != FixKind.ADD_NODE:
             return (Fix.for_node(FixKind.ADD_NODE, objection.object),)
