@@ -17,13 +17,19 @@ def cause_times_s(alert: Row) -> tuple[float, ...]:
 
 
 def soonest_bounds_s(alerts: Iterable[Row], column: str) -> tuple[float, float]:
-    """Bound the shortest delay in *column* among *alerts*."""
+    """Return a lower and an upper bound on the shortest delay in *column* among *alerts*; inf if there is none.
+
+    The bounds differ if it is uncertain which failure caused an alert.
+    """
     delays_s = [_delays_s(alert, column).values() for alert in alerts]
     return min(map(min, delays_s), default=math.inf), min(map(max, delays_s), default=math.inf)
 
 
 def longest_bounds_s(alerts: Sequence[Row], column: str) -> tuple[float, float]:
-    """Bound the longest time from any failure until the first of its *alerts* has a value in *column*."""
+    """Return a lower and an upper bound on the longest delay from any failure to the first of its *alerts*.
+
+    *column* holds the delays. The bounds differ if it is uncertain which failure caused an alert.
+    """
     min_s, certain_s = defaultdict[float, float](lambda: math.inf), defaultdict[float, float](lambda: math.inf)
     max_s = defaultdict[float, float](float)
     for alert in alerts:
@@ -44,9 +50,9 @@ def include_missed_failures(
     needed_s: Collection[float],
     may_need_s: Iterable[float] = (),
 ) -> tuple[float, float]:
-    """Widen *bounds_s* to infinity where a failure that needs an alert may have none.
+    """Raise the lower and upper delay in *bounds_s* to inf where a failure that needs an alert may have none.
 
-    *needed_s* are the failures that certainly need one, and *may_need_s* those that might.
+    *needed_s* holds the start times of the failures that certainly need one, and *may_need_s* of those that might.
     """
     possible_s = {from_s for alert in alerts for from_s in cause_times_s(alert)}
     certain_s = {alert["from_s"] for alert in alerts if not alert["other_causes"]}

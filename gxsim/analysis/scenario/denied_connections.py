@@ -97,6 +97,7 @@ def _in_cluster_monitoring_denials(case: Case, health: Health) -> dict[str, Iter
 
 
 def _monitoring_denials(run: MonitoredRun, setup: MonitoringSetup) -> dict[str, Iterable[DeniedConnection]]:
+    """Return the scrapes and notifications that NetworkPolicies deny in *run*, by kind."""
     # deferred for a faster start-up
     from gxsim.monitoring.diagnosis.denied_requests import denied_notifications, denied_scrapes
 

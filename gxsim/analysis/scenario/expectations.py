@@ -279,7 +279,10 @@ def _matching_rows(table: Table, column: str, expectation: Expectation, *, noun:
 def _worst_value_measure(
     table: str, by: str, column: str, worst: Callable = max
 ) -> Callable[[Tables, Expectation], float]:
-    """Build a measure: the *worst* value of *column* among the rows of *table* whose column *by* matches."""
+    """Return a function that measures an expectation as the *worst* value of *column* in *table*.
+
+    Only the rows whose column *by* matches the expectation's pattern count.
+    """
 
     def measure(tables: Tables, expectation: Expectation) -> float:
         return float(worst(row[column] for row in _matching_rows(tables[table], by, expectation)))
@@ -680,7 +683,10 @@ def _require_certain_cause(expectation: Expectation, bounds_s: Span, alerts: Ite
 
 
 def _require_no_doubt(delay_s: float, tables: Tables, *doubts: str) -> float:
-    """Return *delay_s*. Raise NotMeasurable if it is finite and a failure has text in one of the columns *doubts*."""
+    """Return *delay_s*, or raise NotMeasurable if it is finite and a caveat makes it unreliable.
+
+    *doubts* names the columns of ``alert_failures`` that hold such caveats.
+    """
     doubt = next((text for name in doubts for text in tables["alert_failures"].columns[name] if text), "")
     if doubt and math.isfinite(delay_s):
         raise NotMeasurable(doubt)
@@ -688,7 +694,10 @@ def _require_no_doubt(delay_s: float, tables: Tables, *doubts: str) -> float:
 
 
 def _missed_s(silent: Iterable[Mapping[str, Any]]) -> set[float]:
-    """Return the start times of the failures that a *silent* rule misses, or would catch once corrected."""
+    """Return the start times of the failures that an alert rule misses, or would catch once corrected.
+
+    *silent* holds the table rows of the rules that did not fire.
+    """
     return {row["from_s"] for row in silent if row["cause"] in MISSES or row["corrected_after_s"] is not None}
 
 
@@ -716,7 +725,11 @@ def _notification_delay_s(tables: Tables, expectation: Expectation) -> float:
 
 
 def _notified_bounds_s(tables: Tables, routed: Sequence[Mapping[str, Any]], missed_s: set[float]) -> Span:
-    """Bound the notification delay of a receiver with the *routed* alerts, over all their possible causes."""
+    """Return a lower and an upper bound on the longest time from a failure until a receiver is notified.
+
+    *routed* holds the alerts routed to that receiver, and *missed_s* the start times of failures that a rule misses. A
+    failure that needs a notification and gets none counts as inf.
+    """
     alerts = [row for row in tables["alerts"].rows() if row["failure"]]
     sent = [row for row in alerts if row["notified_after_s"] is not None]
     key = itemgetter("from_s", "labels", "fires_after_s")
@@ -731,7 +744,10 @@ def _notified_bounds_s(tables: Tables, routed: Sequence[Mapping[str, Any]], miss
 
 
 def _soonest_s(alerts: Iterable[Mapping[str, Any]], column: str, silent: Iterable[Mapping[str, Any]]) -> float:
-    """Return the shortest time in *column*. Raise NotMeasurable if there is none but a *silent* rule is pending."""
+    """Return the shortest delay in *column* among *alerts*, or inf if there is none.
+
+    Instead of inf, raise NotMeasurable if one of the rules that did not fire (*silent*) is still pending.
+    """
     soonest_s = min((row[column] for row in alerts if row[column] is not None), default=math.inf)
     if math.isinf(soonest_s) and (pending := [row["alert"] for row in silent if row["cause"] == PENDING]):
         raise NotMeasurable(f"{pending[0]} is still pending at the end of the run; increase the horizon")

@@ -87,7 +87,10 @@ class IngressProxy:
         return replace(path, connect_timeout_s=float(self._positive(names.CONNECT_TIMEOUT)), rate_limits=tuple(limits))
 
     def configure_station(self, station: Station) -> Station:
-        """Return the backend's *station* with the proxy's retry policy, which then applies to all its callers."""
+        """Return *station*, the queueing model of the backend Service, with the proxy's retry policy.
+
+        The policy then applies to all its callers. A backend that other Services also call gets no retries.
+        """
         source = f"{self.entry.proxy} calls its {'Service' if self.calls_service else 'pods'}"
         if self.is_shared:
             return replace(
@@ -168,6 +171,7 @@ class IngressProxy:
 
 
 def _key(name: str) -> str:
+    """Return the full key of the ingress-nginx annotation *name*."""
     return f"{names.NGINX}/{name}"
 
 

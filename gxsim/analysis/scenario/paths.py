@@ -165,7 +165,10 @@ def sweep_load(timeline: Timeline, seed: int, traffic: Traffic) -> Table:
 def _run_progress(
     progress: Callable[[float], None] | None, done: int, runs: int, horizon_s: float
 ) -> Callable[[float], None] | None:
-    """Adapt *progress* to take simulated seconds of one of *runs* runs, of which *done* have finished."""
+    """Return a callback that takes a run's simulated seconds and reports the overall fraction done to *progress*.
+
+    *done* of *runs* runs have finished, and each lasts *horizon_s*. Return None if *progress* is None.
+    """
     return None if progress is None else lambda now_s: progress((done + now_s / horizon_s) / runs)
 
 

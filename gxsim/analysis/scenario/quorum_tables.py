@@ -286,7 +286,7 @@ def failover_table(groups: Sequence[Members], delays_s: PairMatrix, streams: Str
 
 
 def _if_known(time_s: float, is_known: bool) -> float | None:
-    """Return *time_s*, or None if it is unknown. An infinite time is known even without a network."""
+    """Return *time_s* if *is_known*, else None. An infinite time is always returned, as no delay can change it."""
     return time_s if is_known or time_s == np.inf else None
 
 

@@ -46,7 +46,7 @@ REAL_ADDRESS_KEYS = ("use-proxy-protocol", "use-forwarded-headers", "enable-real
 
 
 def complete_request_model(case: Case, rate: Rate = None) -> Case:
-    """Return *case* with the paths, populations and stations that its Model lacks.
+    """Return *case* with defaults for the request paths, users and service times that its Model lacks.
 
     Configured values are kept. Paths are derived if the Model has none, and for each Service in *rate* that starts no
     path. See ``gxsim.paths`` for *rate*. Raise ScenarioError if it is invalid or no path can be derived.
@@ -229,7 +229,10 @@ def _apply_rates(case: Case, rates: RequestRates, named: Mapping[str, Sequence[i
 
 
 def _default_populations(model: Model) -> tuple[Population, ...]:
-    """Create one population per host of the edge at which paths begin, or else one behind a load balancer."""
+    """Create a group of users for each node of the edge proxy at which request paths begin.
+
+    Without such a proxy, create one group behind a load balancer.
+    """
     first_steps = {path.steps[0] for path in model.paths if path.share > 0}
     hosts = next((edge.nodes for edge in model.edges if edge.name in first_steps), ("",))
     regions = model.network.regions if model.network else ()
@@ -256,7 +259,10 @@ def _population_notes(populations: Sequence[Population], *, has_network: bool) -
 
 
 def _add_default_stations(case: Case) -> Case:
-    """Add a station for each step that has none, with enough servers that no request waits."""
+    """Assume a service time and concurrency (a ``Station``) for each step of a request path that has none.
+
+    The concurrency is high enough that no request waits.
+    """
     model, total = case.model, sum(users.rate for users in case.model.populations)
     paths = [path for path in model.paths if path.share > 0]
     steps = [step for step in dict.fromkeys(s for path in paths for s in path.steps) if not model.find_station(step)]
@@ -277,7 +283,10 @@ def _add_default_stations(case: Case) -> Case:
 
 
 def _apply_proxies(case: Case, entries: Sequence[EntryPoint], configured: Model) -> Case:
-    """Apply the ingress controllers' timeouts, retries and rate limits. Stations in the *configured* Model stay."""
+    """Return *case* with the timeouts, retries and rate limits of the ingress controllers behind *entries*.
+
+    Backends that have an entry in ``stations`` of the user's *configured* Model keep their settings.
+    """
     if not entries:
         return case
     model, notes = case.model, list[Note]()

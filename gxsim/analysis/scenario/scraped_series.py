@@ -49,6 +49,7 @@ class ScrapedSeries:
 
     @cached_property
     def _scrapes(self) -> list[tuple[ScrapeConfig, Exporter]]:
+        """The distinct pairs of a scrape job and an exporter that it scrapes, over all replicas."""
         targets = (target for replica in self.replicas for target in replica.targets)
         return list(dict.fromkeys((target.job, exporter) for target in targets for exporter in target.exporters))
 
