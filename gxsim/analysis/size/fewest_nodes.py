@@ -69,11 +69,17 @@ class ConsolidationSearch:
         self._solve_cheapest(by_patterns=False)
 
     def checked_bound(self, saved: float) -> float:
-        """Return ``bound``, or the cost of all removable nodes if a plan that has *saved* more refutes it."""
+        """Return an upper bound on the savings that is consistent with a plan that has actually *saved* this much.
+
+        If the plan saves more than ``bound``, fall back to the cost of all removable nodes.
+        """
         return self._trivial_bound if saved > self.bound * COST_ROUNDING else max(self.bound, saved)
 
     def find_packing(self, saved: float) -> Packing | None:
-        """Return a packing that saves more than *saved*, or None if none is found. This may tighten ``bound``."""
+        """Return a placement of all pods whose freed nodes cost more than *saved*, or None if none is found.
+
+        This may tighten ``bound``.
+        """
         saved *= COST_ROUNDING
         for _ in range(MAX_REFUTED_MIXES):
             if (
@@ -109,7 +115,10 @@ class ConsolidationSearch:
         )
 
     def _candidate_mixes(self, min_counts: Ints, saved: float) -> Iterator[Ints]:
-        """Yield *min_counts* and ever larger mixes, adding kinds in turn, as long as they save more than *saved*."""
+        """Yield ever larger counts of nodes to keep per kind, starting at *min_counts* and adding kinds in turn.
+
+        Counts that save no more than *saved*, or that are unlikely to hold all pods, are skipped.
+        """
         spare = self._total_counts - min_counts
         kinds = [kind for turn in range(spare.max()) for kind in np.flatnonzero(spare > turn).tolist()]
         for extra in extra_node_steps(int(min_counts.sum())):

@@ -28,6 +28,7 @@ class FuturePods:
 
     @cached_property
     def peak(self) -> Peak:
+        """The cluster with every HPA at maxReplicas, plus rollout surge and Job pods."""
         return scale_to_peak(self._state, self._profile)
 
     @cached_property

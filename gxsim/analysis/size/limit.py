@@ -61,9 +61,9 @@ class LimitFinder(NamedTuple):
     ignored: Collection[str]
 
     def for_mix(self, pools: NodePools, counts: Sequence[int]) -> SizeLimit | None:
-        """Find the limit of the mix *counts* by removing nodes of its most common pool.
+        """Find why fewer nodes than *counts* (per pool) are not enough, by removing some of the most common pool.
 
-        Return None if it is unknown.
+        Return None if no node would remain, or if all pods still fit.
         """
         fewer = [*counts]
         commonest = max(reversed(range(len(fewer))), key=fewer.__getitem__)
@@ -73,8 +73,9 @@ class LimitFinder(NamedTuple):
         return self._limit_in(reschedule_stranded_pods(place_case(pools.case(fewer)).state, self.profile))
 
     def for_remaining_nodes(self, model: Model) -> SizeLimit | None:
-        """Find the limit of the nodes that remain after a removal, by also removing the emptiest one that can be
-        emptied.
+        """Find why no further node can be removed, by trying it with the emptiest worker that can be emptied.
+
+        Return None if all pods still fit.
         """
         state = self.state
         load = (state.requested / np.maximum(state.allocatable, 1))[:, [CPU, MEMORY]].max(axis=1)
@@ -120,14 +121,14 @@ class LimitFinder(NamedTuple):
         return self._resource_limit(lacking, pod_workload_key(state, pods[0])) if lacking else None
 
     def _limit_in(self, fewer: ClusterState) -> SizeLimit | None:
-        """Return the limit that shows in the reduced state *fewer*, or None if all pods still fit there."""
+        """Return the resource or rule that leaves pods Pending in the state with *fewer* nodes, or None if all fit."""
         shortage = find_shortage(fewer, self.profile, self.survive, self.ignored)
         return self.for_shortage(shortage) if shortage else None
 
     def _resource_limit(self, lacking: Counter[str], workload: str) -> SizeLimit:
-        """Build the limit for the resource that is *lacking* on the most nodes.
+        """Report the resource that most nodes lack for a pod of *workload* as the reason against fewer nodes.
 
-        Ties go to the most heavily requested.
+        *lacking* counts those nodes by resource. Ties go to the most heavily requested resource.
         """
         state, intended = self.state, self.state.node_exists
         workload_pods = (

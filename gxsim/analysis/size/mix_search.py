@@ -142,7 +142,11 @@ class MixSearch:
         return result
 
     def _search(self, result: MixSearchResult) -> None:
-        """Fill in *result*: grow a mix until it fits, shrink it, then try cheaper mixes to raise the bound."""
+        """Find the cheapest node counts on which all pods fit, and a lower bound on their cost, and store both in
+        *result*.
+
+        Add nodes until the pods fit, remove those that are not needed, then try cheaper counts to raise the bound.
+        """
         if self._unplaceable:
             result.largest = one_per_pool = tuple(min(1, pool.max_nodes) for pool in self.pools.pools)
             case = self.pools.case(one_per_pool)
@@ -320,7 +324,11 @@ class MixSearch:
             counts = self._next_mix()
 
     def _record_packing(self, result: MixSearchResult, counts: Counts, packing: ClusterState | bool) -> None:
-        """Record the *packing* of *counts* in *result*. If it was inconclusive, try again with a few more nodes."""
+        """Record the node *counts* in *result* if *packing*, the result of ``_try_packing``, is a placement.
+
+        Otherwise retry with a few more nodes. The counts become the best so far only if the scheduler also places every
+        pod on them.
+        """
         first = counts
         for larger in islice(self._candidate_mixes(first), MAX_PACKINGS):
             if isinstance(packing, ClusterState) or not self._is_cheaper(self._cost(larger), result.scheduled):

@@ -115,7 +115,7 @@ def _is_heterogeneous(state: ClusterState, nodes: Sequence[int], costs: Floats) 
 
 
 def _try_packed_nodes(plan: RemovalPlan, search: "_RemovalSearch", packings: ConsolidationSearch) -> RemovalPlan:
-    """Rerun *search* on the nodes that the best packing removes. Return that result if it saves more than *plan*."""
+    """Retry the removal *search* on the nodes that bin packing frees. Return the better of its result and *plan*."""
     for _ in search.remove_nodes(plan.packed or packings.removed, packings.bound):
         pass
     other, costs = search.verified_plan(), search.costs
@@ -151,10 +151,12 @@ class _RemovalSearch:
 
     @property
     def saved(self) -> float:
+        """The total cost of the nodes removed so far."""
         return float(self.costs[self._removed].sum())
 
     @property
     def cost_left(self) -> float:
+        """The total cost of the remaining nodes, or 1 if that is 0."""
         return float(self.costs.sum()) - self.saved or 1.0
 
     def remove_nodes(self, nodes: Collection[int], max_saved: float) -> Iterator[None]:
@@ -201,7 +203,11 @@ class _RemovalSearch:
             yield
 
     def _try_removal(self, name: str) -> str:
-        """Simulate the next removal and return the damage that rules it out. Without damage, keep the result."""
+        """Simulate removing the node *name* after the earlier removals, and describe the damage that rules it out.
+
+        Without damage, keep the result and return an empty string. That is also returned if this search simulates no
+        removals.
+        """
         if not self._revisions:
             return ""
         revision = self._revisions[-1].apply_edits(parse_edits({"remove_node": name}))
@@ -216,8 +222,10 @@ class _RemovalSearch:
         return ""
 
     def verified_plan(self) -> RemovalPlan:
-        """Return the largest checkpoint of removals that survives every failure and causes no new rejection or attach
-        error.
+        """Return a plan with as many of the removals so far as leave a cluster that survives every required failure.
+
+        It must also have no new admission rejection or Multi-Attach error. Only the saved intermediate states are
+        tried, latest first.
         """
         state, states, shortage, blocker = self._states[0], self._states, self._shortage, self._blocker
         revisions = self._revisions

@@ -431,7 +431,7 @@ def _add_resilience_table(answer: Sizing, problem: _SizingProblem) -> Sizing:
 
 
 def _level_row(name: str, level: Sizing) -> dict[str, object]:
-    """Build the ``resilience`` row called *name* from the sizing *level*."""
+    """Build the ``resilience`` row for the failure *name* from *level*, the nodes found to survive it."""
     state, shortage, limit = level.state, level.shortage, level.limit
     if state is None:
         return build_unreachable_row(
@@ -448,6 +448,7 @@ def _level_row(name: str, level: Sizing) -> dict[str, object]:
 
 
 def _describe_shortage(shortage: Shortage) -> str:
+    """Describe which workload has Pending pods and why, and after which failure if there is one."""
     why = (
         f"{shortage.workload}: {shortage.reason or ''}" if surviving_nodes(shortage.state).any() else "no node is left"
     )
@@ -464,6 +465,7 @@ def _nodes_without_zone(case: Case, tolerance: FailureTolerance) -> list[Note]:
 
 
 def _parse_survive(texts: Sequence[str]) -> FailureTolerance:
+    """Combine the values of ``--survive``, such as ``node=2`` and ``zone``. Raises ScenarioError."""
     survive = FailureTolerance()
     for text in texts:
         if not (match := re.fullmatch(r"(zone)|nodes?(?:=([0-3]))?", text.strip().lower())):
@@ -675,6 +677,7 @@ def _addition_to_sizing(
 
 
 def _packing_table(packing: ClusterState | None) -> Table:
+    """Build the table of each pod's node in *packing*. It is empty for None."""
     bound = np.flatnonzero(packing.pod_active & (packing.pod_node != PENDING)).tolist() if packing else []
     places = sorted((packing.pod_key(pod), packing.nodes[packing.pod_node[pod]].name) for pod in bound if packing)
     return PACKING.table({"pod": pod, "node": node} for pod, node in places)
