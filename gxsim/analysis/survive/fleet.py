@@ -247,6 +247,7 @@ def _drain_cells(case: Case, limit: int) -> Mapping[str, Any]:
 
 
 def _age_cells(case: Case, now_unix_s: float) -> Mapping[str, Any]:
+    """Compute the cells on when the snapshot was taken and how old it is. They are empty if that is unknown."""
     if case.cluster.taken_unix_s is None:
         return {"taken": "", "age_s": None}
     taken_s = taken_unix_s(case)

@@ -108,10 +108,10 @@ def compute_score(
     is_limited: bool = False,
     before: ImpactCache | None = None,
 ) -> Score:
-    """Score the Services of *namespace*, or of the whole cluster.
+    """Score how well the Services of *namespace*, or of the whole cluster, survive the standard failures.
 
-    If *is_limited*, give up beyond ``MAX_POD_RUNS``. The cache from *before* a fix saves runs and does not change the
-    result.
+    If *is_limited*, give up when pods times runs exceeds ``MAX_POD_RUNS``. The cache from *before* a fix saves runs and
+    does not change the result.
     """
     state = start.state
     if not any(namespace in ("", service.namespace) for service in state.cluster.services):
@@ -140,6 +140,7 @@ def format_score(percent: float) -> str:
 
 
 def _too_large(runs: int, pods: int) -> Score:
+    """Return a Score without a value, which says that *runs* runs of *pods* pods exceed the limit."""
     why = f"it needs at least {runs:,} runs of {pods:,} pods (limit: {MAX_POD_RUNS:,} pod runs)"
     return Score(why_none=why, is_too_large=True)
 

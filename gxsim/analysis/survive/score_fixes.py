@@ -212,6 +212,7 @@ class ScoreTables(Mapping[str, Table]):
 
     @cached_property
     def score(self) -> Score:
+        """The score against the standard failures. If ``is_limited``, a ScenarioError gives a Score without a value."""
         try:
             return compute_score(self.start, self.namespace, jobs=self.jobs, is_limited=self.is_limited)
         except ScenarioError as error:  # these runs are longer than those of ``survive``, and may create too many Jobs
@@ -221,6 +222,7 @@ class ScoreTables(Mapping[str, Table]):
 
     @cached_property
     def gains(self) -> ScoreFixes:
+        """The fixes that raise the score most; empty if ``advise`` is False."""
         if self.advise is False:
             return ScoreFixes()
         return find_score_fixes(self.start, self.score, self.namespace, jobs=self.jobs, is_asked=bool(self.advise))
