@@ -49,10 +49,12 @@ def _candidate_notations(values: Sequence[Any], *, is_quantity: bool, is_cpu: bo
 
 
 def _without_unit(unit: str, text: Any) -> float:
+    """Parse *text* as a number that may end in *unit*."""
     return float(str(text).removesuffix(unit))
 
 
 def _rounded(number: float) -> float:
+    """Round *number* to six significant digits."""
     return float(f"{number:.6g}")
 
 

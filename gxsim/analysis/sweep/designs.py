@@ -79,7 +79,10 @@ def build_design(study: Study, dimensions: Sequence[ResolvedAxis]) -> Design:
 
 
 def _block_count(study: Study, dimensions: Sequence[ResolvedAxis]) -> int:
-    """Return the number of trajectories or base samples. By default, Morris gets enough to cover every listed value."""
+    """Return the number of Morris trajectories, or of base samples for other designs.
+
+    By default, Morris gets enough trajectories to cover every listed value.
+    """
     for_values = max(math.ceil(len(axis.values) / 2) for axis in dimensions) if study.design == MORRIS else 0
     return study.samples or max(SAMPLES.get(study.design, GRID_SAMPLES), for_values)
 
@@ -154,7 +157,10 @@ def compared_points(design: Design, means: NDArray[np.float64], axis: int) -> ND
 
 
 def _finite_sensitivities(design: Design, means: NDArray[np.float64]) -> list[Sensitivity] | None:
-    """Compute the sensitivities from the blocks whose means are all finite. Return None if these are too few."""
+    """Compute the sensitivity to each axis from the trajectories or base samples whose *means* are all finite.
+
+    Return None if fewer than two remain, or if only the omitted ones show any variation.
+    """
     is_complete = np.isfinite(means[design.sampled]).all(axis=1)
     if is_complete.sum() < 2:
         return None

@@ -94,7 +94,8 @@ def describe_rare_fault(runs: Sequence[FaultExposure]) -> str:
 def placement_notes(runs: Sequence[FaultExposure], baseline: Sequence[FaultExposure] = ()) -> Iterator[str]:
     """Yield notes on workloads whose placement differs from the *baseline* runs, which have the same seeds.
 
-    A workload is named if all *runs* spare it or all expose it, or if its pods have moved to other nodes.
+    A workload is named if it has a pod on a failed node in all *runs* but not in the baseline, or the reverse, or if
+    its pods have moved to other nodes.
     """
     for field, pod in (("spared", "no pod"), ("exposed", "a pod")):
         at_point, in_baseline = (_common_names([getattr(run, field) for run in side]) for side in (runs, baseline))

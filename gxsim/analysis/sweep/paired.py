@@ -221,6 +221,7 @@ def _reject_dropped_objects(old: Case, new: Case) -> None:
 
 
 def _with_horizon(case: Case, horizon_s: float) -> Case:
+    """Return *case* with its Scenario ending at *horizon_s*. Raises ScenarioError if its schedules are then invalid."""
     scenario = replace(case.scenario, horizon_s=horizon_s)
     with case.located():
         check_schedules(scenario)

@@ -83,10 +83,12 @@ class StudyPlan:
 
     @property
     def points(self) -> range:
+        """The numbers of all points: 0 for the baseline, then one for each combination of axis values in the design."""
         return range(len(self.design.points) + 1)
 
     @property
     def max_runs(self) -> int:
+        """The most runs that one point may get to reach the precision."""
         return max(self.runs, self.study.max_runs or DEFAULT_MAX_RUNS_PER_POINT)
 
     @property

@@ -63,6 +63,7 @@ class LocalEngine:
             pool.shutdown(kill_workers=True)
 
     def _submit(self, task: RunTask) -> None:
+        """Start *task* on an idle worker process, or on a new one. If the worker has died, its future fails at once."""
         with without_ctrl_c():
             pool = (
                 self._idle.pop()

@@ -169,7 +169,10 @@ def _point_rows(plan: StudyPlan, outcomes: Outcomes) -> Iterator[Row]:
 
 
 def _remark(observation: MetricValue) -> str:
-    """Return the remark for a table cell. A missing target is not a typo here: that would have ended the study."""
+    """Return the remark of *observation* for a table cell, or say that the measured object is absent.
+
+    A missing object is not a typo here: that would have ended the study.
+    """
     return (
         observation.remark
         if observation.target_exists

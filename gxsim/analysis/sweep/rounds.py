@@ -41,7 +41,10 @@ def fault_exposures(outcomes: Sequence[RunOutcome]) -> list[FaultExposure]:
 
 
 def needs_more_runs(plan: StudyPlan, outcomes: Sequence[RunOutcome]) -> bool:
-    """Return True if a point needs more runs. Identical values prove nothing while faults hit at random."""
+    """Return True if the *outcomes* of one point do not yet give its first metric the requested precision.
+
+    Identical values prove nothing while faults hit at random.
+    """
     values, exposures = metric_values(outcomes, 0), fault_exposures(outcomes)
     if plan.precision is None or not values:
         return False
@@ -84,7 +87,10 @@ class RunScheduler:
         return [self._outcomes[key] for key in self._keys[point]]
 
     def _pending_tasks(self, run_counts: dict[int, int]) -> list[RunTask]:
-        """Return the tasks that bring each point to its *run_counts*. Tasks that can share a start are adjacent."""
+        """Return the tasks that bring each point to its number of runs in *run_counts*.
+
+        When resuming, stored outcomes are loaded instead. Tasks that can share an initial cluster state are adjacent.
+        """
         by_start, stored = dict[str, list[RunTask]](), 0
         for point, runs in run_counts.items():
             for run in range(len(self._keys[point]), runs):
@@ -141,6 +147,7 @@ class RunScheduler:
                 raise self._plan.document.error(("spec", "measures", index), problem)
 
     def _show_progress(self) -> None:
+        """Update the progress display with the finished runs, their rate and the estimated time left."""
         done, total = len(self._outcomes), len(self._runs)
         self._progress.advance(done, total)
         self._progress.subject = f"{done}/{total} runs"

@@ -80,7 +80,10 @@ class TaskFactory:
         return case
 
     def _load_any_point(self, reading: ParsedInput, points: Sequence[int]) -> Case | None:
-        """Load one of *points*, which share their files, so that late files are read. Return None if none loads."""
+        """Load the Case of one of *points*, which share their files. Return None if none of those tried loads.
+
+        This also reads the files that are only opened on demand, such as monitoring rules, so that workers get them.
+        """
         for point in (points[0], *sorted(points[1:], key=_sha256)[: MAX_TRIED_POINTS - 1]):
             with suppress(ScenarioError):
                 case = self._load_case(reading, self._plan.settings(point))

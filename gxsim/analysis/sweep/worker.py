@@ -57,7 +57,10 @@ class PointLoader:
     draw_keys: Mapping[str, Sequence[int]] = field(default_factory=dict)
 
     def case(self, reading: ParsedInput, settings: Sequence[FieldSetting], *, names_files: bool = False) -> Case:
-        """Load *reading* with *settings*. Only the user's machine can set *names_files*. Raises ScenarioError."""
+        """Build the Case for the parsed input *reading* with *settings* applied. Raises ScenarioError.
+
+        *names_files* adds the portable file names that stored results use. It works only on the user's machine.
+        """
         changed = with_settings(
             reading, [setting for setting in settings if not setting.field.selects_cluster_files], self.study_file
         )
@@ -122,9 +125,11 @@ KILLED = json.dumps(RunOutcome(error="the run crashes every worker that starts i
 
 
 def run_task(code: str, payload: bytes, point: bytes, seed: int | None, start: str) -> str:
-    """Simulate one run and return its outcome as JSON.
+    """Simulate one run of a study in a worker, and return its outcome as JSON.
 
-    Raises ImportError if *code*, the digest of the coordinator's gxsim build, differs from the worker's.
+    *payload* is the packed StudyPayload, and *point* the pickled input index and settings. Runs with an equal *start*
+    key share their initial state. Raises ImportError if *code*, the digest of the coordinator's gxsim build, differs
+    from the worker's.
     """
     if code != code_digest():
         raise ImportError(f"the worker has a different build of gxsim ({VERSION})")
@@ -143,7 +148,10 @@ def run_task(code: str, payload: bytes, point: bytes, seed: int | None, start: s
 
 
 def _simulate(payload: StudyPayload, case: Case, start: tuple[bytes, str]) -> RunOutcome:
-    """Simulate *case* and collect its metrics, exposure and new notes. *start* is the cache key of its start."""
+    """Simulate *case*, and collect its metrics, the workloads that its faults hit, and notes that the baseline lacks.
+
+    The initial state of the previous run is reused if it had the same key *start*.
+    """
     reject_dropped_objects(case, payload.known)
     run, observations, yearly = run_and_measure(
         case, payload.measures, payload.left_out, earlier=_LAST_START.get(start)

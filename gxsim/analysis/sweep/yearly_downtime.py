@@ -21,6 +21,7 @@ class DowntimeBasis(NamedTuple):
 
     @classmethod
     def from_result(cls, answer: Availability) -> "DowntimeBasis":
+        """Extract the unmeasured failure rates, and which restore times are known, from an availability result."""
         restored = [workload for workload, is_known in answer.restores.items() if is_known]
         return cls(answer.unmeasured_rates, restored, sorted(answer.restores.keys() - restored))
 
