@@ -159,9 +159,9 @@ class WhatIf(CommandResult):
 
     @property
     def beginning(self) -> InputSummary:
-        """The initial placement, with notes on the input and the changes.
+        """A summary of the cluster before the changes, with notes on the input and the changes.
 
-        Its separate databases are those after the changes.
+        Only its field ``separate_databases`` describes the cluster after the changes.
         """
         initial = add_missing_kind_notes(self.before.beginning, self.before.state, evicts=True)
         initial = initial.with_change(self.before.state, self.after.state)
