@@ -17,7 +17,6 @@ from gxsim.model.base.notes import ASSUMED, NO_EFFECT, UNKNOWN
 from gxsim.model.k8s.cluster import POD_REPLACING_KINDS, Cluster
 from gxsim.model.k8s.pod import Container, PodTemplate
 from gxsim.model.prometheus.prometheus import WorkloadName
-from gxsim.monitoring.config.monitoring_objects import MonitoringObjects, StoredFile
 
 if TYPE_CHECKING:
     from gxsim.monitoring.config.monitoring_objects import MonitoringObjects, ResourceKey, StoredFile
