@@ -83,7 +83,7 @@ def test_nobody_submits_while_the_pods_of_the_submitter_are_away(lost: Result) -
 
 def test_a_state_database_belongs_to_a_peer_of_the_ledger(lost: Result) -> None:
     (ledger,) = lost.case.model.ledgers
-    with pytest.raises(ValueError, match=r"^stateDatabases: 'fabric/peer9' is no peer of this ledger; expected one of"):
+    with pytest.raises(ValueError, match=r"^stateDatabases: 'fabric/peer9' is not a peer of this ledger; expected one"):
         replace(ledger, state_databases={"fabric/peer9": "fabric/couchdb-peer0-org1"})
 
 

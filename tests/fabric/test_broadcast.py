@@ -173,13 +173,13 @@ def with_ledgers(case: Case, *changes: dict) -> Case:
     [
         (
             {"event_peer": "fabric/peer0-org11"},
-            "there is no Service 'fabric/peer0-org11'; did you mean 'fabric/peer0-org1'?",
+            "Service 'fabric/peer0-org11' not found; did you mean 'fabric/peer0-org1'?",
         ),
-        ({"orderers": "orderer"}, "there is no consensus group 'orderer'; did you mean 'orderers'?"),
-        ({"chaincode": "fabric/chaincod"}, "there is no Service 'fabric/chaincod'; did you mean 'fabric/chaincode'?"),
+        ({"orderers": "orderer"}, "consensus group 'orderer' not found; did you mean 'orderers'?"),
+        ({"chaincode": "fabric/chaincod"}, "Service 'fabric/chaincod' not found; did you mean 'fabric/chaincode'?"),
         (
             {"projector": "backend-mainnet/projectr"},
-            "there is no workload 'backend-mainnet/projectr'; did you mean 'backend-mainnet/projector'?",
+            "workload 'backend-mainnet/projectr' not found; did you mean 'backend-mainnet/projector'?",
         ),
     ],
 )

@@ -312,7 +312,7 @@ def test_a_rate_that_no_peer_commits_is_refused() -> None:
 def test_one_of_several_channels_is_named_by_the_user_or_the_report() -> None:
     rate = 0.2 * rate_of(mainnet_channel(cpus(1)))
     channels = tuple(mainnet_channel(cpus(1), name=name, rate=rate) for name in "ab")
-    with pytest.raises(ScenarioError, match="the model has the channels a and b; name the measured one"):
+    with pytest.raises(ScenarioError, match=r"the model has the channels a and b; .*fit_channel="):
         fit(measured(rate, 2 * rate), channels=channels)
     assert fit(measured(rate, 2 * rate, config=RoundConfig(channel="b")), channels=channels).channel == "b"
     result = fit(measured(rate, 2 * rate), channels=channels, channel_name="b")

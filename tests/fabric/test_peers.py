@@ -214,5 +214,5 @@ def test_a_leg_that_is_cut_keeps_blocks_and_proposals() -> None:
 
 
 def test_leaders_among_peers_need_gossip() -> None:
-    with pytest.raises(ValueError, match=r"^leaderPeers: static leaves the other peers without blocks; write gossip"):
+    with pytest.raises(ValueError, match=r"^leaderPeers: static leaves the other peers without blocks; set gossip"):
         replace(LEDGER, leader_peers="static")

@@ -300,7 +300,7 @@ def test_a_cluster_ip_refuses_users_only_if_it_admits_nothing(
 ) -> None:
     case = shop(tmp_path, policy({"app": "checkout"}, rules=rules), purchase={"steps": [CHECKOUT, CART]})
     purchase = refused_paths(case)[1]
-    assert (purchase.share, len(purchase.doubts)) == (share, doubts)
+    assert (purchase.share, len(purchase.at_risk)) == (share, doubts)
 
 
 def test_a_caller_that_stands_for_another_is_not_judged(tmp_path: Path) -> None:

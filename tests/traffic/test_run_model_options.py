@@ -172,7 +172,7 @@ def test_shares_in_whole_percent_are_all_requests(tmp_path: Path) -> None:
 
 def test_paths_with_more_than_all_requests_are_refused_with_what_to_write(tmp_path: Path) -> None:
     paths = [path("buy", ["default/front"], share=1), path("pay", ["default/back"], share=0.7)]
-    problem = "all paths together have 170 % of the requests; did you mean 0.59 for buy and 0.41 for pay?"
+    problem = "the path shares add up to 170 %; did you mean 0.59 for buy and 0.41 for pay?"
     with pytest.raises(ScenarioError, match=rf"model\.yaml:\d+: spec\.paths\[1\]\.share: {re.escape(problem)}"):
         small_world(tmp_path, paths=paths)
 
@@ -201,9 +201,9 @@ def test_someone_elses_trace_is_played_where_it_lies(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("trace", "problem"),
     [
-        ({"file": "no.csv"}, "there is no file '{f}/no.csv'; did you mean '{f}/t.csv'?"),
-        ({"file": "t.csv"}, "{f}/t.csv:1: there is no column 'time_s' (in seconds); the nearest is 'times'"),
-        ({"file": "t.csv", "column": "times"}, "{f}/t.csv:3: column 'times': expected a number of at least 0, got 'x'"),
+        ({"file": "no.csv"}, "file '{f}/no.csv' not found; did you mean '{f}/t.csv'?"),
+        ({"file": "t.csv"}, "{f}/t.csv:1: column 'time_s' (in seconds) not found; did you mean 'times'?"),
+        ({"file": "t.csv", "column": "times"}, "{f}/t.csv:3: column 'times': expected a non-negative number, got 'x'"),
     ],
 )
 def test_a_trace_that_cannot_be_read_says_where(tmp_path: Path, trace: dict[str, Any], problem: str) -> None:
@@ -492,7 +492,7 @@ def test_users_behind_caches_that_overstay_leave_later(tmp_path: Path) -> None:
 
 
 def test_stations_that_cannot_be_both_are_refused(tmp_path: Path) -> None:
-    with pytest.raises(ScenarioError, match=r"stations\[1\].changes: is not modelled together with holds; leave one"):
+    with pytest.raises(ScenarioError, match=r"stations\[1\].changes: cannot be combined with holds"):
         small_world(tmp_path, stations=front(holds=True, changes=[{"at": "1s", "source": "chosen"}]))
 
 
