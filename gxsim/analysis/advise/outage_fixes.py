@@ -71,7 +71,10 @@ class OutageAdvisor:
         self._root_causes = cache(lambda run: run.find_root_causes(list(run.by_subject)))
 
     def worst_outages(self, namespace: str) -> list[tuple[OutageSubject, FailureKey]]:
-        """List each subject with the node, and the zone, whose failure it suffers from most. Worst first."""
+        """List the (subject, failure) pairs to fix in *namespace*, worst first.
+
+        A subject is paired with the node failure, and with the zone failure, that keeps it down longest.
+        """
 
         def severity(risk: OutageRisk) -> tuple[float, ...]:
             minutes = round(min(self.longest[risk].downtime_s, PERMANENT_FAILURE_HORIZON_S) / 60)
@@ -94,7 +97,11 @@ class OutageAdvisor:
     def try_fixes(
         self, advice: Advice, failure: FailureKey, review: Review = lambda fixes: None
     ) -> tuple[Trial, set[OutageRisk]]:
-        """Complete *advice*. Return its row, and the outages that its fix shortens."""
+        """Search for a fix for the outage in *advice*, and store it there.
+
+        Return the recommendation or the reason for none, and the outages that the fix shortens. A fix must not make
+        another failure worse. *review* may reject one that has passed all other checks.
+        """
         search, subject, gains_s = self.search(failure), advice.subject, dict[Fixes, dict[OutageRisk, float]]()
 
         def sweep(fixes: Fixes) -> Objection | None:
@@ -133,7 +140,10 @@ class OutageAdvisor:
         )
 
     def _compare(self, after: Resilience) -> dict[OutageRisk, float]:
-        """Return the downtime saved for each risk that is gone or clearly shorter in *after*."""
+        """Return the downtime saved in the cluster *after* a fix, by (subject, kind of failure).
+
+        Only outages that are gone or clearly shorter are included.
+        """
         direct, gains_s = _longest_direct(after), {}
         for risk, (before_s, _) in self.longest.items():
             remaining = (direct if risk in self._direct else after.longest).get(risk)
@@ -177,7 +187,10 @@ class OutageAdvisor:
 
 
 def _longest_direct(cluster: Resilience) -> dict[OutageRisk, LongestOutage]:
-    """Find the longest outages that the subjects' own pods cause, which the outage of a dependency would hide."""
+    """Find the longest outage by (subject, kind of failure), ignoring those that only a dependency causes.
+
+    A longer outage of a dependency would otherwise hide those of the subject's own pods.
+    """
     longest = {}
     for subject, kind in cluster.longest:
         failures = (failure for failure in cluster.failures if failure.kind == kind)
@@ -195,7 +208,8 @@ def _hosts(start: SimulationStart, workloads: tuple[str, ...]) -> list[str]:
 
 
 def _display_name(subject: OutageSubject) -> str:
-    return f"{subject.name} quorum" if subject.kind == QUORUM else subject.name
+    """Return the ``object`` cell of *subject*. It identifies a row, so its form is part of the released interface."""
+    return f"the majority of {subject.name}" if subject.kind == QUORUM else subject.name
 
 
 def _is_in_scope(subject: OutageSubject, namespace: str) -> bool:
