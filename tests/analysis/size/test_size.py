@@ -203,7 +203,7 @@ def test_ctrl_c_keeps_the_nodes_that_can_go_so_far(tmp_path, monkeypatch):
 
 @pytest.mark.slow
 def test_many_nodes_are_found_to_the_finest_share_and_packed_by_patterns(tmp_path, monkeypatch):
-    for module, limit in ((kinds, "MOST_FOR_GREEDY"), (mix_search, "MOST_FOR_GREEDY"), (mix_search, "PODS_BY_TRIALS")):
+    for module, limit in ((kinds, "MAX_GREEDY_PODS"), (mix_search, "MAX_GREEDY_PODS"), (mix_search, "MAX_TRIAL_PODS")):
         monkeypatch.setattr(module, limit, 0)  # as for some thousand pods
     monkeypatch.setattr(mix_search, "PRECISION", 0.05)
     cpus = enumerate(["700m", "1900m", "1100m", "2300m", "1300m"] * 3)

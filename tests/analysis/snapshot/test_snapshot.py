@@ -457,7 +457,7 @@ def test_of_config_maps_only_the_services_that_they_name_are_kept(serve: Serve, 
     lines: list[str] = []
     text = json.dumps(listed(say=lines.append)[0])
     assert "hunter2" not in text
-    assert ("its DB_URL is db" in text) == may_list
+    assert ("DB_URL is db" in text) == may_list
     assert any("ConfigMaps" in line for line in lines) != may_list
 
 

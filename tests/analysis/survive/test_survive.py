@@ -329,8 +329,8 @@ def test_a_label_is_missed_where_nodes_have_none() -> None:
 
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows does not say that a parent is gone")
 def test_a_worker_ends_with_its_parent() -> None:
-    worker = "import os, time; from gxsim.util.process_pool import end_with; "
-    worker += "end_with(os.getppid()); print('.', flush=True)"
+    worker = "import os, time; from gxsim.util.process_pool import exit_with_parent; "
+    worker += "exit_with_parent(os.getppid()); print('.', flush=True)"
     parent = f"import subprocess, sys; subprocess.run([sys.executable, '-c', {f'{worker}; time.sleep(60)'!r}])"
     began_s = time.monotonic()
     with subprocess.Popen([sys.executable, "-c", parent], stdout=subprocess.PIPE) as process:
