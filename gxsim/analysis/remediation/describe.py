@@ -27,17 +27,17 @@ from gxsim.model.base.table import Joined, TypedCell
 from gxsim.model.spec.storage import find_deployed_store
 from gxsim.util.units import human_duration, listed
 
-LABELS = {
+LABELS = {  # released values of the column ``change``, by which scripts select rows
     FixKind.REPLICA: "a second replica",
-    FixKind.SPREAD: "spread across nodes",
-    FixKind.ZONE_SPREAD: "spread across zones",
-    FixKind.STANDBY: "a standby with its own volume",
+    FixKind.SPREAD: "spread over nodes",
+    FixKind.ZONE_SPREAD: "spread over zones",
+    FixKind.STANDBY: "a standby with a volume of its own",
     FixKind.ANY_NODE: "a selector that allows other nodes",
     FixKind.TOLERATE_TAINT: "a toleration of the taint {argument}",
     FixKind.UNCORDON: "no cordon on {name}",
     FixKind.ADD_NODE: "one more node like {name}",
     FixKind.PDB: "a PodDisruptionBudget",
-    FixKind.FAST_EVICTION: f"tolerationSeconds: {TOLERATION_S}",
+    FixKind.FAST_EVICTION: f"a toleration of {TOLERATION_S}s",
     FixKind.MOVE_VOLUME: "the volume of {name} on {argument}",
     FixKind.NODE_UP: "{name} repaired",
 }

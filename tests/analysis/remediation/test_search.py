@@ -93,7 +93,7 @@ def test_a_second_pod_of_a_stateful_set_needs_replication(lose):
 def test_a_toleration_shortens_what_nothing_avoids(lose):
     cluster = NODES + deployment("cart", [1]) + ONE_POD
     (row,) = rows(lose(cluster, "node-1", "-o", "rows"))
-    assert row["change"] == "tolerationSeconds: 30"
+    assert row["change"] == "a toleration of 30s"
     assert 30 < row["none_with_change_s"] < row["none_s"] - 200
     (shown,) = rows(lose(cluster, "node-1", *row["options"].split(), "-o", "rows"), "services")
     assert shown["none_s"] == row["none_with_change_s"]
@@ -221,7 +221,7 @@ def test_page_document_and_function_have_the_advice_of_a_run(run):
     run(CART, scenario("node-stop"))
     assert "gxsim run s.yaml --with spread=shop/cart" in re.sub("<[^>]*>", "", Path("out/s/report.html").read_text())
     stored = json.loads(Path("out/s/result.json").read_text())["tables"]["advice"]["columns"]
-    assert stored["change"] == list(gxsim.run("s.yaml").table("advice")["change"]) == ["spread across nodes"]
+    assert stored["change"] == list(gxsim.run("s.yaml").table("advice")["change"]) == ["spread over nodes"]
     assert gxsim.run("s.yaml", changes="spread=cart").tables["services"].columns["none_s"] == [0]
 
 
@@ -295,7 +295,7 @@ def test_spread_whose_rollout_gets_stuck_is_no_advice(lose):
     """node-1 has room for all four pods, and node-2 for none."""
     cluster = node(0, "a", cpu="400m") + node(1, "a", cpu="400m") + node(2, "a", cpu="50m") + deployment("api", [0] * 4)
     (row,) = rows(lose(cluster, "node-0", "--for", "6h", "-o", "rows"))
-    assert "spread across nodes (not all its pods get ready)" in row["tried"]
+    assert "spread over nodes (not all its pods get ready)" in row["tried"]
 
 
 @pytest.mark.slow
@@ -559,5 +559,5 @@ def test_a_rollout_that_would_only_replace_a_broken_replica_is_no_advice(lose):
     broken = 'status: {phase: Running, conditions: [{type: Ready, status: "False"}]}'
     before, _, after = deployment("cart", [1, 2]).rpartition(ready)
     (row,) = rows(lose(NODES + before + broken + after, "node-1", "-o", "rows"))
-    assert "spread across nodes (it only replaces pods that are not ready)" in row["tried"]
+    assert "spread over nodes (it only replaces pods that are not ready)" in row["tried"]
     assert row["caveat"].endswith("on node-2 (not Ready before the failure)")
