@@ -20,7 +20,7 @@ REPORTERS = {
     "DrainPlan": "commands.drain:drain_answer",
     "Explained": "commands.explain:explain_answer",
     "ExplainedFailure": "commands.explain:explain_answer",
-    "Fleet": "failures.fleet:fleet_answer",
+    "Fleet": "commands.fleet:fleet_answer",
     "GraphAnswer": "commands.graph:graph_answer",
     "Headroom": "commands.headroom:headroom_answer",
     "ImmediateImpact": "commands.lose:immediate_impact_answer",

@@ -12,11 +12,10 @@ from gxsim.analysis.binpacking.binding import TargetCounts, bind_pods
 from gxsim.analysis.binpacking.groups import PackingProblem, PodGroup
 from gxsim.analysis.binpacking.mixes import MixSolver
 from gxsim.analysis.binpacking.patterns import Cut, Ints, Pattern, PatternSolver
+from gxsim.analysis.core.pinned_pods import selects_nodes_by_name
 from gxsim.kube.state import CPU, MEMORY, ClusterState
 from gxsim.kube.state.volume_nodes import disk_nodes
-from gxsim.model.k8s.node import HOSTNAME, zone_of
-from gxsim.model.k8s.pod import PodTemplate
-from gxsim.model.k8s.selectors import NodeSelectorTerm
+from gxsim.model.k8s.node import zone_of
 from gxsim.model.k8s.volume_drivers import ZONE
 
 MAX_KINDS = 24  # for column generation, and for checking the failure of each kind
@@ -49,17 +48,6 @@ def is_pinned(state: ClusterState, group: PodGroup, *, to_zone: bool) -> bool:
     pvcs = map(state.storage.claims.get, group.template.persistent_claim_keys)
     volumes = (state.storage.volumes.get(pvc.volume) for pvc in pvcs if pvc and pvc.bound)
     return selects_nodes_by_name(group.template) or any(pv and (to_zone or disk_nodes(state, pv)) for pv in volumes)
-
-
-def selects_nodes_by_name(template: PodTemplate) -> bool:
-    """Return True if *template* selects nodes by name, so that a new node cannot run it."""
-
-    def has_names(term: NodeSelectorTerm) -> bool:
-        rules = (*term.fields, *(rule for rule in term.expressions if rule.key == HOSTNAME))
-        return any(rule.operator == "In" for rule in rules)
-
-    affinity = template.node_affinity
-    return HOSTNAME in template.node_selector or bool(affinity and all(map(has_names, affinity.terms)))
 
 
 def _has_unbound_pvc(state: ClusterState, group: PodGroup) -> bool:

@@ -18,6 +18,7 @@ from gxsim.analysis.core.case import Input, resolve_case
 from gxsim.analysis.core.input_summary import InputSummary, missing_storage_class_notes
 from gxsim.analysis.core.missing_kinds import add_missing_kind_notes
 from gxsim.analysis.core.parallel import Nodes, map_failures
+from gxsim.analysis.core.pinned_pods import is_pinned_to_nodes
 from gxsim.analysis.core.reschedule import is_reschedulable, pods_on_nodes, simulate_rescheduling
 from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.edits.percentile_requests import P95, percentile_coverage, resize_to_p95
@@ -57,7 +58,6 @@ from gxsim.analysis.placement.resource_measures import (
 )
 from gxsim.analysis.placement.unschedulable import INELIGIBLE_NODES
 from gxsim.analysis.placement.webhook_failures import WebhookFailures
-from gxsim.analysis.size.feasibility import is_pinned_to_nodes
 from gxsim.errors import Argument, ScenarioError
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError
 from gxsim.kube.scheduler import SchedulerProfile

@@ -5,23 +5,22 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gxsim.analysis.binpacking.kinds import FailureTolerance, selects_nodes_by_name
+from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.core.failures import zone_failures
+from gxsim.analysis.core.pinned_pods import is_pinned_to_nodes
 from gxsim.analysis.core.reschedule import (
     Disruption,
     choose_node_sets,
     pending_reason,
     pods_on_nodes,
-    rescheduling_blocker,
     simulate_rescheduling,
 )
-from gxsim.kube.controllers.admission.node_name import selects_node
 from gxsim.kube.controllers.volume.attach_detach import VolumeHolders
 from gxsim.kube.scheduler import Framework, SchedulerProfile
 from gxsim.kube.state import ORIGIN_SNAPSHOT, PENDING, ClusterState, pod_workload_key
 from gxsim.model.k8s.fit_error import Constraint
-from gxsim.simulation.reasons import Reason, ReasonCode
-from gxsim.simulation.results.pod_reasons import owner_blocker, volume_blocker
+from gxsim.simulation.reasons import Reason
+from gxsim.simulation.results.pod_reasons import owner_blocker
 
 Nodes = tuple[int, ...]
 
@@ -63,20 +62,6 @@ def enumerate_failures(state: ClusterState, survive: FailureTolerance) -> Iterat
     if survive.nodes:
         everything = tuple(np.flatnonzero(state.node_exists).tolist())
         yield from ((nodes, "") for nodes in choose_node_sets(state, survive.nodes) or [everything])
-
-
-def is_pinned_to_nodes(state: ClusterState, pod: int, failed_nodes: Collection[int], *, is_zone: bool = False) -> bool:
-    """Return True if *pod* can run only on *failed_nodes*, so that adding a node would not help.
-
-    *is_zone* means that their whole zone failed. Otherwise a network disk does not pin the pod, because a new node in
-    the same zone could attach it.
-    """
-    template = state.templates[state.pod_template[pod]]
-    blocker = rescheduling_blocker(state, pod, failed_nodes, Disruption.DRAIN)
-    if blocker and (is_zone or blocker.code is not ReasonCode.ZONAL_VOLUME or volume_blocker(state, pod, ())):
-        return True
-    others = (node for row, node in enumerate(state.nodes) if state.node_exists[row] and row not in failed_nodes)
-    return selects_nodes_by_name(template) and not any(selects_node(template, node) for node in others)
 
 
 def find_unattached_pods(state: ClusterState) -> list[int]:

@@ -12,6 +12,7 @@ from gxsim.analysis.binpacking.kinds import FailureTolerance
 from gxsim.analysis.binpacking.patterns import Floats
 from gxsim.analysis.core.input_summary import rejected_pods_table
 from gxsim.analysis.core.pdb_eviction import eviction_blocker
+from gxsim.analysis.core.pinned_pods import is_pinned_to_nodes
 from gxsim.analysis.core.reschedule import (
     Disruption,
     belongs_to_node,
@@ -24,7 +25,7 @@ from gxsim.analysis.edits.edits import parse_edits
 from gxsim.analysis.edits.revisions import Revision
 from gxsim.analysis.placement.movable import find_removable_nodes
 from gxsim.analysis.placement.starved_pods import find_cpu_shortages
-from gxsim.analysis.size.feasibility import Shortage, find_shortage, find_unattached_pods, is_pinned_to_nodes
+from gxsim.analysis.size.feasibility import Shortage, find_shortage, find_unattached_pods
 from gxsim.analysis.size.fewest_nodes import COST_ROUNDING, ConsolidationSearch
 from gxsim.kube.controllers.admission.admission import Admission, AdmissionError, find_webhook_denial
 from gxsim.kube.controllers.admission.observed_admission import apply_observed_mutations, find_observed_denial

@@ -15,6 +15,7 @@ from gxsim.analysis.binpacking.kinds import FailureTolerance, is_pinned
 from gxsim.analysis.binpacking.patterns import Floats
 from gxsim.analysis.core.case import Input, resolve_case
 from gxsim.analysis.core.input_summary import InputSummary, rejected_pods_table
+from gxsim.analysis.core.pinned_pods import is_pinned_to_nodes
 from gxsim.analysis.core.reschedule import belongs_to_node, pods_on_nodes
 from gxsim.analysis.core.result import CommandResult
 from gxsim.analysis.drain.node_removal import find_running_jobs
@@ -32,7 +33,6 @@ from gxsim.analysis.size.feasibility import (
     enumerate_failures,
     find_shortage,
     find_unattached_pods,
-    is_pinned_to_nodes,
 )
 from gxsim.analysis.size.limit import LOSS, LimitFinder, SizeLimit, surviving_nodes
 from gxsim.analysis.size.mix_search import Counts, MixSearch, MixSearchResult

@@ -181,7 +181,7 @@ def _show_fleet(
     """Print one row per cluster, and return True if all are safe. Raises ScenarioError if any cannot be analysed."""
     from gxsim.analysis.survive.fleet import analyse_fleet
     from gxsim.cli.common.answers import show_answer
-    from gxsim.report.failures.fleet import fleet_answer
+    from gxsim.report.commands.fleet import fleet_answer
 
     now_unix_s = datetime.now(UTC).timestamp()
     result = analyse_fleet(

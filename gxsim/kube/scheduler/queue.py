@@ -98,7 +98,10 @@ class Scheduler:
         return self.busy_s(state, now, math.inf)
 
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
-        """Return when the scheduler next has work, ignoring pods that failed since the last change at *still_s*."""
+        """Return the time of the next queue flush, backoff expiry or poll of a waiting pod, or infinity.
+
+        Pods found unschedulable after the last cluster change (*still_s*) are ignored, since ``skip`` covers them.
+        """
         if not (self._unschedulable or self._active or self._waiting):
             return math.inf
         idle_s = self._idle_from_s(still_s)

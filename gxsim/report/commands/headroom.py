@@ -201,6 +201,7 @@ def _capped_hpas(result: Headroom, namespace: str) -> list[str]:
 
 
 def _main_table(result: Headroom, *, by_domain: bool, buys: bool) -> Grid:
+    """Choose the main table: node shapes if *buys*, topology domains if *by_domain*, and otherwise capacity."""
     if buys:
         return shapes_grid(result)
     if by_domain:

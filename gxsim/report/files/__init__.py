@@ -1,4 +1,4 @@
-"""Files that commands write: HTML pages, charts, JSON Schemas, and the starter files of ``gxsim init``.
+"""Files that commands write: their pages, charts, JSON Schemas, and the starter files of ``gxsim init``.
 
-Start with ``answer_page`` for pages and ``scaffold`` for ``gxsim init``.
+Start with ``audit_page`` for a page and ``scaffold`` for ``gxsim init``.
 """

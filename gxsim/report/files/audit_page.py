@@ -4,7 +4,7 @@ from pathlib import Path
 
 from gxsim.analysis.audit.audit import Audit
 from gxsim.report.commands.audit import audit_answer
-from gxsim.report.files.answer_page import answer_texts
+from gxsim.report.page.answer_page import answer_texts
 from gxsim.report.page.files import write_texts
 
 

@@ -11,7 +11,7 @@ from gxsim.analysis.availability.availability import Availability
 from gxsim.loader.case import Case
 from gxsim.loader.scenario.kinds import bundled_name
 from gxsim.report.commands.availability import availability_answer
-from gxsim.report.files.answer_page import answer_texts
+from gxsim.report.page.answer_page import answer_texts
 from gxsim.report.page.files import write_texts
 
 

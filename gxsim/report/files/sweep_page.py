@@ -8,8 +8,8 @@ from gxsim.analysis.sweep.plan import ASSUMED_FILE
 from gxsim.analysis.sweep.results import Sweep
 from gxsim.report.charts.sheet import PAPERS
 from gxsim.report.commands.sweep import sweep_answer
-from gxsim.report.files.answer_page import answer_texts
 from gxsim.report.files.sweep_pictures import sweep_pictures
+from gxsim.report.page.answer_page import answer_texts
 from gxsim.report.page.files import write_texts
 
 HEADER = (

@@ -1,1 +1,1 @@
-"""The offline HTML page of a run and the files beside it. Start with ``html``."""
+"""Offline HTML pages. Start with ``answer_page`` for the page of any answer and ``html`` for the page of a run."""

@@ -16,12 +16,11 @@ from gxsim.report.common import document
 from gxsim.report.common.input_summary import input_summary_document
 from gxsim.report.failures.lose import Impact
 from gxsim.report.failures.survive import MAX_EXPLAINED, explain_outages
-from gxsim.report.files.answer_page import page_context
 from gxsim.report.page.files import DOCUMENT, PAGE, table_files
+from gxsim.report.page.templating import page_context, render_page
 from gxsim.report.render import render
 from gxsim.report.text.formatting import approximate_duration, counted, plural
 from gxsim.report.text.grid import Cell, Grid, Heading, row
-from gxsim.report.text.templating import render_page
 from gxsim.simulation.dependencies.graph import CONTROL_PLANE, GROUP, NODE, SERVICE, Vertex
 from gxsim.simulation.reasons.causes import Cause, format_cause
 from gxsim.simulation.results.health import CHAIN_SEPARATOR

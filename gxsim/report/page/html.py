@@ -12,17 +12,16 @@ from gxsim.report.commands.run import describe_faults, impact_answer
 from gxsim.report.common.advice import in_documents
 from gxsim.report.common.answer import Answer
 from gxsim.report.common.recorded import recorded_lines
-from gxsim.report.files.answer_page import page_context
 from gxsim.report.page.dashboards import dashboard_section
 from gxsim.report.page.details import page_details
 from gxsim.report.page.placement_map import placement
 from gxsim.report.page.plots import PODS_BY_NODE, TIMELINE, Chart, page_charts
+from gxsim.report.page.templating import page_context, render_page
 from gxsim.report.page.tiles import tiles
 from gxsim.report.run.expectations import describe_expectations
 from gxsim.report.run.impact import Impact
 from gxsim.report.text.formatting import duration
 from gxsim.report.text.grid import Grid, drop_constant_columns
-from gxsim.report.text.templating import render_page
 
 MAX_BYTES = 1_000_000  # so that the page can be sent by mail
 SCALES = (1, 0.7, 0.5, 0.3, 0.2, 0.1, 0.05)  # of the limits below; the first that fits MAX_BYTES is used

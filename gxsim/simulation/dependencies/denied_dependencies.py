@@ -51,7 +51,7 @@ class DependencyPolicyChecker:
             yield from self._deniable_in_batch(dependencies[first : first + BATCH_SIZE])
 
     def _deniable_in_batch(self, dependencies: Sequence[Dependency]) -> Iterator[Dependency]:
-        """Yield the deniable ones among *dependencies*, using one port matrix for the whole batch."""
+        """Yield the *dependencies* that a NetworkPolicy could deny, evaluating the policies once for the batch."""
         calls = self._calls
         sources = [
             [end for caller in calls.callers(dependency) for end in self._possible_ends(caller)]

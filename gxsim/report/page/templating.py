@@ -3,6 +3,7 @@
 import json
 import re
 from collections.abc import Callable
+from dataclasses import replace
 from functools import cache
 from typing import Any
 
@@ -11,6 +12,9 @@ from markupsafe import Markup, escape
 
 from gxsim.report import html
 from gxsim.report.charts.palette import PALETTE
+from gxsim.report.common.answer import Answer
+from gxsim.report.common.caveats import detail_grids, ranked_caveats
+from gxsim.report.text.grid import drop_constant_columns
 from gxsim.report.text.printable import printable
 from gxsim.version import VERSION
 
@@ -18,6 +22,17 @@ from gxsim.version import VERSION
 def render_page(template: str, **context: Any) -> str:
     """Return the page that the file *template* in ``report/templates`` gives for *context*."""
     return printable(_environment().get_template(template).render(**context))
+
+
+def page_context(answer: Answer) -> dict[str, Any]:
+    """Return the template variables for *answer*, without the folder names of this machine."""
+    if answer.beginning is not None:
+        answer = replace(answer, beginning=answer.beginning.with_portable_paths())
+    return {
+        "answer": answer,
+        "caveats": ranked_caveats(answer),
+        "details": [*map(drop_constant_columns, detail_grids(answer))],
+    }
 
 
 @cache
