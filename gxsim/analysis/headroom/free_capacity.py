@@ -200,9 +200,10 @@ class CapacityAfterFailures:
         return capacities
 
     def _count_complex_copies(self, rescheduled: Rescheduling, moves: PodMoves | None) -> list[Capacity]:
-        """Count, by each measure, the copies that fit after a failure if they compete for more than resources.
+        """Count the copies that fit after a node failure, for an increment that is not a plain pod (see ``is_plain``).
 
-        *moves* lists the pods that only changed nodes, or is None if the failure changed more than that.
+        Return one capacity per resource measure. *rescheduled* is the cluster after the failure. *moves* lists the pods
+        that only changed nodes, or is None if the failure changed more than that.
         """
         increment, search, lost = self._increment, self._search, rescheduled.nodes
         held = find_attached_volumes(self._state, lost)
@@ -429,7 +430,8 @@ def _count_copies(
 
     Every node that accepts the first copy takes as many as fit, or one if the copies exclude each other. The result
     equals that of ``_place_copies``, without ``by_node``. Return None if this shortcut does not apply. *trial* is
-    modified.
+    modified. *count_admitted* returns how many copies the ResourceQuotas admit. *recount* rewrites the requests of the
+    copies to the measure in use, such as limits or usage.
     """
     admission, profile = Admission(trial), replace(search.profile, preemption=False)
     admission.quotas.clear()
@@ -493,7 +495,12 @@ def _place_copies(
     failed_nodes: Collection[int],
     held: Mapping[str, int] | None,
 ) -> Capacity:
-    """Schedule copies one by one in *trial*, whose requests follow *recount*, until one does not fit."""
+    """Schedule copies of *increment* one by one until one is rejected or ``search.max_copies`` fit.
+
+    Return how many fit and what stops the next. *trial* is modified. *recount* has rewritten its requests to the
+    measure in use, such as limits or usage, and does so for the copies. No copy goes to *failed_nodes*, and *held* maps
+    the volumes still attached there to their nodes.
+    """
     framework, admission = Framework(trial, replace(search.profile, preemption=False)), Admission(trial)
     if not (search.quotas and recount.measure.is_enforced):
         admission.quotas.clear()  # quotas only count the configured requests and limits

@@ -375,9 +375,7 @@ def _host_nodes(state: ClusterState, pods: list[int]) -> list[int]:
 
 
 def _with_copy(state: ClusterState, increment: Increment) -> ClusterState:
-    """Return a copy of *state* with the pods and PVCs of one more copy of *increment*, as far as admission accepts
-    them.
-    """
+    """Return a copy of *state* with the pods and PVCs of one more *increment*, as far as admission accepts them."""
     trial = state.copy()
     with suppress(AdmissionError):
         increment.create(trial, Admission(trial), 1, RequestRewriter(REQUESTS))
@@ -467,11 +465,11 @@ def _requested_share(state: ClusterState, model: Model, candidates: list[int]) -
 def _record(
     worst: dict[tuple[str, str], _WorstCase], measure: str, situation: _Situation, capacity: Capacity
 ) -> Capacity:
-    """Update the *worst* result for (*measure*, *situation*) with *capacity*, and return the capacity recorded.
+    """Record *capacity* in *worst*, the lowest results by (measure, situation name), and return the value used.
 
-    It is capped by the current headroom where a gain is only apparent. A node failure may free capacity by preempting
-    large pods, but copies have to fit before it happens. Nor is it a gain if the scheduler happens to choose the node
-    to which a volume is attached.
+    That value is capped by the current headroom where an increase is only apparent. A node failure may free capacity by
+    preempting large pods, but copies have to fit before it happens. Nor is it an increase if the scheduler happens to
+    choose the node to which a volume is attached.
     """
     if situation.name != "now":
         current = worst[measure, "now"].capacity
@@ -500,10 +498,11 @@ def evaluate_situations(
     at_peak: Peak,
     losses: Sequence[FailureCases],
 ) -> Iterator[_Situation]:
-    """Yield the capacity by each measure now, at peak, and after each failure in *losses* that leaves scheduling
-    intact.
+    """Yield how many copies of *increment* fit by each of *measures*: now, at peak, and after each node failure.
 
-    Quotas are not rechecked after a failure, because replacement pods use the same quota as the pods they replace.
+    *at_peak* is the cluster after ``scale_to_peak``. Failures in *losses* that take down the control plane or a webhook
+    are skipped. Quotas are not rechecked after a failure, because replacement pods use the same quota as the pods they
+    replace.
     """
     count_only = replace(search, by_node=False)  # only the current result by requests shows where copies go
     grown = increment.at_peak() if isinstance(increment, Tenant) else increment
@@ -536,7 +535,10 @@ def _with_percentile_requests(
 def _with_preemption(
     state: ClusterState, increment: Increment, *, search: SearchOptions, losses: Sequence[FailureCases]
 ) -> Iterator[_Situation]:
-    """Yield the headroom now and after each of *losses* if the copies preempt every pod that they may."""
+    """Yield the headroom now and after each node failure in *losses* if the copies preempt every pod that they may.
+
+    Yield nothing if no pod can be preempted, or if a Multi-Attach error limits the copies.
+    """
     if (cleared := evict_preemptible_pods(state, increment, search.profile)) is None:
         return
     count_only = replace(search, by_node=False)

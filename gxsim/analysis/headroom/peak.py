@@ -148,7 +148,7 @@ class _ScaleUp:
         return NewPod(owner=maker, name=name, template=self.state.owners[maker].template)
 
     def _place(self, pod: NewPod) -> str:
-        """Create and schedule *pod*. Return the reason if that fails, otherwise an empty string."""
+        """Create, schedule and bind *pod*. Return why it is rejected or cannot start, or an empty string on success."""
         try:
             for pvc in pod.claims:
                 self.admission.create_claim(self.state, pvc)

@@ -159,7 +159,10 @@ def gpu_fragmentation_percent(state: ClusterState) -> float:
 
 
 def _stranded_percent(state: ClusterState, pods: NDArray[np.intp], resource: int) -> float:
-    """Return the percentage of free *resource* on nodes that cannot fit a pod, averaged over *pods*."""
+    """Return the percentage of free *resource* that is on nodes too full for a given pod, averaged over *pods*.
+
+    *resource* is a column of the resource arrays. The result is 0 if *pods* is empty or nothing is free.
+    """
     requests, counts = np.unique(state.template_requests[state.pod_template[pods]], axis=0, return_counts=True)
     free = (state.allocatable - state.requested)[state.node_exists]
     total = float(np.maximum(free[:, resource], 0).sum())
@@ -210,7 +213,11 @@ def _has_hard_spread_rule(template: PodTemplate) -> bool:
 def _measure_resilience(
     state: ClusterState, typical: PodIncrement, profile: SchedulerProfile, max_failures: int
 ) -> tuple[dict[str, float], dict[Nodes, int]]:
-    """Return the headroom, N-1 and N-2 metrics, and the number of Pending pods after each checked failure."""
+    """Return the headroom, N-1 and N-2 metrics, and the number of Pending pods after each checked failure.
+
+    Headroom is counted in *typical* pods. At most *max_failures* one-node failures and as many two-node failures are
+    checked.
+    """
     search = SearchOptions(profile=profile)
     now = count_capacity(state, typical, REQUESTS, search).fits
     capacities = CapacityAfterFailures(state, typical, [REQUESTS], search)

@@ -187,7 +187,11 @@ def _bundled_path(path: str | Path) -> str | Path:
 
 
 def build_tenant_increment(cluster: Cluster, state: ClusterState, *, quotas: bool = True) -> Tenant:
-    """Build an increment that copies the workloads, bare pods, namespaces and quotas of *cluster* into *state*."""
+    """Build an increment that copies the workloads, bare pods, namespaces and quotas of *cluster* into *state*.
+
+    Here *cluster* holds only the tenant's objects, and *state* supplies the namespace names that are already in use. If
+    *quotas* is False, the tenant's ResourceQuotas are ignored.
+    """
     namespaces = sorted(
         {workload.namespace for workload in cluster.workloads} | {pod.template.namespace for pod in cluster.pods}
     )

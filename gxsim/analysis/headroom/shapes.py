@@ -143,9 +143,12 @@ def shape_table(
 def _count_nodes_for_one_copy(
     larger: ClusterState, increment: Increment, added: CandidateNode, now: Capacity, search: SearchOptions
 ) -> tuple[int, None] | tuple[None, Capacity]:
-    """Add clones of the node *added* to *larger*, which already has one, until one more copy fits than *now*.
+    """Count the new nodes of one shape needed to fit one more copy of *increment* (a pod, replica or tenant).
 
-    Return (number of nodes, None), or (None, the capacity with ``MAX_EXTRA_NODES`` nodes) if that is not enough.
+    *added* is the name of the shape and the node to clone. *larger* is the cluster with the first such node, which was
+    not enough, and *now* is the capacity without it. Each further clone takes its DaemonSet pods and any Pending pods
+    before copies are counted. Return (new nodes including the first, None). If ``MAX_EXTRA_NODES`` are not enough,
+    return (None, the capacity with that many), which says what still blocks the copy.
     """
     like, node = added
     for count in range(2, MAX_EXTRA_NODES + 1):
@@ -214,9 +217,11 @@ def new_node_like(node: Node) -> Node:
 
 
 def _build_smallest_node(state: ClusterState, increment: Increment) -> list[tuple[str, Node]]:
-    """Return the smallest node, without labels or taints, that fits one copy and its own DaemonSet pods.
+    """Build the smallest node that fits one copy of *increment* and its DaemonSet pods.
 
-    It has at least the minimum CPU and memory of a node shape. The list is empty if admission rejects the copy.
+    It has no taints and only a hostname label. It has at least the minimum CPU and memory of a node shape, rounded up
+    to 100m and 64Mi. Return a list of one (name in the table, node) pair, or an empty list if admission rejects the
+    copy.
     """
     bare = with_node(state, _build_node({"cpu": 2**40, "memory": 2**60, "ephemeral-storage": 2**60, "pods": 2**30}))
     daemons = bare.requested[-1].copy()

@@ -118,7 +118,11 @@ class ActivePlugins:
         return {p.name: v for p in self._claim_filters if (v := p.filter(template)) is not None}
 
     def prepare(self, demand: Demand) -> None:
-        """Store in *demand* the inter-pod plugins' working data, and the filters and scores that apply to it."""
+        """Set up *demand* for scheduling by filling in its plugin data in place.
+
+        This stores the working data of the plugins that depend on other pods, such as pod counts per topology domain,
+        and selects the filter and score plugins that apply to the pod.
+        """
         for plugin in self._prepared.values():
             part = plugin.prepare(demand)
             if part is not None:
@@ -137,7 +141,11 @@ class ActivePlugins:
     # ---- filters -----------------------------------------------------------------------------------------------
 
     def verdicts(self, demand: Demand, rows: Rows, situation: FilterContext) -> Iterator[FilterVerdict]:
-        """Yield each filter's verdict on the node *rows*, in plugin order."""
+        """Yield each filter's verdict on the node *rows*, in plugin order.
+
+        *situation* gives the nodes' requested resources and the pods that are hypothetically added or removed. A filter
+        that has nothing to reject may be omitted.
+        """
         for name in self.filters:
             if name in demand.verdicts:
                 verdict = demand.verdicts[name]
@@ -173,14 +181,21 @@ class ActivePlugins:
     # ---- scores ------------------------------------------------------------------------------------------------
 
     def normalised_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> list[WeightedScore]:
-        """Return the node property scores that are normalized over the *feasible* nodes."""
+        """Return (plugin name, weight, score per node) for the plugins that score node properties, such as taints.
+
+        The scores are normalized over the *feasible* nodes and not yet weighted. Scores that need no normalization or
+        are equal on all nodes are in ``demand.constraints.scores`` instead.
+        """
         return [
             (name, self._weights[name], self._normalised[name].normalise(scores, feasible))
             for name, scores in demand.constraints.unnormalised.items()
         ]
 
     def relative_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> list[WeightedScore]:
-        """Return all scores that depend on the *feasible* set: normalized node scores and inter-pod scores."""
+        """Return (plugin name, weight, unweighted scores) for the plugins whose scores depend on the *feasible* nodes.
+
+        These are the normalized node property scores and the inter-pod scores, such as topology spread.
+        """
         scores = self.normalised_scores(demand, feasible) if demand.constraints.unnormalised else []
         for plugin, weight in demand.pod_scores:
             score = plugin.score(demand, feasible)

@@ -40,7 +40,10 @@ class Normalization(NamedTuple):
 
     @classmethod
     def of(cls, outlook: BatchScore, weight: int) -> "Normalization":
-        """Measure the lowest and highest raw score of *outlook* before the batch, and count the nodes at each."""
+        """Record the lowest and highest raw score before the batch, and count the nodes at each.
+
+        *outlook* gives one plugin's score as a function of the pods added, and *weight* is that plugin's weight.
+        """
         raw = outlook.raw(ALL, 0)
         low, high = bounds(raw, outlook.counted)
         at_low, at_high = (int(np.count_nonzero((raw == bound) & outlook.counted)) for bound in (low, high))
@@ -109,9 +112,10 @@ class PodBatch:
         return nodes[taken[: self._count_valid(slots, taken)] // depth].tolist()
 
     def _candidate_nodes(self, pods: int, ranked: NDArray[np.int64], *, with_ties: bool) -> NDArray[np.intp]:
-        """Return the rows of the best feasible nodes, as many as there are *pods*, plus ties if *with_ties*.
+        """Return the rows of the best feasible nodes by *ranked*, as many as there are *pods*.
 
-        They suffice because one of them is still unused for the last pod.
+        They suffice because one of them is still unused for the last pod. With *with_ties*, nodes that have the same
+        score as the worst of them are included.
         """
         if np.count_nonzero(self.feasible) <= pods:
             return np.flatnonzero(self.feasible)
@@ -139,9 +143,11 @@ class PodBatch:
         return NodeSlots(nodes, ranks.reshape(shape), last.reshape(shape), [raw.reshape(shape) for raw in raws])
 
     def _count_valid(self, slots: NodeSlots, taken: NDArray[np.intp]) -> int:
-        """Return how many leading placements in *taken* equal those of scheduling the pods one by one.
+        """Return how many leading placements of a batch equal those of scheduling the pods one by one.
 
-        The last is the one that ends the batch or moves a normalization bound. *taken* holds flat indices into *slots*.
+        *taken* holds the placements in order, as flat indices into the (nodes, depth) arrays of *slots*. The count
+        stops after the first placement that is marked in ``slots.last`` or that changes the lowest or highest raw score
+        of a plugin, because later pods would be scored differently.
         """
         ends = slots.last.take(taken)
         for scale, raw in zip(self.scales, slots.raw, strict=True):

@@ -184,6 +184,7 @@ class PodTally(PodCounts):
                 self._increments[number] = addends
 
     def _count(self, signature: int, node: int, sign: int) -> None:
+        """Update the counters for a pod of this *signature* that joins (*sign* +1) or leaves (-1) *node*."""
         if signature in self._increments:
             self.pods += sign
             for counts, codes, weight in self._increments[signature]:

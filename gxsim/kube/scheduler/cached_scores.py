@@ -74,6 +74,7 @@ class CachedScores:
         return feasible, ranked
 
     def _update(self, rows: Rows) -> None:
+        """Recompute the feasibility and exact ranks of the node *rows*, which must include all ``overrated`` nodes."""
         self.feasible[rows], self.ranked[rows] = self.rank(NodeLoad.with_pod(self._state, self._demand, rows))
         self.overrated.clear()
 

@@ -102,6 +102,7 @@ class DemandCache:
         return self._state.template_scored[index]
 
     def _cached_constraints(self, template: PodTemplate) -> Constraints:
+        """Return the filter and score results that depend only on *template* and node properties, computed once."""
         key = self._plugins.key(template)
         constraints = self._constraints.get(key)
         if constraints is None:

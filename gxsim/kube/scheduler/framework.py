@@ -121,11 +121,15 @@ class Framework:
         return SchedulingExplanation(pod, diagnosis, feasible, scores, total, tuple(by_name.tolist()))
 
     def prepared(self, pod: int, plugin: str) -> Any:
-        """Return the current working data of the named *plugin* for *pod*, or None if the plugin skips it."""
+        """Return the data that the named *plugin* keeps for scheduling *pod*, or None if the plugin skips it.
+
+        This is the up-to-date result of the plugin's ``prepare``, such as the pod counts per domain of
+        PodTopologySpread.
+        """
         return self._look_up(pod)[0].prepared.get(plugin)
 
     def feasible(self, pod: int) -> NDArray[np.bool_]:
-        """Return a (nodes,) mask of the nodes on which *pod* fits."""
+        """Return a (nodes,) mask of the nodes on which *pod* fits, or of only its nominated node if that fits."""
         return self._feasible(pod, *self._look_up(pod))
 
     def eligible(self, template: PodTemplate) -> NDArray[np.bool_]:
@@ -146,7 +150,8 @@ class Framework:
     def pods_per_node(self, pod: int) -> dict[str, float]:
         """Return how many copies of *pod* each inter-pod filter allows per node, by plugin name.
 
-        See ``PodFilter.pods_per_node``.
+        See ``PodFilter.pods_per_node``. A value may be inf. It is 0 if placing a copy can change the filter's result on
+        other nodes, so that no per-node number applies.
         """
         demand, _ = self._look_up(pod)
         return {plugin.name: plugin.pods_per_node(demand) for plugin in demand.filters}
@@ -268,9 +273,10 @@ class Framework:
     def _ranked(
         self, cached: CachedScores, feasible: NDArray[np.bool_], scores: list[WeightedScore]
     ) -> NDArray[np.int64]:
-        """Add the weighted *scores* that depend on the feasible set to the cached node ranks.
+        """Return a rank per node: the *cached* rank plus the weighted *scores* that depend on the feasible set.
 
-        Nodes that are not *feasible* get INFEASIBLE.
+        A rank encodes the total score with the node name as a tie-breaker, and higher is better. Nodes that are not
+        *feasible* get INFEASIBLE.
         """
         ranked = cached.ranked
         for _, weight, score in scores:
@@ -278,7 +284,7 @@ class Framework:
         return ranked if feasible is cached.feasible else np.where(feasible, ranked, INFEASIBLE)
 
     def _exact_ranks(self, demand: Demand, cached: CachedScores, feasible: NDArray[np.bool_]) -> NDArray[np.int64]:
-        """Return the exact rank of every node, including all scores."""
+        """Return every node's rank (total score, ties broken by name), computing any that *cached* only estimates."""
         cached.settle()
         return self._ranked(cached, feasible, self._plugins.relative_scores(demand, feasible))
 

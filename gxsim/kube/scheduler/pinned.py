@@ -39,7 +39,10 @@ class PinnedPods:
         return self._state.node_index.get(field.values[0], PENDING) if is_pin else PENDING
 
     def surely_fits(self, pod: int, node: int, build_demand: Callable[[int, PodTemplate], Demand]) -> bool:
-        """Return True if *pod* certainly fits on its pinned *node*. False is inconclusive."""
+        """Return True if *pod* certainly fits on its pinned *node*. False is inconclusive.
+
+        *build_demand* builds the scheduling inputs from a pod and a template, and is called only if none are cached.
+        """
         demand = self._unpinned(pod, build_demand)
         requested = self._state.requested
         if demand is None or not demand.mask[node] or not self._plugins.fit.fits(demand, node, requested):

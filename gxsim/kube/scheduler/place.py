@@ -23,7 +23,7 @@ def place(
     """Try to schedule each of *pods* once in queue order, bind those that fit, and return the decisions.
 
     By default all unscheduled pods are tried. Nothing is preempted; a decision only reports where preemption would
-    help.
+    help. Ties between nodes go to the first by name, or are broken randomly with the random streams *ties*.
     """
     framework = Framework(state, profile, ties)
     if pods is None:

@@ -75,10 +75,11 @@ class DefaultPreemption:
         nominated: int,
         get_pdbs: Callable[[], Sequence[PodDisruptionBudget]],
     ) -> Nomination:
-        """Find the node on which preempting pods for the demand in *trial* costs least.
+        """Choose the node and the victims with which preemption makes a pod fit at the lowest cost.
 
-        *nominated* is the pod's earlier nominated node, or PENDING. If preemption does not help, the result has the
-        node PENDING and kube-scheduler's message.
+        *trial* is a dry run for that pod, and *diagnosis* holds each node's rejection of it. *nominated* is its earlier
+        nominated node, or PENDING. *get_pdbs* returns the PDBs with their current status. Nothing is evicted here. If
+        preemption does not help, the result has the node PENDING and kube-scheduler's message.
         """
         template = trial.demand.template
         problem = self._ineligible(template, diagnosis, nominated)
@@ -100,7 +101,11 @@ class DefaultPreemption:
         return Nomination(tied[0].node, tied[0].victims, tuple(candidates), tuple(c.node for c in tied))
 
     def _ineligible(self, template: PodTemplate, diagnosis: Diagnosis, nominated: int) -> str:
-        """Return why the pod may not preempt others, or an empty string if it may."""
+        """Return why the pod may not preempt others, or an empty string if it may.
+
+        It may not if its preemptionPolicy is Never, or while lower-priority pods are terminating on its *nominated*
+        node (PENDING if none), unless *diagnosis* shows that preemption cannot help on that node.
+        """
         if template.preemption_policy == "Never":
             return _NEVER
         if nominated == PENDING:

@@ -95,6 +95,7 @@ class Scheduler:
         return changed
 
     def due(self, state: ClusterState, now: float) -> float:
+        """Return the time in seconds at which the queue next has work without a cluster event, or infinity."""
         return self.busy_s(state, now, math.inf)
 
     def busy_s(self, state: ClusterState, now: float, still_s: float) -> float:
@@ -113,7 +114,11 @@ class Scheduler:
         return min(flush_s, backoff_s, min((waiting.poll_s for waiting in self._waiting.values()), default=math.inf))
 
     def skip(self, state: ClusterState, still_s: float, until_s: float) -> None:
-        """Fast-forward to *until_s*, counting the attempts that would fail as they have since *still_s*."""
+        """Fast-forward to *until_s* without running the retries of pods that would stay unschedulable.
+
+        This applies to pods that have failed since *still_s*, the time of the last cluster change. Their skipped
+        attempts are emitted as one aggregated FailedScheduling Event per pod, and their back-off advances.
+        """
         period_s = self.control_plane.unschedulable_flush_period_s
         interval_s = math.ceil((self.control_plane.unschedulable_flush_s - TOLERANCE_S) / period_s) * period_s
         idle_s = self._idle_from_s(still_s)
@@ -254,7 +259,10 @@ class Scheduler:
         return bool(volumes.provisioned)
 
     def _poll_volumes(self, state: ClusterState, now: float) -> bool:
-        """Bind the waiting pods whose PVCs are now bound, and requeue those that have timed out."""
+        """Bind the pods whose PVCs have become bound, and return True if there were any.
+
+        A pod that has waited for ``volume_bind_timeout_s`` loses its reserved node and becomes unschedulable.
+        """
         changed = False
         for pod, waiting in list(self._waiting.items()):
             while waiting.poll_s <= now + TOLERANCE_S:

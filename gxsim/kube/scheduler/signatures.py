@@ -96,7 +96,11 @@ class Signatures:
         return self._by_labels.buckets(self._by_labels.affinity_term_keys(terms))
 
     def candidate_terms(self, template: PodTemplate) -> list[list[int]]:
-        """Return nonempty lists of term IDs that include, once, every known term that selects pods of *template*."""
+        """Return the IDs of the known affinity and anti-affinity terms that may select pods of *template*.
+
+        They come in nonempty lists, one per bucket of the label index. Every matching term appears once, but the caller
+        must still test each, since others may be included.
+        """
         return self._by_terms.nonempty_buckets(pod_index_keys(template.namespace, template.labels))
 
 

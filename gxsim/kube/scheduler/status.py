@@ -24,7 +24,10 @@ class Rejection(NamedTuple):
 
     @classmethod
     def of(cls, plugin: str, code: str, constraint: Constraint, *names: str) -> "Rejection":
-        """Create a rejection with a single violation."""
+        """Create a rejection by *plugin* with a single violation of *constraint*.
+
+        *code* is UNSCHEDULABLE or UNRESOLVABLE. *names* are the details for the message, such as a PVC's name.
+        """
         return cls(plugin, code, (Violation(constraint, names),))
 
     @property

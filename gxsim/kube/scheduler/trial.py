@@ -130,7 +130,11 @@ class FitTrial:
         return rejection or victims
 
     def _victims_by_requests(self, node: int, pods: list[int]) -> list[int] | None:
-        """Select victims by resource requests alone, or return None if the full filters must decide."""
+        """Return which of *pods* must be preempted from *node*, judging by resource requests alone.
+
+        Pods are reprieved in the given order while the incoming pod still fits. Return None if the full filters must
+        decide, for example because removing all *pods* is not enough.
+        """
         state, spare = self._state, self._plugins.fit.spare(self.demand, node, self._requested_with_reserved)
         if spare is None or not self._passing.item(node):
             return None
@@ -151,10 +155,10 @@ class FitTrial:
         return self._state.template_requests[:, self.demand.requested]
 
     def diagnose_without(self, pods: NDArray[np.intp]) -> Diagnosis:
-        """Find the first rejection of every node at once as if *pods* were removed.
+        """Find the first rejection of every node at once as if *pods* were removed, to narrow down preemption.
 
-        A node is also left unrejected if it needs an individual trial, because a filter counts its reserved pods or one
-        of *pods*.
+        A node without a rejection may still not fit. It is left for an individual check if a filter other than
+        resources, such as anti-affinity or volume limits, may count its reserved pods or one of *pods*.
         """
         state = self._state
         if "NodeVolumeLimits" in self.demand.prepared:

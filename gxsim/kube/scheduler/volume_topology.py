@@ -58,5 +58,6 @@ def _sample_volumes(volumes: Iterable[Volume], claim: Claim, provisioner: str) -
 
 
 def _affinity_keys(volume: Volume) -> tuple[str, ...]:
+    """Return the distinct node label keys that the node affinity of *volume* tests."""
     terms = volume.node_affinity.terms if volume.node_affinity else ()
     return tuple(dict.fromkeys(expression.key for term in terms for expression in term.expressions))

@@ -104,7 +104,11 @@ class DomainTally(PodTally):
         return bool(self._keyed[0])
 
     def _add(self, key: str, weight: int) -> tuple[Increment, Increment]:
-        """Return the increments by which a pod adds *weight* to its domain of *key*, and 1 to the overall count."""
+        """Return the two counter updates for one matching pod.
+
+        One adds *weight* to the pod's domain of the topology *key*. The other adds 1 to the overall count if its node
+        has that label.
+        """
         if key not in self.counts:
             self.counts[key] = self._terms.zeros(key)
         domains, keyed = self._terms.codes(key)
@@ -245,6 +249,11 @@ class InterPodAffinity(PodFilter, PodScore):
         return by_range(raw, *bounds(raw, feasible))
 
     def pods_per_node(self, demand: Demand) -> float:
+        """Return how many of these pods a node may take: 1 if they repel each other per node, otherwise inf.
+
+        Return 0 if placing one affects other nodes: they have a required affinity to each other, or a required
+        anti-affinity on a topology key that is not unique to each node.
+        """
         required = [held for held in self._self_matching_terms(demand) if held.required]
         affinity_keys, anti_affinity_keys = (
             [held.term.topology_key for held in required if held.sign == sign] for sign in (1, -1)
@@ -254,6 +263,11 @@ class InterPodAffinity(PodFilter, PodScore):
         return 1 if anti_affinity_keys else math.inf
 
     def batch_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> tuple[BatchScore, ...] | None:
+        """Describe how each node's affinity score changes as it receives identical pods of *demand*.
+
+        Return an empty tuple if the plugin does not score them. Return None if a scored term selects these pods
+        themselves in a domain of several nodes, such as a zone, so that they must be scheduled one by one.
+        """
         neighbours: AffinityCounts = demand.prepared[self.name]
         self_terms = [  # A preferred term counts in both directions.
             (self._nodes.topology(held.term.topology_key), weight if held.required else 2 * weight)
@@ -303,6 +317,7 @@ class InterPodAffinity(PodFilter, PodScore):
         )
 
     def _pods_matching(self, *selecting: PodAffinityTerm) -> MatchingPods:
+        """Return the shared per-domain counter of the pods that match all of the *selecting* terms."""
         tally = self._matching.get(selecting)
         if tally is None:
             tally = self._matching[selecting] = MatchingPods(self._terms, selecting)

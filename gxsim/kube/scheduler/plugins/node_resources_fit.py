@@ -53,6 +53,7 @@ class NodeResourcesFit(PodFilter, ResourceScore):
         self.resources = [r for r, name in enumerate(self._state.resources) if not self._ignores(name)]
 
     def prepare(self, demand: Demand) -> tuple[int, ...]:
+        """Return the column indices of the resources that the pod requests and that the filter checks."""
         return demand.requested
 
     def unknown(self, template: PodTemplate) -> tuple[str, ...]:
@@ -152,6 +153,10 @@ class NodeResourcesFit(PodFilter, ResourceScore):
     def _by_strategy(
         self, requested: NDArray[np.int64], capacity: NDArray[np.float64], weights: fit.Weights
     ) -> NDArray[np.float64]:
+        """Score each node from 0 to 100 with the profile's scoring strategy, such as LeastAllocated.
+
+        *requested* includes the incoming pod. It and *capacity* have shape (nodes, scored resources).
+        """
         strategy = self._profile.scoring_strategy
         if strategy.type == "RequestedToCapacityRatio":
             return fit.requested_to_capacity_ratio(requested, capacity, weights, strategy.shape)

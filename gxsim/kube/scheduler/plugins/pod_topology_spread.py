@@ -93,9 +93,11 @@ class SpreadRule(NamedTuple):
     def crowding(
         self, counted: NDArray[np.bool_], rows: Rows, extra_pods: NDArray[np.int64] | int | None
     ) -> NDArray[np.float64]:
-        """Return this constraint's part of the raw score for the node *rows*.
+        """Return this constraint's part of the raw spread score for the node *rows*. Lower is better.
 
-        *counted* masks the nodes being compared. *extra_pods* optionally adds pods to each row first.
+        It grows with the matching pods in the node's domain, and is 0 for a node without the topology key. *counted*
+        masks the nodes being compared. *extra_pods* optionally adds that many copies of the incoming pod to each row
+        first.
         """
         layout, topology = self.layout, self.layout.topology
         domains, max_skew = layout.count_domains(counted), self.rule.max_skew
@@ -234,10 +236,16 @@ class PodTopologySpread(PodFilter, PodScore):
         return score if spread.scored is None else score * spread.scored
 
     def pods_per_node(self, demand: Demand) -> float:
+        """Return 0 (cannot be batched) if a DoNotSchedule constraint counts these pods themselves, otherwise inf."""
         spread: SpreadState = demand.prepared[self.name]
         return 0 if any(constraint.counts_itself for constraint in spread.hard) else math.inf
 
     def batch_scores(self, demand: Demand, feasible: NDArray[np.bool_]) -> tuple[BatchScore, ...] | None:
+        """Describe how each node's spread score changes as it receives identical pods of *demand*.
+
+        Return an empty tuple if there is no ScheduleAnyway constraint. Return None if one counts these pods themselves
+        in a domain of several nodes, such as a zone, so that they must be scheduled one by one.
+        """
         spread: SpreadState = demand.prepared[self.name]
         if any(soft.counts_itself and soft.layout.topology.shared and not soft.layout.by_node for soft in spread.soft):
             return None
@@ -247,7 +255,10 @@ class PodTopologySpread(PodFilter, PodScore):
     # ---- preparation -------------------------------------------------------------------------------------------
 
     def _selections(self, demand: Demand) -> tuple[SpreadSelector, ...]:
-        """Return the selector of each of the pod's constraints, or the one selector of the default constraints."""
+        """Return (label selector, whether it matches the pod itself) for each of the pod's spread constraints.
+
+        A pod without constraints gets one pair for all default constraints, or none if they do not apply to it.
+        """
         template = demand.template
         if template.topology_spread_constraints:
             selectors = [_resolve_selector(rule, template) for rule in template.topology_spread_constraints]
@@ -321,6 +332,7 @@ class PodTopologySpread(PodFilter, PodScore):
         return self._distinct.setdefault((rule.topology_key, by_node, codes.tobytes()), layout)
 
     def _has_keys(self, rules: Sequence[TopologySpreadConstraint]) -> NDArray[np.bool_]:
+        """Return a mask of the nodes that have a label for the topology key of every one of *rules*."""
         mask = np.ones(self._nodes.count, bool)
         for rule in rules:
             mask &= self._nodes.topology(rule.topology_key).codes >= 0

@@ -58,7 +58,10 @@ class TaintToleration(TemplateFilter, NormalisedTemplateScore):
     def _code(
         self, taints: Iterable[Taint], tolerations: Sequence[Toleration], rejections: dict[Rejection, int]
     ) -> int:
-        """Return the verdict code for a node with *taints*, adding its rejection to *rejections* if it is new."""
+        """Return 0 if *tolerations* allow scheduling despite *taints*, otherwise the 1-based code of the rejection.
+
+        *rejections* maps each rejection to its code, and is extended if this one is new.
+        """
         taint = first_untolerated(taints, tolerations)
         if taint is None:
             return 0

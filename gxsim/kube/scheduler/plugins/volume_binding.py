@@ -110,6 +110,7 @@ class VolumeBinding(PreFilter, ClaimFilter, NodeScore):
         return PodVolumes(tuple(matched), tuple(provisioned))
 
     def _rejection(self, problems: int) -> Rejection:
+        """Build a node's rejection from the bit set *problems*, in which bit i stands for ``_REASONS[i]``."""
         violations = (Violation(constraint) for bit, constraint in enumerate(_REASONS) if problems >> bit & 1)
         return Rejection(self.name, UNRESOLVABLE, tuple(violations))
 

@@ -60,6 +60,7 @@ class VolumeConflicts(PodTally):
 
     @property
     def claims_in_use(self) -> bool:
+        """True if a bound pod already uses one of the template's ReadWriteOncePod PVCs."""
         return bool(self._in_use[0])
 
     def increments(self, signature: int) -> Iterator[Increment]:
@@ -88,6 +89,10 @@ class VolumeRestrictions(PreFilter, PodFilter):
         return None
 
     def prepare(self, demand: Demand) -> VolumeConflicts | None:
+        """Return counters of the pods that conflict with this pod's in-tree disks or ReadWriteOncePod PVCs.
+
+        Return None if it has neither.
+        """
         template, claims = demand.template, self._nodes.state.storage.claims
         if not template.claims and not template.volumes:
             return None
@@ -118,6 +123,7 @@ def _both_read_only(left: VolumeSource, right: VolumeSource) -> bool:
 
 
 def _same_rbd(left: VolumeSource, right: VolumeSource) -> bool:
+    """Return True if two RBD volumes conflict: same pool and image, a common monitor, and not both read-only."""
     monitors = set(left.get("monitors") or ()) & set(right.get("monitors") or ())
     images = [(source.get("pool") or "rbd", source.get("image")) for source in (left, right)]
     return bool(monitors) and images[0] == images[1] and not _both_read_only(left, right)
