@@ -247,7 +247,11 @@ def _solve_or_approximate(system: FaultTree) -> dict[str, ExactSolution | RareEv
 
 
 def _estimate_within_bounds(solution: ExactSolution | RareEventApproximation, seed: int) -> UnavailabilitySample:
-    """Return the unavailability with its interval: the exact value, or an estimate within the analytic bounds."""
+    """Return the unavailability of *solution* with its confidence interval.
+
+    An exact solution gives its value and an interval of zero width. An approximation gives a Monte Carlo estimate,
+    drawn with *seed*, that lies within its analytic bounds.
+    """
     if isinstance(solution, ExactSolution):
         return UnavailabilitySample(solution.unavailability, *solution.bounds)
     return solution.any_of.sample(Streams(seed).generator("availability/overlaps"))

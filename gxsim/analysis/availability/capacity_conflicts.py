@@ -99,6 +99,7 @@ class CapacityConflicts:
                     self.pending_after_three[pod] += part_sets
 
     def _reschedule(self, state: ClusterState, nodes: Sequence[int], moving: Sequence[int]) -> Rescheduling:
+        """Simulate the failure of *nodes* in *state*, and run the scheduler for the displaced pods *moving*."""
         return simulate_rescheduling(state, nodes, self._profile, moving=moving)
 
     def _record_outcome(self, rescheduling: Rescheduling, parts: tuple[int, ...]) -> list[int]:
@@ -169,7 +170,10 @@ class CapacityConflicts:
         return np.array([_has_exclusion_rule(template) for template in self._state.templates], bool)
 
     def _test_pairs(self, first: Nodes, seconds: Sequence[Nodes]) -> None:
-        """Fail the nodes *first*, then each node set of *seconds* in turn, and add the Pending pods to ``pending``."""
+        """Simulate rescheduling after the nodes *first* fail and then one node set of *seconds* fails too.
+
+        Each of *seconds* is a separate trial. Pods that stay Pending are recorded in ``pending``.
+        """
         before = self._reschedule(self._state, first, self._displaced[first]).state
         for second in seconds:
             displaced = {*self._displaced[first], *self._displaced[second]}

@@ -160,6 +160,7 @@ def find_colocations(single_failures: SingleFailures) -> Iterator[Colocation]:
     failover_nodes, parts = single_failures.replicas.failover_nodes, single_failures.replicas.parts
 
     def fatal_parts(nodes: Iterable[int], spare: int) -> set[int]:
+        """Return the parts whose failure takes down more than *spare* replicas, given the node of each replica."""
         counts = Counter(part for node in nodes for part in failover_nodes.parts_affecting(node))
         return {part for part, count in counts.items() if count > spare}
 

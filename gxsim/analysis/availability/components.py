@@ -36,7 +36,10 @@ class NodeLocalData(NamedTuple):
 def find_node_local_data(
     state: ClusterState, pods: Iterable[int], backups: Sequence[Backup] = ()
 ) -> Iterator[NodeLocalData]:
-    """Yield an entry for each of *pods* that keeps data in a local PV or a hostPath on its node."""
+    """Yield an entry for each of *pods* that keeps data in a local PV or a hostPath on its node.
+
+    The restore time comes from the first of *backups* that covers the pod's workload and is off-node or replicated.
+    """
     nodes_by_pvc, surviving = (
         disk_nodes_by_pvc(state),
         [backup for backup in backups if backup.off_node or backup.replicated],
@@ -128,7 +131,11 @@ def list_part_failures(
 
 
 def _describe_nodes_and_disks(state: ClusterState, pods: Sequence[int]) -> Iterator[PartDescription]:
-    """Describe each running node, and the disk of each running node that holds data."""
+    """Yield the kind, name, title and fault of each running node, and of its disk if that holds data.
+
+    A disk holds data if it backs a bound local PV, or if one of *pods* keeps data in a hostPath on it. Its failure is
+    simulated as a reinstall of the node.
+    """
     names = _running_node_names(state, range(len(state.nodes)))
     for name in names:
         yield NODE, name, f"node {name}", _node_stop_fault([name])
@@ -139,7 +146,10 @@ def _describe_nodes_and_disks(state: ClusterState, pods: Sequence[int]) -> Itera
 
 
 def _describe_zones(state: ClusterState, model: Model) -> Iterator[PartDescription]:
-    """Describe each zone, region and failure domain. A region that has zones fails only zone by zone."""
+    """Yield the kind, name, title and fault of each zone, region and failure domain.
+
+    A region whose nodes are all in zones fails only zone by zone.
+    """
     areas = _zones_and_regions(state)
     in_zones = {node for area in areas if area.kind == "Zone" for node in area.nodes}
     for area in (area for area in areas if area.kind == "Zone" or not in_zones.issuperset(area.nodes)):
@@ -156,10 +166,10 @@ def _describe_zones(state: ClusterState, model: Model) -> Iterator[PartDescripti
 
 
 def _describe_links(start: SimulationStart, rates: Mapping[str, PartRate]) -> Iterator[PartDescription]:
-    """Describe the network partitions that cut off a zone or region.
+    """Yield the kind, name, title and fault of each network partition that cuts off a zone or region.
 
     The side that loses the control plane counts as down. Partitions that take down the same nodes are one link. A
-    region that has all nodes has a link, to its users, only if the Model gives a failure rate for it.
+    region that has all nodes has a link, to its users, only if the Model gives a failure rate for it in *rates*.
     """
     state, links = start.state, dict[tuple[str, ...], ObjectTarget]()
     members = list(start.roles.etcd or start.roles.api_servers)
@@ -191,6 +201,7 @@ def _zones_and_regions(state: ClusterState) -> list[ObjectTarget]:
 
 
 def _describe_control_plane(state: ClusterState) -> Iterator[PartDescription]:
+    """Yield the kind, name, title and fault of each standard control-plane component failure."""
     for failure in COMPONENT_FAILURES:
         yield CONTROL_PLANE, failure.name, failure.name, build_faults(state, failure, 0.0, None)[0]
 

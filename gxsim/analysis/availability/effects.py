@@ -96,9 +96,10 @@ class BasicEvents:
 
 
 def _is_recurring(gaps: Sequence[DownInterval], failure: PartFailure) -> bool:
-    """Return True if the outages *gaps* keep recurring until the repair, as in a crash loop.
+    """Return True if the down intervals *gaps* keep recurring until the repair of *failure*, as in a crash loop.
 
-    Three outages are enough if a real repair can take longer than the simulated one.
+    This takes more than ``MAX_DISTINCT_OUTAGES`` outages. Three are enough if a real repair can take longer than the
+    simulated one.
     """
     begins_s = [gap.from_s for gap in gaps if gap.from_s < failure.duration_s]
     threshold = MAX_DISTINCT_OUTAGES if failure.duration_s >= failure.part.repair_s[1] else 2
@@ -106,7 +107,12 @@ def _is_recurring(gaps: Sequence[DownInterval], failure: PartFailure) -> bool:
 
 
 def _drop_recurrences(gaps: Sequence[DownInterval], failure: PartFailure) -> Sequence[DownInterval]:
-    """Return *gaps* without recurrences: of a recurring outage, keep the first and the time after the repair."""
+    """Remove the repeats from an outage that recurs until the repair, as in a crash loop.
+
+    *gaps* are the down intervals of one replica or dependency graph vertex in the simulated *failure*. If they recur,
+    return the first interval and all downtime after the repair; otherwise return *gaps* unchanged.
+    ``_merge_recurrences`` accounts for the removed downtime.
+    """
     if not _is_recurring(gaps, failure):
         return gaps
     repair_s = failure.duration_s
@@ -114,10 +120,11 @@ def _drop_recurrences(gaps: Sequence[DownInterval], failure: PartFailure) -> Seq
 
 
 def _merge_recurrences(part: int, failure: PartFailure, gaps: Sequence[DownInterval]) -> Iterator[FailureEffect]:
-    """Yield a few effects with the same total downtime as the recurrences in *gaps*.
+    """Summarize the repeats of a crash-loop-like outage as a few effects with the same total downtime.
 
-    From the end of the simulated failure until the longest repair, outages continue at the rate of the second half of
-    the run.
+    *gaps* are the down intervals in the simulated *failure* of the part with the index *part*. The first outage is not
+    included, and nothing is yielded unless the outages recur. From the end of the simulated failure until the longest
+    repair, outages are assumed to continue at the rate of the second half of the run.
     """
     if not _is_recurring(gaps, failure):
         return
@@ -139,11 +146,13 @@ def _merge_recurrences(part: int, failure: PartFailure, gaps: Sequence[DownInter
 def _generalize_outage(
     part: int, failure: PartFailure, gap: DownInterval, start_s: float, restore_s: float = 0.0
 ) -> FailureEffect:
-    """Generalize one simulated outage, *gap*, to an Effect that is valid for any repair time.
+    """Convert the simulated outage *gap* to an effect of the part with the index *part*, valid for any repair time.
 
-    An outage that ended before the repair keeps its end, or ends *start_s* after an earlier repair. One that outlasted
-    the repair ends equally long after any repair, plus *restore_s*. One that began after the repair keeps its length
-    and its distance from the longest repair, so that it never overlaps an outage that it followed.
+    *start_s* is the time that a pod needs to serve again after the repair, and *restore_s* the time to restore its
+    data. An outage that ended before the simulated repair of *failure* keeps its end, or ends *start_s* after an
+    earlier repair. One that outlasted the repair ends equally long after any repair, plus *restore_s*. One that began
+    after the repair keeps its length and its distance from the longest repair, so that it never overlaps an outage that
+    it followed.
     """
     from_s, to_s = (time_s - failure.duration_s for time_s in gap)  # relative to the repair
     if to_s < 0:

@@ -63,7 +63,8 @@ class DependencyGates:
     def startup_blocked_gate(self, dependencies: Iterable[Dependency]) -> int:
         """Return the gate that is true while *dependencies* keep pods from starting.
 
-        Those that always fail are ignored.
+        A group of alternatives blocks startup while too few of its targets are up. A dependency or group that is down
+        even without a failure is ignored.
         """
         gates = []
         for group in split_into_groups(filter(self._is_counted, dependencies)):
@@ -88,6 +89,7 @@ class DependencyGates:
         self._dependency_gates[vertex] = self.formula.any_of([*others, withdrawn])
 
     def _unsolved(self, vertices: Iterable[Vertex]) -> Iterator[Vertex]:
+        """Yield the *vertices* for which no dependency gate has been built yet."""
         return (vertex for vertex in vertices if vertex not in self._dependency_gates)
 
     def _vertex_gate(self, vertex: Vertex) -> int:
@@ -120,9 +122,9 @@ class DependencyGates:
         return dependency.is_certain or self.counts_uncertain
 
     def _allowed_workloads(self, dependency: Dependency) -> Collection[Vertex]:
-        """Return the workloads behind the target that NetworkPolicies allow *dependency* to reach.
+        """Return the workloads behind the target of *dependency* that NetworkPolicies allow its source to reach.
 
-        Empty if none is denied.
+        The result is empty if NetworkPolicies deny none of them.
         """
         denied = self.graph.restrictions.denied.get(dependency)
         return denied.reachable_backends if denied else ()
@@ -164,7 +166,11 @@ class DependencyGates:
 
 
 def _long_term_form(dependency: Dependency) -> Dependency:
-    """Return *dependency* as it acts in the long term, once probes have failed and dependent containers have exited."""
+    """Return *dependency* as it acts in a long outage, once probes have failed and dependent containers have exited.
+
+    A dependency that a readiness or liveness probe checks, or whose outage makes the container exit, becomes one that
+    the source needs to answer requests (``ANSWER``). Any other is returned unchanged.
+    """
     if dependency.kind in (READY, ALIVE) or dependency.ends_after_s is not None:
         # keeps it distinct from others with that target
         return replace(dependency, kind=ANSWER, why=f"{dependency.kind}: {dependency.why}")
@@ -198,7 +204,10 @@ def find_startup_cycles(graph: Graph, extra: Iterable[Dependency]) -> list[Verte
 
 
 def strong_components(roots: Iterable[Vertex], targets: Callable[[Vertex], Iterator[Vertex]]) -> Iterator[list[Vertex]]:
-    """Yield the strongly connected components that are reachable from *roots*, each after all that it reaches."""
+    """Yield the strongly connected components (dependency cycles or single vertices) reachable from *roots*.
+
+    *targets* returns the vertices that a vertex depends on. Each component comes after all those that it depends on.
+    """
     visited = list(dict.fromkeys(roots))
     graph = nx.DiGraph()
     graph.add_nodes_from(visited)

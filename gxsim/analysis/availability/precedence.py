@@ -46,7 +46,10 @@ class FailureOrder:
         return self._overlap_gate(obstacle, part, lambda repair_s: self._early_effect(part, repair_s))
 
     def before_repair(self, obstacle: int, part: int) -> int:
-        """Return the gate that is true while the gate *obstacle* has held since before the repair of *part*."""
+        """Return the gate that is true while the pods of the repaired *part* still cannot start.
+
+        That is so if the gate *obstacle*, such as a control-plane outage, has been true since before the repair.
+        """
 
         def waiting(repair_s: RepairRange) -> FailureEffect | None:
             wait_s = round(min(mean_age_s(repair_s), self.parts[part].mtbf_s / 2))
@@ -56,9 +59,10 @@ class FailureOrder:
         return self._overlap_gate(obstacle, part, waiting)
 
     def failed_in_order(self, first: int, second: int) -> int:
-        """Return the gate that is true while both parts are down and *first* failed first.
+        """Return the gate that is true while the parts *first* and *second* are both down, and *first* failed earlier.
 
-        It excludes the reverse order.
+        The order is approximated from the time since one of the failures. This gate and the one for the reverse order
+        are never true together.
         """
         events, (lower, higher) = self.events, sorted((first, second))
         early = self._early_effect(lower, self._nearest_repair_class(mean_age_s(self.parts[higher].repair_s)))
@@ -67,9 +71,10 @@ class FailureOrder:
         return events.formula.all_of(map(events.event, (lower_down, moved)))
 
     def _early_effect(self, part: int, other_repair_s: RepairRange) -> FailureEffect:
-        """Return an effect that lasts from the failure of *part* for as long as an earlier failure blocks its pods.
+        """Return an effect that begins when *part* fails and lasts while an earlier failure blocks rescheduling.
 
-        *other_repair_s* is the range of repair times of that earlier failure. The effect matches the mean duration.
+        *other_repair_s* is the range of repair times of that earlier failure. The time blocked is random, so the effect
+        gets a fixed end that gives the same mean duration.
         """
         until_s = _blocked_until_s(self.parts[part].repair_s, other_repair_s, self.events.moved_s[part])
         return self.events.part_down[part]._replace(until_s=until_s)
@@ -114,7 +119,10 @@ class FailureOrder:
 
 
 def mean_age_s(repair_s: RepairRange) -> float:
-    """Return the mean time since the failure of a part that is found down: E[R²] / 2 E[R] for a uniform repair R."""
+    """Return how long a part has been down on average, when it is found down at a random moment.
+
+    This is E[R²] / (2 E[R]) for a repair time R that is uniform over the range *repair_s*.
+    """
     low_s, high_s = repair_s
     return (low_s**2 + low_s * high_s + high_s**2) / (3 * (low_s + high_s)) if high_s else 0.0
 
@@ -126,7 +134,12 @@ def _ratio(first_s: float, second_s: float) -> float:
 
 @cache
 def _blocked_until_s(repair_s: RepairRange, other_repair_s: RepairRange, moved_s: float) -> float:
-    """Find the T for which min(repair, T) has the same mean as min(repair, *moved_s* + age of the other failure)."""
+    """Return a fixed time limit that stands in for the random time during which another failure blocks rescheduling.
+
+    *repair_s* and *other_repair_s* are the ranges of repair times of the failed part and of the other failure.
+    *moved_s* is how long rescheduling normally takes. The result is the T, in seconds after the failure, for which
+    min(repair, T) has the same mean as min(repair, *moved_s* + time since the other failure began).
+    """
     ages_s, others_s = (np.linspace(0, max(high_s, 1.0), INTEGRATION_STEPS) for _, high_s in (repair_s, other_repair_s))
     down, other_down = (
         np.interp(times_s, (low_s, high_s + 1e-3), (1.0, 0.0))

@@ -48,8 +48,9 @@ class ProbeEffects:
         return events.formula.copy_gate(events.formula, gate, delay_event) if delay_s else gate
 
     def endpoints_frozen_gate(self, control_plane_down: int) -> int:
-        """Return the gate that is true while endpoints are not updated: during *control_plane_down* and shortly after
-        it.
+        """Return the gate that is true while Service endpoints are not updated.
+
+        That is while the gate *control_plane_down* is true, extended by ``PROBE_JITTER_S`` after the repair.
         """
         events = self.events
 
@@ -60,9 +61,11 @@ class ProbeEffects:
         return events.formula.copy_gate(events.formula, control_plane_down, extend_event)
 
     def drop_unconfirmed(self, workload: Vertex, gate: int) -> int:
-        """Return *gate* without the parts whose simulated failure took *workload* down for less time than it predicts.
+        """Remove from *gate* the probe failures that the simulation did not confirm, and return the new gate.
 
-        For these parts only the observed downtime counts.
+        *gate* predicts, from the dependency graph, when failing probes take *workload* down. A part is removed if its
+        simulated failure took *workload* down for less time than predicted, so that only the observed downtime counts
+        for it. All parts that *gate* depends on are also recorded in ``parts``.
         """
         events_by_part, refuted = defaultdict[int, list[int]](list), set[int]()
         for event, effect in self.events.below(gate).items():

@@ -118,7 +118,10 @@ class RecoverySimulator:
 
 
 def _pods_without_log(health: Health, before_s: float) -> set[int]:
-    """Return the pods that started before *before_s* without their voter's log, and so do not replace that voter."""
+    """Return the consensus group pods that started without their member's Raft log before the time *before_s*.
+
+    Such a pod does not count as a replacement of the voting member.
+    """
     logs = (voter_logs(health.timeline.state, group) for group in health.intrinsic.groups.values())
     return {pod for log in logs for pod, lost_s in log.lost_s.items() if lost_s < before_s}
 
@@ -130,7 +133,10 @@ def _first_node(health: Health, pod: int) -> int:
 
 
 def copy_pod_recovery(recovery: ObservedRecovery, simulated_pod: int, pod: int) -> ObservedRecovery:
-    """Copy the downtime that the failure of *simulated_pod* caused for itself to *pod* of the same workload."""
+    """Derive the recovery from a failure of *pod* from that of *simulated_pod*, which is in the same workload.
+
+    Only the downtime of *simulated_pod* itself is copied from *recovery*, not that of other pods or of Services.
+    """
     replicas = [ReplicaSlot(simulated_pod, True), ReplicaSlot(simulated_pod, False)]
     gaps = {
         replica._replace(pod=pod): recovery.replicas[replica] for replica in replicas if replica in recovery.replicas
@@ -139,7 +145,10 @@ def copy_pod_recovery(recovery: ObservedRecovery, simulated_pod: int, pod: int) 
 
 
 def group_independent_workloads(graph: Graph, workloads: Iterable[Vertex]) -> list[list[Vertex]]:
-    """Group *workloads* that can fail in one run, because no member's startup or probe waits for another."""
+    """Split *workloads* into groups whose pod failures can be simulated together in one run.
+
+    Within a group, no workload's startup or probes depend on another member, directly or indirectly.
+    """
     groups = list[tuple[list[Vertex], set[Vertex]]]()  # the members, and everything that they wait for
     for workload in workloads:
         targets = [dependency.target for dependency in graph.direct_dependencies(workload) if dependency.affects_pods]
@@ -169,7 +178,11 @@ def _replacement_chains(health: Health, pods: Sequence[int]) -> dict[int, list[i
 
 
 def _adopt_pending_pods(health: Health, chains: Mapping[int, list[int]], pending: Iterable[int]) -> None:
-    """Extend *chains* in place: a formerly *pending* pod that got a node replaces an unreplaced pod of its workload."""
+    """Count pods that were already Pending, and got a node during the run, as replacements of failed pods.
+
+    *chains* maps each original pod to a list of itself and its replacements, and is updated in place. Each scheduled
+    pod of *pending* joins one chain of its workload that has no replacement, or whose last one is still Pending.
+    """
     state, workloads = health.timeline.state, health.intrinsic.pod_workloads
     unplaced = [chain for chain in chains.values() if len(chain) == 1 or state.pod_node[chain[-1]] == PENDING]
     for pod in (pod for pod in pending if state.pod_active[pod] and state.pod_node[pod] != PENDING):

@@ -83,7 +83,8 @@ class ReplicaGates:
     def _observed_gates(self, replica: ReplicaSlot) -> Iterator[int]:
         """Yield the gates of the downtime that single failures caused for *replica*.
 
-        Downtime that begins after the repair counts only for the vertices that it was seen to take down.
+        Unless the failed part is a pod, downtime that begins after the repair is skipped here. It counts only for the
+        Services and other graph vertices that it took down in the simulation.
         """
         for effect in self.events.observed.get(replica, ()):
             part = self.parts[effect.part]
@@ -91,7 +92,10 @@ class ReplicaGates:
                 yield self.events.event(effect)
 
     def _capacity_gates(self, replicas: Sequence[ReplicaSlot], spare: int) -> Iterator[int]:
-        """Yield a gate for each pair of failures that leaves more than *spare* of the *replicas* Pending or waiting."""
+        """Yield a gate for each ordered pair of failures that leaves too little capacity for the *replicas*.
+
+        A pair counts if more than *spare* replicas are Pending or wait for the repair of their node.
+        """
         pending = defaultdict[tuple[int, int], set[ReplicaSlot]](set)
         for replica in replicas:
             for pair in self.capacity_conflicts.pending.get(replica.pod, ()):
@@ -131,7 +135,10 @@ class ReplicaGates:
             )
 
     def _colocated_failure_gates(self, replica: ReplicaSlot, by_node: dict[int, ReplicaSlot]) -> Iterator[int]:
-        """Yield the gates for *replica* moving to the node of another replica, and then going down with that node."""
+        """Yield gates that are true while *replica* has moved to another replica's node, and that node is down too.
+
+        *by_node* maps each node to a replica that runs on it before any failure.
+        """
         formula = self.events.formula
         for part in self.events.moving.get(replica, ()):
             node = self.recoveries[part].moved[replica.pod]
@@ -140,7 +147,11 @@ class ReplicaGates:
                 yield formula.all_of([self._any_down_gate([part]), formula.any_of(neighbor_down)])
 
     def _restart_blocked_gates(self, replica: ReplicaSlot, obstacles: RecoveryObstacles) -> Iterator[int]:
-        """Yield the gates for *replica* waiting for its node's repair, and then for a newer obstacle."""
+        """Yield gates that are true while the node of *replica* is repaired, but a second failure keeps the pod down.
+
+        This applies to replicas that wait for their node instead of being rescheduled. *obstacles* has the gates that
+        block starting and recreating the pod. A recreated pod may also wait for lower StatefulSet ordinals.
+        """
         for part in (part for part in self.events.waiting.get(replica, ()) if part in self.failover_nodes.failed_nodes):
             if replica.pod in self.recoveries[part].moved:
                 gates = [obstacles.to_start, obstacles.to_create, *self._predecessors_down(replica.pod, part)]
@@ -149,11 +160,10 @@ class ReplicaGates:
                 yield self.failure_order.before_repair(obstacles.to_start, part)
 
     def _predecessors_down(self, pod: int, part: int) -> Iterator[int]:
-        """Yield the gates of lower-ordinal pods whose downtime keeps an ``OrderedReady`` StatefulSet from recreating
-        *pod*.
+        """Yield gates that are true while a lower-ordinal pod is down and so blocks the recreation of *pod*.
 
-        A failure is skipped if, together with that of *part*, it stops the control plane, which then does not notice it
-        in time.
+        This applies only to ``OrderedReady`` StatefulSets. *part* is the part whose failure took *pod* down. A second
+        failure is skipped if the two together stop the control plane, which then does not notice it in time.
         """
         state, failed_nodes, row = self.state, self.failover_nodes.failed_nodes, int(self.state.pod_owner[pod])
         owner = None if row == NO_OWNER else state.owners[row]

@@ -98,7 +98,10 @@ class SingleFailures:
         self.probes = ProbeEffects(self.events, timers, self.failures, self.observed)
 
     def healthy_replicas(self, owner: Vertex | Dependency) -> tuple[list[ReplicaSlot], int]:
-        """Return the replicas of *owner* that serve in the baseline, and how many of them it can lose."""
+        """Return the replicas of *owner* that serve in the baseline, and how many may fail before *owner* goes down.
+
+        *owner* is a graph vertex with pods, such as a Service or consensus group, or a dependency on named pods.
+        """
         replicas = [replica for replica in self.replica_slots[owner] if replica not in self.baseline.replicas]
         return replicas, self.points.members[owner].spare - (len(self.replica_slots[owner]) - len(replicas))
 

@@ -31,7 +31,10 @@ class SteadyState(NamedTuple):
 
 
 def find_steady_state(start: SimulationStart) -> SteadyState:
-    """Simulate *start* without faults until its replicas stop changing, at most until all its timers have fired."""
+    """Simulate *start* without faults, and return the settled cluster and the time at which to inject failures.
+
+    The cluster has settled when its replicas stop changing. The search ends once all its timers have fired.
+    """
     sweep = FailureSweep(start, horizon_s=ClusterTimers(start).settled_s)
     changes_s = _last_changes_s(start, sweep.baseline)
     if not changes_s:

@@ -140,8 +140,9 @@ class _TreeBuilder:
         return FaultTree(parts, self.events.effects, self.events.formula, gates, self._order_parts())
 
     def _order_parts(self) -> list[int]:
-        """Order the parts for decision diagrams: the control plane, then each zone before its nodes, each node before
-        its pods.
+        """Return the part indices in an order that keeps decision diagrams small.
+
+        The control plane comes first. Each zone comes before its nodes, and each node before its pods.
         """
         failover_nodes, pod_parts_by_node = self.replicas.failover_nodes, defaultdict[int, list[int]](list)
         for part, failure in enumerate(self.single_failures.failures):
@@ -169,6 +170,7 @@ class _TreeBuilder:
 
         @cache
         def obstacles(pod: int) -> RecoveryObstacles:
+            """Return the gates that block rescheduling *pod*, admitting its replacement, and starting it."""
             dependencies = (
                 dependency
                 for dependency in self.single_failures.graph.direct_dependencies(
@@ -269,6 +271,7 @@ class _TreeBuilder:
         formula, denied = self.events.formula, self.single_failures.baseline_health.states.cuts
 
         def replicas_gate(owner: Vertex | Dependency) -> int:
+            """Return the gate that is true while too few replicas of *owner* serve, or FALSE if it has no pods."""
             return (
                 self.replicas.too_few_gate(*self.single_failures.healthy_replicas(owner), obstacles)
                 if owner in self.single_failures.replica_slots
@@ -277,12 +280,14 @@ class _TreeBuilder:
 
         @cache
         def direct_gate(vertex: Vertex) -> int:
+            """Return the gate that is true while *vertex* lacks replicas or entry nodes, or has an observed outage."""
             if vertex in self.single_failures.baseline.vertices:
                 return TRUE
             down = self._entry_nodes_down_gate(vertex) if vertex.kind == ENTRY else replicas_gate(vertex)
             return formula.any_of([down, *self.events.observed_gates(vertex)])
 
         def cut(dependency: Dependency) -> int:
+            """Return the gate that is true while *dependency* is blocked in the baseline or its named pods are down."""
             return (
                 TRUE if dependency in denied and denied[dependency].states[-1] == FAILS else replicas_gate(dependency)
             )

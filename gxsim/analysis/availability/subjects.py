@@ -128,10 +128,10 @@ class SubjectSelection:
         return member.key if member.kind == SERVICE else self._first_steps.get(member, "")
 
     def _has_availability(self, vertex: Vertex) -> bool:
-        """Return True if *vertex* gets an availability of its own.
+        """Return True if *vertex* is a subject, with its own availability.
 
-        A Service does not if it only names something external, or if its pods run to completion. The only entry point
-        of all users does not if the request paths already fail with it.
+        A Service is not one if it only names something external, or if its pods run to completion. An entry point is
+        not one if all users share it and use request paths, because those paths already fail with it.
         """
         members, graph = self._points.members, self._points.graph
         if vertex.kind == ENTRY:

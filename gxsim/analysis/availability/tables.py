@@ -15,8 +15,9 @@ NOT_BY_ITSELF, AFTER_REPAIR, BEFORE_REPAIR = RECOVERY_KINDS = ("not by itself", 
 
 
 def _slowest_slots(recovery: ObservedRecovery) -> Iterator[ReplicaSlot]:
-    """Yield, for each pod that goes down, whichever recovers later: its role as an endpoint or as a voter.
+    """Yield one replica for each pod that goes down in *recovery*, choosing the view of it that recovers later.
 
+    A pod is tracked both as a Service endpoint, which must be Ready, and as a consensus group voter, which need not be.
     A voter can be Ready and still have no vote.
     """
     for ready in (replica for replica in recovery.replicas if replica.needs_readiness):

@@ -73,7 +73,7 @@ class ClusterTimers:
     def _max_restart_s(self, workload: Vertex) -> float:
         """Return the longest time for the pods of *workload* to stop and serve again.
 
-        StatefulSet pods may go one by one.
+        The times of a StatefulSet's pods are summed, because they may restart one at a time.
         """
         recovery_s, times_s = self._recoveries_s.get((workload.namespace, workload.name), 0.0), [0.0]
         for timing in (self._timings[pod] for pod in self._pods[workload]):

@@ -41,7 +41,11 @@ class EncodedEvent:
 def compile_bdd(
     manager: Manager, formula: Formula, root: int, *, events: Mapping[int, EncodedEvent], max_nodes: int
 ) -> BinaryDiagram | None:
-    """Compile the gate *root* to a BDD. Return None if an intermediate diagram exceeds the node limit."""
+    """Compile the gate *root* of *formula* to a binary decision diagram (BDD), using the ``dd`` *manager*.
+
+    *events* maps each event index to its encoding in BDD bits. Return None if an intermediate diagram exceeds
+    *max_nodes*, or would be too expensive to compute.
+    """
     bits = max((event.levels.stop for event in events.values()), default=0)
     manager.configure(reordering=False)
     manager.declare(*(f"x{level}" for level in range(len(manager.vars), bits)))

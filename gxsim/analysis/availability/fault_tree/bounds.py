@@ -109,7 +109,7 @@ class UnionEstimator:
 
 
 def _evaluate(diagram: DecisionDiagram, states: SampledStates, moment_count: int) -> NDArray[np.bool_]:
-    """Evaluate *diagram* at each of the sampled moments."""
+    """Return whether *diagram* is true at each of *moment_count* moments, given the sampled part *states*."""
     nodes, following = np.full(moment_count, diagram.root), np.arange(diagram.size)
     for layer in diagram.layers:  # a part is in the same state at nearly every moment
         columns, part_states = _state_columns(layer), states[layer.part]

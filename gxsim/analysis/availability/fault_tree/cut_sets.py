@@ -60,7 +60,10 @@ def round_for_ranking(share: float) -> float:
 
 
 def find_minimal_cut_sets(diagram: DecisionDiagram, order: int) -> CutSets:
-    """Find the minimal cut sets of *diagram* that have up to *order* parts."""
+    """Find the minimal sets of up to *order* parts whose joint failure makes *diagram* true (the subject is down).
+
+    If a set size has more than ``MAX_CANDIDATES`` candidates, the search stops and the result has a lower ``order``.
+    """
     low = diagram.next_nodes([0] * len(diagram.layers)).tolist()
     moments = [_DiagramAtTime(diagram, columns, low) for columns in _states_over_time(diagram)]
     if moments[0].min_failures[diagram.root] == 0:
@@ -136,7 +139,10 @@ class _DiagramAtTime:
 
 
 def _unavailabilities(diagram: DecisionDiagram, sets: list[Members]) -> list[float]:
-    """Return, for each of the equally large layer *sets*, the probability of TRUE if only its parts ever failed."""
+    """Return, for each of *sets*, the subject's unavailability if only the parts in that set ever failed.
+
+    Each set is a tuple of ascending layer indices of *diagram*, one per part. All sets must have the same size.
+    """
     members = np.array(sets)
     layers, depth = diagram.layers, diagram.depth
     low = diagram.next_nodes([0] * len(layers))

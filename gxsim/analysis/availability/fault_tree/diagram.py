@@ -174,7 +174,11 @@ class _DiagramBuilder:
 
 
 def _children(binary: BinaryDiagram, nodes: NDArray[np.int64], *, levels: range, states: int) -> NDArray[np.int64]:
-    """Return the BDD node that each of *nodes* reaches for each state code, with the shape (nodes, states)."""
+    """Follow each of the BDD *nodes* through the bits of one part, and return the node reached in each of its states.
+
+    *levels* are the bits that encode the part's state, and *states* is the number of states. The result has the shape
+    (nodes, states).
+    """
     children = np.repeat(nodes[:, None], states, axis=1)
     for level in levels:
         chosen = np.where(np.arange(states) >> (levels[-1] - level) & 1, binary.high[children], binary.low[children])

@@ -72,9 +72,9 @@ class ExactSolution:
 
 
 def solve(system: FaultTree, order: int = 3, *, max_nodes: int = MAX_DIAGRAM_NODES) -> dict[str, ExactSolution]:
-    """Solve every subject of *system*, with cut sets of up to *order* parts.
+    """Compute the exact availability results of every subject of *system*, keyed by subject name.
 
-    Raise DiagramTooLarge if one is too large.
+    Cut sets have up to *order* parts. Raise DiagramTooLarge if a subject's decision diagram exceeds *max_nodes*.
     """
     results = {}
     for subject, result in solve_each(system, order, max_nodes=max_nodes).items():
@@ -87,9 +87,10 @@ def solve(system: FaultTree, order: int = 3, *, max_nodes: int = MAX_DIAGRAM_NOD
 def solve_each(
     system: FaultTree, order: int = 3, *, max_nodes: int = MAX_DIAGRAM_NODES
 ) -> dict[str, ExactSolution | DiagramTooLarge]:
-    """Solve every subject of *system*.
+    """Compute the exact availability results of each subject of *system* that is small enough, keyed by subject name.
 
-    An oversized subject gets a DiagramTooLarge as its result instead of raising it.
+    Cut sets have up to *order* parts. A subject whose decision diagram exceeds *max_nodes* maps to a DiagramTooLarge
+    error, which is not raised.
     """
     diagrams = build_diagrams(system, list(system.subjects.values()), max_nodes)
     solved = {gate: _solve_diagram(diagram, order) for gate, diagram in diagrams.items()}

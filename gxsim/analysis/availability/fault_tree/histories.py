@@ -29,6 +29,7 @@ class FailureHistory(NamedTuple):
     end_s: Floats
 
     def select(self, which: Flags | Ints | slice) -> "FailureHistory":
+        """Return the failures that *which* selects: a mask, row indices or a slice."""
         return FailureHistory(self.part[which], self.start_s[which], self.repair_s[which], self.end_s[which])
 
     @staticmethod
@@ -135,7 +136,10 @@ def _with_unique_names(parts: Iterable[RepairablePart]) -> Iterator[RepairablePa
 
 
 def _extract_subtree(system: FaultTree, top: int, all_effects: list[list[FailureEffect]]) -> SubjectTree:
-    """Copy the gate *top* and everything below it into a tree of its own."""
+    """Copy the gate *top* of *system* and everything below it into a tree of its own, with renumbered parts.
+
+    *all_effects* lists the effects of each part of *system*. Parts with an infinite MTBF are left out.
+    """
     used = dict.fromkeys(system.effects[event] for event in system.formula.events_below([top]))
     effects = [effect for effect in used if np.isfinite(system.parts[effect.part].mtbf_s)]
     effects.sort(key=lambda effect: (system.parts[effect.part].name, effect.part))

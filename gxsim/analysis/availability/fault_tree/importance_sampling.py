@@ -80,10 +80,10 @@ class _Moments(NamedTuple):
 def estimate_by_importance(
     subject: SubjectTree, generator: np.random.Generator, *, cases: int, precision: float
 ) -> WeightedEstimate | None:
-    """Estimate the unavailability of *subject* by importance sampling.
+    """Estimate the unavailability of *subject* by importance sampling: oversample failures, then reweight them.
 
-    Draw moments until the interval is within *precision* of the value, or until about *cases* are drawn. Return None if
-    too few moments found the subject down for the interval to be trusted.
+    Draw random moments (one state per part) until the 95% interval is within the fraction *precision* of the value, or
+    until about *cases* are drawn. Return None if too few found the subject down for the interval to be trusted.
     """
     states = _StateSampler(subject)
     if not len(states.share):
@@ -133,9 +133,11 @@ def part_phases(subject: SubjectTree, index: int) -> FailurePhases:
 def _compute_phases(
     part: RepairablePart, relevant: tuple[FailureEffect, ...], last: tuple[FailureEffect, ...]
 ) -> FailurePhases:
-    """Compute the phases of *part* from the effects that are *relevant* to a subject and those that end *last*.
+    """Split the time after a failure of *part* into intervals with constant effects, each with its share of all time.
 
-    Within one bin of repair times, phase lengths are linear in the repair time, so the shares are exact.
+    *relevant* are the effects that the subject depends on. *last* are those that can end last, and so decide when the
+    part can fail again. Within one bin of repair times, interval lengths are linear in the repair time, so the shares
+    are exact.
     """
     repair_s, probability = _repair_cells(part, relevant + last)
     busy_s = busy_times_s(last, repair_s)[:, None]
@@ -153,7 +155,10 @@ def _compute_phases(
 
 
 def _repair_cells(part: RepairablePart, effects: tuple[FailureEffect, ...]) -> tuple[Floats, Floats]:
-    """Split the repair time distribution of *part* into bins. Return the mean and the probability of each bin."""
+    """Split the repair time distribution of *part* into bins. Return each bin's mean, in seconds, and its probability.
+
+    Bins are also split at the repair times at which the beginnings and ends of *effects* change order.
+    """
     (low_s, high_s), mean_s = part.repair_s, part.mean_repair_s
     if mean_s == 0 or (low_s == high_s and not part.is_exponential):
         return np.array([mean_s]), np.ones(1)
@@ -185,10 +190,10 @@ class _StateSampler:
         self.share = np.concatenate(shares).astype(np.float64)
 
     def initial_proposals(self) -> Proposals:
-        """Return the initial proposals: the true probabilities, and ones under which about 1, 2, 4, ... parts have
-        failed.
+        """Return the sampling distributions to start with, as (probability of each state, share of draws) pairs.
 
-        Each failure count has two proposals: one proportional to the true probabilities, and one uniform.
+        The first has the true probabilities. Under the others, about 1, 2, 4, ... parts have failed. Each failure count
+        has two distributions: one proportional to the true probabilities, and one uniform.
         """
         parts = len(self.phases)
         rungs = [self.share]
@@ -204,9 +209,10 @@ class _StateSampler:
         return 0.9 * seen + 0.1 * self.share
 
     def draw(self, generator: np.random.Generator, proposals: Proposals, cases: int) -> _Moments:
-        """Draw *cases* moments from the mixture of *proposals*.
+        """Draw *cases* random moments (one state per part) from the mixture of the distributions *proposals*.
 
-        Return those at which the subject is down, with their weights.
+        Return those at which the subject is down. Each is weighted by its true probability divided by its probability
+        under the mixture.
         """
         table = np.array([probabilities for probabilities, _ in proposals]).T
         counts = generator.multinomial(cases, [share for _, share in proposals])
@@ -233,12 +239,11 @@ class _StateSampler:
         return _Moments(1 / mixture, case, state)
 
     def sample_outages(self, generator: np.random.Generator, moments: _Moments, cases: int) -> tuple[Floats, Floats]:
-        """Sample the outages around *cases* of the *moments*.
+        """Pick *cases* of the *moments* at which the subject is down, and simulate the whole outage around each.
 
-        Return their lengths, and their rates at an unavailability of 1.
-
-        A moment hits an outage of length L with a probability proportional to L, so the outage counts 1 / L. Moments in
-        short states are picked more often, because their outages count more.
+        Return the outage lengths in seconds, and the outages per second that each represents. The caller must multiply
+        these rates by the unavailability. A moment hits an outage of length L with a probability proportional to L, so
+        the outage counts 1 / L. Moments in short states are picked more often, because their outages count more.
         """
         turnover = [
             np.bincount(phases.state, phases.share / (phases.until_s - phases.from_s), len(phases.holds))[1:]
@@ -300,7 +305,10 @@ class _ConditionalHistories:
         self._reached_s += generator.standard_exponential(self._reached_s.shape) * mtbf_s[:, None, None]
 
     def outage_lengths_s(self) -> Floats:
-        """Return the length of the outage at time 0 in each case, or all zeros if that needs more than MAX_FAILURES."""
+        """Return the length of the outage that spans time 0 in each case, or 0 if there is none.
+
+        Return all zeros if following the outages to their ends takes more than ``MAX_FAILURES`` failures.
+        """
         lengths_s = np.zeros(self._reached_s.shape[2])
         is_open = np.ones(len(lengths_s), dtype=np.bool_)
         while is_open.any():
@@ -344,5 +352,6 @@ class _ConditionalHistories:
         return True
 
     def _add(self, case: Ints, failures: FailureHistory) -> None:
+        """Store *failures*, with *case* giving the index of the sampled history that each belongs to."""
         self._cases.append(case)
         self._failures.append(failures)

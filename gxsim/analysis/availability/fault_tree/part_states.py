@@ -85,7 +85,11 @@ def _state_sequence(effects: Sequence[FailureEffect], repair_s: float) -> list[t
 
 
 def _compute_shares(part: RepairablePart, effects: Sequence[FailureEffect]) -> StateShares:
-    """Compute the long-run shares by the renewal-reward theorem: mean per cycle over mean cycle length."""
+    """Compute the long-run fraction of time that *part* spends in each state, and its transitions per second.
+
+    A state is a set of *effects* that hold together. By the renewal-reward theorem, each value is its mean per failure
+    cycle divided by the mean cycle length.
+    """
     time_in: dict[int, float] = defaultdict(float)
     transitions: dict[tuple[int, int], float] = defaultdict(float)
     aftermath: dict[int, float] = defaultdict(float)

@@ -33,9 +33,11 @@ class RareEventApproximation:
 def approximate(
     system: FaultTree, subject: str, order: int = 3, *, solved: dict[int, ExactSolution | None] | None = None
 ) -> RareEventApproximation | None:
-    """Compute the rare-event approximation of *subject*. Return None unless it is an OR of gates that can be solved.
+    """Approximate the unavailability of *subject* as the sum over its minimal cut sets of up to *order* parts.
 
-    *solved* caches the results by gate, with None for oversized gates. It is updated in place.
+    This is the rare-event approximation, which assumes that cut sets never overlap in time. Return None unless the
+    subject is an OR of gates that can be solved exactly. *solved* caches the results by gate, with None for oversized
+    gates. It is updated in place.
     """
     terms = _solve_or_terms(system, system.subjects[subject], order=order, solved={} if solved is None else solved)
     if not terms:
@@ -63,9 +65,10 @@ def approximate(
 def _solve_or_terms(
     system: FaultTree, top: int, *, order: int, solved: dict[int, ExactSolution | None]
 ) -> list[ExactSolution]:
-    """Solve the inputs of the OR gate *top*, splitting oversized inputs in turn.
+    """Return the exact solutions of the inputs of the OR gate *top*, replacing oversized inputs by their own inputs.
 
-    Return [] if one of these is not an OR.
+    Return an empty list if *top* or an oversized input is not an OR. Cut sets have up to *order* parts. *solved* caches
+    the results by gate, with None for oversized gates, and is updated in place.
     """
     gates, terms, too_large = system.formula.gates, dict[int, ExactSolution](), [top]
     while too_large:

@@ -76,7 +76,10 @@ def count_outages(subject: SubjectTree, streams: Streams, duration_s: float) -> 
 
 
 def _add_by_period(sums: Floats, marks_s: Floats, *, begin_s: Floats, end_s: Floats) -> None:
-    """Add the downtime between each two consecutive *marks_s* to *sums*, in place."""
+    """Add the downtime in each period to its entry of *sums*, in place.
+
+    *marks_s* are the boundaries of the periods. *begin_s* and *end_s* are the sorted start and end times of outages.
+    """
     if len(begin_s):
         first = max(int(np.searchsorted(marks_s, begin_s[0])) - 1, 0)
         near_s = marks_s[first : np.searchsorted(marks_s, end_s[-1]) + 1]

@@ -121,7 +121,11 @@ def _estimate_from_count(count: OutageCount) -> AvailabilityEstimate:
 
 
 def _merge_estimates(counted: AvailabilityEstimate, weighted: WeightedEstimate | None) -> AvailabilityEstimate:
-    """Merge two estimates: take from *weighted* whatever it determines better than *counted*."""
+    """Combine the estimate *counted* in simulated years with the importance sampling estimate *weighted*, if any.
+
+    The unavailability comes from *weighted* if its interval is narrower or no outage was counted. Outage frequency and
+    lengths come from *weighted* if it has them and fewer than ``ENOUGH_OUTAGES`` were counted.
+    """
     if weighted is None:
         return counted
     low, high = weighted.interval
@@ -135,7 +139,10 @@ def _merge_estimates(counted: AvailabilityEstimate, weighted: WeightedEstimate |
 
 
 def _quantiles(values: Floats, weights: Floats | None = None) -> Quantiles:
-    """Return the QUANTILES of *values*, with None for those that have too few samples above them."""
+    """Return the ``QUANTILES`` of *values* by probability, weighting each value by its entry of *weights* if given.
+
+    A quantile is None if fewer than ``MIN_SAMPLES_ABOVE_QUANTILE`` samples lie above it.
+    """
     quantiles: Quantiles = dict.fromkeys(QUANTILES)
     if len(values):
         if weights is None:
