@@ -248,7 +248,11 @@ def _sync_with_manifests(
 def _merge_by_precedence(
     declared: DeclaredDependencies, data_plane_edges: Sequence[Dependency], inferred: Iterable[Dependency]
 ) -> list[Dependency]:
-    """Merge the edges: the Model's first, then those of paths and channels, then inferred ones for other pairs."""
+    """Merge the edges of all sources, keeping the most reliable source for each (source, target) pair.
+
+    The *declared* edges of the Model win over *data_plane_edges* (from request paths, entry points and channels), which
+    win over those *inferred* from manifests. Start-up and serving dependencies are merged separately.
+    """
     declared_hints = [d for d in declared.dependencies if d.origin == INFERRED]
     declared_pairs = declared.excluded | {
         _pair(d) for d in declared.dependencies if d.origin == FROM_MODEL and d.kind not in POD_LIFECYCLE_KINDS
@@ -298,10 +302,10 @@ def _pair(dependency: Dependency) -> tuple[Vertex, Vertex]:
 def _classify_knowledge(
     workloads: WorkloadIndex, edges: Sequence[Dependency], declared: DeclaredDependencies
 ) -> dict[Vertex, str]:
-    """Classify how much is known about each workload's dependencies. An unresolved name makes them unknown.
+    """Map each workload to how much is known about its dependencies, as stored in ``Graph.known``.
 
-    An inferred external host does not count, as it may be a mere link. A Job with a database image is a client of the
-    database, so it is not self-contained.
+    An unresolved name makes them unknown. An inferred external host does not count, as it may be a mere link. A Job
+    with a database image is a client of the database, so it is not self-contained.
     """
     origins: dict[Vertex, str] = {}
     for dependency in edges:
@@ -403,7 +407,8 @@ def _dns_edges(workloads: WorkloadIndex, edges: Sequence[Dependency], dns: Seque
     """Yield the edges from DNS to its Service, and to DNS from each workload that calls others by name.
 
     A running caller is only at risk without DNS, because open connections and caches keep working. A pod that waits for
-    a Service before it starts has neither, so it also waits for DNS.
+    a Service before it starts has neither, so it also waits for DNS. *edges* are the application edges, which show who
+    calls by name. *dns* holds the cluster DNS Service, if the input has one.
     """
     for service in dns:
         yield Dependency(source=DNS, target=service, why="serves DNS queries")

@@ -37,7 +37,11 @@ PEER_PORT, COUCHDB_PORT = 7051, 5984  # peer.listenAddress and couchDBAddress in
 def channel_dependencies(
     ledger: Ledger, model: Model, workloads: WorkloadIndex, *, groups: Collection[Vertex], services: Iterable[Service]
 ) -> Iterator[Dependency]:
-    """Yield the edges of *ledger* whose targets are in the input; none unless its orderers are in *groups*."""
+    """Yield the edges of the Fabric channel *ledger*, except those to Services that are not in the input.
+
+    *groups* are the consensus groups with a member in the input. Nothing is yielded unless the channel's orderers are
+    one of them. *services* show which peers use Fabric's default port.
+    """
     if group_vertex(ledger.orderers) not in groups:
         return
     ports = _default_ports(ledger, model, workloads, services)

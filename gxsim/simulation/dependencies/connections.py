@@ -105,7 +105,11 @@ class Connections:
         return find_pod_callers(self.graph, self.model, dependency)
 
     def _step_callers(self, path: Path, step: str) -> list[Vertex]:
-        """Return the caller of *step*. Users count only if the Service is exposed; otherwise the caller is unknown."""
+        """Return who calls the Service *step* of *path*: a proxy, another Service or ``USERS``; empty if unknown.
+
+        Users count only if the Service is a LoadBalancer or NodePort. A step that is called indirectly has no known
+        caller.
+        """
         if step in path.indirect:
             return []
         caller = calling_step(path, step)
@@ -183,10 +187,11 @@ class Connections:
         sources: Sequence[NetworkPeer],
         targets: Sequence[NetworkPeer],
     ) -> NDArray[np.int64]:
-        """Return a (sources, targets) matrix with the ``PortVerdict.state`` of each connection.
+        """Return a (sources, targets) matrix of whether *policies* allow each connection: WORKS, MAY_FAIL or FAILS.
 
         Pods are evaluated per template. Their nodes and addresses are considered only if that leaves the verdict
-        uncertain.
+        uncertain. A pod always reaches itself. With ``internalTrafficPolicy: Local``, only the targets on the caller's
+        node count.
         """
         states = np.full((len(sources), len(targets)), WORKS)
         columns_by_template = _group_by_template(targets)
@@ -268,6 +273,7 @@ class Connections:
 
 
 def _external_end(name: str) -> NetworkPeer:
+    """Return the network peer for the external host *name*. Its address is unknown unless *name* is an IP address."""
     return external_peer(name if is_ip_address(name) else "")
 
 
@@ -287,6 +293,7 @@ def _group_by_template(ends: Sequence[NetworkPeer]) -> dict[NetworkPeer, list[in
 def _template_end(
     namespace: str, labels: tuple[tuple[str, str], ...], ports: tuple[NamedPort, ...], on_host: bool
 ) -> NetworkPeer:
+    """Return a network peer that stands for any pod with these properties. *on_host* is its ``hostNetwork``."""
     return NetworkPeer(namespace=namespace, labels=labels, named_ports=ports, host_network=on_host)
 
 
@@ -305,4 +312,5 @@ def _pick_representatives(
 
 
 def _file_and_line(source: str) -> str:
+    """Strip the directories from the *source* location of a policy."""
     return PurePath(source).name

@@ -118,7 +118,11 @@ def _index_by_name(vertices: Sequence[Vertex]) -> ByName:
 
 
 def _resolve_target(need: Need, source: Vertex, targets: ByName, workloads: ByName, location: str) -> Vertex:
-    """Resolve ``need.to`` to a vertex. Without a namespace, prefer that of *source*, or else a unique match."""
+    """Resolve ``need.to`` to a vertex. Without a namespace, prefer that of *source*, or else a unique match.
+
+    *targets* holds the Services, consensus groups and projections. Only an entry with ``olderThan`` may name one of the
+    *workloads*. Raise ScenarioError at *location* if there is no unique match.
+    """
     kind, _, host = need.to.partition("/")
     if kind in HOST_KINDS and host:
         service, _ = parse_service_host(host)
@@ -174,12 +178,16 @@ def _drop_missing_probes(dependencies: Sequence[Dependency], workloads: Workload
 
 
 def _no_effect_note(location: str, reason: str) -> Note:
+    """Return a note that the ``needs`` entry at *location* has no effect, for this *reason*."""
     source, _, subject = location.rpartition(": spec.")
     return Note(category=NO_EFFECT, subject=subject, reason=reason, source=source, first=True)
 
 
 def _check_groups(locations: dict[Dependency, str]) -> None:
-    """Raise ScenarioError if the entries of a group disagree, or if there are fewer of them than ``enough``."""
+    """Raise ScenarioError if the entries of a group disagree, or if there are fewer of them than ``enough``.
+
+    *locations* maps each declared edge to the position of its entry in the Model, for the error message.
+    """
     firsts, sizes = dict[tuple[Vertex, str], Dependency](), Counter((d.source, d.group) for d in locations)
     for dependency, location in locations.items():
         if not dependency.group:

@@ -64,6 +64,7 @@ def user_delays(network: Network | None, populations: tuple[Population, ...], no
 
 
 def _delays_from_distance(network: Network, coordinates: list[tuple[float, float]]) -> NDArray:
+    """Return the pairwise one-way delays in seconds between (latitude, longitude) *coordinates* in degrees."""
     degrees = np.array(coordinates, float).reshape(-1, 2)
     return great_circle_km(degrees[:, 0], degrees[:, 1]) * network.route_factor / network.fibre_speed_km_per_s
 

@@ -33,7 +33,10 @@ BATCH_SIZE = 1_000  # the matrix of a batch grows quadratically
 
 
 class DependencyPolicyChecker:
-    """Checks the dependencies in *calls* against the NetworkPolicies of its state."""
+    """Checks the edges of a dependency graph against the cluster's current NetworkPolicies.
+
+    *calls* provides the graph and the cluster state, and resolves each edge to network connections.
+    """
 
     def __init__(self, calls: Connections, workloads: WorkloadIndex):
         self._calls, self._graph, self._workloads = calls, calls.graph, workloads
@@ -150,6 +153,7 @@ class DependencyPolicyChecker:
 
 
 def _index_ends(ends: Iterable[NetworkPeer]) -> dict[NetworkPeer, int]:
+    """Number the distinct network peers in *ends*, in order of first appearance."""
     return {end: number for number, end in enumerate(dict.fromkeys(ends))}
 
 

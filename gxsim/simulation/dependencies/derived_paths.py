@@ -117,4 +117,5 @@ class CallGraph:
         return {service: position for position, service in enumerate(in_order)}
 
     def _omit(self, caller: str, called: str, reason: str) -> None:
+        """Record in ``omitted`` that the call from *caller* to *called* is not simulated, for this *reason*."""
         self.omitted.setdefault(reason, {})[f"{caller} > {called}"] = None

@@ -138,13 +138,15 @@ def running_series(timeline: Timeline, services: Sequence[Service]) -> list[Serv
 
 
 def _ready_points(endpoints: Changes) -> Points:
+    """Convert the changes of pods' endpoint states into (times, pod rows, whether the endpoint is ready)."""
     return endpoints.times_s, endpoints.rows, endpoints.values == ENDPOINT_READY
 
 
 def _started_up_points(timeline: Timeline, pods: NDArray[np.bool_]) -> Points:
-    """Return the change-points at which the pods in the mask *pods* serve: from the first Ready after each start.
+    """Return (times, pod rows, whether the pod serves) for the pods in the mask *pods*.
 
-    No controller removes the endpoints of a selectorless Service, so clients reach a pod that is still starting up.
+    After each start, a pod serves only once it has become Ready. No controller removes the endpoints of a selectorless
+    Service, so clients reach a pod that is still starting up.
     """
     serving, ready = timeline.changes("pod_serving"), timeline.changes("pod_ready")
     points: list[tuple[float, int, bool]] = []
@@ -163,9 +165,10 @@ def _started_up_points(timeline: Timeline, pods: NDArray[np.bool_]) -> Points:
 def _build_series(
     timeline: Timeline, members: Mapping[str, MemberPeriods], believed: Points, serving: Points | None = None
 ) -> list[ServiceSeries]:
-    """Build a series for each non-empty set in *members*. *believed* says when each pod is listed as ready.
+    """Return the endpoint counts of each Service or named set of pods in *members* that ever has a pod.
 
-    *serving* says when each pod really serves, and defaults to the Timeline's ``pod_serving`` column.
+    *believed* says when each pod is listed as a ready endpoint. *serving* says when it really serves, and defaults to
+    the Timeline's ``pod_serving`` column. Both are arrays of (times, pod rows, values).
     """
     if serving is None:
         column = timeline.changes("pod_serving")
@@ -212,7 +215,11 @@ def _with_scalings(
 
 
 class PodCounter:
-    """Counts how many pods of any set meet a condition over time, from +1/-1 change-points sorted by pod."""
+    """Counts how many pods of any set meet a condition, such as being Ready, over time.
+
+    *points* holds the times, pod rows and +1/-1 steps at which pods start or stop meeting it, sorted by pod. *pods* is
+    the total number of pod rows.
+    """
 
     def __init__(self, points: Points, pods: int):
         self._times_s, rows, self._step = points

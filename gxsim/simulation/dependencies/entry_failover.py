@@ -17,10 +17,11 @@ from gxsim.util.kernels.intervals import at
 def dns_answers(
     model: Model, home_node: int, *, names: Sequence[str], delays_s: NDArray, down_s: NDArray, down: NDArray
 ) -> tuple[NDArray, NDArray]:
-    """Return the times at which the DNS answer for a population changes, and the node row in each answer.
+    """Return the times at which the DNS answer for a user population changes, and the node row in each answer.
 
-    *home_node* is the population's usual node and *delays_s* its delay to each node. *down* is a (times, nodes) mask of
-    the unreachable nodes from each of *down_s* on. The first time is ``-inf``.
+    *home_node* is the row of the population's usual node. *names* and *delays_s* give each node's name and its delay
+    from the population. *down* is a (times, nodes) mask of the unreachable nodes from each of *down_s* on. The first
+    time returned is ``-inf``.
     """
     dns = model.dns
     if dns is None or not has_dns_failover(dns):
@@ -57,7 +58,10 @@ def dns_change_time_s(dns: Dns, failed_s: float) -> float:
 
 
 def sort_by_preference(hosts: NDArray, home_node: int, delays_s: NDArray) -> NDArray:
-    """Sort *hosts* in a load balancer's order of preference: the users' *home_node* first, then the nearest."""
+    """Sort *hosts* in a load balancer's order of preference: the users' *home_node* first, then the nearest.
+
+    *hosts* and *home_node* are node rows. *delays_s* holds the users' delay to every node.
+    """
     return hosts[np.lexsort((delays_s[hosts], hosts != home_node))]
 
 

@@ -151,7 +151,11 @@ class EntryNodes:
         return Vertex(NODE, "", self.state.nodes[used[states.argmax()]].name)
 
     def _routing(self, users: Population) -> tuple[NDArray, NDArray, NDArray]:
-        """Return the routing of *users* as three arrays: start time, node row, and the time when caches expire."""
+        """Return where DNS or the load balancer sends *users*, as three arrays with one entry per routing decision.
+
+        They hold when the decision takes effect, the row of the chosen node, and when the last user stops using it
+        because DNS caches have expired.
+        """
         state, dns, cached_s = self.state, self.model.dns, 0.0
         home_node, delays_s = state.node_index[users.edge], user_delays(self.model.network, (users,), state.nodes)[0]
         if balancer := _find_load_balancer(self.model, state.cluster, users):

@@ -123,6 +123,7 @@ class EntryPointFinder:
         return uncalled or (applications or user_facing)[:1]
 
     def _entry_for_route(self, backend: RouteBackend) -> EntryPoint:
+        """Return the entry point for an Ingress or HTTPRoute *backend*, behind its most likely ingress controller."""
         proxy = next(self._proxies(backend), "")
         proxy = "" if proxy == backend.service else proxy
         return EntryPoint(
@@ -168,5 +169,6 @@ def _is_for_users(service: Service) -> bool:
 
 
 def _arguments(template: PodTemplate) -> list[str]:
+    """Return the ``args`` of all containers of *template* as one list."""
     containers = (template.manifest.get("spec") or {}).get("containers") or ()
     return [argument for container in containers for argument in container.get("args") or ()]

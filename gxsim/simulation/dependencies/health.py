@@ -93,8 +93,7 @@ class Health:
         return worst(self.states.overall(vertex), self.missing_data(vertex))
 
     def missing_data(self, vertex: Vertex) -> StateSeries:
-        """Return a time series that is ``FAILS`` while the Service *vertex* lacks a pod with the only copy of some
-        data.
+        """Return a series that is ``FAILS`` while the Service *vertex* lacks a pod with the only copy of some data.
 
         It does not propagate through the graph, because callers have their own dependencies on these pods.
         """
@@ -113,7 +112,7 @@ class Health:
         return self.unhealthy_intervals(self.status(vertex), from_s)
 
     def unhealthy_intervals(self, steps: StateSeries, from_s: float = 0.0) -> Iterator[HealthInterval]:
-        """Yield the unhealthy intervals of *steps* that begin at *from_s* or later."""
+        """Yield the intervals in which the health series *steps* is not WORKS and that begin at *from_s* or later."""
         times_s, states = steps
         if steps is WORKING:
             return
@@ -144,7 +143,11 @@ class Health:
         return block.cut.find_denial(dependency, block.caller, time_s)
 
     def policy_blocks(self) -> Iterator[tuple[Dependency, Vertex, PolicyReachability, StateSeries]]:
-        """Yield (dependency, caller, policy period, state over time) for each dependency that policies affect."""
+        """Yield (dependency, caller, reachability, state) for each dependency that NetworkPolicies affect.
+
+        The reachability covers one period of unchanged policies. The state says when they deny the caller's own
+        connections to the target in that period.
+        """
         for dependency, blocks in self._blocks.items():
             for block in blocks:
                 if isinstance(block.cut, PolicyReachability):

@@ -101,6 +101,10 @@ def extract_hosts(text: str, setting: str = "") -> list[HostMention]:
 
 
 def _is_ignored(words: str) -> bool:
+    """Return True if the normalised setting name *words* marks a value that is not a host to call.
+
+    Examples are a password, an image, a listen address and a list of allowed origins.
+    """
     return bool(_SECRET.search(words) or _NOT_CALLED.search(words))
 
 
@@ -137,7 +141,10 @@ def _hosts_in_setting(value: str, setting: str, words: str) -> Iterator[HostMent
 
 
 def _hosts_in_line(line: str, setting: str) -> Iterator[HostMention]:
-    """Yield the hosts in one line of a value, script or file."""
+    """Yield the hosts in one line of a value, script or file.
+
+    *setting* is the name of the variable that holds the line; "" if there is none.
+    """
     if "=" in line or ":" in line or "--" in line:
         kept, end = [], 0  # the line without the values of ignored settings
         for match in _ASSIGNMENT.finditer(line):
@@ -179,8 +186,8 @@ def _host_operands(arguments: str) -> list[str]:
 def _hosts_in_urls(text: str, setting: str, *, certain: bool) -> Iterator[HostMention]:
     """Yield the hosts of the URLs in *text*. One URL may have several (``mongodb://a:1,b:2/db``).
 
-    Passwords may contain ``/`` and ``@`` although RFC 3986 forbids it. If the host is ambiguous, no candidate is
-    certain.
+    *setting* and *certain* are copied to each ``HostMention``. Passwords may contain ``/`` and ``@`` although RFC 3986
+    forbids it. If that makes the host ambiguous, no candidate is certain.
     """
     for match in _URL.finditer(re.sub(r"[,;](?=[\w+:]{1,30}://)", " ", text)):
         scheme, rest = match[1].lower(), match[2]
@@ -196,5 +203,6 @@ def _hosts_in_urls(text: str, setting: str, *, certain: bool) -> Iterator[HostMe
 
 
 def _authority(rest: str) -> str:
+    """Return the ``user@host:port`` part of *rest*, the text that follows ``://`` in a URL."""
     match = _AUTHORITY.match(rest)
     return match[0] if match else ""

@@ -75,9 +75,10 @@ class Votes(NamedTuple):
 
 
 class IntrinsicHealth:
-    """The intrinsic state of each vertex of *graph* over *timeline*. Call it with a vertex; results are cached.
+    """The health of each vertex of *graph* over *timeline*, ignoring its dependencies.
 
-    *services* are the endpoint counts of the run.
+    Call it with a vertex to get that vertex's ``StateSeries``; results are cached. *services* are the endpoint counts
+    of the run.
     """
 
     def __init__(self, timeline: Timeline, graph: Graph, model: Model, services: Sequence[ServiceSeries]):
@@ -257,6 +258,7 @@ class IntrinsicHealth:
         return StateSeries.from_changes(times_s, np.where(is_leaderless > 0, FAILS, WORKS)) if len(times_s) else WORKING
 
     def _control_plane_state(self, _: Vertex) -> StateSeries:
+        """Return FAILS while the Timeline records the control plane as down."""
         times_s, works = self.timeline.levels("control_plane")
         return StateSeries.from_changes(times_s, np.where(works > 0, WORKS, FAILS))
 
@@ -317,6 +319,7 @@ class IntrinsicHealth:
         )
 
     def _degradation_state(self, link: Vertex) -> StateSeries:
+        """Return the state of a Link or SlowDisk during its fault: FAILS if that blocks all traffic, else DEGRADED."""
         cuts = [cut for cut in self.timeline.degradations if cut.fault == link.name]
         return worst(*(state_during(cut.begin_s, cut.end_s, FAILS if cut.severs else DEGRADED) for cut in cuts))
 
@@ -332,6 +335,7 @@ class IntrinsicHealth:
         return worst(self._full_disk_state(disk.name), *short)
 
     def _full_disk_state(self, node: str) -> StateSeries:
+        """Return FAILS while the disk of the node named *node* is too full to write to."""
         times_s, writable = self.timeline.levels("writable", node)
         return StateSeries.from_changes(times_s, np.where(writable > 0, WORKS, FAILS)) if len(times_s) else WORKING
 
@@ -368,6 +372,7 @@ class IntrinsicHealth:
         return worst(*series)
 
     def _volume(self, vertex: Vertex) -> Volume | None:
+        """Return the PV that is bound to the PVC *vertex*, or None."""
         pvc = self.state.storage.claims.get(vertex.key)
         return self.state.storage.volumes.get(pvc.volume) if pvc else None
 

@@ -33,7 +33,11 @@ from gxsim.util.kernels.intervals import runs
 
 
 def keeps_connections(model: Model, path: Path, step: str) -> bool:
-    """Return True if pods call *step* over persistent connections, so that only new connections need DNS."""
+    """Return True if pods call the Service *step* of *path* over keep-alive connections.
+
+    Only new connections then need DNS. The result is False for calls from users, calls from or to a proxy, and a step
+    without an entry in the Model's ``stations``.
+    """
     proxies = {edge.name for edge in model.edges}
     between_pods = step not in proxies and calling_step(path, step) not in ("", *proxies)
     return between_pods and model.find_station(step) is not None and not needs_lookup_per_call(model, path, step)
@@ -53,7 +57,11 @@ def disconnected_state(
 
 
 def _disconnected_state(intrinsic: IntrinsicHealth, *, pod: int, step: str | None, dns: StateSeries) -> StateSeries:
-    """Compute ``disconnected_state``. If *step* is None, only a start of the pod's own containers disconnects it."""
+    """Return a state that fails while *pod* runs without a connection to the Service *step* and *dns* is down.
+
+    The pod has no connection if its containers started during the DNS outage, or once all pods of *step* that predate
+    the outage have stopped. If *step* is None, only the first case applies.
+    """
     ends_s, gaps = np.append(dns.times_s, np.inf), list[StateSeries]()
     for first, past in zip(*runs(dns.states == FAILS), strict=True):
         from_s, to_s = float(ends_s[first]), float(ends_s[past])
@@ -102,7 +110,10 @@ def add_dns_connection_failures(
 def _failed_path_lookups(
     graph: Graph, intrinsic: IntrinsicHealth, model: Model, dns: StateSeries
 ) -> dict[Dependency, StateSeries]:
-    """Map the DNS dependency of each keep-alive path step to the times when all its callers are disconnected."""
+    """Return a DNS edge for each request-path step with keep-alive connections, mapped to when that edge fails.
+
+    It fails while *dns* is down and none of the serving pods that call the step has an open connection.
+    """
     failed_lookups = dict[Dependency, StateSeries]()
     for path in model.paths:
         source = Vertex(PATH, "", path.name)

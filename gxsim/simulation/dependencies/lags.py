@@ -92,7 +92,8 @@ class Lags:
     def update_projection(self, vertex: Vertex, stages: PipelineStages, now: float, *, age_s: float) -> float | None:
         """Update the projection *vertex* and return when it last saved an event; None while events flow.
 
-        *age_s* is its age at time 0. If called several times at one instant, the last *stages* win.
+        *stages* says which stages of its ledger work from *now* on. If called several times at one instant, the last
+        *stages* win. *age_s* is the age of its newest event at time 0.
         """
         first = ProjectionState(-age_s)
         before, instant_s, since = self.projections.get(vertex, (first, now, first))

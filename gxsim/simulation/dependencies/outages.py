@@ -229,14 +229,17 @@ def _build_outage(health: Health, vertex: Vertex, intervals: Sequence[HealthInte
 
 
 def _intrinsic_status(health: Health, vertex: Vertex) -> StateSeries:
+    """Return the health of *vertex* without its dependencies, counting the loss of unreplicated data as down."""
     return worst(health.intrinsic(vertex), health.missing_data(vertex))
 
 
 def _intrinsic_intervals(health: Health, vertex: Vertex) -> Iterable[HealthInterval]:
+    """Return the intervals in which *vertex* is unhealthy regardless of its dependencies."""
     return health.unhealthy_intervals(_intrinsic_status(health, vertex))
 
 
 def _unhealthy_intervals(health: Health, vertex: Vertex) -> Iterable[HealthInterval]:
+    """Return the intervals in which *vertex* is unhealthy. For the control plane, leader failovers do not count."""
     return _control_plane_downtime(health) if vertex == CONTROL_PLANE else health.intervals(vertex)
 
 
@@ -261,6 +264,7 @@ def api_status(health: Health) -> StateSeries:
 
 
 def _fails_during(steps: StateSeries, interval: HealthInterval) -> bool:
+    """Return True if the health series *steps* is FAILS at any time in *interval*."""
     if steps is WORKING:
         return False
     is_within = (steps.times_s > interval.from_s) & (steps.times_s < interval.to_s)

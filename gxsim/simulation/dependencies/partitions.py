@@ -47,10 +47,10 @@ from gxsim.simulation.dependencies.reachability import (
 
 
 class BlockedDependency(NamedTuple):
-    """A partition or policy restriction (*cut*) that blocks *caller* from a dependency while *steps* is FAILS.
+    """A partition or a set of NetworkPolicies (*cut*) that blocks *caller* from a dependency while *steps* is FAILS.
 
-    *directly* is FAILS while the caller reaches no pod of the target. At other times it reaches only pods whose own
-    dependencies are blocked.
+    *directly* is FAILS while the caller reaches no pod of the target. While only *steps* is FAILS, it reaches pods of
+    the target, but their own dependencies are blocked.
     """
 
     cut: "PartitionReachability | PolicyReachability"
@@ -60,7 +60,10 @@ class BlockedDependency(NamedTuple):
 
 
 class _SampledPeriod:
-    """The sample times from *begin_s* to *end_s*: every node failure or recovery, and *extra_times_s*."""
+    """The state of pods and nodes, sampled at the times when reachability can change from *begin_s* to *end_s*.
+
+    These are *begin_s*, every node failure or recovery, and the times in the arrays *extra_times_s*.
+    """
 
     def __init__(self, intrinsic: IntrinsicHealth, begin_s: float, end_s: float, extra_times_s: Sequence[NDArray]):
         self.own, self.end_s, timeline = intrinsic, end_s, intrinsic.timeline
@@ -114,7 +117,7 @@ class PartitionReachability:
         )
 
     def blocked_state(self, callers: Sequence[int], dependency: Dependency, *, directly: bool = False) -> StateSeries:
-        """Return a state that fails while the partition blocks all serving *callers* from the dependency.
+        """Return a state that fails while the partition blocks all serving *callers* (pod rows) from *dependency*.
 
         With *directly*, ignore that the pods they reach may have blocked dependencies of their own.
         """
@@ -275,9 +278,10 @@ def dns_partition_state(cuts: Sequence[PartitionReachability], pod: int) -> Stat
 
 
 def path_state_caps(intrinsic: IntrinsicHealth) -> dict[Vertex, StateSeries]:
-    """Return the worst state allowed for each request path during partial partitions.
+    """Map each request path to the worst state that its dependencies can give it; empty without a partial partition.
 
-    A path is only at risk while the partitioned nodes run all of its steps, because they may still serve users.
+    The limit is MAY_FAIL while the nodes that are cut off from the control plane run all steps of the path, because
+    they may still serve users. Otherwise it is FAILS.
     """
     if not any(cut.is_partial for cut in intrinsic.timeline.degradations):
         return {}

@@ -136,7 +136,10 @@ def _downstream_steps(path: Path, step: str) -> list[str]:
 
 
 def _workload_edges(model: Model, workload: Vertex, step: str, paths: Sequence[Path]) -> Iterator[Dependency]:
-    """Yield the edges of *workload*, a backend of *step*, so that it fails once none of its *paths* works."""
+    """Yield the edges from *workload*, a backend of the Service *step*, to the later steps of its request *paths*.
+
+    The edges make the workload fail once none of those paths works. A cache gets no edges.
+    """
     station = model.find_station(step)
     if station and (station.passed_over or station.hit_ratio > 0):
         return  # a cache calls nothing; on a miss its caller continues

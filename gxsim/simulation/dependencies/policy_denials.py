@@ -35,7 +35,10 @@ class TimedDenial(NamedTuple):
 
 
 class PolicyPeriod(NamedTuple):
-    """The *policies* in force from *from_s* to *to_s*, and by key the versions of the *services* that change."""
+    """A period from *from_s* to *to_s* in which the NetworkPolicies (*policies*) and Services do not change.
+
+    *services* maps the ``namespace/name`` of each Service that changes during the run to its version in this period.
+    """
 
     from_s: float
     to_s: float
@@ -48,13 +51,17 @@ class PolicyPeriod(NamedTuple):
 
 
 class EndCache:
-    """Converts the pods and nodes of *state* into connection ends for policy evaluation, cached per pod and node."""
+    """Converts the pods and nodes of *state* into the network peers that NetworkPolicies match, and caches them."""
 
     def __init__(self, state: ClusterState):
         self._state, self._ends = state, dict[tuple[int, int], NetworkPeer]()
 
     def __call__(self, pod: int, node: int = OUTSIDE) -> NetworkPeer:
-        """Return the end for *pod*. ``OUTSIDE`` means a process on *node*, or an external host without a node."""
+        """Return the network peer of the pod in row *pod*.
+
+        If *pod* is ``OUTSIDE``, return that of a process on *node*, or of an external host if *node* is ``OUTSIDE``
+        too.
+        """
         state = self._state
         key = pod, node if pod == OUTSIDE else int(state.pod_node[pod])
         if key not in self._ends:

@@ -167,6 +167,7 @@ class ProbeController:
         return self._exit_due_containers(state, now) or changed
 
     def due(self, state: ClusterState, now: float) -> float:
+        """Return when to reconcile next: when a lag reaches its limit or a container must exit; inf if never."""
         return min([self.lags.next_limit_s(now), *(time_s for time_s, _ in self.pending_exits.values())])
 
     # ---- which objects are down ---------------------------------------------------------------------------------
@@ -218,7 +219,8 @@ class ProbeController:
     def _pods_to_recheck(self, state: ClusterState, now: float, *, has_cut: bool) -> NDArray[np.bool_]:
         """Return a mask of the pods whose unmet dependencies may have changed since the last check.
 
-        If nothing is partitioned and the same objects are down, only the pods that changed need checking.
+        *has_cut* is True if a partition, a NetworkPolicy or a dependency on named pods can affect pods differently. If
+        that is not so and the same objects are down, only the pods that changed need checking.
         """
         is_uniform = not (has_cut or any(self._isolated_members.values()) or self._has_failed(DNS))
         common = (self._states, self.lags.over_limit(now), state.node_down.tobytes()) if is_uniform else None
@@ -251,7 +253,10 @@ class ProbeController:
             lags.record(dependency, pod, None, now)
 
     def _solve(self, failing: set[Vertex], lookups: list[Dependency]) -> None:
-        """Propagate the *failing* vertices through the watched dependencies and the extra DNS *lookups*."""
+        """Recompute the states of the watched objects, given that those in *failing* are down themselves.
+
+        *lookups* are extra DNS edges for the workloads whose serving pods have no open connections.
+        """
         self._failing, self._lookups, self._failed = failing, lookups, {}
         edges, cuts = [*self._transitive, *lookups], dict.fromkeys(self._blocked, FAILING)
         self._states = PropagatedStates(
@@ -346,6 +351,7 @@ class ProbeController:
         return pods[serving[pods] & receives_traffic(service, state.pod_endpoint[pods], state.pod_terminating[pods])]
 
     def _has_failed(self, vertex: Vertex) -> bool:
+        """Return True if *vertex* is down, itself or through a dependency, as of the last ``_solve``."""
         if vertex not in self._failed:
             self._failed[vertex] = bool(self._states.overall(vertex).states[0] == FAILS)
         return self._failed[vertex]
@@ -437,7 +443,10 @@ class ProbeController:
         return [Reachability(self.graph, barrier, moments, workloads) for barrier in barriers]
 
     def _voters(self, state: ClusterState, serving: NDArray[np.bool_], group: Vertex) -> Voters | None:
-        """Return the current voters of *group*, or None if it is not a consensus group."""
+        """Return the current voters of *group*, or None if it is not a consensus group.
+
+        *serving* is a mask over all pods of those that serve now.
+        """
         if group in self._groups:
             nodes, voters = live_voter_nodes(state, self._groups[group])
             needed = int(majority(voters)) - self._groups[group].outside
@@ -488,4 +497,5 @@ class ProbeController:
 
 
 def _serving_ready_pods(state: ClusterState, pods: Pods, serving: NDArray[np.bool_]) -> Pods:
+    """Return the rows in *pods* that are Ready, not terminating, and set in the mask *serving*."""
     return pods[serving[pods] & state.pod_ready[pods] & ~state.pod_terminating[pods]]

@@ -75,7 +75,7 @@ def align_series(series: Sequence[StateSeries]) -> tuple[NDArray, NDArray]:
 
 
 def worst(*series: StateSeries) -> StateSeries:
-    """Return the pointwise worst state of *series*."""
+    """Return a series that has, at each time, the worst state among *series*; ``WORKING`` if there are none."""
     unhealthy = [steps for steps in series if steps is not WORKING]
     if len(unhealthy) < 2:
         return unhealthy[0] if unhealthy else WORKING
@@ -155,7 +155,11 @@ class PropagatedStates:
 
     @staticmethod
     def _propagate(group: Sequence[Dependency], targets: Sequence[StateSeries]) -> StateSeries:
-        """Return the source's state, given the states of the *targets* of one *group* of its dependencies."""
+        """Return the source's state, given the states of the *targets* of one *group* of its dependencies.
+
+        The source works while ``enough`` of the targets do. An uncertain edge causes at most MAY_FAIL. An asynchronous
+        edge, or an ungrouped ``degrades`` edge, causes at most DEGRADED.
+        """
         times_s, states = align_series(targets)
         for row, dependency in enumerate(group):
             if dependency.origin == INFERRED:  # a source that ran without its target at the start does not need it

@@ -113,9 +113,10 @@ class PolicyBarrier(NamedTuple):
 
 
 class Reachability:
-    """Computes which pods reach their dependencies across *barrier* at the sample times.
+    """Computes which pods reach their dependencies across *barrier*, a partition or a set of NetworkPolicies.
 
-    The transitive dependencies of *workloads* are taken into account.
+    *moments* holds the pods at the sample times, and results have one value per sample time. A pod of one of the
+    *workloads* counts as a usable backend only while it reaches its own dependencies.
     """
 
     def __init__(self, graph: Graph, barrier: Barrier, moments: PodSamples, workloads: Iterable[Vertex]):
@@ -127,12 +128,19 @@ class Reachability:
     def blocks_all(
         self, callers: ProcessLocations, calling: Mask, dependency: Dependency, *, directly: bool = False
     ) -> Mask:
-        """Return a mask of the times at which some *callers* are *calling* and none of those reaches the target."""
+        """Return a mask of the sample times at which some *callers* make calls and none of those reaches the target.
+
+        *calling* is a (callers, times) mask of when each makes calls. With *directly*, ignore that the backends they
+        reach may have blocked dependencies of their own.
+        """
         any_reaches = np.any(self.can_reach(callers, dependency, directly=directly) & calling, axis=0)
         return np.asarray(calling.any(axis=0) & ~any_reaches)
 
     def blocks_some(self, callers: ProcessLocations, calling: Mask, dependency: Dependency) -> Mask:
-        """Return a mask of the times at which a *calling* caller is blocked from at least one backend."""
+        """Return a mask of the sample times at which a caller is blocked from at least one backend of *dependency*.
+
+        *calling* is a (callers, times) mask of when each of *callers* makes calls. A caller counts only at those times.
+        """
         called, listed = self.backends(dependency)
         stopped = ~self.barrier.passes(callers, self.moments.locations(called), dependency)
         lacks = (stopped.astype(int) @ listed > 0) | ~self.can_reach(callers, dependency, directly=True)
@@ -173,7 +181,11 @@ class Reachability:
         return int(self.usable.sum()) < before
 
     def _reaches_quorum(self, callers: ProcessLocations, voters: Voters, dependency: Dependency) -> Mask:
-        """Return a (callers, times) mask of who reaches a member with quorum. A member must have quorum itself."""
+        """Return a (callers, times) mask of whether each caller reaches one of the *voters* that has quorum.
+
+        A caller that is itself a member must have quorum itself. While too few members are up for any quorum, the mask
+        is True, because the barrier is not the cause.
+        """
         members, up = voters.members, voters.up
         has_majority = self.barrier.passes(members, members, dependency).astype(int) @ up >= voters.needed
         itself = (callers.pod[:, None] == members.pod[None]) & (callers.pod[:, None] != OUTSIDE)

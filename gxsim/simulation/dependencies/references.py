@@ -182,7 +182,10 @@ class ReferenceFinder:
                 yield from self._to_reference(mention, template, key, f"file {key} references {host.name}")
 
     def _hosts_in(self, text: str, setting: str, namespace: str) -> Sequence[HostMention]:
-        """Return the hosts in *text*, including the Services named by ``*_SERVICE_HOST`` variables."""
+        """Return the hosts in *text*, including the Services named by ``*_SERVICE_HOST`` variables.
+
+        *setting* is the name of the variable that holds the text, if any. *namespace* is the pod's.
+        """
         if (text, setting) not in self._hosts:
             self._hosts[text, setting] = extract_hosts(text, setting)
         hosts = self._hosts[text, setting]
@@ -192,6 +195,7 @@ class ReferenceFinder:
         return [*hosts, *(HostMention(name, 0, setting) for name in names if (namespace, name) in self._services)]
 
     def _normalized_name(self, setting: str) -> str:
+        """Return *setting* in upper snake case with a final underscore, such as ``DB_HOST_``, for prefix matching."""
         if setting not in self._words:
             self._words[setting] = f"{normalize_setting_name(setting)}_"
         return self._words[setting]
@@ -207,7 +211,11 @@ class ReferenceFinder:
         return tuple(features)
 
     def _to_reference(self, host: HostMention, template: PodTemplate, setting: str, why: str) -> Iterator[Reference]:
-        """Yield the reference for *host*, unless it is doubtful, the pod's own Service or the API server."""
+        """Yield the reference from pods of *template* to *host*, with the *setting* that names it and the reason *why*.
+
+        Yield nothing for the pod's own Service, the API server, or a name that matches no Service and may not be a
+        host.
+        """
         service = self.resolve_service(host, template.namespace)
         if service is None and not host.certain:
             return
@@ -314,6 +322,7 @@ def _group_numbered_hosts(references: list[Reference]) -> list[Reference]:
 
 
 def _containers(template: PodTemplate, group: str) -> Sequence[Any]:
+    """Return the containers of *template* if *group* is ``containers``, and otherwise its init containers."""
     return template.containers if group == "containers" else template.init_containers
 
 

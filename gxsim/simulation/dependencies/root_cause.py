@@ -143,7 +143,10 @@ class RootCauseFinder:
         ]
 
     def dependency_chain(self, dependency: Dependency, time_s: float) -> list[CausalStep]:
-        """Return the chain that explains why *dependency* is unmet at *time_s*; empty unless it is for all pods."""
+        """Return the steps from the source of *dependency* to the root cause of why it is unmet at *time_s*.
+
+        The list is empty unless the dependency is unmet for all pods of the source.
+        """
         steps = self.states.target_state(dependency)
         if steps.at(time_s) != FAILS:
             return []
@@ -239,7 +242,10 @@ class RootCauseFinder:
         )
 
     def _follow_dependency(self, dependency: Dependency, time_s: float, reason: Reason) -> _Cause:
-        """Follow *dependency* to the policy or partition that blocks it, or else to its target."""
+        """Return the next cause behind an unmet *dependency*: the policy or partition that blocks it, or its target.
+
+        *reason* says how the source is affected. It is extended with the policy or partition, if there is one.
+        """
         if denial := self._policy_cause(dependency, time_s):
             return denial._replace(reason=reason.also(denial.reason))
         block = self.health.find_block(dependency, time_s)
@@ -352,7 +358,10 @@ class RootCauseFinder:
         return _Cause(reason, degradation_vertex(relevant[-1]), since_s)
 
     def _full_disk_cause(self, vertex: Vertex, since_s: float, symptom: Reason) -> _Cause:
-        """Explain a full disk or network volume. If WAL retained for a standby fills it, follow the standby."""
+        """Explain why the node disk or network volume *vertex* has had this *symptom* (full or low) since *since_s*.
+
+        If WAL retained for a stopped standby fills it, the cause leads on to why the standby stopped.
+        """
         state, node = self.state, self.state.node_index.get(vertex.name) if vertex.kind == DISK else None
         fillings = state.records.get_or_create(ReplicationSlotStates).fillings(since_s)
         standby_pvcs = {
@@ -391,7 +400,10 @@ class RootCauseFinder:
         return _Cause(_with_fault(Reason(ReasonCode.NODE_DOWN, "it"), fault))
 
     def _node_set_cause(self, vertex: Vertex, since_s: float, *, fails: bool) -> _Cause:
-        """Explain the state of a zone, failure domain, volume, or consensus group that runs on nodes."""
+        """Explain the state of a zone, failure domain, volume, or consensus group that runs on nodes.
+
+        *vertex* has been down since *since_s* if *fails*, and degraded otherwise.
+        """
         if vertex.kind == VOLUME and not fails and self.intrinsic.full_pvc_state(vertex).at(since_s):
             return self._full_disk_cause(vertex, since_s, Reason(ReasonCode.FULL))
         nodes, node = self.intrinsic.nodes(vertex), self.intrinsic.failed_node(vertex, since_s)
@@ -417,7 +429,10 @@ class RootCauseFinder:
         return _Cause(Reason(ReasonCode.DISK_FULL), Vertex(DISK, "", nodes[0].name), since_s)
 
     def _pod_set_cause(self, vertex: Vertex, since_s: float, *, fails: bool) -> _Cause:
-        """Explain a Service, workload or consensus group by the last of its pods to stop serving."""
+        """Explain a Service, workload or consensus group by the last of its pods to stop serving.
+
+        *vertex* has been down since *since_s* if *fails*, and degraded otherwise.
+        """
         symptom = _SYMPTOMS.get(vertex.kind, _WORKLOAD_SYMPTOMS)[fails]
         if vertex not in self._stops:
             self._stops[vertex] = self.intrinsic.pod_stops(vertex)
@@ -479,7 +494,10 @@ class RootCauseFinder:
         )
 
     def _probe_cause(self, pod: int, stopped_s: float, event: Event | None) -> _Cause | None:
-        """Return the dependency failure that made *pod* unready or ended it with *event*, or None."""
+        """Return the dependency failure that made *pod* fail a probe or exit at *stopped_s*, or None.
+
+        *event* is the latest Event since the pod started that can explain a stop, if there is one.
+        """
         workload, serves = self.intrinsic.pod_workloads[pod], self._pod_value_at("pod_serving", pod, stopped_s) > 0
         without_dns = cut_off = None
         for dependency in self.health.graph.direct_dependencies(workload):
@@ -510,7 +528,11 @@ class RootCauseFinder:
         return without_dns or cut_off
 
     def _partition_cause(self, pod: int, dependency: Dependency, time_s: float, reason: Reason) -> _Cause | None:
-        """Return the partition that blocks this one *pod* from the target of *dependency*, or None."""
+        """Return as the cause the partition that blocks *pod* from the target of *dependency* at *time_s*, or None.
+
+        Other pods of its workload may be unaffected. *reason* says how the pod is affected, and is extended with the
+        partition.
+        """
         for directly in (True, False):
             code = ReasonCode.CUT_OFF_FROM_DEPENDENCY if directly else ReasonCode.DEPENDENCY_DOWN_ON_THIS_SIDE
             for partition in self.health.partitions:
@@ -533,6 +555,7 @@ class RootCauseFinder:
         return next((volume for volume in volumes if self.intrinsic.full_pvc_state(volume).at(time_s)), None)
 
     def _pod_value_at(self, quantity: str, pod: int, time_s: float) -> float:
+        """Return the value of the Timeline column *quantity* for *pod* at *time_s*."""
         return float(at(*self.timeline.changes(quantity).for_row(pod), time_s))
 
     def _started_s(self, pod: int, before_s: float) -> float:

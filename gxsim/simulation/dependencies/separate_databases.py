@@ -91,6 +91,7 @@ class SeparateDatabases:
 
     @property
     def remedy(self) -> str:
+        """The suggested fix, without a final full stop."""
         if self.is_stated:
             return "Select a single pod, or set up replication"
         names = listed([workload.key for workload in self.workloads], MAX_LISTED_NAMES)
@@ -98,6 +99,7 @@ class SeparateDatabases:
 
     @property
     def sentences(self) -> str:
+        """The full message: the summary, the effect on requests and the fix."""
         return f"{self.summary}: {self.effect}. {self.remedy}."
 
 
@@ -158,6 +160,7 @@ class _DatabasePod:
 
     @property
     def replicates(self) -> bool:
+        """True if the Model declares replicas for it, or its template sets up replication."""
         return bool(self.store and self.store.replicas) or sets_up_replication(self.template)
 
 

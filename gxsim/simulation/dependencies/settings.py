@@ -67,6 +67,10 @@ class SettingsReader:
         return variables
 
     def _value_from(self, source: Object, namespace: str) -> str | None:
+        """Resolve the ``valueFrom`` *source* of a variable; None if its value is unknown.
+
+        ConfigMap keys, Secret keys and the field ``metadata.namespace`` are supported.
+        """
         for kind, name in (("ConfigMap", "configMapKeyRef"), ("Secret", "secretKeyRef")):
             if reference := _object(source.get(name)):
                 return self._data(kind, namespace, reference.get("name")).get(str(reference.get("key")))
@@ -89,6 +93,10 @@ class SettingsReader:
                             yield (str(name), key), text
 
     def _data(self, kind: str, namespace: str, name: Any) -> Mapping[str, str]:
+        """Return the decoded entries of a ConfigMap or Secret (*kind*); empty if it is not in the input.
+
+        A missing object is counted in ``missing_count``.
+        """
         if not name:
             return {}
         key = kind, namespace, str(name)
@@ -110,6 +118,7 @@ def _texts(obj: Object, *, encoded: bool) -> dict[str, str]:
 
 
 def _expand_kubelet_variables(text: str, variables: Mapping[str, str]) -> str:
+    """Expand ``$(NAME)`` and ``$$`` in *text* as the kubelet does, leaving unknown variables as they are."""
     if "$" not in text:
         return text
     return _KUBELET_VARIABLE.sub(lambda match: variables.get(match[1], match[0]) if match[1] else "$", text)[

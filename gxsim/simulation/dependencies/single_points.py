@@ -156,7 +156,10 @@ class SinglePoints:
         return members
 
     def _quorum_required(self, pods: Sequence[int], group: Vertex, outside: int = 0) -> Redundancy:
-        """Describe a *group* that needs a quorum of its voters: *pods*, plus *outside* members elsewhere."""
+        """Return the redundancy of a consensus *group* that works while a quorum of its voters is up.
+
+        *pods* are the rows of the voters that are up. *outside* more voters run outside the cluster and count as up.
+        """
         return Redundancy(pods, len(pods) + outside - int(majority(self.voters[group])))
 
     def _named_pod_redundancy(self) -> dict[Dependent, Redundancy]:

@@ -71,7 +71,10 @@ class VoterLinks:
         return np.union1d(changes_s, np.append(self._denials.change_times_s, self._all_starts_s))
 
     def passes(self, pods: NDArray, time_s: float) -> NDArray[np.bool_]:
-        """Return a (pods, pods) mask of whether messages pass from row to column. ``OUTSIDE`` always passes."""
+        """Return a (pods, pods) mask of whether each of the member *pods* can send messages to each other at *time_s*.
+
+        Rows are senders and columns are receivers. A member without a pod (``OUTSIDE``) is never blocked.
+        """
         rows, is_none = np.searchsorted(self.pods, pods), pods == OUTSIDE
         return np.asarray(self._connectivity(time_s)[np.ix_(rows, rows)] | is_none | is_none[:, None])
 
@@ -184,7 +187,7 @@ class VoterLinks:
         )
 
     def _knows_address(self, time_s: float) -> NDArray[np.bool_]:
-        """Return a (members, members) mask of whether the row knows the column's address at *time_s*."""
+        """Return a (members, members) mask of whether each member (row) knows each peer's address at *time_s*."""
         if not self.dns_denials:
             return np.ones((len(self.pods), len(self.pods)), bool)
         since_s = [_denied_since_s(self.dns_denials.get(pod, ()), time_s) for pod in self.pods]
@@ -208,14 +211,22 @@ def _resolves_peers(state: ClusterState, pod: int) -> bool:
 
 
 def _has_address(without_dns_s: NDArray, started_s: NDArray) -> NDArray[np.bool_]:
-    """Return a (members, members) mask of whether the row had DNS after both it and the column last started."""
+    """Return a (members, members) mask of whether each member (row) knows the address of each peer (column).
+
+    It does if it still had DNS after both last started. *without_dns_s* holds when each member lost DNS (inf if it has
+    DNS), and *started_s* when each last started.
+    """
     return np.asarray(np.maximum.outer(started_s, started_s) < without_dns_s[:, None])
 
 
 def _compute_connectivity(
     policies: NetworkPolicies, ends: Sequence[NetworkPeer], peering: Peering, knows_address: NDArray
 ) -> NDArray[np.bool_]:
-    """Return a (members, members) mask of whether messages pass, given *policies* and who knows which address."""
+    """Return a (members, members) mask of whether *policies* let each member (row) send messages to each peer.
+
+    *ends* are the members as network peers, and *peering* gives their ports. *knows_address* is a mask of the same
+    shape: a member can open a connection only to a peer whose address it knows.
+    """
     connects = np.all([policies.matrix(ends, ends, port) for port in peering.ports or (None,)], axis=0)
     opens = connects & knows_address
     return np.asarray((opens | opens.T) & (connects | peering.one_way_is_enough) | np.eye(len(ends), dtype=bool))
@@ -250,7 +261,10 @@ def update_dns_denials(state: ClusterState, pods: Sequence[int], now: float) -> 
 
 
 def find_isolated_members(state: ClusterState, pods: Sequence[int], group: ConsensusGroup | None) -> frozenset[int]:
-    """Return those of the running member *pods* that policies cut off from the largest connected part."""
+    """Return those of the running member *pods* that policies cut off from the largest connected part.
+
+    *group* is their ``ConsensusGroup``, if they have one, which may configure the peer port.
+    """
     if len(pods) < 2 or not (policies := get_network_policies(state.cluster)):
         return frozenset()
     peering = detect_peering(state.templates[state.pod_template[pods[0]]], state.cluster.services, group)

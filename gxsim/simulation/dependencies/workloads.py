@@ -61,7 +61,10 @@ def index_workloads(state: ClusterState) -> WorkloadIndex:
 
 
 def _candidates(service: Service, by_label: dict[tuple[str, str, str], dict[Vertex, None]]) -> dict[Vertex, None]:
-    """Return the workloads that have the rarest label in the selector of *service*."""
+    """Return the workloads that *service* may select: those with the rarest label in its selector.
+
+    *by_label* maps (namespace, label key, label value) to the workloads that have that label.
+    """
     requirements = service.selector.requirements if service.selector else ()
     return min((by_label.get((service.namespace, r.key, r.values[0]), {}) for r in requirements), key=len, default={})
 
@@ -72,6 +75,7 @@ def pod_workload_vertices(state: ClusterState, graph: Graph) -> list[Vertex]:
 
 
 def _map_pods_to_workloads(state: ClusterState, owners: Mapping[Vertex, tuple[int, ...]]) -> list[Vertex]:
+    """Return the workload of every pod, indexed by pod row. *owners* holds each workload's top-level owner rows."""
     workloads = workloads_by_owner(owners)
     return [
         workloads.get(root) or _bare_pod_vertex(state, pod) for pod, root in enumerate(pod_top_owners(state).tolist())
