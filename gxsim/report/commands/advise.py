@@ -30,7 +30,11 @@ EFFECTS = {
 
 
 def advise_answer(result: Improvements, *, input_options: Sequence[str] = ()) -> Answer:
-    """Report the changes that help, by benefit. With *input_options*, each has a command that simulates it."""
+    """Report the recommended changes, ordered by benefit.
+
+    *input_options* are the CLI words that load the input, such as ``-f DIR``. If they are given, each fix includes a
+    command that simulates it.
+    """
     gains = list(result.gains.typed_rows())
     verdict = derive_verdict(
         is_at_risk=OUTAGE in (*result.gains.columns["goal"], *result.no_advice.columns["goal"]),
@@ -110,10 +114,15 @@ def _benefit(gain: Row) -> str:
 
 
 def _monthly(amount: float, gain: Row) -> str:
+    """Format *amount* as a price per month, in the currency of the recommended change *gain*."""
     return f"{format_money(amount, gain['currency'])}/month"
 
 
 def _fix(gain: Row, input_options: Sequence[str]) -> Fix:
+    """Turn the recommended change *gain* into an instruction with its caveats and any extra monthly cost.
+
+    The fix includes a command that simulates it if *input_options*, the CLI words that load the input, are given.
+    """
     step = gain["change"]
     if gain["goal"] == OUTAGE:
         step = instruction(gain["change"], name_in(gain["workload"]))
@@ -158,6 +167,7 @@ def _caveats(result: Improvements) -> Iterator[str]:
 
 
 def _outage_grid(gains: Sequence[Row]) -> Grid:
+    """Tabulate the outages that the recommended changes *gains* shorten, with the worst failure behind each."""
     rows = tuple(
         row(gain["object"], gain["lost"], ", ".join(gain["also_helps"]), str(gain["callers"] or ""))
         for gain in gains

@@ -103,6 +103,7 @@ def _expectations_grid(result: Alerting) -> Grid:
 
 
 def _missing_prometheus(result: Alerting) -> Iterator[Statement]:
+    """Yield a verdict and a sentence for each Prometheus that is not running, and on why it is Pending if known."""
     diagnoses = {pod["pod"]: pod["diagnosis"].rstrip(".") for pod in result.beginning.pending.rows()}
     for prometheus in result.absent:
         state = "is Pending" if prometheus.pending else "is not running"
@@ -137,6 +138,7 @@ def _coverage(result: Alerting, failures: Sequence[Row]) -> Iterator[Statement]:
 
 
 def _describe_failure(failure: Row) -> str:
+    """Say in one sentence whether an alert fires for *failure*, and who is notified how soon."""
     name = failure["failure"]
     if not failure["alerts"]:
         damage = f", which takes down {counted(len(failure['services']), 'Service')}" if failure["services"] else ""
@@ -150,7 +152,10 @@ def _describe_failure(failure: Row) -> str:
 
 
 def _lags(result: Alerting) -> Iterator[Statement]:
-    """Yield a statement on workloads that get stale data, which is not listed as a failure."""
+    """Yield a verdict and a sentence on whether anyone is notified when workloads get stale data.
+
+    Stale data needs its own statement because it is not listed as a failure.
+    """
     if result.lags is None:
         return
     workloads = list(dict.fromkeys(result.lags.columns["workload"]))
@@ -165,6 +170,7 @@ def _lags(result: Alerting) -> Iterator[Statement]:
 
 
 def _no_failures(result: Alerting) -> Statement:
+    """Return the OK verdict and the headline for a scenario in which nothing fails."""
     quiet = "" if _rules_with(result, WITHOUT_NEED) else ", and there is no false alarm"
     return Verdict.OK, f"Nothing fails in the {duration(result.horizon_s)} of this scenario{quiet}."
 
@@ -186,11 +192,12 @@ def _side_findings(result: Alerting) -> Iterator[Statement]:
 
 
 def _rules_with(result: Alerting, verdict: str) -> list[str]:
+    """Return the distinct alert names of the rules that have *verdict*."""
     return list(dict.fromkeys(rule["alert"] for rule in result.alert_rules.rows() if rule["verdict"] == verdict))
 
 
 def _broken_rules(result: Alerting) -> list[Row]:
-    """Return the rules that have a correction, those that it helps most first."""
+    """Return the alert rules that have a mistake, starting with those that catch the most extra failures once fixed."""
     broken = (rule for rule in result.alert_rules.rows() if rule["problem"])
     return sorted(broken, key=lambda rule: rule["failures"] - rule["corrected_failures"])
 

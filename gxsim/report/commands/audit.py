@@ -26,7 +26,11 @@ RECORDS_BELOW = 140  # in a narrower terminal, evidence and commands do not fit 
 
 
 def audit_answer(result: Audit, arguments: Sequence[str] | None = None) -> Answer:
-    """Report the statements that are contradicted or undecided. *arguments* repeat this audit, without ``-f``."""
+    """Report the documented statements that are contradicted or cannot be verified.
+
+    *arguments* are the CLI arguments that repeat this audit, without ``-f``. They go into the suggested next command;
+    None suggests no command.
+    """
     claims = sorted(result.claims.rows(), key=_rank)
     counts = Counter(map(_worst_verdict, claims))
     problems = [claim for claim in claims if _worst_verdict(claim) != HOLDS]
@@ -49,11 +53,15 @@ def audit_answer(result: Audit, arguments: Sequence[str] | None = None) -> Answe
 
 
 def _worst_verdict(claim: Row) -> str:
-    """Return the verdict on *claim*. As for the exit code, the recorded cluster counts only if it contradicts."""
+    """Return the model's verdict on the statement *claim*, unless the recorded cluster contradicts it.
+
+    The exit code follows the same rule.
+    """
     return CONTRADICTED if claim["record_verdict"] == CONTRADICTED else claim["verdict"]
 
 
 def _rank(claim: Row) -> tuple[int, bool]:
+    """Return a sort key that puts the worst verdicts first, led by statements that the recorded cluster contradicts."""
     return VERDICTS.index(_worst_verdict(claim)), claim["record_verdict"] != CONTRADICTED
 
 
@@ -78,7 +86,10 @@ def _headline(counts: Counter[str]) -> str:
 
 
 def _claims_table(result: Audit, claims: Sequence[Row]) -> Grid:
-    """Show the values that decide each verdict. Those of the recorded cluster take precedence."""
+    """Tabulate the verdict on each statement in *claims*, with the documented and the actual values that decide it.
+
+    If the recorded cluster contradicts a statement, its values replace the model's and are marked with an asterisk.
+    """
     assertions = _assertions_by_id(result)
     rows = []
     for claim in claims:
@@ -100,11 +111,12 @@ def _claims_table(result: Audit, claims: Sequence[Row]) -> Grid:
 
 
 def _source_prefix(claim: Row) -> str:
-    """Return the prefix of the columns that decide the verdict on *claim*."""
+    """Return the column prefix ``record_`` if the recorded cluster contradicts *claim*, or else "" (the model)."""
     return "record_" if claim["record_verdict"] == CONTRADICTED else ""
 
 
 def _cut(text: str) -> str:
+    """Shorten *text* to ``VALUE_WIDTH`` characters, between words unless that leaves half the width or less."""
     words = shorten_words(text, VALUE_WIDTH, placeholder="…")
     return words if len(words) > VALUE_WIDTH // 2 else shorten(text, VALUE_WIDTH)
 
@@ -138,6 +150,7 @@ def _caveats(result: Audit) -> Iterator[str]:
 
 
 def _label(claim: Row, assertion: Row) -> str:
+    """Label a row with the statement's ID, the part that *assertion* checks, and the section of the source document."""
     section = claim["section"]
     reference = f"§{section}" if section[:1].isdigit() else section
     return " ".join(filter(None, (claim["id"], assertion["part"], f"({reference})" if reference else "")))
@@ -151,7 +164,10 @@ def _assertions_by_id(result: Audit) -> dict[str, list[Row]]:
 
 
 def _assertions(result: Audit, claims: Sequence[Row]) -> Iterator[tuple[Row, Row]]:
-    """Yield (claim, assertion) pairs. Above ``MAX_DETAILED`` claims, each is its own single assertion."""
+    """Yield each statement in *claims* paired with each value that it asserts.
+
+    With more than ``MAX_DETAILED`` statements, yield one pair per statement, whose own row stands in for its values.
+    """
     if len(claims) > MAX_DETAILED:
         return ((claim, {**claim, "part": "", "read_from": ""}) for claim in claims)
     by_id = _assertions_by_id(result)
@@ -191,6 +207,7 @@ def _record_grid(result: Audit, claims: Sequence[Row]) -> Grid:
 
 
 def _fixed_headings(*names: str) -> tuple[Heading, ...]:
+    """Return headings for the ``ASSERTIONS`` columns *names* that are shown even if all rows have the same value."""
     return tuple(column._replace(keep_if_constant=True) for column in headings(ASSERTIONS, *names))
 
 

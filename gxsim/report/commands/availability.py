@@ -81,31 +81,39 @@ def availability_answer(result: Availability) -> Answer:
 
 
 def rates_caveats(result: Availability) -> list[str]:
-    """Warn if *result* uses failure rates that were not measured."""
+    """Return a one-item list with a caveat if *result* uses default or assumed failure rates, or else an empty list."""
     origins = {rate["origin"] for rate in result.failure_rates.rows() if rate["parts"]}
     unmeasured = [RATE_ORIGINS[origin] for origin in ("default", "chosen") if origin in origins]
     return [f"Uses {listed(unmeasured)} failure rates; set failureRates in the Model."] if unmeasured else []
 
 
 def _overall_rows(rows: Iterable[Row]) -> list[Row]:
+    """Keep the *rows* about overall availability, dropping those about one Service or other object."""
     return [cells for cells in rows if cells["kind"] == PRODUCT]
 
 
 def _overall(result: Availability) -> Row | None:
+    """Return the table row with the overall availability, or None if there is none."""
     return next(iter(_overall_rows(result.availability.rows())), None)
 
 
 def _already_down(result: Availability) -> list[str]:
+    """Return the display names of the Services and other objects that are down without any failure."""
     return [_display_name(key) for key in result.failing if key != PRODUCT]
 
 
 def _display_name(key: str) -> str:
+    """Turn a ``KIND NAME`` *key* into a label: the bare name of a Service, ``NAME quorum``, or ``overall``.
+
+    Keys of other kinds are returned unchanged.
+    """
     if key.startswith(f"{GROUP_KIND} "):
         return key.removeprefix(f"{GROUP_KIND} ") + " quorum"
     return "overall" if key == PRODUCT else key.removeprefix(f"{SERVICE_KIND} ")
 
 
 def _name(subject: Row) -> str:
+    """Return the display name of the Service or other object that the table row *subject* is about."""
     return _display_name(AvailabilitySubject(subject["kind"], subject["subject"]).key)
 
 
@@ -175,7 +183,7 @@ def _subjects_table(result: Availability) -> Grid:
 
 
 def _main_namespace(names: Sequence[str]) -> str:
-    """Return the namespace of most *names*, if they have one."""
+    """Return the namespace that more than half of the ``namespace/name`` *names* share, or "" if there is none."""
     counts = Counter(name.partition("/")[0] for name in names if "/" in name and " " not in name)
     return next((namespace for namespace, count in counts.items() if 2 * count > len(names)), "")
 
@@ -186,6 +194,10 @@ def _short_component(title: str) -> str:
 
 
 def _short_cause(cut_set: Row) -> str:
+    """Name the components of *cut_set*, whose joint failure causes an outage, in ``CAUSE_WIDTH`` characters.
+
+    Several components that do not fit are counted instead, as in "3 simultaneous failures".
+    """
     cause = _short_component(cut_set["parts"])
     if cut_set["order"] > 1 and len(cause) > CAUSE_WIDTH:
         return f"{cut_set['order']} simultaneous failures"
@@ -193,6 +205,7 @@ def _short_cause(cut_set: Row) -> str:
 
 
 def _share(cut_set: Row) -> str:
+    """Format the percentage of the downtime that the failures in *cut_set* cause."""
     return percent(cut_set["share_percent"]) if cut_set["share_percent"] >= 1 else "<1%"
 
 
@@ -287,7 +300,7 @@ def _caveats(result: Availability) -> Iterator[str]:
 
 
 def _sentence(clause: str) -> str:
-    """Capitalise *clause* unless it opens with a name, whose case matters."""
+    """End *clause* with a full stop, and capitalise it unless it opens with a name, whose case matters."""
     first_word = clause.partition(" ")[0]
     return f"{clause[0].upper()}{clause[1:]}." if first_word.isalpha() and first_word.islower() else f"{clause}."
 
@@ -355,6 +368,7 @@ def _subjects_grid(result: Availability) -> Grid:
 
 
 def _frequency(per_year: float) -> str:
+    """Format a number of outages per year to two significant digits, or as ``<0.01`` if it is positive but lower."""
     return "<0.01" if 0 < per_year < 0.01 else f"{float(f'{per_year:.2g}'):g}"
 
 

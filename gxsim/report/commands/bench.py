@@ -92,6 +92,7 @@ def _document(result: BenchResult) -> dict[str, Any]:
 
 
 def _changes_grid(changes: Sequence[MetricComparison]) -> Grid:
+    """Tabulate the metrics that differ from the saved baseline, with their old and new values."""
     rows = tuple(
         row(
             Cell(finding.verdict, TONES[finding.verdict]),

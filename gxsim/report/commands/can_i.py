@@ -55,7 +55,7 @@ def can_i_answer(access: CanIResult, *, is_terse: bool = False) -> Answer:
 
 
 def input_caveats(access: CanIResult) -> list[str]:
-    """List what the input lacks, and where the question may have been misread."""
+    """Return caveats on RBAC kinds that the input lacks, and on where the request may have been misinterpreted."""
     missing = _missing_kinds(access)
     return [*([missing] if missing else []), *note_caveats(_notes(access))]
 
@@ -65,10 +65,12 @@ def _notes(access: CanIResult) -> list[Note]:
 
 
 def _missing_kinds(access: CanIResult) -> str:
+    """Return a sentence that names the RBAC kinds missing from the input, or "" if none is missing."""
     return f"The input lacks {listed([f'{kind}s' for kind in access.missing])}." if access.missing else ""
 
 
 def _dangling_bindings(access: CanIResult) -> Iterator[str]:
+    """Yield a caveat for each binding whose Role or ClusterRole is not in the input, unless the request is allowed."""
     for binding in () if access.allowed else access.without_role:
         source = portable_source(binding.source, access.case.file_names)
         yield f"{binding} ({source}) refers to {binding.role}, which is not in the input."
@@ -150,7 +152,10 @@ def _format_request(access: CanIResult, without_namespace: str) -> str:
 
 
 def _rules_grid(grants: Sequence[Grant]) -> Grid:
-    """Tabulate rules with their binding. Near misses start with what differs."""
+    """Tabulate the RBAC rules *grants* with their bindings.
+
+    For rules that almost allow the request, the first column says in what they differ from it.
+    """
     titles = ["Scope", "Verbs", "Resources", "Binding", "Rule"]
     rows = [
         [
@@ -170,6 +175,7 @@ def _rules_grid(grants: Sequence[Grant]) -> Grid:
 
 
 def _all_rules_grid(title: str, name: str, grants: Sequence[Grant]) -> Grid:
+    """Tabulate the RBAC rules *grants* in full, with subject and role. *name* is the result table they come from."""
     rows = tuple(
         row(_subject(grant), _scope(grant), f"{grant['verbs']} on {grant['resources']}", grant["role"], _binding(grant))
         for grant in grants
@@ -184,16 +190,19 @@ def _subject(grant: Grant) -> str:
 
 
 def _scope(grant: Grant) -> str:
+    """Format where an RBAC rule applies: its namespace or "cluster", and its resourceNames if it has any."""
     scope = grant["namespace"] or "cluster"
     return f"{scope} (only {grant['names']})" if grant["names"] else scope
 
 
 def _workloads(grant: Grant) -> str:
+    """Name the workloads that run as the subject of *grant*, without its namespace, or return a dash if none does."""
     namespace = grant["subject"].partition("/")[0]
     names = [name.removeprefix(f"{namespace}/") for name in grant["workloads"].items]
     return listed(names, 2) if names else "–"
 
 
 def _binding(grant: Grant) -> str:
+    """Return the bare name of the binding behind *grant*, with where it is defined unless it is built in."""
     name = grant["binding"].partition(" ")[2].rpartition("/")[2]
     return name if grant["binding_source"] == BUILT_IN else f"{name} ({grant['binding_source']})"

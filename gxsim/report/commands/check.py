@@ -71,9 +71,10 @@ def check_answer(checked: CheckResult) -> Answer:
 
 
 def _headline(worst: Finding, failure: Finding | None) -> str:
-    """Describe the worst finding.
+    """Describe the *worst* finding in one line.
 
-    Unless something is already down, add the worst node *failure*, which is often only a warning.
+    *failure* is the worst finding about a node failure, if any, and is often only a warning. It is added if it fits and
+    nothing is down already.
     """
     headline = format_headline(worst)
     candidates = [headline, f"{_describe([worst], MAX_HEADLINE_LENGTH - 1)}."]
@@ -87,7 +88,11 @@ def _headline(worst: Finding, failure: Finding | None) -> str:
 
 
 def _fixes(checked: CheckResult, groups: Sequence[Group], failure: Finding | None) -> list[Fix]:
-    """Suggest one fix per row: a new rule before a repeated one, and the worst node *failure* before other warnings."""
+    """Return up to ``MAX_FIXES`` fixes, at most one for each group of findings in *groups*.
+
+    Errors come first, with one for each rule before any rule repeats. Next is *failure*, the worst finding about a node
+    failure, and then the first warning of each rule.
+    """
     problems = [group for group in groups if group[0].severity in (ERROR, WARNING)]
     first_of_rule: dict[tuple[str, str], Group] = {}
     for group in problems:
@@ -113,6 +118,7 @@ def _group_fix(checked: CheckResult, group: Group) -> Fix:
 
 
 def _group_by_root_cause(findings: Sequence[Finding]) -> list[Group]:
+    """Group errors and warnings by root cause, and all remaining *findings* by severity, rule and object."""
     groups = defaultdict[Hashable, Group](list)
     for finding in findings:
         if finding.root_cause is not None and finding.severity in (ERROR, WARNING):
@@ -136,7 +142,11 @@ def _group_by_problem(causes: Sequence[Group]) -> list[Group]:
 
 
 def _rows_per_rule(groups: Sequence[Group]) -> Counter[tuple[str, str]]:
-    """Share ``MAX_ROWS`` among the rules, so that a noisy rule hides no other. Warnings give way before errors."""
+    """Return how many table rows each (severity, rule) gets, so that a rule with many findings hides no other.
+
+    Rows are taken from warnings before errors to get down to ``MAX_ROWS``. Every rule keeps a minimum, so the total can
+    be higher.
+    """
     rows = Counter((group[0].severity, group[0].rule) for group in groups)
     for severity, min_rows in ((WARNING, 2), (ERROR, 3), (WARNING, 1), (ERROR, 2)):
         while rows.total() > MAX_ROWS:
@@ -162,13 +172,18 @@ def _limit_rows(groups: Sequence[Group]) -> tuple[list[Group], list[Group]]:
 
 
 def _format_hidden(hidden: Sequence[Group]) -> str:
+    """Count by rule the objects in the *hidden* groups, as a sentence with a leading space, or "" if there are none."""
     objects = dict.fromkeys((finding.rule, finding.object) for group in hidden for finding in group)
     counts = [f"{count} {rule}" for rule, count in Counter(rule for rule, _ in objects).items()]
     return f" Not shown: {listed(counts, 3)} (-v)." if counts else ""
 
 
 def _summary_grid(groups: Sequence[Group], *, is_snapshot: bool) -> Grid:
-    """Tabulate *groups*. Nobody edits a snapshot, so its locations are left to ``-v`` if they would cut a name."""
+    """Tabulate each group of findings in one row, with the file and line of its first finding.
+
+    If the locations would truncate a description, they are shortened. With *is_snapshot* they are left to ``-v``
+    instead, because nobody edits a snapshot.
+    """
     leading = [group[0] for group in groups]
     paths = [format_location(finding.file, finding.line) for finding in leading]
     if any(len(path) > MAX_LOCATION_LENGTH for path in paths):
@@ -189,7 +204,10 @@ def _summary_grid(groups: Sequence[Group], *, is_snapshot: bool) -> Grid:
 
 
 def _descriptions(groups: Sequence[Group], locations: Sequence[str] | None) -> list[str]:
-    """Describe each group in the width that the other columns leave."""
+    """Describe each group of findings in the width that the other columns leave.
+
+    *locations* are the cells of the Where column, or None if that column is omitted.
+    """
     widths = [len("Level"), max((len(group[0].rule) for group in groups), default=0)]
     if locations is not None:
         widths.append(max(map(len, ["Where", *locations])))
@@ -197,6 +215,7 @@ def _descriptions(groups: Sequence[Group], locations: Sequence[str] | None) -> l
 
 
 def _short_location(finding: Finding) -> str:
+    """Format the file name and line of *finding*, cut from the left to ``MAX_LOCATION_LENGTH`` characters."""
     location = format_location(PurePath(finding.file).name, finding.line)
     return location if len(location) <= MAX_LOCATION_LENGTH else f"…{location[1 - MAX_LOCATION_LENGTH :]}"
 
@@ -206,7 +225,10 @@ def _problem(finding: Finding) -> str:
 
 
 def _describe(group: Group, width: int) -> str:
-    """Return ``name +2: problem``, shortening the names until it fits *width*."""
+    """Describe a *group* of findings as ``names: problem`` in *width* characters.
+
+    Names are shortened as needed, down to ``name +2`` for the first object and two others.
+    """
     first = group[0]
     names = list(dict.fromkeys(finding.object for finding in group))
     if first.severity == INFO:
@@ -227,7 +249,10 @@ def _truncate(text: str, width: int) -> str:
 
 
 def _shorten_node(name: str, width: int) -> str:
-    """Drop the domain and then leading parts, because node names differ at the end of the host name."""
+    """Shorten the node *name* to *width* characters.
+
+    The DNS domain is dropped first and then leading parts, because node names differ at the end of the host name.
+    """
     host = name.partition(".")[0]
     if len(host) <= width:
         return host

@@ -78,6 +78,11 @@ def diff_answer(review: DiffResult, namespace: str = "", *, is_complete: bool = 
 
 
 def _document(review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]]) -> dict[str, Any]:
+    """Build the JSON document of the diff.
+
+    *review* is the cluster-wide result and *scoped* is its part in the requested namespace. *drift* lists the objects
+    in which the snapshot and the old manifests differ, by kind of difference.
+    """
     parts = "; ".join(f"{title}: {', '.join(names)}" for title, names in drift.items())
     return tables_document(
         "DiffResult",
@@ -131,7 +136,10 @@ def _worst_finding(review: DiffResult) -> Finding | None:
 
 
 def _fixes(findings: Sequence[Finding]) -> list[Fix]:
-    """Fix the errors, or else the first warning. A new outage needs no fix of its own if its cause has one."""
+    """Return fixes for the errors in *findings*, or for the first finding if there is no error.
+
+    A new outage gets no fix of its own if the changed object that causes it has another error to fix.
+    """
     errors = [finding for finding in findings if finding.severity == ERROR]
     explained = {finding.cause for finding in errors if finding.downtime is None}
     causes = [finding for finding in errors if finding.downtime is None or finding.cause not in explained]
@@ -159,7 +167,10 @@ def _plan(review: DiffResult) -> str:
 
 
 def _rollout(review: DiffResult) -> str:
-    """Describe a rollout that no finding covers."""
+    """Return a sentence on whether the rollout stalls or causes downtime.
+
+    Return "" if a finding or a drain obstacle already covers the rollout, or there is nothing to report.
+    """
     if any(map(_concerns_rollout, review.all_findings)) or len(review.drain_obstacles):
         return ""
     if stalled := [workload.partition(" ")[2] for workload in review.unready_rollouts.columns["workload"]]:
@@ -181,6 +192,7 @@ def _rollout(review: DiffResult) -> str:
 
 
 def _concerns_rollout(finding: Finding) -> bool:
+    """Return True if *finding* already describes the rollout, such as pods that are rejected, unready or recreated."""
     return (
         finding.rule in ROLLOUT_RULES or finding.after == RECREATED or (finding.rule, finding.after) in STOPPED_STATES
     )
@@ -198,11 +210,16 @@ def _side_effects(review: DiffResult) -> str:
 
 
 def _cost(review: DiffResult) -> list[str]:
-    """State how the cost of the nodes changes, unless a finding does."""
+    """Return sentences on how the cost of the nodes changes, or none if a finding already reports that."""
     return [] if "cost" in review.findings.columns["rule"] else cost_lines(review.cost, unknown=False)
 
 
 def _caveats(review: DiffResult, scoped: DiffResult, drift: dict[str, list[str]]) -> Iterator[str]:
+    """Yield caveats on errors in other namespaces, skipped checks, exceptions, expectations and *drift*.
+
+    *review* is the cluster-wide result and *scoped* is its part in the requested namespace. *drift* lists the objects
+    in which the snapshot and the old manifests differ.
+    """
     kept = set(map(id, scoped.all_findings))
     hidden = (finding for finding in review.all_findings if finding.severity == ERROR and id(finding) not in kept)
     if namespaces := sorted({namespace_in(finding.object) for finding in hidden}):
@@ -230,7 +247,10 @@ def _drift(review: DiffResult, namespace: str) -> dict[str, list[str]]:
 
 
 def _changes_grid(review: DiffResult, *, is_complete: bool) -> Grid:
-    """List the changed objects, those with the worst findings first."""
+    """Tabulate each changed object with its changed fields and findings, the objects with the worst findings first.
+
+    Fewer fields and findings are shown if the table exceeds ``MAX_ROWS``. With *is_complete*, every finding is shown.
+    """
     consequences = defaultdict[Key | None, list[Finding]](list)
     for finding in review.all_findings:
         consequences[finding.cause].append(finding)
@@ -249,6 +269,10 @@ def _changes_grid(review: DiffResult, *, is_complete: bool) -> Grid:
 
 
 def _object_row(key: Key | None, change: ObjectChange | None, findings: Sequence[Finding]) -> tuple[Cell, ...]:
+    """Build the row that introduces a changed object: ``+``, ``~`` or ``-``, then its kind, name, file and line.
+
+    A *key* of None stands for *findings* that no single object causes. *change* is None if no edit of *key* is known.
+    """
     sources: list[Finding | ObjectChange] = [*findings, change] if change else [*findings]
     location = next((format_location(source.file, source.line) for source in sources if source.file), "")
     subject = f"{key[0]} {qualified_name(key)}" if key else "Cluster or Model"
@@ -256,6 +280,7 @@ def _object_row(key: Key | None, change: ObjectChange | None, findings: Sequence
 
 
 def _field_rows(change: ObjectChange, findings: Sequence[Finding], limit: int) -> Rows:
+    """Return rows for up to *limit* changed fields, except replica counts that one of *findings* already states."""
     explained = {finding.path for finding in findings if finding.rule == "replicas"}  # its message has both values
     texts = [format_field(change.key[0], field) for field in change.fields if field.path not in explained]
     if len(texts) > limit:
@@ -264,7 +289,10 @@ def _field_rows(change: ObjectChange, findings: Sequence[Finding], limit: int) -
 
 
 def format_field(kind: str, field: FieldChange) -> str:
-    """Return ``containers[0].image: web:1 → web:2``, with the path starting at the pod spec or the spec."""
+    """Format a changed *field* of an object of *kind*, as in ``containers[0].image: web:1 → web:2``.
+
+    The path starts at the pod spec or the spec.
+    """
     path = field.path
     for prefix in (pod_spec_path(kind), ("spec",)):
         if prefix and len(path) > len(prefix) and path[: len(prefix)] == prefix:
@@ -277,6 +305,10 @@ def format_field(kind: str, field: FieldChange) -> str:
 
 
 def _finding_rows(findings: Sequence[Finding], limit: int | None) -> Rows:
+    """Return rows for the first *limit* findings and one that counts the rest. A single extra finding is shown too.
+
+    If *limit* is None, all findings are shown in full.
+    """
     shown = findings if limit is None or len(findings) <= limit + 1 else findings[:limit]
     rows = [
         row(LEVELS[finding.severity], f"  {_consequence(finding, is_brief=limit is not None)}")
@@ -288,7 +320,7 @@ def _finding_rows(findings: Sequence[Finding], limit: int | None) -> Rows:
 
 
 def _consequence(finding: Finding, *, is_brief: bool) -> str:
-    """Describe *finding* below the object that causes it."""
+    """Describe *finding* for the row below the changed object that causes it. *is_brief* prefers shorter wording."""
     is_implied = finding.object == CLUSTER or (
         finding.cause is not None and qualified_name(finding.cause) == finding.object
     )

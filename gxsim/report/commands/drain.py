@@ -40,7 +40,11 @@ GUARD_NAMES = {PDB: "a PDB", PROBE: "a readiness probe"}
 def drain_answer(
     plan: DrainPlan, namespace: str = "", *, command: Sequence[str] = (), with_fixes: bool = True
 ) -> Answer:
-    """Report a drain. *command* is repeated to try each fix. Without *with_fixes*, no fixes are simulated."""
+    """Report whether a drain finishes and what it takes down, in *namespace* if one is given.
+
+    *command* is the command line of the drain, which each fix repeats so that the user can try it. If *with_fixes* is
+    False, no fixes are simulated.
+    """
     impacts = find_impacts(plan, namespace)
     verdict = _verdict(plan, impacts, namespace)
     names = plan.nodes.columns["node"]
@@ -117,14 +121,21 @@ def _answer(
 
 
 def _verdict(plan: Plan, impacts: Sequence[DrainImpact], namespace: str) -> Verdict:
-    """Return the verdict of every output format. It also covers request paths and the slowest pod timings."""
+    """Return the worst verdict of the *impacts* and of whether the drain finishes, for use in every output format.
+
+    It also covers request paths and the slowest pod timings. The cluster-wide verdict of *plan* counts only if no
+    *namespace* is given.
+    """
     course = derive_verdict(is_blocked=plan.done_runs < plan.runs, has_warnings=plan.slowest_duration_s is None)
     verdicts = [course, *(impact.verdict for impact in impacts)]
     return max(verdicts if namespace else [plan.verdict, *verdicts])
 
 
 def _fixes(plan: Plan, impacts: Sequence[DrainImpact], simulated: Sequence[Fix]) -> list[Fix]:
-    """Order the fixes. The best fix for a permanent outage precedes those that let a blocked drain go ahead."""
+    """Merge the *simulated* fixes with the standard remedies for *impacts* and lost quorums, most urgent first.
+
+    Fixes for data loss lead. The best fix for a permanent outage precedes those that let a blocked drain go ahead.
+    """
     until_repair = approximate_duration(math.inf)
     simulated = [replace(fix, text=fix.text.replace(until_repair, outage_end(plan))) for fix in simulated]
     safeguards = int(any(impact.verdict is Verdict.PERMANENT_OUTAGE for impact in impacts))
@@ -199,6 +210,7 @@ def _worst_harm(impacts: Sequence[DrainImpact], where: str) -> str:
 
 
 def _total_time(plan: Plan) -> str:
+    """Format the duration of the drain or upgrade as a range from the fastest to the slowest pod timings."""
     return time_range([plan.fastest_duration_s, plan.slowest_duration_s])
 
 
@@ -241,6 +253,7 @@ def _upgrade_course(plan: UpgradePlan) -> Iterator[str]:
 
 
 def _quorum_summary(plan: UpgradePlan) -> str:
+    """Say which consensus groups become unavailable during the upgrade, or that quorum holds or was not checked."""
     groups = list(plan.quorums.rows())
     if lost := [group["group"] for group in groups if has_any_outage(group)]:
         return f"Unavailable at times: {listed(lost)}."
@@ -264,6 +277,10 @@ def _remedies(impacts: Iterable[DrainImpact]) -> Iterator[Fix]:
 
 
 def _quorum_fixes(plan: Plan) -> Iterator[Fix]:
+    """Yield fixes for the consensus groups that lose quorum during an upgrade. A plain drain yields none.
+
+    The API server and groups that never had a majority are skipped.
+    """
     if isinstance(plan, DrainPlan):
         return
     for group in filter(has_any_outage, plan.quorums.rows()):

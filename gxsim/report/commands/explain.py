@@ -64,6 +64,10 @@ def _scheduling_headline(result: Explained, nodes: Sequence[Row]) -> str:
 
 
 def _scheduling_facts(result: Explained, fitting: Sequence[Row], plugins: Sequence[str]) -> Iterator[str]:
+    """Yield which node the scheduler would choose or why none fits, then its lead over the runner-up or any tie.
+
+    *fitting* are the nodes that pass the filters, best score first. *plugins* are the names of the score plugins.
+    """
     yield f"The scheduler would choose {result.chosen} now." if result.chosen else result.message
     if len(fitting) < 2:
         return
@@ -83,7 +87,10 @@ def _score_differences(node: Row, other: Row, plugins: Sequence[str]) -> str:
 
 
 def _decision_grid(nodes: Sequence[Row], plugins: Sequence[str]) -> Grid:
-    """Group nodes with the same outcome, and show how their scores differ from the best."""
+    """Tabulate why each node is filtered out or scores below the best. Nodes with the same outcome share a row.
+
+    *nodes* must be sorted best first. *plugins* are the names of the score plugins.
+    """
     groups = defaultdict(list)
     for node in nodes:
         if node["fits"]:
@@ -116,6 +123,7 @@ def _scores(node: Row, plugins: Sequence[str]) -> str:
 
 
 def _failure_answer(result: ExplainedFailure) -> Answer:
+    """Report the state of a Service or other object at one time, with the chain of causes behind it."""
     fields = {
         "object": result.object,
         "state": result.state,
@@ -143,6 +151,10 @@ def _failure_answer(result: ExplainedFailure) -> Answer:
 
 
 def _root_cause(result: ExplainedFailure) -> Iterator[str]:
+    """Yield a sentence on the root cause and, if that has ended, one on what the object still waits for.
+
+    Yield nothing if the chain of causes holds only the object itself.
+    """
     if len(causes := list(result.causes.rows())) < 2:
         return
     if (until_s := causes[-1]["until_s"]) is None:
@@ -155,6 +167,7 @@ def _root_cause(result: ExplainedFailure) -> Iterator[str]:
 
 
 def _pod_fixes(result: ExplainedFailure) -> list[Fix]:
+    """Return one fix per distinct remedy for the unavailable pods, naming the workloads that need it."""
     workloads = defaultdict(list)
     for pod in result.pods.rows():
         if pod["remedy"] and pod["remedy"] != REMEDIES[Cause.NOT_DETECTED]:

@@ -58,6 +58,7 @@ def _headline(fleet: Fleet) -> str:
 
 
 def _notes(fleet: Fleet) -> Iterator[str]:
+    """Yield the caveats on each cluster's input and score, prefixed with the name of the cluster."""
     for member in fleet.members:
         notes = [member.owner_label_error] if member.owner_label_error else []
         if (beginning := member.survival.beginning) is not None:
@@ -67,7 +68,10 @@ def _notes(fleet: Fleet) -> Iterator[str]:
 
 
 def _short_names(fleet: Fleet) -> dict[str, str]:
-    """Drop the folders from the file names, unless that makes two of them equal."""
+    """Map each cluster's path to a display name: the file name alone, or the whole path for a directory.
+
+    If two display names would be equal, all clusters keep their whole paths.
+    """
     names = {name: name if Path(name).is_dir() else Path(name).name for name in fleet.clusters.columns["cluster"]}
     return names if len(set(names.values())) == len(names) else {name: name for name in names}
 
@@ -91,6 +95,10 @@ def _main_grid(fleet: Fleet, names: Mapping[str, str]) -> Grid:
 
 
 def _worst_impact(member: FleetMember, width: int) -> Cell:
+    """Return a cell on what is down now in a cluster, or else what its worst node, zone or region failure does.
+
+    *width* is the number of characters available for a list of names.
+    """
     survival, label = member.survival, "down now: "
     if survival.runs_nothing:
         return Cell("no pod is running", "bad")
@@ -109,6 +117,7 @@ def _worst_impact(member: FleetMember, width: int) -> Cell:
 
 
 def _headroom_cell(cluster: Mapping[str, Any]) -> Cell:
+    """Return a cell with how many more pods fit in *cluster* at N-1, or the number of Pending pods if there are any."""
     if cluster["pending"]:
         return Cell(f"{cluster['pending']} Pending", "warn")
     if cluster["room"] is None:
@@ -117,6 +126,7 @@ def _headroom_cell(cluster: Mapping[str, Any]) -> Cell:
 
 
 def _drain_cell(cluster: Mapping[str, Any]) -> Cell:
+    """Return a cell with how many nodes of *cluster* cannot be drained, or else "ok" or unknown."""
     if cluster["blocked_nodes"]:
         return Cell(f"{len(cluster['blocked_nodes'])} blocked", "warn")
     return UNKNOWN_CELL if cluster["budgets_unknown"] or cluster["drains_not_played"] else Cell("ok", "good")
@@ -143,6 +153,7 @@ def _details_grid(fleet: Fleet, names: Mapping[str, str]) -> Grid:
 
 
 def _details(member: FleetMember) -> dict[str, str]:
+    """Map each topic of the ``-v`` table to its text for one cluster. The text is "" if there is nothing to say."""
     cluster = member.row
     headroom = f"limited by {cluster['room_limited_by']}" if cluster["room_limited_by"] else ""
     if cluster["room_otherwise"] is not None:

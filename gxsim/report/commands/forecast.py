@@ -73,6 +73,7 @@ def forecast_answer(result: StorageForecast, first_day: date | None = None) -> A
 
 
 def _storage_answer(result: StorageForecast, start: date | None) -> Answer:
+    """Report when disks, PVCs and the etcd quota fill up: as dates from *start*, or as times from now if it is None."""
     levels = result.levels
     filling = [index for index in levels.first_full() if has_hard_limit(levels.rows[index])]
     is_known = any(_has_date(levels, index) for index, disk in enumerate(levels.rows) if has_hard_limit(disk))
@@ -100,7 +101,10 @@ def _storage_answer(result: StorageForecast, start: date | None) -> Answer:
 
 
 def _has_date(levels: Forecast, index: int) -> bool:
-    """Return True if row *index* is of a kind that is reported and its median day of filling up is known."""
+    """Return True if the disk or volume at *index* is of a reported kind and has a forecast for when it is full.
+
+    A median beyond the horizon counts as a forecast.
+    """
     return levels.rows[index].kind in NOUNS and not np.isnan(levels.dates[FULL, index, P50])
 
 
@@ -109,18 +113,24 @@ def _name(disk: Disk) -> str:
 
 
 def _when(days: float, start: date | None, *, is_deadline: bool = False) -> str:
+    """Phrase a time *days* ahead as "on DATE" counted from *start*, or as "in DURATION" or "today" if that is None.
+
+    With *is_deadline*, use "by" and "within" instead of "on" and "in".
+    """
     if start is not None:
         return f"{'by' if is_deadline else 'on'} {format_day(days, start)}"
     return f"{'within' if is_deadline else 'in'} {format_day(days, None)}" if round(days) else "today"
 
 
 def _full_headline(levels: Forecast, index: int, start: date | None) -> str:
+    """Say when the disk or volume at *index* is full: the median, plus the earlier p10 if it differs and fits."""
     early, median = (_when(levels.dates[FULL, index, quantile], start) for quantile in (P10, P50))
     full = f"The {_name(levels.rows[index])} is full {median}"
     return f"{full}." if early == median else first_that_fits(f"{full} (10% chance: {early}).", f"{full}.")
 
 
 def _not_full_headline(levels: Forecast, is_known: bool) -> str:
+    """Say that no disk fills up within the horizon, or which input is missing if no forecast *is_known*."""
     if not is_known:
         has_data = any(disk.holds for disk in levels.rows)
         return f"Cannot forecast disk usage: the input has no {'disk sizes' if has_data else 'data growth'}."
@@ -166,6 +176,7 @@ def _impact(result: StorageForecast, index: int) -> Cell:
 
 
 def _storage_facts(result: StorageForecast, start: date | None) -> Iterator[str]:
+    """Yield sentences on image garbage collection, WAL growth if a standby fails, and wrong documented values."""
     if limit := result.image_limit:
         when = f"starts {_when(limit.days, start)}" if limit.days else "is due now"
         reclaimable = format_decimal_bytes(limit.unused.bytes)
@@ -183,6 +194,7 @@ def _storage_facts(result: StorageForecast, start: date | None) -> Iterator[str]
 
 
 def _resize_fixes(result: StorageForecast, start: date | None) -> Iterator[Fix]:
+    """Yield the size needed, and by when, for each hard limit that fills up, or else for the first to need resizing."""
     levels, purchases = result.levels, [purchase for purchase in result.purchases if has_hard_limit(purchase.row)]
     full = [levels.rows[index] for index in levels.first_full()]
     if purchases and purchases[0].row.unused_images:  # reaching 85% only triggers image garbage collection
@@ -200,12 +212,17 @@ def _resize_fixes(result: StorageForecast, start: date | None) -> Iterator[Fix]:
 
 
 def _input_fixes(levels: Forecast) -> list[Fix]:
+    """Return the fix for an input that allows no forecast: add either disk sizes or data growth."""
     if any(disk.holds for disk in levels.rows):
         return [Fix("Set status.capacity.ephemeral-storage on the Nodes.")]
     return [Fix("Add growth to a Model, or forecast pod capacity with --growth 3%/month.")]
 
 
 def _storage_caveats(result: StorageForecast, filling: list[int]) -> Iterator[str]:
+    """Yield caveats on unknown sizes and growth, and on the assumptions behind the earliest date.
+
+    *filling* holds the row indexes of the disks and volumes with a hard limit that fill up, earliest first.
+    """
     disks = result.levels.rows
     if not any(disk.holds for disk in disks):
         return
@@ -220,7 +237,7 @@ def _storage_caveats(result: StorageForecast, filling: list[int]) -> Iterator[st
 
 
 def _first_month(growth: PodGrowthForecast) -> int | None:
-    """Return the first month with a capacity shortage in any situation, or None."""
+    """Return the number of months until pods first do not fit, with all nodes up or at N-1. None if they always fit."""
     return min((shortage.month for shortage in growth.shortages.values() if shortage.month is not None), default=None)
 
 
@@ -301,11 +318,16 @@ def _hpa_caps_grid(growth: PodGrowthForecast, start: date | None) -> Grid:
 
 
 def _month_text(month: int | None, start: date | None) -> str:
+    """Phrase the time *month* months ahead as "in May 2027" counted from *start*, or "in 3 months" if that is None.
+
+    A *month* of 0 or None gives "today".
+    """
     if not month:
         return "today"
     return f"in {_calendar_month(month, start) if start else counted(month, 'month')}"
 
 
 def _calendar_month(month: int, start: date) -> str:
+    """Name the month and year that is *month* months after *start*, as in "May 2027"."""
     years, index = divmod(start.month - 1 + month, 12)
     return f"{MONTH_NAMES[index]} {start.year + years}"

@@ -55,7 +55,7 @@ def graph_answer(result: GraphAnswer) -> Answer:
 
 
 def graph_headline(result: GraphAnswer) -> str:
-    """Count the dependencies by origin, and those that are denied."""
+    """Return a sentence that counts the configured and inferred dependencies, and those that NetworkPolicies deny."""
     edges = [edge for edge in result.edges if edge.origin != FROM_OBJECTS]
     if not edges:
         return "No dependencies are configured or could be inferred."
@@ -75,6 +75,7 @@ def _denied(result: GraphAnswer, edges: Sequence[Dependency]) -> list[Dependency
 
 
 def _summary_grid(edges: Sequence[Dependency], denied: Sequence[Dependency]) -> Grid:
+    """Tabulate the dependencies *edges* with one row per dependent object, those with a *denied* dependency first."""
     by_source, denied_edges = defaultdict[Vertex, list[Dependency]](list), set(denied)
     for edge in sorted(edges, key=lambda edge: edge not in denied_edges):
         by_source[edge.source].append(edge)
@@ -130,6 +131,7 @@ def _dependencies_grid(result: GraphAnswer) -> Grid:
 
 
 def _workloads_grid(result: GraphAnswer) -> Grid:
+    """Tabulate whether the dependencies of each workload are known."""
     rows = tuple(
         row(workload.namespace, format_vertex(workload), Cell(state, "warn" if state == UNKNOWN else ""))
         for workload, state in result.known.items()

@@ -39,7 +39,11 @@ FULL_SHARE = 0.9  # of a resource that is requested; chosen
 
 
 class Fits(NamedTuple):
-    """The headroom by one measure: with all nodes, and after the worst node failure that leaves a scheduler."""
+    """The headroom by one measure, such as requests or usage.
+
+    ``now`` is with all nodes up. ``n_minus_1`` is after the worst node failure that leaves the scheduler running, or
+    None if there is no such value.
+    """
 
     now: Capacity
     n_minus_1: Capacity | None
@@ -49,7 +53,11 @@ class Fits(NamedTuple):
 
 
 def headroom_answer(result: Headroom, namespace: str = "", *, by_domain: bool = False, buys: bool = False) -> Answer:
-    """Report *result*. The main table lists topology domains with *by_domain*, and node shapes with *buys*."""
+    """Report how many more pods fit, now and with one node down.
+
+    *namespace* limits the HPAs and request fixes that are mentioned. The main table lists node shapes to add with
+    *buys*, or else topology domains with *by_domain*.
+    """
     by_requests = _fits(result, "requests")
     assert by_requests is not None
     by_usage = _fits(result, USAGE)
@@ -102,6 +110,7 @@ def _fits(result: Headroom, measure: str) -> Fits | None:
 
 
 def _has_spare_capacity(fits: Fits) -> bool:
+    """Return True if more nodes are not needed: more pods fit at N-1 with none Pending, or a quota is the limit."""
     return bool(fits.n_minus_1 and fits.n_minus_1.count and not fits.pending) or fits.now.is_quota
 
 
@@ -115,7 +124,11 @@ def _verdict(result: Headroom, fits: Fits, namespace: str) -> Verdict:
 
 
 def _is_full(result: Headroom, fits: Fits) -> bool:
-    """Return True if the cluster is so full that this matters more than the number of pods that fit."""
+    """Return True if the cluster is so full that this matters more than the number of pods that fit.
+
+    That is so if at least ``FULL_SHARE`` of a resource is requested and a node failure leaves pods Pending. It applies
+    only to headroom for the default pod, by requests.
+    """
     is_asked_in_general = result.is_default_pod and result.p95 is None
     return is_asked_in_general and result.requested.share >= FULL_SHARE and fits.pending > 0
 
@@ -142,6 +155,7 @@ def _headline(result: Headroom, fits: Fits) -> str:
 
 
 def _count_phrase(result: Headroom, capacity: Capacity) -> str:
+    """Phrase *capacity* as the start of a sentence, such as "12 more pods fit" or "No more copies fit by usage"."""
     singular, several = result.nouns
     count = str(capacity).capitalize() if capacity.count else "No"
     measure = " by usage" if result.p95 is not None else ""
@@ -157,6 +171,7 @@ def _fit_phrase(capacity: Capacity) -> str:
 
 
 def _summary(fits: Fits) -> str:
+    """Phrase the headroom as in "12 fit; 4 with one node down"."""
     now = _fit_phrase(fits.now)
     return now if fits.n_minus_1 is None else f"{now}; {fits.n_minus_1} with one node down"
 
@@ -212,7 +227,11 @@ def _main_table(result: Headroom, *, by_domain: bool, buys: bool) -> Grid:
 
 
 def _node_fixes(result: Headroom) -> Iterator[Fix]:
-    """Suggest the shape with the lowest price per copy, or the most copies if prices cannot be compared."""
+    """Yield which node shape to add, and a warning if the last shape listed cannot fit one of the workloads.
+
+    The choice is the lowest price per additional copy of the pod or workloads being counted, or the most copies if
+    prices cannot be compared.
+    """
     shapes = [shape for shape in result.shapes.typed_rows() if shape["like"] != SMALLEST]
     useful = [shape for shape in shapes if shape["nodes_for_one"]]
     priced = [shape for shape in useful if shape["cost_per_month"] is not None]
@@ -227,10 +246,12 @@ def _node_fixes(result: Headroom) -> Iterator[Fix]:
 
 
 def _price_per_copy(shape: Mapping[str, Any]) -> float:
+    """Return the monthly cost of the nodes of *shape* to add, divided by the additional copies that then fit."""
     return float(shape["nodes_for_one"] * shape["cost_per_month"] / max(shape["more"], 1))
 
 
 def _add_nodes_fix(shape: Mapping[str, Any]) -> Fix:
+    """Suggest adding enough nodes of *shape* for one more copy to fit, with the headroom gained and monthly cost."""
     count = shape["nodes_for_one"]
     effects = [f"{max(shape['more'], 1)} more {plural(max(shape['more'], 1), 'fits', 'fit')}"]
     if shape["cost_per_month"] is not None:
@@ -244,6 +265,7 @@ def _add_nodes_fix(shape: Mapping[str, Any]) -> Fix:
 
 
 def _usage_fix(result: Headroom) -> Fix:
+    """Tell the user how to supply the missing pod usage metrics, or how to complete them."""
     for note in result.notes:
         if (note.category, note.subject) == (UNKNOWN, "usage"):
             return Fix(f"Complete the measurement: {brief_text(note.reason)}.")
@@ -251,6 +273,7 @@ def _usage_fix(result: Headroom) -> Fix:
 
 
 def _request_fixes(result: Headroom, namespace: str) -> Iterator[Fix]:
+    """Yield fixes for the workloads in *namespace* whose CPU or memory usage is above or far below their requests."""
     workloads = [row for row in result.requests.rows() if is_in_namespace(row["workload"], namespace)]
     for advice, relation in ((RAISE, "above"), (LOWER, "far below")):
         for resource in ("cpu", "memory"):

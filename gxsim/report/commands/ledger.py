@@ -33,7 +33,10 @@ class ChannelProblem(NamedTuple):
 
 
 def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
-    """Report the worst problem of any channel. With *has_rates*, the table shows the rates that the user asked for."""
+    """Report the worst problem of any Hyperledger Fabric channel.
+
+    With *has_rates*, the main table shows the write rates that the user asked for instead of the channel summary.
+    """
     run, fit = result.result, result.fit
     problems = {series.name: list(_find_problems(result, series)) for series in run.ledgers}
     ranked = sorted((problem for name in problems for problem in problems[name]), key=lambda p: -p.verdict)
@@ -78,10 +81,12 @@ def ledger_answer(result: LedgerAnswer, *, has_rates: bool = False) -> Answer:
 
 
 def _channel_row(result: LedgerAnswer, table: str, channel: str) -> Row:
+    """Return the first row about *channel* in the result table named *table*."""
     return next(values for values in result.tables[table].rows() if values["channel"] == channel)
 
 
 def _find_problems(result: LedgerAnswer, series: LedgerSeries) -> Iterator[ChannelProblem]:
+    """Yield the problems of the channel in *series*: lost or duplicate writes, outages, overload, or no commits."""
     name = series.name
     if series.lost and series.ledger.resubmission == LOST:
         text = f"Channel {name} loses {series.lost:,} acknowledged writes when its leader fails."

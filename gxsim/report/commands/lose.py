@@ -77,7 +77,10 @@ def lose_answer(
 
 
 def loss_fixes(result: LossAnswer, command: Sequence[str] = ()) -> list[Fix]:
-    """Return the simulated fixes, then the standard remedies for pods that are not replaced."""
+    """Return the simulated fixes, then the standard remedies for pods that are not replaced or lose their Raft log.
+
+    *command* is the full ``gxsim lose`` command line, which each simulated fix repeats so that the user can try it.
+    """
     return [*advice_fixes(result.advice, command), *_bare_pod_fixes(result), *_pod_fixes(result)]
 
 
@@ -116,6 +119,7 @@ def _shown_verdict(result: LossAnswer) -> Verdict:
 
 
 def _down_before(result: LossAnswer) -> list[str]:
+    """Return the names of what is down before the failure, limited to the requested namespace."""
     return [name for name in result.down_before if is_in_namespace(name, result.namespace)]
 
 
@@ -147,7 +151,7 @@ def _headline(result: LossAnswer, impacts: Sequence[Impact]) -> str:
 
 
 def _outage_clause(result: LossAnswer) -> str:
-    """Say what goes down for certain; empty if nothing does."""
+    """Return the end of the headline, such as "takes down shop/web for ~5m", or "" if no outage is certain."""
     by_kind = {kind: [outage for outage in result.outages if outage.kind is kind] for kind in OutageKind}
     services, workloads, quorums = (
         by_kind[kind] for kind in (OutageKind.SERVICE, OutageKind.WORKLOAD, OutageKind.QUORUM)
@@ -218,11 +222,13 @@ def _lesser_clause(result: LossAnswer, impacts: Sequence[Impact]) -> str:
 
 
 def _not_ready_nodes(result: LossAnswer) -> list[str]:
+    """Return the names of the nodes to be failed that are already NotReady in the input."""
     nodes = (result.state.nodes[index] for target in result.targets for index in target.nodes)
     return [node.name for node in nodes if not node.ready]
 
 
 def _is_already_down(result: LossAnswer) -> bool:
+    """Return True if the failure has a single target, and all of its nodes are already NotReady in the input."""
     return len(result.targets) == 1 and 0 < len(_not_ready_nodes(result)) == len(result.targets[0].nodes)
 
 
@@ -263,6 +269,7 @@ def _count_down_elsewhere(result: LossAnswer) -> int:
 
 
 def _data_facts(result: LossAnswer) -> Iterator[str]:
+    """Yield a sentence on the data that the failure destroys, and one on data stored only on the failed nodes."""
     lost = []
     if voters := [name_in(pod) for pod in result.lost_voters.columns["pod"]]:
         lost.append(f"{listed(voters, 2)} (Raft log)")
@@ -281,6 +288,7 @@ def _data_facts(result: LossAnswer) -> Iterator[str]:
 
 
 def _connection_facts(result: LossAnswer) -> Iterator[str]:
+    """Yield a sentence on the share of Service connections that go to dead endpoints until the failure is detected."""
     shares = {name: dead / endpoints for name, (dead, endpoints) in result.failing.items() if dead}
     if not shares:
         return
@@ -322,7 +330,7 @@ def _bare_pod_fixes(result: LossAnswer) -> Iterator[Fix]:
 
 
 def _pod_fixes(result: LossAnswer) -> Iterator[Fix]:
-    """Yield remedies for pods that lose their vote, or are not replaced although their Service stays up."""
+    """Yield remedies for Raft members that lose their log, and for pods that are not replaced but cause no outage."""
     lost_quorums = {outage.name for outage in result.outages if outage.kind is OutageKind.QUORUM}
     if voters := [name_in(voter["pod"]) for voter in result.lost_voters.rows() if voter["group"] not in lost_quorums]:
         yield Fix(f"If it happens, remove and re-add {listed(voters, 2)}, which cannot vote without the Raft log.")
@@ -343,6 +351,11 @@ def _default_arguments(result: LossAnswer) -> list[str]:
 
 
 def _next_command(result: LossAnswer, arguments: Sequence[str], *, is_written: bool) -> list[str]:
+    """Return the arguments of the gxsim command to suggest next, or an empty list if nothing runs.
+
+    Prefer repeating *arguments* with ``--advise`` to search for fixes, then with ``--out`` to save the patches unless
+    they are on disk (*is_written*). Otherwise suggest ``survive``.
+    """
     if advice_caveats(result.advice):
         return [*arguments, "--advise"]
     if advised_patches(result.advice) and not is_written:
@@ -354,6 +367,7 @@ def _next_command(result: LossAnswer, arguments: Sequence[str], *, is_written: b
 
 
 def _grid(name: str, title: str, titles: Sequence[str], rows: Iterable[Sequence[str | Cell]], legend: str = "") -> Grid:
+    """Build a grid with the column headings *titles*, keeping columns in which all rows have the same value."""
     columns = tuple(Heading(text, keep_if_constant=True) for text in titles)
     return Grid(name=name, title=title, legend=legend, columns=columns, rows=tuple(row(*cells) for cells in rows))
 
@@ -394,6 +408,7 @@ def _reduced_rows(result: LossAnswer) -> list[tuple[str, ...]]:
 
 
 def _data_rows(result: LossAnswer) -> Iterator[tuple[str, str, str]]:
+    """Yield (owner, storage, effect of the failure) for each Raft log, emptyDir, local volume and hostPath affected."""
     for voter in result.lost_voters.rows():
         yield voter["pod"], f"Raft log ({voter['why']})", f"must be removed from {voter['group']} and added again"
     for directory in result.empty_dirs.rows():
@@ -411,6 +426,7 @@ def _data_rows(result: LossAnswer) -> Iterator[tuple[str, str, str]]:
 
 
 def _timeline_rows(result: LossAnswer) -> list[tuple[str, str]]:
+    """Return (time since the failure, event) for the main events from the failure onwards, in order."""
     events = [(node["noticed_s"], f"{node['node']} is marked NotReady") for node in result.node_losses.rows()]
     for column, event in (("evicted_s", "the first pod is evicted"), ("serving_s", "the first pod serves again")):
         events.append((min(filter(None, result.pods.columns[column]), default=None), event))
@@ -431,6 +447,7 @@ def _timeline_rows(result: LossAnswer) -> list[tuple[str, str]]:
 
 
 def _job_rows(result: LossAnswer) -> Iterator[tuple[str, str]]:
+    """Yield (name, outcome) for each CronJob and Job that the failure affects."""
     for cron_job in (item for item in result.cron_jobs.rows() if item["cron_job"] in result.hurt_jobs):
         outcomes = (outcome for outcome in ("succeeded", "failed", "skipped", "late") if cron_job[outcome])
         counts = ", ".join(f"{cron_job[outcome]} {outcome}" for outcome in outcomes) or "no run finished"

@@ -104,12 +104,20 @@ def _risks(result: Optimised) -> Iterator[str]:
 
 
 def _downtime(title: str, downtimes_s: Mapping[str, float]) -> str:
+    """Return a sentence that starts with *title*, names the objects that go down, and gives the longest downtime.
+
+    *downtimes_s* maps names to seconds, with infinity for a permanent outage.
+    """
     longest_s = max(downtimes_s.values())
     duration = "permanent" if longest_s == inf else f"up to {approximate_duration(longest_s)}"
     return f"{title}: {join_names(sorted(downtimes_s, key=lambda name: -downtimes_s[name]), 40)} ({duration})."
 
 
 def _patch_facts(result: Optimised, goal: Row) -> Iterator[str]:
+    """Yield what node affinity patches achieve for *goal* instead of moves, or why there are none.
+
+    Yield nothing if no search for patches was made.
+    """
     if (patches := result.patches) is None:
         return
     if patches.patches:

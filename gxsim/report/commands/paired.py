@@ -43,6 +43,7 @@ def paired_answer(result: Paired) -> Answer:
 
 
 def _is_overall(metric: Row) -> bool:
+    """Return True if *metric* is a total or an expectation, rather than a metric of one object."""
     return metric["kind"] in (TOTAL, EXPECTATION)
 
 
@@ -111,12 +112,16 @@ def _caveats(result: Paired, metrics: Sequence[Row]) -> Iterator[str]:
 
 
 def _rank(metric: Row) -> tuple[int, bool, bool, float]:
+    """Return a sort key: worst verdict first, then totals and expectations, non-durations, and larger differences."""
     size = 0 if _is_overall(metric) else abs(metric["difference"] or 0)
     return VERDICTS.index(metric["verdict"]), not _is_overall(metric), metric["unit"] == DURATION, -size
 
 
 def _metrics_grid(title: str, metrics: Iterable[Row]) -> Grid:
-    """Group the objects that have the same values, worst first."""
+    """Tabulate the old and new means of *metrics* and the 95% interval of the change, worst first.
+
+    Objects with the same values for a metric share a row.
+    """
     groups = defaultdict[tuple[str, ...], list[str]](list)
     for metric in sorted(metrics, key=_rank):
         unit = HOLDS if is_proportion(metric["measure"], metric["unit"]) else metric["unit"]

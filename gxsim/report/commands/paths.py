@@ -102,10 +102,12 @@ def _summarise(
 
 
 def _steps_with_assumed_times(result: PathsAnswer) -> list[str]:
+    """Return the names of the steps on the request paths whose service time is assumed rather than configured."""
     return [stop.name for stop in result.traffic.plan.visited_stops if stop.station.assumed]
 
 
 def _has_any_service_time(result: PathsAnswer) -> bool:
+    """Return True if a Service or edge proxy that requests visit has a configured service time."""
     return any(not stop.station.assumed and not stop.is_pool for stop in result.traffic.plan.visited_stops)
 
 
@@ -115,6 +117,7 @@ def _describe_empty_services(result: PathsAnswer) -> Iterator[str]:
 
 
 def _empty_service_notes(result: PathsAnswer) -> list[str]:
+    """Return the subjects of the notes about Services that select no pod, limited to the requested scope."""
     subjects = (note.subject for note in result.case.notes if note.reason == SELECTS_NO_POD)
     return [text for text in subjects if not is_out_of_scope(text, result.scope, result.case.cluster.namespaces)]
 
@@ -144,6 +147,7 @@ def _describe_other_runs(result: PathsAnswer, failures: Sequence[FailureGroup]) 
 
 
 def _describe_bottleneck(result: PathsAnswer) -> Iterator[str]:
+    """Yield a sentence on the step that saturates first, with its capacity and peak load, unless none saturates."""
     step = next(iter(result.tables["saturation"].rows()), None)
     if step and math.isfinite(step["saturation_rate"]):
         scaling = " before scaling" if step["later_rate"] is not None else ""
@@ -152,6 +156,10 @@ def _describe_bottleneck(result: PathsAnswer) -> Iterator[str]:
 
 
 def _describe_latency(result: PathsAnswer) -> Iterator[str]:
+    """Yield a sentence on p50 and p99 latency in the first phase, and on the worst phase if its p99 is much higher.
+
+    Yield nothing if the first phase has no finite p99.
+    """
     table = result.tables["paths"]
     users = request_grids.all_users(table)
     phases = [phase for phase in table.rows() if phase["path"] == ALL and phase["population"] in users]
@@ -166,6 +174,7 @@ def _describe_latency(result: PathsAnswer) -> Iterator[str]:
 
 
 def _describe_single_pods(result: PathsAnswer) -> Iterator[str]:
+    """Yield a sentence on the Services on the request paths that start with one pod, if no fault is simulated."""
     stops = (stop for stop in result.traffic.plan.visited_stops if stop.edge is None and not stop.is_pool)
     single = [stop.name for stop in stops if np.count_nonzero(stop.endpoints.replicas.begin_s <= 0) == 1]
     if single and not result.case.scenario.faults:
@@ -217,6 +226,10 @@ def _details(result: PathsAnswer) -> Iterator[Grid]:
 def _fixes(
     result: PathsAnswer, failures: Sequence[FailureGroup], problems: Sequence[Problem], command: Sequence[str]
 ) -> Iterator[Fix]:
+    """Yield fixes for the failed requests *failures* and the other *problems*, most urgent first, with repeats.
+
+    *command* is the command line that gave *result*, which each simulated fix repeats so that the user can try it.
+    """
     if _empty_service_notes(result):
         yield Fix("Make the Service's selector match the labels of its pods.")
     denied_steps = {group.step for group in failures if group.cause in ("denied", "needs_unmet")}

@@ -66,6 +66,7 @@ def _problems(placed: Placed, pods: Rows, rejected: Rows, namespace: str) -> Ite
 
 
 def _workloads_grid(pods: Rows, rejected: Rows) -> Grid:
+    """Tabulate the pods per workload: Pending ones, then those that admission *rejected*, then those with a node."""
     pending: Counter[tuple[str, str]] = Counter()
     nodes = defaultdict(list)
     for pod in pods:
@@ -85,6 +86,7 @@ def _workloads_grid(pods: Rows, rejected: Rows) -> Grid:
 
 
 def _fullest_node(placed: Placed) -> Iterator[str]:
+    """Yield a sentence on the node with the highest share of allocatable CPU or memory requested, if there is one."""
     shares = [
         (node[f"requests_{amount}"] / node[f"allocatable_{amount}"], node["node"], resource)
         for node in placed.nodes().rows()

@@ -114,6 +114,7 @@ def _summary_grid(groups: Sequence[Group], critical_nodes: Mapping[str, Sequence
 
 
 def _fixes(groups: Sequence[Group]) -> Iterator[Fix]:
+    """Return fixes for consensus *groups* that have members down, have too few, or cannot survive a node failure."""
     names = defaultdict(list)
     for group in groups:
         if group["up"] < group["members"]:

@@ -36,7 +36,10 @@ ACTIONS = {ACCEPT: Cell("allows", "good"), DENY: Cell("denies", "bad")}
 
 
 def reach_answer(reach: ReachResult, *, table: str = "") -> Answer:
-    """Report on whatever *reach* was asked. If *table* is given, the document need not contain the others."""
+    """Report on expected connections, one connection, the peers of one workload, or all pairs, as *reach* holds.
+
+    *table* names the only result table that the caller needs, so the JSON document may omit the others.
+    """
     answer = Answer(
         document=lambda: _document(reach, table),
         beginning=reach.beginning,
@@ -60,6 +63,10 @@ def reach_answer(reach: ReachResult, *, table: str = "") -> Answer:
 
 
 def _document(reach: ReachResult, table: str) -> dict[str, Any]:
+    """Build the JSON document. If *table* names the isolation table, include only that one.
+
+    Otherwise it raises an error if there are too many connections to list.
+    """
     if table == ISOLATION.name and reach.isolation is not None:
         return tables_document("ReachResult", [reach.isolation])
     tables = [reach.connections] if reach.has_too_many else reach.tables.values()  # the former raises
@@ -75,7 +82,7 @@ def _format_port_set(ports: PortSet) -> str:
 
 
 def _format_ports(ports: OpenPorts) -> str:
-    """Return a text such as ``TCP 80, maybe UDP 53``."""
+    """Format the ports that are certainly open, then those that may be, as in ``TCP 80, maybe UDP 53``."""
     parts = [_format_port_set(ports.certain)] if ports.certain else []
     if uncertain := ports.possible - ports.certain:
         is_rest = ports.certain and ports.possible == ALL_PORTS
@@ -191,7 +198,7 @@ def _expectations_grid(expected: Table) -> Grid:
 
 
 def _report_peers(answer: Answer, reach: ReachResult, pairs: ReachMatrix) -> Answer:
-    """Report the targets of one source, or the sources of one target."""
+    """Return *answer* with the workloads that one source can connect to, or that can connect to one target."""
     *workloads_open, is_outside_open = pairs.are_open.ravel().tolist()
     peers = f"{sum(workloads_open)} of {counted(len(workloads_open), 'workload')}"
     if reach.namespace:
@@ -247,6 +254,7 @@ def _report_overview(answer: Answer, reach: ReachResult, pairs: ReachMatrix, iso
 
 
 def _isolation_facts(isolation: Table) -> Iterator[str]:
+    """Yield sentences on the workloads that cannot reach DNS, and on those with unrestricted ingress or egress."""
     if names := [workload["workload"] for workload in isolation.rows() if workload["without_dns"]]:
         yield f"Cannot reach DNS: {listed(names, MAX_NAMED)}."
     for side in (INGRESS, EGRESS):
@@ -274,6 +282,7 @@ def _matrix_cell(ports: OpenPorts) -> Cell:
 
 
 def _matrix_grid(pairs: ReachMatrix, namespace: str) -> Grid:
+    """Draw which workloads in *namespace* (all if it is empty) and external hosts can connect, from row to column."""
     shown = [
         index
         for index, party in enumerate(pairs.sources)
@@ -297,7 +306,10 @@ def _matrix_grid(pairs: ReachMatrix, namespace: str) -> Grid:
 
 
 def _ports_grid(pairs: ReachMatrix, max_named: int) -> Grid:
-    """Tabulate open ports, with one row for all sources that reach the same ports of the same targets."""
+    """Tabulate open ports, with one row for all sources that reach the same ports of the same targets.
+
+    *max_named* limits the number of names in a cell.
+    """
     short_names = PeerAbbreviator(max(pairs.sources, pairs.targets, key=len))
     blocks = list(islice(uniform_blocks(np.where(pairs.are_open, pairs.matrix.codes, -1)), MAX_ROWS + 1))
 
@@ -320,6 +332,7 @@ def _ports_grid(pairs: ReachMatrix, max_named: int) -> Grid:
 
 
 def _namespaces_grid(pairs: ReachMatrix, isolation: Table) -> Grid:
+    """Tabulate per namespace how many workloads are isolated, and which other namespaces can connect in or out."""
     namespaces = [party.vertex.namespace or "outside" for party in pairs.sources]
     last = len(namespaces) - 1
     starts = [index for index, name in enumerate(namespaces) if index in (0, last) or name != namespaces[index - 1]]

@@ -65,6 +65,7 @@ def _headline(checks: Sequence[Row], failed: int) -> str:
 
 
 def _version_fixes(failed: Sequence[Row]) -> Iterator[Fix]:
+    """Yield a fix for each other Prometheus version under which some of the *failed* checks pass."""
     for version, count in sorted(Counter(check["holds_under"] for check in failed if check["holds_under"]).items()):
         passes = f"{counted(count, 'failed check')} then {plural(count, 'passes', 'pass')}"
         yield Fix(f"Add --prometheus-version {version} if you run that version; {passes}.")
@@ -75,6 +76,7 @@ def _location(check: Row) -> str:
 
 
 def _title(check: Row) -> str:
+    """Name a check by its alert or PromQL expression and its evaluation time, as in ``NodeDown at 10m``."""
     subject = " ".join((check["alert"] or check["expression"]).split())
     return f"{subject} at {format_promql_duration(round(check['time_s'] * 1000))}"
 

@@ -45,7 +45,7 @@ def run_answer(
 
 
 def impact_answer(impact: Impact, *, command: Sequence[str] | None = None, with_fixes: bool = True) -> Answer:
-    """Like ``run_answer``, for a caller that needs the *impact* too."""
+    """Report a run from its precomputed *impact*. *command* and *with_fixes* are as in ``run_answer``."""
     result, table = impact.result, impact.grid(names_width=NAMES_WIDTH, width=DEFAULT_WIDTH)
     headline = impact.headline()
     facts = list(filter(None, [_full_cause(impact, table), describe_faults(result), describe_expectations(result)]))
@@ -71,13 +71,19 @@ def impact_answer(impact: Impact, *, command: Sequence[str] | None = None, with_
 
 
 def quiet_answer(result: Result, answer: Answer) -> Answer:
-    """Add the expectations to the headline. ``-q`` prints nothing else that would explain the exit code."""
+    """Return *answer* with the outcome of the expectations and any horizon caveats added to its headline.
+
+    ``-q`` prints nothing else that would explain the exit code.
+    """
     sentences = [answer.headline, describe_expectations(result), *horizon_caveats(result.case)]
     return replace(answer, headline=" ".join(filter(None, sentences)))
 
 
 def about_run(result: Result) -> tuple[str, ...]:
-    """Return the topics of the assumed values on which the answer depends."""
+    """Return the note topics that matter for this run, such as outages or etcd, for use as ``Answer.about``.
+
+    They select the assumed values on which the answer depends. Node topics are included only if a node failed.
+    """
     of_nodes = (ABOUT_NODE_FAILURE, ABOUT_CONTROL_PLANE_NODES) if len(result.tables["node_losses"]) else ()
     return *ABOUT_OUTAGES, ABOUT_ETCD, *of_nodes
 
@@ -96,7 +102,10 @@ def describe_faults(result: Result) -> str:
 
 
 def _full_cause(impact: Impact, table: Grid) -> str:
-    """Spell out the worst cause that the table had to cut. It is often a message of the scheduler or API server."""
+    """Return a sentence with the cause of the worst effect if *table* truncated it, or else "".
+
+    The cause is often a long message from the scheduler or API server.
+    """
     for group, cells in zip(impact.groups(), table.rows, strict=True):
         effect = group[0]
         if (
@@ -111,6 +120,7 @@ def _full_cause(impact: Impact, table: Grid) -> str:
 
 
 def _fixes(impact: Impact, command: Sequence[str]) -> list[Fix]:
+    """Return the simulated fixes, then the standard remedies. *command* is the command line that a fix repeats."""
     if impact.verdict is Verdict.OK:
         return []
     simulated = advice_fixes(impact.result.tables, command)

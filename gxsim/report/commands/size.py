@@ -35,9 +35,10 @@ UNREPLICATED_KINDS = ("Pod", "DaemonSet", "Job", "CronJob")
 
 
 def size_answer(result: Sizing, options: Sequence[str] = (), *, is_changed: bool = False) -> Answer:
-    """Report *result*. *options* are the flags of the question, which the next command repeats.
+    """Report which nodes to add or remove, or why no set of nodes fits all pods.
 
-    If the replicas were changed for the question (*is_changed*), no drain of the current cluster is suggested.
+    *options* are the CLI flags of this run, which a suggested ``gxsim size`` repeats. *is_changed* means that replica
+    counts were overridden, so no drain of the current cluster is suggested.
     """
     obstacles = list(_obstacles(result))
     verdict, status = _verdict(result, has_obstacles=bool(obstacles))
@@ -65,10 +66,15 @@ def size_answer(result: Sizing, options: Sequence[str] = (), *, is_changed: bool
 
 
 def _lacks_n_minus_1(result: Sizing) -> bool:
+    """Return True if all pods fit on the current nodes, but would not after a node failure."""
     return result.is_enough and result.most_saved is None
 
 
 def _verdict(result: Sizing, *, has_obstacles: bool) -> tuple[Verdict, str]:
+    """Return the verdict and the status word: "NO FIT", "FULL", or "" for the default.
+
+    *has_obstacles* means that there are problems that more nodes cannot solve, such as rejected pods.
+    """
     if result.state is None:
         return Verdict.BLOCKED, "NO FIT"
     needs_nodes = bool(result.present) and not result.is_enough
@@ -118,6 +124,7 @@ def _headline(result: Sizing) -> str:
 
 
 def _no_fit_headline(result: Sizing) -> str:
+    """Say why no mix of the offered node shapes fits all pods."""
     shortage = result.shortage
     if shortage is None or not shortage.reason:
         return "These nodes are too small: DaemonSet pods leave no capacity."
@@ -143,6 +150,7 @@ def _failures(result: Sizing) -> str:
 
 
 def _monthly_price(nodes: Rows) -> str:
+    """Format the total cost of *nodes* as "PRICE a month", or return "" if it is unknown or there are no nodes."""
     cost = total_monthly_cost(nodes) if nodes else None
     return "" if cost is None else f"{format_money(cost, nodes[0]['currency'])} a month"
 
@@ -173,6 +181,7 @@ def _limit_fact(result: Sizing, state: ClusterState) -> str:
 
 
 def _addition_facts(result: Sizing) -> Iterator[str]:
+    """Yield a sentence on how close the recommended new nodes are to the cheapest or smallest possible mix."""
     best = "cheapest" if result.is_priced else "smallest"
     if result.is_proven:
         yield f"This is the {best} mix that fits (proven)."
@@ -187,6 +196,10 @@ def _addition_facts(result: Sizing) -> Iterator[str]:
 
 
 def _removal_facts(result: Sizing) -> Iterator[str]:
+    """Yield which failures the remaining nodes have capacity for, and why no more nodes can be removed.
+
+    If the cluster lacks N-1 capacity, only mention the pods that are pinned to the failed node.
+    """
     if _lacks_n_minus_1(result):
         if result.shortage and (pinned := result.shortage.pinned):
             yield f"{counted(pinned, 'more pod')} can only run on that node; more nodes do not help."
@@ -228,6 +241,7 @@ def _fixes(result: Sizing) -> Iterator[Fix]:
 
 
 def _shape_fix(result: Sizing, shortage: Shortage) -> str:
+    """Return the advice for when no mix of the offered node shapes fits the Pending pods in *shortage*."""
     if len(result.packing):
         return "Repack the pods with gxsim optimise, or add other shapes with --shape."
     if result.is_at_most:
@@ -238,7 +252,10 @@ def _shape_fix(result: Sizing, shortage: Shortage) -> str:
 
 
 def _workload_counting_failed_nodes(result: Sizing) -> str:
-    """Return the limiting workload if its topology spread counts failed nodes as empty domains."""
+    """Return the workload that limits the cluster size if its topology spread counts failed nodes as empty domains.
+
+    Return "" otherwise.
+    """
     shortage, limit, state = result.shortage, result.limit, result.state
     if shortage and shortage.lost and Constraint.TOPOLOGY_SPREAD in shortage.constraints:
         name, state = shortage.workload, shortage.state
@@ -257,6 +274,11 @@ def _counts_failed_nodes(template: PodTemplate) -> bool:
 
 
 def _next_command(result: Sizing, options: Sequence[str], is_changed: bool) -> Sequence[str]:
+    """Suggest sizing for N-1 with the same CLI *options* if that capacity is lacking, or else draining spare nodes.
+
+    No drain is suggested for more than ``MAX_DRAINED_NODES`` nodes, or if replica counts were overridden
+    (*is_changed*).
+    """
     if _lacks_n_minus_1(result):
         return ("size", "--survive", "node", *options)
     removed = result.rows_of(REMOVED)
@@ -303,6 +325,7 @@ def _amount_headings() -> tuple[Heading, ...]:
 
 
 def _amount_cells(entry: Mapping[str, Any]) -> tuple[str, ...]:
+    """Format the zone, node count, CPU, memory and monthly cost of one row of a sizing plan."""
     sizes = human_cpu(entry["cpu_milli"]), human_bytes(entry["memory_bytes"])
     return entry["zone"] or "–", str(entry["nodes"]), *sizes, format_money(entry["cost_per_month"], entry["currency"])
 

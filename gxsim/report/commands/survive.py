@@ -47,8 +47,8 @@ def survive_answer(
 ) -> Answer:
     """Report the single points of failure.
 
-    *options* are added to the suggested ``gxsim lose``, and *command* repeats the question. Searching for fixes takes
-    further runs, which *with_fixes* can turn off.
+    *options* are added to the suggested ``gxsim lose``. *command* is the full command line of this run, which the fixes
+    repeat. Searching for fixes takes further runs, which *with_fixes* can turn off.
     """
     gains, facts = result.gains if with_fixes else ScoreFixes(), list(_facts(result))
     worst = next(iter(result.unsafe()), None) if with_fixes and result.has_advice else None
@@ -77,7 +77,10 @@ def survive_answer(
 
 
 def _fixes(worst: LossAnswer | None, gains: ScoreFixes, command: Sequence[str]) -> list[Fix]:
-    """Lead with what ``lose`` advises for the *worst* failure. Fixes that raise the score follow."""
+    """Return the fixes that ``gxsim lose`` gives for the *worst* failure, if any, then those that raise the score.
+
+    *gains* holds the latter. *command* is the full ``gxsim survive`` command line, from which their commands are built.
+    """
     if worst is None:
         return list(score_fixes(gains, command))
     options = [word for word in command[2:] if word != "--score"]
@@ -87,7 +90,7 @@ def _fixes(worst: LossAnswer | None, gains: ScoreFixes, command: Sequence[str]) 
 
 
 def _worst_facts(worst: LossAnswer) -> Iterator[str]:
-    """Say what users notice of the *worst* failure, and that it has no fix if so."""
+    """Yield a sentence on the user requests that fail in the *worst* failure, and one if no fix for it was found."""
     requests = (impact for impact in find_impacts(worst) if impact.severity is Severity.USERS and not impact.vertices)
     for impact in islice(requests, 1):
         downtime = approximate_range(impact.downtimes_s)
@@ -97,7 +100,11 @@ def _worst_facts(worst: LossAnswer) -> Iterator[str]:
 
 
 def shown_verdict(result: Survival) -> Verdict:
-    """Return the verdict on single nodes, raised by an ongoing outage or by damage short of an outage."""
+    """Return the verdict to display, which can be worse than the verdict on single node failures.
+
+    An ongoing outage makes it a permanent outage. It is at least a warning if a node failure does any harm, a zone or
+    region is a single point of failure, or some pods cannot restart.
+    """
     if already_down(result):
         return Verdict.PERMANENT_OUTAGE
     has_warnings = harmful_failures(result, ONE_NODE) or _unsafe_areas(result) or result.never_replaced
@@ -129,7 +136,10 @@ def survive_headline(result: Survival) -> str:
 
 
 def _worst_loss(result: Survival) -> str:
-    """Return a clause that names the most urgent cluster-wide outage, if any node failure causes one."""
+    """Return a headline clause such as "; 2 take down the control plane", which counts node failures.
+
+    It names the first of ``CRITICAL_EFFECTS`` that any node failure causes, and is "" if there is none.
+    """
     lost = [damage.critical_kinds for damage in result.unsafe()]
     for kind, effect in CRITICAL_EFFECTS.items():
         if count := sum(kind in kinds for kinds in lost):
@@ -151,7 +161,7 @@ def _unsafe_areas(result: Survival) -> list[str]:
 
 
 def _reservation(result: Survival) -> str:
-    """Name the worst finding in a cluster that survives every single node failure."""
+    """Return the clause that follows "No node is a single point of failure, but", or "" if nothing else is wrong."""
     if count := len(result.failing_before):
         return f"{counted(count, 'Service')} {plural(count, 'selects', 'select')} no pods"
     for kind in (ZONES, REGIONS):
@@ -232,6 +242,7 @@ def _caveats(result: Survival) -> Iterator[str]:
 
 
 def _next_command(result: Survival, options: Sequence[str]) -> list[str]:
+    """Suggest ``check`` during an outage, or ``lose`` with the CLI *options* for the worst node or zone failure."""
     if already_down(result):
         return ["check"]
     for kind in (ONE_NODE, ZONES):

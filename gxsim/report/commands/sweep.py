@@ -41,7 +41,7 @@ EFFECTS = {
 
 
 def sweep_answer(result: Sweep) -> Answer:
-    """Report the best point and the axis with the largest effect."""
+    """Report the best point (combination of parameter values), and the axis (parameter) with the largest effect."""
     plan, verdict = result.plan, _verdict(result)
     return Answer(
         verdict=verdict,
@@ -73,13 +73,16 @@ def _metrics(result: Sweep) -> list[int]:
 
 
 def _expectations(result: Sweep) -> dict[int, list[bool]]:
-    """Map the index of each pass/fail measure after the first to whether all runs meet it, per point."""
+    """Map each expectation's index in ``plan.measures`` to whether all runs meet it, as a list by point number.
+
+    The first measure is left out, even if it is pass/fail.
+    """
     indexes = sorted(set(range(len(result.plan.measures))).difference(_metrics(result)))
     return {index: [point["least"] == 1 for point in result.of_measure(index)] for index in indexes}
 
 
 def _unmet(result: Sweep, points: Sequence[int]) -> list[str]:
-    """List the expectations that are not met at some of *points*."""
+    """List the expectations that fail in some run at any of the point numbers *points*, ignoring the first measure."""
     return [
         result.plan.measures[index].text
         for index, is_met in _expectations(result).items()
@@ -88,7 +91,11 @@ def _unmet(result: Sweep, points: Sequence[int]) -> list[str]:
 
 
 def _verdict(result: Sweep) -> Verdict | None:
-    """Return None for a study that only compares values, because nothing in it can pass or fail."""
+    """Judge whether the expectations hold at the best point of a Study, or under every set of assumed values.
+
+    The verdict is UNKNOWN if a run failed or no point is ranked. It is None for a study that only compares values,
+    because nothing in it can pass or fail.
+    """
     ranking = result.ranking
     if not ranking or len(result.failed_runs):
         return Verdict.UNKNOWN
@@ -117,6 +124,7 @@ def _headline(result: Sweep) -> str:
 
 
 def _value(point: Row) -> str:
+    """Phrase the mean at *point* as "is VALUE", or as "is met in SHARE of runs" for a pass/fail measure."""
     mean = format_column(point, "mean")
     return f"is met in {mean} of runs" if point["unit"] == HOLDS else f"is {mean}"
 
@@ -146,6 +154,7 @@ def _is_noise(influence: Row) -> bool:
 
 
 def _largest_effect(result: Sweep) -> str:
+    """Return a sentence that names the axis with the largest significant effect, or says why there is none."""
     influences = result.influences()
     effective = [influence for influence in influences if influence["effect"]]
     if significant := [influence for influence in effective if not _is_noise(influence)]:
@@ -174,7 +183,10 @@ def _fixes(result: Sweep) -> Iterator[Fix]:
 
 
 def _next_command(result: Sweep) -> Sequence[str]:
-    """Replay the best point of a Study, or the worst set of assumptions."""
+    """Return the gxsim arguments that rerun the best point of a Study, or the worst set of assumed values.
+
+    The list is empty if no point is ranked or the best mean is not finite.
+    """
     ranking = result.ranking
     if not ranking or not math.isfinite(ranking[0]["mean"]):
         return []
@@ -204,6 +216,10 @@ def _caveats(result: Sweep) -> Iterator[str]:
 
 
 def _rates_caveats(result: Sweep) -> Iterator[str]:
+    """Yield caveats on the failure rates behind the yearly metrics, and on what those metrics exclude.
+
+    Without a yearly metric, warn if an axis varies ``failureRates``, which then has no effect.
+    """
     plan = result.plan
     if plan.long_run is None:
         if any("failureRates" in field.words for axis in plan.dimensions for field in axis.fields):
@@ -218,6 +234,7 @@ def _rates_caveats(result: Sweep) -> Iterator[str]:
 
 
 def _sampling_caveats(result: Sweep) -> Iterator[str]:
+    """Yield a caveat if the requested precision was not reached, or there are too few runs per point."""
     plan = result.plan
     if plan.precision is not None:
         if imprecise := [point["point"] for point in result.of_measure() if point["runs"] and not point["precise"]]:
@@ -274,6 +291,7 @@ def _points_grid(result: Sweep) -> Grid:
 
 
 def _axis_values(axis: ResolvedAxis) -> str:
+    """Format the values of *axis* as "FIRST to LAST" for a range or over four numbers, or else as a list."""
     texts = [format_axis_value(value) for value in axis.values]
     return f"{texts[0]} to {texts[-1]}" if axis.is_range or (axis.notation and len(texts) > 4) else fit_names(texts, 40)
 
@@ -367,6 +385,7 @@ def _point_notes_grid(result: Sweep) -> Grid:
 
 
 def _setup_grid(result: Sweep) -> Grid:
+    """Tabulate how the sweep was set up: its axes, measures, runs and seeds, and what was excluded or not varied."""
     plan = result.plan
     measures = [plan.measures[index] for index in _metrics(result)]
     sampling = f"{format_seeds(plan.seed(0), plan.runs)} at each point"

@@ -88,6 +88,7 @@ def comparison_answer(result: Comparison) -> Answer:
 
 
 def _describe_changes(result: Comparison) -> str:
+    """Return a sentence on what happened to the nodes between the two snapshots."""
     changes = defaultdict[str, list[str]](list)
     for node in result.nodes.rows():
         changes[node["node"]].append(CHANGES[node["change"]])
@@ -95,6 +96,7 @@ def _describe_changes(result: Comparison) -> str:
 
 
 def _describe_moves(pods: Sequence[Row]) -> str:
+    """Return a sentence on how many of the evictions and new pods among *pods* were predicted correctly."""
     evicted = [pod for pod in pods if pod["node"] and {pod["predicted"], pod["found"]} & {TERMINATING, GONE}]
     parts = [
         f"{sum(pod['verdict'] == AS_PREDICTED for pod in group)} of {counted(len(group), noun)}"
@@ -146,7 +148,7 @@ def _pod_name(pod: Row) -> str:
 
 
 def _differences_table(pods: Sequence[Row]) -> Grid:
-    """Group the pods of a workload that differ in the same way."""
+    """Tabulate the predicted and actual state of *pods*. Pods of a workload that differ in the same way share a row."""
     groups = defaultdict[tuple[str, str, Cell, str], list[Row]](list)
     for pod in pods:
         groups[pod["workload"], *_states(pod), pod["why"]].append(pod)
@@ -175,7 +177,7 @@ def _nodes_grid(result: Comparison) -> Grid:
 
 
 def agreement_answer(result: Agreement) -> Answer:
-    """Report how well gxsim agrees with each family of recordings."""
+    """Report how well gxsim agrees with each kind of recording of real components, against the required level."""
     families = sorted(result.families, key=lambda family: (family.good, family.share))
     below = [family.name for family in families if not family.good]
     if not families:
@@ -214,7 +216,7 @@ def _numeric(*titles: str) -> tuple[Heading, ...]:
 
 
 def _share(agreed: int, checks: int) -> str:
-    """Round down, so that only full agreement reads as 100%."""
+    """Format *agreed* out of *checks* as a percentage, rounded down so that only full agreement reads as 100%."""
     return f"{1000 * agreed // checks / 10:g}%" if checks else "–"
 
 

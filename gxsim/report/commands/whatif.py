@@ -81,6 +81,10 @@ def whatif_answer(result: WhatIf, namespace: str = "") -> Answer:
 
 
 def _headline(result: WhatIf, review: DiffResult, difference: Difference, namespace: str) -> str:
+    """Say what the change breaks, or else whether it can be applied and which pods move.
+
+    *review* holds the findings and *difference* the effects of the change, both already limited to *namespace*.
+    """
     subject = f"In {namespace}, the change" if namespace else "The change"
     harms = list(_harms(difference, result.more_waiting(namespace)))
     if review.verdict is Verdict.DATA_LOSS or (review.verdict.is_error and not harms):
@@ -94,7 +98,10 @@ def _headline(result: WhatIf, review: DiffResult, difference: Difference, namesp
 
 
 def _harms(difference: Difference, more_waiting: int) -> Iterator[str]:
-    """Yield what applying the change breaks, worst first."""
+    """Yield verb phrases on what applying the change breaks, worst first, such as "leaves 2 pods Pending".
+
+    *more_waiting* is the increase in the number of Pending or rejected pods.
+    """
     if difference.loses_control_plane:
         yield "takes down the control plane"
     permanent = [outage["service"] for outage in difference.interrupted_services.rows() if outage["for_good"]]
@@ -160,6 +167,7 @@ def _cause_facts(difference: Difference) -> Iterator[str]:
 
 
 def _outage_facts(difference: Difference) -> Iterator[str]:
+    """Yield a sentence on the Services that are temporarily down while the change is applied, and for how long."""
     outages = [*difference.drain_gaps.rows(), *difference.interrupted_services.rows()]
     if temporary := sorted((outage for outage in outages if outage["none_s"]), key=lambda outage: -outage["none_s"]):
         names = join_names([outage["service"] for outage in temporary], 58)
@@ -184,7 +192,10 @@ def _capacity_facts(result: WhatIf, review: DiffResult) -> Iterator[str]:
 
 
 def _fixes(review: DiffResult, difference: Difference) -> Iterator[Fix]:
-    """Yield the fixes of the errors. Those of a node removal need the simulations that ``drain`` runs."""
+    """Yield fixes for the errors that the change causes.
+
+    For an unsafe node removal, refer to ``gxsim drain``, which runs the simulations that those fixes need.
+    """
     obstructed = difference.drain_obstacles.columns["node"]
     removed = [node["node"] for node in difference.nodes.rows() if node["new_pods"] is None]
     has_outages = len(difference.drain_gaps) or len(difference.interrupted_services)
@@ -213,7 +224,10 @@ def _lacks_resources(difference: Difference) -> bool:
 
 
 def _next_command(review: DiffResult, difference: Difference) -> Sequence[str]:
-    """Suggest a command that takes the same change flags."""
+    """Suggest ``place`` if pods end up Pending or unready, or else ``survive`` if the change puts something at risk.
+
+    Both commands accept the same change flags as ``whatif``.
+    """
     if difference.newly_pending or len(difference.unready_rollouts):
         return ("place",)
     return ("survive",) if review.verdict is Verdict.AT_RISK else ()
