@@ -156,6 +156,7 @@ def _not_counted_grid(notes: Sequence[str]) -> Grid:
 
 
 def _resize_grid(purchases: Sequence[Purchase], start: date | None) -> Grid:
+    """Tabulate by when and to what size each disk or PVC must be resized. *start* is the date of day 0."""
     groups = defaultdict(list)
     for purchase in purchases:
         node = purchase.row.name if purchase.row.kind == "node" else ""
@@ -255,7 +256,10 @@ def _time_range(times_s: tuple[float, float]) -> str:
 
 
 def _recovery_grid(exposures: Sequence[Exposure], without_store: Sequence[str]) -> Grid:
-    """Tabulate RPO and RTO by kind of storage failure. The workloads *without_store* are shown as unknown."""
+    """Tabulate RPO and RTO by kind of storage failure.
+
+    *without_store* names the workloads that have no store in the Model. Their values are shown as unknown.
+    """
     examples: dict[tuple[str, str], str] = {}  # a store with a pattern covers several workloads alike
     rows = []
     for exposure in exposures:

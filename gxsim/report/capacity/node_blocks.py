@@ -95,7 +95,11 @@ def _summary(node: NodeContents) -> object:
 
 
 def _draw_blocks(sheet: Sheet, sides: Sequence[Contents], note: str, arrived: str) -> bool:
-    """Draw each node with its pods. Return False if they do not fit."""
+    """Draw each node with its pods as blocks sized by their requests. Return False if the nodes do not fit the sheet.
+
+    *sides* are the cluster states to draw side by side, such as before and after. *note* starts the caption, and
+    *arrived* is the legend label for newly placed pods.
+    """
     nodes = [node for side in sides for node in side.nodes if node.condition not in ABSENT]
     blocks = [block for holder in (*(node.blocks for node in nodes), *(s.pending for s in sides)) for block in holder]
     blocks = [block for block in blocks if any(block.requests)]
@@ -180,6 +184,7 @@ def _labels(nodes: Sequence[NodeContents], width: float, size: float) -> list[st
 
 
 def _draw_node(sheet: Sheet, box: Box, node: NodeContents, style: _Style, *, label: str, size: float) -> None:
+    """Draw *node* in *box*: its *label* at font *size*, its condition, and bars of its CPU and memory requests."""
     name = NAME if box.height < 40 else NAME + 3
     y = box.top + name / 2 - 1
     sheet.text(box.left, y, label, size=size, colour="faint" if node.condition in ABSENT else "ink")
@@ -247,7 +252,11 @@ def _draw_pending(sheet: Sheet, box: Box, blocks: Sequence[Block], style: _Style
 
 
 def _draw_heat_map(sheet: Sheet, sides: Sequence[Contents], arrived: str) -> None:
-    """Draw a square per node, once for CPU and once for memory."""
+    """Draw a square per node, shaded by the share of allocatable that is requested, for CPU and for memory.
+
+    *sides* are the cluster states to draw, such as before and after. *arrived* completes the legend label ``has pods
+    ...`` for nodes with newly placed pods.
+    """
     nodes = [node for side in sides for node in side.nodes]
     conditions = {node.condition for node in nodes}
     has_arrivals = any(block.has_arrived for node in nodes for block in node.blocks)

@@ -32,6 +32,7 @@ class NodeContents(NamedTuple):
     condition: str = ""
 
     def requested(self, resource: int) -> int:
+        """Return the summed requests of the node's pods. *resource* is 0 for CPU or 1 for memory."""
         return sum(block.requests[resource] for block in self.blocks)
 
 
@@ -50,7 +51,11 @@ def collect_contents(
     conditions: Mapping[str, str] | None = None,
     left_out: Sequence[int] = (),
 ) -> Contents:
-    """Collect the nodes of *state* without the pods *left_out*, marking the *arrived* pods and node *conditions*."""
+    """Collect the pod requests on each node of *state*, and those of the Pending pods, for drawing.
+
+    *arrived* has the keys of the pods to mark as newly placed. *conditions* maps node names to the condition to show.
+    *left_out* has the indexes of the pods to omit.
+    """
     requests = [(cpu, memory) for cpu, memory in state.template_requests[:, [CPU, MEMORY]].tolist()]
     has_node = state.pod_exists & (state.pod_phase <= PHASE_RUNNING) & (state.pod_node != PENDING)
     pods = np.setdiff1d(np.flatnonzero(has_node | state.pod_active), np.array(left_out, np.intp))

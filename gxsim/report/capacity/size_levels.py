@@ -122,6 +122,10 @@ def _why_unreachable(result: Sizing, level: Level) -> str:
 
 
 def _bar_row(result: Sizing, level: Level, is_priced: bool) -> BarRow:
+    """Build the chart row of one resilience *level*, split into existing, new and removable capacity.
+
+    The bars measure monthly cost if *is_priced*, otherwise the number of nodes.
+    """
     failure = FAILURES[level["survive"]]
     if level["nodes"] is None:
         return BarRow(failure, (), _why_unreachable(result, level))
