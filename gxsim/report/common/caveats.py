@@ -39,7 +39,10 @@ CONSEQUENCES = {  # of a missing kind whose role is not obvious
 
 
 def ranked_caveats(answer: Answer, namespace: str = "") -> list[str]:
-    """List the caveats that could change *answer*, most important first."""
+    """List the caveats that could change *answer*, most important first.
+
+    Caveats about the input and the initial cluster state are limited to *namespace*, if one is given.
+    """
     if answer.beginning is None:
         return list(answer.caveats)
     beginning = answer.beginning.filter_by_namespace(namespace)
@@ -180,6 +183,7 @@ def _note_rows(notes: Sequence[Note]) -> Iterator[tuple[str, str, str]]:
 
 
 def _initial_state_rows(beginning: InputSummary) -> Iterator[tuple[str, str, str]]:
+    """Yield (category, subject, detail) rows on the cluster before any fault: pod counts, problems and unknowns."""
     origins = {
         "running in the snapshot": beginning.running,
         "from the Placement": beginning.given,

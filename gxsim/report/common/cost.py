@@ -7,7 +7,10 @@ from gxsim.util.units import counted
 
 
 def cost_lines(cost: Table, *, unknown: bool = True) -> list[str]:
-    """Summarise the ``cost`` table in one line if nodes change. Missing prices are reported only with *unknown*."""
+    """Summarise the monthly cost before and after in one line. The list is empty if no node is added or removed.
+
+    If none of the added or removed nodes has a price, the line is returned only when *unknown* is True.
+    """
     rows = {row["which"]: row for row in cost.rows()}
     changed = [which for which in (ADDED, REMOVED) if which in rows and rows[which]["nodes"]]
     priced = {which for which, row in rows.items() if row["nodes"] and row["cost_per_month"] is not None}

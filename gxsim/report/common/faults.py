@@ -37,6 +37,7 @@ def _targets(fault: Fault) -> str:
 
 
 def _describe_selector(selector: FaultSelector) -> str:
+    """List the criteria of a fault's *selector*, separated by commas, or return ``everything`` if it has none."""
     parts = [
         *selector.failure_domains,
         *selector.nodes,

@@ -12,7 +12,12 @@ INTERNAL_NOTE_FIELDS = ("files", "first", "code", "field_path", "rejection")
 
 
 def input_summary_document(beginning: InputSummary, *, about: Collection[str] = ()) -> dict[str, Any]:
-    """Return the keys ``missing``, ``beginning`` and ``notes``. *about* selects the assumptions that matter."""
+    """Return the part of a JSON report that describes the input and the initial cluster state.
+
+    ``missing`` says which object kinds the input lacks and how to export them; *about* selects the assumptions that
+    matter for this. ``beginning`` has the pod counts and problems before any fault, and ``notes`` the notes on the
+    input.
+    """
     counts = {"running": beginning.running, "given": beginning.given, "placed": beginning.placed}
     initial_state = {
         "pods": {"all": beginning.pods, **counts, "pending": len(beginning.pending)},

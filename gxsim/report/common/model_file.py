@@ -42,7 +42,10 @@ def scalar(value: object) -> str:
 
 
 def file_value(value: Any, unit: str = "") -> Any:
-    """Convert a *value* of a Model to its form in a file, omitting fields at their default."""
+    """Convert a *value* of a Model to its form in a YAML file, omitting fields at their default.
+
+    If *unit* is ``duration``, the value is in seconds and becomes a string such as ``30s`` or ``250ms``.
+    """
     if is_dataclass(value):
         configured = (field for field in fields(value) if getattr(value, field.name) != _default(field))
         return {
