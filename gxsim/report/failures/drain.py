@@ -95,6 +95,7 @@ def _downtime(outage: Row) -> str:
 
 
 def _services_grid(plan: Plan) -> Grid:
+    """Tabulate the Services that are down or at risk during the drain or upgrade, with downtime and root cause."""
     rows = tuple(
         row(
             outage["service"],
@@ -112,6 +113,7 @@ def _services_grid(plan: Plan) -> Grid:
 
 
 def _quorums_grid(plan: Plan) -> Grid:
+    """Tabulate the fewest members up and the time without quorum of each consensus group, except the API server."""
     rows = tuple(
         row(
             *(str(group[name]) for name in ("group", "members", "needed", "lowest_up")),

@@ -153,7 +153,10 @@ def _outage(
 
 
 def outage_end(plan: Plan, service: str = "") -> str:
-    """Say how long an outage lasts that has not ended with the simulation."""
+    """Say when an outage ends that is still ongoing at the end of the simulation, such as ``until repair``.
+
+    *service* names the Service that is down. Without it, the phrase covers the whole drain or upgrade.
+    """
     if isinstance(plan, UpgradePlan):
         return "until repair"
     if service and service_vertex(service) in plan.still_refused:
@@ -243,6 +246,7 @@ def obstacle_cause(obstacle: Row) -> str:
 
 
 def _pod_impacts(plan: Plan) -> Iterator[DrainImpact]:
+    """Yield an impact for each obstacle in *plan*, such as a pod that blocks the drain, loses data or is Pending."""
     ends = {pod["pod"]: pod["until"] for pod in plan.pods.rows()}
     for obstacle in plan.obstacles.typed_rows():
         pod, cause = obstacle["pod"], obstacle["cause"]

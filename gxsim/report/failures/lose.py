@@ -207,6 +207,7 @@ def _split_reason(reason: Reason) -> Iterator[Reason]:
 
 
 def _short_text(reason: Reason, here: str) -> str:
+    """Word *reason* briefly for a table cell. *here* is the phrase for the location of the failed nodes."""
     if reason.code is ReasonCode.NO_NODE_FITS:
         misfits = {misfit.code: misfit for misfit in reason.details["reasons"]}
         for code, template in SHORT_MISFITS.items():
@@ -324,6 +325,7 @@ class _OutageImpacts:
         return self._impact(outage, cause=f"depends on {root_cause}" if root_cause else detail, detail=detail, **fields)
 
     def _control_plane(self, outages: Sequence[Outage]) -> Impact:
+        """Build the impact of the control-plane outage. Empty *outages* means that it was down before the failure."""
         fields: dict[str, Any] = {"severity": Severity.CONTROL_PLANE, "name": "control plane"}
         if not outages:
             return Impact(label="already down", cause="no pod is rescheduled", **fields)

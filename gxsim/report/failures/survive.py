@@ -121,6 +121,7 @@ def _count_outages(damage: Damage) -> str:
 
 
 def _damage_grid(result: Survival, title: str, damages: Sequence[Damage], legend: str = "") -> Grid:
+    """Tabulate one row per failure in *damages*: its outage count, how many are permanent, and what goes down."""
     names = [_failure_name(result, damage) for damage in damages]
     counts = [_count_outages(damage) for damage in damages]
     width = TABLE_WIDTH - max(map(len, names), default=0) - max(map(len, ["Outages", *counts]))
