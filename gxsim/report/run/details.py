@@ -51,6 +51,7 @@ def run_details(result: Result) -> list[Grid]:
 
 
 def _single_run_grids(result: Result) -> Iterator[Grid]:
+    """Yield the detail tables that describe a single run, as opposed to ranges over several seeds."""
     tables, clock_s = result.tables, result.case.scenario.clock_s
     yield _timeline(result)
     yield from workload_grids(result)

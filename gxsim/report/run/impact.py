@@ -104,6 +104,10 @@ class Impact:
         return Grid(name="impact", title="Impact", columns=columns, rows=tuple(row(*cells) for cells in rows))
 
     def _names(self, group: Sequence[Effect], width: int | None) -> str:
+        """Name the objects of *group* in about *width* characters, or in full if *width* is None.
+
+        Request paths are described by their share of all requests.
+        """
         if group[0].kind == graph.PATH:
             requests = _share_of_requests(sum(self._shares.get(path.name, 0.0) for path in group))
             return requests if width else f"{requests} ({', '.join(path.name for path in group)})"

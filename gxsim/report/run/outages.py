@@ -142,6 +142,7 @@ class RunOutages:
         return replace(effect, verdict=verdict, impact=impact, clause=clause, downtime_s=0.0)
 
     def _backends(self, outage: Outage) -> Sequence[graph.Vertex]:
+        """Return the workloads behind the Service that is down, or the affected object itself if it has no backends."""
         return list(self.health.graph.backends.get(outage.vertex, [outage.vertex]))
 
     def _explain(self, effect: Effect, outage: Outage, chain: Sequence[CausalStep]) -> Effect:
@@ -185,6 +186,7 @@ class RunOutages:
         return f"{self.short_name(root.key)}: {reason}"
 
     def _describe_node(self, outage: Outage, step: CausalStep) -> str:
+        """Describe in a few words how the node in *step* causes *outage*, such as ``node-1 is cordoned``."""
         node = step.vertex.name
         if step.reason.code is ReasonCode.FAULT_UNDER_WAY and step.state != FAILS:
             return f"{step.reason.object} on {node}"

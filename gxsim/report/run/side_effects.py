@@ -50,7 +50,10 @@ OTHER_RUN_EFFECTS = {
 
 
 def side_effects(result: Result, explained_workloads: Collection[str]) -> Iterator[Effect]:
-    """Yield every other effect. The unready pods of *explained_workloads* are the cause of an outage already."""
+    """Yield the effects of a run other than outages and data loss, such as unready pods, drains and failed Jobs.
+
+    The unready pods of *explained_workloads* are skipped, because they are already reported as the cause of an outage.
+    """
     yield from _unready_pods(result, explained_workloads)
     for find in (
         *(_ineffective_faults, _killed_pods, _drains, _rollouts, _autoscalers, _rejected_claims, _jobs),

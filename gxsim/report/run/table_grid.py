@@ -29,7 +29,11 @@ def table_grid(
     rows: Iterable[Row] | None = None,
     legend: str = "",
 ) -> Grid:
-    """Tabulate *rows*, by default all of *table*. *columns* maps each heading to a column name or a function."""
+    """Tabulate *rows*, by default all rows of the result table named *table*.
+
+    *columns* maps each heading to a column name, or to a function that formats a row's cell. A name that starts with
+    ``@`` is shown as a point in time.
+    """
     clock_s = result.case.scenario.clock_s
 
     def cell(values: Row, column: str | Formatter) -> str | Cell:
