@@ -47,6 +47,7 @@ def _starts_s(fault: Fault) -> list[float]:
 
 
 def _fault_caveats(fault: Fault, scenario: Scenario) -> Iterator[str]:
+    """Yield caveats on suspicious timing of *fault*: it never ends or starts, or its trace does not fit the run."""
     name, starts_s, horizon = fault.name or fault.action, _starts_s(fault), duration(scenario.horizon_s)
     if fault.schedule_s and (fault.duration_s or 0.0) >= fault.schedule_s and has_duration(fault):
         times = f"it starts every {duration(fault.schedule_s)} and lasts {duration(fault.duration_s or 0.0)}"
