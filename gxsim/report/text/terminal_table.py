@@ -81,6 +81,7 @@ def _header(title: str) -> str:
 
 
 def _row_lines(cells: Sequence[Cell], columns: Sequence[MeasuredColumn], widths: Sequence[int], gap: int) -> list[Line]:
+    """Wrap and pad the *cells* of one table row into terminal lines, with *gap* spaces after each column."""
     wrapped_cells = [wrap_cell(cell.text, width) for cell, width in zip(cells, widths, strict=True)]
     if len(wrapped_cells[-1]) > 1 and is_command(cells[-1].text):  # a wrapped command could not be pasted
         wrapped_cells[-1] = [cells[-1].text]
