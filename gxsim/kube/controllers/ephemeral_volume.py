@@ -14,6 +14,7 @@ class EphemeralVolume:
         self.admission, self.awaited = admission, awaited
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Retry creating the rejected PVCs of the waiting pods, and return True if any was created."""
         if not self.awaited.pods:
             return False
         revision = state.storage.revision

@@ -421,6 +421,7 @@ class Admission:
         return limit_range.check_limit_ranges(pod, limit_ranges)
 
     def _claim_demands(self, claim: Claim) -> QuotaUsage:
+        """Return the resources that the PVC *claim* counts against each ResourceQuota, by quota name."""
         return usage_by_quota(self.quotas.get(claim.namespace, {}).values(), dict(claim.manifest))
 
     # ---- quota usage --------------------------------------------------------------------------------------------
@@ -498,6 +499,7 @@ class Admission:
         self._adjust_usage(template.namespace, counts, combine)
 
     def _adjust_usage(self, namespace: str, amounts: QuotaUsage, combine: Combine) -> None:
+        """Add *amounts* to the quota usage of *namespace*, or subtract them, according to *combine*."""
         if any(amounts.values()):
             self.used[namespace] = combine(self.used[namespace], amounts)
 

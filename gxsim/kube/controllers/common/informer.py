@@ -253,6 +253,7 @@ class WorkQueue:
         }
 
     def _backoff_s(self, failures: int) -> float:
+        """Return the exponential, capped requeue delay after *failures* earlier consecutive failures."""
         return min(self.control_plane.requeue_cap_s, self.control_plane.requeue_base_s * 2.0 ** min(failures, 60))
 
     @property

@@ -84,6 +84,7 @@ class HorizontalAutoscaler:
         self._affected_cache: dict[tuple[int, int], list[TrackedHPA]] = {}  # Keyed by a pod's (template, owner).
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Sync the HPAs that are due, and return True if any of them changed its target's replica count."""
         if not state.cluster.autoscalers:
             return False
         self._refresh_tracked(state, now)
@@ -172,7 +173,10 @@ class HorizontalAutoscaler:
     # ---- one sync -----------------------------------------------------------------------------------------------
 
     def _sync(self, state: ClusterState, tracked: TrackedHPA, now: float) -> bool:
-        """Run one HPA sync and schedule the next that matters. Return True if the replicas changed."""
+        """Run one HPA sync, and schedule the next one that could decide differently.
+
+        Return True if the target's replica count changed.
+        """
         hpa, load, behavior, history = tracked
         replicas = state.owners[load.owner].replicas
         _catch_up(history, self.period_s, now)

@@ -69,6 +69,7 @@ class ScalingBehavior:
 
 
 def _values_in_window(entries: list[tuple[float, int]], window_s: float, now: float) -> Iterator[int]:
+    """Yield the values of the (time, value) *entries* that are less than *window_s* old."""
     return (value for time_s, value in entries if time_s + window_s > now + TOLERANCE_S)
 
 

@@ -72,6 +72,7 @@ class NodeLifecycle:
     # ---- controller interface -----------------------------------------------------------------------------------
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Sync node taints and pod readiness, and run a monitor pass if one is due. Return True on any change."""
         self._track_clock_skew(state, now)
         changed = False if self.leases.is_blind(now) else self._sync_no_schedule_taints(state, now)
         changed |= self._mark_pods(state, now)
@@ -197,6 +198,7 @@ class NodeLifecycle:
         return (self._probed_s(now) + self.control_plane.node_monitor_grace_period_s)[silent]
 
     def _needs_pass(self, state: ClusterState, now: float) -> bool:
+        """Return True if a monitor pass has work: a node changed, or its heartbeat grace period has ended."""
         return self._has_node_changes(state) or bool((self._overdue_s(state, now) <= now + TOLERANCE_S).any())
 
     def _has_node_changes(self, state: ClusterState) -> bool:
@@ -313,6 +315,7 @@ class NodeLifecycle:
     # ---- NoExecute taints: rate-limited per zone ----------------------------------------------------------------
 
     def _zone(self, node: int) -> ZoneTaintQueue:
+        """Return the rate-limited NoExecute taint queue of the node's zone, creating it if needed."""
         return self.seen.zones.setdefault(
             self.zone_keys[node], ZoneTaintQueue(rate=self.control_plane.node_eviction_rate)
         )
@@ -445,9 +448,10 @@ class NodeLifecycle:
 
 
 def _initial_memory(state: ClusterState, first_pass_s: float, next_pass_s: float, *, restarted: bool) -> MonitoredNodes:
-    """Return the controller's memory before its first pass.
+    """Build the record of what the controller has observed about the nodes before its first pass.
 
-    A *restarted* controller has seen no nodes or Leases, so every node gets a full grace period. Otherwise, nodes that
+    *first_pass_s* anchors the schedule of monitor passes, and *next_pass_s* is the earliest time for the next one. A
+    *restarted* controller has seen no nodes or Leases, so every node gets a full grace period. Otherwise, nodes that
     the snapshot shows as not Ready are still processed in the first pass.
     """
     count = len(state.nodes)

@@ -46,6 +46,7 @@ class PodGC:
         self._finished: set[int] = set()
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Run a garbage collection pass if one is due and has work. Return True if it deleted any pod."""
         begins = now >= self._seen.next_pass_s - TOLERANCE_S and self._next_pass_s(now) <= now + TOLERANCE_S
         if not begins or not self._has_work(state):
             return False
@@ -134,12 +135,14 @@ class PodGC:
         return changed
 
     def _collect_out_of_service(self, state: ClusterState, now: float) -> bool:
+        """Force-delete the terminating pods on out-of-service nodes that are not Ready. Return True if any existed."""
         stuck = [pod for node in self._out_of_service for pod in self._stuck(state, node)]
         for pod in stuck:
             self._force_delete(state, pod, now, "PodGC: node is out of service")
         return bool(stuck)
 
     def _force_delete(self, state: ClusterState, pod: int, now: float, message: str) -> None:
+        """Delete *pod* without a grace period, marking it Failed if unfinished, and emit an Event with *message*."""
         state.emit(Event(now, "Pod", state.pod_key(pod), "DeletionByPodGC", message))
         if not state.pod_terminating[pod]:
             state.terminate(pod, now, 0.0)

@@ -53,6 +53,7 @@ class TaintEviction:
         heapq.heapify(self._heap)
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Update the eviction timers for changed nodes and pods, and return True if a due timer evicted a pod."""
         self.informer.sync(state)
         for node in self._seen.nodes.read_new(state.revised_nodes, len(state.nodes)):
             self._on_node_update(state, node, now)

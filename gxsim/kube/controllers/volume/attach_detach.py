@@ -133,6 +133,7 @@ class AttachDetach:
         self._nodes: tuple[object, ...] = ()  # The node state that those times were computed from.
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Complete the due attach and detach operations and start new ones. Return True if any completed."""
         for pod in self._pods.read_new(state.touched):
             self._on_pod_update(state, pod, now)
         if not (self._pending_pods or self._maybe_unused or self._under_way or self._unwanted_s):

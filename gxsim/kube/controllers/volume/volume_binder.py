@@ -64,6 +64,7 @@ class VolumeBinder:
         return bool(to_delete)
 
     def _is_reachable(self, state: ClusterState, volume: Volume) -> bool:
+        """Return True if the PV has no node affinity, or if a node that matches it has an online kubelet."""
         affinity = volume.node_affinity
         return affinity is None or any(
             self.leases.online[row] and affinity.matches(node.name, node.labels) for row, node in enumerate(state.nodes)

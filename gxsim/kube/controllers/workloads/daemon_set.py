@@ -60,6 +60,7 @@ class DaemonSet:
         self._without_node: dict[int, list[int]] = {}  # By owner: snapshot pods that target no node.
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Sync the queued DaemonSets, and the others on the nodes that changed. Return True if any pod changed."""
         self.informer.sync(state)
         record = state.records.get_or_create(DaemonNodes)
         owners, nodes = self.queue.take(state, now), self._changed_nodes(state, record)

@@ -37,6 +37,10 @@ class EndpointSlice:
         )
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Publish the endpoint state of the changed pods, or of all pods after a Service changed.
+
+        Always return False, because no other controller reacts to endpoints.
+        """
         for change in self._applied.services:
             if math.isinf(change.seen_s):
                 change.seen_s, self._pods.seen = now, 0  # Revisit all pods.

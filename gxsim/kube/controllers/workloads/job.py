@@ -231,7 +231,7 @@ class Job:
         return status.started_s + workload.active_deadline_s
 
     def _decide(self, state: ClusterState, job: int, end: JobEnd, now: float) -> None:
-        """Set the Job's interim condition, FailureTarget or SuccessCriteriaMet."""
+        """Record the Job's outcome *end*, which sets its interim condition, FailureTarget or SuccessCriteriaMet."""
         self.statuses[job].end = end
         if self.control_plane.job_end_waits_for_pods:
             self._emit(
@@ -408,7 +408,7 @@ def _missing_indexes(
 ) -> list[int]:
     """Return the completion index of each pod to create, lowest first, or NO_INDEX if the Job is not Indexed.
 
-    See firstPendingIndexes.
+    Pods are added to the *present* ones until there are *desired* pods. See firstPendingIndexes.
     """
     missing = max(0, desired - len(present))
     if not workload.job_rules.indexed:

@@ -76,6 +76,7 @@ class StatefulSet:
         return False
 
     def _create(self, state: ClusterState, owner: int, ordinal: int, now: float) -> bool:
+        """Create the pod for *ordinal* and its PVCs, and return True. If admission rejects one, queue a retry."""
         pod = new_stateful_set_pod(state, owner, ordinal, self.informer.pods_of(owner))
         if try_create_pod(state, pod, self.admission, now) is None:
             self.queue.retry(state, owner, now)
@@ -113,7 +114,10 @@ class StatefulSet:
         return not waits and self._delete_all(state, pods[:1], now)
 
     def _update(self, state: ClusterState, owner: int, pods: dict[int, int], now: float, *, waiting: bool) -> bool:
-        """Run one rolling update step: delete the highest old pod, unless a higher ordinal is unhealthy."""
+        """Run one rolling update step: delete the highest old pod, unless a higher ordinal is unhealthy.
+
+        *pods* maps ordinals to pod rows, and *waiting* is unused. Return True if a pod was deleted.
+        """
         stateful_set = state.owners[owner]
         if stateful_set.workload.update_strategy == "OnDelete":
             return False
@@ -163,6 +167,7 @@ class StatefulSet:
         return self._delete_all(state, to_delete, now)
 
     def _delete_all(self, state: ClusterState, pods: list[int], now: float) -> bool:
+        """Delete those of *pods* that are not terminating yet, and return True if there were any."""
         to_delete = [pod for pod in pods if not state.pod_terminating[pod]]
         for pod in to_delete:
             delete_pod(state, pod, now)
