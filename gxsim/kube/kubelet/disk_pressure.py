@@ -48,6 +48,10 @@ class DiskPressure:
     # ---- controller interface -----------------------------------------------------------------------------------
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Run the due image garbage collections and eviction checks, reject new pods and post DiskPressure.
+
+        Return True on any change.
+        """
         self.informer.sync(state)
         self.disks.sync(state, now)
         is_clear = self._is_clear_of_thresholds(now)
@@ -119,6 +123,7 @@ class DiskPressure:
         return np.where(collects, collects_s, math.inf)
 
     def _short_of_inodes(self) -> NDArray[np.bool_]:
+        """Return a (nodes,) mask of the disks whose fraction of free inodes is below the eviction threshold."""
         return 1.0 - self.disks.inodes_used < self.parameters.inodes_free
 
     # ---- reclaiming disk space ----------------------------------------------------------------------------------

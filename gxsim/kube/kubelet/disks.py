@@ -204,6 +204,7 @@ class Disks:
         return now + missing / rate_bytes if rate_bytes > 0 else math.inf
 
     def _pod_writers(self, pod: int) -> list[DiskWriter]:
+        """Return the writers of the pod's ephemeral storage: its regular writes and those that faults started."""
         regular = [self._pods[pod]] if pod in self._pods else []
         return regular + [fill for (_, _, writer), fill in self._fills.items() if writer == pod]
 
@@ -294,6 +295,7 @@ class Disks:
         return min((self._ends_s(fill, now) for fill in ending), default=math.inf)
 
     def _ends_s(self, fill: DiskWriter, now: float) -> float:
+        """Return when the writer *fill* has written its full amount at its current rate, or inf if it has no limit."""
         if fill.max_bytes == math.inf:
             return math.inf
         return now + max(0.0, fill.max_bytes - self._amount(fill, now)) / fill.rate_bytes

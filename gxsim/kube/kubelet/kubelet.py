@@ -543,6 +543,7 @@ class Kubelet:
         state.restart(pod)
 
     def _notice_end(self, state: ClusterState, pod: int, now: float) -> None:
+        """Sync *pod* at the PLEG relist at which the kubelet notices that its containers have exited."""
         self._sync_pod(state, pod, now)
 
     def _mark_ready(self, state: ClusterState, pod: int, now: float) -> None:
@@ -554,6 +555,7 @@ class Kubelet:
         state.mark_pod_not_ready(pod)
 
     def _mark_unready(self, state: ClusterState, pod: int, now: float) -> None:
+        """Mark *pod* as not Ready, and emit the Event for a failed readiness probe."""
         state.details.pod_seen_ready[pod] = False
         state.mark_pod_not_ready(pod)
         state.emit(Event(now, "Pod", state.pod_key(pod), "Unhealthy", "Readiness probe failed"))

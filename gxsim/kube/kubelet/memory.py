@@ -185,6 +185,7 @@ class NodeMemory:
         return _ramps(rows + [hog.ramp(0.0) for hog in self._hogs[node].values()])
 
     def _pod_ramps(self, state: ClusterState, pod: int, share: PodMemory) -> Ramps:
+        """Return the linear growth of the pod's own usage *share* and of each memory stress on it, as arrays."""
         return _ramps(self._pod_rows(state, pod, share))
 
     def _pod_rows(self, state: ClusterState, pod: int, share: PodMemory) -> list[tuple[float, float, float, float]]:
@@ -311,6 +312,7 @@ class NodeMemory:
 
 
 def _ramps(rows: Sequence[tuple[float, float, float, float]]) -> Ramps:
+    """Convert *rows* of (start, end, initial bytes, bytes per second) to one array per field."""
     columns: NDArray[np.float64] = np.array(rows, float).reshape(-1, 4).T
     return Ramps(*columns)
 

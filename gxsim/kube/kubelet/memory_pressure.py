@@ -59,6 +59,7 @@ class MemoryPressure:
     # ---- controller interface -----------------------------------------------------------------------------------
 
     def reconcile(self, state: ClusterState, now: float) -> bool:
+        """Run the due eviction checks, reject new pods and post MemoryPressure. Return True on any change."""
         self.informer.sync(state)
         self.memory.sync(state)
         for node in self._nodes.read_new(self.memory.revised):

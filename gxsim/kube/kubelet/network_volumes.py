@@ -43,6 +43,7 @@ class NetworkVolumes:
         self._uses = np.zeros((0, 2), np.int64)  # (template, volume) pairs
 
     def _index_new_templates(self, state: ClusterState) -> None:
+        """Record which volumes are used by the pod templates registered since the last call."""
         new = enumerate(state.templates[self._templates :], self._templates)
         claims = ((number, key) for number, template in new for key in template.claim_keys)
         if uses := [(number, self.rows[claim]) for number, claim in claims if claim in self.rows]:

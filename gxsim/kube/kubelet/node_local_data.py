@@ -145,8 +145,10 @@ def _mount_paths(manifest: Mapping[str, Any], volume: str) -> list[str]:
 
 
 def _is_scratch(path: str) -> bool:
+    """Return True if the mount *path* suggests disposable files, such as caches, logs, sockets or configuration."""
     return f"{path}/".startswith(SCRATCH) or not SCRATCH_NAMES.isdisjoint(PurePosixPath(path).parts)
 
 
 def _is_data(path: str) -> bool:
+    """Return True if the mount *path* suggests application data: it is under /var/lib or has a name like ``data``."""
     return path.startswith(STATE_DIRECTORY) or path.rstrip("/").endswith(DATA_NAMES)

@@ -114,6 +114,7 @@ class NodePressure:
         return np.flatnonzero((self.condition != self.reported) & online).tolist()
 
     def _post_s(self, node: int) -> float:
+        """Return the time of the node status sync that posts the last change of the node's pressure condition."""
         return float(next_tick_s(self.status_s[node], self.parameters.status_period_s, self._changed_s[node]))
 
     def _taint(self, state: ClusterState, node: int, now: float) -> None:

@@ -95,7 +95,10 @@ def _passes_s(probe: Probe, run: ContainerRun, first_s: float, started_up_s: flo
 
 
 def _fails_s(probe: Probe, run: ContainerRun, base_s: float, silent_s: float) -> float:
-    """Return when *probe* reaches its failure threshold if it times out from *silent_s* on."""
+    """Return when *probe* reaches its failure threshold if it times out from *silent_s* on.
+
+    *base_s* is the first tick of the probe's timer.
+    """
     first_s = _tick_s(probe, run, base_s, silent_s)
     return first_s + (probe.failure_threshold - 1) * probe.period_s + probe.timeout_s
 

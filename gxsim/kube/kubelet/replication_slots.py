@@ -152,6 +152,7 @@ class ReplicationSlots:
             disks.set_write_rate(_wal_writer_name(member), row, rate_bytes, now)
 
     def _drops_s(self, replication: Replication, slot: ReplicationSlot, now: float) -> float:
+        """Return when *slot* is dropped for reaching its time or size limit, or inf if it retains no WAL."""
         disks, row = self._disk(replication.members[slot.primary])
         return slot_dropped_s(replication, slot, disks, row=row, now=now)
 

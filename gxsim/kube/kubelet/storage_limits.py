@@ -91,6 +91,7 @@ class StorageLimits:
         ]
 
     def _exceeds_s(self, state: ClusterState, pod: int, now: float) -> float:
+        """Return when *pod* exceeds its ephemeral storage limit: *now* if it already does, inf if never."""
         limit = ephemeral_storage_limit(state.templates[state.pod_template[pod]])
         return self.disks.exceeds_s(pod, limit.max_bytes, now)
 
