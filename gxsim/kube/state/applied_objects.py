@@ -121,6 +121,7 @@ def store_objects(state: ClusterState, objects: Cluster) -> None:
 
 
 def _upsert(old: Iterable[Stored], new: Iterable[Stored], key: Callable[[Stored], Hashable]) -> tuple[Stored, ...]:
+    """Return the *old* objects plus the *new* ones, each of which replaces the old one with the same *key*."""
     return tuple({key(obj): obj for obj in (*old, *new)}.values())
 
 
