@@ -454,7 +454,11 @@ def _keys_without_namespace(objects: Iterable[Document]) -> set[tuple[str, str, 
 def _load_model(
     inputs: InputDocuments, document: Document | None, question: RuleContext
 ) -> tuple[Model, tuple[Note, ...]]:
-    """Read the Model from *document*, or use the default, and complete it from the cluster. Return it with notes."""
+    """Read the Model from *document*, or use the default, and complete it from the cluster in *question*.
+
+    Return the Model and the notes on what was assumed. Notes on entries that match nothing, have no effect or look
+    implausible are added to ``inputs.notes`` instead.
+    """
     cluster = question.cluster
     model, configured_fields, request_notes = Model(), frozenset[str](), tuple[Note, ...]()
     if document:

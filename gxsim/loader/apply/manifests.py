@@ -300,7 +300,8 @@ def _link_live_versions(
 ) -> Cluster:
     """Link each workload and Service that a manifest changed to its snapshot version, and record new node taints.
 
-    Both versions go through the same admission, so fields that admission adds do not count as changes.
+    *replaced* has the live objects that manifests supersede, and *stored* the admitted objects after the change. Both
+    versions go through the same admission, so fields that admission adds do not count as changes.
     """
     live: dict[tuple[str, str, str], tuple[Workload, bool]] = {}
     for key, (document, before) in replaced.items():

@@ -44,8 +44,9 @@ User = TypeVar("User", Workload, Pod)
 def find_complete_lists(objects: Iterable[tuple[Document, Object]]) -> frozenset[tuple[str, str]]:
     """Return the (kind, namespace) pairs for which the input has every object, so that an absent one does not exist.
 
-    The sign is an exported object that every namespace has or, for Secrets, most of those that running pods need.
-    ``gxsim snapshot`` keeps only some ConfigMaps.
+    A kind counts as complete if the export includes the object of that kind that every namespace has. Secrets count as
+    complete if one file has more than half of those that the namespace's running pods need. ``gxsim snapshot`` keeps
+    only some ConfigMaps.
     """
     lists = set[tuple[str, str]]()
     secrets, pods = defaultdict[tuple[str, str], set[str]](set), defaultdict[tuple[str, str], list[Object]](list)

@@ -140,6 +140,7 @@ def format_model_values(values: Mapping[str, Any]) -> str:
 
 
 def _format_value(path: str, value: Any) -> str:
+    """Format *value* in the unit of the Model field at *path*, such as ``controlPlane.leader``."""
     if isinstance(value, bool):
         return str(value).lower()
     part, name = path.split(".")

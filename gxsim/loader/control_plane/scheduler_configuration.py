@@ -96,6 +96,7 @@ class _SchedulerConfigParser:
         return SchedulerConfiguration(profiles=profiles, unmodelled=tuple(self._unmodelled))
 
     def _parse_profile(self, path: Steps, given: declared.Profile) -> SchedulerProfile:
+        """Convert the ``profiles`` entry at *path*, applying its ``plugins`` and ``pluginConfig`` to the defaults."""
         self._list_percentage(path, given.percentage_of_nodes_to_score)
         result = SchedulerProfile(scheduler_name=given.scheduler_name)
         if given.plugins != declared.Plugins():

@@ -73,6 +73,10 @@ def _corruption_error(name: str) -> ScenarioError:
 
 
 def _tar_members(name: str, data: bytes, packed_bytes: int) -> Iterator[tuple[str, bytes | None]]:
+    """Yield the name and content of each file in an uncompressed tar archive. A symbolic link has content None.
+
+    Raises ScenarioError if the archive is truncated, or expands too much for *packed_bytes*, its size on disk.
+    """
     with tarfile.open(fileobj=io.BytesIO(data), mode="r:") as archive:
         for member in archive:
             if member.isfile() and (content := archive.extractfile(member)):

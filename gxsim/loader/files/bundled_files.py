@@ -19,7 +19,10 @@ _BUNDLE: ContextVar[tuple[FileBundle, bool] | None] = ContextVar("carried", defa
 
 @contextmanager
 def use_bundle(files: FileBundle, *, has_disk: bool) -> Iterator[None]:
-    """Record reads in *files* within this context if the machine *has_disk*. Otherwise replay them from *files*."""
+    """Record or replay the results of ``read_bundled`` within this context.
+
+    With *has_disk*, files are read from disk and recorded in *files*. Without it, they are served from *files*.
+    """
     token = _BUNDLE.set((files, has_disk))
     try:
         yield

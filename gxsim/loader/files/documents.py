@@ -665,7 +665,11 @@ def _json_documents(
     pages: PaginationTracker,
     origin: SnapshotHeader | None = None,
 ) -> Iterator[Document]:
-    """Yield each item of a JSON list as a document with its own line. Yield any other value as one document."""
+    """Yield each item of a JSON list as a document with its own line. Yield any other value as one document.
+
+    *outer* locates the value in *data*. *header* has the ``apiVersion`` and ``kind`` that an enclosing list implies,
+    and *origin* is its snapshot header. Each List is recorded in *pages*, so that a missing last page can be detected.
+    """
     if outer.items is None:
         raw = _RAW.decode(memoryview(data)[outer.begin : outer.end])
         yield _json_document(text, raw, _decode(text.name, raw, outer.line), outer.line, header, origin)

@@ -101,6 +101,11 @@ def _read_object(cls: type, value: Any, document: Document, path: Path) -> Any:
 
 
 def _read_object_uncached(cls: type, value: Any, document: Document, path: Path) -> Any:
+    """Decode the mapping *value* at *path* as the dataclass *cls*.
+
+    Raises ScenarioError for an unknown, missing or invalid field. A ValueError from *cls* of the form ``field:
+    problem`` is reported at that field.
+    """
     if not isinstance(value, dict):
         raise document.error(path, f"expected a mapping of {cls.__name__} fields, got {_quoted(value)}")
     hints, declared = _declaration(cls)

@@ -109,7 +109,7 @@ _SUBSTITUTE: ContextVar[FolderOverride] = ContextVar("substitute")
 
 @contextmanager
 def override_folders(substitute: FolderOverride) -> Iterator[None]:
-    """Apply *substitute* to the folders that are read in this context."""
+    """Within this context, read the texts in *substitute*, such as rendered charts, instead of the paths it lists."""
     token = _SUBSTITUTE.set(substitute)
     try:
         yield

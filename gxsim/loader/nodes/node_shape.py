@@ -172,6 +172,7 @@ def _parse_fields(shape: str) -> dict[str, str]:
 def _node(
     name: str, shape_labels: Mapping[str, str], *, amounts: Mapping[str, int], annotations: Mapping[str, str]
 ) -> Node:
+    """Build a Node with *amounts* as capacity and allocatable. *shape_labels* override the kubelet's labels."""
     # Every kubelet sets these, including the old names (initialNode in kubernetes pkg/kubelet/kubelet_node_status.go).
     labels = {"kubernetes.io/hostname": name, "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"}
     labels |= {"beta.kubernetes.io/os": "linux", "beta.kubernetes.io/arch": "amd64"}

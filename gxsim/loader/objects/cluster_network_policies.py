@@ -238,6 +238,7 @@ def _ports(rule: _AnyRule, path: Path) -> Iterator[PolicyPort]:
 
 
 def _protocol_port(protocol: _Protocol, path: Path) -> PolicyPort:
+    """Convert a protocol entry to a TCP, UDP or SCTP port or range, or to a named port. Raises InvalidFieldError."""
     _check_one_field(protocol, path)
     for name, given in (("tcp", protocol.tcp), ("udp", protocol.udp), ("sctp", protocol.sctp)):
         if given is not None:

@@ -98,7 +98,10 @@ def _requirements(spec: Object) -> Iterator[Requirement]:
 
 
 def _possible_actions(specs: Sequence[Object], side: str, group: str) -> list[str] | None:
-    """Return the actions that *specs* may take on ingress or egress (*side*), or None if they do not cover it."""
+    """Return the actions that *specs* may take on ingress or egress (*side*), or None if they do not cover it.
+
+    *group* is the policy's API group, which decides how its rules are read.
+    """
     allows, denies = (any(spec.get(name) for spec in specs) for name in (side, f"{side}Deny"))
     if group == _ONLY_ALLOWS:
         return [action for action, does in ((ACCEPT, allows), (DENY, denies)) if does] or None

@@ -148,6 +148,10 @@ def _metrics_and_behavior(spec: dict[str, Any]) -> tuple[tuple[HpaMetric, ...], 
 
 
 def _parse_metric(entry: dict[str, Any]) -> HpaMetric:
+    """Convert one entry of an autoscaling/v2 ``spec.metrics``.
+
+    The target is a percentage for Utilization, and otherwise the quantity in thousandths, rounded up.
+    """
     source = entry[entry["type"][0].lower() + entry["type"][1:]]
     target, identifier = source["target"], source.get("metric") or source
     if "averageUtilization" in target and "metric" not in source:

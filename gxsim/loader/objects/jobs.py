@@ -43,6 +43,7 @@ def parse_job_progress(status: kubernetes.WorkloadStatus) -> JobProgress:
 
 
 def _failure_rule(rule: kubernetes.PodFailureRule) -> FailureRule:
+    """Convert a ``podFailurePolicy`` rule. Of its ``onPodConditions``, only DisruptionTarget is read."""
     if (codes := rule.on_exit_codes) is not None:
         return FailureRule(
             action=rule.action,

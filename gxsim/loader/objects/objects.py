@@ -267,6 +267,7 @@ def _final_condition(status: kubernetes.WorkloadStatus) -> kubernetes.Condition 
 
 
 def parse_pvc(obj: Object, source: str = "") -> Claim:
+    """Convert a PVC. It counts as bound if it names a PV and has phase Bound or the ``bind-completed`` annotation."""
     parsed = decode_struct(kubernetes.PersistentVolumeClaim, obj)
     metadata, spec = parsed.metadata, parsed.spec or kubernetes.ClaimSpec()
     phase = parsed.status.phase if parsed.status else None
@@ -394,6 +395,7 @@ def parse_csi_driver(obj: Object, source: str = "") -> CSIDriver:
 
 
 def parse_csi_storage_capacity(obj: Object, source: str = "") -> CSIStorageCapacity:
+    """Convert a CSIStorageCapacity. The size limit per volume is ``maximumVolumeSize``, or else ``capacity``."""
     parsed = decode_struct(kubernetes.CSIStorageCapacity, obj)
     largest = parsed.capacity if parsed.maximum_volume_size is None else parsed.maximum_volume_size
     return CSIStorageCapacity(

@@ -91,6 +91,7 @@ def bootstrap_policy() -> tuple[Role | Binding, ...]:
 
 
 def _parse_role_or_binding(obj: Mapping[str, Any], lines: SourceLocator | None) -> Role | Binding:
+    """Convert a Role, ClusterRole or a binding of either. *lines* locates it in its file; None means built in."""
     kind = obj["kind"]
     parsed: _Role | _Binding = decode_struct(_Role, obj) if kind in ROLE_KINDS else decode_struct(_Binding, obj)
     name, namespace = parsed.metadata.name, object_namespace(obj) if KINDS[kind].namespaced else ""
@@ -109,6 +110,7 @@ def _parse_role_or_binding(obj: Mapping[str, Any], lines: SourceLocator | None) 
 
 
 def _rule(rule: _Rule, role: str, index: int, lines: SourceLocator | None) -> RbacRule:
+    """Convert the rule at *index* in the role named *role*. *lines* locates that role in its file, if it has one."""
     return RbacRule(
         verbs=tuple(rule.verbs or ()),
         api_groups=tuple(rule.api_groups or ()),

@@ -392,7 +392,11 @@ def _render_kustomization(rendering: Rendering) -> Iterator[RenderedObject]:
 
 
 def _run_kustomize(rendering: Rendering, command: Sequence[str], wrapper: Path, folder: Path) -> str:
-    """Return the output of building the *wrapper* kustomization. If that fails, build *folder* directly."""
+    """Return the output of building the *wrapper* kustomization. If that fails, build *folder* directly.
+
+    A build that fails because it reads files outside its folder is first retried with ``--load-restrictor
+    LoadRestrictionsNone``, and a note is added to *rendering*.
+    """
     try:
         return _run([*command, str(wrapper)], rendering.folder)
     except ScenarioError as error:
@@ -549,7 +553,10 @@ def _parse_objects(text: str, folder: Path) -> Iterator[dict[str, Any]]:
 
 
 def mask_random_values(old: Sequence[Rendering], new: Sequence[Rendering]) -> None:
-    """Copy values from *old* into *new* wherever rendering *old* twice differs: passwords, times and checksums.
+    """Hide the random parts of Helm output, such as passwords, times and checksums, from a diff of *old* and *new*.
+
+    *old* is rendered a second time. Wherever its two outputs differ, *new* gets the value from *old*, in place. Jobs
+    whose names change with every release are annotated on both sides.
 
     Render *old* before *new*. A time that differs between them then also differs in the second rendering of *old*.
     """

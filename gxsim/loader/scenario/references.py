@@ -76,7 +76,10 @@ def known_names(cluster: Cluster, model: Model) -> KnownNames:
 
 
 def find_run_problems(model: Model, cluster: Cluster, data_planes: Collection[str]) -> Iterator[tuple[Path, str]]:
-    """Yield the path and message of each unknown or duplicate name in the Model parts that *data_planes* need."""
+    """Yield the field path and message of each unknown or duplicate name in the Model parts that a run uses.
+
+    *data_planes* names what the run simulates besides the cluster, such as ``traffic``.
+    """
     known, first = known_names(cluster, model), dict[tuple[str | int, str], Path]()
     for path, part in _parts_used_in_run(model, cluster, data_planes):
         yield from ((wrong.path, wrong.problem) for wrong in find_unknown_references(part, known, path))

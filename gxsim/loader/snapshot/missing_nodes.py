@@ -29,7 +29,10 @@ class MissingNodes(Enum):
 def resolve_missing_nodes(cluster: Cluster, policy: MissingNodes, *, has_shapes: bool) -> tuple[Cluster, list[Note]]:
     """Return a cluster in which every bound pod has a Node, with notes on what was assumed.
 
-    If the cluster *has_shapes*, those nodes replace the missing ones, whatever the *policy*. Raises ScenarioError.
+    Pods on nodes that the input lacks are rescheduled, whatever the *policy*, if nodes were added from node shapes
+    (*has_shapes*) or the missing nodes were evidently deleted. Bare pods of deleted nodes are dropped. Otherwise
+    *policy* chooses between rescheduling, placeholder nodes and a ScenarioError. Placeholders need a snapshot without
+    any Nodes or applied manifests.
     """
     names = {node.name for node in cluster.nodes}
     orphans = [pod for pod in cluster.pods if pod.node_name and pod.node_name not in names]
@@ -72,7 +75,11 @@ def _are_live(pods: Sequence[Pod]) -> bool:
 
 
 def _are_nodes_deleted(cluster: Cluster, orphans: Sequence[Pod]) -> bool:
-    """Return True if the exported Nodes look like a complete list from the same cluster as the pods."""
+    """Return True if the nodes of *orphans*, the pods whose Node is missing, were deleted rather than not exported.
+
+    That is assumed if the exported Nodes look like a complete list from the same cluster as the pods: some pod runs on
+    one of them, and only a small share of the nodes is missing.
+    """
     exported = {node.name: node for node in cluster.nodes if node.uid}
     if not _are_live(orphans) or not any(pod.node_name in exported for pod in cluster.pods):
         return False

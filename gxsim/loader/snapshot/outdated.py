@@ -107,7 +107,10 @@ def _newest_unix_s(export: _Export) -> float:
 
 
 def _are_comparable(older: _Export, newer: _Export, files: Mapping[str, ClusterFile]) -> bool:
-    """Return True if absence from *newer* can mean deletion. Two files of Nodes may just hold different pools."""
+    """Return True if an object that *older* has and *newer* lacks may have been deleted.
+
+    Two files of Nodes may just hold different node pools, so *files* must prove that they show the same cluster.
+    """
     if "Node" not in older.kinds or "Node" not in newer.kinds:
         return True
     older_file, newer_file = files.get(older.file), files.get(newer.file)  # overlays are not in files
@@ -131,9 +134,10 @@ def _find_earlier_states(exports: Sequence[_Export]) -> Iterator[_Outdated]:
 
 
 def _order_by_generation(earlier: Iterable[_Outdated]) -> None:
-    """Raise ``newest_unix_s`` of each file with later workload states above that of files with *earlier* ones.
+    """Make each file that has a later state of a workload count as newer, by raising its ``newest_unix_s``.
 
-    Two files that each have a later state of some workload are not reordered.
+    *earlier* has the outdated workloads, each with its older and newer file. Two files that each have a later state of
+    some workload are not reordered.
     """
     pairs = {(entry.older.file, entry.newer.file): entry for entry in earlier}
     for (older, newer), entry in pairs.items():

@@ -182,6 +182,7 @@ def _source(sampled: SampledUsage, times: Sequence[datetime]) -> str:
 
 
 def _parse_metrics(documents: Iterable[Document], flaws: ProblemCollector) -> Iterator[_Metrics]:
+    """Yield the pod and node metrics in *documents* that have usage. Invalid ones are reported to *flaws*."""
     for document in documents:
         try:
             metrics = convert_typed(_Metrics, document.value)
@@ -217,9 +218,11 @@ def _measured(
     nodes: Mapping[str, Amounts],
     source: str,
 ) -> MeasuredUsage:
-    """Combine pod usage and workload *means*, and attribute the rest of each node's usage to its host.
+    """Build the usage of pods, workloads and hosts. Node usage that no pod accounts for is host overhead.
 
-    The estimates for unmeasured pods are scaled down to fit within their node's measurement, and added to *pods* if so.
+    *pods*, *means* (per workload) and *nodes* hold (millicores, bytes), and *source* says when they were measured. The
+    usage of unmeasured pods is estimated. Estimates that do not fit within their node's measurement are scaled down and
+    added to *pods* in place.
     """
     parents, on_node = workload_owners(cluster), defaultdict[str, list[Pod]](list)
     for pod in running:

@@ -213,7 +213,10 @@ def _check_cpu_unit(cluster: Cluster, all_series: Iterable[UsageSeries], file: s
 
 
 def _accumulate(usage: SampledUsage, names: WorkloadLookup, series: Iterable[UsageSeries]) -> list[float]:
-    """Add the statistics of *series* to *usage*. Return the first and last sample time of each pod or node."""
+    """Add the means of *series* to *usage*, plus each workload's peak memory and, given enough samples, its p95.
+
+    Return a flat list with the first and last sample time, in seconds, of each pod, workload or node.
+    """
     pooled, times_s = defaultdict[tuple[str, int], list[UsageSamples]](list), list[float]()
     workloads = cache(lambda subject: _workloads(names, subject)[subject.namespace])
     for subject, resource, all_containers in _group_by_pod(series):
