@@ -82,7 +82,7 @@ class Violation(NamedTuple):
         return cls(Constraint.POD_COUNT) if resource == "pods" else cls(Constraint.RESOURCE, (resource,))
 
     def text(self, subject: str = "node(s) ") -> str:
-        """Render the message, with *subject* as the words for the nodes. kube-scheduler uses the default."""
+        """Format the message. *subject* is the phrase for the nodes, which defaults to kube-scheduler's ``node(s)``."""
         return self.constraint.value.format(*self.names, subject=subject)
 
     def __str__(self) -> str:

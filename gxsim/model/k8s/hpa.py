@@ -102,10 +102,12 @@ class HorizontalPodAutoscaler:
         return f"{self.target[1]}/{self.name}"
 
     def replicas(self, manifest: int, live: int) -> int:
-        """Return the replicas after a manifest sets *manifest* on a workload that had *live*, or 0 if it is new.
+        """Return the replica count that the HPA settles on after a manifest is applied.
 
-        The load is unchanged, so the HPA returns to the previous count within its bounds. It leaves a workload with 0
-        replicas alone (reconcileAutoscaler in kubernetes pkg/controller/podautoscaler/horizontal.go).
+        *manifest* is the count in the manifest. *live* is the previous count, or 0 for a new workload, which starts
+        from *manifest*. The load is unchanged, so the HPA returns to the previous count within its bounds. Unless
+        ``minReplicas`` is 0, it leaves a workload with 0 replicas alone (reconcileAutoscaler in kubernetes
+        pkg/controller/podautoscaler/horizontal.go).
         """
         if manifest == 0 and self.min_replicas != 0:
             return 0

@@ -30,7 +30,10 @@ class Parallel:
             raise ValueError(f"waitFor: {self.wait_for} exceeds the {count} steps; use at most {count}")
 
     def first_in(self, steps: Sequence[str]) -> int | None:
-        """Return the first index from 1 on at which this group's steps appear consecutively in *steps*, or None."""
+        """Return the first index at which this group's steps appear consecutively in *steps*, or None.
+
+        A match at index 0, the request path's first step, does not count.
+        """
         count = len(self.steps)
         starts = (i for i in range(1, len(steps)) if count and tuple(steps[i : i + count]) == self.steps)
         return next(starts, None)
