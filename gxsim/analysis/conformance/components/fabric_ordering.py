@@ -153,7 +153,11 @@ def _cutting_rules(timeout_s: float, count: int, preferred_bytes: int) -> BlockC
 def _simulate_load(
     rules: BlockCutterRules, rate: float, seconds: float, size_bytes: float, name: str
 ) -> tuple[NDArray, ...]:
-    """Simulate Poisson arrivals repeatedly. Return the block sizes, and the block intervals and latencies in ms."""
+    """Simulate Poisson arrivals repeatedly. Return transactions per block, and block intervals and latencies in ms.
+
+    Each repetition sends *rate* transactions per second, of *size_bytes* each, for *seconds*. *name* selects the random
+    stream.
+    """
     rng = Streams(0).take(f"validate/fabric/{name}")
     sizes, intervals_ms, latencies_ms = [], [], []
     for _ in range(REPLICATIONS):

@@ -184,7 +184,11 @@ def build_trial(
 
 
 def _build_ledger(row: PublishedMeasurement, channels: int, open_requests: float | None) -> Ledger:
-    """Build the Model's ledger for *row*, scaled to represent *channels* channels."""
+    """Build the Model's ledger for *row*, scaled to represent *channels* channels.
+
+    *open_requests* is the number of requests that a closed-loop client keeps in flight, or None if clients do not wait
+    for commits.
+    """
     endorsers, policy = _endorsers(row)
     count, timeout_s, preferred_bytes = _batch_settings(row)
     costs = replace(

@@ -104,7 +104,10 @@ def _event_to_part(name: str, definition: ElementTree.Element) -> RepairablePart
 def _build_gate(
     formula: Formula, element: ElementTree.Element, gates: dict[tuple[str, str], int], location: str
 ) -> int:
-    """Add the gate for the XML formula *element* to *formula*, and return it. *location* is used in errors."""
+    """Add the gate for the XML formula *element* to *formula*, and return it.
+
+    *gates* holds the gates and basic events built so far, by (XML tag, name). *location* is used in errors.
+    """
     if element.tag in ("gate", _EVENT):
         if (key := (element.tag, element.get("name", ""))) not in gates:
             raise ScenarioError(location, f"the {key[0]} {key[1]!r} is not defined")
