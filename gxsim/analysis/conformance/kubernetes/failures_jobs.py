@@ -61,7 +61,10 @@ def recorded_jobs(summary: RunSummary) -> dict[str, Milestones]:
 
 
 def simulated_jobs(state: ClusterState, events: Iterable[Event], zero_s: float) -> dict[str, Milestones]:
-    """Return the milestones of each simulated Job, in the recording's terms and time, from its *events*."""
+    """Return the milestones of each simulated Job by name, derived from *events* and named as in recordings.
+
+    Times are in seconds since *zero_s*, the simulation time that corresponds to the recording's time zero.
+    """
     jobs: dict[str, Milestones] = {}
     for owner in state.owners:
         if owner.kind == "Job":

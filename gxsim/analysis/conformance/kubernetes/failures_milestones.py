@@ -85,6 +85,10 @@ def recorded_pods(summary: RunSummary) -> list[PodMilestones]:
 
 
 def _recorded_pod(pod: RecordedPod, revision: int) -> PodMilestones:
+    """Convert a recorded *pod* to milestones in seconds since the fault.
+
+    *revision* is the index of its ReplicaSet. A Job pod gets its completion index instead.
+    """
     named = (pod.owner or "").startswith("StatefulSet/")
     group = pod.name if named else workload_name(pod.owner) or pod.name
     run = PodMilestones(pod.name, group, pod.node or "", pod.initial, revision)

@@ -108,10 +108,12 @@ class FailureReplay:
         return self.now - START_S
 
     def node(self, name: str) -> int:
+        """Return the state row of the node *name*. Raises ScenarioError if there is none."""
         row = self.sim.state.node_index.get(name)
         return _require(row, f"node {name}")
 
     def owner(self, kind: str, name: str) -> int:
+        """Return the state row of the undeleted workload with *kind* and *name*. Raises ScenarioError if missing."""
         owners = self.sim.state.owners
         rows = [i for i, owner in enumerate(owners) if (owner.kind, owner.name) == (kind, name) and not owner.deleted]
         return _require(next(iter(rows), None), f"{kind} {name}")

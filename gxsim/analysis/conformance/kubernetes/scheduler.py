@@ -155,7 +155,10 @@ class _ReplayCluster:
         return self.state.create(pod.name, pod.template, owner=owner)
 
     def adopt_outcome(self, step: SchedulingAttempt, index: int) -> None:
-        """Adopt the recorded outcome of *step*: the pod runs on the chosen node, with the volumes that it was given."""
+        """Adopt the recorded outcome of *step*: the pod runs on the chosen node, with the volumes that it was given.
+
+        *index* is the position of the step. It sets the pod's start time, so that pods start in step order.
+        """
         for obj in step.volumes.objects if step.volumes else ():
             self._objects[_key(obj)] = obj
             if obj["kind"] == "PersistentVolume":
