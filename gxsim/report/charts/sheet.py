@@ -167,7 +167,7 @@ def _letter_width(letter: str) -> float:
 
 
 def cut(text: str, width: float, size: float) -> str:
-    """Truncate *text* to *width*."""
+    """Truncate *text* with an ellipsis so that it is at most *width* pixels wide at font *size*."""
     if text_width(text, size) <= width:
         return text
     text = text[: int(width / size / min(WIDTHS.values()))]
@@ -177,7 +177,7 @@ def cut(text: str, width: float, size: float) -> str:
 
 
 def wrap_text(text: str, width: float, size: float, max_lines: int) -> list[str]:
-    """Wrap *text* to *width*, and truncate the last line if the lines run out."""
+    """Wrap *text* to *width* pixels at font *size*. Text beyond *max_lines* lines is replaced by an ellipsis."""
     lines: list[str] = []
     for word in re.findall(r"\S+(?: (?:%|[kMGTP]B\b)\S*)?", text):
         if lines and (len(lines) == max_lines or text_width(f"{lines[-1]} {word}", size) <= width):

@@ -43,7 +43,10 @@ def first_failure_s(result: Result) -> float | None:
 
 
 def ticks(span: Span, start_s: float, max_count: int = 6) -> tuple[list[float], list[str]]:
-    """Return the positions and labels of up to *max_count* ticks at round times of day."""
+    """Return the positions and labels of up to *max_count* ticks at round times of day.
+
+    *start_s* is the time of day at which the run starts. Positions are in seconds since then.
+    """
     length_s = span.to_s - span.from_s
     step_s = next(
         (step for step in STEPS_S if length_s / step <= max_count), math.ceil(length_s / (max_count * DAY_S)) * DAY_S
