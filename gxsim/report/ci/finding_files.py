@@ -90,7 +90,10 @@ def code_quality(findings: Table) -> str:
 
 
 def junit(findings: Table, fail_on: str, command: str = "diff") -> str:
-    """Return one test case per finding, or a single passing one. Accepted findings count as skipped."""
+    """Return JUnit XML with one test case per finding, or a single passing one. Accepted findings count as skipped.
+
+    *fail_on* is the key of ``FAIL_ON`` that selects the severities that fail. *command* names the test suite.
+    """
     checks = [
         JUnitCase(
             group=row["object"],

@@ -49,6 +49,7 @@ def _has_changed(entries: Sequence[HistoryEntry], case: str, name: str) -> bool:
 
 
 def _draw_panel(panel: "Axes", entries: Sequence[HistoryEntry], cases: Sequence[str], name: str) -> None:
+    """Plot the metric *name* across the history *entries*, with one line for each of the benchmark *cases*."""
     from matplotlib.ticker import MaxNLocator
 
     by_case = [[entry.cases.get(case, {}).get(name, nan) for entry in entries] for case in cases]
