@@ -66,6 +66,7 @@ def _fit_rows(fit: Mapping[str, Any], situation: str, measures: list[str]) -> It
 
 
 def _capacity_text(capacity: Capacity, fit: Mapping[str, Any]) -> str:
+    """Label a headroom bar with the count, the worst node failure and the limit. *fit* is its ``headroom`` row."""
     text = f"at least {capacity.count}" if capacity.is_lower_bound else str(capacity.count)
     if nodes := capacity.failed_nodes:
         scope = f" of the {fit['losses_asked']} largest" if fit["losses_asked"] < fit["losses"] else ""
