@@ -19,7 +19,10 @@ def answer_texts(
     question: str,
     pictures: Mapping[str, Picture] | None = None,
 ) -> dict[str, str]:
-    """Return the contents of the files by name. *name* is the input, and *pictures* are keyed by title."""
+    """Return the contents of the HTML page, the JSON result and the table files, by file name.
+
+    *name* names the input and *question* is what the page answers. *pictures* are keyed by title.
+    """
     images = {title: svg_file(picture, title) for title, picture in (pictures or {}).items()}
     page = render_page("answer.html.j2", name=name, question=question, pictures=images, **page_context(answer))
     return {PAGE: page, DOCUMENT: document.format_json(answer.document()) + "\n"} | table_files(tables)

@@ -252,7 +252,10 @@ def over_time(
     tooltips: Sequence[Steps],
     lines: Sequence[Line] = (),
 ) -> Picture:
-    """Assemble a time chart from row *labels* and shapes, and mark the faults."""
+    """Assemble a time chart of *span* from row *labels* and shapes, and mark the faults.
+
+    *tooltips* has, for each row, the (time in seconds, text) pairs at which its tooltip changes.
+    """
     bottom, top = -0.06, max(len(labels), 1) + 0.12
     moments = visible_marks(result, span)
     rows = list(zip(bases(labels), labels, strict=True))

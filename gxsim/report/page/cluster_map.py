@@ -194,6 +194,7 @@ def damage_level(damage: Damage) -> Level:
 
 
 def _summarise(damage: Damage) -> str:
+    """Describe the worst effect of a failure in a few words for its tile, such as ``2 Services down``."""
     if CONTROL_PLANE.kind in damage.critical_kinds:
         return "control plane down"
     for outages, noun in ((damage.services, "Service"), (damage.workloads, "workload")):
@@ -210,6 +211,7 @@ def _summarise(damage: Damage) -> str:
 
 
 def _facts(damage: Damage) -> Iterator[str]:
+    """Yield the sentences for the detail panel of a failure: what goes down and which pods are not replaced."""
     if services := damage.services:
         yield f"{counted(len(services), 'Service')} {plural(len(services), 'goes', 'go')} down."
     elif not damage.outages:
@@ -257,7 +259,11 @@ def _downtime(outage: AnyOutage) -> Cell:
 
 
 def _cause(damage: Damage, vertex: Vertex, cause: Mapping[str, Any] | None) -> str:
-    """Explain an outage from its row of the table ``failing``, which quorums and screened failures lack."""
+    """Explain in a few words why *vertex* goes down in the failure *damage*.
+
+    *cause* is its row of the table ``failing``. It is None for quorums, and for failures that were only screened on the
+    dependency graph.
+    """
     if vertex.kind == GROUP:
         return "too few members are left"
     if vertex == CONTROL_PLANE:

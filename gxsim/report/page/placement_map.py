@@ -86,7 +86,11 @@ def placement(result: Result, scale: float = 1.0) -> dict[str, Any]:
 def _grid(
     changes: list[tuple[float, int, int, int]], names: list[str], moments: dict[str, float], start_s: float
 ) -> Grid:
-    """Tabulate the pods of each node before, during and after the faults, changed nodes first."""
+    """Tabulate the pods of each node before, during and after the faults, changed nodes first.
+
+    *changes* are (time in seconds, pod, node, condition), where node indexes *names* and a negative condition means no
+    pod. *moments* maps each column title to its time in the run, which starts at time of day *start_s*.
+    """
     columns = []
     for time_s in moments.values():
         counts = np.zeros((len(names), len(CONDITIONS)), np.int64)

@@ -109,7 +109,10 @@ def charts(result: Result) -> list[Chart]:
 
 
 def page_charts(result: Result, max_bytes: float) -> list[tuple[Chart, list[str]]]:
-    """Return the charts with the SVG of their panels. One above *max_bytes* loses rows, and then ends earlier."""
+    """Return each chart with the SVG of its panels.
+
+    A chart that exceeds *max_bytes* is redrawn with fewer rows, and then over a shorter time.
+    """
     drawn = []
     for build in (_timeline, *BUILDERS):
         for extent in EXTENTS:

@@ -43,6 +43,7 @@ def _names(impact: Impact, effects: list[Effect]) -> str:
 
 
 def _services_down(impact: Impact) -> Tile:
+    """Build the summary tile that counts the Services that go down in the run."""
     title, down = "Services down", impact.services_down
     value = f"{len(down)} of {impact.service_count}"
     if down:
@@ -59,6 +60,10 @@ def _services_down(impact: Impact) -> Tile:
 
 
 def _longest_outage(impact: Impact, *, is_until_repair: bool) -> Tile:
+    """Build the summary tile with the longest outage.
+
+    A permanent outage reads ``until repair`` if *is_until_repair*, and otherwise ``ongoing`` with its downtime so far.
+    """
     title = "Longest outage"
     if not impact.outages:
         if impact.verdict >= Verdict.OUTAGE or impact.verdict is Verdict.UNKNOWN:
