@@ -67,6 +67,7 @@ def _fault_caveats(fault: Fault, scenario: Scenario) -> Iterator[str]:
 
 
 def _trace_caveats(name: str, trace: Trace, scenario: Scenario) -> Iterator[str]:
+    """Yield caveats if the request *trace* starts after the run, outlasts it or ends early. *name* lists its users."""
     times_s = [(time_s - trace.begin_s) / trace.speed for time_s in trace.times_s]
     first_s, horizon = min(trace.times_s), duration(scenario.horizon_s)
     if min(times_s) >= scenario.horizon_s:
