@@ -54,6 +54,7 @@ def rate_range(limit: Row, low: str = "low_per_s", high: str = "high_per_s") -> 
 
 
 def _channels_grid(result: Result) -> Grid:
+    """Tabulate the commits, stalls, peak outbox size and projector lag of each Fabric channel."""
     rows = []
     for series in result.ledgers:
         stall, idle = series.longest_pause(STALLED), series.longest_pause(IDLE)
@@ -92,6 +93,7 @@ def _latency_grid(table: Table, caveat: str) -> Grid:
 
 
 def _peers_grid(table: Table, clock_s: float) -> Grid:
+    """Tabulate how far each peer falls behind and when it catches up. The run starts at time of day *clock_s*."""
     rows = []
     for peer in table.rows():
         fell_behind = peer["behind_from_s"] is not None
@@ -111,6 +113,7 @@ def _peers_grid(table: Table, clock_s: float) -> Grid:
 
 
 def _clients_grid(table: Table) -> Grid:
+    """Tabulate the lost and repeated commands of each channel that has any."""
     errors = [name for name in CLIENT_ERRORS if any(table.columns[name])]
     rows = tuple(
         row(
@@ -137,6 +140,7 @@ def _stages_grid(table: Table) -> Grid:
 
 
 def _assumptions_grid(tables: Tables) -> Grid:
+    """Tabulate the write rate, default costs and throughput limits that each channel is simulated with."""
     limits = {limit["channel"]: limit for limit in tables["ledger_limit"].typed_rows()}
     rows = []
     for inputs in tables["ledger_inputs"].rows():

@@ -158,7 +158,10 @@ def _connections_fix(step: str) -> str:
 
 
 def _growing_queues(tables: Tables, overloaded: set[str], *, has_service_times: bool) -> Iterator[Problem]:
-    """Yield the fastest-growing queue of each step that is not already reported as *overloaded*."""
+    """Yield the fastest-growing queue of each step that is not already reported as *overloaded*.
+
+    Without *has_service_times*, the verdict is unknown instead of degraded.
+    """
     reported = set(overloaded)
     verdict = Verdict.DEGRADED if has_service_times else Verdict.UNKNOWN
     for queue in table_rows(tables, "growing_queues"):
