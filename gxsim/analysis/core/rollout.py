@@ -368,7 +368,10 @@ class Rollout:
         )
 
     def _preemptions_by_owner(self, root: NDArray[np.int64]) -> Counter[int]:
-        """Count the preempted pods of unchanged workloads, by owner row."""
+        """Count the preempted pods of unchanged workloads, by the row of their top-level owner.
+
+        *root* holds the row of that owner for each pod.
+        """
         pods = [pod for pod in range(len(self.cluster.pods)) if self._is_preempted(pod)]
         return Counter(int(root[pod]) for pod in pods if root[pod] != NO_OWNER and root[pod] not in self.changed)
 
@@ -450,7 +453,11 @@ class Rollout:
     def _export_new_pods(
         self, created: Sequence[int], deleted: Sequence[int], root: NDArray[np.int64]
     ) -> Iterator[Pod]:
-        """Yield the *created* pods. Each inherits run-time labels, such as ``role=primary``, from a *deleted* one."""
+        """Yield the *created* pod rows as snapshot Pods.
+
+        Each inherits run-time labels, such as ``role=primary``, from a *deleted* pod with the same top-level owner and
+        ordinal. *root* holds the row of that owner for each pod.
+        """
         labels: dict[tuple[int, int], list[Mapping[str, str]]] = {}
         for row in deleted:
             labels.setdefault((int(root[row]), int(self.state.pod_ordinal[row])), []).append(
@@ -543,7 +550,10 @@ class Rollout:
                 yield self.state.owners[row], why
 
     def _workload_note(self, row: int, root: NDArray[np.int64], created: Sequence[int], deleted: Sequence[int]) -> Note:
-        """Describe what a manifest changed in the workload in *row*, and how far its rollout got."""
+        """Describe what a manifest changed in the workload in *row*, and how far its rollout got.
+
+        *created* and *deleted* are the rows of its new and removed pods. *root* holds each pod's top-level owner row.
+        """
         workload, live = self.changed[row], self.changed[row].live
         unready_text = ""
         if unready := sum(not self.state.pod_ready[pod] for pod in created):
@@ -576,7 +586,11 @@ class Rollout:
         )
 
     def _explain_no_new_pods(self, row: int, root: NDArray[np.int64], deleted: Sequence[int]) -> str:
-        """Return a clause on why a changed template produced no new pod; empty if none was expected."""
+        """Return a clause on why the changed template of the workload in *row* produced no new pod.
+
+        The clause is empty if the workload is scaled to 0. *deleted* are the rows of its removed pods, and *root* holds
+        each pod's top-level owner row.
+        """
         if not self.changed[row].replicas and self.changed[row].kind != "DaemonSet":
             return ""
         active = np.flatnonzero(self.state.pod_active & (root == row)).tolist()
