@@ -233,7 +233,10 @@ def lose(
 def _prepare_advice(
     result: LossAnswer, failure: SimulatedFailure, case: Case, fixes: list[Fix], advise: bool | None
 ) -> AdviceTables:
-    """Set up the lazy search for fixes. It is disabled if pods are the target, since no fix prevents that."""
+    """Set up the lazy search for fixes. It is disabled if pods are the target, since no fix prevents that.
+
+    *fixes* are those that have already been applied.
+    """
     return AdviceTables(
         case=case,
         made=fixes,
@@ -679,8 +682,8 @@ class _ResultBuilder:
     def _credit_interrupted_startups(self, unready: Sequence[ServiceSeries]) -> dict[str, ServiceSeries]:
         """Return, by name, the endpoint series of the *unready* objects whose start-up the failure interrupts.
 
-        Each series gets the most endpoints that it reaches in the baseline as its initial count, so that it counts as
-        an outage.
+        These Services and workloads had no ready pod to lose. To report them as outages all the same, each series
+        starts with the highest number of endpoints that it reaches in the baseline.
         """
         interrupted = {series.name: series for series in unready if series.name in self.directly_down}
         if not interrupted:
@@ -756,5 +759,5 @@ def _append_remark(why: Reason | None, remark: str) -> Reason | str:
 
 
 def _count_dead_endpoints(series: ServiceSeries) -> tuple[int, int]:
-    """Return the number of dead endpoints that still receive connections when the failure begins, and the total."""
+    """Return how many endpoints get traffic but do not respond as the failure begins, and how many get traffic."""
     return int(series.believed[0] - series.answering[0]), int(series.believed[0])
