@@ -176,7 +176,10 @@ def _count_permanently_down(member: FleetMember) -> int:
 def _analyse_cluster(
     name: str, case: Case, survive: Callable[..., Survival], *, now_unix_s: float, most: int
 ) -> FleetMember:
-    """Run ``survive``, ``headroom`` and the drain check on one cluster."""
+    """Run ``survive``, ``headroom`` and the drain check on one cluster, and return its entry in the fleet report.
+
+    *now_unix_s* is used for the snapshot's age. *most* caps the number of simulated drains; 0 uses the default.
+    """
     with step(SIMULATE, name):
         survival, owner_label_error = _survive_with_owners(case, survive)
         unsafe = survival.unsafe(ONE_NODE)

@@ -157,7 +157,7 @@ class _ScoreFixSearch:
         self.rejected: dict[str, str] = {}
 
     def may_outrank(self, workload: str, gain: Recommendation) -> bool:
-        """Return True if a fix for *workload* could be listed before *gain*."""
+        """Return True if, by its estimated benefit, a fix for *workload* could rank above the recommendation *gain*."""
         return (workload in self.standbys, SCORE_EPSILON - self.estimates[workload]) < _rank_key(gain)[:2]
 
     def find_fixes(self, workload: str) -> Iterator[Recommendation]:
@@ -179,7 +179,11 @@ class _ScoreFixSearch:
     def _review(
         self, workload: str, failure: FailureKey, scores: dict[Fixes, dict[str, Any]], fixes: Fixes
     ) -> Objection | None:
-        """Reject *fixes* unless they raise the score by avoiding outages; otherwise record them in *scores*."""
+        """Return an objection unless *fixes* to *workload* raise the score and avoid at least one outage.
+
+        *failure* identifies the failure for which they were proposed. For accepted fixes, store the new score, its
+        increase and the number of avoided outages in *scores*, and return None.
+        """
         if all(fix.kind in IN_PLACE_FIXES for fix in fixes):
             return Objection(ObjectionCode.AVOIDS_NO_OUTAGE)
         old = self.score

@@ -458,7 +458,11 @@ def _explain_down_services(
 def _with_damages(
     survival: Survival, sweep: FailureSweep, failures: Sequence[Failure], simulated: Mapping[Failure, Damage]
 ) -> Survival:
-    """Fill in the tables for *failures*, which begin with single nodes. Those not *simulated* are screened."""
+    """Return *survival* with the damage of each of *failures*, and the tables built from it.
+
+    The damage comes from *simulated*, or else is predicted from the dependency graph. Single-node failures must come
+    first, because the predictions for larger failures reuse their outages.
+    """
     damages, singles = list[Damage](), dict[int, Damage]()
     for failure in failures:
         damages.append(simulated.get(failure) or screen_damage(sweep, failure, singles, survival.namespace))
@@ -518,7 +522,8 @@ def list_domains(
 ) -> tuple[dict[str, list[Failure]], tuple[str, ...]]:
     """Return the zone and region failures by kind, and warnings about missing labels.
 
-    A kind without failures gets a warning only if *label* asks for it, or if it is the first and no kind has any.
+    *label* overrides the node label that defines regions. Raise ScenarioError if no node has it. A kind without
+    failures gets a warning only if *label* asks for it, or if it is the first and no kind has any.
     """
     network, nodes = start.case.model.network, start.case.cluster.nodes
     known = {key for node in nodes for key in node.labels}
