@@ -131,7 +131,11 @@ class Damage:
         )
 
     def added_outages(self, singles: Mapping[str, "Damage"]) -> tuple[AnyOutage, ...]:
-        """Return the outages that none of its nodes causes alone, or only temporarily. *singles* is keyed by node."""
+        """Return the outages of this failure that the failure of just one of its nodes does not cause.
+
+        A permanent outage is also returned if single nodes cause it only temporarily. *singles* holds the damage of
+        each single-node failure by node name.
+        """
         single_outages = [outage for node in self.nodes if node in singles for outage in singles[node].outages]
         known = {(outage.vertex, False) for outage in single_outages}
         known |= {
@@ -222,7 +226,8 @@ def _node_names(sweep: FailureSweep, failure: Failure) -> tuple[str, ...]:
 def _rank(outages: Iterable[AnyOutage], dependents: Counter[str]) -> tuple[AnyOutage, ...]:
     """Keep the outages of Services, quorums and workloads, sorted in that order and then worst first.
 
-    Outages of request paths, channels and DNS follow from these.
+    Permanent outages are worst, then those with the most *dependents* (counted by qualified name), then the longest.
+    Outages of request paths, channels and DNS are dropped, because they follow from these.
     """
     leading_kinds = (SERVICE, *QUORUM_KINDS)
 

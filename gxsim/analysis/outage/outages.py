@@ -158,9 +158,10 @@ class RunOutages:
         )
 
     def find_root_causes(self, subjects: Sequence[OutageSubject]) -> dict[OutageSubject, OutageSubject]:
-        """Map each of *subjects* that is down only because of another to that root cause.
+        """Map each of *subjects* that is down only because another of them is down to that root cause.
 
-        Either it has endpoints and lacks a dependency, or a probe of one fails at the start and middle of its outage.
+        Such a subject either has endpoints but lacks a dependency, or has pods that a failed dependency keeps unready
+        through a probe. The latter is checked at the start and in the middle of its outage.
         """
         finder, root_causes = RootCauseFinder(self.health), dict[OutageSubject, OutageSubject]()
         by_vertex = {self._vertex(subject): subject for subject in subjects}
@@ -236,7 +237,11 @@ class RunOutages:
         return {self.state.node_index[name] for name in names if name in self.state.node_index}
 
     def worse_than(self, other: RunOutages) -> list[str]:
-        """Return the names of what is down for longer than in *other*, or now stays down from before the failure."""
+        """Return the names of the Services, workloads and quorums that fare worse in this run than in *other*.
+
+        Each is down only here, is down for more than ``DOWNTIME_NOISE_S`` longer, or never recovers and is already down
+        before the failure, unlike in *other*.
+        """
         names = []
         for subject, down_s in self.downtime_s.items():
             allowed_s = other.downtime_s[subject] + DOWNTIME_NOISE_S if subject in other.downtime_s else 0.0

@@ -272,7 +272,11 @@ def _find_delayed_failures(health: Health, from_s: float) -> Iterator[Vertex]:
 
 
 def _batch_disjoint(reaches: Mapping[int, Services]) -> list[tuple[list[int], set[str]]]:
-    """Batch failure indices so that no two in a batch reach the same Service. Return each batch with its Services."""
+    """Group failures into batches that can share a run, because no two in a batch can affect the same Service.
+
+    *reaches* maps each failure's index to the Services that it can affect; failures with none are dropped. Return the
+    indices and the Services of each batch.
+    """
     batches = list[tuple[list[int], set[str]]]()
     for index, services in reaches.items():
         if not services:

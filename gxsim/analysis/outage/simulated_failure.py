@@ -211,7 +211,11 @@ class SimulatedFailure:
         return tuple(name for name in names if is_in_namespace(name, self.namespace))
 
     def _find_other_competitors(self, earlier: ClusterState) -> list[int]:
-        """Return the Pending pods of *earlier*, and its unready pods that are later evicted from failed nodes."""
+        """Return the rows of the pods that were not serving but also compete for capacity after the failure.
+
+        These are the Pending pods of the state *earlier*, and its unready, reschedulable pods that are later evicted
+        from the failed nodes.
+        """
         count = len(earlier.pod_names)
         evicted = (self.state.pod_terminating | ~self.state.pod_exists)[:count] & ~self.ready[:count]
         unready = np.flatnonzero(earlier.pod_active & evicted & np.isin(earlier.pod_node, self.nodes)).tolist()
