@@ -577,6 +577,7 @@ def _simulate_drains(
 
 
 def _build_scale_operations(remedies: Sequence[DrainRemedy]) -> list[Fault]:
+    """Build one ``scale`` operation at ``BEGIN_S`` per workload of *remedies*. Its last remedy sets the replicas."""
     return [
         Fault(
             name=f"scale/{workload}",
