@@ -115,7 +115,7 @@ class AdviceTables(Mapping[str, Table]):
 
     @cached_property
     def _subjects(self) -> list[OutageSubject]:
-        """The subjects that are down and get advice, longest downtime first."""
+        """The Services, workloads and quorums that are down and get advice, longest downtime first."""
         if self.advise is False:
             return []
         outages = self._outages

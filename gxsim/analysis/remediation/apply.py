@@ -170,7 +170,11 @@ def _fix_workload(case: Case, target: ObjectTarget, fixes: Sequence[Fix]) -> Cas
 
 
 def _merge(cluster: Cluster, patched: Cluster, target: ObjectTarget, kinds: Collection[FixKind]) -> Cluster:
-    """Put the *patched* objects into *cluster*, as manifests that are applied to a snapshot."""
+    """Return *cluster* with the fixes of *kinds* to the workload *target*, as if applied to a snapshot as manifests.
+
+    *patched* holds the objects after patching. Its HPAs and PDBs are taken over, but of the workload only the fields
+    that these fixes change.
+    """
     old = new = replicated_workloads(cluster)[target]
     loaded, is_running = replicated_workloads(patched).get(target, old), _is_running(cluster, old)
     if FixKind.REPLICA in kinds and old.replicas < 2:
@@ -210,7 +214,10 @@ def _standby_assumption(workload: Workload, model: Model) -> str:
 def _current_placement(
     case: Case, *, except_workload: ObjectTarget | None = None, except_pod: int | None = None
 ) -> Placement:
-    """Pin the pods of manifests to their initial nodes, so that one new pod does not reshuffle the others."""
+    """Pin the pods of manifests to their initial nodes, so that one new pod does not reshuffle the others.
+
+    The pods of *except_workload* and the pod in the row *except_pod* are left to the scheduler.
+    """
     state, pods = SimulationStart(case).state, list[PlacedPods]()
     nodes: dict[tuple[str, str], list[str]] = {}
     for pod, node in enumerate(state.pod_node.tolist()):
@@ -234,7 +241,11 @@ def _is_owned_by(pod: Pod, workload: Workload) -> bool:
 
 
 def _build_standby(workload: Workload, *, is_added: bool) -> Workload:
-    """Return a Deployment that the Services of *workload* select. Its volumes are assumed to be wherever it runs."""
+    """Return a Deployment that stands by for *workload* on another node, and that the same Services select.
+
+    It has no PVCs, because its volumes are assumed to be wherever it runs. *is_added* marks it as new to a running
+    cluster, so that it is rolled out.
+    """
     template, label = workload.template, Requirement(STANDBY_LABEL, "In", (workload.name,))
     anti_affinity = PodAffinityTerm(HOSTNAME, workload.selector, namespaces=(workload.namespace,))
     template = replace(

@@ -104,7 +104,11 @@ class FixCandidates:
         return is_single and workload.kind == "StatefulSet" and workload.replicas > 1
 
     def _redundancy(self, subject: OutageSubject, target: ObjectTarget, *, can_spread: bool) -> list[Fixes]:
-        """List the combinations of a second replica, a PDB and a spread constraint that apply to *target*."""
+        """List the combinations of a second replica, a PDB and a spread constraint that apply to *target*.
+
+        A PDB applies if a pod of *subject* is on a drained node, and a spread constraint if one is on an affected node.
+        Without *can_spread*, a spread constraint is offered only together with a second replica.
+        """
         workload, hosts = self.workloads[target], set(self.run.nodes_before(subject).values())
         pdb: list[Fixes] = [(Fix(FixKind.PDB, target),)] if hosts & self.drained else []
         spread: list[Fixes] = [(Fix(self.spread, target),)] if hosts & self.affected else []
@@ -146,7 +150,10 @@ class FixCandidates:
         return (Fix.for_node(FixKind.ADD_NODE, self.nodes[rows[0]].name),) if rows else ()
 
     def _access_to_nodes(self, target: ObjectTarget) -> list[Fixes]:
-        """List the ways to use a node that only a cordon or taints rule out, one for each set of taints."""
+        """List the fixes that open an unaffected Ready node to *target* by uncordoning it or tolerating its taints.
+
+        There is one option for each set of taints, and those with the fewest tolerations come first.
+        """
         template, options = self.workloads[target].template, dict[Fixes, Fixes]()
         for node in (self.nodes[row] for row in sorted(allowed_nodes(template, self.nodes) - self.affected)):
             tolerations = tuple(Fix(FixKind.TOLERATE_TAINT, target, key) for key in _untolerated_keys(template, node))

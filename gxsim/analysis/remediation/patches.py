@@ -80,7 +80,7 @@ def other_platforms(template: PodTemplate, nodes: Sequence[Node]) -> dict[str, l
 
 
 def _configured(template: PodTemplate, field: str) -> list[Mapping[str, Any]]:
-    """Return a list of the pod spec as its author wrote it, without what admission adds."""
+    """Return the pod spec's list *field*, such as ``tolerations``, as written, without what admission adds."""
     return list((template.written or template.manifest["spec"]).get(field) or ())
 
 

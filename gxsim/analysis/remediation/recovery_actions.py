@@ -100,7 +100,9 @@ def recovery_actions_table(
 ) -> Table:
     """Simulate and tabulate the recovery actions for the *subjects* with pods on NotReady nodes.
 
-    Only the incident of the first such subject is covered. *before* is the run of *spec* without any action.
+    The actions are the out-of-service taint, force deletion and, as a last resort, a restore. Only the incident of the
+    first such subject is covered. *before* is the run of *spec* without any action. *start_of* returns the initial
+    state, and is called only if there is an incident.
     """
     incident = {subject: stranded for subject in subjects if (stranded := _find_stranded(before, subject))}
     first_s = next((stranded.marked_s for stranded in incident.values()), 0.0)

@@ -152,7 +152,10 @@ class FixSearch:
             best_s = 0.0 if subject == API else direct_downtime_s(self.simulate(fixes), subject)
 
     def broken_pods(self, subject: OutageSubject, target: ObjectTarget) -> dict[int, int]:
-        """Map the pods of *target* that are not Ready on unaffected nodes to those nodes."""
+        """Map each pod of *target* that is unready before the failure, on an unaffected node, to that node's row.
+
+        Only pods that belong to *subject* count.
+        """
         unready, placement = self.before.unready_pods(target), self.before.nodes_before(subject)
         return {pod: node for pod, node in placement.items() if pod in unready and node not in self.candidates.affected}
 
@@ -211,7 +214,10 @@ class FixSearch:
     def _evaluate(
         self, subject: OutageSubject, target: ObjectTarget | None, fixes: Fixes, best_s: float
     ) -> Objection | None:
-        """Simulate *fixes*. Return None if they cut the downtime below *best_s* without harm, else the objection."""
+        """Simulate *fixes* to *target* (None for the control plane), and return the objection to them, if any.
+
+        There is none if they cut the downtime of *subject* below *best_s* without causing other harm.
+        """
         try:
             if target and self._unready(fixes, target) > len(self.before.unready_pods(target)):
                 return Objection(ObjectionCode.NOT_READY)
