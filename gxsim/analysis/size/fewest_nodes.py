@@ -100,7 +100,11 @@ class ConsolidationSearch:
         return None
 
     def _solve_cheapest(self, *, by_patterns: bool) -> Ints | None:
-        """Return the cheapest node counts per kind to keep, and update ``removed`` and ``bound`` to match."""
+        """Return the cheapest number of nodes to keep from each group of equivalent nodes, or None if none suffices.
+
+        Update ``removed`` and the upper ``bound`` on savings to match. *by_patterns* also checks how pods fit on single
+        nodes (column generation), instead of only the resource totals.
+        """
         kept = self._kinds.cheapest(self._mixes, by_patterns=by_patterns)
         self.removed = [] if kept is None else self._removed_nodes(kept)
         # A program that even rules out keeping every node is stricter than the running cluster, so it bounds nothing.
@@ -109,7 +113,7 @@ class ConsolidationSearch:
         return kept
 
     def _removed_nodes(self, kept: Ints) -> list[int]:
-        """Return the indices of the nodes that are removed if the first *kept* nodes of each kind stay."""
+        """Return the indices of the nodes to remove if the first ``kept[i]`` of each group of equivalent nodes stay."""
         return sorted(
             node for nodes, count in zip(self._nodes_by_kind, kept.tolist(), strict=True) for node in nodes[count:]
         )

@@ -75,8 +75,9 @@ def extra_node_steps(nodes: int) -> list[int]:
 def find_resilient_packing(problem: PackingProblem, kinds: MixChecker, node_kinds: Ints) -> ClusterState | bool:
     """Find a node for every pod of *problem*, provided that all pods also fit after each failure to survive.
 
-    *node_kinds* gives each node's kind, or -1 for a node that is not used. Return the packed state, False if no such
-    packing exists, or True if the search is inconclusive.
+    *kinds* describes the groups of equivalent nodes and the failures. *node_kinds* gives each node's group, or -1 for a
+    node that is not used. Return the packed state, False if no such packing exists, or True if the search is
+    inconclusive.
     """
     counts, state, is_inconclusive = np.bincount(node_kinds[node_kinds >= 0], minlength=len(kinds.zones)), None, False
     for surviving in kinds.distinct_survivors(counts):

@@ -592,7 +592,10 @@ def _node_costs(nodes: Sequence[Node], notes: list[Note]) -> tuple[Floats, list[
 
 
 def _mix_row(plan: str, node: Node, count: int, *, shape: str, option: str) -> dict[str, object]:
-    """Build a ``mixes`` row for *count* nodes like *node*."""
+    """Build a ``mixes`` row for *count* nodes like *node*, which *plan* adds or removes.
+
+    *shape* is their display name, and *option* is the command-line option that makes the change.
+    """
     price = checked_price(node)
     cost = monthly_cost([price])
     return {
@@ -615,7 +618,10 @@ def _removal_to_sizing(
     beginning: InputSummary,
     prices: Sequence[Price],
 ) -> Sizing:
-    """Convert a *removal_plan* for the existing *nodes* into a Sizing."""
+    """Convert a *removal_plan* for the existing *nodes* into a Sizing.
+
+    *beginning* summarises the input. *prices* is empty if the search counted nodes instead of costs.
+    """
     plans = ((REMOVED, removal_plan.nodes), (REMOVED_IF_PACKED, removal_plan.packed))
     chosen = ((plan, nodes[row]) for plan, rows in plans for row in rows)
     return Sizing(
@@ -684,7 +690,7 @@ def _packing_table(packing: ClusterState | None) -> Table:
 
 
 def _beginning(placed: Placed, notes: Sequence[Note]) -> InputSummary:
-    """Return the initial placement of *placed* with *notes*, plus notes on idle Jobs and node-local images."""
+    """Return the input summary of *placed* with *notes*, plus notes on idle Jobs and node-local images."""
     running = {pod_workload_key(placed.state, pod) for pod in np.flatnonzero(placed.state.pod_active).tolist()}
     jobs = (
         workload for workload in placed.case.cluster.workloads if workload.kind in BATCH_KINDS and not workload.finished
