@@ -210,9 +210,10 @@ def _create_workload_pods(
 
 
 def _create_pod(state: ClusterState, admission: Admission, pod: NewPod, recount: RequestRewriter, workload: str) -> int:
-    """Create *pod* and its PVCs, and return its index. It is measured as *workload* (``namespace/name``).
+    """Create *pod* and its PVCs, and return its index. Raises Refused if admission rejects it.
 
-    Raises Refused if admission rejects it.
+    *recount* replaces the pod's requests with the chosen measure, such as the limits or usage of *workload*
+    (``namespace/name``).
     """
     for pvc in pod.claims:
         admission.create_claim(state, pvc)

@@ -169,7 +169,10 @@ class RequestRewriter:
         self._cache: dict[tuple[PodTemplate, str], PodTemplate] = {}
 
     def template(self, state: ClusterState, template: PodTemplate, workload: str) -> PodTemplate:
-        """Return *template* with its requests replaced by its amounts as a pod of *workload* (``namespace/name``)."""
+        """Return *template* with its requests replaced by what its pod takes by the measure, such as limits or usage.
+
+        *workload* is the ``namespace/name`` of the pod's workload.
+        """
         if self.measure.is_enforced:
             return template
         key = (template, workload)
@@ -350,7 +353,10 @@ class MeasuredState:
         return self.recount.state(self.state)
 
     def free_after(self, rescheduled: Rescheduling, moves: PodMoves | None) -> NDArray[np.int64]:
-        """Return the free capacity, with shape (nodes, resources), once a failure's pods are *rescheduled*."""
+        """Return the free capacity, with shape (nodes, resources), once a failure's pods are *rescheduled*.
+
+        *moves*, from ``find_pod_moves``, lets it update only the moved pods. With None, it recomputes everything.
+        """
         before, after = self.state, rescheduled.state
         if self.measure.is_enforced or moves is None:
             return compute_free_resources(after, self.measure)

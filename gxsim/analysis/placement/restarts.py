@@ -287,7 +287,7 @@ class _RestartChecker:
         return RestartObstacle(KUBELET if plugin == KUBELET else SCHEDULER, message, place)
 
     def _find_broken_pvc(self, stored: PodTemplate, message: str) -> RestartObstacle | None:
-        """Return an obstacle for a PVC of *stored* that is Lost or being deleted, or None if there is none."""
+        """Return an obstacle with *message* if a PVC of the pod template *stored* is Lost or being deleted."""
         pvcs = map(self.state.storage.claims.get, stored.claim_keys)
         pvc = next((pvc for pvc in pvcs if pvc and (pvc.lost or pvc.deleting)), None)
         if pvc is None:
@@ -298,9 +298,10 @@ class _RestartChecker:
     # ---- kubelet ------------------------------------------------------------------------------------------------
 
     def _check_container_start(self, stored: PodTemplate, key: Key, pod: int) -> RestartObstacle | None:
-        """Return why the replacement's containers would not start or become Ready, or None.
+        """Return why the containers of the replacement for *pod* would not start or become Ready, or None.
 
-        A suspected readiness problem is ignored if the running *pod* has it too, because that pod disproves it.
+        *stored* is the replacement's template after mutating admission, and *key* identifies the workload. A suspected
+        readiness problem is ignored if the running *pod* has it too, because that pod disproves it.
         """
         if missing := missing_configuration(self.cluster, stored):
             return RestartObstacle(KUBELET, missing.message, locate_in_pod_spec(key, *reference_path(stored, missing)))
@@ -310,7 +311,10 @@ class _RestartChecker:
         return None
 
     def _find_warning(self, stored: PodTemplate, key: Key, pod: int) -> RestartObstacle | None:
-        """Return a warning if the replacement would start with an empty PVC or without its image pull secret."""
+        """Return a warning if the replacement for *pod* would start with an empty PVC or lack its image pull secret.
+
+        *stored* is the replacement's template after mutating admission, and *key* identifies the workload.
+        """
         namespace, owner = stored.namespace, self.state.owners[self.state.pod_owner[pod]]
         pvc_names = (f"{pvc.name}-{self.state.pod_names[pod]}" for pvc in owner.workload.claim_templates)
         for name in pvc_names if self.cluster.has_exported(PVC, namespace) else ():

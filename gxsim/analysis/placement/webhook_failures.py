@@ -40,8 +40,9 @@ class WebhookFailures:
                 yield tuple(sorted([*nodes, *[node for node in all_nodes if node not in nodes][: size - len(nodes)]]))
 
     def explain_outage(self, failed_nodes: Nodes) -> str:
-        """Describe the webhook that permanently rejects the copies after *failed_nodes* fail, or return an empty
-        string.
+        """Describe the webhook that stays down after *failed_nodes* fail, and so rejects the pods to be added.
+
+        Return an empty string if there is none.
         """
         down_workloads = {workload for workload in self._pods if self._host_nodes(workload).issubset(failed_nodes)}
         if not self._find_rejecting(self._find_down(failed_nodes, down_workloads), self._templates):
@@ -94,8 +95,9 @@ def _scheduled_pods(state: ClusterState, workload: Vertex, owners: tuple[int, ..
 
 
 def _admitted_templates(state: ClusterState, increment: Increment) -> list[PodTemplate]:
-    """Return the pod templates of one copy of *increment*, or an empty list if admission rejects it regardless of
-    quota.
+    """Return the pod templates, after admission, of one copy of the pods that *increment* adds.
+
+    Quotas are ignored. The list is empty if admission rejects the copy for another reason.
     """
     trial = state.copy()
     admission = Admission(trial)
