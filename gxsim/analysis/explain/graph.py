@@ -173,6 +173,7 @@ def describe_policy_denial(dependency: Dependency, graph: Graph) -> tuple[str, s
 
 
 def _dependency_row(dependency: Dependency, graph: Graph) -> dict[str, object]:
+    """Build the table row for *dependency*, including whether NetworkPolicies deny it and why."""
     refused, refused_by = describe_policy_denial(dependency, graph)
     return {
         "namespace": dependency.source.namespace,
