@@ -74,8 +74,9 @@ class Backlog:
         self.level += len(arrivals_s) - len(departures_s)
 
     def _by_bin(self, times_s: NDArray) -> tuple[NDArray, NDArray, NDArray]:
-        """Return the bins that contain any of the sorted *times_s*, with the index of each bin's first time and its
-        count.
+        """Group the sorted *times_s* by time bin, leaving out empty bins.
+
+        Return three arrays with one entry per bin: its index, the position of its first time, and its number of times.
         """
         low, high = np.searchsorted(self.ends_s, times_s[[0, -1]], side="right") if len(times_s) else (0, -1)
         past = np.searchsorted(times_s, self.ends_s[low : high + 1])

@@ -399,8 +399,9 @@ def _build_rounds(
 
 
 def _parse_config(page: _ReportParser) -> tuple[list[Mapping], str]:
-    """Return the rounds of the benchmark config (YAML, or JSON before Caliper 0.3), and an error message if it is
-    invalid.
+    """Return the rounds of the benchmark config in *page*, and an error message ("" unless the config is invalid).
+
+    The config is YAML, or JSON before Caliper 0.3.
     """
     if not page.config.strip():
         return [], ""

@@ -499,10 +499,10 @@ def _fit_peer_costs(peers: _ScaledChannel, used: RoundAssessment, source: str) -
 def _drop_contradicted_costs(
     peers: _ScaledChannel, rate: float, source: str
 ) -> tuple[_ScaledChannel, list[Contradiction]]:
-    """Drop the configured costs that keep *peers* from committing *rate* at any scale, and report each as a
-    contradiction.
+    """Unset the configured costs that keep *peers* from committing *rate* transactions per second at any scale.
 
-    Raises ScenarioError, attributed to *source*, if that is not enough.
+    Return the channel without those costs, and a Contradiction for each. Raises ScenarioError, attributed to *source*,
+    if that is not enough.
     """
     ledger = peers.channels[peers.index].ledger
     for fields in _cost_field_subsets(ledger.costs.commit_s, ledger.costs.block_s):

@@ -74,7 +74,11 @@ def stage_limits(channel: Channel) -> list[StageLimit]:
 
 
 def commit_latency_s(channel: Channel, pace: ChannelSpeed, size: float) -> float:
-    """Return the time from a proposal to the client's commit notification, for a block of *size* and no queueing."""
+    """Return the time from a proposal to the client's commit notification, without queueing.
+
+    *pace* is the speed of the peers, and *size* the number of transactions in the block. The wait for the block to fill
+    is not included.
+    """
     ledger, costs, now_s = channel.ledger, channel.ledger.costs, np.zeros(1)
 
     def delay_s(route: str) -> float:
@@ -108,7 +112,10 @@ def _closed_loop_rate(channel: Channel, pace: ChannelSpeed, count: int, pause_s:
 
 
 def max_in_flight_s(channel: Channel, pace: ChannelSpeed, rate: float) -> float:
-    """Return how long the first command of a block is in flight, at an even *rate*."""
+    """Return the time from proposal to commit of a block's first command, which waits longest for the block to fill.
+
+    Commands arrive evenly at *rate* per second. *pace* is the speed of the peers.
+    """
     timeout_s = channel.ledger.batch_timeout_s
     size = min(max(rate * timeout_s, 1.0), channel.full_block)
     return min(timeout_s, (channel.full_block - 1) / rate) + commit_latency_s(channel, pace, size)
@@ -223,7 +230,7 @@ def _gateway_limit(channel: Channel, pace: ChannelSpeed) -> StageLimit:
 
 
 def _endorsement_limit(channel: Channel, pace: ChannelSpeed) -> StageLimit:
-    """Return the endorsement limit of the slowest organisation."""
+    """Return the maximum rate at which the slowest organisation endorses, limited by its CPUs or its concurrency."""
     name = max(pace.endorsing_s, key=lambda organisation: pace.endorsing_s[organisation])
     if pace.endorsing_s[name] == pace.asked[name] * (channel.endorsement_s / channel.executions) > 0:
         cause = f"{name} executes {channel.executions:,.0f} at a time, in {human_duration(channel.endorsement_s)} each"

@@ -126,11 +126,10 @@ def gossip_push_s(received_s: Sequence[NDArray], up: Sequence[Windows], to: Wind
 
 
 def gossip_pull_s(received_s: NDArray, source: Windows, to: Windows, ledger: Ledger) -> NDArray:
-    """Return when a peer that is up during *to* pulls each block from another's gossip cache, or inf if it is evicted
-    first.
+    """Return when a peer pulls each block from another peer's gossip cache, or inf if the block is evicted first.
 
-    *received_s* and *source* give the other peer's block arrivals and availability. Later blocks are assumed to follow
-    at the mean interval, or else at the batch timeout.
+    *to* holds the windows in which the pulling peer is up. *received_s* and *source* give the other peer's block
+    arrivals and availability. Later blocks are assumed to follow at the mean interval, or else at the batch timeout.
     """
     patience, known_s = ledger.patience, received_s[np.isfinite(received_s)]
     interval_s = float(np.diff(known_s).mean()) if len(known_s) > 1 else ledger.batch_timeout_s

@@ -13,8 +13,9 @@ from gxsim.util.kernels.uptime import Windows, next_up, within
 
 
 def unresponsive_windows(up: Windows, vanished_s: NDArray, longest_s: float = np.inf) -> Windows:
-    """Return the windows from each node failure in *vanished_s* until the server is *up* again, at most *longest_s*
-    long.
+    """Return the windows in which calls to a server hang because its node has failed.
+
+    Each starts at a failure time in *vanished_s*, and ends when the server is *up* again or after *longest_s*.
     """
     return np.column_stack([vanished_s, np.minimum(next_up(vanished_s, up), vanished_s + longest_s)])
 

@@ -57,8 +57,10 @@ def _rate_source(model: Model, ledger: Ledger) -> str:
 
 
 def _find_growth_contradiction(model: Model, ledger: Ledger) -> dict[str, Any]:
-    """Return the table cells for the first data growth, in a peer's namespace, that is inconsistent with the write
-    rate.
+    """Return the ``ledger_inputs`` cells for the first data growth in *model* that contradicts the write rate.
+
+    A growth's bytes per day and bytes per write imply a range of write rates. Only growth in the namespace of a peer of
+    *ledger* counts. The cells are empty if nothing contradicts the rate.
     """
     for growth in model.growth:
         if growth.namespace not in _namespaces(ledger) or not growth.per_day_bytes[1]:

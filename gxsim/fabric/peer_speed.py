@@ -50,8 +50,9 @@ class PeerSpeed:
         return self.validation_s(sizes) + self.block_s + sizes * self.commit_s
 
     def latency_s(self, size: float) -> float:
-        """Return the time for a block of *size* on an idle peer, which is throttled once it has used one CFS period's
-        quota.
+        """Return the time that an idle peer takes to validate and commit a block of *size* transactions.
+
+        The peer is throttled once it has used one CFS period's CPU quota.
         """
         return max(float(self.block_time_s(size)), size * self.cpu_s - CFS_PERIOD_S)
 
@@ -139,7 +140,10 @@ def sustained_endorsement_s(channel: Channel, pace: ChannelSpeed, organisation: 
 
 
 def _peer_speed(channel: Channel, work: PeerWork, resources: PeerResources, endorsing_s: float) -> PeerSpeed:
-    """Compute the speed of one peer from its *work* and *resources*, ignoring other pods on its node."""
+    """Compute the speed of one peer from its *work* and *resources*, ignoring other pods on its node.
+
+    *endorsing_s* is how long endorsement occupies all of the peer's CPUs, per transaction of the channel.
+    """
     couchdb_s = (
         COUCHDB_ROUND_TRIPS * resources.database_round_trip_s + COUCHDB_WRITES * resources.database_write_delay_s
     )

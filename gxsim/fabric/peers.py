@@ -78,7 +78,10 @@ class Peers:
         )
 
     def notified_s(self, sent_s: NDArray, committed_s: NDArray) -> NDArray:
-        """Return when clients learn of each block's commit: from the event peer or, if it is down, from any peer."""
+        """Return when clients learn of each block's commit: from the event peer or, if it is down, from any peer.
+
+        *sent_s* is when the orderers can send each block. *committed_s* has shape (peers, blocks).
+        """
         down_s = window_end(sent_s, self.up[self.ledger.event_peer])
         heard_s = np.minimum(committed_s[self.event], np.maximum(committed_s.min(axis=0), down_s))
         return heard_s + self.channel.delay_s(f"endorse/{self.channel.gateway_organisation}", heard_s)

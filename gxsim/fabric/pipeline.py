@@ -163,9 +163,10 @@ class Pipeline:
                 ordered_s = min(ordered_s + timeout_s, end_s)
 
     def _throttle_retries(self, retries: IntermittentServers, free_s: NDArray) -> NDArray:
-        """Return the send times of commands whose slots are free at *free_s*, limited by the submitters' own rate.
+        """Return when commands are sent, given that the concurrency limit admits them at *free_s*.
 
         Submitters hold no more prepared commands than the gateway accepts, so a backlog cannot leave in one burst.
+        *retries* is the queue that models the submitters' own rate, and is advanced in place.
         """
         costs = self.channel.ledger.costs
         each_s = costs.submit_s / costs.submitters
@@ -206,7 +207,10 @@ class Pipeline:
         return len(self._send(replace(rows, taken_s=taken_s, proposed_s=begin_s)))
 
     def _release(self, rows: Transactions, notified_s: NDArray | float = np.inf) -> None:
-        """Free the slots of *rows* when their clients learn of the commit at *notified_s*, or time out before that."""
+        """Stop counting the transactions *rows* against the limit on commands in flight.
+
+        Each stops counting when its client learns of the commit at *notified_s*, or times out before that.
+        """
         if self.has_slots:
             ledger = self.channel.ledger
             ended_s = np.minimum(notified_s, rows.answered_s + ledger.patience.commit_timeout_s)

@@ -58,7 +58,7 @@ class Slots:
             self.free_s = np.sort(np.concatenate([self.free_s, times_s]), kind="stable")  # merges sorted runs
 
     def had_capacity_for(self, begun_s: NDArray) -> bool:
-        """Return True if a slot was free for each command that started at *begun_s*.
+        """Return True if the commands that started at *begun_s* stayed within the concurrency limit.
 
         Call this after releasing their slots.
         """

@@ -93,6 +93,7 @@ class Submitters:
         return rows
 
     def _polls_until(self, until_s: float) -> int:
+        """Count the outbox polls from time 0 to *until_s*."""
         return int(np.floor(until_s / self.channel.ledger.poll_s))
 
     def _poll_outbox(self, last: int) -> None:
