@@ -95,6 +95,7 @@ class Simulation:
                 kind.end(context, group)
 
     def _context(self, fault: Fault) -> tuple[FaultKind, FaultContext]:
+        """Return the type of *fault*, and the context to pass to that type's ``begin`` or ``end`` now."""
         kind = find_fault_kind(fault, "fault")
         parameters = read_parameters(kind, fault, "fault")
         return kind, FaultContext(fault, parameters, self.components, float(self.env.now))

@@ -191,7 +191,7 @@ class RollingUpgrade:
         return True
 
     def _apply_node_fault(self, action: str, nodes: Sequence[int], *, begins: bool = True) -> None:
-        """Start or end the NodeChaos *action* on *nodes*, and record it in the Timeline."""
+        """Start the NodeChaos *action* on *nodes*, or end it if *begins* is False, and record that in the Timeline."""
         run, kind = self.run, FAULTS["NodeChaos", action]
         for node in nodes:
             name = run.state.nodes[node].name
