@@ -422,6 +422,7 @@ class Components:
         return self.down[APISERVER] == 0 and APISERVER not in self.status.starts_s
 
     def _accepts_writes(self) -> bool:
+        """Return True if etcd has quorum, is under its quota and does not time out."""
         return self.has_quorum() and not self.down[QUOTA] and not self._etcd_times_out()
 
     def _commit_s(self, now: float) -> float:
@@ -437,6 +438,7 @@ class Components:
         return self.status.commit_s > self.etcd_profile.request_timeout_s or self._is_etcd_leaderless()
 
     def _is_etcd_leaderless(self) -> bool:
+        """Return True if etcd's disks are too slow for it to keep a leader."""
         commit_s = self.status.commit_s
         return commit_s > 0 and not self.etcd_profile.keeps_leader(len(self.etcd) + self.etcd_outside, commit_s)
 

@@ -85,6 +85,7 @@ class FastForward:
 
 
 def _as_retrier(controller: Controller) -> Retrier | None:
+    """Return the object that can skip the failing retries of *controller*, or None if they cannot be skipped."""
     if isinstance(controller, Deployment | ReplicaSet | StatefulSet | DaemonSet):
         return controller.queue
     return controller if isinstance(controller, Scheduler | Job | Eviction | DiskPressure | MemoryPressure) else None

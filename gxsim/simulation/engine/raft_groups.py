@@ -175,7 +175,10 @@ def _apply_conditions(group: RaftCluster, current: GroupConditions) -> None:
 
 
 def _warm_up(group: RaftCluster, quorum: bool) -> None:
-    """Run *group* until it has a stable leader. Give up without *quorum*, or if its links are too slow."""
+    """Run *group* until it has a stable leader, so that the simulation does not begin with an election.
+
+    Give up after one election timeout if *quorum* is False, or after ``WARM_UP_TRIES`` if the links are too slow.
+    """
     timeout_s = group.profile.election_timeout_s
     for _ in range(WARM_UP_TRIES):
         group.run(timeout_s)
