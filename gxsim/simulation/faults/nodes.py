@@ -53,6 +53,7 @@ def drain(context: FaultContext, node: int) -> None:
 
 
 def end_drain(context: FaultContext, node: int) -> None:
+    """Stop evicting the pods of *node*, and uncordon it."""
     context.components.evictions.stop_drain(node)
     context.state.uncordon(node)
 

@@ -60,6 +60,7 @@ def scale_workload(context: FaultContext, owner: int) -> None:
 
 
 def _record_resize(context: FaultContext, owner: int, before: int) -> None:
+    """Record that the workload in row *owner* was scaled, unless it still has *before* replicas."""
     if (after := context.state.owners[owner].replicas) != before:
         context.state.records.get_or_create(Resized).resizes.append(Resize(context.now, owner, before, after))
 
@@ -127,6 +128,7 @@ def _previous_template(state: ClusterState, owner: int) -> PodTemplate | None:
 
 
 def _roll_out(state: ClusterState, owner: int, template: PodTemplate) -> None:
+    """Give the workload in row *owner* a new pod *template*, and keep the current one for a rollback."""
     state.records.get_or_create(EarlierTemplates).templates[owner] = state.owners[owner].template
     state.update_template(owner, template)
 
@@ -233,6 +235,7 @@ def _apply_temporarily(context: FaultContext, row: int) -> None:
 
 
 def _revert(context: FaultContext, _: int) -> None:
+    """Restore the network policies and namespace labels that ``_apply_temporarily`` saved."""
     revert_policy_changes(context.state, context.fault.name)
     context.components.admission.reload_policies(context.state, Cluster())
 
@@ -272,6 +275,7 @@ def apply_policies(components: Components, objects: Cluster) -> None:
 
 
 def _pdb_spec(pdb: PodDisruptionBudget) -> PodDisruptionBudget:
+    """Return *pdb* without its status, owner and source, so that comparing two PDBs compares their specs."""
     return replace(pdb, disruptions_allowed=0, owner=None, source="")
 
 

@@ -23,6 +23,7 @@ def kill_pod(context: FaultContext, pod: int) -> None:
 
 
 def crash_pod(context: FaultContext, pod: int) -> None:
+    """Kill the containers of *pod* if they are running. The Pod object is not deleted."""
     if context.state.pod_running[pod]:
         context.state.crash(pod, EXIT_KILLED)
 

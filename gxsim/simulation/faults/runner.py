@@ -65,15 +65,22 @@ class FaultRunner:
             self._register(key, FaultRun(due_s=begin_s, duration_s=following.duration_s, count=count))
 
     def _register(self, key: FaultKey, run: FaultRun) -> None:
+        """Store *run* as the current occurrence of the fault *key*, and schedule its start."""
         self.runs.by_key[key] = run
         self._set_due(key, run, run.due_s)
 
     def _set_due(self, key: FaultKey, run: FaultRun, due_s: float) -> None:
+        """Schedule the next start or end of *run* at *due_s* (inf for never).
+
+        The order of these calls is recorded, so that a resumed simulation handles simultaneous faults in the same
+        order.
+        """
         self.runs.turns += 1
         run.due_s, run.turn = due_s, self.runs.turns
         self._set_timer(key, run)
 
     def _set_timer(self, key: FaultKey, run: FaultRun) -> None:
+        """Set a SimPy timer that calls ``_on_due`` when *run* is due, unless it never is."""
         if math.isfinite(run.due_s):
             timeout = self.env.timeout(max(0.0, run.due_s - self.env.now))
             timeout.callbacks.append(lambda _: self._on_due(key, run))
@@ -95,6 +102,10 @@ class FaultRunner:
             self._begin(key, run, injection, injection.kind)
 
     def _is_api_available(self, kind: FaultKind, run: FaultRun) -> bool:
+        """Return True if the API server can serve the request that starts or ends *run*.
+
+        Starting a fault that only deletes objects also works while etcd is over its quota.
+        """
         return self.components.api_reads if kind.only_deletes and not run.open else self.components.api_up
 
     def _begin(self, key: FaultKey, run: FaultRun, injection: Injection, kind: FaultKind) -> None:
@@ -118,6 +129,7 @@ class FaultRunner:
             self._on_step_finished(key[:-1])  # the workflow continues while this fault stays active
 
     def _end(self, key: FaultKey, run: FaultRun, injection: Injection, kind: FaultKind) -> None:
+        """End the fault on the targets that it started on, let the controllers react, and schedule what follows it."""
         assert kind.end is not None
         context = FaultContext(injection.fault, injection.parameters, self.components, float(self.env.now))
         for target in kind.groups(run.targets):
@@ -160,6 +172,7 @@ class FaultRunner:
     # ---- workflows ----------------------------------------------------------------------------------------------
 
     def _is_step(self, key: FaultKey) -> bool:
+        """Return True if *key* refers to a step of a workflow."""
         return len(key) > 1 and self.injections[str(key[0])].kind is None
 
     def _on_workflow_due(self, key: FaultKey, run: FaultRun, workflow: Injection) -> None:

@@ -83,6 +83,7 @@ def _matches_pod(state: ClusterState, pod: int, selector: FaultSelector) -> bool
 
 
 def _pod_field(state: ClusterState, pod: int, key: str) -> str:
+    """Return the value of the field selector *key*, such as ``spec.nodeName``, for *pod*; "" if it is unsupported."""
     node = int(state.pod_node[pod])
     fields = {
         "metadata.name": state.pod_names[pod],
@@ -180,5 +181,6 @@ def _check_pods(state: ClusterState, selector: FaultSelector, path: str, namespa
 
 
 def _require(name: str, names: Sequence[str], path: str, noun: str) -> None:
+    """Raise ScenarioError at *path* unless *name* is in *names*. *noun* is the kind of object, such as "node"."""
     if name not in names:
         raise ScenarioError(path, f"{noun} {name!r} not found; {suggest_name(name, names)}")
