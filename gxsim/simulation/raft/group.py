@@ -319,7 +319,10 @@ class RaftCluster:
             heapq.heappush(self._queue, (due_s, next(self._sequence), member, None))
 
     def _ticks_until(self, member: int, time_s: float) -> int:
-        """Count the ticks of *member* up to *time_s*. The epsilon keeps a tick on its instant even after years."""
+        """Count the Raft ticks of *member* up to *time_s*.
+
+        A small epsilon keeps rounding errors from dropping a tick that falls exactly on *time_s*, even after years.
+        """
         return math.floor((time_s - self.phases_s[member]) / self.profile.tick_s + 1e-6)
 
     def _draw_timeouts(self) -> Iterator[Timeout]:

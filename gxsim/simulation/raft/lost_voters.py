@@ -95,9 +95,10 @@ def _count_erasures(state: ClusterState, pod: int) -> int:
 
 
 def _log_location(state: ClusterState, pod: int, *, rebooted: bool) -> LogLocation:
-    """Return the most durable storage of *pod*, which is assumed to hold its log.
+    """Return the most durable storage of *pod*, which is assumed to hold its Raft log.
 
-    Source: kubernetes.io/docs/concepts/storage/volumes.
+    *rebooted* says whether the pod's host has stopped, which clears a memory-backed emptyDir. Source:
+    kubernetes.io/docs/concepts/storage/volumes.
     """
     template = state.templates[state.pod_template[pod]]
     if has_persistent_data(state, pod):

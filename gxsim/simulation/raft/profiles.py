@@ -34,6 +34,7 @@ class RaftProfile:
     rpc_timeout_s: float | None = None
 
     def rules(self, voters: int) -> RaftConfig:
+        """Return the voter configuration for a group of *voters* members with these timers."""
         return RaftConfig(
             voters=voters,
             election_ticks=self.election_ticks,
@@ -111,6 +112,7 @@ def describe_assumed_timeout(group: ConsensusGroup) -> str:
 
 
 def _tick_s(group: ConsensusGroup) -> float:
+    """Return the length of one Raft tick: from the configured heartbeat of *group*, or its protocol's default."""
     profile = PROFILES[group.protocol]
     return profile.tick_s if group.heartbeat_s is None else group.heartbeat_s / profile.heartbeat_ticks
 

@@ -274,6 +274,7 @@ def _on_append(voter: Voter, message: Append, timeout: int) -> Outcome:
 
 
 def _on_heartbeat(voter: Voter, message: Heartbeat, timeout: int) -> Outcome:
+    """Follow the sender, adopt its commit index if that is higher, and respond."""
     voter = _follow_sender(voter, message, timeout)
     if message.commit > voter.commit:
         voter = voter._replace(commit=message.commit)
@@ -317,7 +318,11 @@ def _follow_sender(voter: Voter, message: RaftMessage, timeout: int) -> Voter:
 
 
 def _tick_leader(voter: Voter, elapsed: int, since_heartbeat: int, timeout: int) -> Outcome:
-    """Check the quorum every election timeout, and send heartbeats."""
+    """Send heartbeats when due. With CheckQuorum, step down unless a majority responded within an election timeout.
+
+    *elapsed* and *since_heartbeat* are the ticks since the last quorum check and the last heartbeat. *timeout* is the
+    election timeout to use after stepping down.
+    """
     if elapsed >= voter.rules.election_ticks:
         elapsed = 0
         if voter.rules.check_quorum:
@@ -377,10 +382,12 @@ def _with_progress(voter: Voter, member: int, progress: Progress) -> Voter:
 
 
 def _others(voter: Voter) -> Sequence[tuple[int, Progress]]:
+    """Return the ID and replication progress of each follower of the leader *voter*."""
     return [(i, p) for i, p in enumerate(voter.progress) if i != voter.id]
 
 
 def _to_others(voter: Voter, kind: type[PreVote] | type[Vote], term: int, *rest: int) -> tuple[RaftMessage, ...]:
+    """Build a vote request of type *kind* for every other voter. *rest* is the last term and index of the log."""
     return tuple(kind(voter.id, to, term, *rest) for to in range(voter.rules.voters) if to != voter.id)
 
 
