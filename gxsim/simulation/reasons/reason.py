@@ -127,6 +127,10 @@ class _ReasonFormatter(Formatter):
     past: bool
 
     def format_field(self, value: Any, format_spec: str) -> str:
+        """Format one placeholder of a reason template. A nested Reason or FitError becomes its own text.
+
+        *format_spec* is ``SINGULAR or PLURAL``XX
+        """
         if isinstance(value, Reason):
             return value.text(brief=self.brief or format_spec == "brief", past=self.past or format_spec == "past")
         if isinstance(value, FitError):
