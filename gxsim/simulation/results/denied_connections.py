@@ -87,6 +87,7 @@ def _rank_policies(verdict: ConnectionVerdict) -> list[NetworkPolicy]:
 
 
 def _row(kind: str, connection: DeniedConnection, horizon_s: float, file_names: Mapping[str, str]) -> dict[str, Any]:
+    """Build the table row for one denied *connection*. Its ``to_s`` is None if the denial lasts until *horizon_s*."""
     (number, protocol), (from_s, to_s, verdict) = connection.port, connection.denial
     first, *others = _rank_policies(verdict)
     return {

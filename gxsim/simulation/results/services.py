@@ -66,6 +66,11 @@ def service_table(series: list[ServiceSeries], horizon_s: float, health: Health 
 
 
 def _service_row(service: ServiceSeries, horizon_s: float, health: Health | None) -> dict[str, Any]:
+    """Build the table row that sums up how long *service* was degraded or down until *horizon_s*.
+
+    The ``believed_`` columns follow the endpoints that Kubernetes reports, not those that really answer. If *health* is
+    given, downtime caused by dependencies also counts towards ``failing_s`` and the availability.
+    """
     dependency_downtime_s = (
         health.dependency_downtime_s(service_vertex(service.name), float(service.times_s[0])) if health else 0.0
     )
