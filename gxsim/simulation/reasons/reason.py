@@ -129,7 +129,8 @@ class _ReasonFormatter(Formatter):
     def format_field(self, value: Any, format_spec: str) -> str:
         """Format one placeholder of a reason template. A nested Reason or FitError becomes its own text.
 
-        *format_spec* is ``SINGULAR or PLURAL``XX
+        *format_spec* is ``SINGULAR|PLURAL``, which picks a word by count, or a named format such as ``duration``,
+        ``count=NOUN``, ``list=LIMIT`` or ``join=SEPARATOR``.
         """
         if isinstance(value, Reason):
             return value.text(brief=self.brief or format_spec == "brief", past=self.past or format_spec == "past")
