@@ -261,6 +261,8 @@ def run_suite(
 
     Optional cases with missing files are skipped. Raises ScenarioError for invalid input, or an expectation that
     matches nothing in any case.
+
+    Return the parsed suite and the measurements of each case. With *speed*, the placement is also timed.
     """
     document = read_one(path)
     suite = parse_suite(document)

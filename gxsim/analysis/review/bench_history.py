@@ -55,7 +55,10 @@ def commit_and_date(folder: Path, name: str = "") -> tuple[str, str | None]:
 
 
 def read_history(path: Path, suite: str) -> list[HistoryEntry]:
-    """Read the entries in *path*; none if it does not exist. Raises ScenarioError for a bad or foreign line."""
+    """Read the benchmark history of *suite* from *path*, merged by commit; empty if the file does not exist.
+
+    Raises ScenarioError if the file is unreadable, or a line is malformed or belongs to another suite.
+    """
     try:
         lines = path.read_bytes().splitlines() if path.exists() else []
     except OSError as error:

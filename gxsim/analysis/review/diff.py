@@ -309,7 +309,12 @@ def _findings(
     survival: Table,
     network_findings: Sequence[Finding],
 ) -> tuple[list[Finding], list[Note]]:
-    """Run the static rules on the objects, then simulate the failures and the rollout that their findings point to."""
+    """Run the static rules on the objects, then simulate the failures and the rollout that their findings point to.
+
+    Return the findings, without *network_findings*, and the notes on simulations and prices. *moved* holds the
+    workloads whose pods move, and *survival* counts the Pending pods after each node failure, before and after the
+    change.
+    """
     rules = (workload_findings, removal_findings, placement_findings, pdb_and_quota_findings, service_findings)
     further = (pod_security_findings, new_database_findings, new_dns_name_findings)
     findings = [finding for rule in (*rules, *further) for finding in rule(change)]
@@ -346,7 +351,10 @@ def _check_network(change: Change) -> tuple[list[Finding], Table, list[Note]]:
 
 
 def _summarise_input(change: Change, notes: list[Note], has_effect: bool) -> InputSummary:
-    """Summarise the old side's input, adding *notes* and what is new on the other side."""
+    """Summarise the input before the change, adding *notes* and the notes that the change introduces.
+
+    If the change has no effect (*has_effect* is False), notes on what the simulator ignores are added too.
+    """
     sides, before, after = change.sides, change.old.placed, change.new.placed
     notes = [*notes, *sides.notes, *demote_rejection_notes(collect_notes(after.case), change.refused)]
     notes += missing_storage_class_notes(before.case.cluster, after.state)

@@ -106,7 +106,11 @@ def _outage_findings(inspection: Inspection, problems: dict[Key, dict[_Problem, 
 def _explain_outage(
     inspection: Inspection, outage: Outage, dependents: Sequence[Vertex], problems: dict[Key, dict[_Problem, int]]
 ) -> Iterator[Finding]:
-    """Yield the finding on *outage*, unless the selector rules explain it or the input does not show the pods."""
+    """Yield the finding on *outage*, unless the selector rules explain it or the input does not show the pods.
+
+    *dependents* are the objects that are down because of it. *problems* holds the pod problems of each workload, from
+    which the root cause is chosen.
+    """
     health, state, vertex = inspection.sweep.baseline, inspection.state, outage.vertex
     members = (workload_key(health.timeline.state, pod) for pod in health.intrinsic.pods(vertex))
     workloads: list[Key] = list(dict.fromkeys((*members, *health.graph.backends.get(vertex, ()))))

@@ -70,6 +70,7 @@ def _no_failover_finding(inspection: Inspection, workload: Key, pods: list[int])
 
 
 def _finding(workload: Key, severity: str, what: str, reason: str) -> Finding:
+    """Build a finding on an image of *workload*. *what* states the effect, and *reason* its cause."""
     return Finding(
         object=qualified_name(workload),
         rule=RULE,

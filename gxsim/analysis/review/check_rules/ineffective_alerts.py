@@ -201,6 +201,7 @@ class _ObjectNames:
 
     @cached_property
     def _by_label(self) -> Mapping[tuple[str, str], _LabelValues]:
+        """The known values of each metric label, by (label, namespace). The empty namespace covers all namespaces."""
         names = defaultdict[tuple[str, str], list[str]](list)
         for label, namespace, name in self._all():
             names[label, namespace].append(name)
@@ -361,7 +362,10 @@ def _requires_series(part: Expression, selector: VectorSelector) -> bool:
 def _alert_result(
     checker: SelectorChecker, rule: PrometheusRule, miss: UnmatchedMatcher, *, effect: str, namespace: str
 ) -> SelectorResult:
-    """Build the finding on an unmatched matcher, or a note if the input may lack the object."""
+    """Build the finding on an unmatched matcher, or a note if the input may lack the object.
+
+    *effect* says what the mismatch means for the alert *rule*, and *namespace* is that of its rule group.
+    """
     matcher, noun, near, doubt = miss
     if doubt:
         reason = f"no {noun} in the input has {matcher}; {doubt}"

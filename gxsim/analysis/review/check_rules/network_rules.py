@@ -107,6 +107,10 @@ def network_findings(inspection: Inspection) -> Iterator[Finding]:
     network = ClusterNetwork(inspection.side)
 
     def finding(party: ConnectionPeer, direction: str, severity: str, text: str) -> Finding:
+        """Build a finding on denied DNS lookups (egress) or denied ingress traffic of *party*, with the message *text*.
+
+        The cause is the first policy that selects its pods in that *direction*, or else *party* itself.
+        """
         selecting = (policy for end in party.ends for policy in network.policies.selecting(end, direction))
         cause = next(map(policy_key, selecting), party.vertex)
         fields = {"cause": cause, "root_cause": (cause, direction), "effect": Verdict.PERMANENT_OUTAGE}

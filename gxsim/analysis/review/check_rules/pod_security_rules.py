@@ -71,6 +71,10 @@ def _workload_finding(inspection: Inspection, failures: list[FailedCheck], sever
 
 
 def _finding(key: Key, violations: list[PodViolation], severity: str, what: str) -> Finding:
+    """Build a finding on the Pod Security *violations* of the object *key*.
+
+    *what* completes a sentence that starts with "pods", such as "cannot start under the restricted level".
+    """
     reasons = listed([violation.reason for violation in violations])
     return Finding(
         object=qualified_name(key),

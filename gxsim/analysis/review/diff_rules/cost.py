@@ -85,7 +85,10 @@ def _finding(summary: str, detail: str, states: tuple[str, str], cause: Key | No
 
 
 def _notes(prices: list[Price | None], *, is_reported: bool) -> Iterator[Note]:
-    """Note that a reported cost uses list prices, or that costs are not compared because some prices are unknown."""
+    """Note that a reported cost uses list prices, or that costs are not compared because some prices are unknown.
+
+    *prices* has None for a node without a price. *is_reported* says whether a cost change is reported.
+    """
     dates = sorted({price.listed for price in prices if price and price.listed})
     if is_reported and dates:
         reason = f"on-demand list prices of {listed(dates)}; override with {PRICE}"

@@ -220,7 +220,10 @@ def _describe_stopped_channels(denials: Sequence[NewDenial]) -> str:
 
 
 def _describe_failed_requests(denials: Sequence[NewDenial], *, is_certain: bool) -> str:
-    """Describe the failing requests, such as ``100% of purchase requests fail``; empty if none fail."""
+    """Describe the failing requests, such as ``100% of purchase requests fail``; empty if none fail.
+
+    Unless *is_certain*, the text says ``may fail``.
+    """
     by_path, paths = defaultdict[str, float](float), defaultdict[str, list[str]](list)
     for path, share in (path_share for denial in denials for path_share in denial.shares):
         by_path[path] = min(1.0, by_path[path] + share)
@@ -266,7 +269,10 @@ def _isolation_findings(sides: NetworkChange, blocks: Sequence[ConnectionChange]
 def _isolation_finding(
     cause: EditLocation, parties: Sequence[ConnectionPeer], states: tuple[str, str], sentence: str
 ) -> Finding:
-    """Build the warning on *parties* of one namespace, whose names replace ``{}`` in *sentence*."""
+    """Build the warning on *parties* of one namespace, whose names replace ``{}`` in *sentence*.
+
+    *states* are the values before and after the change, and *cause* locates the edit responsible.
+    """
     text = sentence.format(listed([party.key for party in parties], MAX_NAMED))
     name, (before, after) = parties[0].key, states
     finding = Finding(

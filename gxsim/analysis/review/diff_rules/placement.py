@@ -109,7 +109,11 @@ def _replaces(pair: WorkloadChange, new: SeparationRule, old: SeparationRule) ->
 def _weakened_finding(
     pair: WorkloadChange, rule: str, lost: Sequence[SeparationRule], new_rules: Sequence[SeparationRule]
 ) -> Finding:
-    """Build the finding on the *lost* rules, of which the first is the most important."""
+    """Build the finding on topology spread constraints or pod anti-affinity that the change weakens or removes.
+
+    *rule* names the finding's rule; ``spread`` selects topology spread. *lost* are the constraints that no longer hold,
+    most important first, and *new_rules* are those after the change. Losing a hard constraint is an error.
+    """
     first, is_spread = lost[0], rule == "spread"
     level, kind = TOPOLOGY_LEVELS.get(first.key, f"value of {first.key}"), _describe_rule(first)
     remaining = next((new for new in new_rules if new.other == first.other and bool(new.max_skew) == is_spread), None)

@@ -175,6 +175,10 @@ def _details(violations: Sequence[PodViolation], template: Sequence[str]) -> str
 
 
 def _finding(key: Key, severity: str, states: tuple[str, str], text: str, detail: str) -> Finding:
+    """Build a Pod Security finding on the workload or Namespace *key*.
+
+    *states* are the values before and after the change. *text* is the summary, and *detail* completes the message.
+    """
     return Finding(
         object=qualified_name(key),
         rule=RULE,

@@ -86,7 +86,10 @@ def _finding(
 
 
 def _unready_fix(name: str, why: Reason | str) -> str:
-    """Say what to change in the manifests. There are no events or logs yet, as the change is not applied."""
+    """Suggest a manifest change for the workload *name*, whose pods do not become Ready because of *why*.
+
+    The fix cannot point to events or logs, as the change is not applied yet.
+    """
     error = why.fit_error if isinstance(why, Reason) else None
     if error is None:
         return f"Correct the pod template of {name}, or provide what its pods need"

@@ -42,7 +42,10 @@ def edited_unread_fields(edit: ObjectEdit, *, replaces_pods: bool) -> list[str]:
 
 
 def _differing(old: dict[str, Any], new: dict[str, Any], *, ignores_removed: bool) -> set[str]:
-    """Return the names of the unread fields that differ. A renamed container is matched by its position."""
+    """Return the names of the fields that gxsim does not read and that differ between two workload manifests.
+
+    A renamed container is matched by its position. With *ignores_removed*, fields that only *old* has do not count.
+    """
     place, renamed = pod_spec_path(new["kind"]), dict[str, str]()
     for group in ("containers", "initContainers"):
         before, after = (

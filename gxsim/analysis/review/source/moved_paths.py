@@ -30,6 +30,7 @@ def find_origins(name: Path, *, old: Path, new: Path, gone: Mapping[Path, Path |
         return Counter(file.read_bytes().split() if words else filter(None, file.read_bytes().splitlines()))
 
     def similarity(before: Path, after: Path, *, words: bool) -> float:
+        """Return the share (0 to 1) of lines, or of *words*, that an old and a new file have in common."""
         small, large = sorted(file.stat().st_size for file in (old / before, new / after))
         if large > 100 * small:  # avoids reading a snapshot
             return 0.0
@@ -37,7 +38,14 @@ def find_origins(name: Path, *, old: Path, new: Path, gone: Mapping[Path, Path |
         return 2 * (old_parts & new_parts).total() / max(old_parts.total() + new_parts.total(), 1)
 
     def origin(file: Path) -> Path | None:
+        """Return the removed file that most likely became *file*, or None if none is similar enough."""
+
         def fit(candidate: Path) -> tuple[int, bool, float]:
+            """Score *candidate* as the origin of the file; higher is better.
+
+            Compare the number of equal trailing path parts, then whether one differing name contains the other, then
+            the similarity of paths and content.
+            """
             common_suffix = [*takewhile(bool, map(eq, candidate.parts[::-1], file.parts[::-1]))]
             only_old = "/".join(part for part in candidate.parts if part not in file.parts)
             only_new = "/".join(part for part in file.parts if part not in candidate.parts)

@@ -226,6 +226,10 @@ def _load_both(
             return load(new, variables=given, former_nodes=former_nodes, rolls_out=False)
 
     def both(given: Variables) -> tuple[Case, Case]:
+        """Load the old and the new case with the variables *given*.
+
+        If the new case fails to load, retry with the node names of the old one.
+        """
         try:
             before = old_case(given)
         except ScenarioError:
@@ -336,6 +340,7 @@ def load_sides_from_git(
                 load(inputs, variables=variables, rolls_out=rolls_out)
 
         def read_both() -> tuple[RenderedSources, list[Note], tuple[Case, Case, tuple[Note, ...]]]:
+            """Render and load both sides. Return the renderings, chart notes and (old case, new case, notes)."""
             with naming_old():
                 installed = old_renderings()
                 sources = RenderedSources(installed, new_renderings(partial(_is_among, installed)))

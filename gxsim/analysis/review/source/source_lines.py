@@ -111,6 +111,7 @@ class RenderedSources(NamedTuple):
         names = [line for line in edited if any(word in name for word in _NAME.findall(line.text))]
 
         def distance(mark: EditedLine) -> float:
+            """Sum the lines from *mark* to the nearest edits naming the kind and the name; inf if one is missing."""
             near = (
                 [abs(line.line - mark.line) for line in matches if line.file == mark.file] for matches in (kinds, names)
             )

@@ -197,6 +197,7 @@ def _check_tolerance(document: Document, tolerance: Mapping[str, float], path: t
 
 
 def _check_expectations(document: Document, texts: Sequence[str], path: tuple[str | int, ...]) -> None:
+    """Raise an error for the first of *texts* that is no valid expectation. *path* locates the list in *document*."""
     for position, text in enumerate(texts):
         try:
             read_expectation(text)
@@ -328,7 +329,10 @@ def _trace_pods(table: CsvTable) -> tuple[Pod, ...]:
 
 
 def _trace_template(gpu_spec: str, cpu_milli: int, memory_mib: int, num_gpu: int, gpu_milli: int) -> PodTemplate:
-    """Build the pod template for one row of a trace. *gpu_spec* lists the allowed GPU models, separated by ``|``."""
+    """Build the pod template for one row of a trace. *gpu_spec* lists the allowed GPU models, separated by ``|``.
+
+    The pod requests *num_gpu* GPUs, and *gpu_milli* thousandths of each.
+    """
     requests = {"cpu": cpu_milli, "memory": memory_mib * MEBIBYTE}
     if num_gpu * gpu_milli:
         requests[GPU] = num_gpu * gpu_milli
