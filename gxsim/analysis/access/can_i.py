@@ -187,7 +187,11 @@ def can_i(
 
 
 def _check_arguments(verb: str, resource: str, *, has_subject: bool, has_both: bool) -> None:
-    """Raise ScenarioError for an incomplete request, or if it *has_both* a namespace and all namespaces."""
+    """Raise ScenarioError for an incomplete or contradictory query.
+
+    A verb and a resource must come together, and may be omitted only if *has_subject*. *has_both* means that both a
+    namespace and all namespaces were given.
+    """
     if bool(verb) != bool(resource) or not (verb or has_subject):
         raise ScenarioError("can-i", "expected a verb and a resource, such as: get secrets")
     if has_both:

@@ -180,6 +180,7 @@ class ArgumentResolver:
         return [(target, service_account_for(template)) for target, template in named if matches_target(text, target)]
 
     def _note_not_found(self, subject: RbacSubject, near: str) -> None:
+        """Note that the input lacks *subject*, suggesting the similar name *near* unless it is empty."""
         reason = "not found in the input" + (f"; did you mean {near!r}?" if near else "")
         self._assume(str(subject), reason)
 

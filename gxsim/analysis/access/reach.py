@@ -273,7 +273,10 @@ def _parse_port_argument(port: int | str | None) -> PortSet | None:
 
 
 def _disambiguate_by_port(parties: ConnectionPeers, workload: ConnectionPeer, asked: PortSet | None) -> ConnectionPeer:
-    """Return the Service named like *workload* if only that has the ports *asked*, and otherwise *workload*."""
+    """Choose between *workload* and the Service of the same name in front of it, by the ports *asked*.
+
+    Return the Service if all these ports are Service ports and none is a targetPort, and otherwise *workload*.
+    """
     service = parties.services.get(service_vertex(workload.vertex.key))
     if asked is None or service is None or not is_proxied(service) or workload not in parties.backends(service.vertex):
         return workload
