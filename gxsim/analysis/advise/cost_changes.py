@@ -77,6 +77,7 @@ def find_similar_machine_types(state: ClusterState, workers: Sequence[Node]) -> 
         )
 
     def estimate_price(other: MachineType) -> float:
+        """Estimate the hourly price of enough nodes of type *other* for all requests, plus one spare node."""
         nodes = max(amount / offered for amount, offered in zip(requested, _allocatable(other), strict=True))
         return (math.ceil(nodes) + 1) * float(other.price_per_hour)
 
@@ -101,6 +102,8 @@ def try_cost_changes(before: Resilience, original: Revision, shapes: Sequence[st
 
     Yield a recommendation or a rejection for each attempt. Each proposal keeps capacity for a node failure, and for a
     zone failure if the cluster has that today.
+
+    *before* holds the failure simulations of the unchanged cluster, and *original* is that cluster in editable form.
     """
     zones = [failure for failure in before.failures if failure.kind == ZONE]
     survives_zones = bool(zones) and all(map(before.has_capacity_without, zones))

@@ -77,6 +77,11 @@ class OutageAdvisor:
         """
 
         def severity(risk: OutageRisk) -> tuple[float, ...]:
+            """Return the sort key of an outage; higher is worse.
+
+            Outages not caused by a dependency rank first, then node failures before zone failures. Ties go by minutes
+            of downtime, then to the API server, then by the number of dependent Services.
+            """
             minutes = round(min(self.longest[risk].downtime_s, PERMANENT_FAILURE_HORIZON_S) / 60)
             return risk in self._direct, risk[1] == NODE, minutes, risk[0] == API, self._count_callers([risk[0]])
 
@@ -213,4 +218,5 @@ def _display_name(subject: OutageSubject) -> str:
 
 
 def _is_in_scope(subject: OutageSubject, namespace: str) -> bool:
+    """Return True if *subject* is in *namespace*. An empty namespace matches everything, including the API server."""
     return not namespace or (subject != API and is_in_namespace(subject.name, namespace))

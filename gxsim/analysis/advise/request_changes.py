@@ -44,7 +44,11 @@ Requests = dict[str, dict[str, int]]  # by resource and container
 
 
 def try_lower_requests(before: Resilience, original: Revision, usage: Table, *, tries: int) -> Iterator[Trial]:
-    """Try lower requests for up to *tries* workloads of the table *usage*, in its order."""
+    """Try lower requests for up to *tries* workloads of the table *usage*, in its order.
+
+    Yield a recommendation or a rejection for each workload whose requests *usage* advises lowering. *before* holds the
+    failure simulations of the unchanged cluster, and *original* is that cluster in editable form.
+    """
     rows = [row for row in usage.rows() if LOWER in (row["cpu_advice"], row["memory_advice"])]
     if not rows:
         return
@@ -99,7 +103,11 @@ def _measure_headroom(revision: Revision, median: PodIncrement) -> tuple[int, in
 
 
 def _propose_requests(workload: Workload, row: Mapping[str, Any]) -> Requests:
-    """Compute the lower requests that the usage *row* calls for. The containers keep their proportions."""
+    """Compute the lower requests that the usage *row* calls for. The containers keep their proportions.
+
+    Return millicores or bytes by resource and container, only for requests that shrink. The target is ``MARGIN`` times
+    the usage (the peak, for memory), rounded up to ``ROUNDING_STEPS``.
+    """
     lowered = Requests()
     for amount, (_, name, _) in RESOURCES.items():
         old = {

@@ -65,7 +65,7 @@ class Resilience:
 
     @cached_property
     def sole_nodes(self) -> dict[OutageSubject, str]:
-        """The node of each subject whose pods all run on a single one."""
+        """The name of the node, for each Service or other outage subject whose pods all run on one node."""
         baseline = self.outages(BASELINE)
         nodes = {subject: set(baseline.nodes_before(subject).values()) for subject in baseline.pods}
         return {subject: baseline.state.nodes[rows.pop()].name for subject, rows in nodes.items() if len(rows) == 1}
