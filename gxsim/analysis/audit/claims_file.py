@@ -102,6 +102,7 @@ def _resolve_files(named: ConfigNode) -> tuple[str, ...]:
 
 
 def _parse_claim(entry: ConfigNode) -> DocumentedClaim:
+    """Parse one entry of a claims file. Raise an error for an unknown field, or a missing ``id`` or ``value``."""
     entry.check_names(_FIELDS)
     if entry["value"].value in (None, "", [], {}):
         raise entry["value"].error("expected what the documentation states, such as 4, 500m or [20, 50]")

@@ -186,7 +186,10 @@ def _measure_retention(subject: AuditSubject, patterns: str) -> Measurement:
 
 
 def _measure_backup_interval(subject: AuditSubject, patterns: str, name: str = "") -> Measurement:
-    """Measure the time between backups of the matching workloads."""
+    """Measure the time between backups of the matching workloads.
+
+    *name* selects a backup of the Model. By default, the one that a restore would use is measured.
+    """
     if not (backups := _find_backups(subject, patterns, name)):
         return _without_backup(subject, patterns, math.inf)
     every_s = _enclosing_range((backup.every_s, backup.every_s) for backup in backups)
@@ -202,7 +205,10 @@ def _measure_backup_interval(subject: AuditSubject, patterns: str, name: str = "
 
 
 def _measure_backup_count(subject: AuditSubject, patterns: str, name: str = "") -> Measurement:
-    """Measure how many backups of the matching workloads are retained."""
+    """Measure how many backups of the matching workloads are retained.
+
+    *name* selects a backup of the Model. By default, the one that a restore would use is measured.
+    """
     if not (backups := _find_backups(subject, patterns, name)):
         return _without_backup(subject, patterns, 0)
     period = estimates.backup_retention(backups[0])
@@ -215,7 +221,10 @@ def _measure_backup_count(subject: AuditSubject, patterns: str, name: str = "") 
 
 
 def _measure_backup_coverage(subject: AuditSubject, patterns: str, name: str = "") -> Measurement:
-    """Measure the shortest period that the retained backups of a matching workload cover."""
+    """Measure the shortest period that the retained backups of a matching workload cover.
+
+    *name* selects a backup of the Model. By default, the one that a restore would use is measured.
+    """
     if not (backups := _find_backups(subject, patterns, name)):
         return _without_backup(subject, patterns, 0)
     coverage, backup = min(
@@ -226,7 +235,10 @@ def _measure_backup_coverage(subject: AuditSubject, patterns: str, name: str = "
 
 
 def _measure_backup_size(subject: AuditSubject, patterns: str, name: str = "") -> Measurement:
-    """Measure the total size of the retained backups of the largest matching volume."""
+    """Measure the total size of the retained backups of the largest matching volume.
+
+    *name* selects a backup of the Model. By default, the one that a restore would use is measured.
+    """
     cluster, backups = subject.cached(_storage_model), _find_backups(subject, patterns, name)
     if not backups or not all(estimates.backed_up_growth(cluster, backup) for backup in backups):
         return _missing_from_model("growth" if backups else "backups", patterns)
@@ -241,7 +253,10 @@ def _measure_backup_size(subject: AuditSubject, patterns: str, name: str = "") -
 
 
 def _measure_restore_time(subject: AuditSubject, patterns: str, name: str = "") -> Measurement:
-    """Measure the longest time to restore a backup of the matching workloads."""
+    """Measure the longest time to restore a backup of the matching workloads.
+
+    *name* selects a backup of the Model. By default, the one that a restore would use is measured.
+    """
     cluster, restores = subject.cached(_storage_model), []
     for backup in _find_backups(subject, patterns, name):
         store, saved = estimates.find_backup_store(cluster, backup), estimates.backed_up_growth(cluster, backup)

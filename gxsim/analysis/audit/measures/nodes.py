@@ -47,7 +47,10 @@ def _measure_node_count(subject: AuditSubject, patterns: str = "*") -> Measureme
 def _measure_capacity(
     resource: MeasuredResource, subject: AuditSubject, patterns: str = "*", *, is_per_object: bool
 ) -> Measurement:
-    """Measure the capacity of *resource* on the matching nodes: per node, or summed over the Ready ones."""
+    """Measure the capacity of *resource* on the matching nodes: per node, or summed over the Ready ones.
+
+    With *is_per_object*, the value is the range from the smallest to the largest node. Otherwise it is the sum.
+    """
     nodes = [subject.placed.state.nodes[row] for row in require_node_rows(subject, patterns)]
     sizes = {
         node.name: (node.capacity or node.allocatable).get(resource.name, 0) / resource.scale

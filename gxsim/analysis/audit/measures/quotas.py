@@ -84,6 +84,8 @@ def _measure_rollout_peak(
     """Measure the requests or limits of the matching pods during rollouts.
 
     The range goes from the largest surge of one Deployment to the surges of all at once.
+
+    *counting* is ``requests`` or ``limits``.
     """
     check_word(counting, (REQUESTS, LIMITS))
     pods = require_pods(subject, patterns)

@@ -88,7 +88,11 @@ def _measure_metric(name: str, subject: AuditSubject, argument: str = "") -> Mea
 
 
 def _measure_over_runs(name: str, subject: AuditSubject, argument: str) -> Measurement:
-    """Measure the range of the metric *name* over the seeds, and record what keeps it from being conclusive."""
+    """Measure the range of the Scenario metric *name* over runs with different seeds.
+
+    *argument* is the metric's argument, such as a Service name or pattern. The result also records what keeps it from
+    being conclusive, such as a value that still grows when the run ends.
+    """
     kind = _KINDS[expectation.MEASURES[name][1]]
     if not (subject.case.scenario.faults or name in _WITHOUT_FAULTS):
         return not_measured("No failure is simulated.", lacking="a failure: name a Scenario with faults under scenario")
@@ -96,6 +100,7 @@ def _measure_over_runs(name: str, subject: AuditSubject, argument: str) -> Measu
     command = run_command(subject, results)
 
     def evaluate(result: Result, comparison: str, value: float | str) -> ExpectationResult:
+        """Evaluate the expectation ``name(argument) comparison value`` on one run. Raises ValueError if invalid."""
         probe = expectation.Expectation(text="", measure=name, argument=argument, comparison=comparison, value=value)
         try:
             return evaluate_expectations((probe,), result.tables)[0]

@@ -202,7 +202,11 @@ def qualify_if_pending(subject: AuditSubject, pods: Iterable[DesiredPod], measur
 def sum_on_nodes(
     subject: AuditSubject, pods: Sequence[DesiredPod], amounts: Sequence[float], nodes: Collection[str], evidence: str
 ) -> Measurement:
-    """Sum the *amounts* of those *pods* that run on *nodes*. Pods that the scheduler placed make it a range."""
+    """Sum the *amounts*, one per pod, of those *pods* that run on *nodes*.
+
+    If the scheduler could have placed pods elsewhere, the result's bounds give the range of possible sums. *evidence*
+    is the text that explains the result.
+    """
     on_nodes = [(pod, amount) for pod, amount in zip(pods, amounts, strict=True) if pod.node]
     total = sum(amount for pod, amount in on_nodes if pod.node in nodes)
     has_others = any(node.ready and node.name not in nodes for node in subject.placed.state.nodes)

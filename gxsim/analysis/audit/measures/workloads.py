@@ -104,7 +104,10 @@ def _measure_kind(subject: AuditSubject, patterns: str) -> Measurement:
 
 
 def _measure_per_pod(resource: MeasuredResource, subject: AuditSubject, patterns: str, counting: str) -> Measurement:
-    """Measure the requests or limits of *resource* of each matching pod."""
+    """Measure the requests or limits of *resource* of each matching pod.
+
+    *counting* is ``requests`` or ``limits``. The value is the range from the smallest to the largest pod.
+    """
     check_word(counting, (REQUESTS, LIMITS))
     if not (pods := require_pods(subject, patterns)):
         return without_pods(patterns)
@@ -117,7 +120,10 @@ def _measure_per_pod(resource: MeasuredResource, subject: AuditSubject, patterns
 def _measure_total(
     resource: MeasuredResource, subject: AuditSubject, patterns: str, counting: str, nodes: str = ""
 ) -> Measurement:
-    """Measure the total requests or limits of *resource* of the matching pods, optionally only on *nodes*."""
+    """Measure the total requests or limits of *resource* of the matching pods, optionally only on *nodes*.
+
+    *counting* is ``requests`` or ``limits``. *patterns* selects the pods, and *nodes* holds patterns for nodes.
+    """
     check_word(counting, (REQUESTS, LIMITS))
     pods = require_pods(subject, patterns)
     amounts = [pod.amount(resource, counting) for pod in _pods_on(subject, pods, nodes)]
