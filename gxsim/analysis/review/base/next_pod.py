@@ -181,8 +181,7 @@ class FreeSlots:
     def count(self, template: PodTemplate) -> tuple[NDArray[np.int64], int]:
         """Return how many more pods of *template* fit on each node, and the total.
 
-        Only free resources and node eligibility (node name, nodeSelector, node affinity and tolerations) are
-        considered.
+        Only free resources and node eligibility (node name, labels, taints and cordons) are considered.
         """
         rules = (template.node_name, *template.node_selector.items(), template.node_affinity, template.tolerations)
         key = (rules, *template.requests.items())
