@@ -149,10 +149,10 @@ class _Scraper:
     def _find_routes(
         self, job: ScrapeConfig, listing: TargetListing, listed: Signal, destinations: Mapping[int, Destination]
     ) -> Iterator[tuple[EndpointRoute, list[Exporter]]]:
-        """Yield each endpoint behind *listing* with the times at which scrapes succeed, and the exporters that serve
-        it.
+        """Yield each endpoint behind the target *listing*, with the times at which scrapes succeed, and its exporters.
 
-        *destinations* is keyed by the row index of the Prometheus pod that scrapes.
+        *listed* is 1 while this Prometheus replica knows the target. *destinations* is keyed by the row index of the
+        Prometheus pod that scrapes. Assumptions and exceeded sample limits are recorded for the notes.
         """
         run = self._run
         for pod, alive in self._alive.items():

@@ -380,6 +380,10 @@ class _AggregationGroup:
         return arrivals
 
     def _drop_resolved(self) -> None:
+        """Remove the resolved alerts after a flush, and reset the group's timer if that leaves it empty.
+
+        The timer keeps running if the next alert change comes within the ``linger_ms`` of the process.
+        """
         self.members -= self.resolved
         self.resolved.clear()
         lingers = self.changes and self.changes[0].at_ms < self.next_flush_ms + self.replica.process.linger_ms
@@ -403,9 +407,10 @@ class _AggregationGroup:
     def _find_delay_cause(
         self, labels: Labels, arrived_ms: int, *, is_needed: bool, is_sent: bool
     ) -> tuple[DelayCause, tuple[str, ...], Labels] | None:
-        """Return the cause, time intervals and inhibitor that hold an alert back at its first flush.
+        """Return the cause, time intervals and inhibiting alert that hold an alert back at its first flush.
 
-        Return None if it is sent within group_wait.
+        The alert with *labels* arrived at *arrived_ms*. *is_needed* means that the flush has news or a repeat is due,
+        and *is_sent* that it completes before its deadline. Return None if the alert is sent within group_wait.
         """
         if labels in self.resolved:
             return (

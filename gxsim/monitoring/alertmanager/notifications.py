@@ -67,9 +67,10 @@ def validity_ms(activation: Activation) -> int:
 
 
 def generate_posts(activation: Activation, labels: Labels, link: IntervalSet, stop_ms: int) -> Iterator[AlertPost]:
-    """Yield the posts of *activation* that arrive while *link* is up, from a Prometheus that runs until *stop_ms*.
+    """Yield the posts of the alert *activation* that reach Alertmanager, from a Prometheus that runs until *stop_ms*.
 
-    A failed post is not retried. Only the first resolved post in each interval of *link* is yielded.
+    *labels* are the labels as sent, and *link* holds the times at which Alertmanager is reachable. A failed post is not
+    retried. Only the first resolved post in each interval of *link* is yielded.
     """
     firing_ms, ended_ms = activation.firing_ms, activation.ended_ms
     if firing_ms is None:
@@ -286,6 +287,7 @@ def _post_intervals(
 
 
 def _alertmanager_lifetimes(run: MonitoredRun, alertmanager: Alertmanager) -> list[ProcessLifetime]:
+    """Return the process lifetimes of *alertmanager*. If the input lacks its pods, one process runs throughout."""
     return (
         workload_lifetimes(run, alertmanager.workload)
         if alertmanager.workload
@@ -359,8 +361,9 @@ class _AlertmanagerCluster:
             yield process, pod
 
     def _route_deliveries(self, episode: _MergedAlert, route: AlertmanagerRoute) -> Iterator[Delivery]:
-        """Yield the delivery of *episode* at each integration of *route*, or a single one that explains why there is
-        none.
+        """Yield the delivery of the alert *episode* at each integration of *route*.
+
+        If it reaches no integration, yield a single delivery that explains why.
         """
         undelivered, labels = Delivery(receiver=route.receiver, notified_ms=None), episode.labels
         if self._routing.lacks_root and route is self._routing.route:
@@ -424,6 +427,7 @@ class _AlertmanagerCluster:
         return replace(delivery, why_not=why_not, is_unknown=is_unknown)
 
     def _is_met(self, met: Signal, delay: NotificationDelay) -> bool:
+        """Return True if the dependency whose availability signal is *met* is available at the time of *delay*."""
         return bool(met.at(self._run.time_s(delay.at_ms)))
 
 

@@ -27,11 +27,10 @@ def manifests_by_key(run: MonitoredRun, kind: str) -> Mapping[str, Mapping[str, 
 
 
 def endpoint_signals(run: MonitoredRun, service: Service, conditions: tuple[int, ...]) -> dict[int, Signal]:
-    """Map each pod row that *service* ever selects to a signal that is 1 while it is an endpoint in one of
-    *conditions*.
+    """Map each pod row that *service* ever selects to a signal that is 1 while the pod is a matching endpoint.
 
-    *conditions* are values of the ``pod_endpoint`` column. Every endpoint counts as ready if the Service has no
-    selector or sets ``publishNotReadyAddresses``.
+    An endpoint matches while it is in one of *conditions*, which are values of the ``pod_endpoint`` column. Every
+    endpoint counts as ready if the Service has no selector or sets ``publishNotReadyAddresses``.
     """
     periods = run.cached(_membership_periods)[service.key]
     return {

@@ -35,9 +35,9 @@ def is_sidecar(run: MonitoredRun, endpoint: ScrapeEndpoint) -> bool:
 
 
 def sidecar_runs(run: MonitoredRun, pod: int, is_powered: Signal) -> Signal:
-    """Return a signal that is 1 while the sidecar of *pod* runs.
+    """Return a signal that is 1 while the exporter sidecar of *pod* runs. *is_powered* is 1 while its node runs.
 
-    It runs from each container start until the pod ends, all of its containers fail, or its node loses power.
+    The sidecar runs from each container start until the pod ends, all of its containers fail, or its node loses power.
     """
     is_intact = combine(np.logical_not, _has_whole_pod_fault(run, pod))
     may_run = all_of(

@@ -74,7 +74,7 @@ class Signal(NamedTuple):
     def intervals(self, until_s: float = np.inf) -> list[tuple[float, float]]:
         """Return the start and end in seconds of each interval in which the signal is above 0.
 
-        The last ends at *until_s* if open.
+        If the signal stays above 0 to its end, the last interval ends at *until_s*.
         """
         if len(self.values) == 1:
             return [(-HISTORY_S, until_s)] if self.values[0] > 0 else []

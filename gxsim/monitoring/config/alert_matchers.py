@@ -68,6 +68,7 @@ def _unquote(text: str) -> str:
 
 
 def _unescape(escape: re.Match[bytes]) -> bytes:
+    """Return the bytes that one Go *escape* sequence stands for. Raise ValueError if it is invalid."""
     code = escape[1]
     if len(code) == 1:
         if code[0] not in _GO_LETTERS:

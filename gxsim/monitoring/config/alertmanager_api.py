@@ -86,6 +86,7 @@ def _may_have_proxy(server: AlertmanagerServer) -> bool:
 
 
 def _spec(server: AlertmanagerServer) -> dict[str, object]:
+    """Return the ``spec`` of the operator object of *server*, or an empty dict if there is none."""
     spec = ConfigNode.root(server.owner)["spec"].value if server.owner else None
     return spec if isinstance(spec, dict) else {}
 

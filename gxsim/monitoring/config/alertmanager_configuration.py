@@ -142,7 +142,11 @@ def _cluster_address(settings: ConfigNode) -> tuple[str, int]:
 def _parse_route(
     route: ConfigNode, parent: AlertmanagerRoute, receivers: Collection[str], intervals: Collection[str]
 ) -> AlertmanagerRoute:
-    """Parse a route and its children. Time intervals, matchers and ``continue`` are not inherited from *parent*."""
+    """Parse a route and its children. Time intervals, matchers and ``continue`` are not inherited from *parent*.
+
+    *receivers* and *intervals* are the defined names of receivers and time intervals. Raise ScenarioError if the route
+    refers to another name or is otherwise invalid.
+    """
     if route.value is None or len(route.path) > 2 * _MAX_ROUTE_DEPTH:
         raise route.error(f"expected a route, at most {_MAX_ROUTE_DEPTH} levels deep")
     route.check_names(_ROUTE_FIELDS)

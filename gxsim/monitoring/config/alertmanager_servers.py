@@ -256,7 +256,11 @@ class _AlertmanagerReader:
         return parts
 
     def _translate(self, config: Document, *, is_confined: bool) -> _TranslatedConfig:
-        """Translate *config*. Raise ScenarioError if the operator rejects it (checkAlertmanagerConfigResource)."""
+        """Translate the AlertmanagerConfig *config* into alertmanager.yml fields.
+
+        With *is_confined*, it matches only alerts from its own namespace. Raise ScenarioError if the operator rejects
+        it (checkAlertmanagerConfigResource).
+        """
         spec, fields = ConfigNode.root(config)["spec"], translate_config(config, is_confined=is_confined)
         check_alertmanager_config(spec)
         check_key_selectors(self.objects, spec)
@@ -282,6 +286,7 @@ def _check_receivers(document: Document, parts: Sequence[_TranslatedConfig]) -> 
 
 
 def _merged_routing(base: Object, parts: Sequence[_TranslatedConfig], source: str) -> Routing:
+    """Build the Routing of the alertmanager.yml *base* at *source*, with the AlertmanagerConfigs *parts* merged in."""
     return routing_from_mapping(merge_configs(base, [part.fields for part in parts]), source)
 
 
@@ -296,6 +301,10 @@ def _check_defaults(parts: Sequence[_TranslatedConfig], defaults: Collection[str
 
 
 def _missing_default_error(part: _TranslatedConfig, defaults: Collection[str]) -> ScenarioError | None:
+    """Return an error if a receiver of *part* lacks a required field that the ``global`` *defaults* lack too.
+
+    Return None otherwise, or if *part* has no route, since its receivers are then unused.
+    """
     return (
         missing_default_error(ConfigNode.root(part.config)["spec"]["receivers"], defaults)
         if "route" in part.fields

@@ -195,6 +195,7 @@ def _namespaces(entry: ScrapeConfig) -> list[str]:
 
 
 def _lacks_pods(server: AlertmanagerServer) -> bool:
+    """Return True if *server* is managed by the operator and its pods are not in the input."""
     return server.owner is not None and server.program is None
 
 
@@ -223,7 +224,10 @@ def _matches_any_endpoint(entry: ScrapeConfig, endpoints: Sequence[Mapping[str, 
 def _explain_miss(
     objects: MonitoringObjects, sender: PrometheusServer, entry: ScrapeConfig, servers: Sequence[AlertmanagerServer]
 ) -> tuple[AlertmanagerServer, Alertmanager]:
-    """Return the pod-less server that *entry* seems meant for, and an Alertmanager that says why it is missed."""
+    """Explain why the ``alerting.alertmanagers`` *entry* of *sender* reaches none of *servers*, and add a note.
+
+    Return the server that it seems meant for, whose pods the input lacks, and an Alertmanager that carries the reason.
+    """
     server, namespaces = _servers_in_namespaces(entry, servers)[0], _namespaces(entry)
     endpoints = _assumed_endpoints(objects, server)
     name_filters = [
@@ -330,4 +334,5 @@ def _host(target: str) -> str:
 
 
 def _is_in_cluster(host: str) -> bool:
+    """Return True if *host* looks like a Service name: it has at most one dot or contains ``.svc``."""
     return host.count(".") <= 1 or ".svc" in host

@@ -159,7 +159,10 @@ class MonitoringObjects:
         self.notes.append(Note(category=category, subject=subject, reason=reason, source=source, first=first))
 
     def note_idle(self, document: Document, effect: str, reason: str, source: str) -> None:
-        """Record and note that the object in *document* has no effect."""
+        """Record that the object in *document* has no effect, and add a note with the *reason*.
+
+        *effect* completes a sentence about the object, such as "is not loaded". *source* is the file and line.
+        """
         self.idle.append(IdleObject(resource_key(document), effect, reason, source))
         self.note(NO_EFFECT, describe_document(document), reason, source, first=True)
 
@@ -199,5 +202,6 @@ def _is_relevant(document: Document) -> bool:
 
 
 def _files_in(holder: Document) -> dict[str, StoredFile]:
+    """Return the files in the ConfigMap or Secret *holder* by key. ``stringData`` overrides ``data``."""
     fields = (field for field in ("binaryData", "data", "stringData") if isinstance(holder.value.get(field), dict))
     return {key: StoredFile(holder, field, key) for field in fields for key in holder.value[field]}

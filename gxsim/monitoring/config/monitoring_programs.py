@@ -186,6 +186,7 @@ def _workload_templates(cluster: Cluster) -> dict[WorkloadName, tuple[PodTemplat
 
 
 def _matches_signature(program: MonitoringProgram, signature: ProgramSignature) -> bool:
+    """Return True if the image of *program* matches *signature*, or both its container name and a flag do."""
     if re.fullmatch(signature.image, program.container.image_name):
         return True
     return bool(re.fullmatch(signature.container, program.container.name)) and signature.option in program.options

@@ -290,7 +290,7 @@ def _with_monitors(objects: MonitoringObjects, server: PrometheusServer) -> Prom
 def _with_stock_jobs(
     objects: MonitoringObjects, from_model: ModelMonitoring, server: PrometheusServer, added: Sequence[RuleGroup]
 ) -> PrometheusServer:
-    """Add the kube-prometheus jobs that *server* lacks if its own are unknown or the Model asks for them.
+    """Add the kube-prometheus jobs that *server* lacks if its own jobs are unknown or the Model asks for them.
 
     Otherwise add only the jobs that the *added* rules name, since those rules were not written for its configuration.
     """

@@ -251,7 +251,8 @@ class MonitorReader:
     ) -> ScrapeConfig:
         """Build a job without targets from the fields in *part* that all monitor kinds share.
 
-        The relabelings are *first*, then those of the scrape class, then the user's in *custom*.
+        The relabelings are *first*, then those of the scrape class, then the user's in *custom*. *interval* is the name
+        of the field that holds the scrape interval.
         """
         interval_s, timeout_s = self.defaults.interval_and_timeout_s(part[interval], part["scrapeTimeout"])
         classes = self._scrape_classes(ConfigNode.root(monitor)["spec"]["scrapeClass"])
@@ -328,6 +329,7 @@ class MonitorReader:
         return placeholder_pods(self.objects)
 
     def _has_pods(self, service: Document) -> bool:
+        """Return True if *service* selects any pod template in the input."""
         known = self._services.get(f"{object_namespace(service.value)}/{object_name(service.value)}")
         return known is not None and any(map(known.selects, self._templates))
 

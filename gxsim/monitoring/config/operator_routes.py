@@ -75,6 +75,10 @@ def _translate_matchers(part: ConfigNode) -> list[str]:
 
 
 def _translate_matcher(part: ConfigNode) -> str:
+    """Translate an AlertmanagerConfig matcher into text such as ``severity="critical"``.
+
+    ``matchType`` takes precedence over ``regex``.
+    """
     name, kind = part["name"].required_text("the name of a label"), part["matchType"]
     if kind.text():
         operator = kind.choice(("=", "!=", "=~", "!~"))

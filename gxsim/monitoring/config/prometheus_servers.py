@@ -169,7 +169,10 @@ def configure_from_plain_file(
 
 
 def stored_groups(objects: MonitoringObjects, files: Sequence[StoredFile], offset_s: float = 0.0) -> list[RuleGroup]:
-    """Return the groups of the rule *files* that Prometheus accepts, and mark all *files* as used."""
+    """Return the groups of the rule *files* that Prometheus accepts, and mark all *files* as used.
+
+    A rejected file gets a note. *offset_s* is the query offset of the groups that do not set their own.
+    """
     objects.used.update(files)
     groups = list[RuleGroup]()
     for file in files:
@@ -189,7 +192,7 @@ def _mounted_groups(objects: MonitoringObjects, program: MonitoringProgram) -> l
 def _match_rule_files(
     objects: MonitoringObjects, server: PrometheusServer, configuration: StoredFile, pattern: str
 ) -> Iterator[StoredFile]:
-    """Yield the files that a ``rule_files`` *pattern* matches.
+    """Yield the files that a ``rule_files`` *pattern* in the prometheus.yml *configuration* of *server* matches.
 
     If no mount covers the pattern, files with a matching name in the same namespace are assumed.
     """

@@ -183,6 +183,7 @@ def _parse_start_ms(part: ConfigNode) -> int:
 
 
 def _parse_input_series(part: ConfigNode, step_ms: int, start_ms: int) -> Series:
+    """Parse an ``input_series`` entry whose samples lie *step_ms* apart from the Unix time *start_ms* on."""
     part.check_names(("series", "values"))
     if not _parse_labels(part["series"]):
         raise part["series"].error('expected a series such as up{job="cart"}')

@@ -171,7 +171,11 @@ RECEIVERS = TableSchema(
 def alert_tables(
     baseline: AlertBaseline, outcomes: Sequence[FailureOutcome], *, is_matrix: bool = False
 ) -> list[Table]:
-    """Build all result tables. With *is_matrix*, the baseline also helps to explain why a rule never fires."""
+    """Build the ``alerts``, ``alert_failures``, ``silent_rules``, ``alert_rules`` and ``receivers`` tables.
+
+    *outcomes* holds the reaction of monitoring to each failure. With *is_matrix*, the *baseline* (the run without
+    faults) also helps to explain why a rule never fires.
+    """
     fired = ((outcome, firing) for outcome in outcomes for firing in outcome.firings)
     possible = _possible_alerts(baseline, outcomes)
     return [
@@ -203,6 +207,7 @@ def attribution_notes(alerts: Table) -> Iterator[Note]:
 
 
 def _subject(baseline: AlertBaseline, firing: Firing) -> str:
+    """Return the object that the alert *firing* is about, such as ``shop/cart``, or ""."""
     rule = baseline.watch.rules[firing.rule]
     return alert_subject(baseline.watch.replicas_evaluating(rule), rule, dict(firing.labels))
 
@@ -302,7 +307,7 @@ def _explain_no_alert(baseline: AlertBaseline, outcome: FailureOutcome) -> str:
 
 
 def _is_watchdog(baseline: AlertBaseline, rule_index: int) -> bool:
-    """Return True if the rule at *rule_index* reads no series."""
+    """Return True if the rule at *rule_index* reads no scraped series, like the always-firing Watchdog alert."""
     rule = baseline.watch.rules[rule_index]
     return not scraped_selectors(baseline.watch.replicas_evaluating(rule)[0], rule)
 
@@ -444,7 +449,11 @@ def _baseline_verdict(baseline: AlertBaseline, rule_index: int, firings: Sequenc
 def _explain_never_firing(
     baseline: AlertBaseline, rule_index: int, outcomes: Sequence[FailureOutcome], *, is_matrix: bool
 ) -> str:
-    """Explain why the rule at *rule_index* fires for none of the failures."""
+    """Explain why the rule at *rule_index* fires for none of the failures, using the most relevant of their reasons.
+
+    The reason from the baseline is used if no failure gives one. With *is_matrix*, it is also used if the only reasons
+    are that a series ends or that the API server or Prometheus is down, and no corrected rule fires.
+    """
     silences: list[NotFiringReason] = [
         outcome.silences[rule_index] for outcome in outcomes if rule_index in outcome.silences
     ]

@@ -296,7 +296,10 @@ class _ExpressionInspector:
         return self._explain_empty_binary(part) if isinstance(part, Binary) else _too_few_samples(part)
 
     def explain_ended_series(self, rule: PrometheusRule, labels: Labels) -> NotFiringReason | None:
-        """Explain that the series behind the alert of *rule* with *labels* ends, or return None if it continues."""
+        """Explain that the series behind the alert of *rule* with *labels* ends, or return None if it continues.
+
+        A series counts as ended if it exists when the failure starts but at fewer than half of the examined times.
+        """
         alert_labels = dict(labels)
         for selector in scraped_selectors(self.replica, rule):
             vectors = self._evaluate(selector, with_beginning=True)
@@ -315,10 +318,11 @@ class _ExpressionInspector:
         return self.replica.engine.evaluate(part, times_ms)
 
     def _describe(self, part: Expression) -> str:
-        """Describe *part* for a sentence about its rule."""
+        """Return "its value" if *part* is the left operand of the whole rule, or else its abbreviated PromQL."""
         return "its value" if isinstance(self.whole, Binary) and part == self.whole.left else _abbreviate(part)
 
     def _has_result(self, part: Expression) -> bool:
+        """Return True if *part* returns a sample at any examined time. A number or string always does."""
         return not _is_vector(part) or bool(self._evaluate(part).present.any())
 
     def _explain_no_series(self, selector: VectorSelector) -> NotFiringReason:
@@ -375,7 +379,8 @@ class _ExpressionInspector:
     def _explain_vanishing_series(self, comparison: Binary, bound: Vectors) -> NotFiringReason | None:
         """Explain that series end instead of satisfying *comparison*, or return None if they continue.
 
-        For a test for 0, it is enough that some end. Otherwise all must.
+        *bound* is the evaluated threshold on its right side. For a test for 0, it is enough that some series end.
+        Otherwise all must.
         """
         vectors = self._evaluate(comparison.left, with_beginning=True)
         counts = vectors.present.sum(axis=0)

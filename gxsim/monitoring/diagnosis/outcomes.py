@@ -203,7 +203,11 @@ class AlertBaseline:
         return FiringIndex(self.watch.run, self.watch.firings), FiringIndex(self.watch.run, self.corrected_firings)
 
     def _explain_silences(self, watch: MonitoringObservation, outcome: FailureOutcome) -> FailureOutcome:
-        """Add to *outcome* why each rule that its failure affects does not fire."""
+        """Return *outcome* with the reason why each rule that its failure affects does not fire.
+
+        A rule is affected if its series differ from the baseline, its correction fires, its Prometheus is scaled to
+        zero, or it reads kube-state-metrics while the API server is down.
+        """
         failure, horizon_s = outcome.failure, watch.run.timeline.horizon_s
         span_s = failure.from_s, min(horizon_s, max(failure.to_s, failure.from_s + MIN_EXAMINED_S))
         active_rules = {
@@ -278,6 +282,10 @@ def _explain_late_firings(
 
 
 def _explain_late(replicas: Sequence[PrometheusReplica], rule: PrometheusRule, firing: Firing, from_s: float) -> str:
+    """Explain why *firing* comes late for a failure that starts at *from_s*, or return "".
+
+    An exceeded group ``limit`` takes precedence over the other reasons.
+    """
     return explain_over_limit(replicas, rule, from_s, firing.pending_s) or explain_late(replicas, rule, firing, from_s)
 
 

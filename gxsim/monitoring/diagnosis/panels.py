@@ -65,6 +65,7 @@ def _requests_query(resource: str) -> str:
 
 
 def _quantile(share: float, histogram: str, by: str) -> str:
+    """Build the query for the quantile *share* (0 to 1) of the metric *histogram*, grouped by the labels *by*."""
     return f"histogram_quantile({share}, sum by ({by}, le) ({_rate(f'{histogram}_bucket')}))"
 
 

@@ -141,7 +141,8 @@ class AlertStates:
     def _restored_ms(self, stored: AlertEpisode, now_ms: int) -> int | None:
         """Return the restored start of the ``for`` timer after a restart, or None if it starts over.
 
-        Source: ``RestoreForState`` in rules/group.go.
+        *stored* is the alert's last active period that wrote ALERTS_FOR_STATE, and *now_ms* is the time of the restore.
+        Times are Unix milliseconds. Source: ``RestoreForState`` in rules/group.go.
         """
         restore, down_ms = self._restore, int(self._times_ms[stored.stop - 1])
         if not restore or stored.cut_off_ms is None or self._for_ms < restore.grace_period_ms:

@@ -40,7 +40,11 @@ class ScheduledRule:
         )
 
     def delay_ms(self, writer: "ScheduledRule") -> int:
-        """Return how much older than this rule's query time a sample of *writer* must be to exist already."""
+        """Return how much older than this rule's query time a sample of the rule *writer* must be to exist already.
+
+        The delay is the difference of their query offsets, plus 1 ms if both can be due at once and *writer* does not
+        run first. It is never negative.
+        """
         may_coincide = (self.phase_ms - writer.phase_ms) % math.gcd(self.interval_ms, writer.interval_ms) == 0
         is_later = may_coincide and writer.position >= self.position
         return max(writer.query_offset_ms - self.query_offset_ms + is_later, 0)

@@ -91,10 +91,12 @@ def evaluate_groups(
 ) -> RuleEvaluation:
     """Evaluate *groups* on *store*, return their alerts, and add the series that they write to *store*.
 
-    A group is evaluated at its phase plus multiples of its interval, within each inclusive process lifetime in
-    *lives_ms*. Alerts are cut off at the end of every lifetime but the last. With *is_steady_before*, the first
-    lifetime and the series that start with it are extended as far back as the rules read. With *step_by_step*, every
-    evaluation is computed and none is inferred.
+    A group is evaluated at the offset that *phase_ms* returns for it plus multiples of its interval, which defaults to
+    *interval_ms*. *lives_ms* holds the inclusive start and end of each Prometheus process. Alerts are dropped
+    unresolved at the end of every process but the last, and *restore* says how their ``for`` timers are restored, if at
+    all. With *is_steady_before*, the first process and the series that start with it are extended as far back as the
+    rules read. Without *every_rule*, a recording rule that no alert reads is evaluated only on demand. With
+    *step_by_step*, every evaluation is computed and none is interpolated.
     """
 
     def expand(text: str, labels: Mapping[str, str], value: float) -> str:
@@ -315,6 +317,7 @@ def _extend_backwards(series: Series, begin_ms: int, by_ms: int) -> Series:
 
 
 def _are_equal(left: RuleOutput | None, right: RuleOutput | None) -> bool:
+    """Return True if two outputs of a rule have the same label sets and results, or are both None."""
     if not left or not right:
         return left is right
     columns = zip(left.results.runs, right.results.runs, strict=True)

@@ -213,6 +213,7 @@ class ExpressionSampler:
         return (indices[begin : begin + size] for begin in range(0, len(indices), size))
 
     def _record_failure(self, indices: Ints, error: str) -> None:
+        """Record that the evaluations at the schedule *indices* failed. Only the first *error* is kept."""
         if len(indices):
             self._failed.append(indices)
             self._error = self._error or error

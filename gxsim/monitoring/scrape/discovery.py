@@ -272,6 +272,7 @@ def _service_groups(run: MonitoredRun) -> list[tuple[str, TargetGroup]]:
 
 
 def _service_targets(run: MonitoredRun, service: Service) -> Iterator[DiscoveredTarget]:
+    """Yield a target for each port of *service*, addressed by its cluster DNS name."""
     spec = manifests_by_key(run, "Service").get(service.key, {}).get("spec") or {}
     cluster_ip = spec.get("clusterIP") or ""
     labels = _meta_labels("service_", type=service.type, external_name=service.external_name, cluster_ip=cluster_ip)
@@ -328,7 +329,11 @@ def _endpoints_targets(run: MonitoredRun, service_index: int, role: str) -> list
 def _pod_endpoint_targets(
     run: MonitoredRun, service: Service, pod: int, *, role: str, condition: int, listed: Signal
 ) -> Iterator[DiscoveredTarget]:
-    """Yield a target for each port of *service* on *pod*, and for each other port that the pod declares."""
+    """Yield a target for each port of *service* on *pod*, and for each other port that the pod declares.
+
+    *role* is ``endpoints`` or ``endpointslice``. *listed* is 1 while the pod is an endpoint in *condition*, which is a
+    key of ``CONDITIONS``.
+    """
     template, node = pod_template(run, pod), run.state.nodes[run.state.pod_node[pod]].name
     address_labels = _address_labels(role, condition, kind="Pod", name=run.state.pod_names[pod], node=node)
     declared = {port.number: _port_labels(template, port) for port in declared_ports(template)}
@@ -432,6 +437,7 @@ def _ingress_groups(run: MonitoredRun) -> list[tuple[str, TargetGroup]]:
 
 
 def _ingress_targets(spec: Mapping[str, Any]) -> Iterator[DiscoveredTarget]:
+    """Yield a target for each host and path of an Ingress *spec*. The scheme is https if ``tls`` covers the host."""
     with_tls = {host for entry in spec.get("tls") or () for host in entry.get("hosts") or ()}
     for rule in spec.get("rules") or ():
         host = rule.get("host") or ""

@@ -50,6 +50,7 @@ def encode_openmetrics(
 
 
 def _encode_samples(series: Series) -> Iterator[bytes]:
+    """Yield the OpenMetrics lines of *series*, in chunks of at most CHUNK_SAMPLES samples."""
     name = _format_series_name(series.labels).encode(errors="replace")
     columns = (series.start_ms, series.step_ms, series.count, series.value, series.increment)
     for start_ms, step_ms, count, value, increment in zip(*(column.tolist() for column in columns), strict=True):

@@ -264,6 +264,7 @@ def _host_port_endpoint(run: MonitoredRun, pod: int, port: int) -> ScrapeEndpoin
 
 
 def _resolve_api_server(run: MonitoredRun, from_pod: int) -> Destination:
+    """Route requests from *from_pod* to one API server instance, switching only when it stops answering."""
     return _sticky_destination(run, [(endpoint, ALWAYS) for endpoint in process_endpoints(run, API_SERVER)], from_pod)
 
 

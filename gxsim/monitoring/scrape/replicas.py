@@ -75,7 +75,7 @@ def _do_policies_distinguish_pods(run: MonitoredRun, workload: WorkloadName) -> 
 
 
 def _pod_lifetimes(run: MonitoredRun, pod: int) -> list[ProcessLifetime]:
-    """Split the time in which *pod* responds into one lifetime per container start."""
+    """Split the time in which *pod* responds into one process lifetime per container start."""
     starts_s = run.container_starts_s(pod).tolist()
     return [
         ProcessLifetime(*bounds_s, pod)

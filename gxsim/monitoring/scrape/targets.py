@@ -106,9 +106,9 @@ def scrape_interval_s(job: ScrapeConfig, request: ScrapeRequest) -> float:
 
 
 def _discovery_freshness(run: MonitoredRun, pod: int) -> tuple[np.ndarray, np.ndarray]:
-    """Return change times, and whether the Prometheus in *pod* has no stale target list from each time on.
+    """Return change times in seconds, and whether the target list of the Prometheus in *pod* is current from each on.
 
-    That is the case while it watches the API server or is not running.
+    The list counts as current while Prometheus watches the API server or is not running. Otherwise it is stale.
     """
     watches, is_running = reaches_api_server(run, pod), pod_responds(run, pod)
     times_s = np.union1d(watches.times_s, is_running.times_s)
@@ -168,6 +168,10 @@ def _out_of_focus(run: MonitoredRun) -> tuple[set[int], set[str]]:
 
 @lru_cache(maxsize=2**17)
 def _drops_group(job: ScrapeConfig, labels: LabelPairs, known: tuple[str, ...]) -> bool:
+    """Return True if the relabelings of *job* drop every target of a group with the shared *labels*.
+
+    *known* holds the label name prefixes for which *labels* is complete, so that no target adds such a label.
+    """
     return drops_all(dict(labels), known, job.relabelings)
 
 
