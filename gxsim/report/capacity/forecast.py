@@ -328,6 +328,7 @@ def _second_failure_grid(failures: Sequence[DoubleDiskFailure], pairs_left_out: 
 
 
 def _data_loss_cell(workloads: Sequence[str], failure: DoubleDiskFailure) -> Cell:
+    """List the *workloads* that lose their data. Without any, say ``none``, or unknown if data may be lost."""
     if workloads:
         return Cell(listed(workloads, most=3), "bad")
     return Cell(UNKNOWN if failure.perhaps_gone else "none")

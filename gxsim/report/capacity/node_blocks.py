@@ -293,6 +293,7 @@ def _percent(node: NodeContents, resource: int) -> float:
 
 
 def _draw_square(sheet: Sheet, box: Box, node: NodeContents, resource: int) -> None:
+    """Draw the heat map square of *node* for *resource* (0 is CPU, 1 is memory). A corner marks new pods."""
     percent = round(_percent(node, resource))
     key = MARKS.get(node.condition) or HEAT[bisect_right(LIMITS_PERCENT, percent)]
     sheet.fill(box, key.colour)

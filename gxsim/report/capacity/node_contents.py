@@ -74,6 +74,7 @@ def collect_contents(
 
 
 def _condition(state: ClusterState, node: int, conditions: Mapping[str, str]) -> str:
+    """Return the condition to show for *node*: removed, failed, NotReady, cordoned, or its entry in *conditions*."""
     if not state.node_exists[node]:
         return REMOVED
     if (given := conditions.get(state.nodes[node].name, "")) == LOST:

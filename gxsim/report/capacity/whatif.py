@@ -123,6 +123,7 @@ def metrics_grid(result: WhatIf) -> Grid:
 
 
 def _value_cell(value: float | None, before: float | None, better: str) -> Cell:
+    """Format *value*, coloured by its change from *before*. *better* says whether higher or lower is better."""
     if value is None:
         return Cell("–")
     text = f"{value:.1f}".removesuffix(".0")
