@@ -194,12 +194,14 @@ def _change_key(advice: Row) -> Hashable:
 
 
 def _change_rank(advice: Row) -> _Rank:
+    """Rank a fix by whether it prevents a permanent outage or a temporary one, or changes nothing by itself."""
     if advice["change"] and advice["none_s"] == advice["none_with_change_s"]:
         return _Rank.NOT_ENOUGH_ALONE
     return _Rank.PREVENTS_PERMANENT if advice["none_s"] is None else _Rank.PREVENTS_TEMPORARY
 
 
 def _recovery_rank(action: Row) -> _Rank:
+    """Rank a recovery *action* by whether the outage that it addresses is ongoing, permanent or temporary."""
     if action["is_under_way"]:
         return _Rank.ENDS_ONGOING
     return _Rank.ENDS_PERMANENT if action["left_s"] is None else _Rank.SHORTENS_TEMPORARY

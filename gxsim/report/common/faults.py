@@ -53,6 +53,7 @@ def _describe_selector(selector: FaultSelector) -> str:
 
 
 def _when(fault: Fault, start_s: float) -> str:
+    """Say when *fault* occurs and for how long. *start_s* is the time of day at which the run starts."""
     if fault.mtbf_s is not None:
         lasting_s = fault.mttr_s if fault.mttr_s is not None else fault.duration_s
         lasting = f", for {duration(lasting_s)}" if lasting_s is not None else ""
