@@ -171,6 +171,7 @@ def outage_end(plan: Plan, service: str = "") -> str:
 
 
 def _quorum_impacts(plan: Plan) -> Iterator[DrainImpact]:
+    """Yield an impact for each consensus group without quorum, and for the API server if it goes down."""
     for group in filter(has_any_outage, plan.quorums.rows()):
         name, until = group["group"], outage_end(plan)
         if name == API_SERVER:
@@ -205,6 +206,7 @@ def _traffic_impacts(plan: Plan) -> Iterator[DrainImpact]:
 
 
 def _service_impacts(plan: Plan, outages: Sequence[Row]) -> Iterator[DrainImpact]:
+    """Yield the impacts of the Service *outages*, each attributed to a dependency or to the Service's own pods."""
     obstacles = {obstacle["pod"]: obstacle for obstacle in plan.obstacles.typed_rows() if _stops_pod(obstacle)}
     for outage in outages:
         name, dependency = outage["service"], outage["needs"]

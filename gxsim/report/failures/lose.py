@@ -237,6 +237,7 @@ def _downtime_cell(group: Sequence[Impact]) -> Cell:
 
 
 def _name_cell(group: Sequence[Impact], width: int, shared_namespace: str) -> str:
+    """List the names in *group* in about *width* characters, with their namespace unless it is *shared_namespace*."""
     names, namespace = list(dict.fromkeys(impact.name for impact in group)), group[0].namespace
     prefix = ""
     if namespace not in ("", shared_namespace):

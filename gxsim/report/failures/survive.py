@@ -92,6 +92,10 @@ def describe_impact(damage: Damage, width: int) -> str:
 
 
 def _outage_rank(outage: AnyOutage, dns: Collection[str]) -> tuple[bool, ...]:
+    """Return a sort key that puts the control plane first, then quorums, then permanent and DNS outages.
+
+    *dns* has the qualified names of the objects that cluster DNS depends on.
+    """
     kind = outage.vertex.kind
     is_twin = outage.name.endswith("-headless")  # by convention, the second Service of a workload
     is_later = not outage.is_permanent and outage.vertex.qualified_name not in dns
