@@ -52,6 +52,10 @@ def _is_numeric(column: str | Formatter, rows: Iterable[Row]) -> bool:
 
 
 def _format(value: Any, column: str, clock_s: float) -> str | Cell:
+    """Format *value* by the name of its *column*: ``@`` marks a time, and a suffix such as ``_s`` gives the unit.
+
+    *clock_s* is the time of day at which the run starts.
+    """
     if value is None:
         return NO_VALUE
     if column.startswith(CLOCK):
