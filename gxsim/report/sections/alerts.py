@@ -152,6 +152,7 @@ def alert_remarks(result: Alerting) -> Iterator[tuple[str, str, str]]:
 
 
 def _correction_effect(rule: Row) -> str:
+    """Say how correcting an alert *rule* changes the failures that it detects and its false alarms."""
     effects = []
     if rule["corrected_failures"] != rule["failures"]:
         effects.append(f"failures detected: {rule['failures']} → {rule['corrected_failures']}")
