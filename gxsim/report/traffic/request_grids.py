@@ -252,6 +252,7 @@ def capacity_grid(table: Table, populations: Sequence[Population] = ()) -> Grid:
 
 
 def _capacity(step: Row, column: str) -> Cell:
+    """Format the saturation rate in *column* of *step*, marked as bad unless it exceeds the offered load."""
     rate = step[column]
     if rate is None or math.isinf(rate):
         return NO_VALUE
