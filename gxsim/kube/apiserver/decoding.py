@@ -257,6 +257,7 @@ def _mismatch(value: Any, kind: str, path: str, go_field: str) -> FieldError:
 
 
 def _json_kind(value: Any) -> str:
+    """Describe the JSON type of *value* as Go's "cannot unmarshal" error does, such as ``array`` or ``number 1.5``."""
     if isinstance(value, bool):
         return "bool"
     if isinstance(value, float):
@@ -266,6 +267,7 @@ def _json_kind(value: Any) -> str:
 
 
 def _go_type(kind: str) -> str:
+    """Return the Go name of the schema type *kind* for error messages, such as ``[]v1.Container``."""
     if kind.startswith("["):
         return f"[]{_go_type(kind[1:-1])}"
     if kind.startswith("{"):

@@ -106,6 +106,7 @@ def _default_http_get(handler: dict[str, Any]) -> None:
 
 
 def _default_field_source(source: dict[str, Any]) -> None:
+    """Set the defaults of the downward API ``fieldRef`` or ``resourceFieldRef`` in *source*."""
     if source.get("fieldRef"):
         fill_defaults(source["fieldRef"], "ObjectFieldSelector")
     if source.get("resourceFieldRef"):

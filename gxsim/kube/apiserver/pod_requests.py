@@ -179,6 +179,7 @@ def _container_sum(pod_spec: Mapping[str, Any], get_amounts: Callable[[Mapping[s
 
 
 def _declared(container: Mapping[str, Any], part: Part) -> Quantities:
+    """Return the requests or limits in the ``resources`` field of a container or pod spec."""
     return read_resources((container.get("resources") or {}).get(part))
 
 
@@ -205,5 +206,6 @@ def add_quantities(left: Quantities, right: Quantities) -> Quantities:
 
 
 def _max_quantities(left: Quantities, right: Quantities) -> Quantities:
+    """Return the larger quantity of each resource in two resource lists."""
     larger = {name: value for name, value in right.items() if name not in left or value.value > left[name].value}
     return left | larger

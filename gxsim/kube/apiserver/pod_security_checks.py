@@ -138,6 +138,7 @@ class PodSecurityCheck:
 
 
 def _get_field(obj: Any, steps: FieldSteps) -> Any:
+    """Follow the keys and list indices in *steps* from *obj*, and return the value, or None if a field is unset."""
     for step in steps:
         if obj is None:
             break
@@ -160,14 +161,17 @@ def _quoted(values: Iterable[object]) -> str:
 
 
 def _named(noun: str, names: Collection[object]) -> str:
+    """Format *noun* followed by its quoted *names*, as in ``containers "a", "b"``."""
     return f"{_plural(noun, names)} {_quoted(names)}"
 
 
 def _uses(noun: str, names: Collection[object]) -> str:
+    """Format the subject and verb of a message, as in ``container "a" uses`` or ``containers "a", "b" use``."""
     return f"{_named(noun, names)} {'uses' if len(names) == 1 else 'use'}"
 
 
 def _containers(settings: Iterable[FieldSetting]) -> list[str]:
+    """Return the distinct names of the containers that have *settings*, skipping pod-level settings."""
     return list(dict.fromkeys(setting.container for setting in settings if setting.container is not None))
 
 

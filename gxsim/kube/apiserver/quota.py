@@ -181,6 +181,7 @@ def _compute_usage(requests: Quantities, limits: Quantities) -> Quantities:
 
 
 def _pvc_usage(claim: Object) -> Quantities:
+    """Return a PVC's ``requests.storage``, and its count and storage under the quota names of its StorageClass."""
     spec = claim.get("spec") or {}
     request = read_resources((spec.get("resources") or {}).get("requests")).get("storage")
     usage: Quantities = {} if request is None else {"requests.storage": request}
@@ -194,6 +195,7 @@ def _pvc_usage(claim: Object) -> Quantities:
 
 
 def _service_usage(spec: Object) -> Quantities:
+    """Return the node ports and load balancers that a Service with this *spec* counts against quotas."""
     ports = spec.get("ports") or []
     if spec.get("type") == "NodePort":
         return {"services.nodeports": Quantity(Fraction(len(ports)))}
@@ -237,6 +239,7 @@ def _in_scope(scope: Object, obj: Object) -> bool:
 
 
 def _matches_priority_class(scope: Object, spec: Object) -> bool:
+    """Return True if the pod *spec* satisfies the operator and values of a PriorityClass quota *scope*."""
     name, operator = spec.get("priorityClassName"), scope.get("operator")
     if operator == "In":
         return bool(name) and name in (scope.get("values") or ())
@@ -246,6 +249,7 @@ def _matches_priority_class(scope: Object, spec: Object) -> bool:
 
 
 def _has_cross_namespace_affinity(spec: Object) -> bool:
+    """Return True if any pod affinity or anti-affinity term sets ``namespaces`` or ``namespaceSelector``."""
     for kind in ("podAffinity", "podAntiAffinity"):
         affinity = (spec.get("affinity") or {}).get(kind) or {}
         terms = [*(affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or ())]

@@ -23,6 +23,7 @@ def _is_load_balancer(spec: Mapping[str, Any]) -> bool:
 
 
 def _has_health_port(spec: Mapping[str, Any]) -> bool:
+    """Return True if a Service with this *spec* needs a ``healthCheckNodePort``."""
     return _is_load_balancer(spec) and spec.get("externalTrafficPolicy") == "Local"
 
 

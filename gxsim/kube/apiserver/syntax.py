@@ -170,6 +170,7 @@ def _too_long(value: str, limit: int, unit: str) -> Details:
 
 
 def _regex_error(text: str, pattern: str, *examples: str) -> str:
+    """Format the API server's error for a value that does not match *pattern*: *text*, then the valid *examples*."""
     # Kubernetes itself prints two spaces before "or": ('a',  or 'b').
     alternatives = " or ".join(f"'{example}', " for example in examples).removesuffix(", ")
     return f"{text} (e.g. {alternatives}, regex used for validation is '{pattern}')"

@@ -45,6 +45,7 @@ def job_violations(obj: Object) -> FieldErrors:
 
 
 def _generated_labels(labels: Object) -> Object:
+    """Return those of a Job's pod *labels* that the API server generates: the Job's name and UID."""
     return {key: value for key, value in labels.items() if key in JOB_LABELS}
 
 
@@ -120,6 +121,7 @@ def _index_violations(path: str, spec: Object) -> FieldErrors:
 
 
 def _failure_rule_violations(path: str, rule: Object) -> FieldErrors:
+    """Yield the errors of one *rule* of a Job's ``podFailurePolicy``."""
     yield from required_one_of(f"{path}.action", rule.get("action"), _ACTIONS)
     codes, conditions = rule.get("onExitCodes"), rule.get("onPodConditions")
     if codes is not None:

@@ -135,6 +135,7 @@ def _port_violations(path: str, ports: Sequence[Object], *, host: bool) -> Field
 
 
 def _host_port_violations(path: str, containers: Sequence[Object]) -> FieldErrors:
+    """Yield an error for each hostPort that *containers* use again with the same protocol and host IP."""
     taken: set[str] = set()
     for index, container in enumerate(containers):
         for position, port in enumerate(container.get("ports") or ()):
@@ -218,6 +219,7 @@ def _env_from_violations(path: str, source: Object) -> FieldErrors:
 
 
 def _mount_violations(path: str, mounts: Sequence[Object], volumes: Sequence[str]) -> FieldErrors:
+    """Yield the errors of a container's volume *mounts*. *volumes* holds the names of the pod's volumes."""
     mount_paths: set[str] = set()
     for index, mount in enumerate(mounts):
         field_path, name, target = f"{path}[{index}]", mount.get("name") or "", mount.get("mountPath") or ""
@@ -248,6 +250,7 @@ def relative_path_violations(path: str, value: str) -> FieldErrors:
 
 
 def _probe_violations(path: str, probe: Object, kind: str) -> FieldErrors:
+    """Yield the errors of a *probe*. *kind* is its field name, such as ``readinessProbe``."""
     yield from _handler_violations(path, probe, _HANDLERS)
     for field in _PROBE_NUMBERS:
         yield from not_negative(f"{path}.{field}", probe.get(field))

@@ -93,6 +93,7 @@ def _naming_violations(path: str, spec: Object) -> FieldErrors:
 
 
 def _gate_violations(path: str, spec: Object) -> FieldErrors:
+    """Yield an error for each invalid or duplicate name in a pod's ``schedulingGates``."""
     seen: set[str] = set()
     for index, gate in enumerate(spec.get("schedulingGates") or ()):
         name = gate.get("name") or ""

@@ -109,6 +109,7 @@ def _scope_term_violations(path: str, term: Object, limited_resources: Any) -> F
 
 
 def _is_quota_standard(name: str) -> bool:
+    """Return True if *name* is a built-in quota resource or an object count such as ``count/jobs.batch``."""
     return name in QUOTA_RESOURCES or name.startswith("count/")
 
 
@@ -229,6 +230,7 @@ def binding_violations(obj: Object) -> FieldErrors:
 
 
 def _subject_violations(path: str, subject: Object, *, cluster: bool) -> FieldErrors:
+    """Yield the errors of an RBAC *subject*. *cluster* means that it is in a ClusterRoleBinding."""
     kind, name, group = subject.get("kind"), subject.get("name") or "", subject.get("apiGroup") or ""
     if not name:
         yield required(f"{path}.name")

@@ -140,6 +140,7 @@ def _huge_page_violations(path: str, limits: Quantities, requests: Quantities) -
 
 
 def _is_page_multiple(name: str, amount_bytes: Fraction) -> bool:
+    """Return True if *amount_bytes* is a multiple of the page size in *name*, such as ``hugepages-2Mi``."""
     try:
         page_bytes = parse_quantity(name.removeprefix(_HUGE_PAGES))
     except ValueError:

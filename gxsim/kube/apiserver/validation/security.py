@@ -77,5 +77,6 @@ def _shared_violations(path: str, context: Object, spec: Object) -> FieldErrors:
 
 
 def _id_violations(path: str, value: int | None) -> FieldErrors:
+    """Yield an error if the Unix user or group ID *value* is set and out of range."""
     if value is not None and not 0 <= value <= _MAX_ID:
         yield invalid(path, value, f"must be between 0 and {_MAX_ID}, inclusive")

@@ -94,6 +94,7 @@ def _external_name_violations(spec: Object) -> FieldErrors:
 
 
 def _port_violations(ports: Sequence[Object], kind: str) -> FieldErrors:
+    """Yield the errors of a Service's *ports*. *kind* is the Service's type, such as ``ClusterIP``."""
     names: set[str] = set()
     for index, port in enumerate(ports):
         path, name, number = f"spec.ports[{index}]", port.get("name"), port.get("port") or 0
@@ -176,6 +177,7 @@ def _traffic_violations(spec: Object) -> FieldErrors:
 
 
 def _balancer_violations(spec: Object) -> FieldErrors:
+    """Yield the errors of the fields that only a Service of type LoadBalancer may set."""
     balanced = spec.get("type") == "LoadBalancer"
     for field in ("loadBalancerSourceRanges", "allocateLoadBalancerNodePorts", "loadBalancerClass"):
         if spec.get(field) is not None and not balanced:
