@@ -361,6 +361,7 @@ def find_datastores(template: PodTemplate, *, has_volume: bool) -> Iterator[Data
 
 @lru_cache(maxsize=1 << 12)
 def _with_image(image_name: str) -> tuple[Datastore, ...]:
+    """Return the datastores in the catalog that have an image pattern matching *image_name*."""
     if not _any_image().match(image_name):
         return ()
     return tuple(datastore for datastore in DATASTORES if datastore.has_image(image_name))
@@ -368,6 +369,7 @@ def _with_image(image_name: str) -> tuple[Datastore, ...]:
 
 @cache
 def _any_image() -> re.Pattern[str]:
+    """Compile one regular expression that matches the image name of any datastore in the catalog."""
     return re.compile("|".join(translate(pattern) for datastore in DATASTORES for pattern in datastore.images))
 
 

@@ -56,6 +56,7 @@ def sets_up_replication(template: PodTemplate) -> bool:
 
 
 def _settings(container: Mapping[str, Any]) -> str:
+    """Return the container's command, arguments and environment as one JSON string to search."""
     return json.dumps([container.get(field) for field in ("command", "args", "env")], default=str)
 
 
