@@ -319,7 +319,7 @@ def _resource_fields(spec: Object) -> Object:
 
 @cache_by_content
 def _resources(spec: Object) -> tuple[Mapping[str, int], Mapping[str, int], tuple[int, int]]:
-    """Return a pod's effective requests, limits and scored requests."""
+    """Return a pod's effective requests and limits, and the (millicores, memory bytes) that node scoring counts."""
     return effective_requests(spec), effective_limits(spec), scored_requests(spec)
 
 
@@ -399,6 +399,7 @@ def _probe(probe: kubernetes.Probe | None) -> Probe | None:
 
 
 def _pre_stop(hook: kubernetes.Hook | None) -> PreStop:
+    """Decode a preStop *hook*. Only ``sleep`` and ``exec`` hooks can take time; others count as no hook."""
     if hook and hook.sleep:
         return PreStop(hook.sleep.seconds)
     return parse_pre_stop(hook.exec.command or ()) if hook and hook.exec else PreStop()
@@ -421,6 +422,7 @@ def _toleration(toleration: kubernetes.Toleration) -> Toleration:
 
 @cache_by_content
 def _pod_affinity(namespace: str, labels: Mapping[str, str], affinity: kubernetes.PodAffinity) -> PodAffinity:
+    """Decode the pod affinity or anti-affinity of a pod that is in *namespace* and has *labels*."""
     preferred = ((term.pod_affinity_term, term.weight) for term in affinity.preferred or ())
     return PodAffinity(
         required=tuple(_affinity_term(namespace, labels, term) for term in affinity.required or ()),
