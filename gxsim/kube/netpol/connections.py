@@ -187,6 +187,7 @@ class NetworkPolicies:
         return self._sides(self._classes.classify(source), self._classes.classify(target))
 
     def _sides(self, caller: PeerClass, called: PeerClass) -> tuple[ConnectionSide, ConnectionSide]:
+        """Return the egress side of the source class *caller* and the ingress side of the target class *called*."""
         return (
             ConnectionSide(EGRESS, self._policies_for(caller, EGRESS), called.match, called.named_ports),
             ConnectionSide(INGRESS, self._policies_for(called, INGRESS), caller.match, called.named_ports),

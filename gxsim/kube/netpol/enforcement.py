@@ -104,10 +104,12 @@ def ip_block_notes(cluster: Cluster) -> Iterator[Note]:
 
 
 def _tiered_policies(cluster: Cluster) -> list[NetworkPolicy]:
+    """Return the policies of the Admin and Baseline tiers."""
     return [policy for policy in cluster.network_policies if policy.tier in (ADMIN, BASELINE)]
 
 
 def _has_plugin_policies(cluster: Cluster) -> bool:
+    """Return True if the input has a policy of a kind that is specific to a network plugin."""
     return any(policy.tier == CNI_TIER for policy in cluster.network_policies)
 
 
@@ -125,10 +127,12 @@ def _k3s_has_own_network(cluster: Cluster) -> bool:
 
 
 def _k3s_arguments(cluster: Cluster) -> list[str]:
+    """Return the command-line arguments of each K3s node from its annotation, or an empty string if it has none."""
     return [node.annotations.get(K3S_ARGUMENTS, "") for node in cluster.nodes if "+k3s" in node.kubelet_version]
 
 
 def _k3s_enforces(cluster: Cluster) -> bool:
+    """Return True if the cluster runs K3s and no node disables its built-in network policy controller."""
     arguments = _k3s_arguments(cluster)
     return bool(arguments) and not any(map(K3S_DISABLED.search, arguments))
 

@@ -139,6 +139,7 @@ class Addresses(RangeSet):
 
 
 def _address(number: int) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
+    """Convert a member of an ``Addresses`` set, in which IPv6 is offset above IPv4, to an IP address."""
     return ipaddress.IPv4Address(number) if number < _FIRST_IPV6 else ipaddress.IPv6Address(number - _FIRST_IPV6)
 
 

@@ -84,6 +84,7 @@ def _first_port(ports: PortSet) -> PortSet:
 
 
 def _decisions_for(side: ConnectionSide, ports: PortSet) -> list[PortDecision]:
+    """Return the decisions of *side* that apply to any of *ports*, in evaluation order."""
     return [decision for decision in side.decisions() if decision.ports & ports]
 
 
