@@ -170,7 +170,10 @@ def _numeric_label_keys(pod_spec: Object) -> Iterator[str]:
 
 
 def _anonymise_object(obj: Object, context: Context, revisions: "RevisionMarker") -> dict[str, Any]:
-    """Anonymise one object. Of a kind that gxsim does not read, only the metadata is kept."""
+    """Anonymise one object. Of a kind that gxsim does not read, only the metadata is kept.
+
+    A CNI plugin's network policy also keeps a minimal spec. *revisions* keeps different pod templates distinct.
+    """
     known = is_supported_kind(obj)
     if not known and is_network_policy(obj):
         kept = _apply_action({"metadata": obj["metadata"], "spec": minimal_spec(obj)}, "PluginPolicy", context)
@@ -220,7 +223,11 @@ class RevisionMarker:
     annotations: dict[bytes, dict[bytes, int]] = field(default_factory=dict)
 
     def mark(self, template: Object, kept: dict[str, Any]) -> None:
-        """Add a revision number to *kept*, the anonymised *template*, if an earlier template anonymised to the same."""
+        """Keep pod templates distinct that differ only in fields that anonymising removes.
+
+        *kept* is the anonymised *template*. If a different template was anonymised to the same, a revision number is
+        added to *kept* in place, as an environment variable or an annotation.
+        """
         containers = kept["spec"].get("containers")
         number = _variant_index(self.specs, kept["spec"], template["spec"])
         if number and containers:

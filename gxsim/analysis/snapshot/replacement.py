@@ -41,7 +41,10 @@ class NameMarker:
     marked: dict[str, str] = field(default_factory=dict)
 
     def mark(self, text: str) -> str:
-        """Return *text* with each word marked for replacement, except public words."""
+        """Return *text* with each private word wrapped in markers, which are later replaced with pseudonyms.
+
+        Public words and the ordinal of a StatefulSet pod stay unmarked.
+        """
         if text not in self.marked:
             member = NUMBERED.fullmatch(text)
             if member and self._is_member(text, member[1]):

@@ -212,7 +212,10 @@ class _Lister:
             return ()
 
     def namespace_uids(self, listing: _Listing) -> dict[str, str]:
-        """Map Namespace names to uids. Without a list, get kube-system and the chosen one; forbidden uids are empty."""
+        """Map Namespace names to UIDs, from *listing* if Namespaces could be listed.
+
+        Otherwise, get kube-system and the requested namespace individually. The UID is empty if that is forbidden.
+        """
         if not listing.skipped:
             return {obj["metadata"]["name"]: obj["metadata"]["uid"] for obj in listing.objects}
         uids = {}
@@ -244,7 +247,10 @@ def _skip_reason(error: KubectlError) -> str:
 
 
 def _find_unlistable(kinds: Kinds, error: KubectlError) -> dict[ExportedKind, str]:
-    """Return the forbidden or unknown *kinds* if they explain all of *error*. kubectl has then listed the rest."""
+    """Return the *kinds* that are forbidden or unknown to the server, each with its reason.
+
+    The result is empty unless they explain all of *error*. If they do, kubectl has listed the other kinds.
+    """
     if len(kinds) == 1:
         if kinds[0].name in _RECENT_KINDS and any(message in error.problem for message in _UNKNOWN):
             return {kinds[0]: UNKNOWN_KIND}

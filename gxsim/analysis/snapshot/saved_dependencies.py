@@ -45,7 +45,11 @@ def annotate_dependencies(objects: Sequence[Object], *, complete: bool) -> list[
 
 
 def _difference(references: Sequence[Reference], visible: Sequence[Reference]) -> list[Reference]:
-    """Return what must be saved to recover *references* from those still *visible*: additions and corrections."""
+    """Return the dependencies to save so that *references* can be recovered from a snapshot.
+
+    *visible* holds those that can still be inferred from the snapshot. The result adds the missing ones, and marks
+    wrongly inferred ones as ``WRONG``.
+    """
     named = {(reference.namespace, reference.name) for reference in references}
     wrong = (
         reference for reference in visible if reference.namespace and (reference.namespace, reference.name) not in named
