@@ -128,7 +128,7 @@ def _revert_rejected(rejected: Container[Key], old: Cluster, new: Cluster) -> Cl
 
 
 def _overlay_on_state(state: ClusterState, cluster: Cluster) -> Cluster:
-    """Express *cluster* as manifests applied to a snapshot of *state*."""
+    """Return *cluster* combined with the pods, PVCs and PVs of *state*, as if its manifests were applied there."""
     pvcs = {pvc.key: pvc for pvc in cluster.claims} | state.storage.claims
     volumes = {volume.name: volume for volume in cluster.volumes} | state.storage.volumes
     # nodeAffinity can be added to a PV, but not changed

@@ -271,7 +271,10 @@ def _build_nodes_table(old: Placed, new: Placed) -> Table:
 
 
 def pending_by_node(placed: Placed, known: Mapping[Nodes, int]) -> dict[str, int]:
-    """Return, by node name, how many pods would be Pending if that node failed. *known* holds precomputed counts."""
+    """Return, by node name, how many pods would be Pending if that node failed. *known* holds precomputed counts.
+
+    *known* is keyed by the tuple of failed node indices.
+    """
     state, profile = placed.state, placed.framework.profile
     failures = choose_single_nodes(state)
     precheck = ReschedulePrecheck(state, profile)

@@ -141,7 +141,7 @@ class Revision:
     @cached_property
     @collector_paused()
     def _outcome(self) -> tuple[RolloutResult, Mapping[Key, RejectedUpdate]]:
-        """The rollout from the previous revision, and all updates rejected so far."""
+        """The result of rolling out this revision over the previous one, and all updates rejected so far, by object."""
         if self.earlier is None:
             if not self.loaded.cluster.nodes:
                 raise ScenarioError("nodes", "the input has no node; add some, for example ", EXAMPLE)

@@ -272,7 +272,11 @@ def _find_recovered(placed: Placed, vertices: set[Vertex]) -> set[Vertex]:
 def _simulated_interruptions(
     run: Rollout, unchanged: Callable[[], SimulationStart]
 ) -> tuple[list[Interruption], list[Interruption]]:
-    """Return the outages that *run* causes, and those that also occur in the *unchanged* cluster."""
+    """Return the outages that *run* causes, and those that also occur in the *unchanged* cluster.
+
+    The first list has the outages of Services and, during drains, of consensus groups. *unchanged* builds the initial
+    state without the change, and is called only if needed.
+    """
     model, turns = run.case.model, run.drains.turns
     health = Health(run.timeline, model)
     baseline = cache(lambda: Health(simulate_rollout_baseline(unchanged(), run.end_s), model))
