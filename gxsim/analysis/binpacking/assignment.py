@@ -80,6 +80,12 @@ class AssignmentProgram:
     def __init__(
         self, problem: PackingProblem, present: Ints | None = None, *, takes_pending: bool = True, cordons: bool = False
     ):
+        """Build the variables and the capacity, affinity and spread constraints for *problem*.
+
+        *present* holds the current pod counts, shape (groups, nodes); without it, every pod must be placed. With
+        *takes_pending*, pods that have no node yet may be placed too. *cordons* means that nodes may be cordoned, so
+        spread constraints with ``nodeTaintsPolicy: Honor`` are left out.
+        """
         self.problem, self.groups, self.program = problem, problem.groups, LinearProgram()
         self.pods = np.full((len(self.groups), len(problem.free)), -1)
         self._present = np.zeros_like(self.pods) if present is None else present
@@ -123,7 +129,7 @@ class AssignmentProgram:
             self.program.add_constraint([*self.count_terms(range(len(self.groups)), [node]), (is_kept, -pods)], upper=0)
 
     def weighted_terms(self, node: int, factors: Floats) -> list[tuple[int, float]]:
-        """Return the linear terms for the pod counts on *node*, each multiplied by its group's entry in *factors*."""
+        """Return (variable, coefficient) for each group's pod count on *node*, with the coefficients from *factors*."""
         is_allowed = self.pods[:, node] >= 0
         return [*zip(self.pods[is_allowed, node].tolist(), factors[is_allowed].tolist(), strict=True)]
 

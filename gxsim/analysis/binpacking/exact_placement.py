@@ -27,6 +27,7 @@ class ExactPlacementSolver:
     """
 
     def __init__(self, layout: PodLayout):
+        """Prepare to solve *layout*. ``is_small`` is False if it has too many variables to be solved exactly."""
         self.layout, units = layout, merge_equivalent_groups(layout.problem, MAX_VARIABLES)
         self.is_small = units is not None
         if units is not None:
@@ -37,7 +38,10 @@ class ExactPlacementSolver:
             np.add.at(self._present, (self._unit[has_node], layout.places[has_node]), 1)
 
     def minimise_metric(self, goal: str, value: int) -> PlacementSolution:
-        """Search for the placement with the lowest metric for *goal*, among those below *value*."""
+        """Search for the placement with the lowest metric for *goal*, considering only metrics below *value*.
+
+        Return the placement, which is None if none was found, and a lower bound on the metric.
+        """
         model, variable = self._build_model(goal, value - 1)
         return self._solve(model, [variable], value)
 

@@ -74,6 +74,11 @@ class MixChecker:
     """
 
     def __init__(self, probe: PackingProblem, nodes: Sequence[int], survive: FailureTolerance):
+        """Classify the pods of *probe* by size, and prepare the constraints on node counts.
+
+        *nodes* holds the index of one sample node in *probe* for each kind of node. *survive* specifies the node or
+        zone failures that a mix must tolerate.
+        """
         self.survive, self.zones = survive, [zone_of(probe.state.nodes[node]) for node in nodes]
         self.is_node_local = all(group.is_node_local for group in probe.groups)
         # A failed node remains an empty spread domain, and a pod that waits for its volume excludes no other pod.
@@ -144,7 +149,10 @@ class MixChecker:
             yield SurvivingNodes(counts, np.zeros_like(counts))
 
     def distinct_survivors(self, counts: Ints) -> list[Ints]:
-        """Return the surviving node counts after each failure, omitting those that are equivalent for packing."""
+        """Return the surviving node counts after each failure, omitting those that are equivalent for packing.
+
+        *counts* and each result hold the number of nodes of each kind.
+        """
         all_surviving = (surviving.counts for surviving in self.enumerate_failures(counts))
         return [
             *{
@@ -289,7 +297,10 @@ class MixChecker:
         return pods
 
     def _target_counts(self, problem: PackingProblem, kinds: Ints) -> TargetCounts | None:
-        """Return the target counts that the patterns give to each node, or None if there are no patterns."""
+        """Return how many pods of each size to put on each node, or None if no such plan is found.
+
+        *kinds* gives the kind of each node.
+        """
         rows = [self._size_by_pod.get(problem.state.pod_key(group.pods[0]), -1) for group in problem.groups]
         if -1 in rows:
             return None

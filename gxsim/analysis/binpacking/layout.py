@@ -26,6 +26,11 @@ class PodLayout:
     """
 
     def __init__(self, problem: PackingProblem, nodes: dict[int, int], removable: NDArray[np.bool_]):
+        """Index the movable pods of *problem* as arrays.
+
+        *nodes* maps each pod's row in the state to its current node, or PENDING. *removable* masks the nodes that may
+        be emptied.
+        """
         self.problem, self.removable, groups = problem, removable, problem.groups
         self.rows = [row for group in groups for row in group.pods]
         self.group = np.repeat(np.arange(len(groups)), [len(group.pods) for group in groups])
@@ -41,7 +46,7 @@ class PodLayout:
             self.is_usable |= group.allowed
 
     def used(self, places: Ints) -> Ints:
-        """Return the requests of the movable pods at *places*, with shape (nodes, resources)."""
+        """Return the total requests of the movable pods, shape (nodes, resources). *places* gives each pod's node."""
         used, has_node = np.zeros_like(self.problem.free), places != PENDING
         np.add.at(used, places[has_node], self.requests[has_node])
         return used
@@ -99,7 +104,11 @@ class PodLayout:
 
     @cached_property
     def dependent_topology_keys(self) -> dict[int, set[str]]:
-        """The topology keys, by group, of the pod affinity terms and other groups' hard spreads that select it."""
+        """The topology keys over which other pods depend on each pod group, by group index.
+
+        A pod depends on a group that its required pod affinity selects, or a ``DoNotSchedule`` spread constraint that
+        the group does not share.
+        """
         problem, keys, in_namespace = self.problem, defaultdict[int, set[str]](set), defaultdict[str, list[int]](list)
         templates = [group.template for group in problem.groups]
         for row, template in enumerate(templates):

@@ -24,7 +24,10 @@ class MixSolver:
         self.is_exact = True
 
     def require(self, cut: Cut, *, given: Ints | None = None) -> None:
-        """Require *cut* for every mix, or only for mixes that have at least the node counts *given*."""
+        """Add the linear constraint *cut* on the number of nodes of each kind.
+
+        With *given*, it applies only to mixes that have at least those node counts.
+        """
         alternatives = [cut]
         if given is not None:
             kinds = np.flatnonzero(given > self.min_counts).tolist()
@@ -42,7 +45,7 @@ class MixSolver:
         )
 
     def exclude_larger(self, mix: Ints) -> None:
-        """Rule out every mix that contains all nodes of *mix*."""
+        """Rule out every combination of nodes that has at least the count in *mix* of each node kind."""
         self._disjunctions.append(
             [Cut(-self._unit_vector(kind), 1.0 - mix[kind]) for kind in np.flatnonzero(mix > self.min_counts)]
         )

@@ -136,7 +136,10 @@ class PatternSolver:
         return pods
 
     def _single_size_patterns(self, demand: Ints) -> Iterator[Pattern]:
-        """Yield the patterns that fill a node with pods of a single size."""
+        """Yield, for each node kind and pod size that fits it, the way to fill one node with only that size.
+
+        *demand* is the number of pods of each size, which also limits the pods on the node.
+        """
         for size, kind in np.argwhere(self._max_per_node * demand[:, None]).tolist():
             yield Pattern(kind, (np.arange(len(demand)) == size) * min(self._max_per_node[size, kind], demand[size]))
 

@@ -69,7 +69,11 @@ class LinearProgram:
             self._highs.changeColCost(index, 1.0)
 
     def solve(self, max_branches: int = 100_000) -> Solution:
-        """Return the best solution found within *max_branches*, and what the run proves."""
+        """Solve the program, exploring at most *max_branches* branch-and-bound nodes.
+
+        Return the status, the best variable values found (None if there are none), a lower bound on the objective, and
+        the duals of the constraints.
+        """
         self._highs.setOptionValue("mip_max_nodes", max_branches)
         model_status = self._run()
         if model_status == highspy.HighsModelStatus.kInfeasible:
