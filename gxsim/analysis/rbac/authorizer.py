@@ -63,7 +63,10 @@ def aggregate_roles(roles: Iterable[Role]) -> list[Role]:
 
 
 def _transitive_selection(name: str, selected: Mapping[str, list[str]]) -> dict[str, None]:
-    """Return the names of the roles that *name* selects, directly or transitively, in the controller's order."""
+    """Return the ClusterRoles that *name* aggregates, directly or transitively, in the controller's order.
+
+    *selected* maps each aggregating role to the names of the roles that its selectors match.
+    """
     reached: dict[str, None] = {}
     waiting = selected[name][::-1]
     while waiting:
@@ -209,7 +212,10 @@ class Permissions:
         return self._granting(request, lambda rules: _first_rule(rules, request), in_any_namespace)
 
     def who_may_by_name(self, request: AccessRequest, *, in_any_namespace: bool = False) -> list[Grant]:
-        """List the grants that allow *request* only for specific resourceNames, like ``who_may`` otherwise."""
+        """List the grants that allow *request* only for specific resourceNames, and not as it is asked.
+
+        *in_any_namespace* works as in ``who_may``.
+        """
 
         def limited_rule(rules: tuple[RbacRule, ...]) -> RbacRule | None:
             limited = (r for r in rules if r.resource_names and r.allows(replace(request, name=r.resource_names[0])))
@@ -339,7 +345,10 @@ def nearest_grants(
 
 
 def _variants(request: AccessRequest, grant: Grant) -> Iterator[tuple[str, AccessRequest]]:
-    """Yield copies of *request* in which one attribute at a time is set to match *grant*, with its name."""
+    """Yield (attribute name, changed request) for each single change that brings *request* closer to *grant*.
+
+    A changed request that the grant allows reveals a near miss, such as the wrong verb or namespace.
+    """
     rule = grant.rule
     yield from ((VERB, replace(request, verb=verb)) for verb in rule.verbs[:1])
     if request.url:

@@ -130,7 +130,7 @@ class EscalationGraph:
 
     @cached_property
     def paths(self) -> dict[Key, EscalationPath]:
-        """The shortest path of each workload that has one."""
+        """The shortest privilege escalation path to cluster-admin, for each workload that has one."""
         first, paths = self._first_steps(), dict[Key, EscalationPath]()
         for group in (group for group in self.groups if group in first):
             steps = [first[group]]
@@ -412,7 +412,11 @@ class EscalationGraph:
                 yield target, words, used
 
     def _step(self, target: Vertex, words: str, used: Mapping[RbacSubject, Sequence[Grant]]) -> EscalationStep:
-        """Build the step to *target* that subjects take with the grants *used*. *words* describe what they can do."""
+        """Build the escalation step that leads to *target*, with its explanation, source fields and fixes.
+
+        *used* maps each subject involved to the grants that it uses. *words* is the predicate of the explanation, such
+        as ``can read Secrets in shop``.
+        """
         origins = {
             subject: self._self_grants[subject].trace(subject_grants) for subject, subject_grants in used.items()
         }
@@ -571,7 +575,10 @@ class EscalationGraph:
                     yield ANY_NODE, "can mount any node's disk in a pod as a PersistentVolume", (*grants, *pods)
 
     def _new_pods(self, holder: GrantIndex | CombinedGrants) -> Iterator[tuple[str, GrantUse]]:
-        """Yield (namespace, (target, description, grants)) for each request that alone controls a new pod's spec."""
+        """Yield (namespace, (target, description, grants)) for each way to control a new pod's spec with one API call.
+
+        These are creating pods and updating a workload's pod template.
+        """
         for grant in holder.allowing(*privileges.CREATE_PODS.actions):
             yield (
                 grant.namespace,

@@ -119,7 +119,10 @@ def _by_privilege(spec: Object, container: Object, path: FieldPath) -> Iterator[
 def _by_mount(
     spec: Object, container: Object, path: FieldPath, *, folders: Sequence[tuple[str, NodeFolder]]
 ) -> Iterator[HostAccess]:
-    """Yield the host access that *container* gains by mounting one of the host *folders*."""
+    """Yield the host access that *container* gains by mounting one of the host *folders*.
+
+    *folders* pairs each volume name with the node directory behind it. *path* locates the container in the pod *spec*.
+    """
     names = [volume.get("name") for volume in spec.get("volumes") or ()]
     for (name, source), (index, mount) in product(folders, enumerate(container.get("volumeMounts") or ())):
         if mount.get("name") != name:

@@ -17,13 +17,13 @@ NO_PATHS = "a run does not check privilege escalation; use gxsim diff"
 
 
 def find_new_privileges(before: Iterable[Grant], after: Iterable[Grant]) -> list[HeldPrivilege]:
-    """List the privileges that the grants *after* a change give and those *before* it did not, worst first."""
+    """List the risky permissions that the grants *after* a change give and those *before* it did not, worst first."""
     known = GrantIndex(before).privileges()
     return [holding for holding in GrantIndex(after).privileges() if not _was_held(holding, known)]
 
 
 def _was_held(holding: HeldPrivilege, known: Iterable[HeldPrivilege]) -> bool:
-    """Return True if the *known* holdings already gave this privilege in its namespace and for all its names."""
+    """Return True if the privileges in *known* already cover *holding*, including its namespace and resourceNames."""
     wanted = holding.grant
     same = (other for other in known if other.privilege in (holding.privilege, EVERYTHING))
     rules = [other.grant.rule for other in same if other.grant.namespace in ("", wanted.namespace)]

@@ -46,6 +46,7 @@ class SelfGrantClosure:
     """The grants that *subject* has, plus those that it can give itself. ``holder`` contains both."""
 
     def __init__(self, subject: RbacSubject, permissions: Permissions):
+        """Collect the grants of *subject*, then add those that it can give itself until no new ones appear."""
         self._subject, self._permissions = subject, permissions
         self._by_binding: dict[Binding, SelfGrant] = {}
         self.holder = GrantIndex(permissions.grants(subject))
@@ -95,7 +96,10 @@ class SelfGrantClosure:
                 yield from self._by_other_role(kind, escalate)
 
     def _may(self, action: privileges.RbacAction) -> list[Grant]:
-        """List the grants that allow *action*, except those that allow everything, where there is nothing to gain."""
+        """List the subject's grants that allow *action*.
+
+        Grants that allow everything are skipped, because they leave nothing to gain.
+        """
         everything = self.holder.allowing(*privileges.EVERYTHING.actions)
         return [grant for grant in self.holder.allowing(action) if grant not in everything]
 
@@ -120,7 +124,10 @@ class SelfGrantClosure:
         return [key for key in keys if not namespace or key[1] in ("", namespace)]
 
     def _by_new_binding(self, kind: str, bind: Grant) -> Iterator[SelfGrant]:
-        """Yield the roles that the subject can bind to itself by creating a binding."""
+        """Yield the roles that the subject can bind to itself by creating a binding.
+
+        *bind* is its grant of the verb ``bind`` on *kind*, which is Role or ClusterRole.
+        """
         for scope, create in self._new_bindings(kind, [bind]):
             keys = self._roles(kind, scope.namespace, [bind])
             for key in [ADMIN_ROLE] if ADMIN_ROLE in keys else keys:
@@ -130,7 +137,10 @@ class SelfGrantClosure:
                 )
 
     def _by_existing_binding(self, kind: str, bind: Grant) -> Iterator[SelfGrant]:
-        """Yield the roles that the subject can gain by adding itself to an existing binding."""
+        """Yield the roles that the subject can gain by adding itself to an existing binding.
+
+        *bind* is its grant of the verb ``bind`` on *kind*, which is Role or ClusterRole.
+        """
         for binding_kind in BINDING_KINDS:
             for change in self._may(privileges.CHANGE_RBAC[binding_kind]):
                 for binding in self._permissions.bindings:
@@ -144,7 +154,10 @@ class SelfGrantClosure:
                         yield SelfGrant(scope, rules, f"can add itself to {binding}", (bind, change))
 
     def _by_own_role(self, kind: str, escalate: Grant) -> Iterator[SelfGrant]:
-        """Yield ways to gain all permissions by editing or creating a role that is already bound to the subject."""
+        """Yield ways to gain all permissions by editing or creating a role that is already bound to the subject.
+
+        *escalate* is its grant of the verb ``escalate`` on *kind*, which is Role or ClusterRole.
+        """
         for binding, _ in self._permissions.find_bindings(self._subject.user, self._subject.groups):
             actions = privileges.CHANGE_RBAC if binding.role_key in self._permissions.roles else privileges.CREATE_RBAC
             for write in self._may(actions[kind]) if binding.role_kind == kind else ():
