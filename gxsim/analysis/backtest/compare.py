@@ -392,7 +392,10 @@ class _PodComparer:
 
     @cached_property
     def _terminating_counts(self) -> Counter[PodSlot]:
-        """The number of StatefulSet pods per slot that are still terminating. They have no replacement yet."""
+        """The number of StatefulSet pods that are still terminating, and so have no replacement yet.
+
+        They are counted by ``PodSlot``, the identity that a pod shares with its replacement.
+        """
         slots = {row: self.pair.before.slot(row) for row in range(len(self.pair.pods))}
         return Counter(
             slot for row, slot in slots.items() if slot.kind == "StatefulSet" and self._is_still_terminating(row)

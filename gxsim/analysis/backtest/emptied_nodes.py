@@ -132,7 +132,11 @@ def was_drained(pair: SnapshotPair, node: str, *, back_unix_s: float | None, reb
 
 
 def is_drain_ambiguous(pair: SnapshotPair, node: str, *, rebooted: bool) -> bool:
-    """Return True if a drain explains the departures from *node* as well as a failure: no StatefulSet pod waited."""
+    """Return True if the pods that left *node* could have been moved by either a drain or a node failure.
+
+    A replaced StatefulSet pod would tell the two apart. *rebooted* says whether the node rebooted between the
+    snapshots.
+    """
     has_stateful_set = any(kind == "StatefulSet" for kind, _ in _first_replacement_times(pair, node))
     return not has_stateful_set and was_drained(pair, node, back_unix_s=None, rebooted=rebooted)
 

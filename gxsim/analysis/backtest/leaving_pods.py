@@ -22,6 +22,7 @@ class PodDepartures:
     """Removes pods from *state* at the times at which they left their nodes. *state* starts as the first snapshot."""
 
     def __init__(self, runs: ChangeSimulator, state: ClusterState):
+        """Schedule the departure of each pod of *state* that ended, or left a changed node, between the snapshots."""
         self.runs, self.state = runs, state
         self._times_s = dict[int, float]()  # Unix time of departure, by row of the state
         self._ended = set[int]()  # rows of pods that the second snapshot lacks

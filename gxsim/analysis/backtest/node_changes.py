@@ -107,7 +107,11 @@ def _reject_sequential_drains(pair: SnapshotPair, changes: Sequence[NodeChange])
 
 
 def _infer_changes(pair: SnapshotPair, name: str, later: Node | None, drained: str) -> Iterator[NodeChange]:
-    """Yield the changes of the node *name*. *later* is that node in the second snapshot, or None if it was deleted."""
+    """Yield what happened to the node *name* between the snapshots.
+
+    *later* is that node in the second snapshot, or None if it was deleted. *drained* names the node that is known to
+    have been drained, if any.
+    """
     node = next(node for node in pair.before.cluster.nodes if node.name == name)
     if later is None:
         yield NodeChange(node=name, what=DELETED, since_unix_s=first_exclusive_departure_unix_s(pair, name))

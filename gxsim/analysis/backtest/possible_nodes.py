@@ -184,7 +184,10 @@ def _is_unrelated_deletion(runs: ChangeSimulator, row: int) -> bool:
 
 
 def _state_before(runs: ChangeSimulator, created_unix_s: float) -> ClusterState:
-    """Simulate the cluster until just before *created_unix_s*, and return its state without the simulated new pods."""
+    """Simulate the cluster until just before *created_unix_s*, and return its state.
+
+    Pods that the simulation created are removed, so that the observed new pods can be placed instead.
+    """
     _, aligned_s = runs.simulate(0, runs.horizon_s)
     until_s = aligned_s + runs.elapsed_s(created_unix_s) - TIMESTAMP_RESOLUTION_S
     if runs.first and runs.first.what in (LOST, UNREADY):
@@ -227,7 +230,11 @@ class _OrderSearch:
         self.is_partial, self.tries = bool(partial_snapshot_namespaces(state.cluster) or runs.pair.left_out), 0
 
     def place(self, pods: Sequence[_ObservedPod]) -> dict[int, PlacementVerdict]:
-        """Bind all *pods* to their actual nodes, and return the verdict on each."""
+        """Bind all *pods* to their observed nodes, and judge whether the scheduler could have chosen each.
+
+        The scheduling order is unknown, so the one that explains the most pods is searched for. The verdicts are keyed
+        by pod index in the second snapshot.
+        """
         order = self._greedy_order(pods)
         if len(order) < len(pods) <= MAX_SEARCHED_PODS:
             order = self._longest_order(list(pods), set())

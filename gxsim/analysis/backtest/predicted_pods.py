@@ -173,6 +173,7 @@ class ChangeSimulator:
     """
 
     def __init__(self, pair: SnapshotPair, changes: Sequence[NodeChange]):
+        """Prepare the first snapshot for simulation, and order the node *changes* by the time at which they showed."""
         self.pair, self.changed_nodes = pair, {change.node for change in changes}
         self.ended = find_ended_pods(pair, changes)
         self.start = SimulationStart(with_suspended_cron_jobs(pair.before.case).with_seed(0))
@@ -280,14 +281,14 @@ class ChangeSimulator:
                 )
 
     def _begin_time_s(self, change: NodeChange) -> float:
-        """Return the run time at which *change* begins. A node failure begins some time before the cluster shows it."""
+        """Return the simulation time at which *change* begins. A node fails some time before it is marked NotReady."""
         if change.since_unix_s is None and change is not self.first:
             return BEGIN_S
         shown_s = self._to_run_time_s(change.since_unix_s or self.since_unix_s)
         return max(BEGIN_S, shown_s - self._noticed_s if change.what == LOST else shown_s)
 
     def _to_run_time_s(self, unix_s: float) -> float:
-        """Convert *unix_s* to run time, assuming that the first node failure is detected after the mean delay."""
+        """Convert *unix_s* to simulation time, assuming the mean delay for detecting the first node failure."""
         noticed_s = self._noticed_s if self.first and self.first.what == LOST else 0.0
         return max(BEGIN_S, self.begin_s + noticed_s + self.elapsed_s(unix_s))
 
@@ -307,7 +308,10 @@ class ChangeSimulator:
         return float(shown.min()) if len(shown) else acts_s
 
     def _candidate_times_s(self, timeline: Timeline, time_s: float) -> list[float]:
-        """Return the run times around *time_s* at which the second snapshot may have listed a pod."""
+        """Return the simulation times around *time_s* at which to sample pod states.
+
+        The second snapshot may have listed a pod slightly earlier or later, so every state in that window counts.
+        """
         first_s, last_s = time_s - EARLY_S, time_s + LATE_S
         times_s = timeline.times_s(("pod_exists", "pod_terminating", "pod_ready", "pod_node"))
         between = times_s[(times_s > first_s) & (times_s <= last_s)]
