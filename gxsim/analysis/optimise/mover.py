@@ -54,6 +54,7 @@ class Mover:
     """
 
     def __init__(self, layout: PodLayout, places: Ints | None = None):
+        """Copy the state of *layout* and bind each movable pod to its node in *places* (default: its current node)."""
         self.layout, self.state, self.rows = layout, trial_state(layout.problem.state), [*layout.rows]
         self.places = (layout.places if places is None else places).copy()
         self.used, self.moves = layout.used(self.places), list[Move]()
@@ -63,7 +64,7 @@ class Mover:
         self.framework = Framework(self.state, layout.problem.profile)
 
     def cordon(self, node: int) -> None:
-        """Cordon *node*."""
+        """Cordon and taint *node*, so that no pod is moved to it."""
         self.cordoned[node] = True
         if not self.layout.problem.state.unschedulable[node]:
             self.state.cordon(node)
@@ -195,7 +196,10 @@ def plan_moves(
 
 
 def is_reachable(layout: PodLayout, places: Ints) -> bool:
-    """Return True if all pods can reach *places* in some order, provided that they may all be evicted at once."""
+    """Return True if the scheduler's filters let every pod move to its node in *places*, in some order.
+
+    All pods that move are evicted at once beforehand.
+    """
     mover, remaining = Mover(layout), np.flatnonzero(places != layout.places).tolist()
     for pod in remaining:
         mover.evict(pod)

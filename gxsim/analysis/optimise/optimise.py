@@ -363,7 +363,10 @@ def _move_rows(
 
 
 def _node_rows(layout: PodLayout, places: Ints) -> Iterator[dict[str, Any]]:
-    """Yield a ``NODE_LOADS`` row for each node, comparing the current placement with *places*."""
+    """Yield a ``NODE_LOADS`` row for each node, comparing the current placement with *places*.
+
+    *places* gives the new node of each movable pod.
+    """
     state, emptied = layout.problem.state, layout.emptied(places)
     requested = (
         state.requested[:, [CPU, MEMORY]] + layout.used(placement)[:, [CPU, MEMORY]]
@@ -385,14 +388,14 @@ def _node_rows(layout: PodLayout, places: Ints) -> Iterator[dict[str, Any]]:
 
 
 def _nodes_at(state: ClusterState, rows: Sequence[int], places: Ints) -> Ints:
-    """Return the node of every pod in *state*, once the pods with the indices *rows* are at *places*."""
+    """Return the node index of every pod in *state* after the pods with the indices *rows* move to *places*."""
     nodes = state.pod_node.astype(np.int64)
     nodes[list(rows)] = places
     return nodes
 
 
 def _find_colocated_workloads(state: ClusterState, rows: Sequence[int], places: Ints) -> set[str]:
-    """Return the workloads that have several pods, all on one node, once the pods *rows* are at *places*."""
+    """Return the workloads whose several pods all share one node after the pods *rows* move to the nodes *places*."""
     nodes, nodes_by_workload = _nodes_at(state, rows, places), defaultdict[str, list[int]](list)
     for pod in np.flatnonzero(state.pod_active & (nodes != PENDING)).tolist():
         nodes_by_workload[pod_workload_key(state, pod)].append(int(nodes[pod]))

@@ -129,7 +129,10 @@ def _improve_exactly(result: Optimum, solver: ExactPlacementSolver) -> Optimum:
 
 
 def _merge_placement(result: Optimum, layout: PodLayout, places: Ints) -> Optimum:
-    """Update *result* with the placement *places* and a plan towards it, where these are better."""
+    """Return *result* updated with the placement *places*, or with a plan of moves towards it, where these are better.
+
+    *places* gives the node of each movable pod.
+    """
     goal, moved = result.goal, np.flatnonzero(places != layout.places).tolist()
     moved.sort(key=lambda pod: -layout.sizes[pod])
     groups = {int(layout.group[pod]) for pod in moved}
