@@ -287,7 +287,7 @@ def _bisect_months(is_short: Callable[[int], bool], last: int, stride: int) -> i
 
 
 def _grown(first: Revision, rate: GrowthRate, month: int) -> Revision:
-    """Return the revision of *first* after growing at *rate* until *month*."""
+    """Return the input *first* with its replicas grown at *rate* for *month* months."""
     try:
         return first.apply_edits(parse_edits({"grow": rate.grow(month)}))
     except ScenarioError as error:
@@ -392,7 +392,10 @@ def _describe_denial(denial: Denial) -> str:
 def _group_pending(
     state: ClusterState, pods: Iterable[int], decide: Callable[[int], Decision], *, failed_nodes: Sequence[str] = ()
 ) -> Iterator[WorkloadShortage]:
-    """Group the Pending *pods* by workload, with the reasons why the last pod of each fits on no surviving node."""
+    """Group the Pending *pods* by workload, with the reason why the last pod of each cannot be scheduled.
+
+    *decide* returns the scheduler's decision for a pod. Rejections by the *failed_nodes* are ignored.
+    """
     by_workload: dict[str, list[int]] = {}
     for pod in pods:
         by_workload.setdefault(pod_workload_key(state, pod), []).append(pod)
