@@ -55,7 +55,10 @@ def parse_ports(text: str) -> PortSet:
 
 
 def port_verdict(ports: OpenPorts, asked: PortSet | None) -> str:
-    """Return the verdict on whether all ports *asked* are open or, if none are asked, whether any port is."""
+    """Return ALLOWED, DENIED, PARTLY or UNKNOWN for a connection whose open ports are *ports*.
+
+    To be allowed, all ports *asked* must certainly be open. If none are asked, any open port suffices.
+    """
     is_certainly_open = asked <= ports.certain if asked else bool(ports.certain)
     if is_certainly_open:
         return ALLOWED
@@ -65,7 +68,7 @@ def port_verdict(ports: OpenPorts, asked: PortSet | None) -> str:
 
 
 def lacks_policies(cluster: Cluster, parties: Iterable[ConnectionPeer]) -> bool:
-    """Return True if a snapshot lacks the NetworkPolicies of any namespace with pods of *parties*."""
+    """Return True if the snapshot lacks the NetworkPolicies of any namespace in which the peers *parties* have pods."""
     namespaces = {end.namespace for party in parties for end in party.ends if end.is_on_pod_network}
     return any(cluster.lacks("NetworkPolicy", namespace) for namespace in namespaces)
 
@@ -263,7 +266,10 @@ def _explain_verdict(
 def _entrances(
     connections: ConnectionEvaluator, locations: SourceLocations, target: ConnectionPeer, at_pods: PortSet
 ) -> Iterator[tuple[ExposedPort, int]]:
-    """Yield the NodePort and LoadBalancer ports that lead to *at_pods*, each with its nodePort or 0."""
+    """Yield the NodePort and LoadBalancer ports that lead to the pod ports *at_pods* of *target*.
+
+    Each comes with its explicit nodePort, or 0 if it has none.
+    """
     for entrance in connections.entrances(target):
         service, port, _ = entrance
         if any(

@@ -90,7 +90,11 @@ def _check_pairs(
     asked: PortSet | None,
     where: str,
 ) -> dict[str, Any]:
-    """Check that every pair in *directions*, a list of (sources, targets), has the *expected* verdict."""
+    """Check that every pair of source and target has the *expected* verdict, and return the result cells.
+
+    *directions* is a list of (sources, targets). *asked* holds the ports to test, or None for any port. *where* locates
+    the line in errors.
+    """
     pairs = sum(len(sources) * len(targets) for sources, targets in directions)
     if pairs and lacks_policies(connections.parties.state.cluster, [*chain(*directions[0])]):
         return {"verdict": UNKNOWN, "pairs": pairs, "failing": pairs, "why": NOT_IN_SNAPSHOT}
@@ -113,7 +117,10 @@ def _check_pairs(
 
 
 def match_peers(parties: ConnectionPeers, patterns: Sequence[str], where: str) -> list[ConnectionPeer]:
-    """List the distinct parties that *patterns* match, skipping patterns for namespaces that the input lacks."""
+    """List the distinct peers that *patterns* match, skipping patterns for namespaces that the input lacks.
+
+    *where* locates the patterns in errors.
+    """
     matches = (
         party
         for pattern in patterns

@@ -32,7 +32,10 @@ class PortMatrix(NamedTuple):
     ports: list[OpenPorts]
 
     def where(self, asked: PortSet, *, certain: bool = False) -> NDArray[np.bool_]:
-        """Return a (sources, targets) mask of the pairs for which any port *asked* may be open, or is for *certain*."""
+        """Return a (sources, targets) mask of the pairs for which any of the ports *asked* may be open.
+
+        With *certain*, the port must certainly be open.
+        """
         is_open = [bool(asked & (ports.certain if certain else ports.possible)) for ports in self.ports]
         return np.array(is_open, bool)[self.codes]
 
@@ -221,7 +224,7 @@ class ConnectionEvaluator:
 
     @cached_property
     def _exposing(self) -> dict[Vertex, list[Service]]:
-        """The Services that select each workload and replace the address of external clients with a node's."""
+        """The Services, by workload that they select, that replace external clients' addresses with a node's (SNAT)."""
         services = defaultdict(list)
         for service in filter(self.masquerades_clients, self.parties.state.cluster.services):
             for workload in self.parties.backends(service_vertex(service.key)):

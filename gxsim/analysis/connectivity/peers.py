@@ -204,7 +204,10 @@ class ConnectionPeers:
         return self._unplaced(self._template(pod))
 
     def _unplaced(self, template: PodTemplate) -> NetworkPeer:
-        """Return a NetworkPeer for any pod of *template*, on the nodes that nodeName, selector and affinity allow."""
+        """Return a NetworkPeer for a pod of *template* whose node is unknown.
+
+        If the policies depend on placement, it lists the nodes that nodeName, nodeSelector and node affinity allow.
+        """
         end, nodes = template_peer(template), self.state.nodes
         key = template.node_name, template.node_affinity, *template.node_selector.items()
         if not (any(key) and self.policies.depends_on_placement):
