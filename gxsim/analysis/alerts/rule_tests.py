@@ -132,7 +132,11 @@ def rule_tests(files: str | Path | Sequence[str | Path], *, prometheus_version: 
 def _check_rows(
     test: RuleTest, version: int | None, scenarios: ScenarioCache, notes: list[Note]
 ) -> Iterator[dict[str, Any]]:
-    """Yield a table row per check of *test*. If any fails, the test is also run under the other major version."""
+    """Yield a table row for each check of *test*, and append the test's notes to *notes*.
+
+    *version* is the major version of Prometheus, or None for the default. If a check fails, the test also runs under
+    the other major version, to report whether it passes there.
+    """
 
     def build_replicas(version: int | None) -> list[RuleTestReplica]:
         return scenarios.replicas(test, version) if test.scenario else [input_series_replica(test, version)]
@@ -160,7 +164,10 @@ def _check_rows(
 
 
 def _fail_if_unknown(outcome: _CheckResult, check: Check, replica: RuleTestReplica) -> _CheckResult:
-    """Return *outcome*, but fail a check that expects nothing and passes only because its series are not simulated."""
+    """Return *outcome*, or a failure if *check* expects nothing and passes only because its series are unknown.
+
+    A series is unknown if the simulation does not produce it.
+    """
     if check.expected or not outcome.passed or not (simulated := replica.simulated):
         return outcome
     reason = next(filter(None, (explain_unknown(simulated, rule) for rule in _checked_rules(check, simulated))), "")
