@@ -88,7 +88,11 @@ def paths(
 
 
 def _find_harmless(result: PathsAnswer) -> set[str]:
-    """Return the names that need no advice: objects that make no request fail, and groups out of scope."""
+    """Return the names to leave out of the advice.
+
+    These are the Services and workloads that make no request fail, and the consensus groups outside the selected
+    namespace.
+    """
     failures, cluster = result.tables["request_failures"].columns, result.case.cluster
     harmful = {step for step, cause in zip(failures["step"], failures["cause"], strict=True) if cause != "denied"}
     if "no_lookup" in failures["cause"]:

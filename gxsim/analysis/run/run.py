@@ -69,7 +69,11 @@ def run(
 def scenario_advice(
     case: Case, fixes: Sequence[Fix], health: Health, *, advise: bool | None, namespace: str = ""
 ) -> AdviceTables:
-    """Set up lazy advice for the Scenario of *case*, whose run with *fixes* applied produced *health*."""
+    """Return the tables of recommended fixes for the Scenario of *case*, which are computed on first use.
+
+    *fixes* are those already applied, and *health* comes from the run with them. *advise* and *namespace* are as for
+    ``run``.
+    """
     scenario = case.scenario
     return AdviceTables(
         case=case,
