@@ -63,6 +63,9 @@ def include_missed_failures(
 
 
 def _delays_s(alert: Row, column: str) -> dict[float, float]:
-    """Map the start of each possible cause of *alert* to the delay in *column* measured from it."""
+    """Map the start time of each failure that may have caused *alert* to the alert's delay after that failure.
+
+    *column* names the delay to convert. The delays are inf if the alert has no value there.
+    """
     after_s = math.inf if alert[column] is None else alert[column]
     return {from_s: after_s + (alert["from_s"] - from_s) for from_s in cause_times_s(alert)}

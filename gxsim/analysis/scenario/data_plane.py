@@ -94,7 +94,10 @@ def _ignored_fault_notes(timeline: Timeline) -> tuple[Note, ...]:
 def simulate_consensus(
     case: Case, timeline: Timeline, streams: Streams, *, with_answers: bool = True
 ) -> tuple[list[LeaderHistory], list[Table]]:
-    """Simulate the elections of the Model's consensus groups. Return their leader histories and tables."""
+    """Simulate the elections of the Model's consensus groups. Return their leader histories and tables.
+
+    With *with_answers*, the tables on failure tolerance and commit latency at time 0 are included too.
+    """
     state = timeline.state
     groups = case.model.consensus_groups
     if not groups:

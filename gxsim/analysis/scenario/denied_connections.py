@@ -37,7 +37,10 @@ def denied_connections_table(case: Case, health: Health) -> tuple[Table, list[No
 
 
 def denied_links_table(case: Case, health: Health) -> Table:
-    """Build the same table faster, omitting dependencies and requests unless a ledger's outbox needs them."""
+    """Build the table of denied connections quickly, for ledgers, consensus groups and monitoring only.
+
+    Denied dependencies and requests are included only if a ledger has an outbox, which needs them.
+    """
     has_outbox = any(ledger.outbox for ledger in health.model.ledgers)
     return _collect_denials(case, health, find_denied_calls(health) if has_outbox else ())[0]
 
@@ -105,7 +108,7 @@ def _monitoring_denials(run: MonitoredRun, setup: MonitoringSetup) -> dict[str, 
 
 
 def _channel_denials(health: Health) -> Iterator[DeniedConnection]:
-    """Yield the denied connections between the parts of each ledger channel."""
+    """Yield the connections between the components of each Fabric channel that NetworkPolicies deny."""
     for ledger in health.model.ledgers:
         from gxsim.fabric.links import channel_links  # deferred: most clusters have no channel
 

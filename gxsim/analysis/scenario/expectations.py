@@ -191,7 +191,10 @@ def _without_quorum_at_end(tables: Tables) -> Iterator[str]:
 
 
 def _at_risk_s(tables: Tables, expectation: Expectation, observed: float) -> dict[str, float]:
-    """Return the time at risk of each object that would violate *expectation* if it were down then, longest first."""
+    """Return the seconds at risk of each object whose outage in that time would violate *expectation*, longest first.
+
+    *observed* is the value measured in the run, which does not count time at risk as downtime.
+    """
     kinds, at_worst = WORST_CASES[expectation.measure]
     spans = defaultdict[str, list[Span]](list)
     for row in tables["health"].rows():
@@ -218,7 +221,10 @@ def _try_measure(tables: Tables, expectation: Expectation) -> float | None:
 
 
 def _worst_case_downtime_s(tables: Tables, expectation: Expectation, spans: Sequence[Span], observed_s: float) -> float:
-    """Return the worst downtime if the object is also down during *spans*."""
+    """Return the worst downtime if the object that *expectation* names is also down during *spans*.
+
+    *spans* are its intervals at risk. The result is at least *observed_s*, the downtime measured in the run.
+    """
     downtime_s = _try_measure(tables, expectation)
     return observed_s if downtime_s is None else max(observed_s, downtime_s + total_duration_s(spans))
 
@@ -414,7 +420,10 @@ def _unreplaced(tables: Tables) -> Counter[tuple[str, str]]:
 
 
 def _never_up(tables: Tables) -> Iterator[dict[str, Any]]:
-    """Yield the rows of ``unrecovered`` for desired pods that never served. Surge pods of a rollout are not desired."""
+    """Yield the rows of the table ``unrecovered`` for desired pods that never served.
+
+    The count ``never_up`` is reduced to exclude the surge pods of a rollout, which are not desired.
+    """
     unreplaced = _unreplaced(tables)
     short = {
         (key := (row["workload"], row["kind"])): row["desired"] - row["answering_end"] - unreplaced[key]
@@ -593,7 +602,10 @@ def _longest_job_s(tables: Tables, expectation: Expectation) -> float:
 
 
 def _assumed_run_s(tables: Tables, expectation: Expectation) -> dict[str, float]:
-    """Return the assumed run times that a Job measure depends on. For ``missed``, only ``Forbid`` makes them matter."""
+    """Return the assumed Job run times that *expectation* depends on, by CronJob or standalone Job.
+
+    The number of missed schedules depends on them only with ``concurrencyPolicy: Forbid``.
+    """
     if expectation.measure in ("succeeded", "failed", "completed_after"):
         run_s = {name: jobs[0]["assumed_run_s"] for name, jobs in _jobs_by_owner(tables, expectation).items() if jobs}
     elif expectation.measure in ("missed", "without_success"):
@@ -672,7 +684,10 @@ def _alert_delay_s(tables: Tables, expectation: Expectation) -> float:
 
 
 def _require_certain_cause(expectation: Expectation, bounds_s: Span, alerts: Iterable[Mapping[str, Any]]) -> None:
-    """Raise NotMeasurable if the outcome depends on which failure caused an alert. *bounds_s* spans the options."""
+    """Raise NotMeasurable if the result of *expectation* depends on which failure caused one of the *alerts*.
+
+    *bounds_s* holds the shortest and the longest delay over the possible causes.
+    """
     if not (ambiguous := next((row for row in alerts if row["other_causes"]), None)):
         return
     min_s, max_s = bounds_s
@@ -760,7 +775,10 @@ def _is_upper_bound(expectation: Expectation) -> bool:
 
 
 def _longest_delay_s(alerts: Iterable[Mapping[str, Any]], column: str) -> float:
-    """Return the longest time from any failure until the first of its *alerts* has a value in *column*."""
+    """Return the longest delay from a failure to the first of its *alerts*; inf if one is never reported.
+
+    *alerts* are rows of the alerts table, and *column* names the delay to read from them.
+    """
     delays_s = defaultdict[float, float](lambda: math.inf)
     for row in (row for row in alerts if row["failure"]):
         delays_s[row["from_s"]] = min(delays_s[row["from_s"]], math.inf if row[column] is None else row[column])

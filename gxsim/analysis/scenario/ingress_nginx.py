@@ -145,7 +145,10 @@ class IngressProxy:
                 yield _note(NOT_MODELLED, f"{listed(left_out, 4)} of Ingress {self.ingress}", why)
 
     def _ignored_settings(self, *, has_station: bool) -> tuple[list[str], str]:
-        """Return the annotations or retry conditions that the backend's station does not simulate, and why."""
+        """Return the annotations or retry conditions of the Ingress that are not simulated, and the reason.
+
+        *has_station* means that the Model has a ``stations`` entry for the backend Service, which takes precedence.
+        """
         configured = [name for name in STATION_ANNOTATIONS if name in self.values]
         if has_station:
             return configured, f"the Model configures the station of {self.entry.service}"

@@ -165,7 +165,11 @@ def ledger(
 def _fit_costs(
     case: Case, name: str, report: CaliperReport, *, round_name: str, channel_name: str
 ) -> tuple[Case, CaliperFit]:
-    """Fit a channel's ``costs.scale`` to *report* on a run without faults. Return the updated Case and the fit."""
+    """Calibrate a channel's ``costs.scale`` against a Caliper benchmark *report*, on a run without faults.
+
+    *round_name* and *channel_name* select the benchmark round and the channel. *name* identifies the input in errors.
+    Return the updated Case and the fit.
+    """
     case.check_names(*case.scenario.data_plane)
     with case.located():
         run = next(simulate_failures(case, (), [RunSpec(faults=(), horizon_s=MEASURED_S)]))

@@ -99,7 +99,12 @@ def _simulate_seed(
     load_sweep: bool,
     progress: Callable[[float], None] | None,
 ) -> PathsAnswer:
-    """Simulate the first run (*seed* None), or an extra one, which skips what the table ``ranges`` does not need."""
+    """Simulate the cluster and its requests with one *seed*, and return the tables limited to *scope*.
+
+    *delays* is the source of node delays: ``distance``, ``links``, ``both``, or empty for the Model's. *load_sweep*
+    adds the table of latency against load. *seed* is None for the first run. Extra runs only feed the table ``ranges``,
+    so they skip the load sweep and the second delay source.
+    """
     case, names = case.with_seed(seed), DELAYS if delays == "both" else (delays,)
     if seed is not None:
         names, load_sweep = names[:1], False

@@ -133,7 +133,10 @@ def _detect_groups(health: Health) -> Iterator[DetectedGroup]:
 def static_quorum_tables(
     case: Case, state: ClusterState, groups: Sequence[Members], streams: Streams, detected: Sequence[DetectedGroup] = ()
 ) -> list[Table]:
-    """Build the tables that depend only on where the members of *groups* run at time 0."""
+    """Build the tables that depend only on where the members of *groups* run at time 0.
+
+    *detected* adds the datastores with a quorum that the Model does not list.
+    """
     delays_s = delays_by_region(case.model.network, state.nodes)
     has_network = case.model.network is not None
     return [

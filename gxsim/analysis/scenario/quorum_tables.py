@@ -315,7 +315,10 @@ class _FailoverStats(NamedTuple):
 def _failover_stats(
     members: Members, profile: RaftProfile, between_s: NDArray, streams: Streams, stream: str, *, trials: int
 ) -> _FailoverStats:
-    """Simulate *trials* failovers of a group. Each member that is up is the failed leader equally often."""
+    """Simulate *trials* failovers of a group. Each member that is up is the failed leader equally often.
+
+    *between_s* is the matrix of network delays between the members. *stream* names the random stream to use.
+    """
     up, delays_s = tuple(members.up[0].tolist()), tuple(map(tuple, between_s.tolist()))
     return _simulate_failovers(
         profile, up, delays_s, stream_key=(streams.seed, streams.replication, stream), trials=trials
@@ -352,7 +355,11 @@ def _member_nodes(node: NDArray) -> NDArray:
 
 
 def _commit_latencies_s(profile: RaftProfile, between_s: NDArray, up: NDArray) -> tuple[NDArray, NDArray]:
-    """Return the direct and the forwarded commit latency with each member as leader; inf if that member is down."""
+    """Return the direct and the forwarded commit latency with each member as leader; inf if that member is down.
+
+    *between_s* is the matrix of one-way delays between the members, and *up* masks those that run. A forwarded write
+    adds the round trip to the most distant member that is up.
+    """
     commit_s = commit_latency(
         between_s, up, persist_s=profile.persist_s, leader_writes_first=profile.leader_writes_first
     )

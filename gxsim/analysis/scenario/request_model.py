@@ -128,7 +128,10 @@ def _derive_paths(case: Case, rates: RequestRates) -> tuple[Case, list[EntryPoin
 
 
 def _find_path_indices(name: str, paths: Sequence[Path], proxies: Collection[str]) -> list[int]:
-    """Return the indices of the paths called *name*, or else of those that enter that Service after *proxies*."""
+    """Return the indices of the request paths called *name*, or else of those that enter at the Service *name*.
+
+    A path enters at its first step that is not one of the *proxies*. Paths without traffic match only by name.
+    """
     called = [next((step for step in path.steps if step not in proxies), path.steps[-1]) for path in paths]
     by_name = [number for number, path in enumerate(paths) if path.name == name]
     return by_name or [number for number, path in enumerate(paths) if called[number] == name and path.share > 0]
@@ -194,7 +197,11 @@ def _call_notes(paths: Sequence[Path], calls: CallGraph) -> Iterator[Note]:
 
 
 def _apply_rates(case: Case, rates: RequestRates, named: Mapping[str, Sequence[int]], *, is_derived: bool) -> Case:
-    """Set populations and path shares to match *rates*. *named* maps each name in *rates* to its path indices."""
+    """Return *case* with its user populations and path shares set to produce the request *rates*.
+
+    *named* maps each name in *rates* to its path indices. *is_derived* means that gxsim derived the paths, so that an
+    equal split between them is noted as an assumption.
+    """
     model, notes = case.model, list[Note]()
     if model.populations and rates.total is None and not named:
         return case

@@ -46,7 +46,11 @@ def parse_rates(rate: Rate) -> RequestRates:
 
 
 def path_rates(defaults: Sequence[float], named: Mapping[int, float], total: float | None) -> list[float]:
-    """Return each path's rate: the one in *named* (by index), or else its default, scaled to reach *total*."""
+    """Return the requests per second of each path.
+
+    *named* maps path indices to explicit rates. The other paths get their *defaults*, scaled so that all rates add up
+    to *total* if it is given. Raise ScenarioError if that is impossible or all rates are 0.
+    """
     factor, others = 1.0, sum(rate for path, rate in enumerate(defaults) if path not in named)
     if total is not None:
         rest = 0.0 if math.isclose(total, sum(named.values())) else total - sum(named.values())
