@@ -83,14 +83,21 @@ def build_assumption_study(run: LazyRun, notes: tuple[Note, ...]) -> tuple[dict[
 def _axis_around(
     path: str, value: float, min_upper: float = 0.0, *, name: str = "", unit: str = "duration"
 ) -> AxisDocument:
-    """Build an axis for the Model field *path*, from half of *value* to its double or to *min_upper*, if larger."""
+    """Build an axis that varies the Model field *path* from half of its assumed *value* to its double.
+
+    The upper end is at least *min_upper*. *unit* selects how both ends are written, and *name* defaults to *path*.
+    """
     write = WRITERS.get(unit, type(value))
     ends = {"from": write(value / FACTOR), "to": write(max(value * FACTOR, min_upper))}
     return {"name": name or path, "field": f"model:{path}", **ends}
 
 
 def _component_axes(run: LazyRun, configured: Mapping[str, Any], assumed: list[str]) -> Iterator[AxisDocument]:
-    """Yield axes for the assumed kubelet and control-plane parameters, and for which node is the leader."""
+    """Yield axes for the assumed kubelet and control-plane parameters, and for which node is the leader.
+
+    *configured* holds the fields that the Model sets, which are not varied. *assumed* lists the field paths to vary
+    besides the standard ones.
+    """
     model, control_plane_nodes = run.case.model, run.start.control_plane_nodes
     given = {*configured_field_names(configured), *(FIELDS.get(flag.name) for flag in run.case.cluster.flags)}
     sections = {"controlPlane": model.control_plane, "kubelet": model.kubelet}

@@ -51,7 +51,7 @@ class Design:
 
 
 def max_point_count(study: Study, dimensions: Sequence[ResolvedAxis]) -> int:
-    """Return the number of points that the design of *study* has if none coincide."""
+    """Return the number of points (combinations of axis values) that *study* samples, counting duplicates."""
     if study.design == GRID:
         return math.prod(len(axis.values) for axis in dimensions)
     return _block_count(study, dimensions) * (len(dimensions) + (1 if study.design == MORRIS else 2))
@@ -181,7 +181,11 @@ def _finite_sensitivities(design: Design, means: NDArray[np.float64]) -> list[Se
 
 
 def _morris_effects(problem: dict[str, Any], shares: NDArray, values: NDArray) -> list[Sensitivity]:
-    """Compute Morris effects. SALib's mu* refers to the whole range, so it is scaled to the simulated step."""
+    """Compute each axis's mean absolute effect on a metric, with its error, by the Morris method.
+
+    *problem* is the SALib problem, *shares* holds the sampled axis positions from 0 to 1, and *values* the metric at
+    each. SALib's mu* refers to the whole range, so it is scaled to the simulated step.
+    """
     indices = morris.analyze(problem, np.concatenate(shares), values.ravel(), num_levels=LEVELS, seed=DESIGN_SEED)
     step = LEVELS / (2 * (LEVELS - 1))
     pairs = zip(indices["mu_star"], indices["mu_star_conf"], strict=True)

@@ -53,7 +53,10 @@ def nodes_by_workload(state: ClusterState) -> dict[str, list[str]]:
 
 
 def measure_exposure(run: LazyRun, baseline: WorkloadsByNode) -> FaultExposure:
-    """Determine what the faults of *run* hit, compared with the *baseline* placement of workloads."""
+    """Determine which faults of *run* never fired, and how the workloads on the targeted nodes differ from *baseline*.
+
+    *baseline* maps each node to its workloads in the run that this one is compared with.
+    """
     faults, events = run.case.scenario.faults, run.run.timeline.fault_events
     begun = {event.fault for event in events}
     named = {fault_name(fault, index): fault for index, fault in enumerate(faults)}
@@ -73,7 +76,10 @@ def has_random_placement(run: LazyRun) -> bool:
 
 
 def _has_begun(name: str, fault: Fault, begun: set[str]) -> bool:
-    """Return True if *fault*, one of its causes or one of its steps is among the names in *begun*."""
+    """Return True if the fault called *name* has fired, either itself or through one of its causes or steps.
+
+    *begun* holds the fault names of all recorded fault events.
+    """
     steps = (_has_begun(step_name(name, step, index), step, begun) for index, step in enumerate(fault.steps))
     return name in begun or any(other.startswith(f"{name} (") for other in begun) or any(steps)
 

@@ -116,7 +116,11 @@ class StudyMetric:
 
 
 def _read_metric(tables: Mapping[str, Table], name: str, argument: str) -> MetricValue:
-    """Read the metric *name*, with a remark if it looks good only because something worse happens."""
+    """Read the metric *name* for the objects that match *argument* from the *tables* of a run.
+
+    The result has a remark if the value looks good only because something worse happens, such as a low p99 latency
+    while many requests fail.
+    """
     value, remark = observe(tables, name, argument)
     if name == "answered":
         paths = tables["paths"].schema.table(map(_without_queued, tables["paths"].rows()))

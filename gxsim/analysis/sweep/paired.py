@@ -213,7 +213,10 @@ def _require_scenario(case: Case) -> Case:
 
 
 def _reject_dropped_objects(old: Case, new: Case) -> None:
-    """Raise ScenarioError for an object that is invalid only in *new*. Dropping it would flatter that side."""
+    """Raise ScenarioError for an object that is invalid only in *new*.
+
+    Simulating without that object could make the new side look better than it is.
+    """
     known = {note.subject for note in old.notes if note.category == LEFT_OUT}
     for note in new.notes:
         if note.category == LEFT_OUT and note.first and note.subject not in known:
@@ -231,7 +234,10 @@ def _with_horizon(case: Case, horizon_s: float) -> Case:
 def _simulate_pair(
     cases: Sequence[Case], measures: Sequence[StudyMetric], excluded: Collection[str], seed: int
 ) -> list[_SideResult]:
-    """Simulate the old and the new case with *seed*, and return the results of both."""
+    """Simulate the old and the new case with *seed*, and return the results of both.
+
+    Patterns in ``downtime`` metrics skip the *excluded* Services.
+    """
     sides = [run_and_measure(case.with_seed(seed), measures, excluded) for case in cases]
     old_placement = workloads_by_node(sides[0][0].start.state)
     return [

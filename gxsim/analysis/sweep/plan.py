@@ -109,7 +109,7 @@ class StudyPlan:
         return ", ".join(f"{axis.name}={format_axis_value(value)}" for axis, value in self.values(point)) or "baseline"
 
     def settings(self, point: int) -> list[FieldSetting]:
-        """Return the settings that turn the input files into *point*."""
+        """Return the field values to set in the input for the point number *point*: the shared ones, then its axes'."""
         axis_settings = (FieldSetting(field, value) for axis, value in self.values(point) for field in axis.fields)
         return [*self.given.settings, *axis_settings]
 
@@ -118,7 +118,7 @@ class StudyPlan:
         return shlex.join(["gxsim", *self.replay_arguments(point, run)])
 
     def replay_arguments(self, point: int, run: int = 0) -> list[str]:
-        """Return the arguments of ``replay``, including the input options."""
+        """Return the command-line arguments that simulate the run number *run* of *point* again, with input options."""
         if self.first_seed is not None:
             seed = ["--seed", str(self.seed(run))]
         else:

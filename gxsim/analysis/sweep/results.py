@@ -62,7 +62,10 @@ class Sweep(CommandResult):
 
 
 def build_result(plan: StudyPlan, outcomes: Outcomes, resumed: int) -> Sweep:
-    """Build the result of a study from the *outcomes* of all its runs."""
+    """Build the result of a study from the *outcomes* of all its runs.
+
+    *outcomes* has one list of runs per point. *resumed* counts the runs reused from an earlier invocation.
+    """
     axes = [_axis_cells(plan, point) for point in plan.points]
     restored = {workload for runs in outcomes for outcome in runs for workload in outcome.basis.restored}
     outcomes = [[_mask_incomparable(plan, outcome, restored) for outcome in runs] for runs in outcomes]

@@ -157,7 +157,10 @@ def _apply_settings(document: Document, settings: Iterable[FieldSetting]) -> Doc
 
 
 def _as_applied(live: Document) -> Document:
-    """Mark all of *live* as last applied. Only then does ``kubectl apply`` remove fields that a manifest lacks."""
+    """Return *live* with its entire manifest recorded in the last-applied-configuration annotation.
+
+    Only then does ``kubectl apply`` remove the fields that a new manifest lacks.
+    """
     metadata = live.value["metadata"]
     annotations = {**(metadata.get("annotations") or {}), LAST_APPLIED: json.dumps(as_manifest(live.value))}
     return live.with_value({**live.value, "metadata": {**metadata, "annotations": annotations}})

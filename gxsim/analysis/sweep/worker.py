@@ -177,7 +177,10 @@ def _simulate(payload: StudyPayload, case: Case, start: tuple[bytes, str]) -> Ru
 
 
 def reject_dropped_objects(case: Case, known: frozenset[str]) -> None:
-    """Raise ScenarioError if *case* drops an object that the baseline has, which would flatter this point."""
+    """Raise ScenarioError if loading *case* left out an object that the baseline has.
+
+    Simulating without it could make this point look better than it is. *known* holds the baseline's formatted notes.
+    """
     for note in case.notes:
         if note.category == LEFT_OUT and _format_note(note) not in known:
             raise ScenarioError(note.subject, note.reason)
@@ -204,7 +207,11 @@ def _unpack(payload: bytes) -> tuple[StudyPayload, dict[Hashable, Any]]:
 
 @functools.lru_cache(maxsize=1)
 def _load_point(payload: bytes, point: bytes) -> Case:
-    """Load the Case of the pickled *point*. Objects that are unchanged since the first point are not admitted again."""
+    """Load the Case of one point of the study from the pickled study *payload*.
+
+    *point* is the pickled pair of an input index and field settings. Objects that are unchanged since the first point
+    do not go through admission again.
+    """
     (unpacked, objects), (reading, settings) = _unpack(payload), pickle.loads(point)
     with shared_load_cache(dict(objects) or objects):
         return unpacked.loader.case(unpacked.readings[reading], settings)
