@@ -102,6 +102,7 @@ def _convert_ingress(obj: Object, version: str) -> None:
 
 
 def _convert_backend(backend: Object) -> Object:
+    """Convert an Ingress *backend* from ``serviceName`` and ``servicePort`` to the ``service`` field of v1."""
     if "serviceName" not in backend:
         return backend
     port = backend.get("servicePort")

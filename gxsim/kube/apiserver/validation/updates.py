@@ -67,6 +67,7 @@ def _validate_job_update(old: Object, new: Object) -> FieldErrors:
 
 
 def _validate_service_update(old: Object, new: Object) -> FieldErrors:
+    """Yield an error if the update changes the cluster IP, unless either Service is of type ExternalName."""
     before, after = old["spec"], new["spec"]
     if "ExternalName" in (before.get("type"), after.get("type")):
         return
@@ -182,6 +183,7 @@ def _validate_quota_update(old: Object, new: Object) -> FieldErrors:
 
 
 def _require_unchanged(old: Object, new: Object, prefix: str, *fields: str) -> FieldErrors:
+    """Yield a "field is immutable" error for each of *fields* that changed. *prefix* starts each field path."""
     for field in fields:
         if format_field_value(old.get(field)) != format_field_value(new.get(field)):
             yield invalid(f"{prefix}{field}", new.get(field), _IMMUTABLE)

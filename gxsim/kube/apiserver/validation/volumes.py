@@ -110,6 +110,7 @@ def _key_volume_rule(name: str) -> Callable[[str, Object], FieldErrors]:
 
 
 def _item_violations(path: str, entry: Object) -> FieldErrors:
+    """Yield the errors of one key-to-path *entry* in the ``items`` of a Secret or ConfigMap volume."""
     if not entry.get("key"):
         yield required(f"{path}.key")
     if not entry.get("path"):
