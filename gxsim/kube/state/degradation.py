@@ -32,6 +32,7 @@ class FaultTargets:
 
 
 def _is_in(values: NDArray, rows: tuple[int, ...]) -> NDArray[np.bool_]:
+    """Return a mask of the *values* that are among *rows*, like ``np.isin`` but faster for small inputs."""
     if np.size(values) * len(rows) > FEW_PAIRS:
         return np.isin(values, rows)
     return np.asarray(np.equal.outer(values, rows).any(axis=-1))

@@ -56,6 +56,7 @@ class Storage:
         self.revision += 1
 
     def _index_volume(self, volume: Volume) -> None:
+        """Store *volume*, replacing any PV of the same name, and index it by its claimRef or as unclaimed."""
         if volume.name in self.volumes:
             self._unindex_volume(self.volumes[volume.name])
         self.volumes[volume.name] = volume

@@ -70,6 +70,7 @@ class PodUsage:
         return any(used.get(container.name, 0) > container.limits.get("memory", math.inf) for container in containers)
 
     def _in_model(self, workload: str) -> Usage | None:
+        """Return the usage that the Model configures for *workload* (``namespace/name``), or None."""
         if workload not in self._configured_cache:
             namespace, name = split_key(workload)
             self._configured_cache[workload] = find_usage(self._entries, namespace, name)
@@ -140,10 +141,12 @@ def find_worst_overuse(
 
 
 def _host_entries(state: ClusterState, configured: Sequence[HostUsage]) -> list[HostUsage | None]:
+    """Return each node's usage outside pods: the *configured* entry, else the measured one, else None."""
     measured = state.cluster.measured.hosts
     return [find_host_usage(configured, node.labels) or measured.get(node.name) for node in state.nodes]
 
 
 def _to_array(entries: Sequence[Usage | HostUsage | None]) -> NDArray[np.int64]:
+    """Convert usage *entries* to an (entries, 2) array of CPU millicores and memory bytes, with 0 for None."""
     rows = [(entry.cpu_milli, entry.memory_bytes) if entry else (0, 0) for entry in entries]
     return np.array(rows, np.int64).reshape(-1, 2)

@@ -60,4 +60,5 @@ def _selects_by_hostname(term: NodeSelectorTerm, name: str, labels: Mapping[str,
 
 
 def _label_suffix(key: str) -> str:
+    """Return the label *key* without its prefix, such as ``zone`` for ``topology.kubernetes.io/zone``."""
     return key.rpartition("/")[2]
