@@ -96,7 +96,7 @@ def external_peer(address: str = "") -> NetworkPeer:
 
 
 def _pod_ip(pod: Pod) -> str:
-    """Return the pod's first IP, or an empty string if it has none or if its node comes from a given placement."""
+    """Return the pod's first IP, or an empty string if it has none or if gxsim placed the pod."""
     return pod.ips[0] if pod.ips and not pod.placed else ""
 
 
